@@ -52,7 +52,9 @@ impl<'a> EntryState<'a> {
     pub(super) fn take_texts(&mut self, commands: usize) -> Vec<TextFields<'a>> {
         let first = TextFields::decode(std::mem::take(&mut self.later_texts));
         let all = std::iter::successors(first, |(_, rest)| TextFields::decode(rest));
-        all.map(|(texts, _)| texts).take(commands).collect()
+        let mut texts = Vec::with_capacity(first.map_or(0, |_| commands));
+        texts.extend(all.map(|(texts, _)| texts).take(commands));
+        texts
     }
 }
 

@@ -119,7 +119,7 @@ impl<'a> EntryApplier<'_, 'a> {
             Batch::Settle(items) => self.apply_prefetched(
                 items,
                 |applier, items| {
-                    applier.orders.prefetch(items.iter().map(|item| {
+                    applier.orders.prefetch_records(items.iter().map(|item| {
                         let item: SettleItem = read_item(item);
                         item.reference.cart().0
                     }));

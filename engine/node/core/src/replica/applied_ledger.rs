@@ -147,7 +147,7 @@ impl AppliedLedger {
         gate: Option<&Arc<Gate>>,
         completed: &mut Vec<Box<ReplicaRequest>>,
     ) {
-        let texts = std::mem::take(&mut self.answer_texts);
+        let texts = take_texts(&mut self.answer_texts);
         let mut start = 0;
         for mut request in requests {
             let own = start..start + request.len();
@@ -187,11 +187,7 @@ impl AppliedLedger {
     /// Publishes the events of the entries since the last call. Returns them, so that the caller
     /// can write them to the event files.
     pub(super) fn publish_events(&mut self) -> Option<EventLogStep> {
-        let texts = if self.event_texts.is_empty() {
-            TextList::new()
-        } else {
-            self.event_texts.take_exact()
-        };
+        let texts = take_texts(&mut self.event_texts);
         self.publisher.publish_events(&mut self.events, texts)
     }
 
@@ -199,4 +195,10 @@ impl AppliedLedger {
     pub(super) fn open_gate(&self, term: u64) -> Arc<Gate> {
         self.publisher.open_gate(term, &self.ledger)
     }
+}
+
+/// Empties a buffer of texts, which keeps its memory.
+#[inline]
+fn take_texts(buffer: &mut TextList) -> TextList {
+    if buffer.is_empty() { TextList::new() } else { buffer.take_exact() }
 }

@@ -46,12 +46,12 @@ impl Orders {
             let first = self.find_lasting(key, |record| record.has_taken_units())?;
             CartPlace::parse(self.order_name(first)).filter(|place| place.number == 1)
         };
-        let of_row = || CartPlace::parse(self.texts().get(self.find_cart_row(key)?).id);
+        let of_row = || CartPlace::parse(self.name_in_cart_row(key));
         let Some(CartPlace::<String> { cart: name, .. }) =
             of_order().or_else(of_row).or_else(|| CartPlace::parse(given))
         else {
             let row = CartRow { key, ..CartRow::default() };
-            let found = FoundCart { row, row_slot: None, last: None, next: None };
+            let found = FoundCart { row, has_row: false, last: None, next: None };
             return Ok(NamedCart { name: String::new(), found });
         };
         let first = [name.as_bytes(), b"#1"].concat();
@@ -73,7 +73,7 @@ impl Orders {
     pub(crate) fn name_cart(&mut self, head: u32) {
         let Some(key) = self.reference(head).map(|reference| reference.cart().0) else { return };
         if self.order(head).id() != key
-            && let Some(row) = self.find_cart_row(key)
+            && let Some(row) = self.open_cart_row(key)
             && self.texts().get(row).is_empty()
         {
             let id = &self.order_name(head).to_vec();

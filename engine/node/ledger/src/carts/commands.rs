@@ -80,9 +80,9 @@ impl Checkout<'_, '_> {
         let outcome = match self.book().plan_cart(request, &cart, has_terms)? {
             CartStep::Unchanged(outcome) => Ok(outcome),
             CartStep::Keep(order) => {
-                ensure(cart.row_slot.is_some() || self.book().has_capacity(), Refusal::Full)?;
-                let row = self.stamped(request, &cart, order.id.number, cart.row_slot.is_none());
-                self.orders.store_cart(cart.row_slot, row);
+                ensure(cart.has_row || self.book().has_capacity(), Refusal::Full)?;
+                let row = self.stamped(request, &cart, order.id.number, !cart.has_row);
+                self.orders.update_cart(&cart, row);
                 let decision = Err(self.book().already_held(order.head));
                 let version = self.orders.order(order.head).version();
                 Ok(CartOutcome::new(decision, row.number, version, row.revision)
@@ -120,7 +120,7 @@ impl Checkout<'_, '_> {
         if request.terms().is_purchase() || ended.is_some_and(|it| self.orders.mark(it).is_some()) {
             terms = terms.of_purchase(cart.row.key, id.number);
         }
-        let records = demand.records() + usize::from(cart.row_slot.is_none());
+        let records = demand.records() + usize::from(!cart.has_row);
         let ticket_records = if uses_ticket { TICKET_RECORDS } else { 0 };
         ensure(self.book().has_capacity_for(records + ticket_records), Refusal::Full)?;
         if let Some(order) = cart.last.as_ref().filter(|order| order.state == Confirmed) {
@@ -129,7 +129,11 @@ impl Checkout<'_, '_> {
         let (head, reserved) = self.store_basket(&basket[0], texts, demand, &terms, &old);
         self.report_taken(demand, 0);
         let row = self.stamped(request, cart, id.number, true);
-        self.orders.store_cart(cart.row_slot, row);
+        if request.terms().is_purchase() && !cart.has_row {
+            self.orders.add_cart_row(head, row);
+        } else {
+            self.orders.update_cart(cart, row);
+        }
         if id.number > 1 {
             self.orders.follow_in_cart(ended, head);
         }
@@ -156,13 +160,13 @@ impl Checkout<'_, '_> {
         let last = cart.last.as_ref();
         // An order that an older format has folded lacks its name, so it could not free the row.
         let owner = last.filter(|order| !self.orders.order_name(order.head).is_empty());
-        let is_stored = cart.row_slot.is_some() || request.terms().stamp != 0;
+        let is_stored = cart.has_row || request.terms().stamp != 0;
         let has_space = if owner.is_some() {
             self.book().has_capacity()
         } else {
             self.book().has_tombstone_capacity()
         };
-        ensure(!is_stored || cart.row_slot.is_some() || has_space, Refusal::Full)?;
+        ensure(!is_stored || cart.has_row || has_space, Refusal::Full)?;
         let mut outcome = Outcome::CartWasEmpty;
         match last {
             Some(order) if order.state == Held => {
@@ -184,7 +188,7 @@ impl Checkout<'_, '_> {
         let number = last.map_or(next, |order| order.id.number);
         let row = self.stamped(request, cart, number, !cart.row.is_emptied);
         let row = CartRow { is_emptied: true, is_alone: owner.is_none(), ..row };
-        self.orders.store_cart(cart.row_slot, row);
+        self.orders.update_cart(cart, row);
         Ok(CartOutcome { revision: row.revision, ..emptied })
     }
 

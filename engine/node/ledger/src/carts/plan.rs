@@ -196,7 +196,7 @@ impl OrderBook<'_> {
             }
             _ if request.is_empty() => CartStep::Empty,
             (Some(order), None) if has_wanted_terms && self.holds_all_of(order, request) => {
-                if is_repeat || (stamp == 0 && cart.row_slot.is_some()) {
+                if is_repeat || (stamp == 0 && cart.has_row) {
                     let held = self.already_held(order.head);
                     return Ok(CartStep::Unchanged(
                         self.outcome_about(cart, order, Err(held)).with_hold(order.head),

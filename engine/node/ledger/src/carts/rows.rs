@@ -6,7 +6,7 @@
 
 use sluice_protocol::Texts;
 
-use super::search::CartOrderId;
+use super::search::{CartOrderId, FoundCart};
 use crate::records::cart_row::{CartPlace, CartRow};
 use crate::{Filing, Orders};
 
@@ -23,7 +23,7 @@ impl Filing<'_> {
             return;
         }
         let key = CartOrderId::new(name, 1).id;
-        let slot = self.orders.find_cart_row(key);
+        let slot = self.orders.open_cart_row(key);
         let stored = slot.map(|slot| CartRow::from(self.orders.get(slot)));
         if stored.is_some_and(|row| row.number > number) {
             return;
@@ -66,7 +66,7 @@ impl Filing<'_> {
             return;
         }
         let key = CartOrderId::new(name, 1).id;
-        let slot = self.orders.find_cart_row(key);
+        let slot = self.orders.open_cart_row(key);
         let stored = slot.map(|slot| CartRow::from(self.orders.get(slot)));
         let row = stored.unwrap_or(CartRow { key, number: 1, ..CartRow::default() });
         if row.number != number
@@ -88,9 +88,16 @@ impl Filing<'_> {
 }
 
 impl Orders {
+    /// Gives a cart its next row.
+    #[inline]
+    pub(crate) fn update_cart(&mut self, cart: &FoundCart<'_>, row: CartRow) {
+        let slot = if cart.has_row { self.open_cart_row(row.key) } else { None };
+        self.store_cart(slot, row);
+    }
+
     /// Adds the row of a cart, or replaces the one in a slot.
     #[inline]
-    pub(crate) fn store_cart(&mut self, slot: Option<u32>, row: CartRow) {
+    fn store_cart(&mut self, slot: Option<u32>, row: CartRow) {
         let slot = match slot {
             Some(slot) => {
                 if CartRow::from(self.get(slot)).is_alone {

@@ -37,7 +37,7 @@ pub(crate) struct CartOrder<'a> {
 pub(crate) struct FoundCart<'a> {
     /// A cart without a stored row has one with zeros.
     pub(crate) row: CartRow,
-    pub(crate) row_slot: Option<u32>,
+    pub(crate) has_row: bool,
     pub(crate) last: Option<CartOrder<'a>>,
     /// The first unused id. `None` while the last order keeps the cart: it is held, or it is sold
     /// and neither folded nor returned.
@@ -53,7 +53,7 @@ impl FoundCart<'_> {
         };
         let last =
             self.last.map(|CartOrder { id, head, state }| CartOrder { id: own(id), head, state });
-        FoundCart { row: self.row, row_slot: self.row_slot, last, next: self.next.map(own) }
+        FoundCart { row: self.row, has_row: self.has_row, last, next: self.next.map(own) }
     }
 }
 
@@ -73,12 +73,9 @@ impl Orders {
             false => CartOrderId::new(name, number),
         };
         let key = id_of(1).id;
-        let row_slot = self.find_cart_row(key);
-        let row = match row_slot {
-            Some(slot) => CartRow::from(self.get(slot)),
-            None => CartRow { key, number: named_number, ..CartRow::default() },
-        };
-        let mut cart = FoundCart { row, row_slot, last: None, next: None };
+        let stored = self.cart_row(key);
+        let row = stored.unwrap_or(CartRow { key, number: named_number, ..CartRow::default() });
+        let mut cart = FoundCart { row, has_row: stored.is_some(), last: None, next: None };
         // The highest number stays unused, so that each order has a next one.
         for id in (row.number..u16::MAX).map(id_of) {
             let Some(slot) = self.find_lasting(id.id, |_| true) else {
@@ -116,7 +113,7 @@ impl Orders {
     /// Whether the cart has had a hold after this paid order. The hold can be forgotten long before
     /// the paid order, which must not pass for its payment.
     fn has_moved_on(&self, cart: &FoundCart<'_>, number: u16, sold_ms: u64) -> bool {
-        if cart.row_slot.is_none() {
+        if !cart.has_row {
             return self.forgotten().is_some_and(|it| it.may_contain(cart.row.key));
         }
         let was_only_emptied = cart.row.is_emptied && cart.row.number == number;

@@ -80,7 +80,10 @@ impl Holds<'_, '_> {
         let delta = UnitsDelta { held: -portion.quantity, sold: portion.quantity, returned: 0 };
         self.offering().count_results(portion, delta);
         let order = self.orders.link_of(slot).order().0;
-        if payment.part_of.is_none() && payment.add_round(order, round) {
+        if payment.part_of.is_none()
+            && payment.add_round(order, round)
+            && self.limits.tallies().may_have_unpaid_holds()
+        {
             self.limits.change_tally(round, portion.user, |tally| {
                 tally.unpaid_holds = tally.unpaid_holds.saturating_sub(1);
             });

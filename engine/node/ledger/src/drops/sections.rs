@@ -18,7 +18,7 @@ use super::titles::TitleChunk;
 use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
-use crate::limits::tallies::Tally;
+use crate::limits::tally_rows::Tally;
 use crate::lines::{LaterLineRow, RoomState};
 use crate::tables::image_parts::{
     ArchivedRowSection, IMAGE_COUNTER_MAX, ImageError, check_section_position,

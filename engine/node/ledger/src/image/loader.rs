@@ -74,19 +74,12 @@ impl Ledger {
         let mut forgotten = ForgottenLoader::new(ledger.format_min());
         let mut drops = DropLoader::default();
         let mut padded = PaddedUserRows::default();
-        for section in sections {
+        while let Some(section) = sections.next() {
             let (kind, archive, appendix) = section?;
             match kind {
                 SectionKind::Header => return Err(Damaged("it has two headers")),
                 SectionKind::Groups => {
-                    let section: &ArchivedGroupSection = access_archive(archive)?;
-                    let len = section.len();
-                    if groups_len.is_some_and(|before| before != len || ledger.groups.len() >= len)
-                    {
-                        return Err(Damaged("its group sections contradict each other"));
-                    }
-                    groups_len = Some(len);
-                    ledger.groups.load(section, appendix, &ledger.log)?;
+                    ledger.load_group(access_archive(archive)?, appendix, &mut groups_len)?;
                 }
                 _ if groups_len.is_some() => {
                     return Err(Damaged("another section follows the consumer groups"));
@@ -115,7 +108,12 @@ impl Ledger {
                 }
                 SectionKind::HoldAges => ledger.load_hold_ages(access_archive(archive)?)?,
                 SectionKind::Returns => ledger.load_returns(access_archive(archive)?)?,
-                SectionKind::Records => ledger.load_records(access_archive(archive)?, appendix)?,
+                SectionKind::Records => {
+                    let first = ledger.orders.rows().len();
+                    ledger.load_records(access_archive(archive)?, appendix)?;
+                    ledger.load_cart_times(first, &mut sections)?;
+                }
+                SectionKind::CartTimes => return Err(Damaged("it has times for no carts")),
             }
         }
         ledger.check_lengths(&header, groups_len)?;
@@ -126,6 +124,20 @@ impl Ledger {
         ledger.log.load_restores(restore);
         ledger.limits.adopt_padded_users(padded.finish()?);
         Ok(ledger)
+    }
+
+    /// `groups_len` is the number of groups that the earlier sections have announced.
+    fn load_group(
+        &mut self,
+        section: &ArchivedGroupSection,
+        appendix: &[u8],
+        groups_len: &mut Option<u32>,
+    ) -> Result<(), ImageError> {
+        let len = section.len();
+        if groups_len.replace(len).is_some_and(|before| before != len || self.groups.len() >= len) {
+            return Err(Damaged("its group sections contradict each other"));
+        }
+        self.groups.load(section, appendix, &self.log)
     }
 
     fn check_lengths(
@@ -302,6 +314,24 @@ impl Ledger {
             damaged_if(!self.orders.load_row(record), "a record has keys, but is no order")?;
         }
         Ok(())
+    }
+
+    /// Reads the next section, if a record from the slot `first` on carries the row of a cart.
+    fn load_cart_times<'a>(
+        &mut self,
+        first: u32,
+        sections: &mut impl Iterator<Item = Result<(SectionKind, &'a [u8], &'a [u8]), ImageError>>,
+    ) -> Result<(), ImageError> {
+        if !(first..self.orders.rows().len()).any(|slot| self.orders.get(slot).carries_cart()) {
+            return Ok(());
+        }
+        let Some((SectionKind::CartTimes, archive, _)) = sections.next().transpose()? else {
+            return Err(Damaged("the times of carts are missing"));
+        };
+        let section: &ArchivedRowSection<'_, u64> = access_archive(archive)?;
+        section.check_position(self.log.index(), first)?;
+        let times = section.rows.iter().map(|time_ms| time_ms.to_native());
+        damaged_if(!self.orders.load_cart_times(first, times), "carts and their times differ")
     }
 
     /// Builds the id table and the unit counts from the loaded rows.

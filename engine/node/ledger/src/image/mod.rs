@@ -5,7 +5,8 @@
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
 //!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms,
 //!                10 names with leading zeros, 11 limits for keys, 12 moved places,
-//!                13 forgotten orders, 14 drops, 15 their tallies, 16 a count of buyers
+//!                13 forgotten orders, 14 drops, 15 their tallies, 16 a count of buyers,
+//!                17 times of carts
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -16,7 +17,8 @@
 //! The order of the sections is: header, sales, limits for keys, lines, moved places, products,
 //! records, forgotten orders, bans, drops, tallies, a count of buyers, consumer groups.
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
-//! Their return terms and queues of purchases follow in the same way.
+//! Their return terms and queues of purchases follow in the same way. If records carry the rows of
+//! carts, their section is followed by the times of these rows.
 //!
 //! The *appendix* has what format 1 lacks, unless no row has any: the texts of records, bans and
 //! dead letters, and archives with the extras of products and, in the header, the restores. For a
@@ -70,8 +72,9 @@ use crate::image::digest::fold_digest;
 use crate::limits::bans::{BANS_PER_CHUNK, BanRow, BanSweep};
 use crate::limits::keys::KeySection;
 use crate::limits::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
-use crate::limits::tallies::Tally;
+use crate::limits::tally_rows::FrozenTallies;
 use crate::lines::{LineRow, MovedPlace};
+use crate::records::carried_carts::CarriedCarts;
 use crate::records::forgotten::{ForgottenOrders, ForgottenSection};
 use crate::records::id_horizon::IdHorizon;
 use crate::records::list::RECORDS_PER_CHUNK;
@@ -118,6 +121,7 @@ pub(super) enum SectionKind {
     Drops = 14,
     Tallies = 15,
     Recall = 16,
+    CartTimes = 17,
 }
 
 /// The whole state except rows and groups.
@@ -149,6 +153,7 @@ pub struct Image {
     products: Vec<FrozenChunk<LedgerProduct>>,
     records: Vec<FrozenChunk<OutcomeRecord>>,
     record_texts: TextTable<RECORDS_PER_CHUNK>,
+    carried_carts: CarriedCarts,
     groups: ConsumerGroups,
     sales: Vec<Arc<LedgerSale>>,
     bans: Vec<FrozenChunk<BanRow>>,
@@ -158,7 +163,7 @@ pub struct Image {
     forgotten: Option<ForgottenOrders>,
     moved_places: Vec<MovedPlace>,
     drops: FrozenDrops,
-    tallies: Vec<FrozenChunk<Tally>>,
+    tallies: FrozenTallies,
     unrecalled: Option<u32>,
     padded_users: Option<Arc<PaddedUsers>>,
 }
@@ -197,14 +202,27 @@ impl Image {
 
     /// Encodes the image, section by section. Each chunk of rows is released after it is encoded,
     /// so that the ledger no longer has to copy it before a change.
-    pub fn sections(self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
+    pub fn sections(mut self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
         let index = self.header.index;
         let format = self.format;
         let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
         let header = encode_with(SectionKind::Header, format, &self.header, &self.header_appendix);
-        let records =
-            chunk_sections(SectionKind::Records, format, index, self.records, self.record_texts);
-        let no_texts = TextTable::<1>::default();
+        let records = self.records.into_iter().flat_map(move |chunk| {
+            let texts = &mut self.record_texts;
+            let records = chunk_section(SectionKind::Records, format, index, &chunk, texts);
+            let rows = &self.carried_carts.times_in(&chunk);
+            let times = (!rows.is_empty()).then(|| {
+                let section = RowSection { index, first: chunk.first_row, rows };
+                encode_section(SectionKind::CartTimes, format, &section)
+            });
+            std::iter::once(records).chain(times)
+        });
+        let bans = self.bans.into_iter().map(move |chunk| {
+            chunk_section(SectionKind::Bans, format, index, &chunk, &mut self.ban_texts)
+        });
+        let tallies = self.tallies.into_chunks().map(move |(first, rows)| {
+            encode_section(SectionKind::Tallies, format, &RowSection { index, first, rows: &rows })
+        });
         std::iter::once(header)
             .chain(whole_section(SectionKind::Sales, format, index, &sales))
             .chain(self.keys.map(|keys| encode_section(SectionKind::Keys, format, &keys)))
@@ -216,9 +234,9 @@ impl Image {
             )
             .chain(records)
             .chain(forgotten_sections(format, index, self.forgotten))
-            .chain(chunk_sections(SectionKind::Bans, format, index, self.bans, self.ban_texts))
+            .chain(bans)
             .chain(drop_sections(format, index, self.drops))
-            .chain(chunk_sections(SectionKind::Tallies, format, index, self.tallies, no_texts))
+            .chain(tallies)
             .chain(whole_section(SectionKind::Recall, format, index, self.unrecalled.as_slice()))
             .chain(self.groups.sections(index).map(move |(section, appendix)| {
                 encode_with(SectionKind::Groups, format, &section, &appendix)
@@ -267,7 +285,7 @@ impl Ledger {
         products: Vec<FrozenChunk<LedgerProduct>>,
         records: Vec<FrozenChunk<OutcomeRecord>>,
         bans: Vec<FrozenChunk<BanRow>>,
-        tallies: Vec<FrozenChunk<Tally>>,
+        tallies: FrozenTallies,
     ) -> Image {
         Image {
             format: IMAGE_FORMAT,
@@ -277,6 +295,7 @@ impl Ledger {
             products,
             records,
             record_texts: self.orders.texts().clone(),
+            carried_carts: self.orders.carried_carts().clone(),
             ban_texts: self.limits.bans().texts().clone(),
             groups: self.groups.clone(),
             sales: self.sales.freeze(),
@@ -381,23 +400,28 @@ fn product_sections(format: u8, index: u64, chunk: &FrozenChunk<LedgerProduct>) 
     sections
 }
 
-/// One section for each frozen chunk. A chunk is released after it is encoded.
-fn chunk_sections<T, const N: usize>(
+/// The section of a frozen chunk. It releases the texts of the chunk.
+fn chunk_section<T, const N: usize>(
     kind: SectionKind,
     format: u8,
     index: u64,
-    chunks: Vec<FrozenChunk<T>>,
-    mut texts: TextTable<N>,
-) -> impl Iterator<Item = Vec<u8>>
+    chunk: &FrozenChunk<T>,
+    texts: &mut TextTable<N>,
+) -> Vec<u8>
 where
     for<'a> RowSection<'a, T>: SectionContent,
 {
-    chunks.into_iter().map(move |chunk| {
-        let first = chunk.first_row;
-        let rows = chunk.rows();
-        let appendix = texts.take_appendix(first, rows.len());
-        encode_with(kind, format, &RowSection { index, first, rows }, &appendix)
-    })
+    let first = chunk.first_row;
+    let rows = chunk.rows();
+    let section = RowSection { index, first, rows };
+    // A buffer that grows would be copied, and would need new pages for each section.
+    let len_max = size_of_val(rows) + size_of_val(&section) + texts.appendix_len_max(first);
+    let mut bytes = Vec::with_capacity(PREFIX_LEN + len_max);
+    bytes.resize(PREFIX_LEN, 0);
+    bytes = archive(&section, bytes);
+    let archive_end = bytes.len();
+    texts.take_appendix(first, rows.len(), &mut bytes);
+    seal_section(kind, format, bytes.len() - archive_end, bytes)
 }
 
 /// Content that can be written into a section.
@@ -426,10 +450,15 @@ fn encode_with(
     appendix: &[u8],
 ) -> Vec<u8> {
     let mut bytes = archive(content, vec![0; PREFIX_LEN]);
-    if !appendix.is_empty() {
+    bytes.extend_from_slice(appendix);
+    seal_section(kind, format, appendix.len(), bytes)
+}
+
+/// Writes the lengths and the checksum of a section that has its archive and its appendix.
+fn seal_section(kind: SectionKind, format: u8, appendix_len: usize, mut bytes: Vec<u8>) -> Vec<u8> {
+    if appendix_len > 0 {
         bytes[2] = 1;
-        bytes.extend_from_slice(appendix);
-        bytes.extend_from_slice(&(appendix.len() as u32).to_le_bytes());
+        bytes.extend_from_slice(&(appendix_len as u32).to_le_bytes());
     }
     let length = u32::try_from(bytes.len() - PREFIX_LEN).expect("a section is smaller than 4 GiB");
     bytes[0] = format;

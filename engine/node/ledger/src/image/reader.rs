@@ -176,6 +176,7 @@ impl LedgerImageReader {
             | SectionKind::Drops
             | SectionKind::Tallies
             | SectionKind::Recall
+            | SectionKind::CartTimes
             | SectionKind::MovedPlaces => Ok(()),
             SectionKind::Forgotten => self.forgotten.load(index, access_archive(archive)?),
             SectionKind::Groups => self.skip_group(access_archive(archive)?),

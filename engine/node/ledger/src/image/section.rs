@@ -68,6 +68,7 @@ pub(crate) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
         14 => SectionKind::Drops,
         15 => SectionKind::Tallies,
         16 => SectionKind::Recall,
+        17 => SectionKind::CartTimes,
         _ => return Err(Damaged("the kind of a section is unknown")),
     };
     if prefix[2] == 0 {

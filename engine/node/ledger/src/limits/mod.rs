@@ -5,7 +5,7 @@
 //! - `recall`: counts the buyers of folded orders for a new limit
 //! - `bans`: banned users
 //! - `padded_users`: users with leading zeros, in a ledger that is older than names
-//! - `tallies`: the units of users and keys in the rounds of drops
+//! - `tallies`: the units of users and keys in the rounds of drops; `tally_rows`: their memory
 
 pub(crate) mod bans;
 pub(crate) mod keys;
@@ -13,6 +13,7 @@ pub(crate) mod padded_users;
 mod recall;
 pub(crate) mod sale_sums;
 pub(crate) mod tallies;
+pub(crate) mod tally_rows;
 pub(crate) mod unit_counts;
 mod user_units;
 

@@ -6,42 +6,26 @@
 //!
 //! Deliberately not here: the scopes, and the limits (`drops`).
 
-use rkyv::{Archive, Deserialize, Serialize};
-
 use super::Limits;
-use super::unit_counts::UnitCounts;
+use super::tally_rows::{FrozenTallies, Tally, TallyRows};
+use super::unit_counts::hash_buyer;
 use crate::settings::{FORGOTTEN_PER_ENTRY_MAX, PRODUCTS_MAX};
-use crate::tables::chunked_table::{ChunkedTable, FrozenChunk};
-use crate::tables::hash_key::HashKey;
+use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::prefetch_batch::prefetch_all;
+use crate::tables::sharded_table::{HashSlot, ShardedTable, TableReader, position_hash};
 
-const TALLIES_PER_CHUNK: usize = 4096;
+/// The table of slots has 2 to the power of this many shards, and only one grows at a time.
+const SHARD_BITS: u32 = 11;
 
 /// An odd number whose multiples are far apart.
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
-
-/// What one holder has in one scope. A tally of zeros is not stored.
-#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Tally {
-    holder: u64,
-    scope: u32,
-    /// The slot of the first product of a user. Most buy only one, and so need only one tally.
-    first_product: u32,
-    of_first_product: u64,
-    /// The units of all other products, each of which has a tally under an [`alias`].
-    of_other_products: u64,
-    /// The ordered units of a user or a key. Under an alias, the number that it stands for.
-    pub(crate) units: u64,
-    /// The holds that the user has begun, and not paid.
-    pub(crate) unpaid_holds: u64,
-}
 
 /// The holder under which a further number about a user is stored.
 pub(crate) fn alias(user: u64, subject: u64) -> u64 {
     user ^ subject.wrapping_add(1).wrapping_mul(SPREAD)
 }
 
-/// The key of a tally in a table of unit counts, which has 20 bits for the scope.
+/// The key of a tally, which has 20 bits for the scope.
 #[inline]
 pub(crate) fn tally_key(scope: u32, holder: u64) -> (u64, u32) {
     let cycle = u64::from(scope) / PRODUCTS_MAX as u64;
@@ -50,34 +34,37 @@ pub(crate) fn tally_key(scope: u32, holder: u64) -> (u64, u32) {
 
 /// The tallies of all scopes.
 pub(crate) struct Tallies {
-    rows: ChunkedTable<Tally, TALLIES_PER_CHUNK>,
-    /// It has the slot of each row plus 1 in the place of units. Net threads read it too.
-    slots: UnitCounts,
+    rows: TallyRows,
+    /// Net threads read it too.
+    slots: ShardedTable<HashSlot, 8>,
+    hashes: HashMemo<(u64, u32)>,
     /// The sweep has yet to read the rows before this one.
     unswept: u32,
-}
-
-impl Tally {
-    fn is_empty(&self) -> bool {
-        self.of_first_product | self.of_other_products | self.units | self.unpaid_holds == 0
-    }
+    /// While it is false, a payment need not find its tally. It is not part of an image.
+    may_have_unpaid_holds: bool,
 }
 
 impl Tallies {
     pub(crate) fn new(hash_key: HashKey) -> Self {
         Self {
-            rows: ChunkedTable::new(),
-            slots: UnitCounts::with_capacity(0, hash_key),
+            rows: TallyRows::new(),
+            slots: ShardedTable::with_capacity(SHARD_BITS, 0, hash_key),
+            hashes: HashMemo::new(hash_key),
             unswept: 0,
+            may_have_unpaid_holds: false,
         }
     }
 
-    pub(crate) fn rows(&self) -> &ChunkedTable<Tally, TALLIES_PER_CHUNK> {
+    pub(crate) fn rows(&self) -> &TallyRows {
         &self.rows
     }
 
-    pub(crate) fn slots(&self) -> &UnitCounts {
-        &self.slots
+    pub(crate) fn reader(&self) -> TableReader<HashSlot, 8> {
+        self.slots.reader()
+    }
+
+    pub(crate) fn may_have_unpaid_holds(&self) -> bool {
+        self.may_have_unpaid_holds
     }
 
     pub(crate) fn unswept(&self) -> u32 {
@@ -85,20 +72,18 @@ impl Tallies {
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
-        self.rows.memory_bytes() + self.slots.table_bytes()
+        self.rows.memory_bytes() + self.slots.memory_bytes()
     }
 
     #[inline]
     pub(crate) fn get(&self, scope: u32, holder: u64) -> Tally {
-        self.find(scope, holder).map(|slot| *self.rows.get(slot)).unwrap_or_default()
+        self.find(scope, holder).map(|slot| self.rows.get(slot)).unwrap_or_default()
     }
 
     #[inline]
     pub(crate) fn prefetch(&self, scope: u32, holders: impl Iterator<Item = u64>) {
-        let keys = holders.map(|holder| tally_key(scope, holder));
-        prefetch_all(keys.map(|(key, part)| self.slots.hash(key, part)), |hash| {
-            self.slots.prefetch(hash);
-        });
+        let hashes = holders.map(|holder| self.hash(scope, holder));
+        prefetch_all(hashes, |hash| self.slots.prefetch(hash));
     }
 
     /// The units of one product that a user has, as an item or as a component.
@@ -112,30 +97,45 @@ impl Tallies {
     }
 
     #[inline]
-    fn find(&self, scope: u32, holder: u64) -> Option<u32> {
+    fn hash(&self, scope: u32, holder: u64) -> u64 {
         let (key, part) = tally_key(scope, holder);
-        (self.slots.units(key, part) as u32).checked_sub(1)
+        hash_buyer(&self.hashes, key, part)
+    }
+
+    #[inline]
+    fn find(&self, scope: u32, holder: u64) -> Option<u32> {
+        let hash = self.hash(scope, holder);
+        let is_wanted = |entry: &HashSlot| {
+            let (own_scope, own_holder) = self.rows.scope_and_holder(entry.slot);
+            tally_key(own_scope, own_holder) == tally_key(scope, holder)
+        };
+        let has_hash = |entry: &HashSlot| entry.hash_part == position_hash(hash);
+        self.slots.find(hash, has_hash, is_wanted).map(|entry| entry.slot)
     }
 
     #[inline]
     fn insert(&mut self, tally: Tally) {
-        let (key, part) = tally_key(tally.scope, tally.holder);
+        let hash = self.hash(tally.scope, tally.holder);
         let slot = self.rows.push(tally);
-        let fits = self.slots.add(key, part, u64::from(slot) + 1).is_ok();
-        assert!(fits, "a unit count can have more units than a table has rows");
+        self.slots.insert(hash, HashSlot { hash_part: position_hash(hash), slot });
     }
 
     /// The last row takes the place of the removed one.
     fn remove(&mut self, slot: u32) {
-        let Tally { scope, holder, .. } = *self.rows.get(slot);
-        let (key, part) = tally_key(scope, holder);
-        self.slots.release(key, part, u64::from(slot) + 1);
-        let last = self.rows.pop();
-        if slot < self.rows.len() {
-            let (key, part) = tally_key(last.scope, last.holder);
-            self.slots.release(key, part, (self.rows.len() - slot).into());
-            *self.rows.get_mut(slot) = last;
+        let last = self.rows.len() - 1;
+        let removed = self.slots.remove(self.hash_of_row(slot), |entry| entry.slot == slot);
+        assert!(removed.is_some(), "a tally is missing in the table of slots");
+        if slot < last {
+            let hash = self.hash_of_row(last);
+            let moved = self.slots.update(hash, |it| it.slot == last, |it| it.slot = slot);
+            assert!(moved.is_some(), "a tally is missing in the table of slots");
         }
+        self.rows.swap_remove(slot);
+    }
+
+    fn hash_of_row(&self, slot: u32) -> u64 {
+        let (scope, holder) = self.rows.scope_and_holder(slot);
+        self.hash(scope, holder)
     }
 }
 
@@ -178,18 +178,17 @@ impl Limits {
         holder: u64,
         change: impl FnOnce(&mut Tally),
     ) {
-        if let Some(slot) = self.tallies.find(scope, holder) {
-            let tally = self.tallies.rows.get_mut(slot);
-            change(tally);
-            if tally.is_empty() {
-                self.tallies.remove(slot);
-            }
-            return;
-        }
-        let mut tally = Tally { holder, scope, ..Tally::default() };
+        let tallies = &mut self.tallies;
+        let slot = tallies.find(scope, holder);
+        let empty = Tally { holder, scope, ..Tally::default() };
+        let mut tally = slot.map_or(empty, |slot| tallies.rows.get(slot));
         change(&mut tally);
-        if !tally.is_empty() {
-            self.tallies.insert(tally);
+        tallies.may_have_unpaid_holds |= tally.unpaid_holds > 0;
+        match slot {
+            Some(slot) if tally.is_empty() => tallies.remove(slot),
+            Some(slot) => tallies.rows.set(slot, tally),
+            None if tally.is_empty() => {}
+            None => tallies.insert(tally),
         }
     }
 
@@ -203,7 +202,7 @@ impl Limits {
         let end = self.tallies.unswept.min(self.tallies.rows.len());
         self.tallies.unswept = end.saturating_sub(FORGOTTEN_PER_ENTRY_MAX as u32);
         for slot in (self.tallies.unswept..end).rev() {
-            if !is_live(self.tallies.rows.get(slot).scope) {
+            if !is_live(self.tallies.rows.scope_and_holder(slot).0) {
                 self.tallies.remove(slot);
             }
         }
@@ -216,6 +215,7 @@ impl Limits {
             && i64::try_from(most).is_ok()
             && self.tallies.find(tally.scope, tally.holder).is_none();
         if is_valid {
+            self.tallies.may_have_unpaid_holds |= tally.unpaid_holds > 0;
             self.tallies.insert(tally);
         }
         is_valid
@@ -225,7 +225,7 @@ impl Limits {
         self.tallies.unswept = unswept;
     }
 
-    pub(crate) fn freeze_tallies(&mut self) -> Vec<FrozenChunk<Tally>> {
+    pub(crate) fn freeze_tallies(&mut self) -> FrozenTallies {
         self.tallies.rows.freeze()
     }
 }

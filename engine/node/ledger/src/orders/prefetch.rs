@@ -136,7 +136,7 @@ impl LimitCheck<'_> {
 impl Orders {
     /// Prefetches the entries of these ids in the id table, and then their records. A lookup reads
     /// the record, and `black_box` keeps the compiler from removing the unused lookups.
-    fn prefetch_records(&self, ids: impl Iterator<Item = u128> + Clone) {
+    pub(crate) fn prefetch_records(&self, ids: impl Iterator<Item = u128> + Clone) {
         self.prefetch(ids.clone());
         black_box(ids.fold(0, |sum, id| sum ^ self.find(id).unwrap_or(0)));
     }

@@ -156,7 +156,7 @@ impl Checkout<'_, '_> {
         };
         let has_ids = self.book().check_portion_ids(id.id, version, demand.portions().len());
         has_ids.or(Err(RefundCause::TooLate))?;
-        let records = demand.records() + usize::from(cart.found.row_slot.is_none());
+        let records = demand.records() + usize::from(!cart.found.has_row);
         ensure(self.book().has_capacity_for(records), Refusal::Full)?;
 
         let user = self.orders.get(goods.head).user;
@@ -182,7 +182,7 @@ impl Checkout<'_, '_> {
             is_alone: false,
             ..cart.found.row
         };
-        self.orders.store_cart(cart.found.row_slot, row);
+        self.orders.update_cart(&cart.found, row);
         if version == 1 {
             self.orders.follow_in_cart(Some(last.head), head);
         }

@@ -2,7 +2,7 @@
 //!
 //! They read the ledger's own tables, because a separate filter would cost each reservation two
 //! more hashes and cache misses. The answer is *maybe* while the ledger moves entries of the same
-//! shard, and if 44 bits of the hashes of two ids are equal.
+//! shard, and if 44 bits of the hashes of two ids or tallies are equal.
 
 use std::fmt;
 
@@ -12,18 +12,18 @@ use crate::Ledger;
 use crate::limits::sale_sums::{NO_SUM, sum_key};
 use crate::limits::tallies::tally_key;
 use crate::limits::unit_counts::{UnitCount, hash_buyer};
-use crate::records::table::{RecordSlot, hash_id};
+use crate::records::table::hash_id;
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::prefetch_batch::prefetch_all;
-use crate::tables::sharded_table::{TableReader, position_hash};
+use crate::tables::sharded_table::{HashSlot, TableEntry, TableReader, position_hash};
 
 /// The tables of one ledger, which all threads can share.
 #[derive(Clone)]
 pub struct LedgerKeys {
-    ids: TableReader<RecordSlot, 8>,
+    ids: TableReader<HashSlot, 8>,
     buyers: TableReader<UnitCount, 4>,
     sale_buyers: TableReader<UnitCount, 4>,
-    tallies: TableReader<UnitCount, 4>,
+    tallies: TableReader<HashSlot, 8>,
     hash_key: HashKey,
 }
 
@@ -43,7 +43,7 @@ impl Ledger {
             ids: self.orders.ids().reader(),
             buyers: self.limits.unit_counts().reader(),
             sale_buyers: self.limits.sale_sums().reader(),
-            tallies: self.limits.tallies().slots().reader(),
+            tallies: self.limits.tallies().reader(),
             hash_key: self.limits.unit_counts().hash_key(),
         }
     }
@@ -106,7 +106,7 @@ impl KeyReader {
     pub fn may_contain_tally(&self, scope: u32, holder: u64) -> bool {
         let (key, part) = tally_key(scope, holder);
         let hash = hash_buyer(&self.buyers, key, part);
-        self.keys.tallies.may_contain(hash, |entry| entry.matches(key, part))
+        self.keys.tallies.may_contain(hash, |entry| entry.hash_part == position_hash(hash))
     }
 
     /// Starts to load the memory that [`Self::may_contain_id`] will read.
@@ -134,7 +134,11 @@ impl KeyReader {
     }
 
     #[inline]
-    fn prefetch(&self, table: &TableReader<UnitCount, 4>, keys: impl Iterator<Item = (u64, u32)>) {
+    fn prefetch<E: TableEntry, const N: usize>(
+        &self,
+        table: &TableReader<E, N>,
+        keys: impl Iterator<Item = (u64, u32)>,
+    ) {
         let hashes = keys.map(|(user, part)| hash_buyer(&self.buyers, user, part));
         prefetch_all(hashes, |hash| table.prefetch(hash));
     }

@@ -25,7 +25,7 @@ impl<'a, Name: From<&'a str>> CartPlace<Name> {
 }
 
 /// What the ledger knows about a cart, besides its orders.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct CartRow {
     /// The id of its first order. So one lookup tells a net thread that a cart is new.
     pub(crate) key: u128,
@@ -40,6 +40,14 @@ pub(crate) struct CartRow {
     pub(crate) is_emptied: bool,
     /// Whether no order will free it.
     pub(crate) is_alone: bool,
+}
+
+impl CartRow {
+    /// The row of a cart that has got its first hold from a request without a stamp.
+    #[inline]
+    pub(super) fn after_first_request(key: u128, changed_ms: u64) -> Self {
+        Self { key, number: 1, revision: 1, changed_ms, ..Self::default() }
+    }
 }
 
 impl From<&OutcomeRecord> for CartRow {

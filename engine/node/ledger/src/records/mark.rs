@@ -75,8 +75,9 @@ impl Orders {
 
     /// Gives each portion of an order the mark of its payment.
     pub(crate) fn mark_as_paid(&mut self, head: u32, payment: PaymentText<'_>) {
-        let text = payment.to_text();
-        if self.portion(head).is_folded() {
+        let mut text = Vec::with_capacity(size_of::<Reference>() + 1 + payment.id.len());
+        payment.append_to(&mut text);
+        if self.portion(head).is_folded() || !self.get(head).is_portion() {
             return self.replace_mark(head, &text);
         }
         self.portions_of(head).into_iter().for_each(|slot| self.replace_mark(slot, &text));

@@ -6,8 +6,10 @@
 //! - `lookup_index`: where the records of a user or a product may be
 //! - `id_horizon`: recognises forgotten ids; `forgotten`: those among them that were sold
 //! - `purchase_rows`: the rows of folded orders; `cart_row`: that of a cart
+//! - `carried_carts`: the rows of carts that need no slot
 //! - `mark`: the reference and the payment of an order; `endings`: refunds and returns that end
 
+pub(crate) mod carried_carts;
 pub(crate) mod cart_row;
 mod changes;
 pub(crate) mod ending_index;

@@ -150,9 +150,13 @@ impl<'a> LedgerOrder<'a> {
         records.anchor_of(slot).map(|anchor| records.get(anchor).user)
     }
 
+    #[inline]
     pub(crate) fn portions(self) -> impl Iterator<Item = Portion<'a>> {
-        let records = self.head.records;
-        records.portions_of(self.head.slot).into_iter().map(|slot| records.portion(slot))
+        let Portion { records, slot, row } = self.head;
+        // Most orders have one portion, and need no list.
+        let only = (row.has_taken_units() && !row.is_portion()).then_some(slot);
+        let all = if only.is_some() { Vec::new() } else { records.portions_of(slot) };
+        only.into_iter().chain(all).map(|slot| records.portion(slot))
     }
 
     pub(crate) fn ordered_portions(self) -> impl Iterator<Item = Portion<'a>> {

@@ -13,10 +13,11 @@ use sluice_protocol::{ReservationState, Status};
 pub(crate) use self::purchase::PurchasePortion;
 use crate::tables::chunked_table::NO_ROW;
 
-/// The bits of a record's byte `kind` beside its [`IdUse`]: see `orders`.
+/// The bits of a record's byte `kind` beside its [`IdUse`]: see `orders` and `carried_carts`.
 const IS_PORTION: u8 = 1 << 7;
 const IS_ANCHOR: u8 = 1 << 6;
-const USE_MASK: u8 = IS_ANCHOR - 1;
+const CARRIES_CART: u8 = 1 << 5;
+const USE_MASK: u8 = CARRIES_CART - 1;
 
 /// The bit in the id of a buyer total that counts the units of a key.
 const OF_KEY: u128 = 1 << 127;
@@ -244,7 +245,7 @@ impl OutcomeRecord {
     /// Whether this is a portion or an anchor.
     #[inline]
     pub(crate) fn is_in_order(&self) -> bool {
-        self.kind > USE_MASK
+        self.kind >= IS_ANCHOR
     }
 
     #[inline]
@@ -371,6 +372,22 @@ impl OutcomeRecord {
         self.kind == IdUse::Cart as u8
     }
 
+    #[inline]
+    pub(crate) fn carries_cart(&self) -> bool {
+        self.kind & CARRIES_CART != 0
+    }
+
+    #[inline]
+    pub(super) fn set_carries_cart(&mut self, carries: bool) {
+        self.kind = self.kind & !CARRIES_CART | if carries { CARRIES_CART } else { 0 };
+    }
+
+    /// Whether this is the row of a cart, or carries one.
+    #[inline]
+    pub(super) fn has_cart(&self) -> bool {
+        self.is_cart() || self.carries_cart()
+    }
+
     /// The units of a buyer total that were bought in another system.
     pub(crate) fn imported_units(&self) -> u32 {
         self.detail
@@ -426,7 +443,7 @@ impl OutcomeRecord {
                 || self.kind() == IdUse::Return
                 || (matches!(self.state(), ReservationState::Held | ReservationState::Confirmed)
                     && self.detail <= self.quantity))
-            && (!self.is_in_order() || self.has_taken_units())
+            && (self.kind <= USE_MASK || self.has_taken_units())
             && (self.is_final == 0
                 || (self.is_final == 1
                     && (self.kind() == IdUse::Reserve

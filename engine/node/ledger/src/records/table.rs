@@ -20,6 +20,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
+use super::carried_carts::CarriedCarts;
 use super::ending_index::Endings;
 use super::forgotten::ForgottenOrders;
 use super::id_horizon::IdHorizon;
@@ -30,7 +31,7 @@ use crate::tables::bulk_load::insert_by_region;
 use crate::tables::chunked_table::{ChunkedTable, FrozenChunk, NO_ROW};
 use crate::tables::hash_key::{HashKey, HashMemo, id_words};
 use crate::tables::prefetch_batch::prefetch_all;
-use crate::tables::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
+use crate::tables::sharded_table::{HashSlot, ShardedTable, position_hash, region_of};
 use crate::tables::text_table::TextTable;
 
 /// The id table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
@@ -56,34 +57,9 @@ pub(crate) struct ListHeads {
     pub(crate) retired_totals: RecordList,
 }
 
-/// An entry of the id table: the slot of an id.
-#[derive(Clone, Copy)]
-pub(crate) struct RecordSlot {
-    /// The part of the id's hash that decides the position in the table.
-    pub(crate) hash_part: u32,
-    slot: u32,
-}
-
 #[inline]
 pub(crate) fn hash_id(hashes: &HashMemo<(u64, u64)>, id: u128) -> u64 {
     hashes.hash(id_words(id), (id ^ id >> 64) as u64)
-}
-
-impl TableEntry for RecordSlot {
-    #[inline]
-    fn to_words(self) -> [u64; 2] {
-        [u64::from(!self.slot) << 32 | u64::from(self.hash_part), 0]
-    }
-
-    #[inline]
-    fn from_words([word, _]: [u64; 2]) -> Self {
-        Self { hash_part: word as u32, slot: !(word >> 32) as u32 }
-    }
-
-    #[inline]
-    fn position_hash(&self, _: &HashKey) -> u32 {
-        self.hash_part
-    }
 }
 
 /// All outcome records.
@@ -91,8 +67,9 @@ pub(crate) struct Orders {
     pub(super) rows: RecordRows,
     pub(super) list_heads: ListHeads,
     pub(super) texts: TextTable<RECORDS_PER_CHUNK>,
+    pub(super) carried_carts: CarriedCarts,
     pub(super) index: Option<LookupIndex>,
-    pub(super) ids: ShardedTable<RecordSlot, 8>,
+    pub(super) ids: ShardedTable<HashSlot, 8>,
     hashes: HashMemo<(u64, u64)>,
     /// Number of tombstones and pinned refusals. It is not part of an image, and is counted again
     /// when the records are loaded.
@@ -113,6 +90,7 @@ impl Orders {
             rows: ChunkedTable::new(),
             list_heads: ListHeads { free: NO_ROW, ..ListHeads::default() },
             texts: TextTable::default(),
+            carried_carts: CarriedCarts::default(),
             index: None,
             ids: ShardedTable::with_capacity(SHARD_BITS, capacity, hash_key),
             hashes: HashMemo::new(hash_key),
@@ -141,7 +119,7 @@ impl Orders {
         self.index.as_ref()
     }
 
-    pub(crate) fn ids(&self) -> &ShardedTable<RecordSlot, 8> {
+    pub(crate) fn ids(&self) -> &ShardedTable<HashSlot, 8> {
         &self.ids
     }
 
@@ -168,7 +146,7 @@ impl Orders {
     /// Number of records that count towards `records_max`: all except evictable refusals and
     /// purchases, which give way to others. The keys of reservations count too.
     pub(crate) fn len(&self) -> u32 {
-        let used = self.rows.len() - self.list_heads.free_len;
+        let used = self.rows.len() - self.list_heads.free_len + self.carried_carts.len();
         used - self.list_heads.refused.len - self.purchases + self.key_rows
     }
 
@@ -212,6 +190,7 @@ impl Orders {
     pub(crate) fn table_bytes(&self) -> u64 {
         self.ids.memory_bytes()
             + self.endings.memory_bytes()
+            + self.carried_carts.memory_bytes()
             + self.index.as_ref().map_or(0, LookupIndex::memory_bytes)
     }
 
@@ -239,12 +218,6 @@ impl Orders {
         self.find_row(id, |row| if is_buyer_total { row.is_buyer_total() } else { row.has_id() })
     }
 
-    /// Finds the row of the cart whose first order has this id.
-    #[inline]
-    pub(crate) fn find_cart_row(&self, key: u128) -> Option<u32> {
-        self.find_row(key, OutcomeRecord::is_cart)
-    }
-
     #[inline]
     pub(super) fn find_row(
         &self,
@@ -253,7 +226,7 @@ impl Orders {
     ) -> Option<u32> {
         let hash = self.hash(id);
         let hash_part = position_hash(hash);
-        let is_wanted = |entry: &RecordSlot| {
+        let is_wanted = |entry: &HashSlot| {
             let row = self.rows.get(entry.slot);
             row.id == id && has_kind(row)
         };
@@ -271,7 +244,7 @@ impl Orders {
     #[inline]
     pub(super) fn slots_with_hash_of(&self, id: u128) -> Vec<u32> {
         let found = RefCell::new(Vec::new());
-        let collect = |entry: &RecordSlot| {
+        let collect = |entry: &HashSlot| {
             found.borrow_mut().push(entry.slot);
             false
         };
@@ -302,6 +275,9 @@ impl Orders {
     /// Overwrites a record that is in no list, and removes its texts. Its entry in the id table
     /// stays, so other threads never miss the id.
     pub(crate) fn replace(&mut self, slot: u32, record: OutcomeRecord) {
+        if self.get(slot).carries_cart() {
+            self.separate_cart(slot);
+        }
         self.remove_texts(slot);
         self.tombstones += u32::from(record.counts_as_tombstone());
         self.tombstones -= u32::from(self.get(slot).counts_as_tombstone());
@@ -318,6 +294,7 @@ impl Orders {
 
     /// Adds a record whose id does not exist yet. The caller adds the ids of a purchase.
     pub(crate) fn insert(&mut self, record: OutcomeRecord) -> u32 {
+        debug_assert!(!record.carries_cart(), "the time of a cart belongs to one slot");
         self.tombstones += u32::from(record.counts_as_tombstone());
         let slot = match self.list_heads.free {
             NO_ROW => self.rows.push(record),
@@ -346,14 +323,14 @@ impl Orders {
     pub(crate) fn remove_from_index(&mut self, id: u128, slot: u32) {
         let hash = self.hash(id);
         let is_own =
-            |entry: &RecordSlot| (entry.slot, entry.hash_part) == (slot, position_hash(hash));
+            |entry: &HashSlot| (entry.slot, entry.hash_part) == (slot, position_hash(hash));
         let removed = self.ids.remove(hash, is_own);
         assert!(removed.is_some(), "a record is missing in the id table");
     }
 
     pub(crate) fn add_to_index(&mut self, id: u128, slot: u32) {
         let hash = self.hash(id);
-        self.ids.insert(hash, RecordSlot { hash_part: position_hash(hash), slot });
+        self.ids.insert(hash, HashSlot { hash_part: position_hash(hash), slot });
     }
 
     /// Returns the loaded rows, and a job that adds them to the empty id table. Another thread can
@@ -382,18 +359,19 @@ impl Orders {
                     batch.iter().for_each(|(hash, _)| ids.prefetch(*hash));
                     for (hash, slot) in batch.iter().copied() {
                         let hash_part = position_hash(hash);
-                        let is_same = |entry: &RecordSlot| {
+                        let is_same = |entry: &HashSlot| {
                             let row = rows.get(slot);
                             let other = rows.get(entry.slot);
                             other.id == row.id
                                 && other.is_buyer_total() == row.is_buyer_total()
-                                && other.is_cart() == row.is_cart()
+                                && (other.is_cart() == row.is_cart()
+                                    || (other.has_cart() && row.has_cart()))
                                 && other.is_refund() == row.is_refund()
                                 && !(row.is_purchase() || other.is_purchase())
                         };
                         match ids.find(hash, |entry| entry.hash_part == hash_part, is_same) {
                             Some(_) => are_unique = false,
-                            None => ids.insert(hash, RecordSlot { hash_part, slot }),
+                            None => ids.insert(hash, HashSlot { hash_part, slot }),
                         }
                     }
                 },
@@ -407,6 +385,9 @@ impl Orders {
     #[inline]
     pub(crate) fn free(&mut self, slot: u32) -> OutcomeRecord {
         let record = *self.get(slot);
+        if record.carries_cart() {
+            self.separate_cart(slot);
+        }
         self.tombstones -= u32::from(record.counts_as_tombstone());
         if record.is_purchase() {
             self.purchases -= 1;

@@ -57,6 +57,31 @@ impl TableEntry for KeySlot {
     }
 }
 
+/// The entry of a table that finds the rows of records or tallies. Only the row has the key.
+#[derive(Clone, Copy)]
+pub(crate) struct HashSlot {
+    /// The part of the key's hash that decides the position in the table.
+    pub(crate) hash_part: u32,
+    pub(crate) slot: u32,
+}
+
+impl TableEntry for HashSlot {
+    #[inline]
+    fn to_words(self) -> [u64; 2] {
+        [u64::from(!self.slot) << 32 | u64::from(self.hash_part), 0]
+    }
+
+    #[inline]
+    fn from_words([word, _]: [u64; 2]) -> Self {
+        Self { hash_part: word as u32, slot: !(word >> 32) as u32 }
+    }
+
+    #[inline]
+    fn position_hash(&self, _: &HashKey) -> u32 {
+        self.hash_part
+    }
+}
+
 /// Reads a table from any thread, and never waits.
 #[derive(Clone)]
 pub(crate) struct TableReader<E, const N: usize>(Arc<ShardBins>, PhantomData<E>);

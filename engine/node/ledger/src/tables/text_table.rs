@@ -31,12 +31,22 @@ impl<const N: usize> TextChunk<N> {
         entry.map_or(TextFields::NONE, |(texts, _)| texts)
     }
 
+    /// Appends the encoded texts of a row.
+    #[inline]
+    fn copy_entry(&self, row: usize, out: &mut Vec<u8>) {
+        let bytes = self.bytes.get(self.starts[row] as usize..).unwrap_or_default();
+        match TextFields::decode(bytes) {
+            Some((_, rest)) => out.extend_from_slice(&bytes[..bytes.len() - rest.len()]),
+            None => TextFields::NONE.encode(out),
+        }
+    }
+
     fn compact(&mut self) {
         let mut bytes = Vec::with_capacity(self.bytes.len() - self.unused);
         for row in 0..N {
             if self.starts[row] != ABSENT {
                 let start = bytes.len() as u32;
-                self.get(row).encode(&mut bytes);
+                self.copy_entry(row, &mut bytes);
                 self.starts[row] = start;
             }
         }
@@ -68,7 +78,9 @@ impl<const N: usize> TextTable<N> {
         }
         let number = slot as usize / N;
         let row = slot as usize % N;
-        self.chunks.resize(self.chunks.len().max(number + 1), None);
+        if number >= self.chunks.len() {
+            self.chunks.resize(number + 1, None);
+        }
         let (before, rest) = self.chunks.split_at_mut(number);
         let chunk = Arc::make_mut(rest[0].get_or_insert_with(|| {
             // A shop's texts have similar lengths, so most buffers never grow.
@@ -85,8 +97,10 @@ impl<const N: usize> TextTable<N> {
 
     #[inline]
     pub(crate) fn remove(&mut self, slot: u32) {
-        if !self.is_unused() && !self.get(slot).is_empty() {
-            self.remove_existing(slot as usize / N, slot as usize % N);
+        let number = slot as usize / N;
+        let row = slot as usize % N;
+        if matches!(self.chunks.get(number), Some(Some(chunk)) if chunk.starts[row] != ABSENT) {
+            self.remove_existing(number, row);
         }
     }
 
@@ -101,14 +115,18 @@ impl<const N: usize> TextTable<N> {
         }
     }
 
-    /// The appendix of the section with `rows` rows from the slot `first` on. The table then drops
-    /// these texts, so that the ledger need not copy them before a change.
-    pub(crate) fn take_appendix(&mut self, first: u32, rows: usize) -> Vec<u8> {
-        let mut bytes = Vec::new();
+    /// The most bytes in the appendix for the chunk with this slot.
+    pub(crate) fn appendix_len_max(&self, slot: u32) -> usize {
+        let chunk = self.chunks.get(slot as usize / N).and_then(Option::as_ref);
+        chunk.map_or(0, |chunk| chunk.bytes.len() + N * TextFields::NONE.encoded_len())
+    }
+
+    /// Writes the appendix of the section with `rows` rows from the slot `first` on. The table then
+    /// drops these texts, so that the ledger need not copy them before a change.
+    pub(crate) fn take_appendix(&mut self, first: u32, rows: usize, out: &mut Vec<u8>) {
         if let Some(chunk) = self.chunks.get_mut(first as usize / N).and_then(Option::take) {
-            (0..rows).for_each(|row| chunk.get(row).encode(&mut bytes));
+            (0..rows).for_each(|row| chunk.copy_entry(row, out));
         }
-        bytes
     }
 
     /// Drops the texts of the chunk with this slot.

@@ -9,6 +9,7 @@ use sluice_protocol::text::TextFields;
 
 use super::*;
 use crate::ledger_support::commands::texts_batch;
+use crate::ledger_support::{load, sections};
 
 const GUEST: u64 = 6;
 const ADA: u64 = 7;
@@ -77,6 +78,34 @@ fn an_old_tab_buys_its_own_goods_once_and_both_answers_last_for_the_return_perio
     let socks = shop.cart(ADA, SOCKS).unwrap();
     assert_eq!(shop.settle(socks, "c"), "sold");
     assert_eq!([shop.settle(small, "a"), shop.settle(large, "b")], ["evicted"; 2]);
+}
+
+#[test]
+fn a_cart_is_a_record_but_has_no_row_until_it_changes_or_its_order_is_folded() {
+    let sizes = |shop: &Shop| (shop.0.ledger.totals().records, shop.0.ledger.lookup_rows());
+    let [mut paid, mut released] = [(); 2].map(|()| Shop::selling(|_| ()));
+    let (records, rows) = sizes(&paid);
+    let reference = paid.cart(ADA, SMALL).unwrap();
+    assert_eq!(paid.settle(reference, "a"), "sold");
+    assert_eq!(sizes(&paid), (records + 2, rows + 1));
+    paid.go_to(48);
+    assert!(sizes(&paid).1 > rows + 1);
+
+    released.cart(ADA, SMALL).unwrap();
+    released.cart(ADA, 0).unwrap_err();
+    assert_eq!(sizes(&released), (records + 2, rows + 2));
+}
+
+#[test]
+fn an_image_has_the_times_of_its_carts_exactly_once() {
+    let mut shop = Shop::selling(|_| ());
+    shop.cart(ADA, SMALL).unwrap();
+    let image = sections(&mut shop.0.ledger);
+    let at = image.iter().position(|section| section[1] == 17).unwrap();
+    for copies in 0..3 {
+        let changed = [&image[..at], &vec![image[at].clone(); copies], &image[at + 1..]].concat();
+        assert_eq!(load(&changed, 1).is_ok(), copies == 1);
+    }
 }
 
 #[test]
