@@ -29,9 +29,9 @@ use crate::failpoint::{self, Point};
 use crate::file_system::DiskPath;
 use crate::files::sync_dir;
 
-/// The files are synced after this many bytes. A single sync of a gigabyte would delay the syncs of
-/// the log.
-const SYNC_EVERY: u64 = 4 << 20;
+/// The files are synced after this many bytes. All members do so at the same event, and the syncs
+/// of their logs wait for it.
+const SYNC_EVERY: u64 = 1 << 20;
 
 /// Statistics of the writes since the last call of [`EventStore::take_write_stats`].
 #[derive(Debug, Default)]

@@ -1,5 +1,5 @@
-//! Writes with `O_DIRECT`. Nobody reads the log while a node runs, and the page cache would spend
-//! more processor time on it than the disk's driver does.
+//! Writes with `O_DIRECT`. The log and the snapshots are rarely read while a node runs, and the
+//! page cache would spend more processor time on them than the disk's driver does.
 
 use std::fs::File;
 use std::io;

@@ -3,7 +3,7 @@
 //!
 //! Deliberately not here: the names of the files, and the choice between them.
 
-use std::io::{self, BufWriter, Write};
+use std::io;
 use std::ops::Range;
 
 use sluice_core::replica::disk::{Membership, SnapshotMeta};
@@ -18,6 +18,10 @@ use crate::file_system::{DiskPath, FileHandle, OpenMode, SyncScope};
 /// The file is synced each time this many bytes have been written. A single sync of a gigabyte at
 /// the end would delay the syncs of the log.
 pub(super) const SYNC_INTERVAL_BYTES: u64 = 4 << 20;
+
+/// The length of each write but the last. Whole pages can bypass the page cache, which would take
+/// new memory for the whole file. A sync of the log may have to wait for one such write.
+const BLOCK_LEN: usize = 256 << 10;
 
 const MAGIC: [u8; 8] = *b"SLUICESN";
 
@@ -84,42 +88,37 @@ pub(super) const HEADER_LEN_MAX: usize = size_of::<SnapshotHeader>()
     + 8 * (6 * MEMBERS_OF_KIND_MAX as usize + REMOVED_MAX as usize)
     + CRC_LEN;
 
-/// Writes to the end of a file.
-struct FileAppender {
-    file: FileHandle,
-    len: u64,
-}
-
-impl Write for FileAppender {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.file.write_all_at(bytes, self.len)?;
-        self.len += bytes.len() as u64;
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 /// Counts and checksums the written bytes, and syncs the file regularly.
 struct SnapshotWriter {
-    out: BufWriter<FileAppender>,
+    file: FileHandle,
+    /// The last bytes, which are not in the file yet.
+    block: Vec<u8>,
     crc: crc32fast::Hasher,
     len: u64,
-    synced_len: u64,
 }
 
 impl SnapshotWriter {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+    fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         self.crc.update(bytes);
-        self.len += bytes.len() as u64;
-        self.out.write_all(bytes)?;
-        if self.len - self.synced_len >= SYNC_INTERVAL_BYTES {
-            self.synced_len = self.len;
-            self.out.flush()?;
-            self.out.get_ref().file.sync(SyncScope::Data)?;
+        while let Some(part) = bytes.split_off(..BLOCK_LEN - self.block.len()) {
+            self.buffer(part);
+            self.flush()?;
+            if self.len.is_multiple_of(SYNC_INTERVAL_BYTES) {
+                self.file.sync(SyncScope::Data)?;
+            }
         }
+        self.buffer(bytes);
+        Ok(())
+    }
+
+    fn buffer(&mut self, bytes: &[u8]) {
+        self.block.extend_from_slice(bytes);
+        self.len += bytes.len() as u64;
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.write_all_at(&self.block, self.len - self.block.len() as u64)?;
+        self.block.clear();
         Ok(())
     }
 }
@@ -133,17 +132,12 @@ pub(super) fn write_file(
     sections: impl Iterator<Item = Vec<u8>>,
     progress: impl FnMut(u64),
 ) -> io::Result<u64> {
-    let out = BufWriter::new(FileAppender { file: path.open(OpenMode::Truncate)?, len: 0 });
-    let mut writer = SnapshotWriter { out, crc: crc32fast::Hasher::new(), len: 0, synced_len: 0 };
-    let result = writer
-        .write(&header(cluster, meta))
-        .and_then(|()| write_sections(&mut writer, sections, progress));
-    if result.is_err() {
-        // Discard the buffered bytes. Otherwise `BufWriter` would write them when it is dropped,
-        // although an earlier write has failed.
-        let _ = writer.out.into_parts();
-    }
-    result
+    let mut file = path.open(OpenMode::Truncate)?;
+    file.bypass_cache();
+    let mut writer =
+        SnapshotWriter { file, block: Vec::new(), crc: crc32fast::Hasher::new(), len: 0 };
+    writer.write(&header(cluster, meta))?;
+    write_sections(&mut writer, sections, progress)
 }
 
 /// Writes the sections and the trailer, and syncs the file. Returns the length of the file.
@@ -160,7 +154,7 @@ fn write_sections(
         writer.write(SectionHeader { len: U32::new(len), crc: U32::new(crc) }.as_bytes())?;
         // If a test kills the process at this fail point, half of the section is written first.
         failpoint::check_with(Point::SnapshotSection, || {
-            drop(writer.write(&section[..section.len() / 2]).and_then(|()| writer.out.flush()));
+            drop(writer.write(&section[..section.len() / 2]).and_then(|()| writer.flush()));
         })?;
         writer.write(&section)?;
         count = count.checked_add(1).expect("a snapshot has fewer than 2^32 sections");
@@ -176,9 +170,9 @@ fn write_sections(
     writer.write(&trailer.as_bytes()[..size_of::<SnapshotTrailer>() - CRC_LEN])?;
     let crc = writer.crc.clone().finalize();
     writer.write(&crc.to_le_bytes())?;
-    writer.out.flush()?;
+    writer.flush()?;
     failpoint::check(Point::SnapshotSync)?;
-    writer.out.get_ref().file.sync(SyncScope::All)?;
+    writer.file.sync(SyncScope::All)?;
     Ok(writer.len)
 }
 

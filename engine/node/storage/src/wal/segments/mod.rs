@@ -132,7 +132,7 @@ impl SegmentStore {
             temp_dir.remove_dir().map_err(io)?;
         }
         temp_dir.create_dir().map_err(io)?;
-        segment_file::create(&temp_dir, 1, salt, options, || ())?;
+        segment_file::create(&temp_dir, 1, salt, options, |_, _| ())?;
         failpoint::reach(Point::CreateLog);
         failpoint::check(Point::CreateLogRename).map_err(io)?;
         temp_dir.rename_to(&dir).map_err(io)?;
@@ -277,10 +277,7 @@ impl SegmentStore {
             .measure(|| write_durably(&current.file, buffer, *offset, points, buffer.len() / 2))
             .map_err(|e| StoreError::from_io(&current.path, "writing and syncing the log", e))?;
         self.offset += self.buffer.len() as u64;
-        // Three quarters of the segment are used, so the next one will soon be needed.
-        if self.offset > self.current.len / 4 * 3 {
-            self.allocator.mark_urgent();
-        }
+        self.allocator.keep_up_with(self.offset, self.current.len);
         self.segments.back_mut().expect("the list contains the current segment").add(entries);
         let last_term = entries.last().map_or(self.common.mark.term, |entry| entry.term);
         self.common.mark = sync_mark(&self.state, last_term, self.last_crc);

@@ -3,14 +3,14 @@
 //! a long time, and the log must not wait for them.
 //!
 //! Writing the zeros can delay the syncs of the log, because both use the same disk. So the thread
-//! pauses after each of its syncs. It stops pausing when the log is about to need the segment.
+//! spreads them over the time in which the log fills three quarters of its present segment.
 //!
 //! Deliberately not here: the decision which segments are created or removed.
 
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
@@ -20,8 +20,12 @@ use super::SegmentOptions;
 use super::segment_file::{self, LogSegment};
 use crate::file_system::DiskPath;
 
-/// The pause after each sync of zeros while the segment is not urgent.
-const FILL_PAUSE: Duration = Duration::from_millis(1);
+/// While the thread is ahead of the log, it pauses after each sync of zeros: one millisecond for
+/// each this many bytes of the segment. So the short segments of a new log are soon ready.
+const SEGMENT_BYTES_PER_PAUSE_MS: u64 = 4 << 20;
+
+/// A share of a segment is a number of this many parts.
+const WHOLE_SHARE: u64 = 1024;
 
 #[derive(Debug)]
 enum AllocatorJob {
@@ -41,8 +45,8 @@ pub(super) struct SegmentAllocator {
     jobs: Option<Sender<AllocatorJob>>,
     allocated: Receiver<Result<LogSegment, StoreError>>,
     thread: Option<JoinHandle<()>>,
-    /// Whether the thread must create the requested segment without pauses.
-    is_urgent: Arc<AtomicBool>,
+    /// The thread does not pause before it has written this share of the requested segment.
+    due_share: Arc<AtomicU64>,
     /// Runs each job at once if there is no thread.
     inline_worker: Option<AllocatorWorker>,
 }
@@ -54,7 +58,7 @@ struct AllocatorWorker {
     salt: u64,
     options: SegmentOptions,
     allocated: Sender<Result<LogSegment, StoreError>>,
-    is_urgent: Arc<AtomicBool>,
+    due_share: Arc<AtomicU64>,
     /// Segments that could not be removed yet, oldest first.
     to_remove: VecDeque<u64>,
 }
@@ -68,13 +72,13 @@ impl SegmentAllocator {
     ) -> Result<Self, StoreError> {
         let (segment_sender, allocated) = channel();
         let dir = dir.clone();
-        let is_urgent = Arc::<AtomicBool>::default();
+        let due_share = Arc::<AtomicU64>::default();
         let mut worker = AllocatorWorker {
             dir: dir.clone(),
             salt,
             options,
             allocated: segment_sender,
-            is_urgent: Arc::clone(&is_urgent),
+            due_share: Arc::clone(&due_share),
             to_remove: VecDeque::new(),
         };
         if !options.uses_thread {
@@ -83,7 +87,7 @@ impl SegmentAllocator {
                 jobs: None,
                 allocated,
                 thread: None,
-                is_urgent,
+                due_share,
                 inline_worker: Some(worker),
             });
         }
@@ -96,18 +100,24 @@ impl SegmentAllocator {
             })?;
         let jobs = Some(jobs);
         let thread = Some(thread);
-        Ok(Self { dir, jobs, allocated, thread, is_urgent, inline_worker: None })
+        Ok(Self { dir, jobs, allocated, thread, due_share, inline_worker: None })
     }
 
     /// Requests the creation of the segment with this number.
     pub(super) fn allocate(&mut self, number: u64) -> Result<(), StoreError> {
-        self.is_urgent.store(self.inline_worker.is_some(), Ordering::Relaxed);
+        let share = if self.inline_worker.is_some() { WHOLE_SHARE } else { 0 };
+        self.due_share.store(share, Ordering::Relaxed);
         self.send(AllocatorJob::Allocate(number))
     }
 
+    /// Tells the thread that the log has used this many of the `len` bytes in its segment.
+    pub(super) fn keep_up_with(&self, used: u64, len: u64) {
+        self.due_share.store(used * WHOLE_SHARE / (len / 4 * 3), Ordering::Relaxed);
+    }
+
     /// Tells the thread to finish the requested segment without further pauses.
-    pub(super) fn mark_urgent(&self) {
-        self.is_urgent.store(true, Ordering::Relaxed);
+    fn mark_urgent(&self) {
+        self.due_share.store(WHOLE_SHARE, Ordering::Relaxed);
     }
 
     /// Requests the removal of segments, oldest first.
@@ -166,9 +176,9 @@ impl AllocatorWorker {
     fn run(&mut self, job: AllocatorJob) {
         match job {
             AllocatorJob::Allocate(number) => {
-                let pause = || {
-                    if !self.is_urgent.load(Ordering::Relaxed) {
-                        std::thread::sleep(FILL_PAUSE);
+                let pause = |written: u64, len: u64| {
+                    if written * WHOLE_SHARE / len >= self.due_share.load(Ordering::Relaxed) {
+                        std::thread::sleep(Duration::from_millis(len / SEGMENT_BYTES_PER_PAUSE_MS));
                     }
                 };
                 let segment =

@@ -81,13 +81,13 @@ fn segment_len(number: u64, free: u64, options: SegmentOptions) -> u64 {
 
 /// Creates an empty segment. The file and its directory entry are durable when this function
 /// returns. A crash can leave a file with a temporary name. `pause` is called after each sync of
-/// zeros.
+/// zeros, with the written bytes and the length of the segment.
 pub(super) fn create(
     dir: &DiskPath,
     number: u64,
     salt: u64,
     options: SegmentOptions,
-    pause: impl Fn(),
+    pause: impl Fn(u64, u64),
 ) -> Result<LogSegment, StoreError> {
     let path = path_of(dir, number);
     let temp_path = path.with_extension(TEMP_EXTENSION);
@@ -103,7 +103,7 @@ pub(super) fn create(
             if !is_direct {
                 file.sync(SyncScope::Data).map_err(io)?;
             }
-            pause();
+            pause(at, len);
         }
         file.write_all_at(&bytes[..bytes.len().min((len - at) as usize)], at).map_err(io)?;
         bytes[..HEADER_LEN].fill(0);
@@ -234,7 +234,7 @@ mod tests {
     fn the_first_page_matches_the_documentation() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DiskPath::from(temp.path());
-        let segment = create(&dir, 1, 0x5a17, OPTIONS, || ()).unwrap();
+        let segment = create(&dir, 1, 0x5a17, OPTIONS, |_, _| ()).unwrap();
         assert_eq!(segment.path.name(), "0000000000000001.segment");
         let mut expected = b"SLSEGM\x01\0".to_vec();
         for number in [1_u64, 0x5a17, 4 << 20] {
@@ -262,7 +262,7 @@ mod tests {
     fn every_changed_byte_of_the_first_page_is_detected() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DiskPath::from(temp.path());
-        let segment = create(&dir, 1, 7, OPTIONS, || ()).unwrap();
+        let segment = create(&dir, 1, 7, OPTIONS, |_, _| ()).unwrap();
         let (_, bytes, _) = read(&dir, 1, None, OPTIONS).unwrap();
         for at in (0..HEADER_LEN + 8).chain([PAGE_LEN - 1]) {
             segment.file.write_all_at(&[bytes[at] ^ 1 << (at % 8)], at as u64).unwrap();
@@ -278,7 +278,7 @@ mod tests {
     fn incomplete_segments_are_removed_and_unknown_files_kept() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DiskPath::from(temp.path());
-        create(&dir, 1, 7, OPTIONS, || ()).unwrap();
+        create(&dir, 1, 7, OPTIONS, |_, _| ()).unwrap();
         fs::write(temp.path().join("0000000000000002.tmp"), b"half").unwrap();
         assert_eq!(list(&dir).unwrap(), [1]);
         assert!(!temp.path().join("0000000000000002.tmp").exists());
