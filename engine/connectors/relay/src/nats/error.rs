@@ -173,7 +173,8 @@ fn publish_error_text(error: &PublishError) -> String {
     match error.kind() {
         PublishErrorKind::WrongLastSequence | PublishErrorKind::WrongLastMessageId => {
             "another message came between those of this relay: another relay or another publisher is writing \
-            to the stream, or the stream was created again"
+            to the stream, or the stream was created again, or NATS has stored an attempt \
+            after its timeout"
                 .to_owned()
         }
         PublishErrorKind::StreamNotFound => {

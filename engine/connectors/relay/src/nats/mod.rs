@@ -39,6 +39,7 @@
 //! - `watch`: notices that the stream was deleted or changed
 //! - `publish_queue`: the messages that are not stored yet
 //! - `publisher`: stores one message or one batch. `fast_batch`: a batch without a pause.
+//! - `batch_trial`: chooses the faster kind of batch
 //! - `encoding`: subjects, headers and payloads
 //! - `history`: reads the newest messages back
 //! - `error`: the errors
@@ -47,6 +48,7 @@
 //! Deliberately not here: changes to the configuration of an existing stream. The operator decides
 //! them.
 
+mod batch_trial;
 mod connection;
 mod encoding;
 mod error;

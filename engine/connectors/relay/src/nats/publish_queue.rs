@@ -6,6 +6,7 @@ use std::fmt;
 use std::future::pending;
 use std::pin::Pin;
 
+use super::batch_trial::{BatchChoice, TRIAL_MESSAGES};
 use super::error::NatsError;
 use super::fast_batch::{FastBatch, IN_FLIGHT_MAX};
 use super::publisher::{Publisher, StoreOutcome};
@@ -88,8 +89,17 @@ impl PublishQueue {
     fn start(&mut self) -> (usize, StoreFuture) {
         let mut publisher = self.publisher.take().expect("no call is in flight");
         let is_fast = self.allows_fast_batches && self.singles == 0 && self.len() > 1;
-        if publisher.fast_batch.is_some() || is_fast && publisher.may_start_fast_batch() {
+        if publisher.fast_batch.is_some() {
             return self.start_fast(publisher);
+        }
+        if is_fast && publisher.may_start_fast_batch() {
+            match publisher.batch_choice() {
+                BatchChoice::Atomic => {}
+                BatchChoice::TryFast | BatchChoice::TryAtomic if self.len() >= TRIAL_MESSAGES => {
+                    return self.start_timed(publisher);
+                }
+                _ => return self.start_fast(publisher),
+            }
         }
         let is_batch = self.allows_batches && self.singles == 0;
         let count = self.len().min(if is_batch { BATCH_MAX } else { SINGLES_MAX });
@@ -105,13 +115,22 @@ impl PublishQueue {
         (count, Box::pin(call))
     }
 
-    /// The batch stays open for as long as further messages wait.
+    fn start_timed(&self, mut publisher: Publisher) -> (usize, StoreFuture) {
+        let messages: Vec<RelayEntry> = self.messages.range(..TRIAL_MESSAGES).cloned().collect();
+        let call = async move {
+            let outcome = publisher.store_timed(&messages).await;
+            (publisher, outcome)
+        };
+        (TRIAL_MESSAGES, Box::pin(call))
+    }
+
+    /// The batch stays open for as long as further messages wait, or until the next trial.
     fn start_fast(&self, mut publisher: Publisher) -> (usize, StoreFuture) {
         let batch = publisher.fast_batch.as_ref();
         let sent = batch.map_or(0, FastBatch::in_flight);
         let is_ending = batch.is_some_and(|batch| batch.has_last_message);
         let count = if is_ending { sent } else { self.len().min(IN_FLIGHT_MAX) };
-        let is_end = count == self.len();
+        let is_end = count == self.len() || publisher.batch_choice() != BatchChoice::Fast;
         let messages: Vec<RelayEntry> = self.messages.range(sent..count).cloned().collect();
         let call = async move {
             let outcome = publisher.store_fast(&messages, is_end).await;

@@ -13,6 +13,7 @@ use async_nats::jetstream::publish::PublishAck;
 use async_nats::jetstream::{self, Context, ErrorCode};
 use tokio::time::{Instant, timeout};
 
+use super::batch_trial::{BatchChoice, BatchTrial};
 use super::connection::REQUEST_TIMEOUT;
 use super::error::NatsError;
 use super::fast_batch::{FastBatch, FastProgress};
@@ -54,6 +55,7 @@ pub(super) struct Publisher {
     /// No fast batch starts before this time.
     fast_from: Instant,
     pub(super) fast_batch: Option<FastBatch>,
+    trial: BatchTrial,
 }
 
 impl Publisher {
@@ -65,6 +67,7 @@ impl Publisher {
             duplicate_window: end.duplicate_window,
             fast_from: Instant::now(),
             fast_batch: None,
+            trial: BatchTrial::new(end.allows_batches, Instant::now()),
         };
         if end.may_remember_deleted {
             publisher.outlast_remembered_ids();
@@ -76,6 +79,34 @@ impl Publisher {
         self.fast_from <= Instant::now()
     }
 
+    pub(super) fn batch_choice(&self) -> BatchChoice {
+        self.trial.choice(Instant::now())
+    }
+
+    /// Stores the messages as the next batch of the trial.
+    pub(super) async fn store_timed(
+        &mut self,
+        messages: &[RelayEntry],
+    ) -> Result<StoreOutcome, NatsError> {
+        let began = Instant::now();
+        if self.trial.choice(began) == BatchChoice::TryAtomic {
+            let outcome = self.store(messages).await?;
+            let is_refused = outcome == StoreOutcome::BatchRefused;
+            self.trial.record(began, if is_refused { REQUEST_TIMEOUT } else { began.elapsed() });
+            return Ok(outcome);
+        }
+        let before = self.last_position;
+        self.store_fast(messages, true).await?;
+        while self.fast_batch.is_some() {
+            self.store_fast(&[], true).await?;
+        }
+        let count = (self.last_position - before) as usize;
+        if count == messages.len() {
+            self.trial.record(began, began.elapsed());
+        }
+        Ok(StoreOutcome::Stored(count))
+    }
+
     /// Appends the messages to the fast batch, and waits until NATS has stored some of those in
     /// flight. `is_end` ends the batch with them, so that NATS reports the rest too.
     pub(super) async fn store_fast(
@@ -83,7 +114,7 @@ impl Publisher {
         messages: &[RelayEntry],
         is_end: bool,
     ) -> Result<StoreOutcome, NatsError> {
-        let sent = timeout(REQUEST_TIMEOUT, self.send_fast(messages, is_end)).await;
+        let sent = timeout(self.trial.fast_timeout(), self.send_fast(messages, is_end)).await;
         let result = sent.unwrap_or_else(|_| Err(PublishErrorKind::TimedOut.into()));
         let count = result.map_err(NatsError::Publish)?;
         self.last_position += count as u64;

@@ -96,13 +96,50 @@ async fn a_relay_continues_after_purges_although_nats_remembers_the_ids() {
 
 /// With NATS 2.14 or later, these messages form fast batches.
 mod thorough {
+    use serde_json::{Value, json};
+    use sluice_relay::nats::{STREAM_DEFAULT, SUBJECT_PREFIX_DEFAULT};
+
     use super::*;
+
+    /// The relay then uses fast batches, however long they take.
+    async fn create_stream_without_atomic_batches(jetstream: &Context) {
+        let subjects = [format!("{SUBJECT_PREFIX_DEFAULT}.>")];
+        let config = json!({ "name": STREAM_DEFAULT, "subjects": subjects, "allow_batched": true });
+        let request = jetstream.request(format!("STREAM.CREATE.{STREAM_DEFAULT}"), &config);
+        let created: Value = request.await.unwrap();
+        assert_eq!(created["config"]["allow_batched"], true, "{created}");
+    }
+
+    /// Which kind wins depends on the disk. Before NATS 2.14, there is nothing to choose.
+    #[tokio::test]
+    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+    async fn both_kinds_of_batches_are_tried_on_a_server_that_syncs_each_write() {
+        let store_dir = tempfile::tempdir().unwrap();
+        let mut nats = NatsServer::start();
+        let has_both = jetstream(&nats).await.client().is_server_compatible(2, 14, 0);
+        if has_both {
+            nats = NatsServer::start_with(&format!(
+                "jetstream {{ store_dir: {:?}, sync_interval: always }}",
+                store_dir.path()
+            ));
+        }
+        let mut destination = destination(&nats);
+        destination.resume().await.unwrap();
+        store(&mut destination, 1..=6_000).await;
+        let messages = messages(&stream(&nats).await).await;
+        assert!(messages.iter().filter_map(sequence_of).eq(1..=6_000));
+        let is_atomic = |index: usize| header(&messages[index], "Nats-Batch-Id").is_some();
+        assert_eq!(!is_atomic(100) && is_atomic(300), has_both);
+    }
 
     #[tokio::test]
     #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
     async fn another_publisher_in_the_middle_of_a_long_queue_causes_no_hole() {
         let nats = NatsServer::start();
         let (jetstream, mut destination) = (jetstream(&nats).await, destination(&nats));
+        if jetstream.client().is_server_compatible(2, 14, 0) {
+            create_stream_without_atomic_batches(&jetstream).await;
+        }
         destination.resume().await.unwrap();
         for sequence in 1..=7_000 {
             destination.publish(&Message::Gap { from: sequence, to: sequence }).await.unwrap();
