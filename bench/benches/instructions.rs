@@ -1,5 +1,6 @@
-//! Counts the instructions of a reservation, and fails if they have grown by more than 10 %. The
-//! count does not depend on the load of the machine, so `.ci/run` can check it.
+//! Counts the instructions of a reservation, and of a held and a refused purchase in a drop. It
+//! fails if they have grown by more than 10 %. The count does not depend on the load of the
+//! machine, so `.ci/run` can check it.
 //!
 //! A request passes through session, frontend, gate, Raft, ledger and events, and its reply is
 //! encoded. The program runs itself under valgrind twice, with two numbers of requests. It
@@ -17,23 +18,75 @@ use sluice_core::published::PublishedState;
 use sluice_core::replica::disk::{HardState, Membership, SnapshotMeta};
 use sluice_core::replica::peer::PeerIdentity;
 use sluice_core::replica::{OutageRules, RecoveredState, Replica, ReplicaActions, ReplicaConfig};
+use sluice_core::request::ReplyItems;
 use sluice_core::session::{ServerInfo, ServerSession, SessionEvent};
 use sluice_core::time::Moment;
-use sluice_protocol::request::{ProductTerms, PutProductItem};
-use sluice_protocol::{ClusterId, FrameKind, NodeId, ProductId};
+use sluice_protocol::cart::{CartItem, CartStamp, cart_order_id};
+use sluice_protocol::drops::{
+    CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, NEVER, OfferTerms, Packed,
+};
+use sluice_protocol::handshake::Hello;
+use sluice_protocol::header::complete_frame;
+use sluice_protocol::operation::Operation;
+use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::ticket::KeySecret;
+use sluice_protocol::{
+    Answer, ClusterId, FrameKind, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX, ProductId,
+    Status, UserKey,
+};
 use sluice_testkit::raw_client::{TERMS, frame, hello, reserve_frame, reserve_item};
 use zerocopy::IntoBytes;
 
-/// Pairs of a number of requests in a frame and the expected instructions for each reservation.
-/// They were measured on x86-64, with Rust 1.95 and the test profile. If a change needs more,
-/// update these numbers, and give the reason in its commit.
-const BASELINES: [(u64, u64); 2] = [(1, 31_998), (1024, 4_526)];
+struct CountedJob {
+    name: &'static str,
+    /// Sends this many requests.
+    run: fn(u64),
+    /// Those of the shorter run. The longer run has twice as many.
+    requests: u64,
+    /// The expected instructions for each request.
+    baseline: u64,
+}
+
+/// The baselines were measured on x86-64, with Rust 1.95 and the test profile. If a change needs
+/// more, update them, and give the reason in its commit.
+const JOBS: [CountedJob; 4] = [
+    CountedJob {
+        name: "a reservation in frames of 1",
+        run: |count| sell(1, count),
+        requests: RESERVATIONS,
+        baseline: 31_998,
+    },
+    CountedJob {
+        name: "a reservation in frames of 1024",
+        run: |count| sell(1024, count),
+        requests: RESERVATIONS,
+        baseline: 4_526,
+    },
+    CountedJob {
+        name: "a held purchase",
+        run: |count| hold_purchases(1 << 20, count),
+        requests: PURCHASES,
+        baseline: 30_000,
+    },
+    CountedJob {
+        name: "a refused purchase",
+        run: |count| hold_purchases(1, count),
+        requests: PURCHASES,
+        baseline: 30_000,
+    },
+];
 
 /// How much the instructions may grow, in percent.
 const GROWTH_PERCENT_MAX: u64 = 10;
 
-/// The number of reservations of the shorter run. The longer run has twice as many.
 const RESERVATIONS: u64 = 4096;
+const PURCHASES: u64 = 1024;
+const PURCHASES_PER_FRAME: u64 = 32;
+const SKU: &str = "SNK-AIR-42";
+
+const TURNS_MAX: usize = 8;
 
 const NOW: Moment = Moment { mono_ms: 1, system_ms: 1_700_000_000_000 };
 
@@ -46,7 +99,7 @@ struct MemoryNode {
 }
 
 impl MemoryNode {
-    fn start() -> Self {
+    fn start(hello: &[u8]) -> Self {
         let (cluster, node, key) = (ClusterId(1), NodeId(1), HashKey::new(1));
         let published = Arc::new(PublishedState::new(node, 100_000, key));
         let membership = Membership { voters: vec![1], ..Membership::default() };
@@ -78,19 +131,41 @@ impl MemoryNode {
             replica: Replica::new(config, recovered, published).expect("the log is empty"),
             actions: ReplicaActions::default(),
         };
-        node.receive(&hello());
+        node.receive(hello);
         node
     }
 
     /// Processes one frame, and encodes its reply.
     fn receive(&mut self, bytes: &[u8]) {
+        self.submit(bytes);
+        self.drive(|_| {});
+    }
+
+    /// The same for a frame whose refusals may need a second turn. Returns its answers.
+    fn call(&mut self, bytes: &[u8]) -> Vec<Answer> {
+        let mut answers = Vec::new();
+        self.submit(bytes);
+        for _ in 0..TURNS_MAX {
+            self.frontend.recheck(NOW);
+            self.drive(|reply| answers = reply.to_rows());
+            if !answers.is_empty() {
+                return answers;
+            }
+        }
+        panic!("the node does not answer");
+    }
+
+    fn submit(&mut self, bytes: &[u8]) {
         self.session.read_buffer().extend_from_slice(bytes);
         let event = self.session.next_event().expect("the frame is valid");
-        if let SessionEvent::Request { correlation, items, .. } = event {
+        if let SessionEvent::Request { correlation, items, texts, .. } = event {
             let operation = items.operation();
             let target = ReplyTarget { connection: 1, correlation, operation, arrived_us: 0 };
-            self.frontend.submit(target, items, 0, NOW);
+            self.frontend.submit_with_texts(target, (items, texts), 0, NOW);
         }
+    }
+
+    fn drive(&mut self, mut visit: impl FnMut(&ReplyItems)) {
         self.frontend.drain_outgoing().for_each(|request| self.replica.submit(request));
         self.replica.drive(NOW, &mut self.actions);
         while let Some((number, _)) = std::mem::take(&mut self.actions.log_steps).pop() {
@@ -101,6 +176,7 @@ impl MemoryNode {
         completed.into_iter().for_each(|request| self.frontend.complete(request));
         for reply in self.frontend.drain_replies() {
             self.session.send_reply(reply.target.operation, reply.target.correlation, &reply.items);
+            visit(&reply.items);
         }
         self.session.mark_written(self.session.outgoing().len());
     }
@@ -108,7 +184,7 @@ impl MemoryNode {
 
 /// Makes this many reservations, each for another user.
 fn sell(frame_len: u64, reservations: u64) {
-    let mut node = MemoryNode::start();
+    let mut node = MemoryNode::start(&hello());
     let terms = ProductTerms { per_user_limit: 1, ..TERMS };
     let product = PutProductItem::new(ProductId(1), Some(1 << 30), terms);
     node.receive(&frame(FrameKind::PutProduct, 1, 1, product.as_bytes()));
@@ -121,12 +197,66 @@ fn sell(frame_len: u64, reservations: u64) {
     assert_eq!(node.replica.totals().held, reservations, "each request has got its unit");
 }
 
-/// Runs [`sell`] under valgrind, and returns the number of instructions.
-fn count_instructions(frame_len: u64, reservations: u64) -> u64 {
+/// Sends this many purchases as `Shop` does, to a drop with this quota and a limit.
+fn hold_purchases(quota: u64, purchases: u64) {
+    let mut node = start_with_drop(quota);
+    let frames: Vec<_> = (0..2 * PURCHASES / PURCHASES_PER_FRAME).map(purchase_frame).collect();
+    let frames = &frames[..(purchases / PURCHASES_PER_FRAME) as usize];
+    for (number, answer) in (0..).zip(frames.iter().flat_map(|frame| node.call(frame))) {
+        let expected = if number < quota { Status::Reserved } else { Status::Insufficient };
+        assert_eq!(answer.status(), Some(expected));
+    }
+    assert_eq!(node.replica.totals().held, purchases.min(quota));
+}
+
+fn start_with_drop(quota: u64) -> MemoryNode {
+    let mut hello = Vec::new();
+    Hello { version_min: 1, version_max: PROTOCOL_VERSION_MAX, name: "shop", credentials: &[] }
+        .encode(&mut hello);
+    let mut node = MemoryNode::start(&frame(FrameKind::Hello, 0, 0, &hello));
+    let mut product = PutProductItem::new(ProductId(0), Some(1 << 30), TERMS).as_bytes().to_vec();
+    TextFields { product: SKU.as_bytes(), ..TextFields::NONE }.encode(&mut product);
+    node.call(&newest_frame(Operation::PutProduct, 1, &product));
+    let terms = DropTerms { limit: 2, ..DropTerms::new(DropCalendar::once(0, NEVER)) };
+    let offers = vec![(SKU.into(), Some(OfferTerms::new(quota)))];
+    let change = DropChange { offers, ..terms.into() }.to_packed();
+    let parts = DropPartItem::split(1, &change);
+    node.call(&newest_frame(Operation::StageDrop, parts.len() as u16, parts.as_bytes()));
+    let name = SaleName::new("air").expect("the name is valid");
+    let commit = CommitDropItem::new(name, 0, 1, change.len(), KeySecret([1; 32]));
+    let answers = node.call(&newest_frame(Operation::CommitDrop, 1, commit.as_bytes()));
+    assert_eq!(answers[0].status(), Some(Status::Done));
+    node
+}
+
+fn purchase_frame(number: u64) -> Vec<u8> {
+    let mut items = Vec::new();
+    let mut texts = Vec::new();
+    for buyer in number * PURCHASES_PER_FRAME..(number + 1) * PURCHASES_PER_FRAME {
+        let order = cart_order_id(&format!("2026-{buyer}"), 1);
+        let email = format!("buyer-{buyer}@example.com");
+        let line =
+            ReserveItem::new(order.id(), ProductId(0), UserKey::from(email.as_str()).id(), 1);
+        items.extend_from_slice(CartItem::new(line, 1, CartStamp::None, 0).as_bytes());
+        let id = order.text().unwrap_or_default().as_bytes();
+        TextFields { product: SKU.as_bytes(), user: email.as_bytes(), id, ..TextFields::NONE }
+            .encode(&mut texts);
+    }
+    newest_frame(Operation::HoldPurchase, PURCHASES_PER_FRAME as u16, &[items, texts].concat())
+}
+
+fn newest_frame(operation: Operation, count: u16, body: &[u8]) -> Vec<u8> {
+    let mut frame = [&[0; HEADER_LEN], body].concat();
+    complete_frame(&mut frame, FrameType::Request(operation), PROTOCOL_VERSION_MAX, count, 0, 1);
+    frame
+}
+
+/// Runs one of the [`JOBS`] under valgrind, and returns the number of instructions.
+fn count_instructions(job: usize, requests: u64) -> u64 {
     let output = Command::new("valgrind")
         .args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"])
         .arg(std::env::current_exe().expect("the program has a path"))
-        .args(["sell", &frame_len.to_string(), &reservations.to_string()])
+        .args(["run", &job.to_string(), &requests.to_string()])
         .output()
         .expect("valgrind is needed: apt-get install valgrind");
     let text = String::from_utf8_lossy(&output.stderr);
@@ -136,19 +266,18 @@ fn count_instructions(frame_len: u64, reservations: u64) -> u64 {
 }
 
 fn main() -> ExitCode {
-    if let [_, command, frame_len, reservations] = &std::env::args().collect::<Vec<_>>()[..]
-        && command == "sell"
+    if let [_, command, job, requests] = &std::env::args().collect::<Vec<_>>()[..]
+        && command == "run"
     {
-        let number = |text: &str| text.parse().expect("the argument is a number");
-        sell(number(frame_len), number(reservations));
+        let number = |text: &str| text.parse::<u64>().expect("the argument is a number");
+        (JOBS[number(job) as usize].run)(number(requests));
         return ExitCode::SUCCESS;
     }
     let mut exit_code = ExitCode::SUCCESS;
-    for (frame_len, baseline) in BASELINES {
-        let [short, long] =
-            [1, 2].map(|factor| count_instructions(frame_len, factor * RESERVATIONS));
-        let count = (long - short) / RESERVATIONS;
-        println!("frames of {frame_len}: {count} instructions a reservation; baseline {baseline}");
+    for (job, CountedJob { name, requests, baseline, .. }) in JOBS.into_iter().enumerate() {
+        let [short, long] = [1, 2].map(|factor| count_instructions(job, factor * requests));
+        let count = (long - short) / requests;
+        println!("{name}: {count} instructions; baseline {baseline}");
         if !cfg!(all(target_arch = "x86_64", debug_assertions)) {
             println!("NOT CHECKED: the baseline is for x86-64 and `cargo test`");
         } else if count * 100 > baseline * (100 + GROWTH_PERCENT_MAX) {

@@ -2,7 +2,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- The Redis libraries of Shop.java. -->
+  <!-- The Redis libraries of the shops in Java. -->
   <groupId>sluice</groupId>
   <artifactId>redis-libraries</artifactId>
   <version>1</version>

@@ -1,5 +1,5 @@
 //! Draws a measurement as an SVG file: latency by percentile at the top, and the rate over time at
-//! the bottom.
+//! the bottom. A comparison is drawn as a bar for each ratio.
 //!
 //! The file contains no scripts and no fonts. Deliberately not here: the measurement itself.
 
@@ -29,18 +29,66 @@ const NINES_MAX: f64 = 5.0;
 /// Number of points of the latency curve for each nine.
 const POINTS_PER_NINE: usize = 20;
 
+/// The bars begin here, and the longest one has this length.
+const BARS_LEFT: f64 = 320.0;
+const BAR_LEN_MAX: f64 = 340.0;
+const BAR_STEP: f64 = 24.0;
+
+/// One row of a comparison. A ratio below 1 means that Sluice is slower.
+pub(crate) struct RatioBar {
+    pub(crate) group: &'static str,
+    pub(crate) label: String,
+    pub(crate) ratio: f64,
+    pub(crate) remark: String,
+}
+
+/// Returns the SVG text of a comparison. Its axis starts at zero, and has a line at 1.
+pub(crate) fn ratios_svg(title: &str, bars: &[RatioBar]) -> String {
+    let unit = BAR_LEN_MAX / bars.iter().map(|bar| bar.ratio).fold(1.0, f64::max);
+    let mut out = String::new();
+    let mut y = 68.0;
+    for group in bars.chunk_by(|one, next| one.group == next.group) {
+        text(&mut out, WIDTH - RIGHT, y, "start", 14, group[0].group);
+        for bar in group {
+            let colour = if bar.ratio < 1.0 { "#e07b00" } else { "#1565c0" };
+            let _ = writeln!(
+                out,
+                "<path d=\"M{BARS_LEFT} {}h{:.1}\" stroke=\"{colour}\" stroke-width=\"16\"/>",
+                y - 4.0,
+                bar.ratio * unit
+            );
+            let after = BARS_LEFT + bar.ratio.max(1.0) * unit + 6.0;
+            text(&mut out, BARS_LEFT - 8.0, y, "end", 13, &bar.label);
+            text(&mut out, after, y, "start", 13, &format!("{:.2} ×", bar.ratio));
+            text(&mut out, RIGHT, y, "end", 12, &bar.remark);
+            y += BAR_STEP;
+        }
+        y += BAR_STEP / 2.0;
+    }
+    let x = BARS_LEFT + unit;
+    let _ = writeln!(out, "<path d=\"M{x:.1} 48V{y}\" stroke=\"#222\"/>");
+    text(&mut out, x - 6.0, y - 4.0, "end", 12, "Sluice is slower");
+    text(&mut out, x + 6.0, y - 4.0, "start", 12, "Sluice is faster");
+    text(&mut out, WIDTH - RIGHT, 28.0, "start", 16, &escape(title));
+    opening(y + BAR_STEP / 2.0) + &out + "</svg>\n"
+}
+
 /// Returns the SVG text of a measurement with this title.
 pub fn svg(title: &str, measured: &Measurement) -> String {
-    let mut out = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" \
-         font-family=\"sans-serif\" \
-         font-size=\"13\">\n<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n"
-    );
+    let mut out = opening(HEIGHT);
     text(&mut out, LEFT, 28.0, "start", 16, &escape(title));
     latency(&mut out, measured);
     rate(&mut out, measured);
     out.push_str("</svg>\n");
     out
+}
+
+fn opening(height: f64) -> String {
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" \
+         font-family=\"sans-serif\" \
+         font-size=\"13\">\n<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n"
+    )
 }
 
 /// Draws the latency on a logarithmic axis over the percentile. The percentile axis is described at

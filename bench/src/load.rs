@@ -72,7 +72,7 @@ pub struct LoadArgs {
 /// The values of `--workload`.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum LoadWorkload {
-    /// New carts of one SKU, under the quota and the limit of a drop
+    /// Holds of one SKU as `Shop` sends them, under the quota and the limit of a drop
     DropCarts,
     /// One product with enough stock for all buyers
     Hot,

@@ -5,11 +5,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The machine on which a measurement ran, and the commit that was measured. It is part of every
 /// report. Values that cannot be determined are `unknown`.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Machine {
     /// The commit that is checked out in the source tree of this program when the report is made.
     /// `-dirty` is added if there are uncommitted changes.

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use sluice_bench::catch_up::CatchUpArgs;
-use sluice_bench::checkouts::CheckoutsArgs;
+use sluice_bench::checkouts::{CheckoutsArgs, RequestCostsArgs};
 use sluice_bench::compare::CompareCommand;
 use sluice_bench::compare::goals::GoalsArgs;
 use sluice_bench::connectors::{
@@ -80,6 +80,8 @@ enum BenchCommand {
     Packages(PackagesArgs),
     /// Compare checkouts on three nodes with those on a Valkey with two replicas
     Checkouts(CheckoutsArgs),
+    /// Measure the processor time and the memory that a request costs one node, and Valkey
+    RequestCosts(RequestCostsArgs),
     /// Measure the fairness and the costs of a waiting room
     #[command(subcommand)]
     Line(LineBenchCommand),
@@ -116,6 +118,7 @@ fn main() -> ExitCode {
         BenchCommand::Compare { command: None, goals } => goals.run(),
         BenchCommand::Packages(args) => args.run(),
         BenchCommand::Checkouts(args) => args.run(),
+        BenchCommand::RequestCosts(args) => args.run(),
         BenchCommand::Line(command) => command.run(),
         BenchCommand::Door { command: Some(command), .. } => command.run(),
         BenchCommand::Door { command: None, crowd } => crowd.run(),

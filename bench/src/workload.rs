@@ -59,7 +59,7 @@ pub enum WorkloadKind {
     SaleLimit,
     /// The same under the quota and the limit of a drop.
     Quota,
-    /// The same, as a new cart with one item.
+    /// The same, as a new purchase with one item.
     DropCarts,
 }
 

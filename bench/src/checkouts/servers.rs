@@ -15,10 +15,11 @@ use crate::error::BenchError;
 use crate::process::ProcessStats;
 use crate::protocol::redis::call;
 use crate::server::cluster::SluiceCluster;
-use crate::server::redis::{RedisDurability, RedisServer};
+use crate::server::redis::{self, RedisDurability, RedisServer};
 
 pub(super) const PRODUCTS: u64 = 10;
-const SCRIPTS: [&str; 2] = [include_str!("reserve.lua"), include_str!("confirm.lua")];
+pub(super) const SCRIPTS: [&str; 3] =
+    [include_str!("reserve.lua"), include_str!("confirm.lua"), include_str!("release.lua")];
 
 /// How many seconds the replicas of Valkey may need to catch up.
 const CATCH_UP_SECONDS: usize = 60;
@@ -29,8 +30,8 @@ pub(super) trait CheckoutServers {
 
     fn processes(&self) -> Vec<ProcessStats>;
 
-    /// Whether exactly this many units are sold, and none is held.
-    fn has_sold(&self, units: u64) -> Result<bool, BenchError>;
+    /// Whether exactly this many units are sold, and none is held. `released` units were given up.
+    fn has_sold(&self, units: u64, released: u64) -> Result<bool, BenchError>;
 }
 
 pub(super) struct SluiceNodes<'a> {
@@ -67,21 +68,8 @@ impl<'a> SluiceNodes<'a> {
         Ok(nodes)
     }
 
-    /// Runs a command of `sluice`, and returns its JSON.
     fn operate(&self, words: &[&str]) -> Result<Value, BenchError> {
-        let mut command = Command::new(self.binary);
-        command.args(words).args(["--json", "--deadline=60s", "--server", &self.cluster.url()]);
-        if let Some(security) = self.security {
-            command.arg("--trust").arg(&security.certificates.ca);
-            command.arg("--token-file").arg(token_file(security, "operate"));
-        }
-        let output = command.output().map_err(BenchError::io("starting sluice"))?;
-        if !output.status.success() {
-            let text = [output.stdout, output.stderr].concat();
-            let cause = String::from_utf8_lossy(&text);
-            return Err(BenchError::Protocol(format!("sluice {}: {cause}", words.join(" "))));
-        }
-        Ok(serde_json::from_slice(&output.stdout).unwrap_or_default())
+        operate(self.binary, &self.cluster.url(), self.security, words)
     }
 }
 
@@ -98,13 +86,13 @@ impl CheckoutServers for SluiceNodes<'_> {
         self.cluster.ids().filter_map(|id| self.cluster.process(id)).collect()
     }
 
-    fn has_sold(&self, units: u64) -> Result<bool, BenchError> {
+    fn has_sold(&self, units: u64, _released: u64) -> Result<bool, BenchError> {
         let mut sold = 0;
         let mut held = 0;
         for product in products() {
             let shown = self.operate(&["product", "show", &product])?;
-            sold += parse_count(shown["sold"].to_string().trim_matches('"'))?;
-            held += parse_count(shown["held"].to_string().trim_matches('"'))?;
+            sold += parse_count(&shown["sold"].to_string())?;
+            held += parse_count(&shown["held"].to_string())?;
         }
         Ok(sold == units && held == 0)
     }
@@ -118,12 +106,7 @@ impl ValkeyNodes {
         security: Option<&ClusterSecurity>,
         quota: u64,
     ) -> Result<Self, BenchError> {
-        let start = |more: &[&str]| {
-            let mut flags = Vec::from_iter(security.into_iter().flat_map(secure_flags));
-            let common = ["--appendfsync", "everysec", "--repl-diskless-sync-delay", "0"];
-            flags.extend(common.iter().chain(more).map(|&word| word.to_owned()));
-            RedisServer::start_with(program, folder, RedisDurability::Always, &flags)
-        };
+        let start = |more: &[&str]| start_valkey(program, folder, security, more);
         let (primary, port, url_start) = if security.is_some() {
             let port = free_address()?.port().to_string();
             (start(&["--tls-port", &port])?, port, "rediss://shop:secret@")
@@ -169,7 +152,7 @@ impl CheckoutServers for ValkeyNodes {
         self.servers.iter().map(RedisServer::process).collect()
     }
 
-    fn has_sold(&self, units: u64) -> Result<bool, BenchError> {
+    fn has_sold(&self, units: u64, released: u64) -> Result<bool, BenchError> {
         self.wait_for_replicas()?;
         for server in &self.servers {
             let mut stream = connect(server.address())?;
@@ -180,12 +163,51 @@ impl CheckoutServers for ValkeyNodes {
             }
             let held = count("ZCARD", "deadlines")?;
             let events = count("XLEN", "events")?;
-            if taken != units || held != 0 || events != 2 * units {
+            if taken != units || held != 0 || events != 2 * (units + released) {
                 return Ok(false);
             }
         }
         Ok(true)
     }
+}
+
+/// Runs a command of `sluice`, and returns its JSON.
+pub(super) fn operate(
+    binary: &Path,
+    url: &str,
+    security: Option<&ClusterSecurity>,
+    words: &[&str],
+) -> Result<Value, BenchError> {
+    let mut command = Command::new(binary);
+    command.args(words).args(["--json", "--deadline=60s", "--server", url]);
+    if let Some(security) = security {
+        command.arg("--trust").arg(&security.certificates.ca);
+        command.arg("--token-file").arg(token_file(security, "operate"));
+    }
+    let output = command.output().map_err(BenchError::io("starting sluice"))?;
+    if !output.status.success() {
+        let text = [output.stdout, output.stderr].concat();
+        let cause = String::from_utf8_lossy(&text);
+        return Err(BenchError::Protocol(format!("sluice {}: {cause}", words.join(" "))));
+    }
+    Ok(serde_json::from_slice(&output.stdout).unwrap_or_default())
+}
+
+pub(super) fn valkey_version(program: &str) -> Result<String, BenchError> {
+    let missing = "cannot start Valkey: install it, or name its program with --valkey";
+    redis::version(program).map_err(|_| BenchError::Usage(missing))
+}
+
+pub(super) fn start_valkey(
+    program: &str,
+    folder: &Path,
+    security: Option<&ClusterSecurity>,
+    more_flags: &[&str],
+) -> Result<RedisServer, BenchError> {
+    let mut flags = Vec::from_iter(security.into_iter().flat_map(secure_flags));
+    let common = ["--appendfsync", "everysec", "--repl-diskless-sync-delay", "0"];
+    flags.extend(common.iter().chain(more_flags).map(|&word| word.to_owned()));
+    RedisServer::start_with(program, folder, RedisDurability::Always, &flags)
 }
 
 fn products() -> impl Iterator<Item = String> {
@@ -211,6 +233,8 @@ fn secure_flags(security: &ClusterSecurity) -> Vec<String> {
     flags
 }
 
-fn parse_count(text: &str) -> Result<u64, BenchError> {
-    text.parse().map_err(|_| BenchError::CheckFailed("a server does not show its stock"))
+pub(super) fn parse_count(text: &str) -> Result<u64, BenchError> {
+    text.trim_matches('"')
+        .parse()
+        .map_err(|_| BenchError::CheckFailed("a server does not show its stock"))
 }

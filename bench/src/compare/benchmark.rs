@@ -54,7 +54,8 @@ pub fn run(
     let script_digest =
         RedisAdapter::prepare(&Workload::new(kind), &mut connect(server.address())?)?;
     let command = [&["EVALSHA", &script_digest, "3"], &KEYS[..], &[RANDOM_BUYER, "1", NOW_MS]];
-    let rate = measure(server.address(), plan, requests, &command.concat())?;
+    let rate =
+        measure(server.address(), plan.connections, plan.frame, requests, &command.concat())?;
     let buyer_count = call(&mut connect(server.address())?, &["SCARD", KEYS[1]])?;
     check_accepted(kind, requests, buyer_count.parse().unwrap_or(0)).map(|()| rate)
 }
@@ -73,7 +74,7 @@ pub fn run_on_sluice(
     let product = workload.products().next().expect("every workload has a product").0.to_string();
     SluiceAdapter::new(workload).prepare(&mut connect(server.address())?)?;
     let command = ["SLUICE.RESERVE", &product, RANDOM_ID, RANDOM_BUYER, "1"];
-    let rate = measure(server.redis_address(), plan, requests, &command)?;
+    let rate = measure(server.redis_address(), plan.connections, plan.frame, requests, &command)?;
     let show = ["SLUICE.PRODUCT", &product, "SHOW", "JSON"];
     let product = call(&mut connect(server.redis_address())?, &show)?;
     let product: Value = serde_json::from_str(&product).unwrap_or_default();
@@ -82,15 +83,16 @@ pub fn run_on_sluice(
 }
 
 /// Runs `redis-benchmark`, which fails if the server answers with an error.
-fn measure(
+pub(crate) fn measure(
     address: SocketAddr,
-    plan: &LoadPlan,
+    connections: usize,
+    pipeline: u32,
     requests: u64,
     command: &[&str],
 ) -> Result<f64, BenchError> {
     let output = Command::new("redis-benchmark")
         .args(["-p", &address.port().to_string(), "--csv", "-r", BUYERS])
-        .args(["-c", &plan.connections.to_string(), "-P", &plan.frame.to_string()])
+        .args(["-c", &connections.to_string(), "-P", &pipeline.to_string()])
         .args(["-n", &requests.to_string()])
         .args(command)
         .output()

@@ -200,7 +200,7 @@ impl SluiceAdapter {
         for planned in (tag..self.next).map(|number| self.workload.reservation(number)) {
             let item = ReserveItem::new(planned.id, ProductId(0), planned.user, 1);
             if self.has_carts() {
-                out.extend_from_slice(CartItem::new(item, 1, CartStamp::Revision(1), 0).as_bytes());
+                out.extend_from_slice(CartItem::new(item, 1, CartStamp::None, 0).as_bytes());
             } else {
                 out.extend_from_slice(item.as_bytes());
             }
@@ -220,7 +220,7 @@ impl SluiceAdapter {
             TextFields { product: sku.as_bytes(), user, id, keys: &keys, ..TextFields::NONE }
                 .encode(out);
         }
-        let operation = if self.has_carts() { Operation::HoldCart } else { Operation::Reserve };
+        let operation = if self.has_carts() { Operation::HoldPurchase } else { Operation::Reserve };
         let kind = FrameType::Request(operation);
         complete_frame(&mut out[start..], kind, self.version(), items as u16, 0, tag);
         SentBurst { tag, items }

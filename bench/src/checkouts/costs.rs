@@ -1,0 +1,203 @@
+//! `sluice-bench request-costs`: how much the processor time and the memory of one server grow for
+//! each request. `redis-benchmark` sends random names in pipelines, each time to a new server.
+
+use std::net::SocketAddr;
+
+use clap::{Args, value_parser};
+use serde::Serialize;
+
+use super::LARGE_QUOTA;
+use super::servers::{SCRIPTS, operate, parse_count, start_valkey, valkey_version};
+use super::side::wait_until_quiet;
+use crate::args::ServerBenchArgs;
+use crate::compare::benchmark;
+use crate::connection::connect;
+use crate::error::BenchError;
+use crate::machine::Machine;
+use crate::measure::median;
+use crate::packages::format_ratio;
+use crate::process::ProcessStats;
+use crate::protocol::redis::call;
+use crate::server::sluice::{SluiceServer, binary, create_data_folder};
+
+const CONNECTIONS: usize = 50;
+const PIPELINE: u32 = 16;
+const SKU: &str = "SNK-AIR-0";
+const ORDER: &str = "2026-__rand_int__";
+const USER: &str = "buyer-__rand_int__@example.com";
+
+/// Measure the processor time and the memory that a request costs one node, and Valkey
+#[derive(Debug, Args)]
+pub struct RequestCostsArgs {
+    /// Measure each request this many times
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u16).range(1..))]
+    rounds: u16,
+    /// Send this many requests each time
+    #[arg(long, value_name = "N", default_value_t = 400_000, value_parser = value_parser!(u64).range(1000..=3_000_000))]
+    requests: u64,
+    /// Compare with this program of Valkey or Redis
+    #[arg(long, value_name = "PROGRAM", default_value = "valkey-server")]
+    valkey: String,
+    #[command(flatten)]
+    server: ServerBenchArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CostedRequest {
+    /// In a drop.
+    Purchase,
+    /// In a sale.
+    Reserve,
+    Valkey,
+}
+
+#[derive(Debug, Serialize)]
+struct RequestCostsReport {
+    machine: Machine,
+    peer: String,
+    purchase: CostRounds,
+    reserve: CostRounds,
+    valkey: CostRounds,
+}
+
+/// Each list has a figure for each round.
+#[derive(Debug, Default, Serialize)]
+struct CostRounds {
+    held_us: Vec<f64>,
+    held_bytes: Vec<f64>,
+    refused_us: Vec<f64>,
+}
+
+struct GrowthPerRequest {
+    cpu_us: f64,
+    bytes: f64,
+}
+
+impl RequestCostsArgs {
+    /// Runs the measurement and prints the report.
+    ///
+    /// # Errors
+    /// If a program cannot be started, or if a server does not hold what it should.
+    pub fn run(&self) -> Result<(), BenchError> {
+        let peer = valkey_version(&self.valkey)?;
+        let requests = [CostedRequest::Purchase, CostedRequest::Reserve, CostedRequest::Valkey];
+        let mut costs = requests.map(|_| CostRounds::default());
+        for round in 1..=self.rounds {
+            eprintln!("round {round} of {}", self.rounds);
+            for (request, costs) in requests.into_iter().zip(&mut costs) {
+                let held = self.measure(request, LARGE_QUOTA)?;
+                costs.held_us.push(held.cpu_us);
+                costs.held_bytes.push(held.bytes);
+            }
+            for (request, costs) in requests.into_iter().zip(&mut costs) {
+                costs.refused_us.push(self.measure(request, 0)?.cpu_us);
+            }
+        }
+        let [purchase, reserve, valkey] = costs;
+        let machine = Machine::here(&self.server.bench.folder);
+        let report = RequestCostsReport { machine, peer, purchase, reserve, valkey };
+        self.server.bench.print_report(&report, format_report);
+        Ok(())
+    }
+
+    fn measure(&self, request: CostedRequest, free: u64) -> Result<GrowthPerRequest, BenchError> {
+        // A node sells one unit before the measurement, because a quota cannot be 0.
+        let units = free + 1;
+        let (growth, held) = match request {
+            CostedRequest::Purchase => self.measure_node(
+                &format!(
+                    "drop = 'costs'\nproducts.{SKU} = {{ stock = {}, quota = {units} }}",
+                    2 * units
+                ),
+                &format!("SLUICE.CART {ORDER} HOLD {USER} ITEM {SKU} 1 ONE_PURCHASE 1"),
+            )?,
+            CostedRequest::Reserve => self.measure_node(
+                &format!("sale = 'costs'\nproducts.{SKU}.stock = {units}"),
+                &format!("SLUICE.RESERVE {SKU} {ORDER} {USER} 1"),
+            )?,
+            CostedRequest::Valkey => self.measure_valkey(free)?,
+        };
+        // A few random names occur twice.
+        if held > free || held < free.min(self.requests) * 99 / 100 {
+            return Err(BenchError::CheckFailed("requests were wrongly held or refused"));
+        }
+        Ok(growth)
+    }
+
+    /// Also returns the held units.
+    fn measure_node(
+        &self,
+        terms: &str,
+        command: &str,
+    ) -> Result<(GrowthPerRequest, u64), BenchError> {
+        let folder = create_data_folder(&self.server.bench.folder)?;
+        let node = SluiceServer::start(folder.path(), &self.server.settings)?;
+        let run = |words: &[&str]| operate(&binary()?, &node.url(), None, words);
+        let file = folder.path().join("terms.toml");
+        std::fs::write(&file, format!("{terms}\nlimit = 2\nopens = '2020-01-01T00:00Z'"))
+            .map_err(BenchError::io("writing a drop's file"))?;
+        run(&["apply", &file.to_string_lossy()])?;
+        let mut stream = connect(node.redis_address())?;
+        for step in ["HOLD", "CONFIRM"] {
+            call(&mut stream, &["SLUICE.CART", "first", step, "ada", "ITEM", SKU, "1", "JSON"])?;
+        }
+        let growth = self.send(node.redis_address(), node.process(), command)?;
+        Ok((growth, parse_count(&run(&["product", "show", SKU])?["held"].to_string())?))
+    }
+
+    fn measure_valkey(&self, free: u64) -> Result<(GrowthPerRequest, u64), BenchError> {
+        let server = start_valkey(&self.valkey, &self.server.bench.folder, None, &[])?;
+        let mut stream = connect(server.address())?;
+        let digest = call(&mut stream, &["SCRIPT", "LOAD", SCRIPTS[0]])?;
+        call(&mut stream, &["SET", &format!("stock:{SKU}"), &free.to_string()])?;
+        let command = format!(
+            "EVALSHA {digest} 5 hold:{ORDER} stock:{SKU} buyers deadlines events \
+             {ORDER} {SKU} {USER} 1800000000000"
+        );
+        let growth = self.send(server.address(), server.process(), &command)?;
+        Ok((growth, parse_count(&call(&mut stream, &["XLEN", "events"])?)?))
+    }
+
+    fn send(
+        &self,
+        address: SocketAddr,
+        server: ProcessStats,
+        command: &str,
+    ) -> Result<GrowthPerRequest, BenchError> {
+        let read = || {
+            wait_until_quiet(&[server]);
+            let used = server.cpu_seconds().zip(server.resident_bytes());
+            used.ok_or(BenchError::CheckFailed("a server has ended"))
+        };
+        let (seconds_before, bytes_before) = read()?;
+        let words = Vec::from_iter(command.split(' '));
+        benchmark::measure(address, CONNECTIONS, PIPELINE, self.requests, &words)?;
+        let (seconds, bytes) = read()?;
+        Ok(GrowthPerRequest {
+            cpu_us: (seconds - seconds_before) * 1e6 / self.requests as f64,
+            bytes: (bytes as f64 - bytes_before as f64) / self.requests as f64,
+        })
+    }
+}
+
+fn format_report(report: &RequestCostsReport) -> String {
+    let RequestCostsReport { machine, peer, purchase, reserve, valkey } = report;
+    let mut lines = vec![machine.summary()];
+    for (name, costs) in [("purchase", purchase), ("reserve", reserve), (peer.as_str(), valkey)] {
+        lines.push(format!(
+            "{name:14} held {:5.1} µs, {:4.0} bytes  refused {:5.1} µs",
+            median(&costs.held_us),
+            median(&costs.held_bytes),
+            median(&costs.refused_us)
+        ));
+    }
+    for (name, above, below) in [
+        ("CPU time, held, reserve ÷ purchase", &reserve.held_us, &purchase.held_us),
+        ("CPU time, refused, reserve ÷ purchase", &reserve.refused_us, &purchase.refused_us),
+        ("memory, purchase ÷ Valkey", &purchase.held_bytes, &valkey.held_bytes),
+    ] {
+        let ratios: Vec<_> = above.iter().zip(below).map(|(above, below)| above / below).collect();
+        lines.push(name.to_owned() + &format_ratio(median(&ratios), &ratios, None));
+    }
+    lines.join("\n")
+}

@@ -1,0 +1,121 @@
+//! The rows of the comparison: who calls, what for, and the goal.
+
+use self::CheckoutJob::{Buy, BuyWithTls, Rush, SoldOut};
+use self::CheckoutRuntime::{Asyncio, Java, Node, Python};
+
+pub(super) const ROWS: [CheckoutPlan; 18] = [
+    row(Rush, Node, 500, Some(2.0)),
+    row(Buy, Node, 500, Some(2.8)),
+    row(Buy, Node, 50, Some(1.5)),
+    row(BuyWithTls, Node, 50, None),
+    row(Buy, Java, 500, Some(1.5)),
+    row(Buy, Java, 50, Some(1.5)),
+    row(Buy, Asyncio, 500, Some(1.5)),
+    row(Buy, Asyncio, 50, Some(1.5)),
+    row(Buy, Python, 16, Some(1.0)),
+    row(Buy, Node, 1, Some(0.45)),
+    row(SoldOut, Node, 500, Some(2.0)),
+    row(SoldOut, Node, 50, Some(1.3)),
+    row(SoldOut, Java, 500, Some(1.5)),
+    row(SoldOut, Java, 50, Some(1.5)),
+    row(SoldOut, Asyncio, 500, Some(1.5)),
+    row(SoldOut, Asyncio, 50, Some(1.5)),
+    row(SoldOut, Python, 16, Some(1.0)),
+    row(SoldOut, Node, 1, None),
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CheckoutJob {
+    Buy,
+    /// With accounts too.
+    BuyWithTls,
+    SoldOut,
+    /// A fixed number of buyers for few units. Every third winner gives up.
+    Rush,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CheckoutRuntime {
+    Node,
+    Java,
+    Asyncio,
+    /// A process for each caller.
+    Python,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CheckoutPlan {
+    pub(super) job: CheckoutJob,
+    runtime: CheckoutRuntime,
+    pub(super) callers: u16,
+    /// The least ratio.
+    pub(super) goal: Option<f64>,
+}
+
+const fn row(
+    job: CheckoutJob,
+    runtime: CheckoutRuntime,
+    callers: u16,
+    goal: Option<f64>,
+) -> CheckoutPlan {
+    CheckoutPlan { job, runtime, callers, goal }
+}
+
+impl CheckoutPlan {
+    pub(super) fn parse(name: &str) -> Result<Self, String> {
+        let found = ROWS.into_iter().find(|plan| plan.name() == name);
+        found.ok_or_else(|| format!("the rows are {}", ROWS.map(Self::name).join(", ")))
+    }
+
+    pub(super) fn name(self) -> String {
+        let ending = match self.job {
+            Buy => "",
+            BuyWithTls => "-tls",
+            SoldOut => "-sold-out",
+            Rush => "-rush",
+        };
+        format!("{}-{}{ending}", self.runtime_name().to_lowercase(), self.callers)
+    }
+
+    /// Describes the shop for a chart.
+    pub(super) fn label(self) -> String {
+        let callers = match self.callers {
+            1 => "caller",
+            _ if self.runtime == Python => "processes",
+            _ if self.job == BuyWithTls => "callers with TLS",
+            _ => "callers",
+        };
+        format!("{}, {} {callers}", self.runtime_name(), self.callers)
+    }
+
+    pub(super) fn program(self) -> String {
+        format!("checkouts-{}", self.runtime_name().to_lowercase())
+    }
+
+    pub(super) fn processes(self) -> u16 {
+        if self.runtime == Python { self.callers } else { 1 }
+    }
+
+    /// What the callers of the program can be.
+    pub(super) fn forms(self) -> &'static [&'static str] {
+        match self.runtime {
+            Node | Asyncio => &["tasks"],
+            Java => &["threads", "futures"],
+            Python => &["processes"],
+        }
+    }
+
+    /// How often each form is warmed up. The compiler of a JVM needs many seconds.
+    pub(super) fn warm_ups(self) -> usize {
+        if self.runtime == Java { 4 } else { 1 }
+    }
+
+    fn runtime_name(self) -> &'static str {
+        match self.runtime {
+            Node => "Node",
+            Java => "Java",
+            Asyncio => "asyncio",
+            Python => "Python",
+        }
+    }
+}
