@@ -52,6 +52,8 @@ impl Default for AnswerCounts {
 impl AnswerCounts {
     /// Counts `n` answers with the same status to requests of `kind`.
     pub fn add(&self, kind: Operation, status: Status, n: u64) {
+        // The same reads of a shop keep their label when its client learns about deals.
+        let kind = if kind == Operation::QueryDeal { Operation::QueryAvailability } else { kind };
         self.cells[kind as usize * STATUS_COLUMNS + status as usize].fetch_add(n, Relaxed);
     }
 
