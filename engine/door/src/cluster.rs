@@ -80,7 +80,7 @@ async fn read_room(door: &Door, room: &Room) {
     if report != *last_report && !(is_away && was_away) {
         match &read {
             Ok(RoomFacts::Line(_) | RoomFacts::Ended(_)) if missing.is_none() => {
-                tracing::info!("{report}")
+                tracing::info!("{report}");
             }
             _ => tracing::warn!("{report}"),
         }

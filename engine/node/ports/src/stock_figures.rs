@@ -38,6 +38,7 @@ pub trait ReplicaStock: Send + Sync {
 
 /// What a node knows about a product.
 #[derive(Clone, Copy, Debug)]
+#[allow(clippy::large_enum_variant, reason = "the large one is the usual one")]
 pub(crate) enum StockFigure {
     Whole(ProductAvailability),
     /// The cluster of this front node runs a release without drops.

@@ -247,7 +247,7 @@ fn a_date_with_one_meaning_is_read_and_each_refusal_names_its_cause() {
 fn a_plan_adds_up_stores_and_summarises_unclear_rows() {
     let shop = TestShop::start();
     let rows = Vec::from_iter((0..1000).map(|nth| format!(",1,1\nB{nth},x{nth},1\n"))).concat();
-    shop.write("stock.csv", &format!("SKU,North,South\nKITE,3,5\n{rows}"));
+    shop.write("stock.csv", format!("SKU,North,South\nKITE,3,5\n{rows}"));
     let table = "path = 'stock.csv'\nskip_unclear = true\ncount_column = ['North', 'South']";
     let plan = apply(&shop, &format!("{LIVE}[stock_file]\n{table}"), "", "applied");
     assert_eq!(free(&shop, "KITE"), 8);
