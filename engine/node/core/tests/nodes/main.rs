@@ -13,6 +13,7 @@ mod access;
 mod baskets;
 mod carts;
 mod clocks;
+mod deals;
 mod digests;
 mod drops;
 mod follower_reads;
