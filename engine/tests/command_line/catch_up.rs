@@ -18,6 +18,7 @@ with_each_store! {
     a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup,
     baskets_returns_counts_and_products_from_after_the_backup_come_back two_of_mariadb,
     the_limit_of_a_card_and_a_forgotten_customer_come_back two_of_mariadb,
+    a_cart_keeps_its_turn_and_its_deal,
 }
 
 with_each_store! {
@@ -195,6 +196,36 @@ fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
     let line = format!("reserve PHONE --user bob {CARD} --json --server {}", drill.node.url);
     let (exit, text) = run_sluice_text(&line.split(' ').collect::<Vec<_>>());
     assert!(exit == 1 && text.contains(r#""key_kind":"card""#), "{text}");
+    drill.start_sink();
+    drill.assert_equal();
+}
+
+fn a_cart_keeps_its_turn_and_its_deal(store: &OrderStore) {
+    let mut drill = DisasterDrill::start(store, 9);
+    let file = "drop = 'air'\nopens = '2026-01-01T00:00Z'\nusual_orders = true\n\
+        products.PHONE = { quota = 4, limit = 3 }\n\
+        waiting_room = { wave = '500ms', ticket_time = '1h', turn = '1h' }";
+    std::fs::write(drill.path("air.toml"), file).unwrap();
+    drill.ok(&format!("apply {} --yes", drill.path("air.toml").display()));
+    drill.back_up();
+    let text = |line: &str, field: &str| drill.ok(line)[field].as_str().unwrap().to_owned();
+    let place = text("line join air --user ann", "place");
+    let ticket = text(&format!("line claim air --user ann --place {place} --wait"), "ticket");
+    let hold = |cart: &str| format!("cart hold {cart} --user ann --one-purchase --deal PHONE");
+    drill.ok(&hold(&format!("A PHONE --ticket {ticket}")));
+    drill.ok("cart hold B PHONE --user bob --one-purchase");
+    drill.drain_and_stop_sink();
+    drill.destroy_and_restore();
+
+    let report = drill.catch_up();
+    assert!(report["taken_over"] == 2 && report["catalogue"] == "restored", "{report}");
+    drill.ok("resume --accept-risk");
+    assert_eq!(drill.ok("line turn air --user ann")["stage"], "shopping");
+    assert_eq!(drill.ok(&hold("A PHONE=2"))["items"][0]["drop"], "air");
+    let second_cart = hold(&format!("C PHONE --ticket {ticket}"));
+    assert_eq!(drill.node.outcome(&second_cart), (1, "bad_ticket".into()));
+    assert!(drill.ok("cart show B")["items"][0]["drop"].is_null());
+    assert_eq!(drill.ok("product show PHONE")["deal"]["left"], 2);
     drill.start_sink();
     drill.assert_equal();
 }

@@ -50,8 +50,11 @@ async fn deals_leave_ordinary_buyers_alone_keep_their_promises_and_stay_ended() 
 #[tokio::test]
 async fn each_check_notices_a_mistake() {
     let with_capacity = |file: &str| {
-        file.replace("quota = 8", "capacities.ANY = 8\neach_product.quota = 8")
-            .replace("{}", "{ contains = { ANY = 1 } }")
+        file.replace(
+            "quota = 8",
+            "capacities.ANY = { stock = 8, quota = 8 }\neach_product.quota = 8",
+        )
+        .replace("{}", "{ contains = { ANY = 1 } }")
     };
     let without_usual_orders = |file: &str| file.replace("usual_orders = true", "");
     let without_keeping = |file: &str| file.replace("keep_back = true", "");

@@ -218,9 +218,15 @@ impl EverydayShop {
             let kept = self.kept_units(nth, is_deal_time).await;
             let twin = &self.twin.client;
             assert!(kept == 0 || twin.write_off(product, kept).await.unwrap().report().is_success);
-            let visit =
-                async |client| (read_page(client, product).await, buy(client, &cart, pays).await);
-            let (own, of_twin) = (visit(&self.server.client).await, visit(twin).await);
+            // Kept units count as held, because they can become free again.
+            let visit = async |client, lacking: u64| {
+                let page = read_page(client, product, lacking).await;
+                let mut answer = buy(client, &cart, pays).await;
+                answer.held = answer.held.map(|held| held + lacking);
+                (page, answer)
+            };
+            let own = visit(&self.server.client, 0).await;
+            let of_twin = visit(twin, kept.into()).await;
             assert!(kept == 0 || twin.restock(product, kept).await.unwrap().report().is_success);
 
             let time = if is_deal_time { "during a deal" } else { "outside" };
@@ -259,9 +265,10 @@ async fn buy(client: &Client, cart: &Cart, pays: bool) -> Report {
     held.report()
 }
 
-async fn read_page(client: &Client, product: &str) -> Value {
+async fn read_page(client: &Client, product: &str, further_held: u64) -> Value {
     let mut found = client.availability(&[product.into()]).await.unwrap()[0].unwrap();
     found.deal = None;
+    found.held += further_held;
     json!(AvailableJson::from(&found))
 }
 
@@ -271,11 +278,12 @@ async fn read_results(client: &Client, drop: &str, slot_ms: u64) -> Option<Strin
     Some(format!("{results:?}"))
 }
 
-/// A refusal may name the kept units as its cause, where the twin names the stock.
+/// A refusal may name the kept units as its cause, where the twin names the stock. These can also
+/// become free when the hold of another size ends.
 fn comparable(mut answer: Report, has_kept_units: bool) -> Report {
     if has_kept_units && answer.status == ReportStatus::Insufficient {
         answer.failed_items.iter_mut().flatten().for_each(|item| item.binds = None);
-        (answer.message, answer.detail) = (None, None);
+        (answer.message, answer.detail, answer.earliest_return_ms) = (None, None, None);
     }
     Report { sequence: None, reference: None, ..answer }
 }
