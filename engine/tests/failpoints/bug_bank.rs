@@ -104,7 +104,13 @@ const BANK: &[(&str, BugCheck)] = &[
         Test("comparison", "drops::found_bugs::a_command_that_removes_an_overdue_drop_is_done"),
     ),
     ("quota_ignores_holds", Simulator),
-    ("shared_quota_per_item", Test("comparison", DEALS)),
+    (
+        "shared_quota_per_item",
+        Test(
+            "ledger",
+            "drop_orders::deals::a_shared_quota_counts_all_products_and_needs_none_in_particular",
+        ),
+    ),
     ("kept_units_sold", Test("comparison", DEALS)),
     (
         "deal_without_asking",
