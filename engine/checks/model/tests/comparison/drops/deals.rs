@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use sluice_ledger::command::{CommandBatch as Batch, PutProductCommand};
+use sluice_ledger::command::{CartTerms, CommandBatch as Batch, PutProductCommand};
 use sluice_model::model::DealCase;
 use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::cart::CartStamp;
 use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::{DropCalendar, DropChange, DropFault, DropRefusal, NEVER};
 use sluice_protocol::replacement::ReplaceItem;
@@ -16,7 +17,7 @@ use sluice_protocol::{Answer, DropRound, InvalidCause};
 use super::days::DropShop;
 use super::deal_promises::DealFigures;
 use super::payments::PayingShop;
-use crate::purchases::settle;
+use crate::purchases::{cart, settle};
 use crate::seeds;
 use crate::shop::{basket, texts_batch};
 
@@ -100,6 +101,7 @@ impl DropShop {
                     self.pair.reload();
                     self.return_purchase()
                 }
+                32..44 => self.pay_after_release(),
                 _ => {
                     close_orders += usize::from(self.order_and_judge());
                     continue;
@@ -148,6 +150,18 @@ impl DropShop {
             command.terms = command.terms.with_deal(asks);
         }
         batches
+    }
+
+    /// Holds a cart and empties it. Returns a payment, which is often for that hold.
+    fn pay_after_release(&mut self) -> Vec<Batch> {
+        let hold = self.ask_for_deals();
+        self.pair.apply(0, hold);
+        let mut order = self.orders.last().unwrap().clone();
+        order.items = vec![(0, 0)];
+        let terms = CartTerms::new(CartStamp::None, order.user).as_purchase();
+        self.pair.apply(0, cart(&order, terms, false));
+        let (item, payment) = self.payment();
+        settle(item, &payment, &order.keys)
     }
 
     fn order_as_staff(&mut self) -> Vec<Batch> {
