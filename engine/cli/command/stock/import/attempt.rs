@@ -6,6 +6,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::{env, fs};
 
 use serde_json::{Value as Json, json};
@@ -45,6 +46,17 @@ pub(super) struct ImportAttempt {
     run: u32,
     /// `None` without a home folder.
     path: Option<PathBuf>,
+}
+
+/// A new ledger has no time until its first entry. It would refuse a count from then as too old.
+pub(super) async fn read_ledger_time(client: &Client) -> Result<u64, CommandError> {
+    for _ in 0..200 {
+        match client.stream_bounds().await?.at.time_ms {
+            0 => tokio::time::sleep(Duration::from_millis(50)).await,
+            time_ms => return Ok(time_ms),
+        }
+    }
+    Err(usage_error("the server is still starting: try again. Nothing was done"))
 }
 
 impl ImportAttempt {

@@ -33,7 +33,7 @@ use sluice_stock_file::{
     StockFile, StockFileError, StockOptions, open_stock_file, parse_decimal_mark, read_stock_file,
 };
 
-use self::attempt::{AttemptOrigin, ImportAttempt};
+use self::attempt::{AttemptOrigin, ImportAttempt, read_ledger_time};
 use self::file_report::with_file_report;
 use self::flags::{ImportTargetArgs, parse_import_id};
 use super::change::parse_moment;
@@ -140,7 +140,7 @@ impl ProductImportArgs {
             ));
         }
         // The time is read first, so that sales count as later ones while the file is read.
-        let start_ms = client.stream_bounds().await?.at.time_ms;
+        let start_ms = read_ledger_time(client).await?;
         let mut file = self.read_file().await?;
         let name = printable(input_name(&self.file));
         let attempt =
