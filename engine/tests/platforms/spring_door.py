@@ -32,7 +32,7 @@ class SpringShopper(Shopper):
         items = [{"product": it, "quantity": units} for it, units in self.goods.items()]
         page = (await self.browser.send("POST", path, json=self.cart | {"items": items})).json()
         if "refusal" in page:
-            raise Told(page["refusal"])
+            raise Told(page["refusal"], page.get("link") or None)
         return page
 
     async def show_cart(self):

@@ -6,3 +6,4 @@ create table if not exists parcels (
   sku text,
   quantity bigint
 );
+create table if not exists prices (sku varchar(128) primary key, cents bigint not null);

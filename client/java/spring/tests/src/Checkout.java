@@ -31,12 +31,28 @@ class Checkout {
     }
 
     public String checkOut(String cart, String user, List<Item> items, long cents, String tickets) {
-        HoldResult hold = shop.hold(cart, user, items, it -> it.note(cents + " cents").ticket(tickets));
+        Held held = keep(shop.hold(cart, user, items, it -> it.note(cents + " cents").ticket(tickets)));
+        return provider.create(held.reference(), cents);
+    }
+
+    private Held keep(HoldResult hold) {
         if (!(hold instanceof Held held)) {
-            throw new Refusal(hold.message());
+            throw new Refusal(hold.message(), hold instanceof Refused refused ? refused.waitPath() : null);
         }
         shop.paying(held.reference());
-        return provider.create(held.reference(), cents);
+        return held;
+    }
+
+    public String checkOutWithDeals(
+            String cart, String user, List<Item> items, List<String> deals, String tickets) {
+        Held held = keep(shop.hold(cart, user, items, it -> it.deals(deals).ticket(tickets)));
+        return provider.create(held.reference(), held.items().stream().mapToLong(this::cents).sum());
+    }
+
+    private long cents(CartItem item) {
+        String sql = "select cents from prices where sku = ?";
+        long usual = item.quantity() * database.queryForObject(sql, Long.class, item.product());
+        return "kettles".equals(item.drop()) ? usual / 2 : usual;
     }
 
     public String checkoutAddress(List<Item> items) {

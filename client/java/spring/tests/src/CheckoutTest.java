@@ -179,6 +179,35 @@ class CheckoutTest {
         assertEquals(List.of(id + "-set"), paidParcels());
     }
 
+    @Test
+    void onlyAnItemWithTheDealGetsItsPriceAndNeedsATurn() throws Exception {
+        node.client().putProduct("KETTLE", 100);
+        shop.commit(() -> shop.database().update("insert into prices values ('KETTLE', 4000)"));
+        assertEquals(160_000, priceOfKettles("early", 40));
+        String drop = "drop = 'kettles'\nusual_orders = true\nproducts.KETTLE = { quota = 2, limit = 1 }\n";
+        node.apply(drop);
+        node.run("drop", "start", "kettles");
+        assertEquals(160_000, priceOfKettles("early", 40));
+        assertThrows(Refusal.class, () -> priceOfKettles("early", 40, "KETTLE"));
+        assertEquals(4000, priceOfKettles("ada", 1));
+        assertEquals(2000, priceOfKettles("ada", 1, "KETTLE"));
+
+        node.apply(drop + "[waiting_room]");
+        assertEquals(4000, priceOfKettles("bob", 1));
+        await(() -> sluice.offer("KETTLE").deal().room() != null);
+        var refusal = assertThrows(Refusal.class, () -> priceOfKettles("bob", 1, "KETTLE"));
+        assertEquals("/_sluice/rooms/kettles/wait", refusal.link);
+        node.run("drop", "end", "kettles");
+        assertThrows(Refusal.class, () -> priceOfKettles("late", 1, "KETTLE"));
+        assertEquals(36_000, priceOfKettles("late", 9));
+    }
+
+    private long priceOfKettles(String buyer, int units, String... deals) {
+        var items = List.of(new Item("KETTLE", units));
+        String payment = checkout.checkOutWithDeals(buyer, buyer, items, List.of(deals), null);
+        return bank.amounts.get(bank.read(payment).reference());
+    }
+
     private String checkOut(String sku, long cents) {
         return checkout.checkOut(id, id, List.of(new Item(sku, 1)), cents, null);
     }

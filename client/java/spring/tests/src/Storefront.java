@@ -2,6 +2,7 @@ package shop;
 
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -105,7 +106,7 @@ class Storefront {
         try {
             return Map.of("intent", checkout.checkOut(cart.id(), cart.user(), cart.items(), cents, tickets));
         } catch (Refusal refusal) {
-            return Map.of("refusal", refusal.getMessage());
+            return Map.of("refusal", refusal.getMessage(), "link", Objects.toString(refusal.link, ""));
         } catch (SluiceException error) {
             return Map.of("refusal", "Please try again in a moment.");
         }

@@ -87,7 +87,8 @@ class PurchaseTest {
         var events = new ArrayList<ShopEvent>();
         shop.consume("orders", events::add, options -> options.stop(() -> events.size() == 4));
         long first = events.get(0).sequence();
-        var item = new ItemSold(first, order, "ada", SHOE, 2, "gift", reference, "pi_1", false, "sneakers", null);
+        var item = new ItemSold(first, order, "ada", SHOE, 2, "gift",
+            reference, "pi_1", false, "sneakers", null);
         var due = new RefundDue(first + 1, reference, "pi_2", "paid_twice");
         assertEquals(List.of(item, due), events.subList(0, 2));
         var back = assertInstanceOf(ItemReturned.class, events.get(3));
