@@ -35,9 +35,9 @@ class OscarBuyer(Buyer):
         fields = {"login-username": email, "login-password": "secret", "login_submit": "1"}
         await self.post("/accounts/login/", **fields, **{"login-redirect_url": "/basket/"})
 
-    async def add(self, sku, quantity=1):
+    async def add(self, sku, quantity=1, deal=""):
         product = self.products[sku].split("_")[1]
-        _, page = await self.post(f"/basket/add/{product}/", quantity=quantity)
+        _, page = await self.post(f"/basket/add/{product}/", quantity=quantity, deal=deal)
         if "been added to your basket" not in page:
             raise Refused(alerts(page))
 

@@ -8,6 +8,7 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 
+import deals
 import oscar_turns
 import payments
 import plug_in_surface
@@ -258,6 +259,7 @@ async def play(shop, sluice):
             await oscar_turns.check(shop, node, [oscar_turns.a_turn_lasts_for_a_whole_purchase])
         else:
             await vendure_turns.check(shop, node, [vendure_turns.a_turn_outlasts_an_empty_cart_and_a_login])
+        await deals.check(shop, node, [deals.only_a_line_with_the_deal_gets_its_price])
 
 
 async def main(folder, sluice, *names):

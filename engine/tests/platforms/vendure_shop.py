@@ -46,9 +46,10 @@ class VendureBuyer(Buyer):
         await self.change(f'login(username: "{name}", password: "secret")')
         self.is_known = True
 
-    async def add(self, sku, quantity=1):
+    async def add(self, sku, quantity=1, deal=""):
         variant = await self.shop.variant(sku)
-        await self.change(f"addItemToOrder(productVariantId: {variant}, quantity: {quantity})")
+        asks = deal and f', customFields: {{sluiceDeal: "{deal}"}}'
+        await self.change(f"addItemToOrder(productVariantId: {variant}, quantity: {quantity}{asks})")
 
     async def empty(self) -> None:
         await self.change("removeAllOrderLines")

@@ -10,7 +10,7 @@ import {
   type StockLevel,
   TransactionalConnection,
 } from "@vendure/core";
-import { Client, Shop } from "sluice-client";
+import { Client, type NotOnSale, type OnSale, Shop } from "sluice-client";
 import { MoreThan, Not } from "typeorm";
 import { type Cart, heldUnits } from "./carts.js";
 import { SluiceCart } from "./entities.js";
@@ -48,17 +48,20 @@ export class SluiceAvailability {
     const orderId = product.held > 0 && ctx.session?.activeOrderId;
     const row = orderId ? await this.connection.getRepository(ctx, SluiceCart).findOneBy({ orderId }) : null;
     const own = heldUnits(row).get(skuOf(variant)) ?? 0;
-    const quota = product.retired ? 0 : Number(product.offer?.available ?? Infinity);
+    // Vendure checks the number of a variant, whether or not a line asks for the deal.
+    const deal = product.offer?.deal;
+    const forDeal = deal?.open ? Number(deal.left) : 0;
+    const quota = product.retired ? 0 : Math.max(Number(product.offer?.available ?? Infinity), forDeal);
     // Vendure subtracts the threshold from the result.
     const threshold = await this.stock.threshold(ctx, variant);
     return Math.min(units, own + quota + threshold, own + unallocated(levels) - Number(product.held));
   }
 
   /** If Sluice is away, the page still loads. The step before the payment then leads to the room. */
-  async room(ctx: RequestContext, id: ID): Promise<string | undefined> {
+  async offer(ctx: RequestContext, id: ID): Promise<OnSale | NotOnSale | undefined> {
     const variant = await this.findDrop(ctx, id);
     try {
-      return variant && (await this.shop.offer(skuOf(variant))).room;
+      return variant && (await this.shop.offer(skuOf(variant)));
     } catch (error) {
       asUnavailable(error);
       return undefined;

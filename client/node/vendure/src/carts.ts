@@ -4,10 +4,11 @@ import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { Injectable } from "@nestjs/common";
 import { Order, OrderLine, ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
-import { Client, type Held, type Item, type Paid, type PaidCart, type Refused, Shop } from "sluice-client";
+import { type CartItem, Client, type Held, type Paid, type PaidCart, type Refused, Shop } from "sluice-client";
 import { In, IsNull, Like, MoreThan, Not } from "typeorm";
+import { askedBy, hasDeals, roundOf, type WantedItem } from "./deals.js";
 import { SluiceCart, SluiceSale } from "./entities.js";
-import { asUnavailable } from "./messages.js";
+import { asUnavailable, MIXED_DEAL, NO_DEAL, type Refusal } from "./messages.js";
 import { SluiceStock, skuOf, sum } from "./stock.js";
 
 /** The repair job takes back only sales whose id begins with this. */
@@ -19,16 +20,15 @@ export const NO_ORDER = "no-order";
 const RATE_WAIT_MS_MAX = 500;
 const ROW_LOCK = { mode: "pessimistic_write" } as const;
 
-export interface DropItem {
+export interface DropItem extends WantedItem {
   variant: ProductVariant;
-  product: string;
-  quantity: number;
 }
 
 /** An order that no other transaction can change. Changes of its row are saved. */
 export interface Cart {
   ctx: RequestContext;
   order: Order;
+  lines: OrderLine[];
   items: DropItem[];
   row: SluiceCart;
 }
@@ -42,16 +42,20 @@ export class SluiceCarts {
     private readonly stock: SluiceStock,
   ) {}
 
-  /** Locks an order until the outermost transaction ends, and reads it again. Skips orders that never had drops. */
+  /** Locks an order until the outermost transaction ends, and reads it again. Skips orders that never had drops or deals. */
   async locked<T>(outer: RequestContext, known: Order, work: (cart: Cart) => Promise<T>): Promise<T | undefined> {
-    if (!(await this.hasRow(outer, known)) && (await this.itemsOf(outer, known)).length === 0) return undefined;
+    if (!(await this.hasRow(outer, known))) {
+      const lines = await this.linesOf(outer, known);
+      if (!lines.some(askedBy) && (await this.itemsIn(outer, lines, "current")).length === 0) return undefined;
+    }
     return this.connection.withTransaction(outer, async (ctx) => {
       const query = this.connection.getRepository(ctx, Order).createQueryBuilder().whereInIds(known.id);
       const order = (await query.setLock("for_no_key_update").getOne()) ?? known;
       const rows = this.connection.getRepository(ctx, SluiceCart);
       const row = (await rows.findOne({ where: { orderId: order.id }, lock: ROW_LOCK })) ?? newRow(order);
       const before = JSON.stringify(row);
-      const result = await work({ ctx, order, row, items: await this.itemsOf(ctx, order) });
+      const lines = await this.linesOf(ctx, order);
+      const result = await work({ ctx, order, row, lines, items: await this.itemsIn(ctx, lines, "current") });
       if (JSON.stringify(row) !== before) await rows.save(row);
       return result;
     });
@@ -62,12 +66,12 @@ export class SluiceCarts {
   }
 
   /** Makes the hold equal to these items. An earlier attempt can have left a sale with them. */
-  async hold(cart: Cart, items: Item[]): Promise<Held | PaidCart | Refused> {
+  async hold(cart: Cart, items: WantedItem[]): Promise<Held | PaidCart | Refused> {
     const { ctx, order, row } = cart;
     // A request without an answer can leave a hold too.
     row.hold ||= `${row.key}#1`;
     const user = userOf(order);
-    const options = { ticket: ticketsOf(ctx) };
+    const options = { ticket: ticketsOf(ctx), deals: items.filter((it) => it.deal).map((it) => it.product) };
     const send = () => this.inOpenCart<Held | Refused>(cart, items, (name) => withinRate(() => this.shop.hold(name, user, items, options)));
     const admission = admissionOf(ctx);
     let held = await send();
@@ -78,7 +82,9 @@ export class SluiceCarts {
       row.turnEndsAt = held.turnEndsMs ? new Date(held.turnEndsMs) : null;
       if (held.turnEndsMs && admission) row.admissions = [...new Set(row.admissions).add(admission)];
       row.items = Object.fromEntries(items.map((item) => [item.product, item.quantity]));
+      row.rounds = Object.fromEntries(items.map((item) => [item.product, roundOf(held.items, item.product)]));
       row.heldUntil = new Date(held.deadlineMs);
+      if (!hasDeals(held.items, items)) return { kind: "refused", reason: "closed", message: NO_DEAL, items: [] };
     }
     return held;
   }
@@ -100,7 +106,11 @@ export class SluiceCarts {
     await this.locked(ctx, order, async (cart) => {
       if (cart.items.length === 0) return this.release(cart);
       const held = heldUnits(cart.row);
-      const kept = cart.items.map((it) => ({ ...it, quantity: Math.min(it.quantity, held.get(it.product) ?? 0) }));
+      const kept = cart.items.map((it) => ({
+        product: it.product,
+        quantity: Math.min(it.quantity, held.get(it.product) ?? 0),
+        deal: it.deal && cart.row.rounds?.[it.product]?.drop,
+      }));
       const left = kept.filter((it) => it.quantity > 0);
       if (sum(left.map((it) => it.quantity)) === sum([...held.values()])) return;
       await (left.length > 0 ? this.hold(cart, left).catch(asUnavailable) : this.release(cart));
@@ -123,19 +133,26 @@ export class SluiceCarts {
   }
 
   async itemsOf(ctx: RequestContext, order: Order, drops: "current" | "former" = "current"): Promise<DropItem[]> {
+    return this.itemsIn(ctx, await this.linesOf(ctx, order), drops);
+  }
+
+  private linesOf(ctx: RequestContext, order: Order): Promise<OrderLine[]> {
+    const where = { order: { id: order.id }, quantity: MoreThan(0) };
+    return this.connection.getRepository(ctx, OrderLine).find({ where, loadEagerRelations: false });
+  }
+
+  private async itemsIn(ctx: RequestContext, lines: OrderLine[], drops: "current" | "former"): Promise<DropItem[]> {
     const isCurrent = drops === "current";
     const customFields = isCurrent ? { sluiceDrop: true } : { sluiceSku: Not(IsNull()) };
-    const lines = await this.connection
-      .getRepository(ctx, OrderLine)
-      .find({ where: { order: { id: order.id } }, loadEagerRelations: false });
     const variants = await this.connection
       .getRepository(ctx, ProductVariant)
       .findBy({ id: In(lines.map((line) => line.productVariantId)), customFields });
     const items = [];
     for (const variant of variants) {
-      const quantity = sum(lines.filter((line) => line.productVariantId === variant.id).map((line) => line.quantity));
-      if (quantity === 0 || (await this.stock.isDrop(ctx, variant)) !== isCurrent) continue;
-      items.push({ variant, product: skuOf(variant), quantity });
+      if ((await this.stock.isDrop(ctx, variant)) !== isCurrent) continue;
+      const own = lines.filter((line) => line.productVariantId === variant.id);
+      const quantity = sum(own.map((line) => line.quantity));
+      items.push({ variant, product: skuOf(variant), quantity, deal: own.map(askedBy).find(Boolean) });
     }
     return items;
   }
@@ -153,8 +170,8 @@ export class SluiceCarts {
     if ((await this.shop.show(lastHold(former).cart)).kind === "paid_cart") return false;
     await this.release(cart);
     await rows.update(former.id, { hold: `${lastHold(row).cart}#1`, items: {}, turnEndsAt: null, admissions: null });
-    const { hold, items, heldUntil, turnEndsAt, admissions } = former;
-    Object.assign(row, { hold, items, heldUntil, turnEndsAt, admissions });
+    const { hold, items, rounds, heldUntil, turnEndsAt, admissions } = former;
+    Object.assign(row, { hold, items, rounds, heldUntil, turnEndsAt, admissions });
     return true;
   }
 
@@ -164,7 +181,7 @@ export class SluiceCarts {
    */
   private async inOpenCart<T extends { kind: string }>(
     { ctx, row }: Cart,
-    items: Item[],
+    items: WantedItem[],
     send: (name: string) => Promise<T | Paid>,
   ): Promise<T | PaidCart> {
     for (;;) {
@@ -174,7 +191,7 @@ export class SluiceCarts {
       const sold = await this.shop.show(cart);
       if (sold.kind === "paid_cart") {
         const sale = await this.connection.getRepository(ctx, SluiceSale).findOneBy({ hold: sold.order });
-        if (sale ? sale.orderId !== null : sold.returned.length === 0 && isSame(sold.items, items)) return sold;
+        if (sale ? sale.orderId !== null : sold.returned.length === 0 && serves(sold.items, items)) return sold;
         await this.client.returnOnce(sold.order, NO_ORDER);
       }
       const first = firstCartOf(cart);
@@ -195,8 +212,8 @@ export function ticketsOf({ req }: RequestContext): string | undefined {
   return req?.get("Sluice-Tickets") || req?.get("Sluice-Ticket");
 }
 
-export function lastItems(row: SluiceCart): Item[] {
-  return Object.entries(row.items).map(([product, quantity]) => ({ product, quantity }));
+export function lastItems(row: SluiceCart): CartItem[] {
+  return Object.entries(row.items).map(([product, quantity]) => ({ product, quantity, ...row.rounds?.[product] }));
 }
 
 export function cartOf(hold: string): string {
@@ -207,10 +224,19 @@ export function firstCartOf(cart: string): string {
   return cart.replace(/~\d+$/, "");
 }
 
-/** Each product must have one item. */
-export function isSame(some: readonly Item[], others: readonly Item[]): boolean {
-  const isInOthers = (item: Item) => others.some((it) => it.product === item.product && it.quantity === item.quantity);
-  return some.length === others.length && some.every(isInOthers);
+/** Whether a hold has exactly these units, with their deals. Each product must have one item. */
+export function serves(held: readonly CartItem[], wanted: readonly WantedItem[]): boolean {
+  const isWanted = (item: CartItem) => wanted.some((it) => it.product === item.product && it.quantity === item.quantity);
+  return held.length === wanted.length && held.every(isWanted) && hasDeals(held, wanted);
+}
+
+/** Refuses a line whose deal Sluice would not be asked about. */
+export function uncheckedDeal({ lines, items }: Cart): Refusal {
+  for (const line of lines) {
+    const item = items.find((it) => it.variant.id === line.productVariantId);
+    if (askedBy(line) !== item?.deal) return item ? MIXED_DEAL : NO_DEAL;
+  }
+  return undefined;
 }
 
 export function userOf(order: Order): string {

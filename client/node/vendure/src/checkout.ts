@@ -10,9 +10,10 @@ import {
   type RequestContext,
   TransactionalConnection,
 } from "@vendure/core";
-import { Client, type Held, Shop } from "sluice-client";
+import { Client, type Deal, type Held, type OnSale, Shop } from "sluice-client";
 import { SluiceAvailability } from "./availability.js";
-import { type Cart, heldUnits, isSame, lastItems, SluiceCarts } from "./carts.js";
+import { type Cart, type DropItem, heldUnits, lastItems, serves, SluiceCarts, uncheckedDeal } from "./carts.js";
+import { roundOf } from "./deals.js";
 import { type FailedPayment, SluiceCart, SluiceSale } from "./entities.js";
 import { asUnavailable, CHANGED, CHECKING, messageOf, NO_UNITS, NOT_AVAILABLE, PENDING, type Refusal, UNAVAILABLE } from "./messages.js";
 import { paidAmount } from "./payments.js";
@@ -40,7 +41,9 @@ export class SluiceCheckout {
   async hold(cart: Cart, purpose: "checkout" | "payment"): Promise<Refusal> {
     const { ctx, items, row } = cart;
     if (row.pending) return row.pending.failed?.message ?? PENDING;
-    if (items.length === 0 || (await this.isSold(cart))) return undefined;
+    if (await this.isSold(cart)) return undefined;
+    const refusal = uncheckedDeal(cart);
+    if (refusal || items.length === 0) return refusal;
     row.channelId = ctx.channelId;
     const shortage = await this.availability.shortage(cart);
     if (shortage) return shortage;
@@ -66,10 +69,10 @@ export class SluiceCheckout {
   /** A ticket lasts only minutes, and the first hold makes a turn of it. Without turns, it must wait for the whole cart. */
   async holdInTurn(cart: Cart): Promise<void> {
     const { order, items, row } = cart;
-    if (order.state !== "AddingItems" || (heldUnits(row).size > 0 && isSame(lastItems(row), items))) return;
+    if (order.state !== "AddingItems" || (heldUnits(row).size > 0 && serves(lastItems(row), items))) return;
     try {
-      const offers = await Promise.all(items.map((it) => this.shop.offer(it.product)));
-      const inRooms = offers.filter((it) => it.kind === "on_sale").filter((it) => it.needsTicket);
+      const offers = await Promise.all(items.map((it) => this.openTerms(it)));
+      const inRooms = offers.filter((it) => it !== undefined).filter((it) => it.needsTicket);
       const hasTurn = inRooms.length > 0 || row.turnEndsAt;
       if (hasTurn && inRooms.every((it) => it.turnMs)) await this.hold(cart, "checkout");
     } catch (error) {
@@ -103,6 +106,12 @@ export class SluiceCheckout {
     return refusal;
   }
 
+  private async openTerms(item: DropItem): Promise<OnSale | Deal | undefined> {
+    const offer = await this.shop.offer(item.product);
+    if (item.deal) return offer.deal?.open ? offer.deal : undefined;
+    return offer.kind === "on_sale" ? offer : undefined;
+  }
+
   /** Keeps the units for a payment, and returns their deadline. Without `paymentMs`, the drop decides. */
   private async keep({ reference, order, deadlineMs }: Held): Promise<number | undefined> {
     if (this.paymentMs === null) {
@@ -129,15 +138,16 @@ export class SluiceCheckout {
     if (failed?.kind === "refund" && payments.some((it) => paidAmount(it) > 0 && idOf(it) === failed.payment)) return failed;
     // Staff may end a drop while a paid order waits, and Vendure does not check its stock again.
     const former = row.pending ? await this.carts.itemsOf(ctx, order, "former") : [];
-    const shortage = await this.availability.shortage({ ...cart, items: [...items, ...former] });
-    if (shortage) return shortage;
+    const refusal = uncheckedDeal(cart) ?? (await this.availability.shortage({ ...cart, items: [...items, ...former] }));
+    if (refusal) return refusal;
     if (items.length === 0) return this.carts.release(cart).then(() => undefined);
     const sales = this.connection.getRepository(ctx, SluiceSale);
     const sale = await this.settling.decide(cart, payments);
     if (sale.kind === "refused") return messageOf(ctx, sale, items);
     if (sale.kind !== "sold") return sale;
     const hold = sale.order;
-    await sales.insert(items.map(({ variant, quantity }) => ({ hold, variantId: variant.id, orderId: order.id, quantity })));
+    const sold = items.map((it) => ({ variantId: it.variant.id, quantity: it.quantity, round: roundOf(sale.items, it.product) }));
+    await sales.insert(sold.map((it) => ({ ...it, hold, orderId: order.id })));
     Object.assign(row, { hold, items: {} });
     return undefined;
   }

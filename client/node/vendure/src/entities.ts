@@ -11,6 +11,16 @@ declare module "@vendure/core/dist/entity/custom-entity-fields" {
     sluiceSku?: string | null;
     sluiceStock?: string | null;
   }
+
+  interface CustomOrderLineFields {
+    /** The drop whose deal the line asks for. It needs the option `deals`. */
+    sluiceDeal?: string | null;
+  }
+}
+
+export interface Round {
+  drop: string;
+  slotMs?: number | undefined;
 }
 
 /** A payment that Sluice has not answered with a sale. */
@@ -43,6 +53,10 @@ export class SluiceCart extends VendureEntity {
   /** The units of the last hold, by name. */
   @Column("simple-json")
   items!: Record<string, number>;
+
+  /** Their rounds, by name. Null stands for the usual terms. */
+  @Column("simple-json", { nullable: true })
+  rounds!: Record<string, Round | null> | null;
 
   @Index()
   @Column({ type: Date, nullable: true })
@@ -93,6 +107,9 @@ export class SluiceSale extends VendureEntity {
 
   @Column({ default: 0 })
   quantity!: number;
+
+  @Column("simple-json", { nullable: true })
+  round!: Round | null;
 
   /** The units that Sluice has taken back. */
   @Column({ default: 0 })

@@ -25,8 +25,9 @@ import { Client, type ClientOptions, Shop } from "sluice-client";
 import { SluiceAvailability } from "./availability.js";
 import { SluiceCarts } from "./carts.js";
 import { PAYMENT_MS, SluiceCheckout } from "./checkout.js";
+import { addDealField } from "./deals.js";
 import { SluiceCart, SluiceSale } from "./entities.js";
-import { SHOP_FIELDS, SluiceOrderFields, SluiceVariantFields } from "./fields.js";
+import { ADMIN_FIELDS, SHOP_FIELDS, SluiceLineFields, SluiceOrderFields, SluiceVariantFields } from "./fields.js";
 import { PAYMENT_MUTATIONS, SluiceInterceptor } from "./interceptor.js";
 import { unsupported } from "./messages.js";
 import { SluicePayments } from "./payments.js";
@@ -41,6 +42,8 @@ export { SluiceRepair };
 export interface SluiceOptions extends ClientOptions {
   /** The URLs of the HTTP ports, with commas between them. */
   nodes: string;
+  /** Gives order lines the custom field `sluiceDeal`, with which they ask for the deal of a drop. */
+  deals?: boolean;
   /** For how long a hold is extended before a payment. Default: as long as its drop allows. */
   paymentMs?: number;
   /** Further mutations of the shop's API that begin a payment. All named `create…PaymentIntent` do. */
@@ -63,7 +66,8 @@ let options: SluiceOptions;
   compatibility: "^3.7.0",
   imports: [PluginCommonModule],
   entities: [SluiceCart, SluiceSale],
-  shopApiExtensions: { schema: SHOP_FIELDS, resolvers: [SluiceOrderFields, SluiceVariantFields] },
+  adminApiExtensions: { schema: ADMIN_FIELDS, resolvers: [SluiceLineFields] },
+  shopApiExtensions: { schema: SHOP_FIELDS, resolvers: [SluiceLineFields, SluiceOrderFields, SluiceVariantFields] },
   providers: [
     { provide: Client, useFactory: () => new Client(options.nodes, options) },
     { provide: Shop, useFactory: (client: Client) => new Shop(client), inject: [Client] },
@@ -91,7 +95,9 @@ let options: SluiceOptions;
         }),
       }),
     );
-    if (!unsupported(config.dbConnectionOptions)) addStrategies(config);
+    if (unsupported(config.dbConnectionOptions)) return config;
+    addStrategies(config);
+    if (options.deals) addDealField(config);
     return config;
   },
 })

@@ -13,17 +13,20 @@ export const NO_UNITS = "The items were gone when the payment arrived, so it mus
 export const CHANGED = "This order has just changed. Please load it again.";
 export const CHECKING = "We are checking your earlier payment for this order. Please do not pay again.";
 export const NOT_AVAILABLE = "We cannot sell you these items.";
+export const NO_DEAL = "This deal is not available. Please remove its item from your cart.";
+export const MIXED_DEAL = "Please order each product either with its deal or without it.";
+export const FIXED_DEAL = "To change its deal, please remove this item and add it again.";
 
 /** These pass by themselves, so a paid order waits. */
 const PASSING: Refused["reason"][] = ["changed", "limited", "queueing", "unknown_product"];
 
-export function messageOf(ctx: RequestContext, refused: Refused, items: { variant: ProductVariant }[]): string {
+export function messageOf(ctx: RequestContext, refused: Refused, items: { variant: ProductVariant; deal?: string | undefined }[]): string {
   if (refused.reason === "not_open" && refused.opensMs) return `This sale starts on ${new Date(refused.opensMs).toUTCString()}.`;
-  for (const { variant } of items) {
+  for (const { variant, deal } of items) {
     const failed = refused.items.find((it) => it.product === skuOf(variant));
     if (failed?.limit) return shortageOf(ctx, variant, `at most ${failed.limit} for each customer`);
     const isShort = failed?.reason === "insufficient" || failed?.reason === "sold_out";
-    if (isShort) return shortageOf(ctx, variant, `${failed.free ?? 0} available`);
+    if (isShort) return shortageOf(ctx, variant, `${failed.free ?? 0} available${deal ? " with its deal" : ""}`);
   }
   return PASSING.includes(refused.reason) ? UNAVAILABLE : refused.message;
 }

@@ -3,15 +3,15 @@
 
 import { Injectable } from "@nestjs/common";
 import type { Payment } from "@vendure/core";
-import { Client, type Refused, RejectedError, Shop } from "sluice-client";
-import { type Cart, isSame, lastHold, lastItems, SluiceCarts, userOf } from "./carts.js";
+import { type CartItem, Client, type Refused, RejectedError, Shop } from "sluice-client";
+import { type Cart, lastHold, lastItems, serves, SluiceCarts, userOf } from "./carts.js";
 import type { FailedPayment } from "./entities.js";
 import { paidAmount } from "./payments.js";
 
 /** Begins the id of the payment, if a shop allocates before it has one. */
 export const NO_PAYMENT = "unpaid-";
 
-type Decision = { kind: "sold"; order: string } | Refused | FailedPayment;
+type Decision = { kind: "sold"; order: string; items: readonly CartItem[] } | Refused | FailedPayment;
 
 @Injectable()
 export class SluiceSettling {
@@ -25,36 +25,37 @@ export class SluiceSettling {
     const { order, items, row } = cart;
     const [payment] = payments.filter((it) => paidAmount(it) > 0).sort((a, b) => +a.createdAt - +b.createdAt);
     const last = lastHold(row);
+    const lastHeld = lastItems(row);
     const user = userOf(order);
     const shown = await this.shop.show(last.cart);
-    if (shown.kind === "held_cart" && shown.reference && shown.user === user && isSame(shown.items, items)) {
-      return this.settle(shown.reference, payment);
+    if (shown.kind === "held_cart" && shown.reference && shown.user === user && serves(shown.items, items)) {
+      return this.settle(shown.reference, shown.items, payment);
     }
 
     // Unlike a new hold, a late payment needs no ticket and no open sale.
-    const isForLast = shown.kind !== "paid_cart" && isSame(lastItems(row), items);
+    const isForLast = shown.kind !== "paid_cart" && serves(lastHeld, items);
     const late = isForLast ? last.reference : undefined;
     if (late && payment && (await unlessRejected(this.client.showOrder(last.order)))?.user === user) {
-      return this.settle(late, payment);
+      return this.settle(late, lastHeld, payment);
     }
     if (isForLast && !late) {
       // Plug-ins before version 0.1.2 have made holds without references.
       const sale = await unlessRejected(this.client.confirmCart(last.cart, user, items, { last: last.order }));
-      if (sale?.ok) return { kind: "sold", order: sale.id };
+      if (sale?.ok) return { kind: "sold", order: sale.id, items: lastHeld };
     }
 
     const held = await this.carts.hold(cart, items);
-    if (held.kind === "held") return this.settle(held.reference, payment);
-    if (held.kind === "paid_cart") return { kind: "sold", order: held.order };
+    if (held.kind === "held") return this.settle(held.reference, held.items, payment);
+    if (held.kind === "paid_cart") return { kind: "sold", order: held.order, items: held.items };
     // The reference of a guest must not lead a customer past her limit.
     const isBarred = held.reason === "limit_reached" || held.reason === "banned";
-    return late && !isBarred ? this.settle(late, payment) : held;
+    return late && !isBarred ? this.settle(late, lastHeld, payment) : held;
   }
 
-  private async settle(reference: string, paid?: Payment): Promise<Decision> {
+  private async settle(reference: string, items: readonly CartItem[], paid?: Payment): Promise<Decision> {
     const payment = paid ? idOf(paid) : NO_PAYMENT + reference;
     const sale = await this.shop.settle(reference, payment);
-    if (sale.kind === "sold") return sale;
+    if (sale.kind === "sold") return { ...sale, items };
     return { kind: sale.kind === "unknown" ? "unknown" : "refund", reference, payment, message: sale.message };
   }
 }

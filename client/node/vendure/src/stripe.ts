@@ -14,7 +14,7 @@ import {
   TransactionalConnection,
 } from "@vendure/core";
 import { Shop } from "sluice-client";
-import { type Cart, CART_PREFIX, isSame, lastHold, lastItems, SluiceCarts } from "./carts.js";
+import { type Cart, CART_PREFIX, lastHold, lastItems, serves, SluiceCarts } from "./carts.js";
 import { SluiceCart } from "./entities.js";
 import { SluicePayments } from "./payments.js";
 
@@ -82,7 +82,7 @@ export class SluiceStripe {
 
   private async keepForDays({ order, items, row }: Cart): Promise<void> {
     const { reference } = lastHold(row);
-    if (!reference || !order.active || !isSame(lastItems(row), items)) return;
+    if (!reference || !order.active || !serves(lastItems(row), items)) return;
     const kept = await this.shop.paying(reference, { slow: true });
     if (kept.kind === "kept") row.heldUntil = new Date(kept.deadlineMs);
   }

@@ -14,10 +14,10 @@ from django.db.models import Q
 from oscar.core.loading import get_class, get_model
 from sluice import shop as results
 
-from . import door
+from . import deals, door
 from .client import client, shop
 from .models import Cart, Drop, Refund, Sale
-from .refusals import Refused, refusal_of, try_again
+from .refusals import Refused, no_deal, refusal_of, try_again
 
 logger = logging.getLogger(__name__)
 # The repair job takes back only sales whose id begins with this.
@@ -33,30 +33,35 @@ WEBHOOK_SECONDS = 900
 def hold(basket: Any, request: Any) -> None:
     """Makes the hold equal to the drops in the basket. Other baskets cost no request."""
     drops = drops_of(basket.all_lines())
+    asked = deals.wanted(basket.all_lines(), drops)
     if not drops:
         return
     cart = cart_of(basket)
     items = items_of(drops)
+    titles = {drop.sku: line.product.get_title() for line, drop in drops.items()}
     try:
-        result = _hold_cart(cart, basket, items, request)
+        result = _hold_cart(cart, basket, items, asked, request)
     except sluice.SluiceError as error:
         logger.warning("basket %s has got no hold: %s", basket.pk, error)
         raise Refused(try_again()) from error
     if not isinstance(result, results.Held):
         # Oscar's redirects pass several steps at once, which can exceed the drop's `user_rate`.
         is_repeat = cart.items == items and request.session.get(SESSION_KEY) == _note(cart, basket)
-        if is_repeat and is_holding(cart) and _is_refused(result, "limited"):
+        is_served = is_holding(cart) and not deals.lacking(asked, cart.rounds)
+        if is_repeat and is_served and _is_refused(result, "limited"):
             return
-        titles = {drop.sku: line.product.get_title() for line, drop in drops.items()}
-        raise refusal_of(result, items, titles)
+        raise refusal_of(result, items, titles, asked)
     cart.hold = result.order
     cart.reference = result.reference
     cart.items = cart.reference_items = items
+    cart.rounds = deals.rounds_of(result)
     cart.deadline_ms = result.deadline_ms
     cart.turn_ends_ms = result.turn_ends_ms or min(cart.turn_ends_ms, now_ms())
     _store(cart, basket)
     request.session[SESSION_KEY] = _note(cart, basket)
     request.session.pop(door.SESSION_KEY, None)
+    if lacking := deals.lacking(asked, cart.rounds):
+        raise Refused(*(no_deal(titles[sku]) for sku in lacking))
 
 
 def hold_in_turn(request: Any) -> list[str]:
@@ -65,7 +70,8 @@ def hold_in_turn(request: Any) -> list[str]:
     if not door.has_badge(request):
         return []
     try:
-        if door.rooms_with_turns(items_of(drops_of(request.basket.all_lines()))):
+        drops = drops_of(request.basket.all_lines())
+        if door.rooms_with_turns(items_of(drops), deals.wanted(drops, drops)):
             hold(request.basket, request)
     except sluice.SluiceError as error:
         logger.warning("basket %s has got no hold: %s", request.basket.pk, error)
@@ -127,7 +133,8 @@ def is_holding(cart: Cart) -> bool:
 def shrink(cart: Cart) -> None:
     """Frees the units that have left the basket. It never makes a hold larger."""
     lines = get_model("basket", "Line").objects.filter(basket=cart.basket_id)
-    items = items_of(drops_of(lines)) & Counter(cart.items)
+    drops = drops_of(lines)
+    items = items_of(drops) & Counter(cart.items)
     row = Cart.objects.filter(pk=cart.pk, items=cart.items)
     others = Cart.objects.filter(key=cart.key).exclude(pk=cart.pk)
     if cart.turn_ends_ms:
@@ -135,12 +142,15 @@ def shrink(cart: Cart) -> None:
         others = others.exclude(basket__status=cart.basket.OPEN)
     if items == cart.items or not row.exists() or others.exists():
         return
+    asked = {drop.sku for line, drop in drops.items() if deals.asked_by(line)}
+    kept_deals = asked.intersection(items, cart.rounds)
     with suppress(sluice.SluiceError):
         if not items:
             if shop().release(cart.key, user_of(cart.basket)):
                 row.update(items={})
-        elif held := shop().hold(cart.key, user_of(cart.basket), items):
-            row.update(items=items, reference=held.reference, reference_items=items)
+        elif held := shop().hold(cart.key, user_of(cart.basket), items, deals=kept_deals):
+            rounds = deals.rounds_of(held)
+            row.update(items=items, reference=held.reference, reference_items=items, rounds=rounds)
 
 
 def take_over(basket: Any, merged: Any) -> None:
@@ -205,28 +215,28 @@ def items_of(drops: dict[Any, Drop]) -> Counter[str]:
 
 
 def _hold_cart(
-    cart: Cart, basket: Any, items: Counter[str], request: Any
+    cart: Cart, basket: Any, items: Counter[str], asked: dict[str, str], request: Any
 ) -> results.Held | results.Paid | results.Refused:
     """It may give the cart another name."""
     user = user_of(basket)
     ticket = door.tickets(request)
     # A turn stays with its name. A new basket is lost with a rollback, a double click or a logout.
-    if not cart.hold and (admission := door.admission(request, items)):
+    if not cart.hold and (admission := door.admission(request, items, asked)):
         key = CART_PREFIX + admission
         if not Sale.objects.filter(hold__startswith=key).exists():
             cart.key = key
-    result = shop().hold(cart.key, user, items, ticket=ticket)
+    result = shop().hold(cart.key, user, items, deals=asked, ticket=ticket)
     # Without a sale, a second payment would hide the first, which the repair job has yet to report.
     if isinstance(result, results.Paid) and has_sale(cart.key):
         cart.key = new_key(basket)
-        result = shop().hold(cart.key, user, items, ticket=ticket)
+        result = shop().hold(cart.key, user, items, deals=asked, ticket=ticket)
     if not _is_refused(result, *OWN_OBSTACLES):
         return result
     # She may have come back from a payment page. The shared cart sells once, whichever she pays.
     frozen = _frozen_carts(basket, request).exclude(key=cart.key).last()
     if not frozen:
         return result
-    if shared := shop().hold(frozen.key, user, items, ticket=ticket):
+    if shared := shop().hold(frozen.key, user, items, deals=asked, ticket=ticket):
         release(cart.key, user, basket.pk)
         cart.key = frozen.key
         return shared
@@ -255,6 +265,7 @@ def _frozen_carts(basket: Any, request: Any) -> Any:
 
 
 def _store(cart: Cart, basket: Any) -> None:
-    names = ("key", "hold", "items", "deadline_ms", "reference", "reference_items", "turn_ends_ms")
+    names = ["key", "hold", "items", "deadline_ms", "turn_ends_ms"]
+    names += ["reference", "reference_items", "rounds"]
     fields = {name: getattr(cart, name) for name in names}
     Cart.objects.update_or_create(basket_id=basket.pk, defaults=fields)

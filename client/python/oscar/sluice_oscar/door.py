@@ -1,6 +1,6 @@
 """What a door says about a request, and the way to its waiting rooms."""
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from hashlib import sha256
 from typing import Any
 from urllib.parse import quote
@@ -26,17 +26,21 @@ def tickets(request: Any) -> str:
     return str(headers.get("Sluice-Tickets") or headers.get("Sluice-Ticket", ""))
 
 
-def rooms_with_turns(skus: Iterable[str]) -> set[str]:
+def rooms_with_turns(skus: Iterable[str], asked: Container[str]) -> set[str]:
     """The rooms of these products, if all give turns. Any other room allows only one hold."""
-    offers = (client().show_available(sku, timeout=READ_TIMEOUT_SECONDS) for sku in skus)
-    turns = {offer.room: offer.turn_ms for offer in offers if offer and offer.room}
+    turns = {}
+    for sku in skus:
+        offer = client().show_available(sku, timeout=READ_TIMEOUT_SECONDS)
+        terms = offer.deal if offer and sku in asked else offer
+        if terms and terms.room:
+            turns[terms.room] = terms.turn_ms
     return set(turns) if all(turns.values()) else set()
 
 
-def admission(request: Any, skus: Iterable[str]) -> str | None:
+def admission(request: Any, skus: Iterable[str], asked: Container[str]) -> str | None:
     """An id of the admission that gives these products their turn. All her tabs have the same."""
     turn = request.headers.get("Sluice-Turn")
-    for room in sorted(rooms_with_turns(skus)) if turn else ():
+    for room in sorted(rooms_with_turns(skus, asked)) if turn else ():
         if request.headers.get("Sluice-Room", room) == room:
             return sha256(f"{room} {turn}".encode()).hexdigest()[:32]
     return None

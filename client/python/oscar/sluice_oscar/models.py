@@ -36,6 +36,8 @@ class Cart(models.Model):
     reference = models.CharField(max_length=64, default="", db_default="")
     # What the reference buys. During an upgrade, a worker of an earlier release changes only `items`.
     reference_items = models.JSONField(default=dict, db_default={})
+    # The drop and the slot of those among them that have a deal.
+    rounds = models.JSONField(default=dict, db_default={})
     # As last heard: a pause of the drop makes a turn longer. 0 if the name has never had one.
     turn_ends_ms = models.BigIntegerField(default=0, db_default=0)
 
@@ -70,6 +72,9 @@ class SoldLine(models.Model):
     drop = models.ForeignKey(Drop, models.CASCADE)
     line = models.OneToOneField("order.Line", **_OUTLIVES)
     quantity = models.PositiveIntegerField()
+    # The drop that the line has asked for, and the drop and the slot that it has got.
+    deal = models.TextField(default="", db_default="")
+    round = models.JSONField(null=True)
     state = models.CharField(max_length=16, choices=State, default=State.SOLD)
     # Whether the line or its order was last seen with a cancelled or a returned status.
     has_ended = models.BooleanField(db_default=False)

@@ -12,7 +12,7 @@ from oscar.apps.order.exceptions import UnableToPlaceOrder
 from oscar.core.loading import get_model
 from sluice import shop as results
 
-from . import checkout, door, refusals, stock
+from . import checkout, deals, door, refusals, stock
 from .client import client, shop
 from .models import Cart, Refund, Sale, SoldLine
 from .refusals import Refused
@@ -36,14 +36,24 @@ def check_not_refunded(basket: Any) -> None:
 def sell(basket: Any, order: Any, request: Any) -> None:
     """Call it in the transaction of the order, when its stock records are allocated and locked."""
     check_not_refunded(basket)
-    drops = checkout.drops_of(order.lines.select_related("stockrecord"))
+    lines = order.lines.select_related("stockrecord")
+    drops = checkout.drops_of(lines)
+    asked = deals.wanted(lines, drops)
     if not drops:
         return
     if SoldLine.objects.filter(sale__order__basket=basket.pk, state=SoldLine.State.SOLD).exists():
         raise UnableToPlaceOrder(_("You have already ordered this basket."))
-    sale = _begin_sale(basket, order, checkout.items_of(drops))
+    sale = _begin_sale(basket, order, checkout.items_of(drops), asked)
+    rounds = checkout.cart_of(basket).rounds if sale.reference else {}
     SoldLine.objects.bulk_create(
-        SoldLine(sale=sale, drop=drop, line=line, quantity=line.quantity)
+        SoldLine(
+            sale=sale,
+            drop=drop,
+            line=line,
+            quantity=line.quantity,
+            deal=asked.get(drop.sku, ""),
+            round=rounds.get(drop.sku),
+        )
         for line, drop in drops.items()
     )
     getattr(request, "session", {}).pop(checkout.SESSION_KEY, None)
@@ -97,16 +107,17 @@ def _may_be_paid(basket: Any) -> bool:
     return basket.status == basket.FROZEN or bool(checkout.cart_of(basket).items)
 
 
-def _begin_sale(basket: Any, order: Any, items: Counter[str]) -> Any:
+def _begin_sale(basket: Any, order: Any, items: Counter[str], asked: dict[str, str]) -> Any:
     cart = checkout.cart_of(basket)
     if not cart.items and checkout.has_sale(cart.key):
         # The shop has opened the basket of an earlier order again.
         cart = Cart(key=checkout.new_key(basket))
     is_recent = checkout.now_ms() < cart.deadline_ms + REFERENCE_MS
+    is_same = cart.reference_items == items and not deals.lacking(asked, cart.rounds)
     fields = {
         "order": order,
         "pending_user": checkout.user_of(basket),
-        "reference": cart.reference if is_recent and cart.reference_items == items else "",
+        "reference": cart.reference if is_recent and is_same else "",
         "payment": checkout.payment_of(basket.pk),
     }
     sale, is_new = Sale.objects.get_or_create(hold=cart.key, defaults=fields)
@@ -143,9 +154,10 @@ def _settle(pending: Sale, items: Counter[str], ticket: str | None, titles: dict
     result = shop().settle(pending.reference, payment) if pending.reference else None
     # After `Unknown`, the shop's tables still know that this payment has no order and no refund.
     if result is None or isinstance(result, results.Unknown):
-        if order := _confirm_without_reference(pending, items):
+        asked = dict(pending.soldline_set.exclude(deal="").values_list("drop__sku", "deal"))
+        if not asked and (order := _confirm_without_reference(pending, items)):
             return order
-        result = shop().settle(_hold_anew(pending, items, ticket, titles), payment)
+        result = shop().settle(_hold_anew(pending, items, asked, ticket, titles), payment)
     match result:
         case results.Sold(order):
             return order
@@ -166,12 +178,22 @@ def _confirm_without_reference(pending: Sale, items: Counter[str]) -> str | None
 
 
 def _hold_anew(
-    pending: Sale, items: Counter[str], ticket: str | None, titles: dict[str, str]
+    pending: Sale,
+    items: Counter[str],
+    asked: dict[str, str],
+    ticket: str | None,
+    titles: dict[str, str],
 ) -> str:
-    match result := shop().hold(pending.hold, pending.pending_user, items, ticket=ticket):
+    result = shop().hold(pending.hold, pending.pending_user, items, deals=asked, ticket=ticket)
+    match result:
         case results.Held(reference):
+            rounds = deals.rounds_of(result)
+            if lacking := deals.lacking(asked, rounds):
+                raise Refused(*(refusals.no_deal(titles[sku]) for sku in lacking))
+            for sku in items:
+                pending.soldline_set.filter(drop__sku=sku).update(round=rounds.get(sku))
             return reference
         case results.Refused(reason) if reason in refusals.TEMPORARY:
             raise sluice.Unavailable(f"the hold has got {reason}")
         case _:
-            raise refusals.refusal_of(result, items, titles)
+            raise refusals.refusal_of(result, items, titles, asked)

@@ -53,10 +53,13 @@ class DropStrategy(Mixin):
             return info
         sku, offer = found
         own = getattr(request, "session", {}).get(checkout.SESSION_KEY, {}).get("items", {})
+        # Oscar checks the number of a product before it knows whether a line asks for the deal.
+        deal = offer.deal
+        for_deal = deal.left if deal and deal.open and deal.usual_orders else 0
         policy = copy(info.availability)
         # If a policy computes its number, only the checkout knows of the holds.
         with suppress(AttributeError):
-            policy.num_available = min(in_shop, offer.available + own.get(sku, 0))
+            policy.num_available = min(in_shop, max(offer.available, for_deal) + own.get(sku, 0))
         if offer.state != "open" and not isinstance(policy, NotOpenPolicy):
             policy.__class__ = loading.extend("NotOpenPolicy", policy.__class__)
             policy.sluice_offer = offer

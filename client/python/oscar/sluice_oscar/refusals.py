@@ -27,6 +27,10 @@ def refund_follows() -> str:
     return str(_("Your items are no longer available. If you have paid, you will get a refund."))
 
 
+def no_deal(title: str) -> str:
+    return str(_("This deal is not available for '%s'. Please remove it from your basket.") % title)
+
+
 def not_open(opens_ms: int | None) -> str:
     if not opens_ms:
         return str(_("Not on sale yet"))
@@ -35,7 +39,10 @@ def not_open(opens_ms: int | None) -> str:
 
 
 def refusal_of(
-    result: results.Paid | results.Refused, items: Mapping[str, int], titles: Mapping[str, str]
+    result: results.Paid | results.Refused,
+    items: Mapping[str, int],
+    titles: Mapping[str, str],
+    asked: Mapping[str, str],
 ) -> Refused:
     if isinstance(result, results.Paid) or result.reason in TEMPORARY:
         return Refused(try_again())
@@ -43,7 +50,8 @@ def refusal_of(
     refused = Refused()
     for sku in failed or items:
         item = failed.get(sku) or result
-        refused.args += (_sentence(result, item, titles[sku], items[sku]),)
+        title = _("%s with its deal") % titles[sku] if sku in asked else titles[sku]
+        refused.args += (_sentence(result, item, title, items[sku]),)
     if result.reason == "bad_ticket":
         refused.for_ticket = result
     return refused

@@ -92,6 +92,21 @@ def may_capture(line: int) -> bool:
     return orders.may_capture(lines.get(pk=line).order)
 
 
+def offer_deals(sku: str, drops: list[str]) -> None:
+    group, _ = get_model("catalogue", "AttributeOptionGroup").objects.get_or_create(name="Deals")
+    options = get_model("catalogue", "Option").objects
+    option, _ = options.get_or_create(name="Deal", type="select", option_group=group)
+    records.get(partner_sku=sku).product.product_options.add(option)
+    for drop in drops:
+        group.options.get_or_create(option=drop)
+
+
+def newest_round(app: str) -> Any:
+    from sluice_oscar import deals
+
+    return deals.round_of(get_model(app, "Line").objects.latest("pk"))
+
+
 def edit_newest_cart(**fields: Any) -> tuple[str, int]:
     """Returns its name in Sluice, and its basket."""
     cart = get_model("sluice_oscar", "Cart").objects.latest("pk")

@@ -81,7 +81,7 @@ OSCAR_ORDER_STATUS_PIPELINE = OSCAR_LINE_STATUS_PIPELINE = {
     "Returned": ("Pending",),
 }
 
-# The first block of the guide is for this file, and the second for the URLs.
+# The blocks of the guide are in turn for this file and for that of the URLs.
 GUIDE = (Path(__file__).parent / "guide.md").read_text().split("```python\n")[1:]
-GUIDE = [block.split("```")[0] for block in GUIDE] if "SLUICE_NODES" in os.environ else ["", ""]
-exec(GUIDE[0])  # noqa: S102
+GUIDE = [block.split("```")[0] for block in GUIDE] if "SLUICE_NODES" in os.environ else []
+exec("".join(GUIDE[::2]))  # noqa: S102

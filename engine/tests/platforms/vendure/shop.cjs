@@ -3,6 +3,7 @@
 //   shop.cjs populate | migrate | serve PORT | work | repair
 
 const cluster = require("node:cluster");
+const { readFileSync } = require("node:fs");
 const readline = require("node:readline");
 const vendure = require("@vendure/core");
 const { populateInitialData } = require("@vendure/core/cli");
@@ -17,6 +18,7 @@ const { SHOP_CHANNEL, SHOP_DATABASE, SHOP_DATABASE_PORT, SHOP_FILES, SHOP_SQLITE
 const { SHOP_IDS, SHOP_POOL = 10, SHOP_RULES, SHOP_SLUICE_TIMEOUT_MS, SHOP_WORKERS = 2 } = process.env;
 const timeoutMs = Number(SHOP_SLUICE_TIMEOUT_MS) || undefined;
 const timeouts = { timeoutMs, attemptTimeoutMs: timeoutMs, resolveTimeoutMs: timeoutMs };
+const deals = !SHOP_CHANNEL;
 
 const config = {
   apiOptions: { hostname: "127.0.0.1", port: Number(port) },
@@ -43,12 +45,16 @@ const config = {
   plugins: [
     vendure.DefaultSchedulerPlugin.init(),
     stripePlugin(),
-    ...(SLUICE_NODES ? [SluicePlugin.init({ nodes: SLUICE_NODES, repairSchedule, ...timeouts })] : []),
+    ...(SLUICE_NODES ? [SluicePlugin.init({ nodes: SLUICE_NODES, deals, repairSchedule, ...timeouts })] : []),
   ],
 };
 
 if (SHOP_IDS === "uuid") config.entityOptions = { entityIdStrategy: new vendure.UuidIdStrategy() };
 if (SHOP_RULES) addOwnRules(config, SHOP_RULES);
+if (deals) {
+  const [, prices] = /```ts\n(config\.orderOptions.*?)```/s.exec(readFileSync(`${__dirname}/vendure.md`, "utf8"));
+  new Function("config", prices)(config);
+}
 if (SHOP_SQLITE) {
   const isNew = command === "populate";
   config.dbConnectionOptions = { type: "sqljs", location: `${SHOP_FILES}/vendure.sqlite`, synchronize: isNew };
