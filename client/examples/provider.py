@@ -21,7 +21,8 @@ from urllib.request import urlopen
 
 Form = dict[str, str]
 
-PAGE = """<!doctype html><h1>Stand-in provider</h1><form method="post">
+PAGE = """<!doctype html><meta name="viewport" content="width=device-width">
+<h1>Stand-in provider</h1><form method="post">
 <button name="card" value="good">Pay</button>
 <button name="card" value="bad">Pay with a bad card</button>
 <button name="card" value="lapsing">Pay with a card whose capture fails</button></form>"""

@@ -64,7 +64,11 @@ def main():
     form = {"cart": re.search(r'name="cart" value="(.*?)"', page)[1], "name": options.name}
     answer = load(action, form)
     assert load(action, form) == answer, "a double click has got another answer"
-    print(load(re.search(r'href="(.*?)"', answer)[1], {"card": "good"}))
+    assert load(options.url) == page, "a reload has got another cart"
+    last = load(re.search(r'href="(.*?)"', answer)[1], {"card": "good"})
+    assert form["cart"] not in load(urljoin(options.url, "/")), "the form still has a paid cart"
+    assert all('name="viewport"' in it for it in (page, answer, last))
+    print(re.sub("<meta.*?>", "", last))
 
 
 main()
