@@ -8,9 +8,9 @@ from . import _shop_wire as wire
 from . import shop
 from ._async import AsyncClient
 from ._consumer import Stop
-from ._reply import HOLD_PURCHASE
 from ._request import Items
 from ._settings import Options
+from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 
 
 class AsyncShop:
@@ -50,7 +50,7 @@ class AsyncShop:
     ) -> shop.Held | shop.Paid | shop.Refused:
         """Like `Shop.hold`."""
         fields = wire.release_fields(cart, user, revision)
-        fields |= wire.hold_fields(items, deals, ticket, note, keys)
+        wire.add_hold_fields(fields, items, deals, ticket, note, keys)
         return await self.client._make(HOLD_PURCHASE, fields, timeout, None, wire.read_hold)
 
     async def release(
@@ -83,8 +83,8 @@ class AsyncShop:
         timeout: float | None = None,
     ) -> shop.Sold | shop.Returned | shop.Refund | shop.Unknown:
         """Like `Shop.settle`."""
-        fields = {"reference": reference, "payment": payment, "keys": keys}
-        return await self.client._make(routes.SETTLE, fields, timeout, None, wire.read_decision)
+        fields = wire.settle_fields(reference, payment, keys)
+        return await self.client._make(SETTLE_PURCHASE, fields, timeout, None, wire.read_decision)
 
     async def show(
         self, cart: str, *, timeout: float | None = None

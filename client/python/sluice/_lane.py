@@ -77,6 +77,7 @@ class Flight:
         self.index, self.node = index, nodes.all[index]
         self.seconds = nodes.patience(attempts[0])
         self.attempts = attempts
+        self.is_batch = False
         self._calls = calls
 
     def depart(self) -> bytes:
@@ -89,6 +90,7 @@ class Flight:
         for attempt in self.attempts:
             attempt.is_sent = attempt.request.was_sent = True
         if len(self.attempts) > 1:
+            self.is_batch = True
             return self.node.encode_batch(self.attempts[0].request.route.lane, self._calls)
         return self.node.encode_alone(self.attempts[0].request)
 
@@ -96,7 +98,7 @@ class Flight:
 class Lane:
     def __init__(self, nodes: Nodes, name: LaneName) -> None:
         self.nodes = nodes
-        # The calls that have begun and not ended. One of a `Shortcut` is in both sets as its id.
+        # The calls that have begun and not ended. One of a `Shortcut` is in both sets as a text.
         self.calls: set[Attempt | str] = set()
         self.flights: set[Flight | str] = set()
         self._is_batched = name in BATCHED_LANES
@@ -157,7 +159,7 @@ class Lane:
         results: list[Reply | Failure] | None
         if isinstance(end, Failure):
             results = [end] * len(requests)
-        elif (results := flight.node.decode(end, requests)) is None:
+        elif (results := flight.node.decode(end, requests, flight.is_batch)) is None:
             return None
         elif Reply in map(type, results):
             self.nodes.note_answer(requests[0].route, flight.index, end.leader)

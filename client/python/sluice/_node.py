@@ -11,6 +11,7 @@ from ._http import Response
 from ._proxy import failure_of_response
 from ._reply import Failure, Reply, decode
 from ._request import LaneName, Request, escape
+from ._short_calls import ShortCall
 
 # After this many seconds, a node that has refused a form of request may have been upgraded.
 UPGRADE_SECONDS = 60
@@ -43,6 +44,7 @@ class Node:
     def encode_alone(self, request: Request) -> bytes:
         """From now on, the request counts as sent."""
         request.was_sent = True
+        request = request.alone()
         method, headers = request.route.method, ""
         if request.route.takes_id:
             key = escape(request.id)
@@ -62,23 +64,22 @@ class Node:
         header = f"Sluice-Lane: {lane}\r\n"
         return self.encode("POST", "/v1/batch", header, f'{{"calls":[{",".join(calls)}]}}')
 
-    def decode(self, response: Response, requests: list[Request]) -> list[Reply | Failure] | None:
+    def decode(
+        self, response: Response, requests: list[Request], is_batch: bool
+    ) -> list[Reply | Failure] | None:
         """Returns `None` if the node lacks this form of request, and so has done nothing."""
         document = _parse(response.body)
         code = response.code
         fields = document if isinstance(document, dict) else {}
-        if len(requests) == 1:
+        if not is_batch:
             [request] = requests
-            if code == 400 and fields.get("field") in [f"path_{it}" for it, _ in request.fragile]:
+            fragile = request.alone().fragile if code == 400 else ()
+            if fragile and fields.get("field") in [f"path_{it}" for it, _ in fragile]:
                 self._older_until = time.monotonic() + UPGRADE_SECONDS
                 return None
             return [decode(code, document, request) or failure_of_response(response)]
         if code == 200:
-            answers = fields.get("answers")
-            if not isinstance(answers, list) or len(answers) != len(requests):
-                answers = [None] * len(requests)
-            results = map(decode, map(_code_of, answers), answers, requests)
-            return [result or failure_of_response(response) for result in results]
+            return _results_of(fields.get("answers"), requests, response)
         problem = fields.get("code") if type(fields.get("status")) is int else None
         if 400 <= code < 500 and code != 429 and problem not in REFUSALS_OF_CALLS:
             self._batches_from = time.monotonic() + UPGRADE_SECONDS
@@ -104,7 +105,32 @@ def _parse(body: bytes | bytearray) -> Any:
     return document if end == len(text) else None
 
 
-def _code_of(answer: Any) -> int:
-    """The `status` of a problem is its HTTP status."""
-    status = answer.get("status") if type(answer) is dict else None
-    return status if type(status) is int else 200
+def _results_of(answers: Any, requests: list[Request], response: Response) -> list[Reply | Failure]:
+    if type(answers) is not list or len(answers) != len(requests):
+        return [failure_of_response(response)] * len(requests)
+    results: list[Reply | Failure] = []
+    for answer, request in zip(answers, requests):
+        result: Reply | Failure | None = None
+        if type(answer) is dict:
+            # The `status` of a problem is its HTTP status.
+            status = answer.get("status")
+            result = decode(status if type(status) is int else 200, answer, request)
+        elif type(request) is ShortCall:
+            result = _short_result(answer, request, results)
+        results.append(result or failure_of_response(response))
+    return results
+
+
+def _short_result(
+    answer: Any, call: ShortCall, earlier: list[Reply | Failure]
+) -> Reply | Failure | None:
+    """The answer is an array, or the index of an equal refusal."""
+    if type(answer) is list and (document := call.expand(answer)):
+        return Reply(200, document["status"], document, call)
+    if type(answer) is int and 0 <= answer < len(earlier):
+        first = earlier[answer]
+        if isinstance(first, Failure):
+            return first
+        if first.code != 200:
+            return Reply(first.code, first.status, first.document, call)
+    return None

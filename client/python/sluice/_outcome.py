@@ -51,7 +51,7 @@ class Call(Attempt):
             timeout = cluster.timeout
         elif not isinstance(timeout, int | float) or not 0 < timeout < math.inf:
             raise ValueError("a timeout must be a positive number of seconds")
-        request = Request(route, fields, _trace.checked(trace) if trace else "")
+        request = route.form(route, fields, _trace.checked(trace) if trace else "")
         self._is_own = False
         if route.takes_id and fields["id"] is None:
             of_ticket = id_of_ticket(fields["ticket"]) if fields.get("ticket") else None

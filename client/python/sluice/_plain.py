@@ -21,6 +21,7 @@ from ._request import Fields, Items, LaneName, Route
 from ._return_once import return_once
 from ._routes import CONFIRM, RESERVE
 from ._settings import Settings
+from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 from ._shortcut import Shortcut
 from ._sockets import SocketPool
 from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
@@ -37,7 +38,7 @@ class Sockets(Cluster):
         self.lanes = {name: ThreadLane(self.nodes, name, self._pool) for name in LANE_NAMES}
         self.shortcuts = {
             route: Shortcut(self, route, self.lanes[route.lane], self.run)
-            for route in (RESERVE, CONFIRM)
+            for route in (RESERVE, CONFIRM, HOLD_PURCHASE, SETTLE_PURCHASE)
         }
 
     def make(self, call: Call) -> Reply:
@@ -219,6 +220,12 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
     ) -> Reply:
         sockets = self._sockets()
         return sockets.make(Call(sockets, route, fields, timeout, traceparent or self._trace()))
+
+    def _short_call(self, route: Route, fields: Fields, timeout: float | None) -> Reply:
+        sockets = self._sockets()
+        trace = self._trace()
+        reply = sockets.shortcuts[route].short_call(fields, trace) if timeout is None else None
+        return reply or sockets.make(Call(sockets, route, fields, timeout, trace))
 
     def _sockets(self) -> Sockets:
         owner = _owner()

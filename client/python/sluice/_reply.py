@@ -1,6 +1,5 @@
 """How an attempt ends, and what a document of the server means."""
 
-from copy import copy
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
@@ -8,14 +7,15 @@ from . import _routes as routes
 from ._errors import Rejected
 from ._record import Json, Layout, Record
 from ._request import Request
+from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 from ._types import Answer
 
 R = TypeVar("R", bound=Record)
 ANSWERS = Layout(Answer)
-HOLD_PURCHASE = copy(routes.HOLD_CART)
 # Their results come straight from the document.
 SHOP_ROUTES = {
     HOLD_PURCHASE,
+    SETTLE_PURCHASE,
     routes.ANNOUNCE_PAYMENT,
     routes.SETTLE,
     routes.SHOW_CART,
@@ -99,4 +99,5 @@ def decode(code: int, document: Any, request: Request) -> Reply | Failure | None
 
 def _lacks_route(code: int, answer: Answer) -> bool:
     is_unknown = code in (404, 405) or answer.field in ("call", "one_purchase")
-    return answer.status == "invalid" and is_unknown
+    lacks_short_calls = answer.detail == "a call must be a JSON object"
+    return answer.status == "invalid" and (is_unknown or lacks_short_calls)

@@ -47,6 +47,7 @@ class Route:
         self.is_read = method == "GET"
         self.in_path = frozenset(re.findall(r"\{(\w+)\}", path))
         self.outside_body = self.in_path | {"id", *query}
+        self.form: type[Request] = Request
 
 
 class Request:
@@ -79,7 +80,7 @@ class Request:
             elif type(value) is str:
                 body += f',"{name}":{string(value)}'
             else:
-                body += f',"{name}":{_json(name, value)}'
+                body += f',"{name}":{json_of(name, value)}'
         self.body = body
 
     def as_call(self) -> str:
@@ -87,6 +88,10 @@ class Request:
         id = f',"id":{string(self.id)}' if self.route.takes_id else ""
         trace = f',"traceparent":"{self.trace}"' if self.trace else ""
         return f'{{"call":"{self.route.operation}"{id}{self.in_path}{self.body}{trace}}}'
+
+    def alone(self) -> "Request":
+        """The form on its own route."""
+        return self
 
     def target(self, is_for_older_node: bool) -> str:
         """The path and the query. The query has the fragile texts, if the node reads them there."""
@@ -99,7 +104,7 @@ class Request:
         return target
 
     def _locate(self, name: str, value: Any) -> None:
-        text = value if type(value) is str else _text(name, value)
+        text = value if type(value) is str else text_of(name, value)
         if name == "id":
             # Half of a surrogate pair must fail now, and not when it is sent.
             text.encode()
@@ -124,14 +129,14 @@ def escape(text: str) -> str:
 
 def items_with_deals(items: list[tuple[str, int]], deals: set[str]) -> Encoded:
     members = (
-        f'{{"product":{string(product)},"quantity":{_json("quantity", quantity)}'
+        f'{{"product":{string(product)},"quantity":{json_of("quantity", quantity)}'
         + (',"deal":true}' if product in deals else "}")
         for product, quantity in items
     )
     return Encoded(f"[{','.join(members)}]")
 
 
-def _text(name: str, value: object) -> str:
+def text_of(name: str, value: object) -> str:
     """An id can be an object such as a UUID. The text of these types would be a mistake."""
     if isinstance(value, (Record, Mapping, list, tuple, set, float, bytes)):
         raise TypeError(f"{name} must be a str or an int, but is a {type(value).__name__}")
@@ -142,7 +147,7 @@ def _with_query(target: str, name: str, escaped: str) -> str:
     return f"{target}{'&' if '?' in target else '?'}{name}={escaped}"
 
 
-def _json(name: str, value: Any) -> str:
+def json_of(name: str, value: Any) -> str:
     if type(value) is int:
         return str(value) if value < 2**53 else f'"{value}"'
     if type(value) is bool:
@@ -154,14 +159,15 @@ def _json(name: str, value: Any) -> str:
         if isinstance(pairs, list) and any(isinstance(pair, Mapping) for pair in pairs):
             raise TypeError(f"{name} must be pairs or a mapping, such as {{'SNK-AIR-42': 1}}")
         items = [
-            f'{{"product":{_json("product", product)},"quantity":{_json("quantity", quantity)}}}'
+            f'{{"product":{json_of("product", product)},'
+            f'"quantity":{json_of("quantity", quantity)}}}'
             for product, quantity in pairs
         ]
         return f"[{','.join(items)}]"
-    if name in ("kinds", "sequences", "keys"):
-        return f"[{','.join(_json('', element) for element in value)}]"
+    if name in ("kinds", "sequences", "keys", "deals"):
+        return f"[{','.join(json_of('', element) for element in value)}]"
     if isinstance(value, Record) and dataclasses.is_dataclass(value):
-        members = (f'"{field}":{_json(field, it)}' for field, it in vars(value).items())
+        members = (f'"{field}":{json_of(field, it)}' for field, it in vars(value).items())
         return f"{{{','.join(members)}}}"
     try:
         # NaN is no JSON, and would spoil all calls of its batch.

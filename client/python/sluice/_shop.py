@@ -8,9 +8,9 @@ from . import _shop_wire as wire
 from . import shop
 from ._consumer import Stop
 from ._plain import Client
-from ._reply import HOLD_PURCHASE
 from ._request import Items
 from ._settings import Options
+from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 
 
 class Shop:
@@ -58,8 +58,8 @@ class Shop:
         :param revision: A number from 1 that you raise with each edit, so that an old call loses.
         """
         fields = wire.release_fields(cart, user, revision)
-        fields |= wire.hold_fields(items, deals, ticket, note, keys)
-        return wire.read_hold(self.client._read(HOLD_PURCHASE, fields, timeout, None))
+        wire.add_hold_fields(fields, items, deals, ticket, note, keys)
+        return wire.read_hold(self.client._short_call(HOLD_PURCHASE, fields, timeout))
 
     def release(
         self,
@@ -71,7 +71,7 @@ class Shop:
     ) -> shop.Released | shop.Paid | shop.Refused:
         """Frees the units of a cart."""
         fields = wire.release_fields(cart, user, revision)
-        return wire.read_release(self.client._read(HOLD_PURCHASE, fields, timeout, None))
+        return wire.read_release(self.client._short_call(HOLD_PURCHASE, fields, timeout))
 
     def paying(
         self, reference: str, *, slow: bool = False, timeout: float | None = None
@@ -97,8 +97,8 @@ class Shop:
         :param payment: The provider's id of the payment.
         :param keys: Results of `buyer_key`, such as that of the card.
         """
-        fields = {"reference": reference, "payment": payment, "keys": keys}
-        return wire.read_decision(self.client._read(routes.SETTLE, fields, timeout, None))
+        fields = wire.settle_fields(reference, payment, keys)
+        return wire.read_decision(self.client._short_call(SETTLE_PURCHASE, fields, timeout))
 
     def show(
         self, cart: str, *, timeout: float | None = None

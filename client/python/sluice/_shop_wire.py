@@ -7,7 +7,7 @@ from . import shop
 from ._errors import Rejected
 from ._record import Json
 from ._reply import Reply
-from ._request import Fields, Items, items_with_deals
+from ._request import Fields, Items, text_of
 from ._types import Event
 
 UNLIMITED = 2**40
@@ -24,29 +24,45 @@ NOT_ON_SALE = {
 
 
 def release_fields(cart: str, user: str | int, revision: int | None) -> Fields:
-    if user is None:
-        raise TypeError("user is None")
-    return {"cart": cart, "one_purchase": True, "user": str(user), "items": (), "revision": revision}
+    if cart is None or user is None:
+        raise TypeError("cart is None" if cart is None else "user is None")
+    if type(cart) is not str:
+        cart = text_of("cart", cart)
+    # Half of a surrogate pair must fail now, and not when it is sent.
+    if not cart.encode():
+        raise ValueError("cart is empty")
+    options = {} if revision is None else {"revision": revision}
+    return {"cart": cart, "user": str(user), "items": (), "options": options}
 
 
-def hold_fields(
+def add_hold_fields(
+    fields: Fields,
     items: Items,
     deals: Iterable[str | int],
     ticket: str | None,
     note: str | None,
     keys: Iterable[str] | None,
-) -> Fields:
-    """What a hold has in addition to a release."""
-    wanted = _pairs(items, "call release to empty a cart")
-    fields: Fields = {"items": wanted, "ticket": ticket or None, "note": note, "keys": keys}
+) -> None:
+    """Adds what a hold has in addition to a release."""
+    wanted = fields["items"] = _pairs(items, "call release to empty a cart")
+    options = fields["options"]
+    if ticket:
+        options["ticket"] = ticket
+    if note is not None:
+        options["note"] = note
+    if keys is not None:
+        options["keys"] = tuple(keys)
     if deals:
         if isinstance(deals, str):
             raise TypeError(f"deals must be a list of products, such as [{deals!r}]")
-        asked = set(map(str, deals))
+        asked = options["deals"] = set(map(str, deals))
         if strays := asked.difference(product for product, _ in wanted):
             raise ValueError(f"deals has {min(strays)}, but items has no units of it")
-        fields["items"] = items_with_deals(wanted, asked)
-    return fields
+
+
+def settle_fields(reference: str, payment: str, keys: Iterable[str] | None) -> Fields:
+    options = {} if keys is None else {"keys": tuple(keys)}
+    return {"reference": reference, "payment": payment, "options": options}
 
 
 def return_fields(
@@ -181,10 +197,15 @@ def _shop_event(event: Event) -> shop.ShopEvent | None:
 
 
 def _pairs(items: Items, advice: str) -> list[tuple[str, int]]:
-    pairs = items.items() if isinstance(items, Mapping) else list(items)
-    if isinstance(pairs, list) and any(isinstance(pair, Mapping | str) for pair in pairs):
-        raise TypeError("items must be pairs or a mapping, such as {'SNK-AIR-42': 1}")
-    wanted = [(str(product), quantity) for product, quantity in pairs if quantity != 0]
+    wanted = []
+    # The check for a `dict` costs a tenth of the other.
+    for pair in items.items() if isinstance(items, (dict, Mapping)) else items:
+        if type(pair) is not tuple and isinstance(pair, Mapping | str):
+            raise TypeError("items must be pairs or a mapping, such as {'SNK-AIR-42': 1}")
+        product, quantity = pair
+        # A form can give the quantity as a text.
+        if quantity not in (0, "0"):
+            wanted.append((str(product), quantity))
     if not wanted:
         raise ValueError(f"items has no units: {advice}")
     return wanted
@@ -195,20 +216,15 @@ def _refused(reply: Reply, message: str = "We cannot do this right now.") -> sho
         raise Rejected(reply.answer)
     found = reply.document
     limits_units = "unpaid_holds" not in found
-    items = tuple(
-        shop.RefusedItem(
-            it["product"],
-            it["status"],
-            _number(it, "free"),
-            _number(it, "limit") if limits_units else None,
-            it.get("binds"),
-        )
-        for it in found.get("failed_items", ())
-    )
+    items = []
+    for it in found.get("failed_items", ()):
+        free = _number(it, "free")
+        limit = _number(it, "limit") if limits_units else None
+        items.append(shop.RefusedItem(it["product"], it["status"], free, limit, it.get("binds")))
     return shop.Refused(
         "paused" if found.get("paused") else found.get("refusal", reply.status),
         found.get("message", message),
-        items,
+        tuple(items),
         _number(found, "opens_ms"),
         _number(found, "retry_after_ms"),
         found.get("room"),
@@ -244,10 +260,11 @@ def _deal(offer: Json) -> shop.Deal | None:
 
 
 def _items(cart: Json) -> tuple[shop.CartItem, ...]:
-    return tuple(
+    items = [
         shop.CartItem(it["product"], int(it["quantity"]), it.get("drop"), _number(it, "slot_ms"))
         for it in cart["items"]
-    )
+    ]
+    return tuple(items)
 
 
 def _number(document: Json, name: str) -> int | None:

@@ -1,7 +1,7 @@
-"""The usual reserve or confirm of a thread that is alone, with as few steps as possible.
+"""The usual reserve, confirm, hold or settle of a thread that is alone, with few steps.
 
 A worker of gunicorn starts each call with cold caches, and the general way costs it half as much
-again. This way sends the same bytes. After any result but a new hold or sale, it joins that one.
+again. After any unusual result, this way joins that one.
 """
 
 import re
@@ -12,12 +12,14 @@ from json.encoder import encode_basestring_ascii as string
 from ._cluster import Cluster
 from ._http import Response
 from ._id_order import key_of
-from ._lane import Flight
+from ._lane import BATCH_BYTES_MAX, Flight
 from ._outcome import OUTCOMES, finish
 from ._reply import ANSWERS, Failure, Reply
 from ._request import Fields, Request, Route
+from ._short_calls import ShortCall
 from ._steps import Attempt, Steps
 from ._thread_lane import ThreadLane
+from ._trace import checked
 from ._types import Answer
 
 # Neither a path nor a header escapes such an id.
@@ -57,10 +59,41 @@ class Shortcut:
             if type(end) is Response and end.code == 200 and (found := SUCCESS.fullmatch(end.body)):
                 nodes.note_answer(self._route, index, end.leader)
                 return _answer_of(id, found)
-            return self._go_on(fields, began, index, end)
+            return self._go_on(Request(self._route, fields), began, index, end).answer
         finally:
             lane.calls.discard(key)
             self._cluster.id_order.leave(key, None)
+
+    def short_call(self, fields: Fields, trace: str | None) -> Reply | None:
+        """Like `call`. A batch of one has a shorter answer than the call's own route."""
+        lane = self._lane
+        if lane.calls or lane.flights or lane.was_crowded or lane.nodes.outage:
+            return None
+        request = ShortCall(self._route, fields, checked(trace) if trace else "")
+        call = request.as_call()
+        index = lane.nodes.preferred
+        node = lane.nodes.all[index]
+        # After a batch that is too long, the node would count as one that takes none.
+        if len(call) > BATCH_BYTES_MAX or not node.takes_batches():
+            return None
+        data = node.encode_batch(self._route.lane, [call])
+        key = f"{fields['cart']}#" if "cart" in fields else None
+        if key and not self._cluster.id_order.try_enter(key):
+            return None
+        try:
+            lane.calls.add(call)
+            began = time.monotonic()
+            end = lane.exchange(call, node, began + self._seconds, bytes, data)
+            if type(end) is Response and (results := node.decode(end, [request], True)):
+                [reply] = results
+                if type(reply) is Reply and reply.status in OUTCOMES:
+                    lane.nodes.note_answer(self._route, index, end.leader)
+                    return reply
+            return self._go_on(request, began, index, end)
+        finally:
+            lane.calls.discard(call)
+            if key:
+                self._cluster.id_order.leave(key, None)
 
     def _encode(self, index: int, id: object, fields: Fields) -> bytes | None:
         if type(id) is not str or not PLAIN_ID.fullmatch(id):
@@ -80,15 +113,15 @@ class Shortcut:
             return node.encode("POST", route.path, f'Idempotency-Key: %"{id}"\r\n', body)
         return node.encode("POST", route.path.replace("{id}", id), "", body)
 
-    def _go_on(self, fields: Fields, began: float, index: int, end: Response | Failure) -> Answer:
+    def _go_on(self, request: Request, began: float, index: int, end: Response | Failure) -> Reply:
         cluster = self._cluster
-        first = Attempt(Request(self._route, fields), began + cluster.timeout, cluster.timeout)
-        results = self._lane.results_of(Flight(cluster.nodes, index, [first], []), end)
-        assert results is not None, "each node knows this form of request"
-        [result] = results
-        if type(result) is Reply and result.answer.status in OUTCOMES:
-            return result.answer
-        return self._run(finish(cluster, first, result, is_own=False)).answer
+        first = Attempt(request, began + cluster.timeout, cluster.timeout)
+        flight = Flight(cluster.nodes, index, [first], [])
+        flight.is_batch = type(request) is ShortCall
+        [result] = self._lane.results_of(flight, end) or [self._lane.send(first)]
+        if type(result) is Reply and result.status in OUTCOMES:
+            return result
+        return self._run(finish(cluster, first, result, is_own=False))
 
 
 def _answer_of(id: str, success: re.Match[bytes]) -> Answer:
