@@ -109,6 +109,10 @@ final class Endpoint {
             body.setLength(body.length() - 1);
             return encode("POST", "/v1/batch", lane, body.append("]}").toString());
         }
+        return encodeAlone(request.alone());
+    }
+
+    private byte[] encodeAlone(Request request) {
         String method = request.route().method();
         String key = request.route().takesId() ? "Idempotency-Key: " + request.idempotencyKey() + "\r\n" : "";
         String headers = request.trace().isEmpty() ? key : key + "traceparent: " + request.trace() + "\r\n";
@@ -123,7 +127,7 @@ final class Endpoint {
         var document = parse(response.body());
         if (attempts.size() == 1) {
             var request = attempts.get(0).request;
-            if (code == 400 && request.hasPathParameter(document.get("field"))) {
+            if (code == 400 && request.alone().hasPathParameter(document.get("field"))) {
                 olderUntil = Clock.nowMs() + UPGRADE_MS;
                 return List.of();
             }
@@ -134,10 +138,10 @@ final class Endpoint {
             var answers = document.get("answers") instanceof List<?> list ? list : List.of();
             boolean isComplete = answers.size() == attempts.size();
             for (var attempt : attempts) {
-                var answer = Json.asObject(isComplete ? answers.get(results.size()) : null);
-                // The `status` of a problem is its HTTP status.
-                int ownCode = answer.get("status") instanceof BigDecimal number ? number.intValue() : 200;
-                results.add(Reply.of(response, ownCode, answer, attempt.request));
+                Object answer = isComplete ? answers.get(results.size()) : null;
+                var call = attempt.request.shortCall();
+                var result = call == null ? null : call.resultOf(answer, results);
+                results.add(result != null ? result : resultOf(response, Json.asObject(answer), attempt));
             }
             return results;
         }
@@ -167,6 +171,12 @@ final class Endpoint {
         System.arraycopy(start, 0, whole, 0, start.length);
         System.arraycopy(content, 0, whole, start.length, content.length);
         return whole;
+    }
+
+    private static Result resultOf(ResponseReader.Response batch, Map<String, Object> answer, Attempt to) {
+        // The `status` of a problem is its HTTP status.
+        int code = answer.get("status") instanceof BigDecimal number ? number.intValue() : 200;
+        return Reply.of(batch, code, answer, to.request);
     }
 
     private static Map<String, Object> parse(String body) {

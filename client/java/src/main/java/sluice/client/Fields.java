@@ -12,13 +12,19 @@ final class Fields {
     /** 0 and null mean those of the client. */
     long timeoutMs;
     String traceparent;
+    /** If it is not null, it has the arguments, and the values are its options. */
+    ShortCall shortCall;
 
-    Fields put(String name, String text) {
+    static String checked(String name, String text) {
         // UTF-8 would replace it by a question mark, and so give two users one name.
         if (hasLoneSurrogate(Objects.requireNonNull(text, name))) {
             throw new IllegalArgumentException(name + " contains half of a surrogate pair");
         }
-        values.put(name, text);
+        return text;
+    }
+
+    Fields put(String name, String text) {
+        values.put(name, checked(name, text));
         return this;
     }
 
@@ -41,7 +47,7 @@ final class Fields {
         return put(name, items, List.of());
     }
 
-    Fields put(String name, List<Item> items, Collection<String> deals) {
+    Fields put(String name, List<Item> items, Collection<?> deals) {
         var objects = new Object[Objects.requireNonNull(items, name).size()];
         int index = 0;
         for (var item : items) {

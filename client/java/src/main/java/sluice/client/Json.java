@@ -11,6 +11,8 @@ import java.util.Map;
 final class Json {
     /** Protects the stack. A document of Sluice has three levels. */
     private static final int DEPTH_MAX = 64;
+    /** Each number of this length fits into a long. */
+    private static final int LONG_DIGITS = 18;
 
     private final String text;
     private int at;
@@ -62,12 +64,12 @@ final class Json {
     }
 
     /** Replaces the comma before the first element. */
-    private static void enclose(StringBuilder json, int start, char opening, char closing) {
+    static void enclose(StringBuilder json, int start, char opening, char closing) {
         json.setLength(Math.max(json.length(), start + 1));
         json.append(closing).setCharAt(start, opening);
     }
 
-    private static void quote(StringBuilder json, String string) {
+    static void quote(StringBuilder json, String string) {
         json.append('"');
         int plainFrom = 0;
         for (int index = 0; index < string.length(); index++) {
@@ -90,6 +92,13 @@ final class Json {
             return array(depth + 1);
         }
         int start = at;
+        long number = 0;
+        for (; at < text.length() && text.charAt(at) >= '0' && text.charAt(at) <= '9'; at++) {
+            number = 10 * number + text.charAt(at) - '0';
+        }
+        if (at > start && at - start <= LONG_DIGITS && text.startsWith(",", at)) {
+            return BigDecimal.valueOf(number);
+        }
         while (at < text.length() && ",]}".indexOf(text.charAt(at)) < 0) {
             at++;
         }

@@ -152,7 +152,8 @@ record Outcomes(Cluster cluster) {
 
     /** The cart or the order for whose earlier calls a call waits, beside those for its id. */
     private static String subjectOf(Fields fields) {
-        Object cart = fields.values.get("cart");
+        var call = fields.shortCall;
+        Object cart = call != null && call.isHold() ? call.first() : fields.values.get("cart");
         return cart == null ? (String) fields.values.getOrDefault("order", "") : cart + "#";
     }
 

@@ -77,7 +77,8 @@ record Reply(int code, Status status, Map<?, ?> fields, Map<String, Object> docu
             return false;
         }
         Object field = fields.get("field");
-        return code == 404 || code == 405 || "call".equals(field) || "one_purchase".equals(field);
+        return code == 404 || code == 405 || "call".equals(field) || "one_purchase".equals(field)
+            || "a call must be a JSON object".equals(fields.get("detail"));
     }
 
     private Reply asNeedsUpgrade(String detail) {

@@ -14,16 +14,20 @@ import java.util.regex.Pattern;
  * @param inPath the fields of the path as members of a JSON object, each with a comma before it
  * @param body the other fields in the same form
  * @param waitMs how long the server may wait for events, which adds to the timeouts
+ * @param shortCall if it is not null, only {@link #alone} has a path and a body
  */
 record Request(
         Route route, String path, Map<String, String> fragile,
-        String id, String inPath, String body, String trace, long waitMs) {
+        String id, String inPath, String body, String trace, long waitMs, ShortCall shortCall) {
     private static final long DAY_MS = 86_400_000;
     /** Many proxies decode and normalise a path. That changes none of these texts. */
     private static final Pattern SAFE_SEGMENT = Pattern.compile("(?!\\.\\.?$)[\\w.:@-]+");
 
     /** Puts each field into the path, the query, the id or the body. */
     static Request of(Route route, Fields fields, String trace) {
+        if (fields.shortCall != null) {
+            return new Request(route, "", Map.of(), "", "", "", trace, 0, fields.shortCall);
+        }
         String path = route.path();
         var fragile = new TreeMap<String, String>();
         String id = "";
@@ -54,11 +58,16 @@ record Request(
                 Json.writeMember(body, name, value);
             }
         }
-        return new Request(route, path, fragile, id, inPath.toString(), body.toString(), trace, waitMs);
+        return new Request(route, path, fragile, id, inPath.toString(), body.toString(), trace, waitMs, null);
     }
 
     Request withId(String newId) {
-        return new Request(route, path, fragile, newId, inPath, body, trace, waitMs);
+        return new Request(route, path, fragile, newId, inPath, body, trace, waitMs, shortCall);
+    }
+
+    /** The form on its own route. */
+    Request alone() {
+        return shortCall == null ? this : of(route, shortCall.longForm(), trace);
     }
 
     /** The path and the query. The query has the fragile texts, if the node reads them there. */
@@ -83,6 +92,9 @@ record Request(
 
     /** The form in a batch. */
     String asCall() {
+        if (shortCall != null) {
+            return shortCall.asCall(trace);
+        }
         var call = new StringBuilder(96 + body.length()).append("{\"call\":\"");
         call.append(route.operation()).append('"');
         if (route.takesId()) {

@@ -41,6 +41,18 @@ public final class SluiceShopCall {
         route = operation.route;
     }
 
+    public static SluiceShopCall hold(String cart, String user, List<Item> items) {
+        var call = new SluiceShopCall(Operation.HOLD);
+        call.fields.shortCall = ShortCall.hold(cart, user, items, call.fields);
+        return call;
+    }
+
+    public static SluiceShopCall settle(String reference, String payment) {
+        var call = new SluiceShopCall(Operation.SETTLE);
+        call.fields.shortCall = ShortCall.settle(reference, payment, call.fields);
+        return call;
+    }
+
     public SluiceShopCall put(String name, String text) {
         fields.put(name, text);
         return this;
@@ -61,8 +73,8 @@ public final class SluiceShopCall {
         return this;
     }
 
-    public void items(List<Item> items, Collection<String> deals) {
-        fields.put("items", items, deals);
+    public void deals(Collection<String> products) {
+        fields.values.put("deals", List.copyOf(products));
     }
 
     public void keys(List<String> keys) {

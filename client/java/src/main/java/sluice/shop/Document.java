@@ -1,8 +1,11 @@
 package sluice.shop;
 
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Function;
 
 /** A JSON object of a reply. An absent field is null, false or an empty list. */
 record Document(Map<?, ?> fields) {
@@ -19,8 +22,11 @@ record Document(Map<?, ?> fields) {
     }
 
     Long number(String name) {
-        String digits = text(name);
-        return digits == null ? null : Long.parseUnsignedLong(digits);
+        Object value = fields.get(name);
+        if (value instanceof Number number) {
+            return number.longValue();
+        }
+        return value == null ? null : Long.parseUnsignedLong(value.toString());
     }
 
     long numberOrZero(String name) {
@@ -37,9 +43,14 @@ record Document(Map<?, ?> fields) {
         return fields.get(name) instanceof Map<?, ?> object ? new Document(object) : null;
     }
 
-    List<Document> list(String name) {
-        return fields.get(name) instanceof List<?> list
-            ? list.stream().map(element -> new Document((Map<?, ?>) element)).toList()
-            : List.of();
+    <T> List<T> list(String name, Function<Document, T> reader) {
+        if (!(fields.get(name) instanceof List<?> elements)) {
+            return List.of();
+        }
+        var list = new ArrayList<T>(elements.size());
+        for (Object element : elements) {
+            list.add(reader.apply(new Document((Map<?, ?>) element)));
+        }
+        return Collections.unmodifiableList(list);
     }
 }

@@ -124,20 +124,19 @@ final class Results {
         String status = Objects.toString(reply.text("refusal"), reply.status());
         String reason = reply.isSet("paused") ? "paused" : status;
         String message = Objects.toString(reply.text("message"), usualMessage);
-        var items = reply.list("failed_items").stream().map(item -> new RefusedItem(
-            item.text("product"), item.status(), item.number("free"), item.text("binds"))).toList();
+        var items = reply.list("failed_items", item -> new RefusedItem(
+            item.text("product"), item.status(), item.number("free"), item.text("binds")));
         return new Refused(reason, message, items, reply.bound("opens_ms"), reply.number("retry_after_ms"),
             reply.text("room"), reply.text("wait_path"));
     }
 
     private static List<CartItem> items(Document cart) {
-        return cart.list("items").stream().map(item -> new CartItem(
-            item.text("product"), item.number("quantity"), item.text("drop"), item.bound("slot_ms")))
-            .toList();
+        return cart.list("items", item -> new CartItem(
+            item.text("product"), item.number("quantity"), item.text("drop"), item.bound("slot_ms")));
     }
 
     private static Map<String, Long> returned(Document cart) {
-        return cart.list("items").stream().collect(Collectors.toUnmodifiableMap(
+        return cart.list("items", item -> item).stream().collect(Collectors.toUnmodifiableMap(
             item -> item.text("product"), item -> item.numberOrZero("returned"), Long::sum));
     }
 }

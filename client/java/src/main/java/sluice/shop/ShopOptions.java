@@ -48,7 +48,7 @@ public abstract sealed class ShopOptions<O> {
                     throw new IllegalArgumentException("deals has " + name + ", but no item has units of it");
                 }
             }
-            call.items(items, products);
+            call.deals(products);
             return this;
         }
 

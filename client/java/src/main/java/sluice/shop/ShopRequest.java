@@ -19,17 +19,17 @@ record ShopRequest<R>(SluiceShopCall call, Function<Document, R> reader) {
 
     static ShopRequest<HoldResult> hold(
             String cart, String user, List<Item> items, Consumer<ShopOptions.Hold> options) {
-        if (items.stream().allMatch(item -> item.quantity() == 0)) {
+        if (!hasUnits(items)) {
             throw new IllegalArgumentException("a hold needs an item: call release to empty a cart");
         }
-        var call = cart(cart, user, items);
+        var call = SluiceShopCall.hold(cart, user, items);
         options.accept(new ShopOptions.Hold(call, items));
         return new ShopRequest<>(call, Results::hold);
     }
 
     static ShopRequest<ReleaseResult> release(
             String cart, String user, Consumer<ShopOptions.Release> options) {
-        var call = cart(cart, user, List.of());
+        var call = SluiceShopCall.hold(cart, user, List.of());
         options.accept(new ShopOptions.Release(call));
         return new ShopRequest<>(call, Results::release);
     }
@@ -42,7 +42,7 @@ record ShopRequest<R>(SluiceShopCall call, Function<Document, R> reader) {
 
     static ShopRequest<SettleResult> settle(
             String reference, String payment, Consumer<ShopOptions.Settle> options) {
-        var call = new SluiceShopCall(Operation.SETTLE).put("reference", reference).put("payment", payment);
+        var call = SluiceShopCall.settle(reference, payment);
         options.accept(new ShopOptions.Settle(call));
         return new ShopRequest<>(call, Results::settle);
     }
@@ -67,8 +67,12 @@ record ShopRequest<R>(SluiceShopCall call, Function<Document, R> reader) {
         return call.sendAsync(client, fields -> reader.apply(new Document(fields)));
     }
 
-    private static SluiceShopCall cart(String cart, String user, List<Item> items) {
-        var call = new SluiceShopCall(Operation.HOLD).put("one_purchase", true);
-        return call.put("cart", cart).put("user", user).items(items);
+    private static boolean hasUnits(List<Item> items) {
+        for (var item : items) {
+            if (item.quantity() != 0) {
+                return true;
+            }
+        }
+        return false;
     }
 }
