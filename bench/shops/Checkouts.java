@@ -65,7 +65,8 @@ final class Checkouts {
         }
     }
 
-    private static final List<String> PRODUCTS = IntStream.range(0, 10).mapToObj(it -> "SNK-AIR-" + it).toList();
+    private static final List<String> PRODUCTS =
+        IntStream.range(0, 10).mapToObj(it -> "SNK-AIR-" + it).toList();
     private static final long HOLD_MS = 900_000;
     private static final AtomicLong BUYERS = new AtomicLong();
 
@@ -101,7 +102,8 @@ final class Checkouts {
     private static void runRound(Stock stock, Executor threads, String[] words) {
         long beganNs = System.nanoTime();
         long endNs = beganNs + (long) (1e9 * Double.parseDouble(words[2]));
-        var callers = Stream.generate(() -> new Checkouts(stock, endNs)).limit(Long.parseLong(words[1])).toList();
+        long count = Long.parseLong(words[1]);
+        var callers = Stream.generate(() -> new Checkouts(stock, endNs)).limit(count).toList();
         var ends = callers.stream().map(caller -> words[0].equals("futures")
             ? caller.buyInChain(new CompletableFuture<>())
             : CompletableFuture.runAsync(caller::buyInLoop, threads));
@@ -111,7 +113,8 @@ final class Checkouts {
         long[] times = callers.stream().flatMapToLong(caller -> caller.timesNs.build()).sorted().toArray();
         double p50Ms = times[times.length / 2] / 1e6;
         double p99Ms = times[(int) (times.length * 0.99)] / 1e6;
-        System.out.println(buyers + " " + (times.length - buyers) + " 0 " + seconds + " " + p50Ms + " " + p99Ms);
+        long sold = times.length - buyers;
+        System.out.println(buyers + " " + sold + " 0 " + seconds + " " + p50Ms + " " + p99Ms);
     }
 
     private void buyInLoop() {
@@ -151,7 +154,8 @@ final class Checkouts {
     private boolean accept(Object result) {
         long nowNs = System.nanoTime();
         timesNs.add(nowNs - calledNs);
-        boolean isSoldOut = result instanceof Refused it ? it.reason().equals("insufficient") : result.equals(-1L);
+        boolean isSoldOut =
+            result instanceof Refused it ? it.reason().equals("insufficient") : result.equals(-1L);
         if (!(isSoldOut || result instanceof Held || result instanceof Sold || result.equals(1L))) {
             throw new IllegalStateException("refused: " + result);
         }
