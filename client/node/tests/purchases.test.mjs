@@ -167,6 +167,34 @@ test("only an item that asks gets the deal", async () => {
   assert.equal((await expect("refused", shop.hold("pot-usual", "ada", one, { deals: ["pot"] }))).items[0].binds, "quota");
 });
 
+test("a call has the same result in a batch and on its own route", async () => {
+  for (const product of ["mug", 77, "none"]) await client.putProduct(product, product === "none" ? 0 : 1000);
+  writeFileSync(join(folder, "drop.toml"), 'drop = "mugs"\nusual_orders = true\nproducts.mug.quota = 500');
+  await server.apply(join(folder, "drop.toml"), { start: true });
+  await client.createGroup("traces", { kinds: ["confirmed"] });
+  const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
+  // Each bit of the number chooses one feature.
+  const hold = (bits = 0) => {
+    const name = `${bits & 1 ? 'ö/"\\' : "twin"}${bits}`;
+    const items = [{ product: 77, quantity: bits & 2 }, { product: "mug", quantity: 1 }, { product: "none", quantity: bits & 4 }];
+    const result = shop.hold(name, name, items, { ...(bits & 8 ? { deals: ["mug"] } : {}), ...(bits & 16 ? { note: name, revision: 3n } : {}) });
+    items[1].quantity = 9;
+    return result;
+  };
+  const together = await Promise.all(Array.from({ length: 32 }, (_, bits) => hold(bits)));
+  for (const [bits, result] of together.entries()) {
+    assert.deepEqual(result, await expect(bits & 4 ? "refused" : "held", hold(bits)));
+    if (result.kind === "refused") Object.assign(result.items[0], { product: "changed by its caller" });
+  }
+  const references = together.filter((it) => it.kind === "held").map((it) => it.reference);
+  const sales = await Promise.all(references.map((it) => expect("sold", shop.settle(it, "pi_twin", { traceparent }))));
+  for (const [index, sale] of sales.entries()) {
+    assert.deepEqual({ ...sale, repeated: !sale.repeated }, await shop.settle(references[index], "pi_twin"));
+  }
+  const { events } = await client.poll("traces", 1);
+  assert.deepEqual(events.filter((it) => it.product === "mug").map((it) => it.traceparent), Array(16).fill(traceparent));
+});
+
 test("a refusal has a time only if the drop has one", async () => {
   const early = await drop("early", 'opens = "2037-01-15T20:00Z"', false);
   const paused = await drop("paused");

@@ -3,6 +3,7 @@
 import asyncio
 import sys
 
+import pytest
 import sluice
 from sluice.testing import Server
 
@@ -29,3 +30,5 @@ async def check(url):
 
 with Server(sys.argv[1]) as server:
     asyncio.run(check(server.url))
+    with sluice.Shop(server.url, timeout=60) as plain, pytest.raises(sluice.Rejected, match="upgrade"):
+        plain.hold("cart", "ada", {"SHOE": 1})

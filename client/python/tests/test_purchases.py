@@ -4,11 +4,12 @@ import asyncio
 import threading
 import time
 from contextlib import closing
+from dataclasses import replace
 from unittest.mock import ANY, create_autospec
 
 import pytest
 import sluice
-from sluice import _reply
+from sluice import _http, _reply, _sockets
 from sluice import shop as results
 
 DROP = """
@@ -201,6 +202,48 @@ def test_calls_share_batches(sluice_server, sluice_client):
     sluice_client.put_product("SHOE", stock=40)
     carts = asyncio.run(rush())
     assert (carts.count(results.PaidCart), carts.count(results.EmptyCart)) == (40, 20)
+
+
+def test_a_short_call_has_the_result_of_its_own_route(sluice_server, sluice_shop, drop):
+    def hold(shop, bits, **options):
+        """Each bit chooses one feature."""
+        name = ('ö/"\\' if bits & 1 else "twin") + str(bits)
+        options |= {"note": name, "revision": 3} if bits & 16 else {}
+        items = {77: bits & 2, "MUG": 1, "NONE": bits & 4}
+        return shop.hold(name, name, items, deals=["MUG"] if bits & 8 else (), **options)
+
+    async def rush():
+        async with sluice.AsyncShop(sluice_server.url, timeout=60) as shop:
+            return await asyncio.gather(*(hold(shop, bits) for bits in range(32)))
+
+    for product, stock in {77: 1000, "MUG": 1000, "NONE": 0}.items():
+        sluice_shop.client.put_product(product, stock=stock)
+    drop.write_text('drop = "mugs"\nusual_orders = true\nproducts.MUG.quota = 500')
+    sluice_server.apply(drop, start=True)
+    for bits, result in enumerate(asyncio.run(rush())):
+        # With its own timeout, a call that is alone takes its own route.
+        assert result == hold(sluice_shop, bits) == hold(sluice_shop, bits, timeout=60)
+        if bits & 4:
+            result.items[0].product = "changed by its caller"
+        else:
+            sale = sluice_shop.settle(result.reference, "pi_1")
+            again = sluice_shop.settle(result.reference, "pi_1", timeout=60)
+            assert sale == replace(again, repeated=False)
+
+
+@pytest.mark.parametrize("page", [b"<html>", b'{"code":"invalid","status":404}'])
+def test_a_shop_sells_where_batches_are_refused(sluice_shop, monkeypatch, page):
+    def ask(stream, data, deadline):
+        paths.append(data.split()[1])
+        is_batch = paths[-1] == b"/v1/batch"
+        return _http.Response(404, page, True, None) if is_batch else send(stream, data, deadline)
+
+    sluice_shop.client.put_product("SHOE", stock=1)
+    send, paths = _sockets._ask, []
+    monkeypatch.setattr(_sockets, "_ask", ask)
+    held = sluice_shop.hold("A", "ada", {"SHOE": 1})
+    assert sluice_shop.settle(held.reference, "pi_1").order == "A#1"
+    assert list(dict.fromkeys(paths)) == [b"/v1/batch", b"/v1/carts/A", b"/v1/payments/settle"]
 
 
 def test_a_mistake_is_an_error(sluice_shop, sluice_server, drop):

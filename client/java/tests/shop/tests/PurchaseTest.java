@@ -195,6 +195,25 @@ class PurchaseTest {
     }
 
     @Test
+    void aCallHasTheSameResultInABatchAndOnItsOwnRoute() throws IOException {
+        Map.of("77", 1000, "MUG", 1000, "NONE", 0).forEach(client::putProduct);
+        apply("drop = 'mugs'\nusual_orders = true\nproducts.MUG.quota = 500");
+        sluice.startDrop("mugs");
+        var holds = IntStream.range(0, 64).mapToObj(this::holdWithFeatures).toList();
+        var together = holds.stream().map(CompletableFuture::join).toList();
+        for (int bits = 0; bits < together.size(); bits++) {
+            assertEquals(holdWithFeatures(bits).join(), together.get(bits));
+        }
+        var held = together.stream().filter(Held.class::isInstance).map(Held.class::cast).toList();
+        var sales = held.stream().map(it -> shop.async().settle(it.reference(), "pi_1")).toList();
+        assertEquals(32, sales.stream().map(CompletableFuture::join).distinct().count());
+        for (int index = 0; index < held.size(); index++) {
+            var again = (Sold) shop.settle(held.get(index).reference(), "pi_1");
+            assertEquals(new Sold(again.order(), false, 0, again.message()), sales.get(index).join());
+        }
+    }
+
+    @Test
     void aMistakeOfTheShopIsAnError() throws IOException {
         apply("drop = 'caps'\nproducts.CAP.stock = 1\nkey_limits.card = { limit = 1, required = true }");
         sluice.startDrop("caps");
@@ -233,6 +252,20 @@ class PurchaseTest {
                 assertThrows(SluiceException.class, () -> call.accept(slow));
             }
         }
+    }
+
+    /** Each bit chooses one. */
+    private CompletableFuture<HoldResult> holdWithFeatures(int bits) {
+        String name = ((bits & 1) == 0 ? "twin" : "ö/\"\\") + bits;
+        var items = List.of(new Item("77", bits & 2), new Item("MUG", 1), new Item("NONE", bits & 4));
+        return shop.async().hold(name, name, items, options -> {
+            if ((bits & 8) != 0) {
+                options.deals(List.of("MUG"));
+            }
+            if ((bits & 16) != 0) {
+                options.note(name).revision(3);
+            }
+        });
     }
 
     private void apply(String drop) throws IOException {
