@@ -29,6 +29,7 @@ final class Cluster {
         for (var kind : Route.Kind.values()) {
             lanes.put(kind, new Lane(nodes, kind));
         }
+        lanes.get(Route.Kind.TAKE).pairWith(lanes.get(Route.Kind.SETTLE));
     }
 
     Lane laneOf(Route route) {

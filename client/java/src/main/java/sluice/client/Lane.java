@@ -16,7 +16,8 @@ import java.util.stream.Stream;
  * interrupt of one caller never concerns another one.
  *
  * <p>The threads and callbacks that a response wakes run one by one, and many call again at once. So
- * the carrier of this response holds a small batch back until all of them have run.
+ * the carrier of this response holds a small batch back until all of them have run. A buyer goes from
+ * the lane of holds to that of confirms, so these two also wait for the callers of each other.
  */
 final class Lane {
     /** With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink. */
@@ -28,6 +29,8 @@ final class Lane {
     private static final int BATCH_LENGTH_MAX = 14_000;
     /** A batch of this size waits for nobody. The node works on it while the other threads run. */
     private static final int EARLY_BATCH = 24;
+    /** The same for a cluster, where each further batch costs a sync or a heartbeat on every node. */
+    private static final int EARLY_BATCH_IN_CLUSTER = 96;
     /** It holds the batch back no longer, because slow callbacks of the shop can delay the others. */
     private static final long GATHER_MS_MAX = 2;
     /**
@@ -43,24 +46,33 @@ final class Lane {
     /** The calls that have begun and not ended. */
     final AtomicInteger calls = new AtomicInteger();
     /** The woken threads and callbacks that have not run yet, and the carriers that are waking some. */
-    private final AtomicInteger waking = new AtomicInteger();
+    private AtomicInteger waking = new AtomicInteger();
+    /** The lane that shares this count, or this one. */
+    private Lane partner = this;
     private final Nodes nodes;
     private final boolean isBatched;
     /** These also have attempts whose callers have left. */
     private final Deque<Attempt> firstAttempts = new ArrayDeque<>();
     private final Deque<Attempt> laterAttempts = new ArrayDeque<>();
     private final List<Flight> flights = new ArrayList<>();
-    /** The carriers that have got a response and not yet their next request, and those that sleep. */
+    /** The carriers that are about to take their next request, and those that sleep. */
     private int gatherers;
     private int sleepers;
     private boolean isCarrierComing;
-    private boolean wasCrowded;
+    private volatile boolean wasCrowded;
     /** One timer serves all deadlines. */
     private long checkAt = Long.MAX_VALUE;
 
     Lane(Nodes nodes, Route.Kind kind) {
         this.nodes = nodes;
         isBatched = kind.isBatched();
+    }
+
+    /** Call it before either lane is in use. */
+    void pairWith(Lane other) {
+        partner = other;
+        other.partner = this;
+        other.waking = waking;
     }
 
     /** Blocks only if the caller of the attempt is this thread, and would wait for it anyway. */
@@ -94,7 +106,14 @@ final class Lane {
     }
 
     void endWaking() {
-        if (waking.decrementAndGet() == 0 && claimCarrier()) {
+        if (waking.decrementAndGet() == 0) {
+            callCarrier();
+            partner.callCarrier();
+        }
+    }
+
+    private void callCarrier() {
+        if (claimCarrier()) {
             startCarrier();
         }
     }
@@ -144,10 +163,18 @@ final class Lane {
         List<Attempt> unsent = List.of();
         do {
             var late = new ArrayList<Attempt>(0);
+            if (flight != null && waking.decrementAndGet() == 0 && partner != this) {
+                partner.callCarrier();
+            }
             boolean needsHelp;
             synchronized (this) {
                 if (flight == null) {
                     isCarrierComing = false;
+                    // A caller that is alone has nobody to wait for.
+                    if (partner != this && partner.wasCrowded) {
+                        gatherers++;
+                        endGathering();
+                    }
                 } else {
                     land(flight, unsent);
                     endGathering();
@@ -169,7 +196,6 @@ final class Lane {
     }
 
     private void endGathering() {
-        waking.decrementAndGet();
         if (mayGrow()) {
             sleepers++;
             try {
@@ -232,7 +258,8 @@ final class Lane {
     }
 
     private boolean mayGrow() {
-        return gatherers > 0 && waking.get() > 0 && waiting() < EARLY_BATCH && makesBatches();
+        int enough = nodes.isCluster ? EARLY_BATCH_IN_CLUSTER : EARLY_BATCH;
+        return gatherers > 0 && waking.get() > 0 && waiting() < enough && makesBatches();
     }
 
     private boolean makesBatches() {

@@ -17,6 +17,8 @@ final class Nodes {
     final List<Endpoint> endpoints;
     final AtomicInteger preferred;
     final AtomicReference<Outage> outage = new AtomicReference<>();
+    /** Whether a node has named a leader. */
+    volatile boolean isCluster;
     private final ClientOptions options;
     private final LeaderSearch search;
 
@@ -40,6 +42,9 @@ final class Nodes {
 
     /** Takes what a node has said about the leader in an answer. */
     void noteLeader(Route route, int index, String leader) {
+        if (!isCluster && !leader.isEmpty()) {
+            isCluster = true;
+        }
         if (leader.equals("self")) {
             if (route.kind() == Route.Kind.PROBE) {
                 preferred.set(index);
