@@ -156,6 +156,8 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::MovePlace(items) => each(items, texts, |item| Call::Line(LineRequest::Move(item))),
         R::MovePlaceToTier(all) => each(all, texts, |it| Call::Line(LineRequest::MoveToTier(it))),
         R::JoinLineOnce(all) => each(all, texts, |item| Call::Line(LineRequest::JoinOnce(item))),
+        R::JoinAtDoor(all) => each(all, texts, |item| Call::Line(LineRequest::JoinAtDoor(item))),
+        R::BanAddress(item) => one(line(LineCommand::BanAddress(*item))),
         R::ReportOutage(item) => one(line(LineCommand::Outage(*item))),
         R::QueryLine(name) => one(Call::Line(LineRequest::Query(*name))),
 
@@ -179,8 +181,6 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::QueryReturnTerms(_)
         | R::QueryCart(_)
         | R::QueryTurn(_)
-        | R::JoinAtDoor(_)
-        | R::BanAddress(_)
         | R::QueryAvailability(_)
         | R::QueryDeal(_)
         | R::ListKeyLimits(_)
@@ -219,6 +219,7 @@ pub fn replies_in(
         | Operation::MovePlace
         | Operation::MovePlaceToTier
         | Operation::JoinLineOnce
+        | Operation::JoinAtDoor
         | Operation::BindTicket => each_row(rows, RecordedReply::Signed),
         Operation::ListReservations => vec![RecordedReply::Reservations(parse_rows(rows))],
         Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {

@@ -27,6 +27,8 @@ pub enum LineRequest {
     Join(JoinLineItem),
     /// The same, unless the user has had a turn.
     JoinOnce(JoinOnceItem),
+    /// The same, with what a door has checked.
+    JoinAtDoor(DoorJoinItem),
     /// A user presents a place.
     Claim(ClaimItem),
     /// A user presents a place, and names products.
@@ -78,6 +80,7 @@ impl LineRequest {
             Self::Change(_)
             | Self::Join(_)
             | Self::JoinOnce(_)
+            | Self::JoinAtDoor(_)
             | Self::Bind(_)
             | Self::Query(_) => None,
         }
@@ -88,6 +91,7 @@ impl LineRequest {
         match self {
             Self::Join(item) => Some(*item),
             Self::JoinOnce(item) => Some(item.join),
+            Self::JoinAtDoor(item) => Some(item.once.join),
             _ => None,
         }
     }
@@ -107,6 +111,7 @@ impl LineRequest {
             Self::Change(command) => Some(LoggedLineCommand::Change(command).log_command()),
             Self::Join(item) => Some(LoggedLineCommand::Join(item).log_command()),
             Self::JoinOnce(item) => Some(LoggedLineCommand::JoinOnce(item).log_command()),
+            Self::JoinAtDoor(item) => Some(LoggedLineCommand::JoinAtDoor(item).log_command()),
             Self::Claim(item) => Some(claim_command(item.name, item.user().0, item.quantity())),
             Self::Wish(WishItem { claim, wanted }) => {
                 Some(wish_command(claim.name, claim.user().0, claim.quantity(), &wanted))

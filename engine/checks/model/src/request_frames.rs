@@ -112,6 +112,7 @@ fn encode_line(request: LineRequest) -> EncodedFrame {
         LineRequest::Move(item) => encode(R::MovePlace(&[item])),
         LineRequest::MoveToTier(item) => encode(R::MovePlaceToTier(&[item])),
         LineRequest::JoinOnce(item) => encode(R::JoinLineOnce(&[item])),
+        LineRequest::JoinAtDoor(item) => encode(R::JoinAtDoor(&[item])),
         LineRequest::Change(LineCommand::Outage(item)) => encode(R::ReportOutage(&item)),
         LineRequest::Change(LineCommand::BanAddress(item)) => encode(R::BanAddress(&item)),
         LineRequest::Query(name) => encode(R::QueryLine(&name)),

@@ -251,6 +251,9 @@ fn check_command(
         Some(LoggedLineCommand::JoinOnce(item)) if has_joined(answer, after.id) => {
             order.check_join(item.join.user().0, answer, before)?;
         }
+        Some(LoggedLineCommand::JoinAtDoor(item)) if has_joined(answer, after.id) => {
+            order.check_join(item.once.join.user().0, answer, before)?;
+        }
         Some(LoggedLineCommand::Claim(claim)) if claim.line_id == after.id => {
             check_place(claim, after, presented)?;
             tickets.check_claim(claim, answer, line)?;

@@ -206,7 +206,9 @@ impl Checkers {
             && answer.status() == Some(Status::Limited)
             && !matches!(
                 call.request,
-                RecordedRequest::Line(LineRequest::Join(_) | LineRequest::JoinOnce(_))
+                RecordedRequest::Line(
+                    LineRequest::Join(_) | LineRequest::JoinOnce(_) | LineRequest::JoinAtDoor(_)
+                )
             )
         {
             let (window, timeline) = (self.windows.get(id), &self.run_checkers.timeline);
