@@ -82,7 +82,9 @@ pub(crate) fn read_answer_frames(
     while let Some(header) = Header::parse(&bytes[consumed..], PROTOCOL_VERSION_MAX)? {
         let Some(frame) = bytes[consumed..].get(..header.frame_len()) else { break };
         check_reply(&header, frame)?;
-        let answers = parse_answers(&frame[HEADER_LEN..])?;
+        // Texts can follow the answers, such as the drop of a purchase.
+        let answers_end = HEADER_LEN + usize::from(header.count) * size_of::<Answer>();
+        let answers = parse_answers(&frame[HEADER_LEN..answers_end.min(frame.len())])?;
         on_frame(&header, answers);
         let (tag, items) = (Some(header.correlation), answers.len() as u32);
         received.push(ReceivedAnswers { tag, items });
