@@ -40,7 +40,7 @@ fn a_shop_without_an_order_table_sells_only_after_a_count() {
     for line in ["product put 1 --stock 1", "reserve 1 --user 1 --id A", &backup] {
         assert_eq!(node.run_command(line).0, 0, "{line}");
     }
-    destroy_and_restore(&mut node, &folder);
+    destroy_and_restore(&mut node, &folder, &[]);
     for line in ["reserve 1 --user 2 --id B", "confirm A", "cancel B", "show A"] {
         // The client gives up at once, because the server asks for a longer wait than this.
         wait_for(|| {
@@ -201,7 +201,11 @@ fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
 }
 
 fn a_cart_keeps_its_turn_and_its_deal(store: &OrderStore) {
-    let mut drill = DisasterDrill::start(store, 9);
+    // A backup without a key has no waiting room.
+    let key = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&key, "0123456789abcdef".repeat(4)).unwrap();
+    let with_key = ["--backup-key-file", key.path().to_str().unwrap()];
+    let mut drill = DisasterDrill::start_with(store, 9, &with_key);
     let file = "drop = 'air'\nopens = '2026-01-01T00:00Z'\nusual_orders = true\n\
         products.PHONE = { quota = 4, limit = 3 }\n\
         waiting_room = { wave = '500ms', ticket_time = '1h', turn = '1h' }";
@@ -215,7 +219,7 @@ fn a_cart_keeps_its_turn_and_its_deal(store: &OrderStore) {
     drill.ok(&hold(&format!("A PHONE --ticket {ticket}")));
     drill.ok("cart hold B PHONE --user bob --one-purchase");
     drill.drain_and_stop_sink();
-    drill.destroy_and_restore();
+    destroy_and_restore(&mut drill.node, &drill.folder, &with_key);
 
     let report = drill.catch_up();
     assert!(report["taken_over"] == 2 && report["catalogue"] == "restored", "{report}");

@@ -103,7 +103,7 @@ impl<'a> DisasterDrill<'a> {
 
     pub fn destroy_and_restore(&mut self) {
         self.sink = None;
-        destroy_and_restore(&mut self.node, &self.folder);
+        destroy_and_restore(&mut self.node, &self.folder, &[]);
     }
 
     pub fn catch_up(&self) -> Value {
@@ -151,11 +151,12 @@ pub fn restart_after(node: &mut ServingProcess, folder: &TempDir, step: impl FnO
     *node = ServingProcess::start(&data);
 }
 
-pub fn destroy_and_restore(node: &mut ServingProcess, folder: &TempDir) {
+pub fn destroy_and_restore(node: &mut ServingProcess, folder: &TempDir, flags: &[&str]) {
     restart_after(node, folder, |data| {
         std::fs::remove_dir_all(data).unwrap();
         let backup = folder.path().join("backup");
-        let (exit, text) = run_sluice_text(&["restore", backup.to_str().unwrap(), "--data", data]);
+        let restore = ["restore", backup.to_str().unwrap(), "--data", data];
+        let (exit, text) = run_sluice_text(&[&restore, flags].concat());
         assert_eq!(exit, 0, "{text}");
     });
 }

@@ -6,7 +6,7 @@ use sluice_client::Client;
 use sluice_testkit::until;
 
 use crate::command::run_sluice_text;
-use crate::disaster::{DisasterDrill, restart_after};
+use crate::disaster::{DisasterDrill, destroy_and_restore};
 use crate::order_store::{OrderStore, with_each_store};
 use crate::run;
 
@@ -73,12 +73,7 @@ fn used_tickets_stay_used_and_members_keep_their_units(store: &OrderStore) {
     drill.drain_and_stop_sink();
 
     for record in both_records(&drill) {
-        let backup = drill.path("backup").display().to_string();
-        restart_after(&mut drill.node, &drill.folder, |data| {
-            std::fs::remove_dir_all(data).unwrap();
-            let restore = ["restore", &backup, "--data", data, "--backup-key-file", &secret];
-            assert_eq!(run_sluice_text(&restore).0, 0);
-        });
+        destroy_and_restore(&mut drill.node, &drill.folder, &["--backup-key-file", &secret]);
         catch_up_and_resume(&drill, &record);
         for ticket in [&bound, &lent, &unused] {
             assert_eq!(drill.node.outcome(&bind(ticket, "eve")).1, "bad_ticket");
