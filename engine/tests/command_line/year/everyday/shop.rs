@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde_json::{Value, json};
 use sluice_client::outcome::Outcome;
-use sluice_client::{Cart, Client, ProductKey, ProductTerms};
+use sluice_client::{Cart, Client, ProductKey, ProductTerms, StockChange};
 use sluice_drop::{DropPlan, PlanOptions, outside_drops, read_drop_text};
 use sluice_json::drops::AvailableJson;
 use sluice_protocol::report::{Report, ReportStatus};
@@ -122,7 +122,8 @@ impl EverydayShop {
         for (product, most) in PRODUCTS.into_iter().zip([80, 40, 20, 20, 20]) {
             let units = self.random.u32(least..most);
             for client in [&self.server.client, &self.twin.client] {
-                assert!(client.restock(product, units).await.unwrap().report().is_success);
+                let delivery = stock_change(product, units, "delivery", self.day);
+                assert!(client.restock_with(delivery).await.unwrap().report().is_success);
             }
         }
     }
@@ -217,7 +218,8 @@ impl EverydayShop {
             let pays = self.random.u8(..5) > 0;
             let kept = self.kept_units(nth, is_deal_time).await;
             let twin = &self.twin.client;
-            assert!(kept == 0 || twin.write_off(product, kept).await.unwrap().report().is_success);
+            let [out, back] = ["out", "back"].map(|it| stock_change(product, kept, it, self.carts));
+            assert!(kept == 0 || twin.write_off_with(out).await.unwrap().report().is_success);
             // Kept units count as held, because they can become free again.
             let visit = async |client, lacking: u64| {
                 let page = read_page(client, product, lacking).await;
@@ -227,7 +229,7 @@ impl EverydayShop {
             };
             let own = visit(&self.server.client, 0).await;
             let of_twin = visit(twin, kept.into()).await;
-            assert!(kept == 0 || twin.restock(product, kept).await.unwrap().report().is_success);
+            assert!(kept == 0 || twin.restock_with(back).await.unwrap().report().is_success);
 
             let time = if is_deal_time { "during a deal" } else { "outside" };
             let beside = if kept > 0 { " beside kept units" } else { "" };
@@ -248,6 +250,11 @@ impl EverydayShop {
             |it: &EverydayDrop| it.kept(product, &free, is_deal_time && it.runs_on(self.day));
         self.drops.iter().map(kept).sum::<u64>().min(free[product]) as u32
     }
+}
+
+/// A generated id has the real time, which hardly moves while the node forgets whole days.
+fn stock_change(product: &str, units: u32, purpose: &str, number: u64) -> StockChange {
+    StockChange::new(product, units).with_key(format!("{purpose}-{number}-{product}"))
 }
 
 fn new_cart(number: u64, user: u64) -> Cart {
