@@ -71,7 +71,7 @@ async fn each_check_notices_a_mistake() {
 
 mod thorough {
     #[tokio::test]
-    #[ignore = "takes a minute"]
+    #[ignore = "takes minutes"]
     async fn more_years_have_these_properties() {
         for seed in crate::year::seeds(2..8) {
             super::check_year(seed).await;
