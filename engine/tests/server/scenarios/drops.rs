@@ -145,6 +145,11 @@ fn a_page_gets_the_slots_the_quota_and_the_results() {
     let mut offer = json!({
         "available": "4", "for_public": "2", "state": "open", "opens_ms": start, "closes_ms": end,
         "per_user_limit": 3, "sale_limit": 0, "drop": "drop", "held": "1",
+        "deal": {
+            "drop": "drop", "slot_ms": start, "left": "4", "held": "1", "quota": "5", "limit": 3,
+            "opens_ms": start, "closes_ms": end, "next_slot_ms": next, "open": true,
+            "paused": false, "usual_orders": false, "needs_ticket": false,
+        },
     });
     let product = http.done("GET /v1/products/SEAT");
     assert_eq!(json!([product["free"], product["offer"]]), json!(["19", offer]));

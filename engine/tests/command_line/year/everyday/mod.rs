@@ -25,7 +25,7 @@ const HABITS: EverydayHabits = EverydayHabits {
     reopens: false,
 };
 
-/// Each of these must occur in a year.
+/// Each of these must occur in a run.
 const HAPPENINGS: &[&str] = &[
     "during a deal: Insufficient beside kept units",
     "during a deal: Reserved beside kept units",
@@ -44,7 +44,7 @@ const HAPPENINGS: &[&str] = &[
 
 #[tokio::test]
 async fn deals_leave_ordinary_buyers_alone_keep_their_promises_and_stay_ended() {
-    check_year(super::seeds(1..2).start).await;
+    check_days(super::seeds(1..2).start, 231..364).await;
 }
 
 #[tokio::test]
@@ -72,16 +72,16 @@ async fn each_check_notices_a_mistake() {
 mod thorough {
     #[tokio::test]
     #[ignore = "takes minutes"]
-    async fn more_years_have_these_properties() {
-        for seed in crate::year::seeds(2..8) {
-            super::check_year(seed).await;
+    async fn whole_years_have_these_properties() {
+        for seed in crate::year::seeds(1..8) {
+            super::check_days(seed, 0..364).await;
         }
     }
 }
 
-async fn check_year(seed: u64) {
+async fn check_days(seed: u64, days: Range<u64>) {
     println!("SLUICE_TEST_SEED={seed}");
-    let happenings = play(seed, 0..364, HABITS).await.unwrap_or_else(|fault| panic!("{fault}"));
+    let happenings = play(seed, days, HABITS).await.unwrap_or_else(|fault| panic!("{fault}"));
     println!("{happenings:#?}");
     for happening in HAPPENINGS {
         assert!(happenings.contains_key(*happening), "no {happening}");
