@@ -1,9 +1,11 @@
-//! The row of a cart, in the fields of a record.
+//! The row of a cart, in the fields of a record, or carried by its first order (`carried_carts`).
 
 use sluice_protocol::ReservationState;
 use sluice_protocol::cart::split_cart_order_id;
 
+use crate::records::carried_carts::CarriedCarts;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
+use crate::records::table::Orders;
 use crate::tables::chunked_table::NO_ROW;
 
 /// The bit above the number in the field `quantity`.
@@ -45,7 +47,7 @@ pub(crate) struct CartRow {
 impl CartRow {
     /// The row of a cart that has got its first hold from a request without a stamp.
     #[inline]
-    pub(super) fn after_first_request(key: u128, changed_ms: u64) -> Self {
+    fn after_first_request(key: u128, changed_ms: u64) -> Self {
         Self { key, number: 1, revision: 1, changed_ms, ..Self::default() }
     }
 }
@@ -88,5 +90,69 @@ impl OutcomeRecord {
             expected.prev = self.prev;
         }
         *self == expected && row.number > 0
+    }
+}
+
+impl Orders {
+    pub(crate) fn carried_carts(&self) -> &CarriedCarts {
+        &self.carried_carts
+    }
+
+    /// The row of the cart whose first order has this id.
+    #[inline]
+    pub(crate) fn cart_row(&self, key: u128) -> Option<CartRow> {
+        let slot = self.find_row(key, OutcomeRecord::has_cart)?;
+        let record = self.get(slot);
+        Some(if record.is_cart() { record.into() } else { self.carried_row(slot) })
+    }
+
+    /// The name that the row of a cart has. A carried row has none.
+    pub(crate) fn name_in_cart_row(&self, key: u128) -> &[u8] {
+        self.find_row(key, OutcomeRecord::is_cart).map_or(&[], |slot| self.texts.get(slot).id)
+    }
+
+    /// The slot of the row of a cart, for a change. A carried row gets one now.
+    #[inline]
+    pub(crate) fn open_cart_row(&mut self, key: u128) -> Option<u32> {
+        let slot = self.find_row(key, OutcomeRecord::has_cart)?;
+        Some(if self.get(slot).is_cart() { slot } else { self.separate_cart(slot) })
+    }
+
+    /// Adds the first row of a cart whose new hold is in the slot `head`. It needs format 5.
+    #[inline]
+    pub(crate) fn add_cart_row(&mut self, head: u32, row: CartRow) {
+        if row == CartRow::after_first_request(self.get(head).id, row.changed_ms) {
+            self.get_mut(head).set_carries_cart(true);
+            self.carried_carts.add(head, row.changed_ms);
+        } else {
+            self.insert(row.into());
+        }
+    }
+
+    /// Loads a time for each carrier from the slot `first` on. Returns whether their number fits.
+    pub(crate) fn load_cart_times(
+        &mut self,
+        first: u32,
+        mut times: impl Iterator<Item = u64>,
+    ) -> bool {
+        for slot in (first..self.rows.len()).filter(|slot| self.rows.get(*slot).carries_cart()) {
+            let Some(time_ms) = times.next() else { return false };
+            self.carried_carts.add(slot, time_ms);
+        }
+        times.next().is_none()
+    }
+
+    /// Gives the row that a record carries a slot of its own, and returns it.
+    #[inline(never)]
+    pub(super) fn separate_cart(&mut self, carrier: u32) -> u32 {
+        let row = self.carried_row(carrier);
+        self.get_mut(carrier).set_carries_cart(false);
+        self.carried_carts.count_removal();
+        self.insert(row.into())
+    }
+
+    #[inline]
+    fn carried_row(&self, slot: u32) -> CartRow {
+        CartRow::after_first_request(self.get(slot).id, self.carried_carts.time_ms(slot))
     }
 }
