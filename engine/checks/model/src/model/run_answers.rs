@@ -12,6 +12,7 @@ use super::access::tier_of;
 use super::cart_plan::{CartAction, SentCart};
 use super::order_plan::{OrderPlan, PlannedLine, depends_on_holds, refusal_answers};
 use super::shop_state::ShopState;
+use super::ticket::LINE_FAULTS;
 use super::timeline::{AnswerSource, PastState, Timeline};
 use crate::cart_request::CartRequest;
 use crate::checkout_request::{RunItem, basket_line};
@@ -177,7 +178,8 @@ impl Timeline {
                 };
             }
             let is_plain = call.request.reserve_item().is_some();
-            self.check_refusal(shop, plan(&mut items), &items, answers, is_plain)
+            let plan = plan_with_genuine_tickets(&mut items, call.request.tier(), &plan);
+            self.check_refusal(shop, plan, &items, answers, is_plain)
         };
         if call.request.ticket().is_none() {
             return check(0);
@@ -266,6 +268,27 @@ impl Timeline {
         };
         items.iter().map(basket_line).zip(texts).map(numbered).collect()
     }
+}
+
+/// A ticket that only its line refuses is genuine, so the plan has its tier.
+fn plan_with_genuine_tickets(
+    items: &mut [BasketCommand],
+    tier: u8,
+    plan: impl Fn(&mut [BasketCommand]) -> Result<OrderPlan, Answer>,
+) -> Result<OrderPlan, Answer> {
+    let of_line = LINE_FAULTS.map(|fault| TicketVerdict::Invalid(fault as u8));
+    let verdicts = items.iter().map(|item| item.reserve.ticket).enumerate();
+    let refused: Vec<_> = verdicts.filter(|(_, verdict)| of_line.contains(verdict)).collect();
+    for (nth, _) in &refused {
+        items[*nth].reserve.ticket = TicketVerdict::Valid(tier);
+    }
+    let plan = plan(items);
+    for (nth, verdict) in refused {
+        if items[nth].reserve.ticket == TicketVerdict::Valid(tier) {
+            items[nth].reserve.ticket = verdict;
+        }
+    }
+    plan
 }
 
 /// Whether these answers refuse a turn some units that are promised to others. The timeline cannot

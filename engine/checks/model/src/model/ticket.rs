@@ -15,7 +15,8 @@ use super::horizon::id_time_ms;
 use super::signature::signature;
 
 /// The faults that depend on the state of a line, and not on the bytes of a ticket.
-const LINE_FAULTS: [TicketFault; 2] = [TicketFault::NotAdmitted, TicketFault::TooManyUnits];
+pub(super) const LINE_FAULTS: [TicketFault; 2] =
+    [TicketFault::NotAdmitted, TicketFault::TooManyUnits];
 
 /// Whether a verdict on the ticket of a request is true at one of these ledger times. `sale` is the
 /// sale of the requested product.

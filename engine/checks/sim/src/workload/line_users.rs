@@ -4,6 +4,7 @@
 //!
 //! Deliberately not here: the operator and the first joins (`line_jobs`).
 
+use sluice_core::ledger::command::LineCommand;
 use sluice_model::checkout_request::RunItem;
 use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
@@ -13,6 +14,7 @@ use sluice_protocol::line::{
     BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, LinePhase, MovePlaceItem,
     MoveToTierItem, Place, SignedReply, WaitStage, WantedUnits, WishItem, WishObstacle,
 };
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinProofs};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::ticket::{KeySecret, Ticket, TicketKey, TicketReserveItem};
 use sluice_protocol::{ProductId, Status, UserId};
@@ -88,7 +90,10 @@ impl LineUsers {
         }
         match (*request, answer.status()) {
             (
-                LineRequest::Move(_) | LineRequest::MoveToTier(_) | LineRequest::JoinOnce(_),
+                LineRequest::Move(_)
+                | LineRequest::MoveToTier(_)
+                | LineRequest::JoinOnce(_)
+                | LineRequest::JoinAtDoor(_),
                 Some(Status::Done),
             ) => {
                 let item = ClaimItem::new(line_sale(), reply.place().holder(), 1, reply.place());
@@ -97,7 +102,7 @@ impl LineUsers {
             (LineRequest::Join(item), Some(Status::Done)) if !random.chance(1, 8) => {
                 let quantity = if random.chance(3, 4) { 1 } else { random.between(2, 4) as u32 };
                 let item = ClaimItem::new(item.name, item.user(), quantity, reply.place());
-                vec![(poll_us / 4, self.choose(item))]
+                [vec![(poll_us / 4, self.choose(item))], bring_guest(item, poll_us)].concat()
             }
             (LineRequest::Claim(item), Some(Status::Queueing)) if !random.chance(1, 16) => {
                 let is_early = answer.wait_stage() == Some(WaitStage::BeforeDraw);
@@ -326,6 +331,21 @@ fn log_in(item: ClaimItem, random: &mut SimRng) -> JobSteps {
     let moved = MovePlaceItem::new(item.name, item.place, item.user(), account);
     let to_tier = LineRequest::MoveToTier(MoveToTierItem::new(&moved, 1));
     line_request(*random.pick(&[LineRequest::Move(moved), to_tier]))
+}
+
+/// Some users bring a guest, who joins through a door. Staff ban an address without guests.
+fn bring_guest(item: ClaimItem, delay_us: u64) -> Vec<(u64, JobSteps)> {
+    let user = item.user().0;
+    if !user.is_multiple_of(7) {
+        return Vec::new();
+    }
+    let line_id = item.place.claims().line_id;
+    let once = JoinOnceItem::new(JoinLineItem::new(item.name, UserId(user + 2500), 0), 0);
+    let join = DoorJoinItem::new(once, 1 + user % 2, line_id, JoinProofs::default());
+    let ban = AddressBanItem::new(item.name, 3, line_id, user.is_multiple_of(2));
+    let requests =
+        [LineRequest::JoinAtDoor(join), LineRequest::Change(LineCommand::BanAddress(ban))];
+    requests.map(|request| (delay_us, line_request(request))).to_vec()
 }
 
 /// The join has an old proof, a new one, or none.

@@ -49,6 +49,7 @@ pub(super) fn split_reply(operation: Operation, reply: &ReplyItems) -> Vec<Recor
         | Operation::MovePlace
         | Operation::MovePlaceToTier
         | Operation::JoinLineOnce
+        | Operation::JoinAtDoor
         | Operation::BindTicket => each(reply.to_rows(), RecordedReply::Signed),
         Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {
             vec![RecordedReply::Products(reply.to_rows())]

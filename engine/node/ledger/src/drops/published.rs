@@ -41,12 +41,13 @@ impl Shelf<'_> {
     /// What the orders of a round, or else usual orders, draw on besides the product in this slot.
     #[inline]
     pub(crate) fn joint_units_of(&self, round: u32, slot: u32) -> Option<JointUnits> {
-        if self.drops.sharing.is_empty() {
-            return None;
-        }
+        // Also after the end of its drop, since a refusal names the free units of each item.
         if round != NO_ROUND {
             let offer = self.offer_of_round(round, slot);
             return offer.is_shared.then(|| JointUnits::Quota(offer.sale));
+        }
+        if self.drops.sharing.is_empty() {
+            return None;
         }
         let keeps_units = |drop: &&LedgerDrop| {
             let runs = self.drops.rounds[&drop.round].is_running_at(drop.advanced_ms);

@@ -17,7 +17,7 @@ use sluice_protocol::{Answer, DropRound, InvalidCause};
 use super::days::DropShop;
 use super::deal_promises::DealFigures;
 use super::payments::PayingShop;
-use crate::purchases::{cart, settle};
+use crate::purchases::{cart, purchase, settle};
 use crate::seeds;
 use crate::shop::{basket, texts_batch};
 
@@ -92,7 +92,9 @@ impl DropShop {
             let batches = match self.random.u32(..100) {
                 _ if self.has_rooms && self.one_in(4) => {
                     self.join(later_ms);
-                    vec![Batch::Claim(self.claims())]
+                    let claims = vec![Batch::Claim(self.claims())];
+                    self.pair.apply(later_ms, claims);
+                    self.ask_with_ticket()
                 }
                 0..8 => self.change_deal(name),
                 8..26 => self.next_batches(),
@@ -101,7 +103,8 @@ impl DropShop {
                     self.pair.reload();
                     self.return_purchase()
                 }
-                32..44 => self.pay_after_release(),
+                32..42 => self.pay_after_release(),
+                42..52 => self.begin_to_ask(),
                 _ => {
                     close_orders += usize::from(self.order_and_judge());
                     continue;
@@ -150,6 +153,31 @@ impl DropShop {
             command.terms = command.terms.with_deal(asks);
         }
         batches
+    }
+
+    fn ask_with_ticket(&mut self) -> Vec<Batch> {
+        let name = format!("called-{}", self.new_id());
+        let mut order = purchase(&name, self.user(), (self.pick(&[1, 2, 3]), 1));
+        order.keys = self.keys();
+        let terms = CartTerms::new(CartStamp::None, order.user).as_purchase().with_deal(true);
+        self.add_tickets(cart(&order, terms, false))
+    }
+
+    /// A new cart holds two products on the usual terms, asks for one deal, and is emptied.
+    fn begin_to_ask(&mut self) -> Vec<Batch> {
+        let name = format!("asking-{}", self.new_id());
+        let (first, second) = self.pick(&[(1, 2), (2, 1), (1, 3), (3, 2)]);
+        let mut order = purchase(&name, self.user(), (first, 1));
+        order.items.push((second, 1));
+        order.keys = self.keys();
+        let terms = CartTerms::new(CartStamp::None, order.user).as_purchase();
+        let mut batches = cart(&order, terms, false);
+        self.pair.apply(0, batches.clone());
+        let Some(Batch::Cart(commands)) = batches.last_mut() else { unreachable!() };
+        commands[0].terms = terms.with_deal(true);
+        self.pair.apply(0, batches);
+        order.items = vec![(0, 0)];
+        cart(&order, terms, false)
     }
 
     /// Holds a cart and empties it. Returns a payment, which is often for that hold.

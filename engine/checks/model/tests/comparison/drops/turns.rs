@@ -67,7 +67,11 @@ impl PayingShop {
 impl DropShop {
     /// The items have the tickets of their rooms, which can be spent, bad or of another user.
     pub(super) fn purchase_with_tickets(&mut self, chances_to_grow: u32) -> Vec<Batch> {
-        let mut batches = self.grow_purchase(chances_to_grow);
+        let batches = self.grow_purchase(chances_to_grow);
+        self.add_tickets(batches)
+    }
+
+    pub(super) fn add_tickets(&mut self, mut batches: Vec<Batch>) -> Vec<Batch> {
         let Some(Batch::Cart(commands)) = batches.last_mut() else { unreachable!() };
         let bad = TicketVerdict::Invalid(TicketFault::Expired as u8);
         let other =
