@@ -160,7 +160,6 @@ async def use_drops(shop: Client, stage: Stage) -> None:
     await shop.resume_drop("done", **drop)
     [sales] = (await shop.show_drop_results(**drop))["by_product"]
     assert numbers(sales, "quota", "held") == [3, 1]
-    assert (await shop.show_turn(user="ada", **drop))["stage"] == "none"
     await shop.call_off_drop("done", **drop)
     assert (await shop.confirm("cancelled", id=hold))["cause"] == "called_off"
     assert await shop.show_drop(drop="never") == {}
@@ -185,6 +184,7 @@ async def each_route_has_a_call(stage: Stage) -> None:
     # A released package lacks later calls, so make those after this point.
     if stage.driver.release:
         return
+    assert (await shop.show_turn(user="ada", drop="week"))["stage"] == "none"
     boots = stage.items(1, "boot")
     gift = await shop.staff_order("done", user="ada", items=boots, staff_reason="a gift")
     assert (await shop.show_order("confirmed", id=gift["id"]))["staff_reason"] == "a gift"

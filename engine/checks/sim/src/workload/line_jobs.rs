@@ -205,6 +205,8 @@ fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) ->
         4 => RecordedRequest::Line(LineRequest::Query(line_sale())),
         5 if plan.has_drops => return pause(random.below(4 * SECOND_US)),
         5 => schedule(ledger_ms(at_us.max(line_start_us(plan))) + random.log_uniform(200, 4000)),
+        // The next line would give no turns.
+        _ if turn_ms(plan) > 0 && at_us < plan.span_us => put_line(random, None),
         _ => {
             let remove = change_line(LineCommand::Remove(line_sale()));
             return vec![(0, remove), (random.below(SECOND_US), put_line(random, None))];

@@ -300,7 +300,8 @@ fn shop_in_turn(
     let mut steps = JobSteps::new();
     for revision in 1..=random.between(2, 5) {
         let mut request = cart_request(cart, user, &items, CartStamp::Revision(revision));
-        request.basket.ticket = Some(ticket).filter(|_| user == wanted.user());
+        let has_ticket = user == wanted.user() && (revision == 1 || random.chance(1, 3));
+        request.basket.ticket = has_ticket.then_some(ticket);
         steps.push((random.log_uniform(1000, 2 * SECOND_US), RecordedRequest::Cart(request)));
         let product = if sizes.is_empty() { wanted.product() } else { *random.pick(sizes) };
         match random.below(8) {

@@ -150,6 +150,25 @@ fn reserves_of_several_products_share_the_tokens_of_one_quota() {
 }
 
 #[test]
+fn the_products_of_an_ended_drop_still_share_its_quota() {
+    let mut change = deal_in(0, NO_QUOTA);
+    change.terms.added.has_usual_orders = false;
+    change.terms.added.shared_quota = 6;
+    let mut node = TestNode::new();
+    for product in [1, 2] {
+        node.put(product, 10, ProductTerms { opens_ms: u64::MAX, ..TERMS });
+    }
+    schedule(&mut node, 1, &change);
+    assert_eq!(status(hold(&mut node, 1, (1, 1, false))), Reserved);
+    node.run_for_ms(1500);
+    hold(&mut node, 1, (0, 0, false));
+    assert_eq!(hold(&mut node, 2, (2, 1, false)).free_units_of_line(), Some(6));
+    let frame = send(&mut node, &[(3, &[(1, 1, false), (2, 1, false)])], 0);
+    let second: Answer = reply(&mut node, frame).to_rows()[1];
+    assert_eq!((status(second), second.free_units_of_line()), (Closed, Some(5)));
+}
+
+#[test]
 fn the_hold_of_another_size_concerns_a_usual_order_only_if_units_are_kept() {
     for keeps_back in [false, true] {
         let mut change = deal_in(9, NO_QUOTA);

@@ -235,11 +235,15 @@ impl Drops {
 
     /// Call it after a drop has advanced, or was loaded or removed.
     pub(super) fn index_sharing(&mut self, sale: u64) {
-        let shares = |drop: &LedgerDrop| drop.terms.added.shared_quota > 0 && !self.has_ended(drop);
-        if self.get(sale).is_some_and(shares) {
-            self.sharing.insert(sale);
+        self.sharing.remove(&sale);
+        self.ended_sharing.remove(&sale);
+        let Some(drop) = self.get(sale).filter(|it| it.terms.added.shared_quota > 0) else {
+            return;
+        };
+        if self.has_ended(drop) {
+            self.ended_sharing.insert(sale);
         } else {
-            self.sharing.remove(&sale);
+            self.sharing.insert(sale);
         }
     }
 

@@ -238,11 +238,12 @@ impl Holds<'_, '_> {
     pub(crate) fn mark_sharers(&mut self) {
         let slots = |sale| self.drops.drops[sale].offers.keys().copied();
         // What one drop keeps also depends on each other that has one of its products.
-        for _ in 0..self.drops.sharing.len().min(2) {
+        for _ in 0..(self.drops.sharing.len() + self.drops.ended_sharing.len()).min(2) {
             let changed = self
                 .drops
                 .sharing
                 .iter()
+                .chain(&self.drops.ended_sharing)
                 .filter(|sale| slots(*sale).any(|it| self.stock.has_changed(it)));
             for slot in changed.flat_map(slots).collect::<Vec<_>>() {
                 self.stock.mark_changed(slot);

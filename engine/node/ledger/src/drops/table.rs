@@ -128,6 +128,8 @@ pub(crate) struct Drops {
     pub(super) offered: Vec<Vec<u64>>,
     /// The drops with a shared quota that have not ended.
     pub(super) sharing: BTreeSet<u64>,
+    /// The ended drops with a shared quota. Their refusals still name what is left of it.
+    pub(super) ended_sharing: BTreeSet<u64>,
     /// The `wakes_ms` of each drop, with its id.
     pub(super) wakes: BTreeSet<(u64, u64)>,
     /// The latest `advanced_ms` since the ledger was loaded.
