@@ -68,13 +68,13 @@ const JOBS: [CountedJob; 4] = [
         name: "a held purchase",
         run: |count| hold_purchases(1 << 20, count),
         requests: PURCHASES,
-        baseline: 30_000,
+        baseline: 19_417,
     },
     CountedJob {
         name: "a refused purchase",
         run: |count| hold_purchases(1, count),
         requests: PURCHASES,
-        baseline: 30_000,
+        baseline: 6_559,
     },
 ];
 
