@@ -173,7 +173,7 @@ async def only_the_deal_needs_a_turn_and_its_hold_outlasts_the_end(scene):
     await scene.node.command("drop", "end", DEAL, "--yes")
     await scene.charge(intent)
     assert await scene.last_order() == (0.5, DEAL)
-    assert "ended" in await refusal((await scene.buyer_with(1, DEAL)).pay())
+    assert "no longer offered" in await refusal((await scene.buyer_with(1, DEAL)).pay())
     assert await scene.buy(await scene.buyer_with(9)) == (1, None)
 
 
