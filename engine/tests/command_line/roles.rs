@@ -133,6 +133,7 @@ const EXAMPLES: &str = "
     drop resume filed
     drop postpone filed --delay 1h
     drop start filed --yes
+    door ban filed 192.0.2.1
     drop results filed
     drop list
     ? drop check filed
