@@ -35,6 +35,8 @@ const ROUND_LEN_MAX: usize = 1 + *ROUND_LENS.end();
 const HAS_PAYMENT: u16 = 1 << 11;
 const PAYMENT_LEN_MAX: usize = 1 + *PAYMENT_LENS.end();
 
+const ALL_BITS: u16 = HAS_ORDER | HAS_KEYS | HAS_ROUND | HAS_PAYMENT | HAS_TRACE;
+
 /// The most bytes of one entry.
 pub const TEXTS_LEN_MAX: usize = LENGTHS_LEN
     + 3 * NAME_MAX
@@ -160,9 +162,7 @@ impl<'a> TextFields<'a> {
     pub fn decode(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let (&[product, user, id, low, high], rest) = bytes.split_first_chunk()?;
         let last_length = u16::from_le_bytes([low, high]);
-        let note = usize::from(
-            last_length & !(HAS_ORDER | HAS_KEYS | HAS_ROUND | HAS_PAYMENT | HAS_TRACE),
-        );
+        let note = usize::from(last_length & !ALL_BITS);
         if usize::from(product.max(user).max(id)) > NAME_MAX || note > NOTE_MAX {
             return None;
         }
@@ -197,6 +197,38 @@ impl<'a> TextFields<'a> {
             fields.trace = Some(TraceParent::ref_from_bytes(rest.split_off(..TRACE_LEN)?).ok()?);
         }
         Some((fields, rest))
+    }
+
+    /// Like [`Self::decode`], for an entry that was checked or written before. No bytes are no
+    /// texts. It cannot fail, so the compiler leaves out the fields that the caller does not use.
+    #[inline(always)]
+    pub fn reread(bytes: &'a [u8]) -> (Self, &'a [u8]) {
+        let Some((&[product, user, id, low, high], mut rest)) = bytes.split_first_chunk() else {
+            return (Self::NONE, &[]);
+        };
+        let bits = u16::from_le_bytes([low, high]);
+        let product = take_text(&mut rest, product.into());
+        let user = take_text(&mut rest, user.into());
+        let id = take_text(&mut rest, id.into());
+        let note = take_text(&mut rest, (bits & !ALL_BITS).into());
+        let mut fields = Self { product, user, id, note, ..Self::NONE };
+        if bits & HAS_ORDER != 0 {
+            fields.order = take_counted(&mut rest, 1);
+        }
+        if bits & HAS_KEYS != 0 {
+            let keys = take_counted(&mut rest, size_of::<BuyerKey>());
+            fields.keys = <[BuyerKey]>::ref_from_bytes(keys).unwrap_or_default();
+        }
+        if bits & HAS_ROUND != 0 {
+            fields.round = take_counted(&mut rest, 1);
+        }
+        if bits & HAS_PAYMENT != 0 {
+            fields.payment = take_counted(&mut rest, 1);
+        }
+        if bits & HAS_TRACE != 0 {
+            fields.trace = TraceParent::ref_from_bytes(take_text(&mut rest, TRACE_LEN)).ok();
+        }
+        (fields, rest)
     }
 
     /// The link of a line of a basket or of a return, and the name of its order.
@@ -271,6 +303,20 @@ impl<'a> TextFields<'a> {
     }
 }
 
+#[inline]
+fn take_text<'a>(rest: &mut &'a [u8], len: usize) -> &'a [u8] {
+    let (text, after) = rest.split_at(len.min(rest.len()));
+    *rest = after;
+    text
+}
+
+/// Takes a byte with a count, and as many elements.
+#[inline]
+fn take_counted<'a>(rest: &mut &'a [u8], element_len: usize) -> &'a [u8] {
+    let count = rest.split_off_first().copied().unwrap_or(0);
+    take_text(rest, usize::from(count).saturating_mul(element_len))
+}
+
 impl fmt::Debug for TextFields<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut out = f.debug_struct("Texts");
@@ -297,5 +343,35 @@ impl fmt::Debug for TextFields<'_> {
             out.field("trace", trace);
         }
         out.finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_readers_return_each_combination_of_texts() {
+        let source: Vec<u8> = (0..=u8::MAX).cycle().take(TEXTS_LEN_MAX).collect();
+        for present in 0..1_u16 << 9 {
+            let text =
+                |nth: usize, len: usize| &source[nth..][..len * usize::from(present >> nth & 1)];
+            let texts = TextFields {
+                product: text(0, 1),
+                user: text(1, NAME_MAX),
+                id: text(2, 7),
+                note: text(3, NOTE_MAX),
+                order: text(4, ORDER_MAX),
+                keys: <[BuyerKey]>::ref_from_bytes(text(5, KEYS_LEN_MAX - 1)).unwrap(),
+                round: text(6, *ROUND_LENS.start()),
+                payment: text(7, *PAYMENT_LENS.end()),
+                trace: TraceParent::ref_from_bytes(text(8, TRACE_LEN)).ok(),
+            };
+            let mut bytes = Vec::new();
+            texts.encode(&mut bytes);
+            bytes.extend_from_slice(b"next");
+            assert_eq!(TextFields::reread(&bytes), (texts, &b"next"[..]));
+            assert_eq!(TextFields::decode(&bytes), Some((texts, &b"next"[..])));
+        }
     }
 }

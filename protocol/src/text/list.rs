@@ -101,10 +101,10 @@ impl TextList {
         self.bytes.len()
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, index: usize) -> TextFields<'_> {
         let Some(start) = self.starts.get(index) else { return TextFields::NONE };
-        TextFields::decode(&self.bytes[*start as usize..]).expect("the entries were checked").0
+        TextFields::reread(&self.bytes[*start as usize..]).0
     }
 
     /// The entries of these items. Those of neighbours are one slice, so a frame is copied at once.

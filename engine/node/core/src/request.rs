@@ -57,9 +57,12 @@ impl FrameTexts {
     }
 
     /// The texts of the item with this index in its frame.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, item_index: impl Into<usize>) -> TextFields<'_> {
-        self.0.as_ref().map_or(TextFields::NONE, |list| list.get(item_index.into()))
+        match &self.0 {
+            Some(list) => list.get(item_index.into()),
+            None => TextFields::NONE,
+        }
     }
 }
 

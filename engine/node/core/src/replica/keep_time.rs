@@ -44,13 +44,15 @@ impl Replica {
     /// ledger clock, opens the gate, and checks the system clock. The replica must call it before
     /// it proposes entries. `has_applied` says whether entries were just applied.
     pub(super) fn keep_time(&mut self, now: Moment, has_applied: bool) {
-        let ledger_ms = self.applied.ledger().now_ms();
-        let can_sell = self.applied.published().can_sell();
-        let own = self.ledger_clock.report(now, can_sell);
-        let voters = &self.members.applied().voters;
-        self.voter_clocks.exchange(now, voters, own, &mut self.outbox, |report| {
-            self.ledger_clock.adopt_anchor(now, report, ledger_ms);
-        });
+        if self.voter_clocks.has_messages() {
+            let ledger_ms = self.applied.ledger().now_ms();
+            let can_sell = self.applied.published().can_sell();
+            let own = self.ledger_clock.report(now, can_sell);
+            let voters = &self.members.applied().voters;
+            self.voter_clocks.exchange(now, voters, own, &mut self.outbox, |report| {
+                self.ledger_clock.adopt_anchor(now, report, ledger_ms);
+            });
+        }
         if self.leadership.may_propose() {
             self.update_ledger_clock(now, has_applied);
             self.open_gate_if_current(now);

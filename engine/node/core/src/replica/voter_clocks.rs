@@ -71,6 +71,11 @@ impl VoterClocks {
         self.reports.push((from, report));
     }
 
+    /// Whether [`Self::exchange`] has work to do.
+    pub(super) fn has_messages(&self) -> bool {
+        !self.requests.is_empty() || !self.reports.is_empty()
+    }
+
     /// Answers the waiting requests with `own`, the report of this node. Takes samples from the
     /// waiting responses. Passes each usable response to `on_report`.
     pub(super) fn exchange(

@@ -1,5 +1,6 @@
 //! All products, and the indexes that find them.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use crate::catalogue::product::LedgerProduct;
@@ -8,7 +9,7 @@ use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::Orders;
 use crate::tables::chunked_table::{ChunkedTable, FrozenChunk, NO_ROW};
-use crate::tables::hash_key::{HashKey, HashMemo};
+use crate::tables::hash_key::HashKey;
 use crate::tables::sharded_table::{KeySlot, ShardedTable};
 
 /// The number of rows in a chunk. A write to a chunk that an image still uses copies the whole
@@ -24,11 +25,15 @@ pub(crate) const PRODUCTS_PER_CHUNK: usize = 2;
 /// a million products, a shard has about 2,000 entries.
 const SHARD_BITS: u32 = 9;
 
+/// The number of products that a lookup can find without a hash.
+const RECENT_PRODUCTS: usize = 256;
+
 /// All products. They can be found by slot (the order of creation), by id, and in the order of ids.
 pub(crate) struct Stock {
     rows: ChunkedTable<LedgerProduct, PRODUCTS_PER_CHUNK>,
     ids: ShardedTable<KeySlot, 4>,
-    hashes: HashMemo<u64>,
+    /// Entries that lookups have found in `ids`. A product keeps its slot, so they stay true.
+    recent: Box<[Cell<KeySlot>; RECENT_PRODUCTS]>,
     /// The slots in the order of the product ids.
     slots_by_id: BTreeMap<u64, u32>,
     /// For each name, the slot of the newest product that has it.
@@ -47,7 +52,9 @@ impl Stock {
         Self {
             rows: ChunkedTable::new(),
             ids: ShardedTable::with_capacity(SHARD_BITS, 0, hash_key),
-            hashes: HashMemo::new(hash_key),
+            recent: Box::new(
+                [const { Cell::new(KeySlot { key: 0, slot: NO_ROW }) }; RECENT_PRODUCTS],
+            ),
             slots_by_id: BTreeMap::new(),
             slots_by_name: BTreeMap::new(),
             predecessors: BTreeMap::new(),
@@ -93,9 +100,14 @@ impl Stock {
 
     #[inline]
     pub(crate) fn find(&self, id: u64) -> Option<u32> {
-        self.ids
-            .find(self.hashes.hash(id, id), |entry| entry.key == id, |_| true)
-            .map(|entry| entry.slot)
+        let KeySlot { key, slot } = self.recent[id as usize % RECENT_PRODUCTS].get();
+        if key == id && slot != NO_ROW { Some(slot) } else { self.search(id) }
+    }
+
+    fn search(&self, id: u64) -> Option<u32> {
+        let entry = self.ids.find(self.ids.hash(id), |entry| entry.key == id, |_| true)?;
+        self.recent[id as usize % RECENT_PRODUCTS].set(entry);
+        Some(entry.slot)
     }
 
     pub(crate) fn has_names(&self) -> bool {

@@ -364,7 +364,9 @@ impl EntryPayload {
             let batches = self.batches.iter().map(CommandBatch::to_stored).collect();
             return Self { batches, ..*self }.encode_as(format);
         }
-        let mut bytes = Vec::with_capacity(PREFIX_LEN + 256);
+        let batches_len: usize = self.batches.iter().map(CommandBatch::encoded_len).sum();
+        let len = PREFIX_LEN + size_of::<ArchivedEntryPayload>() + batches_len;
+        let mut bytes = Vec::with_capacity(len);
         bytes.extend_from_slice(&[0; PREFIX_LEN]);
         let mut bytes = rkyv::api::high::to_bytes_in::<_, rancor::Failure>(self, bytes)
             .expect("serialising an entry to memory cannot fail");

@@ -25,20 +25,19 @@ struct TextChunk<const N: usize> {
 }
 
 impl<const N: usize> TextChunk<N> {
-    #[inline]
+    #[inline(always)]
     fn get(&self, row: usize) -> TextFields<'_> {
-        let entry = self.bytes.get(self.starts[row] as usize..).and_then(TextFields::decode);
-        entry.map_or(TextFields::NONE, |(texts, _)| texts)
+        TextFields::reread(self.bytes.get(self.starts[row] as usize..).unwrap_or_default()).0
     }
 
     /// Appends the encoded texts of a row.
     #[inline]
     fn copy_entry(&self, row: usize, out: &mut Vec<u8>) {
-        let bytes = self.bytes.get(self.starts[row] as usize..).unwrap_or_default();
-        match TextFields::decode(bytes) {
-            Some((_, rest)) => out.extend_from_slice(&bytes[..bytes.len() - rest.len()]),
-            None => TextFields::NONE.encode(out),
-        }
+        let Some(bytes) = self.bytes.get(self.starts[row] as usize..) else {
+            return TextFields::NONE.encode(out);
+        };
+        let (_, rest) = TextFields::reread(bytes);
+        out.extend_from_slice(&bytes[..bytes.len() - rest.len()]);
     }
 
     fn compact(&mut self) {
@@ -62,7 +61,7 @@ impl<const N: usize> TextTable<N> {
         self.chunks.is_empty()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get(&self, slot: u32) -> TextFields<'_> {
         match self.chunks.get(slot as usize / N) {
             Some(Some(chunk)) => chunk.get(slot as usize % N),
