@@ -12,12 +12,16 @@ from ._proxy import failure_of_response
 from ._reply import Failure, Reply, decode
 from ._request import LaneName, Request, escape
 from ._short_calls import ShortCall
+from .shop import Held
 
 # After this many seconds, a node that has refused a form of request may have been upgraded.
 UPGRADE_SECONDS = 60
 # With these codes, a node refuses all calls of a batch, and not the batch.
 REFUSALS_OF_CALLS = ("unauthenticated", "forbidden")
 DECODER = json.JSONDecoder()
+BODY_HEADERS = "Content-Type: application/json\r\nContent-Length: "
+# A node writes this before the first answer of a batch.
+ANSWERS_START = '{"status":"done","answers":['
 
 
 class Node:
@@ -34,12 +38,13 @@ class Node:
         headers = {"host": parts.netloc} | headers
         lines = (f"{name.title()}: {value}\r\n" for name, value in headers.items())
         self._head = " HTTP/1.1\r\n" + "".join(lines)
+        self._batch_head = f"POST {self._prefix}/v1/batch{self._head}Sluice-Lane: "
         self._batches_from = 0.0
         # Until then, the node counts as one that reads no text of the path from the query.
         self._older_until = 0.0
 
     def takes_batches(self) -> bool:
-        return self._batches_from <= time.monotonic()
+        return not self._batches_from or self._batches_from <= time.monotonic()
 
     def encode_alone(self, request: Request) -> bytes:
         """From now on, the request counts as sent."""
@@ -61,8 +66,8 @@ class Node:
 
     def encode_batch(self, lane: LaneName, calls: list[str]) -> bytes:
         """With the lane, a load balancer can spare confirms from its rate limit."""
-        header = f"Sluice-Lane: {lane}\r\n"
-        return self.encode("POST", "/v1/batch", header, f'{{"calls":[{",".join(calls)}]}}')
+        body = f'{{"calls":[{",".join(calls)}]}}'
+        return f"{self._batch_head}{lane}\r\n{BODY_HEADERS}{len(body)}\r\n\r\n{body}".encode()
 
     def decode(
         self, response: Response, requests: list[Request], is_batch: bool
@@ -91,8 +96,19 @@ class Node:
     def encode(self, method: str, path: str, headers: str, body: str) -> bytes:
         # The body is ASCII.
         if body:
-            headers += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
+            headers += f"{BODY_HEADERS}{len(body)}\r\n"
         return f"{method} {self._prefix}{path}{self._head}{headers}\r\n{body}".encode()
+
+
+def read_only_answer(body: bytes | bytearray, request: Request) -> Reply | Failure | None:
+    """Reads the usual response to a batch of one. Any other needs `Node.decode`."""
+    try:
+        text = body.decode()
+        answer, end = DECODER.raw_decode(text, len(ANSWERS_START))
+    except (ValueError, RecursionError):
+        return None
+    is_usual = text.startswith(ANSWERS_START) and text[end:] == "]}"
+    return _result_of(answer, request, []) if is_usual else None
 
 
 def _parse(body: bytes | bytearray) -> Any:
@@ -110,27 +126,26 @@ def _results_of(answers: Any, requests: list[Request], response: Response) -> li
         return [failure_of_response(response)] * len(requests)
     results: list[Reply | Failure] = []
     for answer, request in zip(answers, requests):
-        result: Reply | Failure | None = None
-        if type(answer) is dict:
-            # The `status` of a problem is its HTTP status.
-            status = answer.get("status")
-            result = decode(status if type(status) is int else 200, answer, request)
-        elif type(request) is ShortCall:
-            result = _short_result(answer, request, results)
-        results.append(result or failure_of_response(response))
+        results.append(_result_of(answer, request, results) or failure_of_response(response))
     return results
 
 
-def _short_result(
-    answer: Any, call: ShortCall, earlier: list[Reply | Failure]
+def _result_of(
+    answer: Any, request: Request, earlier: list[Reply | Failure]
 ) -> Reply | Failure | None:
-    """The answer is an array, or the index of an equal refusal."""
-    if type(answer) is list and (document := call.expand(answer)):
-        return Reply(200, document["status"], document, call)
+    """The answer to a short call can also be an array, or the index of an equal refusal."""
+    if type(answer) is dict:
+        # The `status` of a problem is its HTTP status.
+        status = answer.get("status")
+        return decode(status if type(status) is int else 200, answer, request)
+    if type(request) is not ShortCall:
+        return None
+    if type(answer) is list and (success := request.success_of(answer)) is not None:
+        return Reply(200, "reserved" if type(success) is Held else "sold", {}, request, success)
     if type(answer) is int and 0 <= answer < len(earlier):
         first = earlier[answer]
         if isinstance(first, Failure):
             return first
         if first.code != 200:
-            return Reply(first.code, first.status, first.document, call)
+            return Reply(first.code, first.status, first.document, request)
     return None

@@ -9,6 +9,7 @@ from ._record import Json, Layout, Record
 from ._request import Request
 from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 from ._types import Answer
+from .shop import Held, Sold
 
 R = TypeVar("R", bound=Record)
 ANSWERS = Layout(Answer)
@@ -44,6 +45,8 @@ class Reply:
     status: str
     document: Json
     request: Request
+    # The result for a short answer, which has no document.
+    success: Held | Sold | None = None
     # Whether an earlier attempt may have arrived, or may still arrive.
     in_doubt: bool = False
     _answer: Answer | None = None

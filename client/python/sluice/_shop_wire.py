@@ -107,6 +107,8 @@ def read_offer(reply: Reply) -> shop.OnSale | shop.NotOnSale:
 
 
 def read_hold(reply: Reply) -> shop.Held | shop.Paid | shop.Refused:
+    if type(reply.success) is shop.Held:
+        return reply.success
     found = reply.document
     if reply.status == "reserved":
         return shop.Held(
@@ -137,6 +139,8 @@ def read_notice(reply: Reply) -> shop.Kept | shop.Paid | shop.NotHeld:
 
 
 def read_decision(reply: Reply) -> shop.Sold | shop.Returned | shop.Refund | shop.Unknown:
+    if type(reply.success) is shop.Sold:
+        return reply.success
     found = reply.document
     match reply.status:
         case "sold":

@@ -5,8 +5,8 @@ from json.encoder import encode_basestring_ascii as string
 from typing import Any
 
 from . import _routes as routes
-from ._record import Json
 from ._request import Fields, Request, Route, items_with_deals, json_of
+from .shop import CartItem, Held, Sold
 
 HOLD_PURCHASE = copy(routes.HOLD_CART)
 SETTLE_PURCHASE = copy(routes.SETTLE)
@@ -30,8 +30,11 @@ class ShortCall(Request):
                 items += f",{string(product)},{json_of('quantity', quantity)}"
             call = f'["hold",{string(fields["cart"])},{string(fields["user"])},[{items[1:]}]'
         else:
-            reference = json_of("reference", fields["reference"])
-            call = f'["settle",{reference},{json_of("payment", fields["payment"])}'
+            reference, payment = fields["reference"], fields["payment"]
+            if type(reference) is str and type(payment) is str:
+                call = f'["settle",{string(reference)},{string(payment)}'
+            else:
+                call = f'["settle",{json_of("reference", reference)},{json_of("payment", payment)}'
         options = f',"traceparent":"{trace}"' if trace else ""
         if fields["options"]:
             for name, value in fields["options"].items():
@@ -49,34 +52,21 @@ class ShortCall(Request):
             fields["items"] = items_with_deals(fields["items"], set(fields.pop("deals", ())))
         return Request(self.route, fields, self.trace)
 
-    def expand(self, answer: list[Any]) -> Json | None:
-        """The usual document for an answer that is an array, if that fits this call."""
+    def success_of(self, answer: list[Any]) -> Held | Sold | None:
+        """The result for an answer that is an array, if that fits this call."""
         try:
-            if self.route is HOLD_PURCHASE:
-                return self._held(answer) if answer[0] == "held" else None
-            status, order, repeated, message = answer[:4]
+            if self.route is SETTLE_PURCHASE:
+                return Sold(answer[1], answer[2], 0, answer[3]) if answer[0] == "sold" else None
+            if answer[0] != "held":
+                return None
+            items: list[CartItem] = []
+            for product, quantity in self._fields["items"]:
+                deal = answer[4][len(items)] or (None, 0)
+                items.append(CartItem(product, int(quantity), deal[0], deal[1] or None))
+            turn_ends_ms = answer[5] if len(answer) > 5 else None
+            return Held(answer[1], answer[2], answer[3], turn_ends_ms, tuple(items))
         except (ValueError, LookupError, TypeError):
             return None
-        sale = {"status": status, "order": order, "repeated": repeated, "message": message}
-        return sale if status == "sold" else None
-
-    def _held(self, answer: list[Any]) -> Json:
-        deals = answer[4]
-        items: list[Json] = []
-        for product, quantity in self._fields["items"]:
-            item = {"product": product, "quantity": quantity}
-            if deal := deals[len(items)]:
-                item["drop"] = deal[0]
-                item["slot_ms"] = deal[1] or None
-            items.append(item)
-        return {
-            "status": "reserved",
-            "reference": answer[1],
-            "order": answer[2],
-            "deadline_ms": answer[3],
-            "turn_ends_ms": answer[5] if len(answer) > 5 else None,
-            "items": items,
-        }
 
 
 HOLD_PURCHASE.form = SETTLE_PURCHASE.form = ShortCall

@@ -13,6 +13,7 @@ from ._cluster import Cluster
 from ._http import Response
 from ._id_order import key_of
 from ._lane import BATCH_BYTES_MAX, Flight
+from ._node import read_only_answer
 from ._outcome import OUTCOMES, finish
 from ._reply import ANSWERS, Failure, Reply
 from ._request import Fields, Request, Route
@@ -84,8 +85,8 @@ class Shortcut:
             lane.calls.add(call)
             began = time.monotonic()
             end = lane.exchange(call, node, began + self._seconds, bytes, data)
-            if type(end) is Response and (results := node.decode(end, [request], True)):
-                [reply] = results
+            if type(end) is Response and end.code == 200:
+                reply = read_only_answer(end.body, request)
                 if type(reply) is Reply and reply.status in OUTCOMES:
                     lane.nodes.note_answer(self._route, index, end.leader)
                     return reply

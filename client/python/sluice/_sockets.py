@@ -133,9 +133,9 @@ def _left(deadline: float) -> float:
 
 
 def _until(deadline: float, connection: socket.socket) -> socket.socket:
-    seconds, present = _left(deadline), connection.gettimeout()
-    if not present or abs(present - seconds) > MOMENT:
-        connection.settimeout(seconds)
+    seconds, present = deadline - time.monotonic(), connection.gettimeout()
+    if not present or seconds <= 0.0 or not -MOMENT <= present - seconds <= MOMENT:
+        connection.settimeout(_left(deadline))
     return connection
 
 

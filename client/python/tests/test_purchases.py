@@ -246,6 +246,25 @@ def test_a_shop_sells_where_batches_are_refused(sluice_shop, monkeypatch, page):
     assert list(dict.fromkeys(paths)) == [b"/v1/batch", b"/v1/carts/A", b"/v1/payments/settle"]
 
 
+@pytest.mark.parametrize(
+    ("part", "changed", "attempts"),
+    [(b":[", b": [", 1), (b"]}", b",0]}", 2), (b"answers", b"unknown", 2), (b"held", b"sold", 2)],
+)
+def test_a_lone_hold_trusts_only_its_answer(sluice_shop, monkeypatch, part, changed, attempts):
+    def ask(stream, data, deadline):
+        responses.append(response := send(stream, data, deadline))
+        if len(responses) == 1:
+            assert part in response.body
+            response.body = response.body.replace(part, changed)
+        return response
+
+    sluice_shop.client.put_product("SHOE", stock=1)
+    send, responses = _sockets._ask, []
+    monkeypatch.setattr(_sockets, "_ask", ask)
+    assert sluice_shop.hold("A", "ada", {"SHOE": "1"}).items == (results.CartItem("SHOE", 1),)
+    assert len(responses) == attempts
+
+
 def test_a_mistake_is_an_error(sluice_shop, sluice_server, drop):
     shop = sluice_shop
     drop.write_text(DROP.replace("limit", "limmit"))
