@@ -68,13 +68,13 @@ const JOBS: [CountedJob; 4] = [
         name: "a held purchase",
         run: |count| hold_purchases(1 << 20, count),
         requests: PURCHASES,
-        baseline: 19_417,
+        baseline: 18_483,
     },
     CountedJob {
         name: "a refused purchase",
         run: |count| hold_purchases(1, count),
         requests: PURCHASES,
-        baseline: 6_559,
+        baseline: 6_274,
     },
 ];
 
