@@ -18,7 +18,8 @@ is_operation='(binary(measurements)
     | binary(cluster) & test(/^(peer_list::changes|redis_streams::(comparison|habits))::/)
     | binary(command_line) & test(/^(http_tools|reconcile\w*|redis_libraries|roles)::/)
     | binary(command_line) & test(/^(sink_operation::(messages|older_tables)|redis_move::dry_runs)::/)
-    | binary(connectors) & test(/tls_metrics_exit_codes|^webhook_answers::/)
+    | binary(command_line) & test(/^sink_operation::(live_tables|triggers)::/)
+    | binary(connectors) & test(/tls_metrics_exit_codes|fewer_read_queues|^webhook_answers::/)
     | binary(postgres_sink) & test(/^(connection_strings|dead_letters|extensions|tls)::/)
     | binary(server) & test(/^hostile_clients::io_uring::/))
     - test(/kill|crash|release/)'
@@ -31,7 +32,7 @@ gate() {
     side_by_side build "tools scripts install_clients install_platforms spring_starter dependencies"
     side_by_side tests "after_tests_have_begun lint"
     side_by_side "long_tests tests_with_tools" instructions
-    side_by_side twins door_twins
+    side_by_side twins "door_twins lint_demo"
     side_by_side "short_kafka released_spring demo" "client_scenarios spring" platforms
 }
 
@@ -118,8 +119,12 @@ lint() {
     clippy --all-targets --features sluice-engine/failpoints
     # `--all-targets` leaves out the long programs.
     clippy "${long_programs[@]}" --features sluice-engine/failpoints
-    # No other check of the gate compiles the program of the README's first command.
-    cargo clippy --package sluice-engine --no-default-features -- -D warnings
+}
+
+# No other check of the gate compiles the program of the README's first command.
+lint_demo() {
+    MALLOC_CONF=thp:always,metadata_thp:always \
+        nice -n 19 cargo clippy --package sluice-engine --no-default-features -- -D warnings
 }
 
 # clippy OPTION…: lints with all connectors. It links nothing, so the setting replaces the script

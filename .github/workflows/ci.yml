@@ -26,7 +26,7 @@ jobs:
       matrix:
         include:
           - name: lint
-            checks: compilers format workflow versions tools scripts dependencies lint
+            checks: compilers format workflow versions tools scripts dependencies lint lint_demo
           - name: tests
             checks: compilers tests
           - name: clusters
