@@ -151,7 +151,9 @@ fn each_node_gives_the_message_of_a_pause_without_a_read_for_each_refusal() {
             let items = items() - before;
             assert!(items < 100 + 50 * started.elapsed().as_secs(), "{items}");
             let shown = outcome(&redis, "SLUICE.PRODUCT 7 AVAILABLE JSON").await;
-            assert!(shown.text().contains(r#""available":"5","for_public":"0","state":"paused""#));
+            for field in [r#""available":"5""#, r#""for_public":"0""#, r#""state":"paused""#] {
+                assert!(shown.text().contains(field), "{}", shown.text());
+            }
         }
     });
 }
