@@ -79,6 +79,8 @@ pub struct DealOffer {
     pub has_room: bool,
     /// How long a turn lasts, if this room gives turns.
     pub turn_ms: Option<u32>,
+    /// Whether its drop lets carts wait.
+    pub has_list: bool,
 }
 
 impl DealOffer {
@@ -99,6 +101,7 @@ impl DealOffer {
             needs_ticket: false,
             has_room: false,
             turn_ms: None,
+            has_list: false,
         }
     }
 }

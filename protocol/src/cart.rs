@@ -60,6 +60,8 @@ layouts! {
             const FLAG_SENT_US: u8 = 1;
             /// This item of a purchase asks for the deal.
             const FLAG_DEAL: u8 = 2;
+            /// This purchase of one item waits for its units. It also asks for the deal.
+            const FLAG_WAIT: u8 = 4;
         },
         reserved: [u8; 10] as WireForm::Reserved,
     }
@@ -94,7 +96,18 @@ impl CartItem {
 
     /// Whether it asks for the deal.
     pub fn asks_deal(&self) -> bool {
-        self.flags & FLAG_DEAL != 0
+        self.flags & (FLAG_DEAL | FLAG_WAIT) != 0
+    }
+
+    /// Lets the purchase with this one item enter the list of its drop.
+    #[must_use]
+    pub fn with_wait(self, waits: bool) -> Self {
+        Self { flags: self.flags | if waits { FLAG_WAIT } else { 0 }, ..self }
+    }
+
+    /// Whether it waits.
+    pub fn waits(&self) -> bool {
+        self.flags & FLAG_WAIT != 0
     }
 
     /// What orders this request among the others for its cart.

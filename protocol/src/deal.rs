@@ -47,6 +47,8 @@ layouts! {
             const NEEDS_TICKET: u32 = 8;
             /// The waiting room of the drop is on.
             const HAS_ROOM: u32 = 16;
+            /// The drop lets carts wait.
+            const HAS_LIST: u32 = 32;
         },
         reserved: [u8; 4] as WireForm::Reserved,
     }
@@ -66,6 +68,7 @@ impl DealReply {
             (deal.has_usual_orders, HAS_USUAL_ORDERS),
             (deal.needs_ticket, NEEDS_TICKET),
             (deal.has_room, HAS_ROOM),
+            (deal.has_list, HAS_LIST),
         ]);
         Self {
             product,
@@ -102,6 +105,7 @@ impl DealReply {
             has_usual_orders: has(HAS_USUAL_ORDERS),
             needs_ticket: has(NEEDS_TICKET),
             has_room: has(HAS_ROOM),
+            has_list: has(HAS_LIST),
             turn_ms: Some(self.turn_ms.get()).filter(|turn_ms| *turn_ms > 0),
         });
         Some(ProductAvailability { deal, ..self.product.view()? })

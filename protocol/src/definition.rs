@@ -184,6 +184,7 @@ pub enum Definition<'a> {
     /// The payment with this id has bought nothing. Its event needs no `RecordCatalogue` either.
     Refund(RefundHead, &'a [u8]),
     Turn(TurnBegun, DropRound),
+    WaitEnded(ReservationId),
 }
 
 impl<'a> Definition<'a> {
@@ -227,6 +228,7 @@ impl<'a> Definition<'a> {
                 let (turn, round) = TurnBegun::read_from_prefix(fields).ok()?;
                 Some(Self::Turn(turn, DropRound::from_text(round)?))
             }
+            (27, _) => Some(Self::WaitEnded(u128::from_le_bytes(fields.try_into().ok()?).into())),
             (25, _) => {
                 let (head, id) = RefundHead::read_from_prefix(fields).ok()?;
                 (head.cause().is_some() && is_payment_id(id)).then_some(Self::Refund(head, id))
@@ -261,6 +263,7 @@ impl<'a> Definition<'a> {
             Self::DropPiece(head, piece) => return [&[22], &head.to_packed()[..], piece].concat(),
             Self::Refund(head, id) => return [&[25], head.as_bytes(), id].concat(),
             Self::Turn(turn, round) => return [&[26], turn.as_bytes(), &round.to_text()].concat(),
+            Self::WaitEnded(cart) => return [&[27], &cart.0.to_le_bytes()[..]].concat(),
             Self::TicketUse(used) => (23, used.as_bytes()),
             Self::KeptTally(kept, round) => {
                 return [&[24], kept.as_bytes(), &round.to_text()[..]].concat();
@@ -291,6 +294,7 @@ impl<'a> Definition<'a> {
                 | Self::KeptTally(..)
                 | Self::Refund(..)
                 | Self::Turn(..)
+                | Self::WaitEnded(_)
                 | Self::DropPiece(..)
                 | Self::Forgotten(_)
                 | Self::ForgottenVersions(_)

@@ -10,6 +10,7 @@
 //! - `added`: the settings after ledger format 4; `tagged`: their bytes; `releases`: how programs
 //!   that know different settings work together
 //! - `views`: what a read returns; `draws`: what it returns for a waiting page
+//! - `list`: the terms of a list of waiting carts, and what a read returns about it
 //! - `items`: the requests that carry all these
 //! - `notice`: what events say about a change; `history`: what people read about it
 
@@ -19,6 +20,7 @@ mod draws;
 mod fault;
 mod history;
 mod items;
+mod list;
 mod notice;
 mod packed;
 mod releases;
@@ -37,6 +39,10 @@ pub use self::items::{
     CHANGE_BYTES_MAX, CommitDropItem, DropPartItem, DropPieceReply, DropSubject,
     PARTS_PER_FRAME_MAX, PAUSE_MESSAGE_MAX, PIECE_LEN, PIECES_MAX, ReadDropItem, SteerAction,
     SteerSaleItem, TESTERS_MAX,
+};
+pub use self::list::{
+    LIST_FORM_MAX, ListDemand, ListObstacle, ListSummary, ListTerms, SHOWN_CARTS_MAX,
+    WaitingCartView,
 };
 pub use self::notice::{
     ChangedOffers, DropNotice, DropRevision, NOTICE_BYTES_MAX, NOTICE_PIECE_LEN, PieceHead,

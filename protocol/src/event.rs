@@ -50,7 +50,8 @@ byte_enum! {
         /// The product was retired. This is its last event.
         Retired = 9,
         /// A user has joined the early list of a line. The event names the lowest product of the
-        /// sale that is not retired, and changes no units.
+        /// sale that is not retired, and changes no units. With a quantity, it is about a waiting
+        /// cart instead.
         Joined = 10,
     }
 }
@@ -193,7 +194,7 @@ pub struct EventView {
     pub product: ProductId,
     /// The user of the reservation or of the join. 0 if the event concerns no user.
     pub user: UserId,
-    /// The number of units. 0 for `TermsChanged`, `Sealed`, `Retired` and `Joined`.
+    /// The number of units. 0 for `TermsChanged`, `Sealed`, `Retired` and the join of a line.
     pub quantity: u64,
     /// The id of the reservation, restock or write-off. 0 for other events, including the
     /// `Restocked` event with the first stock of a product.
@@ -287,7 +288,7 @@ layouts! {
         product: U64 => ProductId,
         /// 0 = none, or user 0. `Counted`: the shortfall.
         user: U64,
-        /// 0 for `TermsChanged`, `Sealed`, `Retired` and `Joined`.
+        /// 0 for `TermsChanged`, `Sealed`, `Retired` and the join of a line.
         quantity: U64,
         /// `Reserved` and `Extended`: the deadline. `Cancelled`: the reason. `Joined`: the id of
         /// the line. `Counted`: its moment. `Returned`: bit 0 = written off, bit 1 = keeps the

@@ -8,7 +8,7 @@ use crate::limits::{
     ADDRESS_BANS_MAX, BASKET_LINES_MAX, BASKET_VERSION_MAX, CART_NAME_MAX, HOLD_AGE_MS_MAX,
     HOLD_MS_MAX, KEY_LIMITS_MAX, LINE_ABSENCE_MS_MAX, ORDER_KEYS_MAX, OUTAGE_LEASE_MS_MAX,
     PAYMENT_ID_MAX, RENEWAL_MS_MIN, RETURN_PERIOD_MS_MAX, SALE_NAME_MAX, SALE_USER_LIMIT_MAX,
-    TIME_RANGES_MS,
+    TIME_RANGES_MS, WAITING_UNITS_MAX,
 };
 use crate::response::LedgerPosition;
 use crate::{Answer, RefusedField};
@@ -109,6 +109,10 @@ causes! {
     OutageLease = (WaveMs, 0, OUTAGE_LEASE_MS_MAX.into());
     /// A cart wants one product both with the deal and without it, or asks and is no purchase.
     MixedTerms = (Product, 1, 1);
+    /// A waiting cart has several items, too many units, a hold time, or the id of a later order.
+    WaitingItems = (Quantity, 1, WAITING_UNITS_MAX.into());
+    /// The cart waits for another user.
+    WaitingUser = (Member, 1, 1);
 }
 
 /// What an answer contains in the place of a cause.

@@ -23,7 +23,7 @@
 //! - [`InvalidCause`]: why a request is invalid
 //! - [`sale`], [`ticket`], [`tier`], [`ban`]: the rules on who may buy; [`schedule`]: when
 //! - `drops`: sales with quotas and rounds; [`availability`]: what a new order would meet
-//! - [`line`](mod@line): the waiting room of a sale
+//! - [`line`](mod@line): the waiting room of a sale; [`waiting`]: carts that wait for units
 //! - `lots`: the joins of doors, and the addresses of their guests
 //! - [`restore`]: how a restored cluster catches up; `definition`: what events say for this
 //! - [`returns`]: the return terms of a product
@@ -103,6 +103,7 @@ pub mod stock;
 pub mod text;
 pub mod ticket;
 pub mod tier;
+pub mod waiting;
 #[doc(hidden)]
 pub mod wire_type;
 

@@ -110,6 +110,15 @@ limits! {
     /// The most lots that a drop can give to each address.
     pub const LOTS_PER_ADDRESS_MAX: u32 = 100;
 
+    /// The most carts that can wait in one list.
+    pub const LIST_CARTS_MAX: u32 = 10_000_000;
+
+    /// The most products of a drop with a list. Each log entry looks at those for which carts wait.
+    pub const LIST_PRODUCTS_MAX: usize = 256;
+
+    /// The most units of a waiting cart. A list has a queue for each quantity of each product.
+    pub const WAITING_UNITS_MAX: u32 = 100;
+
     /// The most lots that a draw counts. Each needs 16 bytes.
     pub const LINE_LOTS_MAX: usize = 1 << 20;
 

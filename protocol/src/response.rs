@@ -62,6 +62,8 @@ layouts! {
             const FLAG_TURN: u16 = 256;
             /// With `Insufficient` for a purchase, these three bits say what binds.
             const BINDING_BITS: u16 = 3584;
+            /// The answer is about the list in which carts wait.
+            const FLAG_LIST: u16 = 4096;
         },
         aux: U32,
         /// The answer is true at this log index. 0 if it says nothing about the ledger.

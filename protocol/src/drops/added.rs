@@ -5,6 +5,7 @@
 //! gets the next number, counted from 1 over all four structs. Its default must mean what drops did
 //! without it. The samples have no effect: in tests, they stand for those of a later release.
 
+use super::list::ListTerms;
 use super::tagged::added_settings;
 
 added_settings! {
@@ -30,6 +31,10 @@ added_settings! {
         16, since 5: limit_in_all_slots: u32,
         /// The bits of each kind of key whose limit counts all rounds together, unless it renews.
         17, since 5: kinds_in_all_slots: Vec<u64>,
+        /// The list in which carts can wait.
+        18, since 5: list: ListTerms,
+        /// The address of the shop's form for that list. The ledger does not read it.
+        19, since 5: list_form: String,
         #[cfg(feature = "sample-settings")]
         1001, since 5: sample_text: String,
         #[cfg(feature = "sample-settings")]

@@ -59,6 +59,8 @@ faults! {
     BadTitle = 33: "The title of a drop has up to 200 bytes.",
     NeedsQuota = 34: "To sell beside usual orders or to keep units back, each product needs a quota.",
     BadSharedQuota = 35: "A shared quota is for up to 128 products, without units that are set aside.",
+    BadList = 36: "The size, a time, the beacon or the form of the waiting list is invalid.",
+    ListTooWide = 37: "A drop with a waiting list has up to 256 products.",
 }
 
 /// A refusal with what it is about. On the wire it is `WrongPhase`, with the fault in `aux`.

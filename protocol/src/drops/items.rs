@@ -97,8 +97,9 @@ layouts! {
         /// those of one round, 6 = with those of one trial, 7 = the draws that are not over,
         /// 8 = history, 9 = the titles of all products, 10 = the refused buyers of all rounds, 11 =
         /// those of one round, 12 = those of one trial, 13 = what remains after its removal, 14 =
-        /// the format of the ledger, 15 = the lots of addresses. Add 128 to get terms and offers
-        /// with their added settings.
+        /// the format of the ledger, 15 = the lots of addresses, 16 = its lists, 17 = the first
+        /// carts that wait for the product `from`, 18 = the waiting carts of the user `from`. Add
+        /// 128 to get terms and offers with their added settings.
         subject: u8,
         reserved: [u8; 7] as WireForm::Reserved,
     }
@@ -147,6 +148,12 @@ pub enum DropSubject {
     Format,
     /// The addresses with the most lots, and the banned ones.
     Lots,
+    /// The lists that have not ended. That of a trial is first.
+    Lists,
+    /// The first carts of that first list which wait for the product with the number `from`.
+    FirstCarts,
+    /// The waiting carts of the user `from`, in all drops. It needs no name.
+    CartsOfUser,
 }
 
 fn padded(piece: &[u8]) -> (U32, [u8; PIECE_LEN]) {
@@ -285,6 +292,9 @@ impl ReadDropItem {
             DropSubject::Ended => (13, 0),
             DropSubject::Format => (14, 0),
             DropSubject::Lots => (15, 0),
+            DropSubject::Lists => (16, 0),
+            DropSubject::FirstCarts => (17, 0),
+            DropSubject::CartsOfUser => (18, 0),
             DropSubject::Refusals(None) => (10, 0),
             DropSubject::Refusals(Some(round)) => (11 + u8::from(round.is_trial), round.slot_ms),
             DropSubject::Products(None) => (4, 0),
@@ -321,6 +331,9 @@ impl ReadDropItem {
             13 => Some(DropSubject::Ended),
             14 => Some(DropSubject::Format),
             15 => Some(DropSubject::Lots),
+            16 => Some(DropSubject::Lists),
+            17 => Some(DropSubject::FirstCarts),
+            18 => Some(DropSubject::CartsOfUser),
             _ => None,
         }
     }

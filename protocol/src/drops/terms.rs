@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::added::{AddedOffer, AddedRoom, AddedTerms};
 use super::calendar::{DropCalendar, NEVER};
 use super::fault::DropFault;
+use super::list::{LIST_FORM_MAX, ListTerms};
 use super::packed::Packed;
 use super::tagged::fault_of_added;
 use crate::key_limit::KeyLimit;
@@ -199,6 +200,11 @@ impl DropTerms {
         }
     }
 
+    /// `None` unless carts can wait.
+    pub fn list(&self) -> Option<&ListTerms> {
+        Some(&self.added.list).filter(|list| **list != ListTerms::default())
+    }
+
     /// Whether one of its limits for keys counts the orders of all rounds together.
     pub fn counts_all_slots(&self, limit: &KeyLimit) -> bool {
         !limit.renews() && self.added.kinds_in_all_slots.contains(&limit.kind.to_bits())
@@ -246,6 +252,11 @@ impl DropTerms {
         if self.added.title.len() > TITLE_MAX {
             return Some(DropFault::BadTitle);
         }
+        if self.list().is_some_and(|list| !list.is_valid(self.room.as_ref()))
+            || self.added.list_form.len() > LIST_FORM_MAX
+        {
+            return Some(DropFault::BadList);
+        }
         let room = self.room?;
         if let Some(fault) = fault_of_added(&room.added) {
             return Some(fault);
@@ -262,12 +273,7 @@ impl DropTerms {
         if (1..=room.list_lead_ms).contains(&room.added.list_opens_ms) {
             return Some(DropFault::BadListOpening);
         }
-        let beacon = room.beacon?;
-        let is_valid = beacon.source.is_valid()
-            && beacon.period_ms > 0
-            && beacon.gap_ms >= BEACON_GAP_MS_MIN
-            && beacon.gap_ms.saturating_add(beacon.period_ms) <= room.list_lead_ms;
-        (!is_valid).then_some(DropFault::BadBeacon)
+        (!room.beacon?.fits_into(room.list_lead_ms)).then_some(DropFault::BadBeacon)
     }
 }
 
@@ -301,6 +307,14 @@ impl RoomTerms {
 }
 
 impl BeaconTerms {
+    /// Whether it is valid, and has a value for a draw whose list closes this long before.
+    pub(super) fn fits_into(&self, lead_ms: u64) -> bool {
+        self.source.is_valid()
+            && self.period_ms > 0
+            && self.gap_ms >= BEACON_GAP_MS_MIN
+            && self.gap_ms.saturating_add(self.period_ms) <= lead_ms
+    }
+
     fn after(&self, listed_ms: u64) -> Beacon {
         let wait_ms = listed_ms.saturating_add(self.gap_ms).saturating_sub(self.time_ms);
         let periods = wait_ms.div_ceil(self.period_ms.max(1));

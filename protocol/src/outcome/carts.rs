@@ -36,6 +36,16 @@ outcomes! {
                 .detail("The cart has had a newer request. Nothing was done.");
         /// Another request has used the id of one of the items. Give the cart another name.
         IdConflict { at: LedgerPosition } = (IdConflict, _) => refusal(Is::IdConflict);
+        /// The cart waits, and holds nothing. `ahead` is unknown before the draw.
+        Waiting { sequence: u64, ahead: Option<u64>, at: LedgerPosition }
+            = (Done, _) if of_list => success(Is::Waiting);
+        /// Another cart with this user or key waits in the list.
+        AlreadyWaiting { key_kind: Option<KeyKind>, at: LedgerPosition }
+            = (LimitReached, _) if of_list => refusal(Is::AlreadyWaiting);
+        /// The list has as many carts as it takes.
+        ListFull { at: LedgerPosition } = (Closed, _) if of_list => refusal(Is::ListFull);
+        /// The product is in no drop that lets carts wait.
+        NoList { at: LedgerPosition } = (UnknownLine, _) => refusal(Is::NoList);
         /// The user may take fewer units than requested.
         Insufficient { free: u64, held: u64, earliest_return_ms: u64, at: LedgerPosition }
             = (Insufficient, _) => refusal(Is::Insufficient);

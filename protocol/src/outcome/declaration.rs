@@ -129,7 +129,11 @@ sources! { received, answer;
     units: u32 = answer.numbers()[1].try_into().ok()?;
     obstacle: WishObstacle = answer.wish_obstacle()?;
     stage: WaitStage = answer.wait_stage()?;
-    ahead: Option<u64> = (answer.wait_stage()? != WaitStage::BeforeDraw).then(|| answer.numbers()[1]);
+    of_list: () = answer.has_list_flag().then_some(())?;
+    ahead: Option<u64> = match answer.has_list_flag() {
+        true => answer.carts_ahead(),
+        false => (answer.wait_stage()? != WaitStage::BeforeDraw).then(|| answer.numbers()[1]),
+    };
 }
 
 macro_rules! outcomes {

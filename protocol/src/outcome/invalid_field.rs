@@ -129,7 +129,8 @@ impl InvalidField {
             (Some(InvalidCause::Deadline), _) => "deadline_ms",
             (Some(InvalidCause::Renewal), _) => "renews",
             (Some(InvalidCause::KeyKinds | InvalidCause::MissingKeyKind), _) => "kind",
-            (Some(InvalidCause::Items), _) => "items",
+            (Some(InvalidCause::Items | InvalidCause::WaitingItems), _) => "items",
+            (Some(InvalidCause::WaitingUser), _) => "user",
             (Some(InvalidCause::Absence), _) => "absence_ms",
             (Some(InvalidCause::OutageLease), _) => "lease_ms",
             (Some(InvalidCause::Version), _) => "version",
@@ -155,6 +156,10 @@ impl InvalidField {
             Items | Version | SaleUserLimit | Deadline | HoldTime | HoldTimeForProduct { .. } => {
                 return None;
             }
+            WaitingItems => {
+                format!("A waiting cart has one item of up to {high} units, and no hold time.")
+            }
+            WaitingUser => "The cart waits for another user. Release it first.".to_owned(),
             MixedTerms => "A cart has each product either with the deal or without it, also as a \
                 part of a bundle. Only the items of a purchase can ask for the deal."
                 .to_owned(),

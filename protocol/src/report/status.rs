@@ -67,6 +67,14 @@ statuses! {
     Unknown: Decided,
     /// Nothing is held for this reference. Settle its payment all the same.
     NotHeld: Decided,
+    /// The cart waits for its units, and holds nothing. Take no payment before its offer.
+    Waiting: Decided,
+    /// Another cart with this user or key waits in the list.
+    AlreadyWaiting: Decided,
+    /// The list has as many carts as it takes.
+    ListFull: Decided,
+    /// The product is in no drop that lets carts wait.
+    NoList: Decided,
     /// The change was made, or the read has succeeded.
     Done: Decided,
     /// Too few units are free, in the stock or in a quota. The `held` units can return.

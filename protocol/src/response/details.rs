@@ -10,7 +10,7 @@ use super::{
     Answer, FLAG_BY_KEY, FLAG_CART, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, FLAG_FOLDED,
     FLAG_FORGOTTEN_EARLY, FLAG_UNVERIFIED, ReservationState, Status,
 };
-use super::{BINDING_BITS, FLAG_OF_DROP, FLAG_TURN, LedgerPosition};
+use super::{BINDING_BITS, FLAG_LIST, FLAG_OF_DROP, FLAG_TURN, LedgerPosition};
 use crate::schedule::NOT_SCHEDULED;
 use crate::status::Binding;
 
@@ -243,6 +243,16 @@ impl Answer {
     #[inline]
     pub fn turn_ends_ms(&self) -> Option<u64> {
         (u16::from_le_bytes(self.flags) & FLAG_TURN != 0).then(|| self.c.get())
+    }
+
+    pub(crate) fn with_list_flag(mut self) -> Self {
+        self.flags = (u16::from_le_bytes(self.flags) | FLAG_LIST).to_le_bytes();
+        self
+    }
+
+    #[inline]
+    pub(crate) fn has_list_flag(&self) -> bool {
+        u16::from_le_bytes(self.flags) & FLAG_LIST != 0
     }
 
     pub(crate) fn with_cart_flag(mut self) -> Self {

@@ -38,6 +38,8 @@ const RELEASED: &[(InvalidCause, RefusedField, [u64; 2], &str, &str)] = &[
     (OutageLease, WaveMs, [0, 60_000], "lease_ms", "an outage"),
     (OlderDoor, SaleName, [5, 5], "sale_name", "Upgrade the door"),
     (AddressBans, SaleName, [0, 1024], "sale_name", "banned addresses"),
+    (WaitingItems, Quantity, [1, 100], "items", "A waiting cart"),
+    (WaitingUser, Member, [1, 1], "user", "another user"),
     (StateFilter, Reservation, [0, 4], "reservation", "The state"),
     (OrderState, Reservation, [1, 4], "reservation", "The state"),
     (MemberOfPool, Member, [0, 0], "member", "is a pool"),

@@ -21,3 +21,4 @@ mod version_2;
 mod version_3;
 mod version_4;
 mod version_5;
+mod waiting;

@@ -16,6 +16,7 @@ use sluice_protocol::payment::{RefundCause, UnknownCause};
 use sluice_protocol::sale::RateScope;
 use sluice_protocol::text::TextKinds;
 use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::waiting::ListStep;
 use sluice_protocol::wire_type::{WireField, WireForm, WireLayout};
 use sluice_protocol::{
     Answer, FaultCode, FrameType, RefusedField, ReservationId, ReservationState, Status, handshake,
@@ -203,6 +204,7 @@ fn numbers() -> String {
             UnknownCause::ROWS,
         ),
         list("## What binds", "The `BINDING_BITS` of `Insufficient`.", Binding::ROWS),
+        list("## Steps of a waiting cart", "In the `detail` of `Joined`.", ListStep::ROWS),
         list("## Ticket faults", "The `aux` of `BadTicket`.", TicketFault::ROWS),
         list("## Faults of a drop", "The `aux` of `WrongPhase` about a drop.", &of_drops),
         list("## Rate limits", "The `a` of `Limited`.", RateScope::ROWS),

@@ -11,6 +11,7 @@ macro_rules! part {
     (drops) => { Drops };
     (limits) => { Limits };
     (rooms) => { Rooms };
+    (lists) => { WaitLists };
     (groups) => { ConsumerGroups };
 }
 

@@ -138,9 +138,9 @@ pub enum LedgerChange {
     Sealed,
     /// The product was retired.
     Retired,
-    /// A user has joined the early list of a line.
+    /// A user has joined the early list of a line, or a waiting cart has taken a step.
     Joined {
-        /// The id of the line.
+        /// The id of the line, or the detail of the step.
         line_id: u64,
     },
     /// A hold has got a later deadline.

@@ -29,6 +29,8 @@ pub(super) struct EntryState<'a> {
     pub(super) link_buffer: Vec<u8>,
     /// The number of events that bans have caused.
     pub(super) ban_events: u32,
+    /// The number of waiting carts that have had their turns.
+    pub(super) list_turns: usize,
     /// The slots of the products from whose set-aside units a round may have taken some.
     pub(super) unfitted_tiers: BTreeSet<u32>,
 }
@@ -44,6 +46,7 @@ impl<'a> EntryState<'a> {
             demand: BasketDemand::default(),
             link_buffer: Vec::new(),
             ban_events: 0,
+            list_turns: 0,
             unfitted_tiers: BTreeSet::new(),
         }
     }

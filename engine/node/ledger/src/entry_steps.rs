@@ -21,13 +21,16 @@ use crate::settings::TIME_SWEEPS_PER_ENTRY_MAX;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
 
 impl<'a> EntryApplier<'_, 'a> {
-    /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
-    /// forgets old outcomes. Returns the number of commands.
+    /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, serves
+    /// the lists, and forgets old outcomes. Returns the number of commands.
     pub(super) fn apply_entry(mut self, payload: &'a ArchivedEntryPayload) -> u32 {
         self.planning().step_lines(payload);
         running_entry::reach_fail_point(self.log.at_ms(), &[]);
         let mut commands = 0;
         for batch in payload.batches.as_slice() {
+            if matches!(batch, Batch::Claim(_) | Batch::Wish(_)) {
+                self.checkout().make_due_offers();
+            }
             let texts = self.entry.later_texts;
             running_entry::set_command(Some(batch.kind_name()));
             commands += self.apply_batch(batch);
@@ -42,6 +45,7 @@ impl<'a> EntryApplier<'_, 'a> {
         running_entry::set_command(None);
         self.holds().expire_due(TIME_SWEEPS_PER_ENTRY_MAX);
         self.planning().sweep_bans();
+        self.checkout().serve_lists();
         let last_unneeded = self.groups.last_unneeded(self.log.sequence());
         self.holds().forget_old_outcomes(last_unneeded);
         self.holds().continue_recall();

@@ -16,7 +16,7 @@ pub(crate) enum TextSource<'a> {
     None,
     Command,
     Record(u32),
-    /// Their note is a definition.
+    /// Their note is a definition, or they are those of a waiting cart.
     Definition(&'a Texts),
 }
 

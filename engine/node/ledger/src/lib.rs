@@ -23,7 +23,7 @@
 //! - `carts`: makes the hold of a cart equal to its items; `payments`: sells it to one payment
 //! - `lifetime`: how long holds and records last, and count towards limits
 //! - `management`: the commands of the staff
-//! - `lines`: the waiting rooms of sales
+//! - `lines`: the waiting rooms of sales; `lists`: the carts that wait for the units of a drop
 //! - `drops`: sales with quotas, rounds and draws of their own
 //! - [`groups`]: consumer groups and their cursors
 //! - `restore`: the pause and the takeover after a restore; `lost_rounds`: the labels of its rows
@@ -64,6 +64,7 @@ mod journal;
 mod lifetime;
 mod limits;
 mod lines;
+mod lists;
 mod lost_rounds;
 mod management;
 mod old_formats;
@@ -94,6 +95,7 @@ use groups::ConsumerGroups;
 use lifetime::expiry::Deadlines;
 use limits::Limits;
 use lines::Rooms;
+use lists::WaitLists;
 use records::table::Orders;
 use settings::LedgerSettings;
 
@@ -136,6 +138,7 @@ pub struct Ledger {
     drops: Drops,
     limits: Limits,
     rooms: Rooms,
+    lists: WaitLists,
     groups: ConsumerGroups,
 }
 
@@ -165,7 +168,7 @@ borrower! {
 }
 borrower! {
     /// Says who may have which units now.
-    Market reads [log, stock, orders, sales, drops, limits, rooms, groups];
+    Market reads [log, stock, orders, sales, drops, limits, rooms, lists, groups];
     fn market of Waves<'_>, Reception<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger
 }
 borrower! {
@@ -175,7 +178,7 @@ borrower! {
 }
 borrower! {
     /// Advances the lines.
-    Waves changes [rooms] reads [log, stock, orders, sales, drops, limits, groups];
+    Waves changes [rooms] reads [log, stock, orders, sales, drops, limits, lists, groups];
     fn waves of Reception<'_, '_>, Planning<'_, '_>, Ledger, EntryApplier<'_, '_>
 }
 borrower! {
@@ -191,7 +194,7 @@ borrower! {
 }
 borrower! {
     /// Serves the buyers in a waiting room.
-    Reception<'e> changes [log, stock, limits, rooms] reads [orders, sales, drops, groups];
+    Reception<'e> changes [log, stock, limits, rooms] reads [orders, sales, drops, lists, groups];
     fn reception of Checkout, EntryApplier
 }
 borrower! {
@@ -211,19 +214,20 @@ borrower! {
 }
 borrower! {
     /// Decides the requests of buyers. It cannot borrow `Planning`, which removes drops.
-    Checkout<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms]
+    Checkout<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms, lists]
         reads [groups];
     fn checkout of EntryApplier
 }
 borrower! {
     /// Creates, changes and removes sales, drops and their rooms.
-    Planning<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms]
+    Planning<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms, lists]
         reads [groups];
     fn planning of EntryApplier
 }
 borrower! {
     /// Applies one entry, and lends each command its parts.
-    EntryApplier<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms, groups]
+    EntryApplier<'e>
+        changes [log, stock, orders, deadlines, sales, drops, limits, rooms, lists, groups]
         reads []
 }
 
@@ -264,6 +268,7 @@ impl Ledger {
             drops: Drops::default(),
             limits: Limits::with_capacity(records, hash_key),
             rooms: Rooms::default(),
+            lists: WaitLists::new(hash_key),
             groups: ConsumerGroups::default(),
         }
     }
@@ -319,8 +324,21 @@ impl Ledger {
     }
 
     fn with_entry<'p, 'e>(&'p mut self, entry: &'p mut EntryState<'e>) -> EntryApplier<'p, 'e> {
-        let Self { log, stock, orders, deadlines, sales, drops, limits, rooms, groups } = self;
-        EntryApplier { entry, log, stock, orders, deadlines, sales, drops, limits, rooms, groups }
+        let Self { log, stock, orders, deadlines, sales, drops, limits, rooms, lists, groups } =
+            self;
+        EntryApplier {
+            entry,
+            log,
+            stock,
+            orders,
+            deadlines,
+            sales,
+            drops,
+            limits,
+            rooms,
+            lists,
+            groups,
+        }
     }
 
     /// The published state of a product says when its first hold expires. A new grace period may

@@ -36,6 +36,15 @@ pub const SEARCH_STEPS: usize = 3072;
 /// them within the command.
 pub const RECALLED_ROWS_PER_ENTRY: u32 = 8192;
 
+/// The carts that get their positions in one entry after the draw of a raffle. Each costs an HMAC.
+pub const RANKED_CARTS_PER_ENTRY: usize = 8192;
+
+/// The waiting carts that have their turns in one entry. Each costs about as much as two holds.
+pub const LIST_TURNS_PER_ENTRY: usize = 512;
+
+/// The carts of ended lists that get their events in one entry.
+pub const ENDED_CARTS_PER_ENTRY: usize = 1024;
+
 /// The most offers without orders that large drops keep after their ends, all together.
 pub const UNSOLD_OFFERS_MAX: usize = 2 * sluice_protocol::limits::SALE_PRODUCTS_MAX;
 

@@ -52,6 +52,11 @@ impl BasketAttempt {
         self.unconfirmed_at = None;
     }
 
+    #[inline]
+    pub(super) fn waits(&self) -> bool {
+        self.cart.is_some_and(|cart| cart.terms.waits())
+    }
+
     /// The checks in one sale so far. They start as those of `whole`.
     pub(super) fn attempt_in(&mut self, sale: u64, whole: &ReserveAttempt) -> &mut ReserveAttempt {
         let nth = self.sales.iter().position(|(id, _)| *id == sale).unwrap_or(self.sales.len());

@@ -158,6 +158,9 @@ impl BasketDecision<'_> {
         }
         let ban = self.read_credentials()?;
         self.add_offers();
+        if self.basket.waits() {
+            return self.decide_entry(ban.is_some());
+        }
         let view = PublishedView { at, clock_ms: self.context.clock_ms(), ban };
         check_basket(&view, &mut self.scratch.demand)
             .map_err(|banned| AccessRejection::Refusal(banned.to_answer(at)))?;
@@ -174,6 +177,28 @@ impl BasketDecision<'_> {
             return Ok(ReserveDecision::Propose);
         }
         Ok(ReserveDecision::Defer)
+    }
+
+    /// A cart that wants to wait needs no units, so it takes no tokens of the gate. The replica
+    /// checks it first if a refusal is likely, which then costs no log entry.
+    #[inline(never)]
+    fn decide_entry(&mut self, is_banned: bool) -> Result<ReserveDecision, AccessRejection> {
+        self.for_ordered(|access, attempt, _| access.take_user_token(attempt))?;
+        let DecisionContext { keys, buyer_keys, .. } = self.context;
+        let holders = buyer_keys.iter().map(|key| key.number().0).chain([self.whole.command.user]);
+        let wanted = &self.scratch.demand.products[0];
+        let exceeds = |limit: u32| (1..wanted.ordered).contains(&limit.into());
+        let is_doubtful = is_banned
+            || wanted
+                .offer
+                .is_none_or(|it| exceeds(it.state.per_user_limit) || exceeds(it.sale_limit))
+            || !keys.expects_entry(wanted.round, holders)
+            || self.needs_ledger();
+        if is_doubtful && !self.whole.is_retry {
+            return Ok(ReserveDecision::CheckLedger);
+        }
+        self.for_ordered(|access, attempt, _| access.take_sale_token(attempt))?;
+        Ok(ReserveDecision::Propose)
     }
 
     fn is_change(&self) -> bool {
@@ -377,7 +402,7 @@ impl BasketDecision<'_> {
             let buyer = (self.whole.command.user, demand.ticket_tier(nth));
             let mut offer =
                 published_offer(product.into(), state, rules.as_deref(), buyer, time_ms);
-            if is_like_reserve {
+            if is_like_reserve && !self.basket.waits() {
                 skip_limits_if_short(&mut offer, demand.products[nth].units());
             }
             if offer.sale_limit != 0 || offer.key_limit != 0 {

@@ -58,6 +58,7 @@ impl RunItem for CartItem {
         let terms = CartTerms::new(self.stamp(), reserve.user).with_deal(self.asks_deal());
         let is_purchase =
             matches!(operation, Operation::HoldPurchase | Operation::HoldPurchaseWithTicket);
+        let terms = if is_purchase && self.waits() { terms.as_waiting() } else { terms };
         CartCommand { item, terms: if is_purchase { terms.as_purchase() } else { terms } }
     }
 

@@ -95,6 +95,7 @@ fn deal_offer(rules: &ProductRules, found: &ProductAvailability) -> Option<DealO
     deal.is_open = schedule.is_open(now_ms) && !found.is_paused;
     deal.is_paused = found.is_paused;
     deal.has_usual_orders = marks.deal.has_usual_orders;
+    deal.has_list = marks.deal.has_list;
     deal.needs_ticket = rules.sale.as_ref()?.settings.requires_ticket;
     deal.has_room = deal.needs_ticket && marks.deal.turn_ms.is_some();
     deal.turn_ms = marks.deal.turn_ms.filter(|turn_ms| deal.has_room && *turn_ms > 0);

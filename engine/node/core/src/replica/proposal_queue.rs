@@ -96,7 +96,7 @@ fn remove_needless_texts(request: &mut ReplicaRequest) {
     request.texts = FrameTexts::default();
 }
 
-/// Whether a takeover or a nak repeats a reference, a refund or a turn.
+/// Whether a takeover or a nak repeats a reference, a refund, a turn or the end of a wait.
 fn has_payment_texts(request: &ReplicaRequest) -> bool {
     let is_takeover = matches!(command_batch(request), CommandBatch::TakeOver(_));
     request.command_texts().any(|texts| {
@@ -104,7 +104,7 @@ fn has_payment_texts(request: &ReplicaRequest) -> bool {
             || (is_takeover
                 && matches!(
                     Definition::decode(texts.note),
-                    Some(Definition::Refund(..) | Definition::Turn(..))
+                    Some(Definition::Refund(..) | Definition::Turn(..) | Definition::WaitEnded(_))
                 ))
     })
 }

@@ -175,7 +175,7 @@ impl Replica {
     /// Whether the next entry must pause the lines, because this node refuses their users.
     fn pauses_lines(&self) -> bool {
         !self.applied.published().can_sell()
-            && self.applied.ledger().has_lines()
+            && (self.applied.ledger().has_lines() || self.applied.ledger().has_waiting_carts())
             && self.shared_formats().entries >= Formats::BUYER_PROTECTION_FROM
     }
 

@@ -38,3 +38,4 @@ mod session;
 mod snapshot_transfer;
 mod stream;
 mod unmarked;
+mod waiting_carts;

@@ -1,6 +1,6 @@
 //! The values of a request that no state of the ledger allows. Their answer is `Invalid`.
 
-use sluice_protocol::limits::BASKET_VERSION_MAX;
+use sluice_protocol::limits::{BASKET_VERSION_MAX, WAITING_UNITS_MAX};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, InvalidCause, RefusedField};
@@ -85,6 +85,12 @@ impl CartCommand {
         let is_empty_cart = items.len() == 1 && !has_product && first.reserve.quantity == 0;
         if is_empty_cart && !first.confirms {
             return Ok(place);
+        }
+        if items[0].terms.waits() {
+            let units = first.reserve.quantity;
+            let is_plain = items.len() == 1 && first.hold_ms == 0 && place.number == 1;
+            let invalid = Refusal::invalid(InvalidCause::WaitingItems, units.into());
+            ensure(is_plain && units <= WAITING_UNITS_MAX, invalid)?;
         }
         for (nth, command) in items.iter().enumerate() {
             command.item.check_fields(!texts(nth).product.is_empty())?;

@@ -17,7 +17,7 @@
 //! - `fields`: the values that no state allows
 //! - `ledger_view`: the ledger as a view, and the demand of a reserve
 //! - `basket`: the demand of a basket, a change or an expired order
-//! - `by_staff`: the demand of an order by staff
+//! - `by_staff`: the demand of an order by staff; `waiting`: that of a waiting cart
 //! - `scope`: whose terms apply, and where units count
 //! - `so_far`: what the other products of a request have taken
 //! - `sweeps`: expires due holds before a log entry refuses
@@ -39,6 +39,7 @@ mod rule;
 mod scope;
 mod so_far;
 mod sweeps;
+mod waiting;
 mod without_log;
 
 pub(crate) use basket::{OldPortion, round_growth, ticket_units, units_where};

@@ -71,7 +71,7 @@ impl Ledger {
     }
 
     /// Whether a refusal that is true at ledger time is still true at the ledger clock.
-    fn outlasts_clock(&self, refusal: Refusal, user: u64, clock_ms: u64) -> bool {
+    pub(crate) fn outlasts_clock(&self, refusal: Refusal, user: u64, clock_ms: u64) -> bool {
         match refusal {
             Refusal::Banned { terms, key: Some(_) } => !(1..=clock_ms).contains(&terms.until_ms),
             Refusal::Banned { key: None, .. } => {

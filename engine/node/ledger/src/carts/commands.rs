@@ -76,8 +76,14 @@ impl Checkout<'_, '_> {
         if request.first().confirms {
             return Ok(self.confirm_cart(request, &cart)?);
         }
+        let waiting = self.lists.find(cart.row.key);
+        if (waiting.is_some() || request.terms().waits())
+            && let Some(outcome) = self.apply_wait(request, &cart, waiting, &mut scratch.demand)?
+        {
+            return Ok(outcome);
+        }
         let has_terms = self.market().has_wanted_terms(request, &cart);
-        let outcome = match self.book().plan_cart(request, &cart, has_terms)? {
+        let mut outcome = match self.book().plan_cart(request, &cart, has_terms)? {
             CartStep::Unchanged(outcome) => Ok(outcome),
             CartStep::Keep(order) => {
                 ensure(cart.has_row || self.book().has_capacity(), Refusal::Full)?;
@@ -94,6 +100,9 @@ impl Checkout<'_, '_> {
                 self.hold_cart(request, &cart, id, scratch)
             }
         }?;
+        if let Some(slot) = waiting {
+            self.withdraw_after(slot, &mut outcome);
+        }
         Ok(self.market().with_turn_end(outcome, request, cart.row.key))
     }
 

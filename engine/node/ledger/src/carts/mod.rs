@@ -7,7 +7,7 @@
 //!
 //! - `search`: finds the last order of a cart; `by_key`: without its name
 //! - `plan`: what a request must do with it; `without_log`: the answers that need no log entry
-//! - `commands`: does it
+//! - `commands`: does it; `waiting`: the same for a cart that waits, and the hold at its turn
 //! - `single_use`: lets a single-use ticket serve only one order
 //! - `rows`: stores the row of a cart, and frees it with its order
 
@@ -17,6 +17,7 @@ mod plan;
 mod rows;
 mod search;
 mod single_use;
+mod waiting;
 mod without_log;
 
 pub(crate) use by_key::NamedCart;

@@ -4,6 +4,8 @@ use sluice_protocol::Answer;
 use sluice_protocol::text::TextFields;
 
 use super::plan::{CartRequest, CartStep};
+use super::search::FoundCart;
+use super::waiting::WaitPlan;
 use crate::Ledger;
 use crate::command::CartCommand;
 use crate::demand::BasketDemand;
@@ -44,6 +46,11 @@ impl Ledger {
         if cart.last.as_ref().is_some_and(|order| self.order_check().is_ending(order.head)) {
             return CartCheck::NeedsLog;
         }
+        if (self.lists.has_waiting_carts() || request.terms().waits())
+            && let Some(check) = self.check_wait(request, &cart, clock_ms, demand)
+        {
+            return check;
+        }
         let mut basket = Vec::new();
         let has_terms = self.market().has_wanted_terms(request, &cart);
         match self.book().plan_cart(request, &cart, has_terms) {
@@ -72,5 +79,32 @@ impl Ledger {
             Some(_) if of_item == refusal => CartCheck::ItemsRefused,
             Some(whole) => CartCheck::Answer(whole),
         }
+    }
+
+    /// `None` if the request is an ordinary one.
+    #[inline(never)]
+    fn check_wait(
+        &self,
+        request: CartRequest<'_>,
+        cart: &FoundCart<'_>,
+        clock_ms: u64,
+        demand: &mut BasketDemand,
+    ) -> Option<CartCheck<'_>> {
+        let at = self.position();
+        let stored = self.lists.find(cart.row.key);
+        let refusal = match self.market().plan_wait(self.book(), request, cart, stored, demand) {
+            Ok(WaitPlan::Usual) => return None,
+            Ok(WaitPlan::Unchanged(outcome)) => {
+                return Some(CartCheck::Answer(outcome.to_answer(at)));
+            }
+            Ok(WaitPlan::Keep(_) | WaitPlan::Enter(_)) => return Some(CartCheck::NeedsLog),
+            Err(refusal) => refusal,
+        };
+        let may_pass = refusal.is_limit()
+            && (self.has_due_holds() || self.limit_check().renews_until(demand, clock_ms));
+        if may_pass || !self.outlasts_clock(refusal, request.first().reserve.user, clock_ms) {
+            return Some(CartCheck::NeedsLog);
+        }
+        Some(CartCheck::Answer(refusal.to_answer(at)))
     }
 }

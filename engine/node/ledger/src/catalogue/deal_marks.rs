@@ -13,6 +13,8 @@ pub struct DealMarks {
     pub shared_quota: Option<u64>,
     /// Whether only the items that ask get the deal.
     pub has_usual_orders: bool,
+    /// Whether carts can wait.
+    pub has_list: bool,
     /// `None` without a waiting room, and 0 if this gives no turns.
     pub turn_ms: Option<u32>,
 }

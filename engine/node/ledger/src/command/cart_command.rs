@@ -10,6 +10,7 @@ use super::BasketCommand;
 const IS_TIME: u8 = 1;
 const IS_PURCHASE: u8 = 2;
 const ASKS_DEAL: u8 = 4;
+const WAITS: u8 = 8;
 
 /// One item of a cart. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +56,18 @@ impl CartTerms {
     #[must_use]
     pub fn with_deal(self, asks: bool) -> Self {
         Self { flags: self.flags & !ASKS_DEAL | if asks { ASKS_DEAL } else { 0 }, ..self }
+    }
+
+    /// These terms for a purchase that waits. It asks for the deal.
+    #[must_use]
+    pub fn as_waiting(self) -> Self {
+        Self { flags: self.flags | IS_PURCHASE | ASKS_DEAL | WAITS, ..self }
+    }
+
+    /// Whether the cart wants to wait.
+    #[inline]
+    pub fn waits(&self) -> bool {
+        self.flags & WAITS != 0
     }
 
     /// Whether this item asks for the deal.

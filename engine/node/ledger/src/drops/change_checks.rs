@@ -8,7 +8,8 @@ use sluice_protocol::drops::{
     DropCalendar, DropChange, DropFault, DropRefusal, DropTerms, NEVER, NO_QUOTA, TITLE_MAX,
 };
 use sluice_protocol::limits::{
-    PRODUCT_TIERS_MAX, SALE_PRODUCTS_MAX, SALES_MAX, SHARING_PRODUCTS_MAX, STOCK_MAX,
+    LIST_PRODUCTS_MAX, PRODUCT_TIERS_MAX, SALE_PRODUCTS_MAX, SALES_MAX, SHARING_PRODUCTS_MAX,
+    STOCK_MAX,
 };
 use sluice_protocol::sale::{SaleName, SaleSettings};
 
@@ -36,6 +37,7 @@ pub(super) fn fault_of(terms: &DropTerms) -> Option<DropFault> {
 
 /// Checks the quotas of a drop that shares its products.
 pub(super) fn check_sharing(terms: &DropTerms, offers: &DropOffers) -> Result<(), DropFault> {
+    ensure(terms.list().is_none() || offers.len() <= LIST_PRODUCTS_MAX, DropFault::ListTooWide)?;
     let added = &terms.added;
     let quota = added.shared_quota;
     if quota == 0 {

@@ -12,7 +12,7 @@
 //! - `offers`: gives each product the offer that buyers meet
 //! - `sharing`: shared quotas, and the units that a round keeps from other orders
 //! - `published`: what the gate and the net threads must know about deals
-//! - `draws`: the lines of a round; `turns`: who joins which
+//! - `draws`: the lines of a round; `turns`: who joins which; `listed_rounds`: which have lists
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
 //! - `counting`: the results and the tallies of a round; `kept_tallies`: those of forgotten buyers
 //! - `all_slots`: the limits that count all rounds together
@@ -32,6 +32,7 @@ mod draws;
 mod ended;
 mod kept_tallies;
 mod limits;
+mod listed_rounds;
 mod notices;
 mod offers;
 mod payments;

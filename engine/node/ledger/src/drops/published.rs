@@ -26,6 +26,7 @@ impl Drops {
             following_ms: following.map(|times| times.opens_ms),
             shared_quota: Some(drop.terms.added.shared_quota).filter(|quota| *quota > 0),
             has_usual_orders: drop.terms.added.has_usual_orders,
+            has_list: drop.terms.list().is_some(),
             turn_ms: drop.terms.room.map(|room| room.added.turn_ms),
         }
     }

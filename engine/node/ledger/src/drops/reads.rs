@@ -37,6 +37,9 @@ impl Market<'_> {
         if item.subject() == Some(DropSubject::Format) {
             return Ok((Answer::drop_revision(at, 0), self.log.format_min().to_packed()));
         }
+        if item.subject() == Some(DropSubject::CartsOfUser) {
+            return Ok((Answer::drop_revision(at, 0), self.carts_of_user(from).to_packed()));
+        }
         let sale = if item.name.is_valid() {
             self.shelf().sale_named(item.name)
         } else {
@@ -53,7 +56,9 @@ impl Market<'_> {
         let packed = match (item.subject(), drop) {
             // Only the net threads know the refusals.
             (
-                None | Some(DropSubject::Titles | DropSubject::Format | DropSubject::Refusals(_)),
+                None
+                | Some(DropSubject::Titles | DropSubject::Format | DropSubject::Refusals(_))
+                | Some(DropSubject::CartsOfUser),
                 _,
             ) => {
                 return Err(DropRefusal::from(DropFault::Malformed).answer(at));
@@ -65,6 +70,8 @@ impl Market<'_> {
             (Some(DropSubject::Draws), _) => self.drop_draws(sale).to_packed(),
             (Some(DropSubject::Lots), _) => self.rooms.lot_summary(sale).to_packed(),
             (_, None) => return Err(DropRefusal::from(DropFault::NotADrop).answer(at)),
+            (Some(DropSubject::Lists), _) => self.list_summaries(sale.id).to_packed(),
+            (Some(DropSubject::FirstCarts), _) => self.first_carts(sale.id, from).to_packed(),
             (Some(DropSubject::Memo), Some(drop)) => memo_page(drop, from).to_packed(),
             (Some(DropSubject::History), Some(drop)) => drop.history.to_packed(),
             (Some(DropSubject::Rounds), Some(drop)) => self.round_page(drop, from).to_packed(),
@@ -115,6 +122,7 @@ impl Market<'_> {
                 let view = self.rooms.view_of(drop.sale, draw.line_id, drop.name);
                 draws.push(LineReply::new(done, view.as_ref()));
             }
+            draws.extend(self.list_draw(round.number).map(|it| LineReply::new(done, Some(&it))));
             draws.drain(..draws.len().saturating_sub(LISTED_DRAWS_MAX));
             let view = RoundView { draws, ..round_view(round) };
             bytes += view.to_packed().len();
@@ -168,7 +176,7 @@ impl Market<'_> {
         page
     }
 
-    fn key_in_slot(&self, slot: u32) -> ProductKey {
+    pub(crate) fn key_in_slot(&self, slot: u32) -> ProductKey {
         let product = self.stock.get(slot);
         let name = str::from_utf8(product.name()).ok().filter(|name| !name.is_empty());
         ProductKey::from_parts(product.id.into(), name)

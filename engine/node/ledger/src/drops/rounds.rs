@@ -49,7 +49,7 @@ impl Planning<'_, '_> {
         self.drops.advanced_ms = now_ms;
         self.follow_calendar(sale);
         self.end_trial_if_due(sale);
-        let lists_ms = self.arrange_draws(sale);
+        let lists_ms = self.arrange_draws(sale).min(self.arrange_lists(sale));
         self.drops.advanced.push((sale, earlier));
         if !self.log.rules().removes_between_commands {
             self.remove_due_rounds();
@@ -102,6 +102,7 @@ impl Planning<'_, '_> {
         self.drops.index_sharing(sale);
         self.drops.rounds.retain(|_, round| round.sale != sale);
         self.drops.rounds_by_name.retain(|name, _| name.drop != drop.name);
+        self.arrange_lists(sale);
         self.rooms.set_aside(sale);
         for draw in &drop.draws {
             self.rooms.end_later(draw.line_id, drop.name);

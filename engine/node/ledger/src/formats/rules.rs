@@ -114,6 +114,8 @@ rules! {
     rejoins_claimed_places: 5,
     /// A product with orders can lose its capacities.
     sheds_capacities: 5,
+    /// A takeover removes the waiting carts that have left their list or have changed.
+    repeats_waits: 5,
 }
 
 impl Rules {

@@ -92,6 +92,7 @@ impl Ledger {
                 SectionKind::Drops => drops.load(header.index, access_archive(archive)?)?,
                 SectionKind::Tallies => ledger.load_tallies(access_archive(archive)?)?,
                 SectionKind::Recall => ledger.offering().load_recall(access_archive(archive)?)?,
+                SectionKind::Lists | SectionKind::WaitingCarts => ledger.load_list(section?)?,
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
                 SectionKind::Keys => {
                     ledger.offering().load_key_section(access_archive(archive)?)?;
@@ -124,6 +125,16 @@ impl Ledger {
         ledger.log.load_restores(restore);
         ledger.limits.adopt_padded_users(padded.finish()?);
         Ok(ledger)
+    }
+
+    fn load_list(
+        &mut self,
+        (kind, archive, appendix): (SectionKind, &[u8], &[u8]),
+    ) -> Result<(), ImageError> {
+        match kind {
+            SectionKind::Lists => self.lists.load_lists(self.log.index(), access_archive(archive)?),
+            _ => self.lists.load_carts(self.log.index(), access_archive(archive)?, appendix),
+        }
     }
 
     /// `groups_len` is the number of groups that the earlier sections have announced.
@@ -174,7 +185,7 @@ impl Ledger {
         self.filing().load_purchases();
         self.finish_access_rules(header)?;
         self.offering().load_sale_sums();
-        Ok(())
+        self.market().check_loaded_lists()
     }
 
     fn load_products(

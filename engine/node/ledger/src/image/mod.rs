@@ -6,7 +6,7 @@
 //!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms,
 //!                10 names with leading zeros, 11 limits for keys, 12 moved places,
 //!                13 forgotten orders, 14 drops, 15 their tallies, 16 a count of buyers,
-//!                17 times of carts
+//!                17 times of carts, 18 lists, 19 their carts
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -15,7 +15,7 @@
 //! ```
 //!
 //! The order of the sections is: header, sales, limits for keys, lines, moved places, products,
-//! records, forgotten orders, bans, drops, tallies, a count of buyers, consumer groups.
+//! records, forgotten orders, bans, drops, tallies, a count of buyers, lists, consumer groups.
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
 //! Their return terms and queues of purchases follow in the same way. If records carry the rows of
 //! carts, their section is followed by the times of these rows.
@@ -74,6 +74,7 @@ use crate::limits::keys::KeySection;
 use crate::limits::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
 use crate::limits::tally_rows::FrozenTallies;
 use crate::lines::{LineRow, MovedPlace};
+use crate::lists::FrozenLists;
 use crate::records::carried_carts::CarriedCarts;
 use crate::records::forgotten::{ForgottenOrders, ForgottenSection};
 use crate::records::id_horizon::IdHorizon;
@@ -122,6 +123,8 @@ pub(super) enum SectionKind {
     Tallies = 15,
     Recall = 16,
     CartTimes = 17,
+    Lists = 18,
+    WaitingCarts = 19,
 }
 
 /// The whole state except rows and groups.
@@ -165,6 +168,7 @@ pub struct Image {
     drops: FrozenDrops,
     tallies: FrozenTallies,
     unrecalled: Option<u32>,
+    lists: FrozenLists,
     padded_users: Option<Arc<PaddedUsers>>,
 }
 
@@ -238,6 +242,7 @@ impl Image {
             .chain(drop_sections(format, index, self.drops))
             .chain(tallies)
             .chain(whole_section(SectionKind::Recall, format, index, self.unrecalled.as_slice()))
+            .chain(list_sections(format, index, self.lists))
             .chain(self.groups.sections(index).map(move |(section, appendix)| {
                 encode_with(SectionKind::Groups, format, &section, &appendix)
             }))
@@ -269,6 +274,7 @@ impl Ledger {
         let records = self.orders.freeze_rows();
         let bans = self.limits.freeze_bans();
         let tallies = self.limits.freeze_tallies();
+        self.lists.share_rows();
         self.image_with(products, records, bans, tallies)
     }
 
@@ -305,6 +311,7 @@ impl Ledger {
             forgotten: self.orders.forgotten().cloned(),
             moved_places: self.rooms.moved_places(),
             drops: self.freeze_drops(),
+            lists: self.lists.to_frozen(),
             tallies,
             unrecalled: Some(self.limits.unrecalled()).filter(|rows| *rows > 0),
             padded_users: self.limits.settled_padded_users().cloned(),
@@ -353,6 +360,15 @@ fn drop_sections(format: u8, index: u64, drops: FrozenDrops) -> impl Iterator<It
     drops.into_values().zip(0..).map(move |(value, first)| {
         encode_section(SectionKind::Drops, format, &RowSection { index, first, rows: &value })
     })
+}
+
+fn list_sections(format: u8, index: u64, mut all: FrozenLists) -> impl Iterator<Item = Vec<u8>> {
+    let lists = all.lists.into_iter().zip(0..).map(move |(list, first)| {
+        encode_section(SectionKind::Lists, format, &RowSection { index, first, rows: &[list] })
+    });
+    lists.chain(all.carts.into_iter().map(move |chunk| {
+        chunk_section(SectionKind::WaitingCarts, format, index, &chunk, &mut all.texts)
+    }))
 }
 
 fn forgotten_sections(

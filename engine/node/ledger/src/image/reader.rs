@@ -177,6 +177,8 @@ impl LedgerImageReader {
             | SectionKind::Tallies
             | SectionKind::Recall
             | SectionKind::CartTimes
+            | SectionKind::Lists
+            | SectionKind::WaitingCarts
             | SectionKind::MovedPlaces => Ok(()),
             SectionKind::Forgotten => self.forgotten.load(index, access_archive(archive)?),
             SectionKind::Groups => self.skip_group(access_archive(archive)?),

@@ -69,6 +69,8 @@ pub(crate) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
         15 => SectionKind::Tallies,
         16 => SectionKind::Recall,
         17 => SectionKind::CartTimes,
+        18 => SectionKind::Lists,
+        19 => SectionKind::WaitingCarts,
         _ => return Err(Damaged("the kind of a section is unknown")),
     };
     if prefix[2] == 0 {
@@ -84,6 +86,7 @@ pub(crate) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
             | SectionKind::Records
             | SectionKind::Bans
             | SectionKind::Groups
+            | SectionKind::WaitingCarts
             | SectionKind::Lines,
             Some((archive, appendix @ [_, ..])),
         ) => Ok((kind, archive, appendix)),

@@ -94,6 +94,9 @@ impl Planning<'_, '_> {
 
     /// In a drop, the value is for the first draw that is still to come.
     fn put_beacon_value(&mut self, sale: &LedgerSale, item: &BeaconValueItem) -> Decision {
+        if let Some(decision) = self.put_list_beacon(sale.id, item) {
+            return decision;
+        }
         let lines = || self.rooms.lines_of(sale);
         let is_meant = |line: &&LedgerLine| {
             !line.state.is_drawn || line.state.beacon_value == Some(item.value.0)

@@ -20,9 +20,9 @@ const SAMPLE_LEN: usize = 1024;
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default)]
 pub(crate) struct EarlyList {
     /// The number of joins.
-    pub(super) len: u64,
+    pub(crate) len: u64,
     /// The sequences of the first and of the last `Joined` event.
-    pub(super) sequences: (u64, u64),
+    pub(crate) sequences: (u64, u64),
     /// The roots of the complete subtrees of the Merkle tree.
     peaks: Vec<[u8; 32]>,
     /// The smallest hashes of user ids, in ascending order.
@@ -32,7 +32,7 @@ pub(crate) struct EarlyList {
 impl EarlyList {
     /// Adds a join whose event has this sequence. `secret` keeps users from choosing ids with small
     /// hashes, which would inflate the estimate.
-    pub(super) fn push(&mut self, user: UserId, sequence: u64, secret: &[u8; 32]) {
+    pub(crate) fn push(&mut self, user: UserId, sequence: u64, secret: &[u8; 32]) {
         order::push_leaf(&mut self.peaks, self.len, user);
         self.len += 1;
         self.sequences = (if self.len == 1 { sequence } else { self.sequences.0 }, sequence);
@@ -48,12 +48,12 @@ impl EarlyList {
         }
     }
 
-    pub(super) fn root(&self) -> Bytes32 {
+    pub(crate) fn root(&self) -> Bytes32 {
         order::root_of(&self.peaks)
     }
 
     /// The number of different users. It is exact below the size of the sample.
-    pub(super) fn crowd(&self) -> u64 {
+    pub(crate) fn crowd(&self) -> u64 {
         let Some(largest) = self.sample.get(SAMPLE_LEN - 1) else {
             return self.sample.len() as u64;
         };
@@ -62,7 +62,7 @@ impl EarlyList {
     }
 
     /// Whether a loaded list is consistent.
-    pub(super) fn is_valid(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         self.len < order::EARLY_END
             && self.peaks.len() == self.len.count_ones() as usize
             && self.sample.len() as u64 <= self.len.min(SAMPLE_LEN as u64)

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::line::LedgerLine;
+use crate::demand::BasketDemand;
 use crate::fault::mutant;
 use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
@@ -15,17 +16,18 @@ use crate::{Checkout, Market};
 impl Checkout<'_, '_> {
     /// Checks that no line needs the free units that the expired holds of one order would take
     /// again. Before it refuses, it expires the due holds of their products, because these units
-    /// may be enough for all.
+    /// may be enough for all. Waiting carts come before these holds too.
     pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Refusal> {
         mutant!(LateConfirmTakesPromisedUnits => return Ok(()));
         if !self.log.rules().protects_buyers || !self.market().breaks_promise(holds) {
-            return Ok(());
+            return self.market().spare_carts_from_late(holds);
         }
         for hold in holds {
             self.holds().sweep_until(hold.product, |_| false)?;
         }
         let expired = Refusal::HoldExpired { sequence: holds[0].sequence };
-        ensure(!self.market().breaks_promise(holds), expired)
+        ensure(!self.market().breaks_promise(holds), expired)?;
+        self.market().spare_carts_from_late(holds)
     }
 }
 
@@ -56,6 +58,15 @@ impl Market<'_> {
         let has_ticket = line.admissions.ticket(holder).is_some_and(|it| ordered <= it.units);
         let is_needed = self.needs_units(line, &taken, has_ticket.then_some(holder));
         ensure(!is_needed, Refusal::AdmittedBuyersFirst)
+    }
+
+    /// Whether the line of a sale needs units of this demand, which has no ticket.
+    pub(crate) fn has_promised(&self, sale: u64, demand: &BasketDemand) -> bool {
+        let Some(line) = self.rooms.lines.get(&sale) else { return false };
+        let parts =
+            demand.products.iter().map(|it| (it.product, ((it.known_slot(), 0), it.units())));
+        let taken = parts.filter(|(_, ((slot, _), _))| !self.stock.get(*slot).sells_unlimited());
+        self.keeps_promises(line) && self.needs_units(line, &taken.collect(), None)
     }
 
     fn breaks_promise(&self, holds: &[OutcomeRecord]) -> bool {

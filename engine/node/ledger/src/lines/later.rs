@@ -142,6 +142,7 @@ impl Market<'_> {
     pub(crate) fn first_early_join(&self, after_ms: u64) -> Option<u64> {
         let lines = self.rooms.lines.values().chain(self.rooms.later.values());
         let present = lines.filter_map(|it| Some(it.view(self.sales.get(it.state.sale)?.name)));
+        let present = present.chain(self.list_draws());
         let present = present.filter(|it| it.ordering_key.is_none() || it.start_ms > after_ms);
         let ended = self.drops.ended_draws().filter_map(LineReply::view);
         let drawn = ended.filter(|it| it.ordering_key.is_some() && it.start_ms > after_ms);

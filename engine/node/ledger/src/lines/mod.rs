@@ -66,6 +66,7 @@ use crate::formats::Rules;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 pub(super) use claims::SupplyMemo;
 pub use door_joins::JoinRules;
+pub(super) use early_list::EarlyList;
 pub(super) use givers::MovedPlace;
 pub use givers::PlaceGivers;
 pub(super) use later::LaterLineRow;
@@ -219,6 +220,10 @@ impl Rooms {
     /// A copy of all lines for an image, sorted by sale.
     pub(super) fn freeze(&self) -> Vec<LineRow> {
         self.lines.values().map(LedgerLine::to_row).collect()
+    }
+
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.is_disk_full
     }
 
     /// Whether any sale has a line.

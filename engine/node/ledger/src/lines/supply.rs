@@ -40,7 +40,7 @@ pub(super) struct SaleSupply {
     /// tickets or applicants. The same holds if all its products were postponed.
     pub(super) is_shut: bool,
     /// Whether reservations must wait, because a consumer group of any product lags too much, or
-    /// the ledger has no space for their records.
+    /// the ledger has no space for their records, or waiting carts come first.
     pub(super) must_wait: bool,
     /// Whether any product that has not closed has free or held units.
     pub(super) has_stock: bool,
@@ -178,7 +178,8 @@ impl<'p> Market<'p> {
         SaleSupply {
             rules: *self.log.rules(),
             must_wait: self.log.rules().protects_buyers
-                && self.orders.len() >= self.log.settings().records_max,
+                && (self.orders.len() >= self.log.settings().records_max
+                    || self.is_list_first(sale.id)),
             start_ms: self.start_ms(sale.id, settings),
             have_products_closed: !self.sales.products(sale.id).is_empty(),
             is_closed: self.has_sale_closed(settings),

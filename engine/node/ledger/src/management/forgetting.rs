@@ -25,12 +25,12 @@ impl EntryApplier<'_, '_> {
     pub(crate) fn forget_user(&mut self, user: u64) -> Decision {
         self.entry.budget.admit(LargeWork::Forgetting)?;
         let slots = self.orders.records_of(user);
-        let products = self.products_for_notice(&slots);
+        let products = self.products_for_notice(user, &slots);
         let first_product = products.first().copied().ok_or(Refusal::UnknownProduct)?;
         let lasting = if self.log.rules().thorough_forgetting { &slots[..] } else { &[] };
         let kept = self.holds().prepare_kept_counts(lasting);
         let tallies = self.offering().keep_tallies(&slots);
-        let records = self.erase_user(user, &slots);
+        let records = self.erase_user(user, &slots) + self.checkout().forget_waiting_carts(user);
         let sequence = self.log.sequence() + 1;
         let notice = Definition::Forgotten(UserIdItem::new(UserId(user)));
         for slot in products {
@@ -120,10 +120,11 @@ impl EntryApplier<'_, '_> {
     /// The products whose events say that the user of these records is forgotten. Events are in
     /// order only within a partition, so each partition with events of the user needs one. Each
     /// consumer group that reads only some products needs one too.
-    fn products_for_notice(&self, slots: &[u32]) -> BTreeSet<u32> {
+    fn products_for_notice(&self, user: u64, slots: &[u32]) -> BTreeSet<u32> {
         let is_live = |slot: &u32| !self.stock.get(*slot).retired;
         let bought = slots.iter().filter_map(|slot| self.orders.get(*slot).product_slot());
-        let bought: BTreeSet<u32> = bought.filter(is_live).collect();
+        let wanted = self.lists.of_user(user).map(|slot| self.lists.get(slot).product);
+        let bought: BTreeSet<u32> = bought.chain(wanted).filter(is_live).collect();
         let mut partitions = BTreeSet::new();
         let is_first =
             |slot: &u32| partitions.insert(partition_of(self.stock.get(*slot).id.into()));

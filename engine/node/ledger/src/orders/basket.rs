@@ -263,6 +263,9 @@ impl<'a> Checkout<'_, 'a> {
         for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
             self.market().check_lag(wanted.product)?;
         }
+        if self.lists.has_waiting_carts() {
+            self.market().spare_waiting_carts(demand)?;
+        }
         for item in demand.ordered().iter().filter(|it| self.rooms.has_lines() && it.needs_ticket())
         {
             let holder = LentTicket::holder_in(&demand.lent_tickets, item.sale, first.reserve.user);

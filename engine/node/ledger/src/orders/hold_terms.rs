@@ -17,6 +17,10 @@ pub(crate) struct HoldTerms {
 }
 
 impl HoldTerms {
+    pub(crate) fn lasting(self, now_ms: u64, length_ms: u32) -> Self {
+        Self { length_ms, deadline_ms: now_ms.saturating_add(length_ms.into()), ..self }
+    }
+
     pub(crate) fn of_purchase(self, cart: u128, number: u16) -> Self {
         Self { purchase: Some((cart, number)), ..self }
     }

@@ -43,6 +43,7 @@ impl ToAnswer for Outcome {
             Self::Tombstone { doubt } => doubt.add_to(Answer::tombstone(at)),
             Self::Refund { sequence, cause } => Answer::refund(at, sequence, cause, false),
             Self::CartWasEmpty => Answer::cart_was_empty(at),
+            Self::CartWaits { sequence, ahead } => Answer::cart_waits(at, sequence, ahead),
             Self::ProductExisted { sequence, current } => {
                 current.add_to(Answer::done(at, sequence))
             }
@@ -151,7 +152,7 @@ impl ToAnswer for Refusal {
             Self::InOtherSale => plain(Status::InOtherSale),
             Self::SaleInUse { products } => Answer::sale_in_use(at, products),
             Self::Drop(refusal) => refusal.answer(at),
-            Self::UnknownLine => plain(Status::UnknownLine),
+            Self::UnknownLine | Self::NoList => plain(Status::UnknownLine),
             Self::WrongLinePhase { phase } => Answer::wrong_phase(at, phase),
             Self::Waiting { stage, ahead, poll_ms } => {
                 Answer::waiting_in_line(stage, ahead, poll_ms)
@@ -159,6 +160,9 @@ impl ToAnswer for Refusal {
             Self::WishBlocked { obstacle, poll_ms } => Answer::wish_blocked(obstacle, poll_ms),
             Self::PlacePassed => plain(Status::PlacePassed),
             Self::LacksProof { obstacle } => obstacle.answer(at),
+            Self::ListFull => Answer::list_full(at),
+            Self::AlreadyWaiting { key: None } => Answer::already_waiting(at),
+            Self::AlreadyWaiting { key: Some(kind) } => Answer::already_waiting(at).with_key(kind),
             Self::UnknownGroup => plain(Status::UnknownGroup),
             Self::UnknownDeadLetter => plain(Status::UnknownDeadLetter),
             Self::NotMember { epoch, partitions } => Answer::not_member(at, epoch, partitions),

@@ -31,6 +31,7 @@ pub(crate) enum Outcome {
     Returned { sequence: u64, units: u64, is_unverified: bool },
     Tombstone { doubt: IdDoubt },
     CartWasEmpty,
+    CartWaits { sequence: u64, ahead: Option<u64> },
     Refund { sequence: u64, cause: RefundCause },
 
     // Commands of the staff

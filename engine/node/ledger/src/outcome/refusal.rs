@@ -86,6 +86,11 @@ pub enum Refusal {
     PlacePassed,
     LacksProof { obstacle: JoinObstacle },
 
+    // Lists
+    NoList,
+    ListFull,
+    AlreadyWaiting { key: Option<KeyKind> },
+
     // Consumer groups
     UnknownGroup,
     UnknownDeadLetter,

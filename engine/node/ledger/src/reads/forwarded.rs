@@ -41,7 +41,6 @@ macro_rules! forward {
 
 forward! { to book():
     fn return_terms(product: ProductId) -> Answer;
-    fn cart_replies(key: ReservationId, text: &[u8]) -> (Vec<ReservationReply>, TextList);
     fn reservation_texts(id: ReservationId) -> TextFields<'_>;
     fn hold_ages(now_ms: u64, holds_max: usize) -> HoldAges;
     fn reservation(id: ReservationId) -> Option<(ReservationState, ReservationView)>;
@@ -67,6 +66,10 @@ forward! { to limits:
     fn stored_bans() -> impl Iterator<Item = BanView>;
     fn settled_padded_users() -> Option<&Arc<PaddedUsers>>;
     fn banned_name(user: UserId) -> &[u8];
+}
+
+forward! { to lists:
+    fn has_waiting_carts() -> bool;
 }
 
 forward! { to log:
@@ -146,6 +149,15 @@ forward! { to stock:
 }
 
 impl Ledger {
+    /// The reply to QueryCart: the cart as it waits, or else its last order.
+    pub fn cart_replies(
+        &self,
+        key: ReservationId,
+        text: &[u8],
+    ) -> (Vec<ReservationReply>, TextList) {
+        self.market().waiting_reply(key).unwrap_or_else(|| self.book().cart_replies(key, text))
+    }
+
     /// Builds the index for lookups, or frees it.
     pub fn set_lookup_index(&mut self, is_on: bool) {
         self.orders.set_lookup_index(is_on);

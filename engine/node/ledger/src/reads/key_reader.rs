@@ -12,6 +12,7 @@ use crate::Ledger;
 use crate::limits::sale_sums::{NO_SUM, sum_key};
 use crate::limits::tallies::tally_key;
 use crate::limits::unit_counts::{UnitCount, hash_buyer};
+use crate::lists::ListKeys;
 use crate::records::table::hash_id;
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::prefetch_batch::prefetch_all;
@@ -24,6 +25,7 @@ pub struct LedgerKeys {
     buyers: TableReader<UnitCount, 4>,
     sale_buyers: TableReader<UnitCount, 4>,
     tallies: TableReader<HashSlot, 8>,
+    lists: ListKeys,
     hash_key: HashKey,
 }
 
@@ -44,6 +46,7 @@ impl Ledger {
             buyers: self.limits.unit_counts().reader(),
             sale_buyers: self.limits.sale_sums().reader(),
             tallies: self.limits.tallies().reader(),
+            lists: self.lists.keys(),
             hash_key: self.limits.unit_counts().hash_key(),
         }
     }
@@ -107,6 +110,12 @@ impl KeyReader {
         let (key, part) = tally_key(scope, holder);
         let hash = hash_buyer(&self.buyers, key, part);
         self.keys.tallies.may_contain(hash, |entry| entry.hash_part == position_hash(hash))
+    }
+
+    /// Whether the list of a round takes entries, and none of these users or keys has a lot in it.
+    /// Either answer can be wrong, so it only chooses the way of a request.
+    pub fn expects_entry(&self, round: u32, holders: impl Iterator<Item = u64>) -> bool {
+        self.keys.lists.expects_entry(round, holders)
     }
 
     /// Starts to load the memory that [`Self::may_contain_id`] will read.

@@ -72,7 +72,7 @@ pub struct LedgerTotals {
 /// count: it has a fixed maximum, and no freed record could make room for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct LedgerMemory {
-    /// The outcome records, with their texts, own deadlines and times of payment.
+    /// The outcome records, with their texts, own deadlines and times of payment, and the lists.
     pub records: u64,
     /// The index from ids to records, and that of lookups.
     pub ids: u64,
@@ -94,12 +94,13 @@ impl LedgerMemory {
 }
 
 impl Ledger {
-    /// Whether records remain that can be freed now, or that the ban sweep must read. If so, the
-    /// leader should propose a time entry, which continues this work.
+    /// Whether records remain that can be freed now, or that the ban sweep must read, or whether
+    /// a list has work. If so, the leader should propose a time entry, which continues this work.
     pub fn has_due_records(&self) -> bool {
         let lists = self.orders.list_heads();
         let last_unneeded = self.groups.last_unneeded(self.log.sequence());
         lists.retired_totals.len > 0
+            || self.lists.has_work()
             || self.limits.tallies().unswept() > 0
             || self.book().has_due_purchases()
             || self.orders.endings().first_due(self.log.cutoff_ms()).is_some()
@@ -255,6 +256,7 @@ impl Ledger {
             memory: LedgerMemory {
                 records: self.orders.rows().memory_bytes()
                     + self.orders.texts().memory_bytes()
+                    + self.lists.memory_bytes()
                     + self.deadlines.own_deadlines_bytes()
                     + self.stock.sold_history().memory_bytes(),
                 ids: self.orders.table_bytes(),

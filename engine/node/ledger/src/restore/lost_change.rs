@@ -57,6 +57,7 @@ fn subject(definition: &Definition<'_>, product: u64, sequence: u64) -> Option<(
         Definition::Tier(item) => Some((256 + u16::from(item.tier), product)),
         Definition::HoldTier(_)
         | Definition::TicketUse(_)
+        | Definition::WaitEnded(_)
         | Definition::Refund(..)
         | Definition::Restock
         | Definition::WriteOff
@@ -77,6 +78,7 @@ impl EntryApplier<'_, '_> {
             Definition::DropPiece(..) => self.log.rules().repeats_drops,
             Definition::TicketUse(_) => self.log.rules().repeats_ticket_uses,
             Definition::Refund(..) | Definition::Turn(..) => self.log.rules().repeats_payments,
+            Definition::WaitEnded(_) => self.log.rules().repeats_waits,
             Definition::KeptTally(..) => self.log.rules().announces_kept_tallies,
             _ => true,
         };
@@ -174,6 +176,7 @@ impl EntryApplier<'_, '_> {
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
             Definition::Refund(refund, id) => self.repeat_refund(refund, id, item.sequence()),
             Definition::Turn(begun, round) => Ok(self.reception().repeat_turn(begun, *round)),
+            Definition::WaitEnded(cart) => Ok(self.lists.repeat_end(cart.0, item.sequence())),
             Definition::TicketUse(used) => self.holds().repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => self.planning().repeat_piece(head, piece),
             Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {

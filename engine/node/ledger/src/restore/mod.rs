@@ -150,6 +150,7 @@ impl Ledger {
         self.log.mark_restored(previous, resume_after, now_ms);
         self.enter_new_cluster();
         self.offering().skip_draws();
+        self.lists.replace_open_keys(now_ms);
         // The lost cluster may have told the shop to refund these.
         for slot in 0..self.orders.rows().len() {
             if self.orders.get(slot).has_state(ReservationState::Expired) {

@@ -65,9 +65,23 @@ impl<'a> EntryApplier<'_, 'a> {
         // No change may cause more events than it has caused in the lost cluster.
         let is_recorded = self.log.record_catalogue(false);
         let entry = &mut EntryState::new(self.log, &mut silent);
-        let Self { log, stock, orders, deadlines, sales, drops, limits, rooms, groups, .. } = self;
-        EntryApplier { entry, log, stock, orders, deadlines, sales, drops, limits, rooms, groups }
-            .take_over_all(&items, &texts);
+        let Self {
+            log, stock, orders, deadlines, sales, drops, limits, rooms, lists, groups, ..
+        } = self;
+        EntryApplier {
+            entry,
+            log,
+            stock,
+            orders,
+            deadlines,
+            sales,
+            drops,
+            limits,
+            rooms,
+            lists,
+            groups,
+        }
+        .take_over_all(&items, &texts);
         self.log.date_effects(self.log.now_ms());
         if self.log.rules().repeats_changes {
             self.entry.changed_sales.append(&mut entry.changed_sales);

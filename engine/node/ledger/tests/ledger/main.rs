@@ -58,4 +58,5 @@ mod sale_scripts;
 mod table_growth;
 mod text_model;
 mod tier_scripts;
+mod waiting_carts;
 mod work_budget;

@@ -28,6 +28,7 @@ impl ModelApplier<'_> {
                         | Definition::KeptTally(..)
                         | Definition::Refund(..)
                         | Definition::Turn(..)
+                        | Definition::WaitEnded(_)
                 )
         };
         let Some(definition) = Definition::decode(&note).filter(is_known) else {
@@ -107,9 +108,10 @@ impl ModelApplier<'_> {
                 self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
             }
             Definition::Turn(begun, round) => Ok(self.repeat_turn(begun, *round)),
-            Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
-                Ok(false)
-            }
+            Definition::WaitEnded(_)
+            | Definition::HoldTier(_)
+            | Definition::OmittedBans
+            | Definition::OmittedBuyers => Ok(false),
         }
     }
 
@@ -246,6 +248,7 @@ fn changed_part(definition: &Definition<'_>, product: u64, sequence: u64) -> Opt
         Definition::DropPiece(head, _) => Some(CataloguePart::Drop(head.name, head.topic)),
         Definition::HoldTier(_)
         | Definition::TicketUse(_)
+        | Definition::WaitEnded(_)
         | Definition::Refund(..)
         | Definition::Restock
         | Definition::WriteOff

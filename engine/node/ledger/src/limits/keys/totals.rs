@@ -14,11 +14,7 @@ impl Holds<'_, '_> {
     /// Sets the texts of a reservation that has taken units.
     #[inline]
     pub(crate) fn store_texts(&mut self, slot: u32, texts: TextFields<'_>) {
-        if let Some(first) = texts.keys.first()
-            && self.limits.keys.secret_id == 0
-        {
-            self.limits.keys.secret_id = first.secret_id();
-        }
+        self.limits.adopt_secret(texts.keys);
         self.orders.set_texts(slot, texts);
     }
 
@@ -163,5 +159,17 @@ impl Limits {
         // A user can have the number of a key.
         let most = units * (keys.len() as u64 + 1);
         keys.iter().all(|key| self.unit_counts.can_add(key.number().0, product, most))
+    }
+}
+
+impl Limits {
+    /// The first stored key says which secret all others must have.
+    #[inline]
+    pub(crate) fn adopt_secret(&mut self, keys: &[BuyerKey]) {
+        if let Some(first) = keys.first()
+            && self.keys.secret_id == 0
+        {
+            self.keys.secret_id = first.secret_id();
+        }
     }
 }

@@ -1,0 +1,104 @@
+//! Waiting carts on their way through a node: what reaches the log, and the tokens of their offers.
+
+use sluice_core::published::WriteLevel;
+use sluice_protocol::Status;
+use sluice_protocol::cart::{CartItem, CartStamp, cart_order_id};
+use sluice_protocol::drops::{
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, ListTerms,
+    OfferTerms,
+};
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::outcome::{CartOutcome, Outcome};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::ticket::KeySecret;
+
+use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
+
+/// A raffle for one of 10 units. It takes 3 carts, opens after a second, and is drawn after two.
+fn node_with_raffle() -> TestNode {
+    let mut node = TestNode::new();
+    node.put(1, 10, TERMS);
+    let calendar = DropCalendar::once(START_MS + 2000, START_MS + 3_600_000);
+    let mut terms = DropTerms { limit: 1, ..DropTerms::new(calendar) };
+    terms.added.list =
+        ListTerms { size: 3, answer_ms: 600_000, opens_lead_ms: 1000, ..ListTerms::default() };
+    let change = DropChange { offers: vec![(1.into(), Some(OfferTerms::new(1)))], ..terms.into() };
+    let bytes = ChangeHead::of(&change).pack_change(&change);
+    node.request(RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
+    let name = SaleName::new("raffle").unwrap();
+    let item = CommitDropItem::new(name, 0, 1, bytes.len(), KeySecret([1; 32]));
+    assert_eq!(status(node.request(RequestItems::CommitDrop(&item))[0]), Status::Done);
+    node
+}
+
+/// Returns the status, and the number of commands that have reached the log.
+fn send(
+    node: &mut TestNode,
+    cart: &str,
+    user: u64,
+    units: u32,
+    waits: bool,
+) -> (&'static str, usize) {
+    let order = cart_order_id(cart, 1);
+    let reserve = reserve_item(order.id().0, u64::from(units > 0), user, units);
+    let texts = TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE };
+    let item = CartItem::new(reserve, 1, CartStamp::None, 0).with_wait(waits);
+    node.proposed_sizes.clear();
+    let frame = node.send_named(RequestItems::HoldPurchase(&[item]), &[texts]);
+    node.run_until_idle();
+    let answer = node.reply(frame).unwrap().to_rows()[0];
+    let report = CartOutcome::from_answer(&answer).unwrap().report();
+    (report.status.name(), node.proposed_sizes.iter().map(|(commands, _)| commands).sum())
+}
+
+#[test]
+fn neither_a_refused_nor_a_repeated_entry_reaches_the_log() {
+    let mut node = node_with_raffle();
+    assert_eq!(send(&mut node, "a", 1, 1, true), ("not_open", 0));
+    node.run_for_ms(1100);
+    for (cart, user, units, expected) in [
+        ("a", 1, 1, ("waiting", 1)),
+        ("a", 1, 1, ("waiting", 0)),
+        ("b", 1, 1, ("already_waiting", 0)),
+        ("b", 2, 2, ("limit_reached", 0)),
+        ("b", 2, 1, ("waiting", 1)),
+        ("c", 3, 1, ("waiting", 1)),
+        ("d", 4, 1, ("list_full", 0)),
+        ("c", 3, 0, ("cancelled", 1)),
+        ("d", 4, 1, ("waiting", 1)),
+    ] {
+        assert_eq!(send(&mut node, cart, user, units, true), expected, "{cart} of {user}");
+    }
+    assert_eq!((node.free(1), node.tokens(1)), (10, 10));
+}
+
+#[test]
+fn a_restarted_node_makes_the_offers_and_its_gate_follows() {
+    let mut node = node_with_raffle();
+    node.run_for_ms(1100);
+    send(&mut node, "a", 1, 1, true);
+    let mut node = node.crash();
+    node.run_with_synchronised_clock();
+    node.run_for_ms(1000);
+    assert_eq!(send(&mut node, "a", 1, 1, true), ("reserved", 0));
+    assert_eq!(send(&mut node, "b", 2, 1, false), ("insufficient", 0));
+    assert_eq!(send(&mut node, "b", 2, 1, true), ("waiting", 1));
+    send(&mut node, "a", 1, 0, false);
+    assert_eq!(send(&mut node, "c", 3, 1, false), ("insufficient", 0));
+    send(&mut node, "b", 2, 0, false);
+    assert_eq!(send(&mut node, "c", 3, 1, false), ("reserved", 1));
+}
+
+#[test]
+fn no_offer_is_made_while_the_disk_is_nearly_full() {
+    let mut node = node_with_raffle();
+    node.run_for_ms(1100);
+    send(&mut node, "a", 1, 1, true);
+    node.published.set_write_level(WriteLevel::ExistingReservations);
+    node.run_for_ms(2000);
+    assert_eq!(node.tokens(1), 1);
+    node.published.set_write_level(WriteLevel::AllRequests);
+    node.run_for_ms(1100);
+    assert_eq!(node.tokens(1), 0);
+}
