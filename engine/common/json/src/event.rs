@@ -41,7 +41,7 @@ pub struct EventJson {
     /// The code with which the reservation was cancelled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<u32>,
-    /// The id of the line that the user has joined.
+    /// The id of the line that the user has joined. With `cart`, it names no line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line_id: Option<u64>,
     /// `product`, always as a string.
@@ -140,6 +140,12 @@ pub struct EventJson {
     /// Why staff have placed the order past the rules for buyers. Sluice knows no payment for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staff_reason: Option<String>,
+    /// The name of a cart that waits, or has stopped waiting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cart: Option<String>,
+    /// What has happened to this cart, such as `entered`, `offered` or `lost`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<&'static str>,
 }
 
 impl EventJson {
@@ -152,6 +158,7 @@ impl EventJson {
         let reason = (event.kind == EventType::Cancelled).then_some(event.detail as u32);
         let user = event.kind.has_user().then_some(event.user.0);
         let line_id = (event.kind == EventType::Joined).then_some(event.detail);
+        let wait = event.of_list(texts);
         let order = texts.order();
         let round = texts.round();
         let returned = event.returned();
@@ -172,7 +179,7 @@ impl EventJson {
             user: user.map(|user| NumberOrText::new(user, texts.user())),
             id: (event.id.0 != 0).then(|| texts.id_key(event.id).to_string()),
             quantity: (event.quantity != 0 || count.is_some()).then_some(event.quantity),
-            deadline_ms: event.deadline_ms(),
+            deadline_ms: wait.map_or(event.deadline_ms(), |wait| wait.deadline_ms),
             reason,
             line_id,
             product_str: texts.product_key(event.product).to_string(),
@@ -206,6 +213,8 @@ impl EventJson {
             payment,
             refund,
             staff_reason: texts.staff_reason().map(str::to_owned),
+            cart: wait.map(|wait| wait.cart.to_owned()),
+            step: wait.map(|wait| wait.step.name()),
         }
     }
 }

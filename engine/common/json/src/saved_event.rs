@@ -11,6 +11,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Map, Value as Json};
 use sluice_client::{Event, EventKind, EventType, EventView, SaleName, Texts, TraceParent};
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
+use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::limits::NOTE_MAX;
 use sluice_protocol::payment::{PaymentText, is_payment_id};
 use sluice_protocol::replacement::ReplacementKind;
@@ -77,10 +78,11 @@ impl<'a> SavedEvent<'a> {
         let link = self.link(order.as_ref())?;
         let trace: Option<TraceParent> = self.text("traceparent").and_then(|it| it.parse().ok());
         let forgotten = self.name::<UserKey>("forgotten_user")?;
+        let cart = self.name::<String>("cart")?.map(|cart| cart_order_id(&cart, 1));
         let texts = TextFields {
             product: bytes(product.text()),
             user: bytes(user.as_ref().or(forgotten.as_ref()).and_then(UserKey::text)),
-            id: bytes(id.as_ref().and_then(ReservationKey::text)),
+            id: bytes(id.as_ref().or(cart.as_ref()).and_then(ReservationKey::text)),
             note: &note,
             order: &link,
             keys: &keys,
