@@ -10,7 +10,9 @@ use crate::call::CallReply;
 use crate::client::Client;
 use crate::client::retry_loop::outcome_about;
 use crate::error::Error;
-use crate::outcome::{CartOutcome, CartResult, ConfirmOutcome, Itemised, Outcome};
+use crate::outcome::{
+    CartOutcome, CartResult, ConfirmOutcome, FailedItem, Itemised, Outcome, OutcomeDetails,
+};
 use crate::request::{Cart, CartCall};
 
 impl Client {
@@ -87,6 +89,13 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
     let id = cart.first_id();
     let items = cart.items.iter().map(|(product, quantity)| (product, *quantity));
     let mut found = Itemised::new(outcome_about(id, Ok(first))?, id, items, answers);
+    if cart.waits
+        && found.failed_items.is_empty()
+        && needs_item(&first)
+        && let [item] = cart.items.as_slice()
+    {
+        found.failed_items.push(FailedItem::only(item.clone(), outcome_about(id, Ok(first))?));
+    }
     for failed in &mut found.failed_items {
         failed.asks_deal = cart.asks_deal(usize::from(failed.item) - 1);
     }
@@ -111,6 +120,7 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
         reference: first.reference_in(id).filter(|_| cart.is_purchase),
         items: Vec::new(),
         is_purchase: cart.is_purchase,
+        waits: cart.waits,
     })
 }
 
@@ -120,6 +130,7 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
 pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> bool {
     let shows_time = match answers[0].status() {
         _ if answers[0].cart().is_some() || cart.items.is_empty() => return false,
+        _ if cart.waits && needs_item(&answers[0]) => return false,
         Some(Status::NotOpen) => true,
         Some(Status::Insufficient | Status::SoldOut | Status::LimitReached | Status::Closed) => {
             false
@@ -127,7 +138,7 @@ pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> 
         _ => return false,
     };
     let shown = |answer: &Answer| if shows_time { *answer } else { answer.without_position() };
-    key.push(cart.is_purchase.into());
+    key.extend_from_slice(&[cart.is_purchase.into(), cart.waits.into()]);
     for (nth, (answer, (product, quantity))) in answers.iter().zip(&cart.items).enumerate() {
         if nth == 0 || answer.is_failed_line() {
             key.extend_from_slice(shown(answer).as_bytes());
@@ -141,6 +152,12 @@ pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> 
         }
     }
     true
+}
+
+/// The ledger refuses an entry as a whole, but only its item leads to the waiting room, or to the
+/// message of a pause.
+fn needs_item(refusal: &Answer) -> bool {
+    refusal.status() == Some(Status::BadTicket) || OutcomeDetails::from_answer(refusal).is_paused
 }
 
 fn now_us() -> u64 {

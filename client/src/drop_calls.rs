@@ -3,15 +3,16 @@
 use sluice_protocol::drops::{
     ADDED_SETTINGS_FROM, CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DropChange, DropDraws,
     DropFault, DropHistory, DropPartItem, DropPieceReply, DropProduct, DropRefusal, DropStatus,
-    DropSubject, EndedDrop, MemoPage, PARTS_PER_FRAME_MAX, Packed, ProductPage, ReadDropItem,
-    RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem, TitlePage,
+    DropSubject, EndedDrop, ListSummary, MemoPage, PARTS_PER_FRAME_MAX, Packed, ProductPage,
+    ReadDropItem, RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem, TitlePage,
+    WaitingCartView,
 };
 use sluice_protocol::limits::is_time_ms;
 use sluice_protocol::lots::LotSummary;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::{Answer, DropRound, ProductKey, Status};
+use sluice_protocol::{Answer, DropRound, ProductId, ProductKey, Status, UserId};
 
 use crate::Client;
 use crate::error::Error;
@@ -84,10 +85,7 @@ impl DropCalls<'_> {
 
     /// Empty if the sale does not exist, or the servers know no drops.
     pub async fn draws(self) -> Result<DropDraws, Error> {
-        match self.read(DropSubject::Draws, 0).await {
-            Err(Error::NeedsUpgrade) => Ok(DropDraws::default()),
-            read => Ok(read?.map(|(draws, _)| draws).unwrap_or_default()),
-        }
+        self.read_or_default(DropSubject::Draws, 0).await
     }
 
     /// `None` unless the ledger has removed a drop with this name, and still knows the name.
@@ -100,10 +98,24 @@ impl DropCalls<'_> {
 
     /// Empty if the sale has no line, or the server counts no lots.
     pub async fn lots(self) -> Result<LotSummary, Error> {
-        match self.read(DropSubject::Lots, 0).await {
-            Err(Error::NeedsUpgrade) => Ok(LotSummary::default()),
-            read => Ok(read?.map(|(lots, _)| lots).unwrap_or_default()),
-        }
+        self.read_or_default(DropSubject::Lots, 0).await
+    }
+
+    /// The lists of waiting carts that have not ended. That of a trial is first.
+    pub async fn lists(self) -> Result<Vec<ListSummary>, Error> {
+        self.read_or_default(DropSubject::Lists, 0).await
+    }
+
+    /// The first carts that wait for this product in the first of [`Self::lists`].
+    pub async fn first_carts(self, product: ProductId) -> Result<Vec<WaitingCartView>, Error> {
+        self.read_or_default(DropSubject::FirstCarts, product.0).await
+    }
+
+    /// The waiting carts of a user in all drops, whatever the name of this one is.
+    pub async fn carts_of_user(self, user: UserId) -> Result<Vec<WaitingCartView>, Error> {
+        Self { name: SaleName::NONE, ..self }
+            .read_or_default(DropSubject::CartsOfUser, user.0)
+            .await
     }
 
     pub async fn memo(self) -> Result<Vec<u8>, Error> {
@@ -220,6 +232,18 @@ impl DropCalls<'_> {
             next = following;
         }
         Ok(all)
+    }
+
+    /// The default if the sale does not exist, or the server is older than this subject.
+    async fn read_or_default<T: Packed + Default>(
+        self,
+        subject: DropSubject,
+        from: u64,
+    ) -> Result<T, Error> {
+        match self.read(subject, from).await {
+            Err(Error::NeedsUpgrade) => Ok(T::default()),
+            read => Ok(read?.map(|(value, _)| value).unwrap_or_default()),
+        }
     }
 
     async fn read<T: Packed>(

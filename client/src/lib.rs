@@ -261,6 +261,7 @@ pub use sluice_protocol::stock::{CountEffect, REASON_CALLED_OFF, REASON_SHORTFAL
 pub use sluice_protocol::text::{BuyerKey, BuyerKeyError, KeyKind};
 pub use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, TicketTextError};
 pub use sluice_protocol::tier::TierTerms;
+pub use sluice_protocol::waiting::{ListEvent, ListStep};
 pub use sluice_protocol::{
     ClusterId, DropRound, FaultCode, FrameKind, IdError, InvalidCause, Name, NodeId, OrderPart,
     ProductId, ProductKey, RefusedField, ReservationId, ReservationKey, ReservationState, Status,

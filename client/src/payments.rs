@@ -10,6 +10,7 @@ use sluice_protocol::operation::RequestItems;
 pub use sluice_protocol::outcome::{PayingOutcome, SettleOutcome};
 use sluice_protocol::payment::{CartIdItem, PayingItem, Reference, SettleItem, is_payment_id};
 use sluice_protocol::report::Report;
+use sluice_protocol::response::ReservationReply;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{Answer, ReservationKey};
 
@@ -32,6 +33,22 @@ pub struct SettleResult {
     pub order: Option<ReservationKey>,
     /// What has come back of it.
     pub details: OutcomeDetails,
+}
+
+/// What the read of a cart has found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CartReading {
+    /// The ledger knows no order of it.
+    Empty,
+    /// Its last order, which may have ended.
+    Order(WholeOrder),
+    /// It waits in a list.
+    Waiting {
+        /// What it waits for. This has no state.
+        item: NamedReservation,
+        /// The earlier carts for the same product. `None` before the draw.
+        ahead: Option<u64>,
+    },
 }
 
 impl SettleResult {
@@ -84,20 +101,42 @@ impl Client {
         let reply = self.send(CallRequest::new(RequestItems::Settle(&item), texts)).await?;
         SettleResult::new(&reply.answer().ok_or(Error::Unanswered)?, reply.texts(0))
     }
+
+    /// Reads a cart by its name.
+    pub async fn read_cart(&self, cart: &str) -> Result<CartReading, Error> {
+        check_cart_name(cart)?;
+        let key = cart_order_id(cart, 1);
+        let item = CartIdItem::new(key.id());
+        let reply =
+            self.send(CallRequest::new(RequestItems::QueryCart(&item), id_texts(&key)?)).await?;
+        let named = |(nth, row)| {
+            NamedReservation::from_reply(row, reply.texts(nth)).ok_or(Error::Unanswered)
+        };
+        Ok(match reply.rows::<ReservationReply>() {
+            [row] if row.answer.is_waiting_cart() => {
+                let mut item = named((0, row))?;
+                // This answer has its sequence where others have their returned units.
+                item.reservation.returned = 0;
+                CartReading::Waiting { item, ahead: row.answer.carts_ahead() }
+            }
+            rows => {
+                let items = rows.iter().enumerate().map(named).collect::<Result<_, _>>()?;
+                WholeOrder::new(items).map_or(CartReading::Empty, CartReading::Order)
+            }
+        })
+    }
 }
 
 impl Client {
     /// Returns the ordered items of a cart's last order. Unlike [`Shop::show`](crate::Shop::show),
-    /// it also has one that has expired or was cancelled.
+    /// it also has one that has expired or was cancelled. A waiting cart has none.
     ///
     /// # Errors
     /// As those of a [`Shop`](crate::Shop).
     pub async fn cart_order(&self, cart: &str) -> Result<Option<WholeOrder>, Error> {
-        check_cart_name(cart)?;
-        let key = cart_order_id(cart, 1);
-        let item = CartIdItem::new(key.id());
-        let request = CallRequest::new(RequestItems::QueryCart(&item), id_texts(&key)?);
-        let items = self.read_named(request, NamedReservation::from_reply);
-        Ok(WholeOrder::new(items.await?.ok_or(Error::Unanswered)?))
+        Ok(match self.read_cart(cart).await? {
+            CartReading::Order(last) => Some(last),
+            CartReading::Empty | CartReading::Waiting { .. } => None,
+        })
     }
 }

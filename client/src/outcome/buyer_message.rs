@@ -30,6 +30,28 @@ pub fn for_buyer(mut report: Report) -> Report {
     report
 }
 
+/// Like [`for_buyer`], for a cart that wants to wait. A list has other times than its sale.
+pub(crate) fn for_entrant(mut report: Report) -> Report {
+    let message = match report.status {
+        _ if report.failed_items.is_some() => return for_buyer(report),
+        Is::Waiting => waiting_sentence(report.places_ahead.is_some()),
+        Is::NotOpen => "Entries have not opened yet.",
+        Is::Closed => "Entries have closed.",
+        _ => return for_buyer(report),
+    };
+    report.closed_ms = report.closed_ms.filter(|ms| *ms > 0);
+    report.message = Some(message.to_owned());
+    for_buyer(report)
+}
+
+/// A cart without a place can have missed the raffle, so the sentence promises no lot.
+pub(crate) fn waiting_sentence(has_place: bool) -> &'static str {
+    match has_place {
+        true => "You are on the waiting list. We will tell you if your turn comes.",
+        false => "We have your entry. We will tell you if your turn comes.",
+    }
+}
+
 pub(crate) fn sold_sentence(returned_units: u64, still_sold_units: u64) -> &'static str {
     match (returned_units, still_sold_units) {
         (0, _) => "Thank you. Your order is confirmed.",
@@ -63,6 +85,11 @@ fn sentence(report: &Report) -> Cow<'static, str> {
         Is::Closed if asks_deal => "This deal is no longer offered.",
         Is::Closed => CLOSED,
         Is::UnknownProduct => UNKNOWN_PRODUCT,
+        Is::AlreadyWaiting => {
+            return format!("Only one entry per {} is allowed.", holder_of(report)).into();
+        }
+        Is::ListFull => "Sorry, the waiting list is full.",
+        Is::NoList => "This item has no waiting list.",
         Is::Banned => "We cannot accept this order.",
         Is::BadTicket => ticket_sentence(report, false),
         Is::Limited | Is::Queueing | Is::Unavailable => {
@@ -117,9 +144,13 @@ fn limit_sentence(report: &Report) -> Cow<'static, str> {
         return "You have left too many orders of this sale unpaid.".into();
     }
     let Some(limit) = report.limit else { return "This order would exceed your limit.".into() };
-    let holder = report.key_name.as_deref().filter(|kind| *kind != "user").unwrap_or("customer");
+    let holder = holder_of(report);
     let period = if report.renews_ms.is_some() { " in this period" } else { "" };
     format!("This order would exceed the limit of {limit} per {holder}{period}.").into()
+}
+
+fn holder_of(report: &Report) -> &str {
+    report.key_name.as_deref().filter(|kind| *kind != "user").unwrap_or("customer")
 }
 
 /// Whether a new ticket can end this refusal. Otherwise a room would only send its buyer back.

@@ -6,7 +6,7 @@ use sluice_protocol::report::{CartItemReport, Report, ReportStatus};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{DropRound, ReservationKey};
 
-use super::buyer_message::for_buyer;
+use super::buyer_message::{for_buyer, for_entrant};
 use super::itemised::{FailedItem, add_failed_items, as_named};
 use crate::{Cart, ProductKey};
 
@@ -33,8 +33,8 @@ pub struct CartResult<O> {
     pub outcome: O,
     /// Each item that has caused a refusal. Items without units have no number.
     pub failed_items: Vec<FailedItem<O>>,
-    /// The id of the cart's order, such as `cart-7#2`. For an empty cart, that of its next order.
-    /// `None` if the items or the keys were refused.
+    /// The id of the cart's order, such as `cart-7#2`. For an empty or a waiting cart, that of
+    /// its next order. `None` if the items or the keys were refused.
     pub order: Option<ReservationKey>,
     /// The version of this order. 0 if there is none.
     pub version: u16,
@@ -56,6 +56,7 @@ pub struct CartResult<O> {
     #[doc(hidden)]
     pub items: Vec<ShownItem>,
     pub(crate) is_purchase: bool,
+    pub(crate) waits: bool,
 }
 
 impl<O: Outcome> CartResult<O> {
@@ -92,12 +93,16 @@ impl<O: Outcome> CartResult<O> {
                 report.status = ReportStatus::Paid;
                 report.is_success = false;
             }
+            if report.status == ReportStatus::Waiting {
+                // The released schema requires this field, but the ledger marks no repeated entry.
+                report = report.repeated(false);
+            }
             report.reference = self.reference.map(|reference| reference.to_string());
             report.turn_ends_ms = self.turn_ends_ms;
             let item =
                 |it: &ShownItem| CartItemReport::new(as_named(&it.product), it.quantity, it.round);
             report.items = (!self.items.is_empty()).then(|| self.items.iter().map(item).collect());
-            report = for_buyer(report);
+            report = if self.waits { for_entrant(report) } else { for_buyer(report) };
         }
         if self.is_forgotten_early { report.with_forgotten_early() } else { report }
     }

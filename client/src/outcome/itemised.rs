@@ -82,6 +82,21 @@ pub(super) fn add_failed_items<O: Outcome>(mut report: Report, items: &[FailedIt
 }
 
 impl<O: Outcome> FailedItem<O> {
+    /// The only item of a cart that was refused as a whole.
+    pub(crate) fn only((product, quantity): (ProductKey, u32), outcome: O) -> Self {
+        Self {
+            item: 1,
+            product,
+            outcome,
+            free: None,
+            drawn_product: None,
+            binds: None,
+            asks_deal: false,
+            refusing_draw: None,
+            quantity,
+        }
+    }
+
     fn report(&self) -> ItemReport {
         let Report { status, limit, returnable, .. } = self.outcome.report();
         let item = self.item;

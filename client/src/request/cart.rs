@@ -33,6 +33,7 @@ pub struct Cart {
     pub(crate) stamp: CartStamp,
     pub(crate) is_passed_on: bool,
     pub(crate) is_purchase: bool,
+    pub(crate) waits: bool,
     note: Vec<u8>,
     keys: Vec<BuyerKey>,
     tickets: SmallVec<[Ticket; 1]>,
@@ -53,6 +54,7 @@ impl Cart {
             stamp: CartStamp::None,
             is_passed_on: false,
             is_purchase: false,
+            waits: false,
             note: Vec::new(),
             keys: Vec::new(),
             tickets: SmallVec::new(),
@@ -87,6 +89,13 @@ impl Cart {
     pub fn deal_item(mut self, product: impl Into<ProductKey>, quantity: u32) -> Self {
         self.deal_items.extend((quantity > 0).then_some(self.items.len()));
         self.item(product, quantity)
+    }
+
+    /// Lets a [`Shop`](crate::Shop) enter this cart into the raffle or the waiting list of a drop.
+    /// It needs one item of up to 100 units, which asks for the deal. Its tickets are ignored.
+    #[inline]
+    pub fn wait(self, waits: bool) -> Self {
+        Self { waits, ..self }
     }
 
     /// Names a number from 1 that your shop raises with each edit, and when the user changes. A
@@ -163,7 +172,7 @@ impl Cart {
     #[doc(hidden)]
     #[inline]
     pub fn frame_items(&self) -> usize {
-        if self.items.is_empty() { 1 } else { self.items.len().max(self.tickets.len()) }
+        self.items.len().max(self.hold_tickets().len()).max(1)
     }
 
     /// Returns the user.
@@ -191,8 +200,14 @@ impl Cart {
     pub(crate) fn asks_deal(&self, nth: usize) -> bool {
         let item = self.items.get(nth);
         item.is_some_and(|(product, _)| {
-            self.deals.contains(product) || self.deal_items.contains(&nth)
+            self.waits || self.deals.contains(product) || self.deal_items.contains(&nth)
         })
+    }
+
+    /// An empty cart needs none. Without one, a node accepts it even while memory is short.
+    #[inline]
+    fn hold_tickets(&self) -> &[Ticket] {
+        if self.items.is_empty() || self.waits { &[] } else { &self.tickets }
     }
 
     fn name(&self) -> &str {
@@ -242,6 +257,9 @@ impl CartCall<'_> {
         if self.tickets().len() > 1 && !cart.is_purchase {
             let got = format!("{} tickets", cart.tickets.len());
             return invalid("ticket", got, "one, unless the cart is one purchase");
+        }
+        if cart.waits && !cart.is_purchase {
+            return invalid("wait", "true".to_owned(), "false, unless the cart is one purchase");
         }
         user_texts(&cart.user)?;
         check_keys(&cart.keys)?;
@@ -298,9 +316,8 @@ impl CartCall<'_> {
         }
     }
 
-    /// An empty cart needs none. Without one, a node accepts it even while memory is short.
     fn tickets(&self) -> &[Ticket] {
-        if self.confirms || self.cart.items.is_empty() { &[] } else { &self.cart.tickets }
+        if self.confirms { &[] } else { self.cart.hold_tickets() }
     }
 
     fn key(&self) -> &ReservationKey {
@@ -318,6 +335,7 @@ impl CartCall<'_> {
             reserve.attempt = attempt;
             CartItem::new(reserve, count as u8, self.stamp, cart.hold_ms.unwrap_or(0))
                 .with_deal(!self.confirms && cart.asks_deal(nth))
+                .with_wait(cart.waits && !self.confirms && quantity > 0)
         })
     }
 }

@@ -1,9 +1,9 @@
-//! The events on which a shop acts: it ships, receives or pays back.
+//! The events on which a shop acts: it ships, receives, pays back, or tells a waiting buyer.
 
 use super::Shop;
 use crate::{
-    ConsumeError, ConsumerMessage, DropRound, Event, EventType, ProductKey, Reference, RefundCause,
-    RefundDue, ReplacementKind, ReservationKey, Texts, UserKey,
+    ConsumeError, ConsumerMessage, DropRound, Event, EventType, ListEvent, ListStep, ProductKey,
+    Reference, RefundCause, RefundDue, ReplacementKind, ReservationKey, Texts, UserKey,
 };
 
 /// What the handler of [`Shop::consume`] gets.
@@ -26,6 +26,44 @@ pub enum ShopEvent {
         /// Why it has bought nothing.
         reason: RefundCause,
     },
+    /// A waiting cart has got its hold. Tell the buyer or charge the stored card, and settle.
+    #[non_exhaustive]
+    CartOffered {
+        /// The cart.
+        cart: ListedCart,
+        /// What a payment is for. Give it to your provider, also as the idempotency key.
+        reference: Reference,
+        /// When the hold expires, in milliseconds since 1970.
+        deadline_ms: u64,
+    },
+    /// A cart has stopped waiting without an offer. Release the stored card.
+    #[non_exhaustive]
+    CartLost {
+        /// The cart.
+        cart: ListedCart,
+        /// Why.
+        reason: ListStep,
+    },
+}
+
+/// A cart whose wait has ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ListedCart {
+    /// An event can come twice, and then has the same sequence.
+    pub sequence: u64,
+    /// The name of the cart.
+    pub name: String,
+    /// The buyer. Only a number if the user was forgotten.
+    pub user: UserKey,
+    /// The product.
+    pub product: ProductKey,
+    /// The units.
+    pub quantity: u64,
+    /// The drop and the slot of its list, or the trial.
+    pub round: Option<DropRound>,
+    /// The note of the cart.
+    pub note: Option<Vec<u8>>,
 }
 
 /// The units of one product that an order has bought or returned.
@@ -58,6 +96,8 @@ impl Shop {
     /// Passes each sale, return and refund to the handler, at least once. It leaves out what nobody
     /// ships: the parts of bundles, trials and transfers. Processes with the same group share the
     /// events. It waits for the servers during an outage, and runs until you drop it.
+    ///
+    /// It also passes on how the wait of each cart has ended, even in a trial.
     ///
     /// # Errors
     /// The first error of the handler, whose event comes again in the next call.
@@ -100,6 +140,7 @@ impl ShopEvent {
         match event.kind {
             EventType::Confirmed => OrderMovement::new(event, texts).map(Self::ItemSold),
             EventType::Returned => OrderMovement::new(event, texts).map(Self::ItemReturned),
+            EventType::Joined => Self::of_list(event, texts),
             _ => {
                 let RefundDue { reference, payment, cause, .. } = event.refund_due(texts)?;
                 Some(Self::RefundDue {
@@ -109,6 +150,25 @@ impl ShopEvent {
                     reason: cause,
                 })
             }
+        }
+    }
+
+    fn of_list(event: &Event, texts: &Texts) -> Option<Self> {
+        let ListEvent { cart: name, step, deadline_ms, .. } = event.of_list(texts)?;
+        let cart = || ListedCart {
+            sequence: event.sequence,
+            name: name.to_owned(),
+            user: texts.user_key(event.user),
+            product: texts.product_key(event.product),
+            quantity: event.quantity,
+            round: texts.round(),
+            note: texts.note().map(<[u8]>::to_vec),
+        };
+        match deadline_ms {
+            Some(deadline_ms) => {
+                Some(Self::CartOffered { cart: cart(), reference: texts.reference()?, deadline_ms })
+            }
+            None => step.is_loss().then(|| Self::CartLost { cart: cart(), reason: step }),
         }
     }
 }

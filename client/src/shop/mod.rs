@@ -3,7 +3,7 @@
 //! - `refusal`, `results`: what the calls return
 //! - `offer`: what a page shows
 //! - `returns`: takes units back
-//! - `events`: follows sales, returns and refunds
+//! - `events`: follows sales, returns, refunds and waiting carts
 
 mod events;
 mod offer;
@@ -14,14 +14,14 @@ mod returns;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use self::events::{OrderMovement, ShopEvent};
+pub use self::events::{ListedCart, OrderMovement, ShopEvent};
 use self::offer::OfferCache;
 pub use self::offer::OfferResult;
 use self::refusal::rejection;
 pub use self::refusal::{ItemRefusal, RefusalReason, ShopRefusal};
 pub use self::results::{HoldResult, PayingResult, ReleaseResult, Settlement, ShownCart};
 pub use self::returns::{TakeBack, TakeBackResult};
-use crate::outcome::buyer_message::{NOT_HELD, PAID, sold_sentence};
+use crate::outcome::buyer_message::{NOT_HELD, PAID, sold_sentence, waiting_sentence};
 pub use crate::outcome::cart_result::ShownItem;
 use crate::outcome::{CartOutcome, CartResult, Outcome, OutcomeDetails};
 use crate::payments::{PayingOutcome, SettleOutcome, SettleResult};
@@ -68,6 +68,9 @@ impl Shop {
 
     /// Holds exactly the items of this cart. A refusal changes nothing. One name is one purchase,
     /// so take a new one after each.
+    ///
+    /// A cart that [waits](Cart::wait) gets its hold later. Charge it on
+    /// [`ShopEvent::CartOffered`], and not on the `Held` that a repeated entry can get.
     pub async fn hold(&self, cart: Cart) -> Result<HoldResult, Error> {
         if cart.items.is_empty() {
             let allowed = "1 to 100 items; `release` empties a cart";
@@ -76,7 +79,7 @@ impl Shop {
         self.hold_result(self.client.hold_cart(&cart.one_purchase(true)).await?).await
     }
 
-    /// Frees the units of a cart. Only its name, its user and its revision matter.
+    /// Frees the units of a cart, or ends its wait. Only its name, user and revision matter.
     pub async fn release(&self, mut cart: Cart) -> Result<ReleaseResult, Error> {
         cart.items.clear();
         let result = self.client.hold_cart(&cart.one_purchase(true)).await?;
@@ -86,7 +89,7 @@ impl Shop {
         match self.hold_result(result).await? {
             HoldResult::Paid { message } => Ok(ReleaseResult::Paid { message }),
             HoldResult::Refused(refusal) => Ok(ReleaseResult::Refused(refusal)),
-            HoldResult::Held { .. } => Err(Error::Unanswered),
+            HoldResult::Held { .. } | HoldResult::Waiting { .. } => Err(Error::Unanswered),
         }
     }
 
@@ -140,7 +143,7 @@ impl Shop {
 
     /// Reads a cart by its name.
     pub async fn show(&self, cart: &str) -> Result<ShownCart, Error> {
-        Ok(self.client.cart_order(cart).await?.map_or(ShownCart::Empty {}, ShownCart::new))
+        self.client.read_cart(cart).await.map(ShownCart::new)
     }
 
     async fn hold_result(&self, result: CartResult<CartOutcome>) -> Result<HoldResult, Error> {
@@ -159,6 +162,9 @@ impl Shop {
             CartOutcome::Confirmed { .. } | CartOutcome::AlreadyConfirmed { .. } => {
                 HoldResult::Paid { message: PAID }
             }
+            CartOutcome::Waiting { ahead, .. } => {
+                HoldResult::Waiting { ahead, message: waiting_sentence(ahead.is_some()) }
+            }
             CartOutcome::BadTicket { .. } => {
                 let report = Box::pin(self.cache.entrances.explain(&self.client, result.report()));
                 HoldResult::Refused(ShopRefusal::new(report.await)?)
@@ -172,6 +178,9 @@ impl Shop {
             | CartOutcome::Closed { .. }
             | CartOutcome::UnknownProduct { .. }
             | CartOutcome::Banned { .. }
+            | CartOutcome::AlreadyWaiting { .. }
+            | CartOutcome::ListFull { .. }
+            | CartOutcome::NoList { .. }
             | CartOutcome::Queueing { .. }
             | CartOutcome::Limited { .. } => {
                 let mut refusal = ShopRefusal::new(result.report())?;

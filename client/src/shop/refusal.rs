@@ -82,6 +82,12 @@ pub enum RefusalReason {
     Sealed,
     /// The product is retired.
     Retired,
+    /// Another cart with this user or one of its keys waits in the list.
+    AlreadyWaiting,
+    /// The list takes no further cart.
+    ListFull,
+    /// The product is in no drop that lets carts wait.
+    NoList,
 }
 
 impl ShopRefusal {

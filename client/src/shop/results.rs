@@ -2,8 +2,10 @@
 
 use super::refusal::ShopRefusal;
 use crate::outcome::cart_result::ShownItem;
+use crate::payments::CartReading;
 use crate::{
-    Reference, RefundCause, ReservationKey, ReservationState, UnknownCause, UserKey, WholeOrder,
+    NamedReservation, Reference, RefundCause, ReservationKey, ReservationState, UnknownCause,
+    UserKey, WholeOrder,
 };
 
 /// The result of [`Shop::hold`](super::Shop::hold).
@@ -33,6 +35,14 @@ pub enum HoldResult {
     },
     /// Nothing has changed.
     Refused(ShopRefusal),
+    /// The cart [waits](crate::Cart::wait), and holds nothing. Take no payment before its offer.
+    #[non_exhaustive]
+    Waiting {
+        /// The earlier carts for the same product. `None` before the draw.
+        ahead: Option<u64>,
+        /// A sentence for the buyer.
+        message: &'static str,
+    },
 }
 
 /// The result of [`Shop::release`](super::Shop::release).
@@ -160,24 +170,43 @@ pub enum ShownCart {
         /// The note of the cart.
         note: Option<Vec<u8>>,
     },
-    /// The cart holds nothing, and is not paid.
+    /// The cart holds nothing, does not wait, and is not paid.
     #[non_exhaustive]
     Empty {},
+    /// The cart waits for its units, and holds nothing.
+    #[non_exhaustive]
+    Waiting {
+        /// The buyer.
+        user: UserKey,
+        /// Its one item.
+        items: Vec<ShownItem>,
+        /// The note of the cart.
+        note: Option<Vec<u8>>,
+        /// The earlier carts for the same product. `None` before the draw.
+        ahead: Option<u64>,
+    },
 }
 
 impl ShownCart {
-    pub(super) fn new(last: WholeOrder) -> Self {
+    pub(super) fn new(found: CartReading) -> Self {
+        match found {
+            CartReading::Empty => Self::Empty {},
+            CartReading::Order(last) => Self::of_order(last),
+            CartReading::Waiting { item, ahead } => Self::Waiting {
+                user: item.user_key(),
+                items: vec![shown_item(&item)],
+                note: item.texts.note().map(<[u8]>::to_vec),
+                ahead,
+            },
+        }
+    }
+
+    fn of_order(last: WholeOrder) -> Self {
         let reference = last.reference();
         let payment = last.payment().map(str::to_owned);
         let WholeOrder { id: order, user, state, deadline_ms, items, .. } = last;
         let note = items[0].texts.note().map(<[u8]>::to_vec);
-        let items = items.iter().map(|item| ShownItem {
-            product: item.product_key(),
-            quantity: item.quantity,
-            returned: item.returned,
-            round: item.texts.round(),
-        });
-        let items = items.collect();
+        let items = items.iter().map(shown_item).collect();
         match state {
             ReservationState::Held => {
                 Self::Held { reference, order, user, items, note, deadline_ms }
@@ -187,5 +216,14 @@ impl ShownCart {
             }
             _ => Self::Empty {},
         }
+    }
+}
+
+fn shown_item(item: &NamedReservation) -> ShownItem {
+    ShownItem {
+        product: item.product_key(),
+        quantity: item.quantity,
+        returned: item.returned,
+        round: item.texts.round(),
     }
 }

@@ -95,6 +95,9 @@ views! {
         /// How long a turn lasts, if this room gives turns.
         #[serde(skip_serializing_if = "Option::is_none")]
         turn_ms: Option<u32> = deal.turn_ms,
+        /// True if its drop lets carts wait.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        waiting_list: Option<bool> = deal.has_list.then_some(true),
     }
 
     /// What has become of the last ticket of a user.

@@ -155,6 +155,10 @@ pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition)
         | CartOutcome::UnknownProduct { .. }
         | CartOutcome::Queueing { .. }
         | CartOutcome::SecretChanged { .. }
+        | CartOutcome::Waiting { .. }
+        | CartOutcome::AlreadyWaiting { .. }
+        | CartOutcome::ListFull { .. }
+        | CartOutcome::NoList { .. }
         | CartOutcome::Invalid(_) => unexpected(),
         _ => unexpected(),
     }
@@ -185,6 +189,10 @@ pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosit
         | CartOutcome::Queueing { .. }
         | CartOutcome::Limited { .. }
         | CartOutcome::SecretChanged { .. }
+        | CartOutcome::Waiting { .. }
+        | CartOutcome::AlreadyWaiting { .. }
+        | CartOutcome::ListFull { .. }
+        | CartOutcome::NoList { .. }
         | CartOutcome::Invalid(_) => unexpected(),
         _ => unexpected(),
     }

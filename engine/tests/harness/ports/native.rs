@@ -76,7 +76,7 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::HoldCart => client.hold_cart(&call.to_cart()).await?.report(),
         Verb::ConfirmCart => client.confirm_cart(&call.to_cart()).await?.report(),
         Verb::ShowCart => {
-            let (report, items) = cart_view(client.cart_order(call.text("cart")).await?.as_ref());
+            let (report, items) = cart_view(&client.read_cart(call.text("cart")).await?);
             return Ok(with_view(report, &to_value(&items)));
         }
         Verb::AnnouncePayment => {
@@ -352,6 +352,7 @@ impl Call {
         let deals = self.fields["items"].as_array().unwrap().iter().filter(|it| it["deal"] == true);
         let cart = Cart::new(self.text("cart"), self.text("user"))
             .one_purchase(self.flag("one_purchase") == Some(true))
+            .wait(self.flag("wait") == Some(true))
             .with_deals(deals.map(|item| item["product"].as_str().unwrap()))
             .items(self.items("items"))
             .with_note(self.note())

@@ -26,8 +26,17 @@ use super::values::{
     NoteValue, ProductValue, StampValue, TicketsValue, TraceValue, UserValue,
 };
 
-const SHORT_HOLD_OPTIONS: [&str; 8] =
-    ["ticket", "note", "note_base64", "keys", "revision", "hold_ms", "deals", "traceparent"];
+const SHORT_HOLD_OPTIONS: [&str; 9] = [
+    "ticket",
+    "note",
+    "note_base64",
+    "keys",
+    "revision",
+    "hold_ms",
+    "deals",
+    "wait",
+    "traceparent",
+];
 
 /// All items of a cart.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -38,8 +47,9 @@ pub struct HoldCartInput {
     pub(super) traceparent: TraceValue,
     /// Two fields of the request that exclude each other.
     conflict: Option<[&'static str; 2]>,
-    /// Whether an item asks for a deal, which the reply to this kind of cart could not confirm.
-    lacks_purchase: bool,
+    /// A field that only a purchase can have, if this cart is none.
+    #[serde(skip)]
+    lacks_purchase: Option<&'static str>,
 }
 
 /// A cart that is paid.
@@ -81,6 +91,8 @@ struct HoldCartFields {
     keys: Option<KeysValue>,
     /// Whether the cart sells only once, and its hold gets a `reference` for the payment.
     one_purchase: Option<FlagValue>,
+    /// Whether it enters a drop's raffle or waiting list. It needs `one_purchase` and one item.
+    wait: Option<FlagValue>,
     #[schemars(skip)]
     traceparent: TraceValue,
 }
@@ -129,6 +141,7 @@ impl HoldCartInput {
         let mut revision = None;
         let mut sent_us = None;
         let mut one_purchase = None;
+        let mut wait = None;
         let mut ticket = None;
         while let Some(keyword) = rest.split_off_first() {
             let word = rest.split_off_first()?;
@@ -144,6 +157,8 @@ impl HoldCartInput {
                 sent_us = Some(StampValue::from_word(word)?);
             } else if keyword.eq_ignore_ascii_case(b"ONE_PURCHASE") && one_purchase.is_none() {
                 one_purchase = Some(FlagValue::from_word(word)?);
+            } else if keyword.eq_ignore_ascii_case(b"WAIT") && wait.is_none() {
+                wait = Some(FlagValue::from_word(word)?);
             } else if keyword.eq_ignore_ascii_case(b"TICKET") {
                 ticket = Some(TicketsValue::from_word(word).filter(|_| ticket.is_none())?);
             } else {
@@ -164,6 +179,7 @@ impl HoldCartInput {
             note_base64: None,
             keys: options.keys,
             one_purchase,
+            wait,
             traceparent: options.trace.unwrap_or(TraceValue(None)),
         })
         .ok()
@@ -188,6 +204,7 @@ impl HoldCartInput {
             note_base64: None,
             keys: None,
             one_purchase: Some(FlagValue(true)),
+            wait: None,
             traceparent: TraceValue(None),
         };
         for (name, value) in read_options(rest, &SHORT_HOLD_OPTIONS)? {
@@ -199,6 +216,7 @@ impl HoldCartInput {
                 "revision" => fields.revision = read_field(name, value)?,
                 "hold_ms" => fields.hold_ms = read_field(name, value)?,
                 "deals" => fields.deals = read_field(name, value)?,
+                "wait" => fields.wait = read_field(name, value)?,
                 _ => fields.traceparent = value.into(),
             }
         }
@@ -210,9 +228,9 @@ impl HoldCartInput {
             let detail = format!("send either {first} or {second}, but not both");
             return Err(refusal(ReportStatus::Invalid).field(second).detail(detail).into());
         }
-        if self.lacks_purchase {
-            let detail = "an item can only ask for a deal with one_purchase";
-            return Err(refusal(ReportStatus::Invalid).field("deal").detail(detail).into());
+        if let Some(field) = self.lacks_purchase {
+            let detail = format!("{field} needs one_purchase");
+            return Err(refusal(ReportStatus::Invalid).field(field).detail(detail).into());
         }
         let found = client.hold_cart(&self.cart).await.map_err(AdapterReply::with_fallback)?;
         Ok(found.report().into())
@@ -220,7 +238,7 @@ impl HoldCartInput {
 
     /// Does nothing if two fields conflict. Their types have checked everything else.
     pub(super) fn visit_items(&self, visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
-        if self.conflict.is_none() && !self.lacks_purchase {
+        if self.conflict.is_none() && self.lacks_purchase.is_none() {
             visit_cart(&self.cart, false, traced(self.traceparent, visit));
         }
     }
@@ -308,8 +326,8 @@ impl ShowCartInput {
     }
 
     pub(super) async fn read(&self, client: &Client) -> AdapterResult {
-        let last = client.cart_order(&self.cart.0).await.map_err(AdapterReply::with_fallback)?;
-        let (report, items) = cart_view(last.as_ref());
+        let found = client.read_cart(&self.cart.0).await.map_err(AdapterReply::with_fallback)?;
+        let (report, items) = cart_view(&found);
         Ok(AdapterReply::with_view(report, ReplyView::Items(items)))
     }
 }
@@ -319,6 +337,7 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
 
     fn try_from(fields: HoldCartFields) -> Result<Self, Self::Error> {
         let is_purchase = fields.one_purchase.get() == Some(true);
+        let waits = fields.wait.get() == Some(true);
         let mut conflict = match (is_purchase, &fields.sent_us, &fields.last) {
             (true, Some(_), _) => Some(["one_purchase", "sent_us"]),
             (true, _, Some(_)) => Some(["one_purchase", "last"]),
@@ -332,11 +351,12 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
         }
         let mut cart = to_cart(fields.cart, fields.user, fields.keys, fields.last)
             .one_purchase(is_purchase)
+            .wait(waits)
             .hold_for(fields.hold_ms.get().map(|ms| Duration::from_millis(ms.into())));
-        let mut lacks_purchase = false;
+        let mut purchase_field = waits.then_some("wait");
         for HeldLineInput { product, quantity, deal } in items {
             cart = if deal.get() == Some(true) || deals.contains(&product) {
-                lacks_purchase = !is_purchase;
+                purchase_field = Some("deal");
                 cart.deal_item(product.0, quantity.get())
             } else {
                 cart.item(product.0, quantity.get())
@@ -363,6 +383,7 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
             }
             None => {}
         }
+        let lacks_purchase = purchase_field.filter(|_| !is_purchase);
         Ok(Self { cart, traceparent: fields.traceparent, conflict, lacks_purchase })
     }
 }

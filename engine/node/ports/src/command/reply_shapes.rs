@@ -55,10 +55,21 @@ pub(super) const CART: ReplyShape = report(
         "reference",
         "turn_ends_ms",
         "items",
+        "ahead",
+        "message",
     ],
 );
 pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
-    sometimes: &["reference", "payment", "order", "user", "note", "note_base64", "deadline_ms"],
+    sometimes: &[
+        "reference",
+        "payment",
+        "order",
+        "user",
+        "note",
+        "note_base64",
+        "deadline_ms",
+        "ahead",
+    ],
     ..view::<OrderItemsJson>()
 };
 pub(super) const SOLD: ReplyShape =

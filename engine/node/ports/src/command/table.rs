@@ -69,7 +69,8 @@ with_consumer_rows! { |context, client, it|
         http "PUT /v1/carts/{cart}" => CART;
         redis "CART cart HOLD user [ITEM items: product quantity]... [REVISION revision] \
             [SENT_US sent_us] [LAST last] [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-            [KEY keys]... [TRACEPARENT traceparent] [ONE_PURCHASE one_purchase] [DEAL deals]...";
+            [KEY keys]... [TRACEPARENT traceparent] [ONE_PURCHASE one_purchase] [DEAL deals]... \
+            [WAIT wait]";
         subject Reservation(it.cart.first_id());
         trace it.traceparent;
         direct DirectCommand::HoldCart(it);
@@ -83,7 +84,7 @@ with_consumer_rows! { |context, client, it|
         trace it.traceparent;
         direct DirectCommand::ConfirmCart(it);
         call it.send(client).await?;
-    /// Read a cart: the status is reserved, paid or not_held
+    /// Read a cart: the status is reserved, waiting, paid or not_held
     ShowCart(ShowCartInput): Sends(Op::QueryCart);
         http "GET /v1/carts/{cart}" => SHOWN_CART;
         redis "CART cart SHOW";
