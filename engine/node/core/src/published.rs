@@ -75,6 +75,7 @@ pub struct PublishedState {
     is_paused: AtomicBool,
     is_fenced: AtomicBool,
     memory_level: AtomicU8,
+    lacks_list_memory: AtomicBool,
     /// The bytes by which the ledger may still grow. `u64::MAX` without a memory limit.
     ledger_room_bytes: AtomicU64,
     applied: AppliedCell,
@@ -142,6 +143,7 @@ impl PublishedState {
             is_fenced: AtomicBool::new(false),
             ledger_room_bytes: AtomicU64::new(u64::MAX),
             memory_level: AtomicU8::new(MemoryLevel::Enough as u8),
+            lacks_list_memory: AtomicBool::new(false),
             clock_stop_ms: AtomicU64::new(u64::MAX),
             long_waits: AtomicU64::new(0),
             applied: AppliedCell::new(AppliedPosition::default()),

@@ -5,8 +5,12 @@
 
 use std::fs;
 use std::ops::Range;
+use std::time::Duration;
 
+use sluice_client::shop::{HoldResult, RefusalReason, Settlement};
+use sluice_client::{Cart, Client, Shop};
 use sluice_launcher::ServerProcess;
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms};
 use sluice_protocol::request::ReservationIdItem;
 use sluice_protocol::{FrameKind, Status};
 use sluice_testkit::raw_client::{RawClient, TERMS, frame, reserve_frame, reserve_item};
@@ -229,6 +233,52 @@ fn a_sale_that_has_grown_without_the_limit_goes_on_while_the_process_fits() {
         let node = harness.server.as_ref().unwrap();
         let next = ids.next().unwrap().start;
         fill(&[node], FrameKind::Reserve, next, 64).await;
+    });
+}
+
+/// Lets 200 carts with long notes enter. Returns whether the list has taken all.
+async fn enter_carts(shop: &Shop, first: u64) -> bool {
+    let mut entries = tokio::task::JoinSet::new();
+    for user in first..first + 200 {
+        let shop = shop.clone();
+        let cart = Cart::new(format!("c{user}"), user).item("RARE", 1).with_note([b'x'; 256]);
+        entries.spawn(async move { shop.hold(cart.wait(true)).await.unwrap() });
+    }
+    entries.join_all().await.into_iter().all(|result| match result {
+        HoldResult::Waiting { .. } => true,
+        HoldResult::Refused(refusal) if refusal.reason == RefusalReason::ListFull => false,
+        other => panic!("{other:?}"),
+    })
+}
+
+/// Only the followers have the low limit.
+#[test]
+fn a_list_is_full_long_before_the_memory_for_holds() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &["--memory-max", "96MiB"]).await;
+        raise_limit(&mut harness, 1, 1024).await;
+        harness.transfer_leadership(1).await;
+        let client = Client::connect(&harness.url).await.unwrap();
+        let client = client.with_deadline(Duration::from_secs(60));
+        for (product, stock) in [("RARE", 0), ("MUG", 1)] {
+            assert!(client.put_product(product, stock, TERMS).await.unwrap().is_done());
+        }
+        let mut terms = DropTerms::new(DropCalendar::once(0, NEVER));
+        terms.added.list = ListTerms { size: 100_000, answer_ms: 600_000, ..ListTerms::default() };
+        let offers = vec![("RARE".into(), Some(OfferTerms::new(1)))];
+        let change = DropChange { offers, ..terms.into() };
+        client.drop_calls("rare").unwrap().change(0, &change).await.unwrap().unwrap();
+
+        let shop = Shop::new(client);
+        let mut next = 1;
+        while enter_carts(&shop, next).await {
+            next += 200;
+        }
+        assert!((4_000..40_000).contains(&next), "{next} notes in a share of 13 MB");
+        assert!(enter_carts(&shop, 1).await, "a repeat still waits");
+        let held = shop.hold(Cart::new("mug", "ada").item("MUG", 1)).await.unwrap();
+        let HoldResult::Held { reference, .. } = held else { panic!("{held:?}") };
+        assert!(matches!(shop.settle(reference, "paid").await, Ok(Settlement::Sold { .. })));
     });
 }
 

@@ -189,6 +189,7 @@ impl BasketDecision<'_> {
         let wanted = &self.scratch.demand.products[0];
         let exceeds = |limit: u32| (1..wanted.ordered).contains(&limit.into());
         let is_doubtful = is_banned
+            || self.basket.cart.is_some_and(|cart| cart.terms.lacks_list_memory())
             || wanted
                 .offer
                 .is_none_or(|it| exceeds(it.state.per_user_limit) || exceeds(it.sale_limit))

@@ -105,6 +105,9 @@ impl RunItem for CartItem {
         let is_retry = !matches!(run.first.reserve.attempt, 0 | ATTEMPT_UNMARKED);
         let mut attempt = ReserveAttempt::new(item.reserve, is_retry);
         attempt.is_cart = true;
+        if terms.waits() && published.lacks_list_memory() {
+            terms = terms.without_list_memory();
+        }
         // The tickets of a purchase are picked once its products are known.
         if let Some(ticket) = run.ticket.filter(|_| !terms.is_purchase()) {
             let lender = published.lender_of(ticket, item.reserve.user);

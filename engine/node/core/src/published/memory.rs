@@ -31,6 +31,15 @@ impl PublishedState {
         self.memory_level.store(level as u8, Ordering::Relaxed);
     }
 
+    pub(crate) fn lacks_list_memory(&self) -> bool {
+        self.lacks_list_memory.load(Ordering::Relaxed)
+    }
+
+    /// Publishes whether the remaining memory is kept for holds, so that no further cart can wait.
+    pub fn set_lacks_list_memory(&self, lacks: bool) {
+        self.lacks_list_memory.store(lacks, Ordering::Relaxed);
+    }
+
     /// The bytes by which the ledger may grow before reservations stop. `None` without a limit.
     pub(crate) fn ledger_room_bytes(&self) -> Option<u64> {
         if self.memory_level() != MemoryLevel::Enough {

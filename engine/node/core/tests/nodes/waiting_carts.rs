@@ -40,10 +40,22 @@ fn send(
     units: u32,
     waits: bool,
 ) -> (&'static str, usize) {
+    send_item(node, cart, cart_item(cart, user, units).with_wait(waits), b"note")
+}
+
+fn cart_item(cart: &str, user: u64, units: u32) -> CartItem {
+    let reserve = reserve_item(cart_order_id(cart, 1).id().0, u64::from(units > 0), user, units);
+    CartItem::new(reserve, 1, CartStamp::None, 0)
+}
+
+fn send_item(
+    node: &mut TestNode,
+    cart: &str,
+    item: CartItem,
+    note: &[u8],
+) -> (&'static str, usize) {
     let order = cart_order_id(cart, 1);
-    let reserve = reserve_item(order.id().0, u64::from(units > 0), user, units);
-    let texts = TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE };
-    let item = CartItem::new(reserve, 1, CartStamp::None, 0).with_wait(waits);
+    let texts = TextFields { id: order.text().unwrap().as_bytes(), note, ..TextFields::NONE };
     node.proposed_sizes.clear();
     let frame = node.send_named(RequestItems::HoldPurchase(&[item]), &[texts]);
     node.run_until_idle();
@@ -101,4 +113,28 @@ fn no_offer_is_made_while_the_disk_is_nearly_full() {
     node.published.set_write_level(WriteLevel::AllRequests);
     node.run_for_ms(1100);
     assert_eq!(node.tokens(1), 0);
+}
+
+#[test]
+fn a_list_without_memory_refuses_only_what_would_let_it_grow() {
+    let mut node = node_with_raffle();
+    node.run_for_ms(1100);
+    send(&mut node, "a", 1, 1, true);
+    node.published.set_lacks_list_memory(true);
+    for (cart, user, attempt, note, expected) in [
+        ("b", 2, 0, "note", ("list_full", 0)),
+        ("b", 2, 1, "note", ("list_full", 1)),
+        ("a", 1, 1, "note", ("waiting", 1)),
+        ("a", 1, 0, "longer note", ("list_full", 0)),
+        ("a", 1, 0, "new", ("waiting", 1)),
+    ] {
+        let mut item = cart_item(cart, user, 1).with_wait(true);
+        item.reserve.attempt = attempt;
+        let answer = send_item(&mut node, cart, item, note.as_bytes());
+        assert_eq!(answer, expected, "{cart}, attempt {attempt}, {note}");
+    }
+    node.run_for_ms(2000);
+    assert_eq!(node.tokens(1), 0, "the offer was made");
+    node.published.set_lacks_list_memory(false);
+    assert_eq!(send(&mut node, "b", 2, 1, true), ("waiting", 1));
 }

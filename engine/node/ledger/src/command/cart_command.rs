@@ -11,6 +11,7 @@ const IS_TIME: u8 = 1;
 const IS_PURCHASE: u8 = 2;
 const ASKS_DEAL: u8 = 4;
 const WAITS: u8 = 8;
+const LACKS_LIST_MEMORY: u8 = 16;
 
 /// One item of a cart. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +63,18 @@ impl CartTerms {
     #[must_use]
     pub fn as_waiting(self) -> Self {
         Self { flags: self.flags | IS_PURCHASE | ASKS_DEAL | WAITS, ..self }
+    }
+
+    /// These terms while no list may grow. The leader's verdict is in the log, because only the log
+    /// knows whether an earlier attempt has entered.
+    #[must_use]
+    pub fn without_list_memory(self) -> Self {
+        Self { flags: self.flags | LACKS_LIST_MEMORY, ..self }
+    }
+
+    /// Whether the request must not let a list grow.
+    pub fn lacks_list_memory(&self) -> bool {
+        self.flags & LACKS_LIST_MEMORY != 0
     }
 
     /// Whether the cart wants to wait.

@@ -35,6 +35,10 @@ const EXEMPT_RESIDENT_RATIO_MAX: f64 = 0.9;
 /// From the first of these ratios on, a leader forgets purchase records down to the second. Both
 /// are below the warning, so that old orders alone never cause it.
 const SHEDDING_RATIOS: (f64, f64) = (0.75, 0.7);
+/// No cart can begin to wait while less of the ledger's share is free. Holds and offers need it.
+const KEPT_FROM_LISTS: f64 = 0.5;
+/// Nor can it from this fill ratio on, which the size of the process can reach first.
+const LIST_FILL_RATIO_MAX: f64 = 0.8;
 /// A byte of the log rarely adds more bytes than this to the ledger. A reservation adds 3.
 const GROWTH_PER_LOG_BYTE: u64 = 8;
 
@@ -180,6 +184,13 @@ impl MemoryMeter {
         metrics.ledger_room_bytes.set(room + totals.purchases * PURCHASE_BYTES);
         let distance = room.max(limit.ledger_bytes / 32);
         self.due_at_log_bytes = metrics.log_bytes.get() + distance / GROWTH_PER_LOG_BYTE;
+    }
+
+    /// Whether the lists of waiting carts must not grow. Call it after [`Self::measure`].
+    pub(super) fn lacks_list_memory(&self, metrics: &Metrics) -> bool {
+        let Some(limit) = self.limit.filter(|_| self.has_measured_ledger()) else { return false };
+        (metrics.ledger_room_bytes.get() as f64) < limit.ledger_bytes as f64 * KEPT_FROM_LISTS
+            || metrics.memory_fill_ratio.get() >= LIST_FILL_RATIO_MAX
     }
 
     /// The lines of purchase records whose memory new reservations need.

@@ -127,6 +127,7 @@ impl ResourceMonitor {
         self.disk.set_majority_level(allowed.disk, shared);
         let memory = own.memory.min(allowed.memory);
         shared.published.set_memory_level(memory);
+        let lacks_list_memory = self.check_list_memory(shared, replica, peers);
         let metrics = &shared.metrics;
         if self.memory.has_measured_ledger() {
             shared.published.set_ledger_room_bytes(metrics.ledger_room_bytes.get());
@@ -147,6 +148,7 @@ impl ResourceMonitor {
             inbox.set_report(NodeReport {
                 disk_level: own.disk as u8,
                 memory_level: own.memory as u8,
+                lacks_list_memory,
                 warnings: texts,
                 redis,
                 is_fenced,
@@ -158,6 +160,20 @@ impl ResourceMonitor {
         if self.must_transfer(own, majority, now_ms) && hand_over(replica, &present, allowed) {
             self.transferred_at = Some(own);
         }
+    }
+
+    /// Stops the growth of lists while any member lacks memory for them, because the next majority
+    /// can need that member. Returns whether this node lacks it.
+    fn check_list_memory(
+        &self,
+        shared: &NodeShared,
+        replica: &Replica,
+        peers: &PeerDriver,
+    ) -> bool {
+        let lacks = self.memory.lacks_list_memory(&shared.metrics);
+        let mut reports = replica.membership().nodes().filter_map(|node| peers.report_of(node));
+        shared.published.set_lacks_list_memory(lacks || reports.any(|it| it.lacks_list_memory));
+        lacks
     }
 
     /// Whether another leader could admit more than this one.

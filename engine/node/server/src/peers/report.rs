@@ -14,6 +14,9 @@ pub(crate) struct NodeReport {
     pub(crate) disk_level: u8,
     /// The number of the `MemoryLevel` that its own memory allows.
     pub(crate) memory_level: u8,
+    /// Whether it keeps its remaining memory for holds, so that no list of carts may grow.
+    #[serde(default)]
+    pub(crate) lacks_list_memory: bool,
     /// Sentences for operators, which name the node.
     pub(crate) warnings: Vec<String>,
     /// `None` while its Redis port is closed.
