@@ -26,6 +26,11 @@ export interface HoldOptions extends ReleaseOptions, SettleOptions {
   note?: string | undefined;
 }
 
+export interface WaitOptions extends HoldOptions {
+  /** Enter the raffle or the waiting list, with one product. */
+  wait?: boolean | undefined;
+}
+
 export interface PayingOptions extends CallOptions {
   /** The payment takes days, as a bank transfer does. */
   slow?: boolean | undefined;
@@ -81,7 +86,10 @@ export class Shop {
    * Makes a cart hold exactly these items. A refusal leaves an earlier hold as it was.
    * @param cart Names one purchase.
    */
-  hold(cart: string, user: Name, items: readonly Item[], options?: HoldOptions): Promise<Result.Held | Result.Paid | Result.Refused> {
+  hold(cart: string, user: Name, items: readonly Item[], options?: HoldOptions & { wait?: false }): Promise<Result.Held | Result.Paid | Result.Refused>;
+  /** Lets a cart wait for its units. Start its payment only after the event `cart_offered`. */
+  hold(cart: string, user: Name, items: readonly Item[], options?: WaitOptions): Promise<Result.Held | Result.Waiting | Result.Paid | Result.Refused>;
+  hold(cart: string, user: Name, items: readonly Item[], options?: WaitOptions): Promise<Result.Held | Result.Waiting | Result.Paid | Result.Refused> {
     const prepare = () => {
       if (!hasAnyUnits(items)) throw new TypeError("a hold needs a list of items with units: call release to empty a cart");
       return shortHold(cart, user, items, options);
@@ -108,7 +116,7 @@ export class Shop {
     return this.#send(() => shortSettle(reference, payment, options), NO_KEYS, options, readSettlement);
   }
 
-  show(cart: string, options?: CallOptions): Promise<Result.HeldCart | Result.PaidCart | Result.EmptyCart> {
+  show(cart: string, options?: CallOptions): Promise<Result.HeldCart | Result.PaidCart | Result.WaitingCart | Result.EmptyCart> {
     return this.#send(() => requestOf(SHOW_CART, { cart }, options), [cart], options, readCart);
   }
 
@@ -130,6 +138,7 @@ export class Shop {
   /**
    * Passes the sales, returns and refunds of an existing group to `handler`, until the signal or the end of the client.
    * It leaves out the parts of bundles, trials and transfers. An event comes again if the handler throws, or after a crash.
+   * A group with the kind `joined` also gets the offer or the loss of each cart that has waited.
    */
   async consume(group: string, handler: (event: Result.ShopEvent) => unknown, options?: ConsumeOptions): Promise<void> {
     if (typeof handler !== "function") throw new TypeError("the handler must be a function");

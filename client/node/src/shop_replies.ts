@@ -9,6 +9,8 @@ import type { Answer, Event, Status } from "./types.js";
 /** The server writes this for units without a limit. */
 const UNLIMITED = 2 ** 40;
 
+const LOSSES = ["withdrawn", "lost", "called_off", "banned", "limit_reached", "forgotten"] as const;
+
 const NOT_ON_SALE: Record<Result.NotOnSale["reason"], string> = {
   not_open: "The sale has not started yet.",
   paused: "The sale is paused. Please try again later.",
@@ -40,7 +42,8 @@ export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
   };
 }
 
-export function readHold(reply: Reply): Result.Held | Result.Paid | Result.Refused {
+export function readHold(reply: Reply): Result.Held | Result.Waiting | Result.Paid | Result.Refused {
+  if (reply.answer.status === "waiting") return { kind: "waiting", ahead: numberOf(reply.document.ahead), message: reply.document.message as string };
   const { reference, order, deadline_ms: deadline, turn_ends_ms: turnEnds } = reply.document;
   if (reply.answer.status !== "reserved" || typeof reference !== "string") return paidOrRefused(reply);
   const items = itemsOf(reply.document, "quantity");
@@ -70,12 +73,14 @@ export function readSettlement(reply: Reply): Result.Sold | Result.Returned | Re
   return { kind: "sold", order, repeated: document.repeated === true, returnedUnits, message };
 }
 
-export function readCart(reply: Reply): Result.HeldCart | Result.PaidCart | Result.EmptyCart {
+export function readCart(reply: Reply): Result.HeldCart | Result.PaidCart | Result.WaitingCart | Result.EmptyCart {
   const { status } = reply.answer;
   if (status === "not_held") return { kind: "empty_cart" };
-  if (status !== "reserved" && status !== "paid") throw unexpected(reply);
+  if (status !== "reserved" && status !== "paid" && status !== "waiting") throw unexpected(reply);
   const { reference, payment, order, user, note } = reply.document as unknown as Result.PaidCart;
-  const cart = { reference, order, user, items: itemsOf(reply.document, "quantity"), note };
+  const items = itemsOf(reply.document, "quantity");
+  if (status === "waiting") return { kind: "waiting_cart", user, items, note, ahead: numberOf(reply.document.ahead) };
+  const cart = { reference, order, user, items, note };
   if (status === "reserved") return { kind: "held_cart", ...cart, deadlineMs: Number(reply.document.deadline_ms) };
   return { kind: "paid_cart", ...cart, payment, returned: itemsOf(reply.document, "returned").filter((it) => it.quantity > 0) };
 }
@@ -84,13 +89,14 @@ export function readReturn(reply: Reply): Result.TakenBack | Result.Refused {
   return reply.answer.ok ? { kind: "taken_back", repeated: reply.document.repeated === true } : refused(reply);
 }
 
-/** Returns nothing for an event that leads to no parcel and no refund. */
+/** Returns nothing for an event that leads to no parcel and no refund, and ends no wait. */
 export function readEvent(event: Event): Result.ShopEvent | undefined {
   const { sequence, product, note, reference, payment } = event;
   if (event.refund !== undefined) {
     const reason = event.refund as Result.RefundReason;
     return withToJson({ kind: "refund_due", sequence, reference: reference!, payment: payment!, reason });
   }
+  if (event.cart !== undefined) return listEvent(event, event.cart);
   if (event.kind !== "confirmed" && event.kind !== "returned") return undefined;
   if (event.drawn || event.trial || event.partOf === "transfer") return undefined;
   return withToJson({
@@ -107,6 +113,14 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
     payment,
     isExchange: event.partOf === "exchange",
   });
+}
+
+function listEvent(event: Event, cart: string): Result.CartOffered | Result.CartLost | undefined {
+  const { sequence, product, note, drop, slotMs, step } = event;
+  const entry = { sequence, cart, user: event.user!, product, quantity: Number(event.quantity), note, drop, slotMs };
+  if (step === "offered") return withToJson({ kind: "cart_offered", ...entry, reference: event.reference!, deadlineMs: event.deadlineMs! });
+  const reason = LOSSES.find((it) => it === step);
+  return reason && withToJson({ kind: "cart_lost", ...entry, reason });
 }
 
 function paidOrRefused(reply: Reply): Result.Paid | Result.Refused {
@@ -161,6 +175,7 @@ function dealOf(offer: Fields): Result.Deal | undefined {
     needsTicket: deal.needs_ticket === true,
     room: deal.room as string | undefined,
     turnMs: timeOf(deal.turn_ms),
+    waitingList: deal.waiting_list === true,
   };
 }
 

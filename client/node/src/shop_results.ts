@@ -30,6 +30,8 @@ export interface Deal {
   readonly needsTicket: boolean;
   readonly room?: string | undefined;
   readonly turnMs?: number | undefined;
+  /** The drop lets carts wait. */
+  readonly waitingList: boolean;
 }
 
 /** Buyers can hold the product now. Each number is absent if there is no such bound. */
@@ -67,6 +69,14 @@ export interface Held {
   /** Until then, the cart can grow without a further ticket. Absent if it has no turn. */
   readonly turnEndsMs?: number | undefined;
   readonly items: readonly CartItem[];
+}
+
+/** The cart is in the list, and holds nothing. Take no payment before the event `cart_offered`. */
+export interface Waiting {
+  readonly kind: "waiting";
+  /** The earlier carts for the same product. Absent before the draw. */
+  readonly ahead?: number | undefined;
+  readonly message: string;
 }
 
 /** The cart is paid already. Another purchase needs another name. */
@@ -174,6 +184,15 @@ export interface PaidCart {
   readonly returned: readonly CartItem[];
 }
 
+export interface WaitingCart {
+  readonly kind: "waiting_cart";
+  readonly user: string;
+  readonly items: readonly CartItem[];
+  readonly note?: string | undefined;
+  /** The earlier carts for the same product. Absent before the draw. */
+  readonly ahead?: number | undefined;
+}
+
 export interface EmptyCart {
   readonly kind: "empty_cart";
 }
@@ -212,4 +231,25 @@ export interface RefundDue {
   readonly reason: RefundReason;
 }
 
-export type ShopEvent = ItemSold | ItemReturned | RefundDue;
+/** A cart has left a raffle or a waiting list. */
+export interface ListEvent extends CartItem {
+  readonly sequence: bigint;
+  readonly cart: string;
+  readonly user: string;
+  readonly note?: string | undefined;
+}
+
+/** Sluice holds the units until the deadline. Take a payment for the reference. */
+export interface CartOffered extends ListEvent {
+  readonly kind: "cart_offered";
+  readonly reference: string;
+  readonly deadlineMs: number;
+}
+
+/** The cart has got no offer. */
+export interface CartLost extends ListEvent {
+  readonly kind: "cart_lost";
+  readonly reason: "withdrawn" | "lost" | "called_off" | "banned" | "limit_reached" | "forgotten";
+}
+
+export type ShopEvent = ItemSold | ItemReturned | RefundDue | CartOffered | CartLost;

@@ -5,12 +5,13 @@ export const VERSION = "0.1.2";
 
 export const STATUSES = [
   "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "unknown", "not_held",
-  "done", "insufficient", "sold_out", "limit_reached", "not_open", "closed", "banned", "bad_ticket",
-  "limited", "queueing", "refused", "tombstone", "id_conflict", "too_long", "changed", "not_sold",
-  "folded", "unverifiable", "not_accepted", "key_missing", "secret_changed", "nested",
-  "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired",
-  "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line",
-  "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
+  "waiting", "already_waiting", "list_full", "no_list", "done", "insufficient", "sold_out",
+  "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
+  "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
+  "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
+  "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
+  "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
+  "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
   "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
   "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden", "needs_upgrade",
 ] as const;
@@ -656,6 +657,10 @@ export interface Event {
   readonly refund?: string;
   /** Why staff have placed the order past the rules for buyers. Sluice knows no payment for it. */
   readonly staffReason?: string;
+  /** The name of a cart that waits, or has stopped waiting. */
+  readonly cart?: string;
+  /** What has happened to this cart, such as `entered`, `offered` or `lost`. */
+  readonly step?: string;
   /** The failed deliveries of the event. */
   readonly attempts: number;
   /** Whether this is a dead letter that is delivered again. */

@@ -167,6 +167,29 @@ test("only an item that asks gets the deal", async () => {
   assert.equal((await expect("refused", shop.hold("pot-usual", "ada", one, { deals: ["pot"] }))).items[0].binds, "quota");
 });
 
+test("a waiting cart gets an offer or a loss", async () => {
+  const one = await drop("boot", 'waiting_list = { answer_time = "1h", size = 2 }');
+  await client.createGroup("lists", { kinds: ["joined"] });
+  const enter = (cart = "", user = "") => shop.hold(cart, user, one, { note: "gift", wait: true });
+  await expect("held", shop.hold("boot-a", "ada", [...one, ...one]));
+  assert.equal((await awaitOffer("boot", "all_held")).deal?.waitingList, true);
+  const alone = [await expect("waiting", enter("boot-b", "bob")), await expect("waiting", enter("boot-c", "cy"))];
+  assert.deepEqual(alone.map((it) => it.ahead), [0, 1]);
+  assert.deepEqual(await Promise.all([enter("boot-b", "bob"), enter("boot-c", "cy")]), alone);
+  assert.equal((await expect("refused", enter("boot-d", "bob"))).reason, "already_waiting");
+  assert.equal((await expect("refused", enter("boot-d", "di"))).reason, "list_full");
+  const item = { ...one[0], drop: "boot" };
+  assert.deepEqual(await shop.show("boot-c"), { kind: "waiting_cart", user: "cy", items: [{ ...item, slotMs: undefined }], note: "gift", ahead: 1 });
+  await expect("released", shop.release("boot-c", "cy"));
+  await expect("released", shop.release("boot-a", "ada"));
+  const { reference, deadlineMs } = await expect("held", enter("boot-b", "bob"));
+  assert.deepEqual(await eventsOf("lists", 2), [
+    { kind: "cart_lost", cart: "boot-c", user: "cy", ...item, note: "gift", reason: "withdrawn" },
+    { kind: "cart_offered", cart: "boot-b", user: "bob", ...item, note: "gift", reference, deadlineMs },
+  ]);
+  await expect("sold", shop.settle(reference, "pi_1"));
+});
+
 test("a call has the same result in a batch and on its own route", async () => {
   for (const product of ["mug", 77, "none"]) await client.putProduct(product, product === "none" ? 0 : 1000);
   writeFileSync(join(folder, "drop.toml"), 'drop = "mugs"\nusual_orders = true\nproducts.mug.quota = 500');

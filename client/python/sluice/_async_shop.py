@@ -46,11 +46,12 @@ class AsyncShop:
         note: str | None = None,
         keys: Iterable[str] | None = None,
         revision: int | None = None,
+        wait: bool = False,
         timeout: float | None = None,
-    ) -> shop.Held | shop.Paid | shop.Refused:
+    ) -> shop.Held | shop.Waiting | shop.Paid | shop.Refused:
         """Like `Shop.hold`."""
         fields = wire.release_fields(cart, user, revision)
-        wire.add_hold_fields(fields, items, deals, ticket, note, keys)
+        wire.add_hold_fields(fields, items, deals, ticket, note, keys, wait)
         return await self.client._make(HOLD_PURCHASE, fields, timeout, None, wire.read_hold)
 
     async def release(
@@ -88,7 +89,7 @@ class AsyncShop:
 
     async def show(
         self, cart: str, *, timeout: float | None = None
-    ) -> shop.HeldCart | shop.PaidCart | shop.EmptyCart:
+    ) -> shop.HeldCart | shop.PaidCart | shop.WaitingCart | shop.EmptyCart:
         """Like `Shop.show`."""
         return await self.client._make(
             routes.SHOW_CART, {"cart": cart}, timeout, None, wire.read_cart

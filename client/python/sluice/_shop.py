@@ -46,8 +46,9 @@ class Shop:
         note: str | None = None,
         keys: Iterable[str] | None = None,
         revision: int | None = None,
+        wait: bool = False,
         timeout: float | None = None,
-    ) -> shop.Held | shop.Paid | shop.Refused:
+    ) -> shop.Held | shop.Waiting | shop.Paid | shop.Refused:
         """Holds exactly these items. Start a payment only after `Held`, and else show `message`.
 
         :param cart: The name of one purchase. Take a new one when it is paid.
@@ -56,9 +57,11 @@ class Shop:
         :param note: Up to 256 bytes that `show` and `ItemSold` have.
         :param keys: Results of `buyer_key`, with one of each kind.
         :param revision: A number from 1 that you raise with each edit, so that an old call loses.
+        :param wait: Enter the raffle or the waiting list, with one product. Then start a payment
+            only after the event `CartOffered`.
         """
         fields = wire.release_fields(cart, user, revision)
-        wire.add_hold_fields(fields, items, deals, ticket, note, keys)
+        wire.add_hold_fields(fields, items, deals, ticket, note, keys, wait)
         return wire.read_hold(self.client._short_call(HOLD_PURCHASE, fields, timeout))
 
     def release(
@@ -102,7 +105,7 @@ class Shop:
 
     def show(
         self, cart: str, *, timeout: float | None = None
-    ) -> shop.HeldCart | shop.PaidCart | shop.EmptyCart:
+    ) -> shop.HeldCart | shop.PaidCart | shop.WaitingCart | shop.EmptyCart:
         """Reads a cart."""
         return wire.read_cart(self.client._read(routes.SHOW_CART, {"cart": cart}, timeout, None))
 
@@ -138,6 +141,7 @@ class Shop:
         """Passes each sale, return and refund to the handler, at least once.
 
         It leaves out the parts of bundles, trials and transfers. `Client.consume` has the options.
+        A group with the kind `joined` also gets the offer or the loss of each cart that has waited.
         """
         handle = wire.event_handler(handler)
         self.client.consume(group, handle, member=member, stop=stop, on_gap=on_gap)

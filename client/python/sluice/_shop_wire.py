@@ -13,6 +13,7 @@ from ._types import Event
 UNLIMITED = 2**40
 # The shop must correct these, and a buyer cannot.
 MISTAKES = ("key_missing", "secret_changed")
+LOSSES = ("withdrawn", "lost", "called_off", "banned", "limit_reached", "forgotten")
 NOT_ON_SALE = {
     "not_open": "The sale has not started yet.",
     "paused": "The sale is paused. Please try again later.",
@@ -42,6 +43,7 @@ def add_hold_fields(
     ticket: str | None,
     note: str | None,
     keys: Iterable[str] | None,
+    wait: bool,
 ) -> None:
     """Adds what a hold has in addition to a release."""
     wanted = fields["items"] = _pairs(items, "call release to empty a cart")
@@ -52,6 +54,8 @@ def add_hold_fields(
         options["note"] = note
     if keys is not None:
         options["keys"] = tuple(keys)
+    if wait:
+        options["wait"] = True
     if deals:
         if isinstance(deals, str):
             raise TypeError(f"deals must be a list of products, such as [{deals!r}]")
@@ -106,7 +110,7 @@ def read_offer(reply: Reply) -> shop.OnSale | shop.NotOnSale:
     )
 
 
-def read_hold(reply: Reply) -> shop.Held | shop.Paid | shop.Refused:
+def read_hold(reply: Reply) -> shop.Held | shop.Waiting | shop.Paid | shop.Refused:
     found = reply.document
     if reply.status == "reserved":
         return shop.Held(
@@ -116,6 +120,8 @@ def read_hold(reply: Reply) -> shop.Held | shop.Paid | shop.Refused:
             _number(found, "turn_ends_ms"),
             _items(found),
         )
+    if reply.status == "waiting":
+        return shop.Waiting(_number(found, "ahead"), found["message"])
     return shop.Paid(found["message"]) if reply.status == "paid" else _refused(reply)
 
 
@@ -151,12 +157,15 @@ def read_decision(reply: Reply) -> shop.Sold | shop.Returned | shop.Refund | sho
     raise Rejected(reply.answer)
 
 
-def read_cart(reply: Reply) -> shop.HeldCart | shop.PaidCart | shop.EmptyCart:
+def read_cart(reply: Reply) -> shop.HeldCart | shop.PaidCart | shop.WaitingCart | shop.EmptyCart:
     if reply.code != 200:
         raise Rejected(reply.answer)
     if reply.status == "not_held":
         return shop.EmptyCart()
     found = reply.document
+    if reply.status == "waiting":
+        ahead = _number(found, "ahead")
+        return shop.WaitingCart(found["user"], _items(found), found.get("note"), ahead)
     order = (found["order"], found["user"], _items(found), found.get("note"))
     if reply.status == "reserved":
         return shop.HeldCart(found.get("reference"), *order, int(found["deadline_ms"]))
@@ -177,6 +186,8 @@ def event_handler(handler: Callable[[shop.ShopEvent], object]) -> Callable[[Even
 def _shop_event(event: Event) -> shop.ShopEvent | None:
     if event.refund and event.reference and event.payment:
         return shop.RefundDue(event.sequence, event.reference, event.payment, event.refund)
+    if event.cart:
+        return _list_event(event, event.cart)
     if event.kind not in ("confirmed", "returned"):
         return None
     if event.drawn or event.trial or event.part_of == "transfer":
@@ -194,6 +205,16 @@ def _shop_event(event: Event) -> shop.ShopEvent | None:
         drop=event.drop,
         slot_ms=event.slot_ms,
     )
+
+
+def _list_event(event: Event, cart: str) -> shop.CartOffered | shop.CartLost | None:
+    entry = (event.sequence, cart, event.user or "", event.product, event.quantity or 0, event.note)
+    deal = (event.drop, event.slot_ms)
+    if event.step == "offered" and event.reference and event.deadline_ms:
+        return shop.CartOffered(*entry, event.reference, event.deadline_ms, *deal)
+    if event.step in LOSSES:
+        return shop.CartLost(*entry, event.step, *deal)
+    return None
 
 
 def _pairs(items: Items, advice: str) -> list[tuple[str, int]]:
@@ -256,6 +277,7 @@ def _deal(offer: Json) -> shop.Deal | None:
         needs_ticket=deal["needs_ticket"],
         room=deal.get("room"),
         turn_ms=_number(deal, "turn_ms"),
+        waiting_list=deal.get("waiting_list", False),
     )
 
 

@@ -9,15 +9,15 @@ __version__ = "0.1.2"
 
 Status = Literal[
     "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "unknown",
-    "not_held", "done", "insufficient", "sold_out", "limit_reached", "not_open", "closed", "banned",
-    "bad_ticket", "limited", "queueing", "refused", "tombstone", "id_conflict", "too_long",
-    "changed", "not_sold", "folded", "unverifiable", "not_accepted", "key_missing",
-    "secret_changed", "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed",
-    "bad_moment", "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale",
-    "key_conflict", "no_key", "has_line", "joined", "admitted", "place_passed", "bad_place",
-    "unknown_line", "wrong_phase", "unknown_group", "not_member", "parked", "unknown_dead_letter",
-    "gap", "invalid", "too_old", "maybe_forgotten", "full", "unavailable", "outcome_unknown",
-    "unauthenticated", "forbidden", "needs_upgrade",
+    "not_held", "waiting", "already_waiting", "list_full", "no_list", "done", "insufficient",
+    "sold_out", "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited",
+    "queueing", "refused", "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded",
+    "unverifiable", "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
+    "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
+    "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
+    "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
+    "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
+    "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden", "needs_upgrade",
 ]
 # Later servers may add kinds.
 EventKind = Literal[
@@ -704,6 +704,10 @@ class Event(Record):
     """Why this payment has bought nothing. Give the money back."""
     staff_reason: str | None = None
     """Why staff have placed the order past the rules for buyers. Sluice knows no payment for it."""
+    cart: str | None = None
+    """The name of a cart that waits, or has stopped waiting."""
+    step: str | None = None
+    """What has happened to this cart, such as `entered`, `offered` or `lost`."""
     attempts: int
     """The failed deliveries of the event."""
     redriven: bool

@@ -1,7 +1,9 @@
 """The results of `sluice.Shop`. Tell them apart with `match`.
 
-A refusal is false. The results of `settle` are neither true nor false, because each needs its own
-step. A `message` is an English sentence for the buyer, and a time is in milliseconds since 1970.
+A refusal is false, and so is a cart that only waits. The results of `settle` are neither true nor
+false, because each needs its own step.
+
+A `message` is an English sentence for the buyer, and a time is in milliseconds since 1970.
 """
 
 from dataclasses import dataclass, field
@@ -45,6 +47,8 @@ class Deal:
     needs_ticket: bool = False
     room: str | None = None
     turn_ms: int | None = None
+    waiting_list: bool = False
+    """Whether the drop lets carts wait."""
 
 
 @dataclass(slots=True)
@@ -96,6 +100,15 @@ class Held:
     turn_ends_ms: int | None = None
     """Until then the cart can grow without a ticket, if it has a turn."""
     items: tuple[CartItem, ...] = ()
+
+
+@dataclass(slots=True)
+class Waiting(_Refusal):
+    """The cart is in the list, and holds nothing. Take no payment before `CartOffered`."""
+
+    ahead: int | None
+    """The earlier carts for the same product, or `None` before the draw."""
+    message: str
 
 
 @dataclass(slots=True)
@@ -216,8 +229,19 @@ class PaidCart:
 
 
 @dataclass(slots=True)
+class WaitingCart(_Refusal):
+    """A cart in a raffle or a waiting list. It holds nothing."""
+
+    user: str
+    items: tuple[CartItem, ...]
+    note: str | None = None
+    ahead: int | None = None
+    """The earlier carts for the same product, or `None` before the draw."""
+
+
+@dataclass(slots=True)
 class EmptyCart(_Refusal):
-    """A cart that is neither held nor paid."""
+    """A cart that is not held, paid or waiting."""
 
 
 @dataclass(slots=True)
@@ -264,5 +288,34 @@ class RefundDue:
     reason: str
 
 
-ShopEvent = ItemSold | ItemReturned | RefundDue
+@dataclass(slots=True)
+class _ListEvent:
+    sequence: int
+    cart: str
+    user: str
+    product: str
+    quantity: int
+    note: str | None
+
+
+@dataclass(slots=True)
+class CartOffered(_ListEvent):
+    """Sluice holds the units of a cart that has waited. Take a payment for the reference."""
+
+    reference: str
+    deadline_ms: int
+    drop: str | None = None
+    slot_ms: int | None = None
+
+
+@dataclass(slots=True)
+class CartLost(_ListEvent):
+    """A cart has stopped waiting without an offer."""
+
+    reason: str
+    drop: str | None = None
+    slot_ms: int | None = None
+
+
+ShopEvent = ItemSold | ItemReturned | RefundDue | CartOffered | CartLost
 """What the handler of `consume` gets."""

@@ -177,6 +177,41 @@ def test_a_list_of_tickets_begins_a_turn(shop, sluice_server, sluice_client, dro
     assert shop.hold("A", "ada", {"SHOE": 1})
 
 
+def test_a_waiting_cart_gets_an_offer_or_a_loss(shop, sluice_server, drop):
+    def enter(cart, user, **options):
+        return shop.hold(cart, user, {"SHOE": 2}, note="gift", wait=True, **options)
+
+    def handle(event):
+        events.append(event)
+        if len(events) == 3:
+            stop.set()
+
+    sluice_server.apply(drop, start=True)
+    assert enter("B", "bob").reason == "no_list"
+    drop.write_text(DROP + '[waiting_list]\nanswer_time = "1h"\nsize = 2')
+    sluice_server.apply(drop)
+    assert shop.offer("SHOE").deal.waiting_list
+    assert shop.hold("A", "ada", {"SHOE": 2})
+    waiting = enter("B", "bob")
+    assert not waiting and waiting == results.Waiting(0, ANY) == enter("B", "bob", timeout=60)
+    assert enter("C", "cleo").ahead == 1
+    assert [enter("D", it).reason for it in ("bob", "dan")] == ["already_waiting", "list_full"]
+    items = (results.CartItem("SHOE", 2, "sneakers"),)
+    assert shop.show("C") == results.WaitingCart("cleo", items, "gift", 1)
+    assert shop.release("A", "ada") and shop.release("C", "cleo")
+    held = enter("B", "bob")
+    assert shop.settle(held.reference, "pi_1").order == "B#1"
+
+    events, stop = [], threading.Event()
+    shop.consume("orders", handle, stop=stop)
+    goods = ("SHOE", 2, "gift")
+    assert events == [
+        results.CartOffered(ANY, "B", "bob", *goods, held.reference, held.deadline_ms, "sneakers"),
+        results.CartLost(ANY, "C", "cleo", *goods, "withdrawn", "sneakers"),
+        results.ItemSold(ANY, "B#1", "bob", *goods, held.reference, "pi_1", drop="sneakers"),
+    ]
+
+
 def test_a_consumer_gets_only_what_is_shipped():
     client, got = create_autospec(sluice.Client, instance=True), []
     sluice.Shop(client).consume("orders", got.append)

@@ -216,7 +216,7 @@ def items_of(drops: dict[Any, Drop]) -> Counter[str]:
 
 def _hold_cart(
     cart: Cart, basket: Any, items: Counter[str], asked: dict[str, str], request: Any
-) -> results.Held | results.Paid | results.Refused:
+) -> results.Held | results.Waiting | results.Paid | results.Refused:
     """It may give the cart another name."""
     user = user_of(basket)
     ticket = door.tickets(request)

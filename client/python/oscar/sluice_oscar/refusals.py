@@ -39,12 +39,12 @@ def not_open(opens_ms: int | None) -> str:
 
 
 def refusal_of(
-    result: results.Paid | results.Refused,
+    result: results.Waiting | results.Paid | results.Refused,
     items: Mapping[str, int],
     titles: Mapping[str, str],
     asked: Mapping[str, str],
 ) -> Refused:
-    if isinstance(result, results.Paid) or result.reason in TEMPORARY:
+    if not isinstance(result, results.Refused) or result.reason in TEMPORARY:
         return Refused(try_again())
     failed = {item.product: item for item in result.items if item.product in items}
     refused = Refused()

@@ -132,7 +132,7 @@ class PurchaseTest {
         var held = assertInstanceOf(Held.class, shop.hold("A", "ada", pots, ask));
         assertEquals(List.of(new CartItem("POT", 2, "pots", slot)), held.items());
         var deal = new Deal("pots", slot, 1L, 2, 3L, 2L, slot, slot + 3_600_000, slot + 7_200_000,
-            true, false, true, false, null, null);
+            true, false, true, false, null, null, false);
         assertEquals(deal, shop.offer("POT").deal());
         var refused = assertInstanceOf(Refused.class, shop.hold("B", "bob", pots, ask));
         assertEquals("quota", refused.items().get(0).binds());
@@ -211,6 +211,35 @@ class PurchaseTest {
             var again = (Sold) shop.settle(held.get(index).reference(), "pi_1");
             assertEquals(new Sold(again.order(), false, 0, again.message()), sales.get(index).join());
         }
+    }
+
+    @Test
+    void aWaitingCartGetsAnOfferOrALoss() throws IOException {
+        apply("drop = 'caps'\nproducts.CAP.stock = 1\nwaiting_list = { answer_time = '1h', size = 2 }");
+        sluice.startDrop("caps");
+        assertTrue(shop.offer("CAP").deal().waitingList());
+        var cap = List.of(new Item("CAP", 1));
+        Consumer<ShopOptions.Hold> waits = options -> options.note("gift").waiting(true);
+        assertInstanceOf(Held.class, shop.hold("A", "ada", cap));
+        assertEquals(0L, assertInstanceOf(Waiting.class, shop.hold("B", "bob", cap, waits)).ahead());
+        assertEquals(1L, assertInstanceOf(Waiting.class, shop.hold("C", "cy", cap, waits)).ahead());
+        assertEquals("already_waiting", ((Refused) shop.hold("D", "bob", cap, waits)).reason());
+        assertEquals("list_full", ((Refused) shop.hold("D", "di", cap, waits)).reason());
+        assertEquals("no_list", ((Refused) shop.hold("D", "di", pairs(1), waits)).reason());
+        var items = List.of(new CartItem("CAP", 1, "caps", null));
+        assertEquals(new WaitingCart("cy", items, "gift", 1L), shop.show("C"));
+        assertInstanceOf(Released.class, shop.release("A", "ada"));
+        assertInstanceOf(Released.class, shop.release("C", "cy"));
+        var held = assertInstanceOf(Held.class, shop.hold("B", "bob", cap, waits));
+
+        var events = new ArrayList<ShopEvent>();
+        shop.consume("orders", events::add, options -> options.stop(() -> events.size() == 2));
+        var offered = new CartOffered(events.get(0).sequence(), "B", "bob", "CAP", 1, "gift",
+            held.reference(), held.deadlineMs(), "caps", null);
+        var lost = new CartLost(events.get(1).sequence(), "C", "cy", "CAP", 1, "gift",
+            "withdrawn", "caps", null);
+        assertEquals(List.of(offered, lost), events);
+        assertInstanceOf(Sold.class, shop.settle(held.reference(), "pi_1"));
     }
 
     @Test

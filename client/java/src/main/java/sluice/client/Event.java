@@ -148,6 +148,12 @@ public final class Event extends View {
      */
     public String staffReason() { return text("staff_reason"); }
 
+    /** The name of a cart that waits, or has stopped waiting. */
+    public String cart() { return text("cart"); }
+
+    /** What has happened to this cart, such as {@code entered}, {@code offered} or {@code lost}. */
+    public String step() { return text("step"); }
+
     /** The failed deliveries of the event. */
     public long attempts() { return numberOrZero("attempts"); }
 
@@ -221,6 +227,8 @@ public final class Event extends View {
         public Builder payment(String value) { return set("payment", value); }
         public Builder refund(String value) { return set("refund", value); }
         public Builder staffReason(String value) { return set("staff_reason", value); }
+        public Builder cart(String value) { return set("cart", value); }
+        public Builder step(String value) { return set("step", value); }
         public Builder attempts(long value) { return set("attempts", value); }
         public Builder redriven(boolean value) { return set("redriven", value); }
     }

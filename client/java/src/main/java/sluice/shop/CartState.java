@@ -1,4 +1,4 @@
 package sluice.shop;
 
 /** The result of {@link Shop#show}. A later version may add more, so a switch needs a default. */
-public sealed interface CartState permits HeldCart, PaidCart, EmptyCart, LaterResult {}
+public sealed interface CartState permits HeldCart, PaidCart, WaitingCart, EmptyCart, LaterResult {}

@@ -1,4 +1,4 @@
 package sluice.shop;
 
-/** A cart that is neither held nor paid. */
+/** A cart that is not held, paid or waiting. */
 public record EmptyCart() implements CartState {}

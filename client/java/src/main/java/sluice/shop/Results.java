@@ -31,6 +31,7 @@ final class Results {
         return switch (reply.status()) {
             case "reserved" -> new Held(reply.text("reference"), reply.text("order"),
                 reply.number("deadline_ms"), reply.number("turn_ends_ms"), items(reply));
+            case "waiting" -> new Waiting(reply.number("ahead"), reply.text("message"));
             case "paid" -> new Paid(reply.text("message"));
             // Only the shop can correct these.
             case "key_missing", "secret_changed" -> null;
@@ -70,6 +71,8 @@ final class Results {
                 items(reply), reply.text("note"), reply.number("deadline_ms"));
             case "paid" -> new PaidCart(reply.text("reference"), reply.text("payment"), reply.text("order"),
                 reply.text("user"), items(reply), reply.text("note"), returned(reply));
+            case "waiting" -> new WaitingCart(
+                reply.text("user"), items(reply), reply.text("note"), reply.number("ahead"));
             case "not_held" -> new EmptyCart();
             default -> null;
         };
@@ -109,7 +112,8 @@ final class Results {
             deal.number("held"), deal.number("quota"), deal.number("limit"),
             deal.bound("opens_ms"), deal.bound("closes_ms"), deal.bound("next_slot_ms"),
             deal.isSet("open"), deal.isSet("paused"), deal.isSet("usual_orders"),
-            deal.isSet("needs_ticket"), deal.text("room"), deal.number("turn_ms"));
+            deal.isSet("needs_ticket"), deal.text("room"), deal.number("turn_ms"),
+            deal.isSet("waiting_list"));
     }
 
     private static SettleResult sale(Document reply) {

@@ -114,7 +114,7 @@ public final class Shop implements AutoCloseable {
         return ShopRequest.takeBack(reference, options).send(client);
     }
 
-    /** Passes on the sales, returns and refunds of an existing group, as {@link Client#consume} does. */
+    /** Passes on each {@link ShopEvent} of an existing group, as {@link Client#consume} does. */
     public void consume(String group, ShopEvent.Handler handler) {
         consume(group, handler, options -> {});
     }

@@ -6,7 +6,8 @@ import sluice.client.Event;
 import sluice.client.EventKind;
 
 /** What {@link Shop#consume} reports. A later version may add more, so a switch needs a default. */
-public sealed interface ShopEvent permits ItemSold, ItemReturned, RefundDue, LaterResult {
+public sealed interface ShopEvent
+        permits ItemSold, ItemReturned, RefundDue, CartOffered, CartLost, LaterResult {
     /** Processes the events of a consumer group. */
     @FunctionalInterface
     interface Handler {
@@ -22,6 +23,9 @@ public sealed interface ShopEvent permits ItemSold, ItemReturned, RefundDue, Lat
         if (event.refund() != null) {
             var due = new RefundDue(event.sequence(), event.reference(), event.payment(), event.refund());
             return Optional.of(due);
+        }
+        if (event.step() != null) {
+            return Optional.ofNullable(endOfWait(event));
         }
         boolean isPart = Boolean.TRUE.equals(event.drawn());
         if (isPart || Boolean.TRUE.equals(event.trial()) || "transfer".equals(event.partOf())) {
@@ -40,5 +44,17 @@ public sealed interface ShopEvent permits ItemSold, ItemReturned, RefundDue, Lat
                 event.drop(), event.slotMs()));
         }
         return Optional.empty();
+    }
+
+    private static ShopEvent endOfWait(Event event) {
+        return switch (event.step()) {
+            case "offered" -> new CartOffered(
+                event.sequence(), event.cart(), event.user(), event.product(), event.quantity(), event.note(),
+                event.reference(), event.deadlineMs(), event.drop(), event.slotMs());
+            case "withdrawn", "lost", "called_off", "banned", "limit_reached", "forgotten" -> new CartLost(
+                event.sequence(), event.cart(), event.user(), event.product(), event.quantity(), event.note(),
+                event.step(), event.drop(), event.slotMs());
+            default -> null;
+        };
     }
 }

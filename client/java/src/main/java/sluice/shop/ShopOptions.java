@@ -72,6 +72,12 @@ public abstract sealed class ShopOptions<O> {
             return this;
         }
 
+        /** Whether the cart enters the raffle or the waiting list, until {@link CartOffered}. */
+        public Hold waiting(boolean waits) {
+            call.put("wait", waits);
+            return this;
+        }
+
         /** A number from 1 that you raise with each edit, so that a delayed call is refused. */
         public Hold revision(long revision) {
             call.put("revision", revision);
