@@ -10,6 +10,7 @@ a payment takes cards until one is charged, and a webhook is repeated until the 
 
 A payment is `open`, then `paid`, and perhaps `refunded`. With `capture=manual`, a card only makes it
 `authorised`. It then becomes `paid` or `voided`, or `failed` if the bank refuses the capture.
+`/create` tries a `stored_card` at once, which is `good`, `bad` or `lapsing`.
 """
 
 import threading
@@ -56,6 +57,7 @@ class Provider(ThreadingHTTPServer):
                 number = str(len(self.payments) + 1)
                 url = f"http://127.0.0.1:{self.server_port}/pay/{number}"
                 self.payments[number] = form | {"id": number, "url": url, "state": "open"}
+                self.authorise(self.payments[number], form.get("stored_card"))
                 return self.payments[number]
             case "read":
                 return self.payments[form["id"]]
@@ -72,12 +74,17 @@ class Provider(ThreadingHTTPServer):
         """Returns where the buyer goes next, unless the card is declined."""
         payment = self.payments[number]
         url = f"{self.shop}/paid?payment={number}"
-        if payment["state"] == "open" and card in ("good", "lapsing"):
-            payment |= {"state": "authorised", "card": card}
-            if payment.get("capture") != "manual":
-                self.capture(payment)
+        if self.authorise(payment, card):
             threading.Thread(target=send_webhook, args=[url], daemon=True).start()
         return None if payment["state"] == "open" else url
+
+    def authorise(self, payment: Form, card: str | None) -> bool:
+        if payment["state"] != "open" or card not in ("good", "lapsing"):
+            return False
+        payment |= {"state": "authorised", "card": card}
+        if payment.get("capture") != "manual":
+            self.capture(payment)
+        return True
 
     def capture(self, payment: Form) -> Form:
         match payment["state"]:

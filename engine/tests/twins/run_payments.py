@@ -6,6 +6,9 @@ cause was true. No cart keeps two charges, each return counts once, and `unknown
 Buyers use old tabs, share browsers, log in, pay twice or days late, and use slow payments and
 refused cards. Webhooks and returns repeat, captures fail, the shop crashes, and staff cancel.
 
+Others enter the raffle of its guide, which lasts across the outage if the catch-up has each event.
+Its draw is secret, so a seed does not repeat these steps. No offer expires.
+
     first      forgets nothing, and the shop reaches it through a front node
     aged       forgets unpaid holds and folds paid ones each night, and restarts once
     released   ages too, with the tutorial of release 93e47def: the checks must fail
@@ -31,8 +34,10 @@ from random import Random
 
 from payments import audit
 from payments.buyers import Buyers
+from payments.entrants import Entrants
 from payments.facts import BANNED_CARD, DROP, STOCKS
 from payments.oracle import ONE_CHARGE, ONE_ORDER, TRUE_CAUSE, Oracle, now_ms
+from payments.raffle import Raffle
 from payments.sources import COMPLETE, INCOMPLETE, SourcedTwin
 from payments.tutorial import ReleasedTutorial, Tutorial
 from programs import Postgres, until
@@ -61,7 +66,7 @@ def stock_up(twin: SourcedTwin) -> None:
         assert is_success(answer), answer
 
 
-def pass_night(twin: SourcedTwin, buyers: Buyers) -> None:
+def pass_night(twin: SourcedTwin, buyers: Buyers, winners: int = 0) -> None:
     buyers.tutorial.log("night")
     # A provider remembers its idempotency keys for a day.
     buyers.tutorial.provider.calls_by_key.clear()
@@ -69,7 +74,7 @@ def pass_night(twin: SourcedTwin, buyers: Buyers) -> None:
         buyers.oracle.night_ms = now_ms()
         morning_ms = twin.ledger_ms() + twin.retention_ms
         until("the night ends", lambda: twin.ledger_ms() > morning_ms, 0.2)
-        paid = len(buyers.oracle.sales())
+        paid = len(buyers.oracle.sales()) + winners
         until("paid orders are folded", lambda: twin.purchase_records() >= paid, 0.2)
     buyers.restock()
 
@@ -108,24 +113,40 @@ def restore_with_list(twin: SourcedTwin, buyers: Buyers) -> None:
         tutorial.take_back(*sent)
 
 
-def play(twin: SourcedTwin, buyers: Buyers) -> None:
+def pass_outage(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
+    if twin.source not in INCOMPLETE:
+        entrants.begin()
+    if not twin.is_cluster:
+        twin.perform(Moment.OUTAGE)
+        return
+    twin.back_up()
+    buyers.tutorial.log("backup")
+    if twin.source in COMPLETE:
+        entrants.carts.unsaved.clear()
+        entrants.run()
+        restore_whole(twin, buyers)
+        entrants.send_lost_entries()
+    else:
+        restore_with_list(twin, buyers)
+        entrants.begin()
+    buyers.oracle.restored()
+
+
+def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     oracle = buyers.oracle
+    raffle = entrants.raffle
     buyers.run(DAY_STEPS)
     pass_night(twin, buyers)
     buyers.run(buyers.random.randrange(DAY_STEPS))
     cases = CASES | ({"refund too_late"} if twin.retention_ms < FOR_EVER_MS else set())
     if twin.is_cluster:
-        twin.back_up()
-        buyers.tutorial.log("backup")
-        (restore_whole if twin.source in COMPLETE else restore_with_list)(twin, buyers)
-        oracle.restored()
         cases |= {"unknown lost"}
-    else:
-        twin.perform(Moment.OUTAGE)
+    pass_outage(twin, buyers, entrants)
     buyers.tutorial.log("the outage is over")
     buyers.run(DAY_STEPS)
+    entrants.finish()
     for _ in range(DAYS_MAX):
-        pass_night(twin, buyers)
+        pass_night(twin, buyers, len(raffle.carts.paid))
         buyers.run(DAY_STEPS)
         if oracle.findings or cases <= oracle.seen.keys():
             break
@@ -134,8 +155,14 @@ def play(twin: SourcedTwin, buyers: Buyers) -> None:
     buyers.repeat_all_webhooks()
     audit.check_charges(buyers.tutorial)
     audit.check_orders(buyers.tutorial)
+    raffle.repeat_all_events()
+    raffle.check_charges()
+    entrants.check_carts()
     if twin.source not in INCOMPLETE:
-        audit.check_events(oracle, twin.read_events())
+        events = twin.read_events()
+        audit.check_raffle_events(raffle, events)
+        others = [it for it in events if it.get("reference") not in raffle.carts.offers]
+        audit.check_events(oracle, others)
     if twin.source == "lagging":
         twin.wait_for_sink()
         twin.command("reconcile", "--repair", twin.source_flag, twin.ops_flag)
@@ -170,7 +197,8 @@ def is_right(site: Site, seed: int, name: str) -> bool:
                 if name == "released":
                     play_released(twin, Buyers(tutorial, Random(seed), only_buys=True))
                 else:
-                    play(twin, Buyers(tutorial, Random(seed), only_buys=False))
+                    entrants = Entrants(Raffle(tutorial), Random(seed))
+                    play(twin, Buyers(tutorial, Random(seed), only_buys=False), entrants)
         except Exception:  # noqa: BLE001
             # The findings before it usually name the cause.
             failure = traceback.format_exc(limit=4)

@@ -2,6 +2,7 @@
 
 - `buyers`: the generated history; `tutorial`: the shop and its provider
 - `oracle`: judges each answer; `facts`: what it knows; `audit`: compares the books at the end
+- `entrants`, `raffle` and `cart_list`: the history, the shop and the oracle of carts that wait
 - `sources`: a twin that is lost, and the records from which it catches up
 """
 

@@ -6,8 +6,10 @@ from programs import Json
 from sluice.shop import EmptyCart, HeldCart, PaidCart
 from steps import Call
 
+from .cart_list import ONE_END
 from .facts import Goods
 from .oracle import HOLDS, ONE_CHARGE, ONE_ORDER, ONE_RETURN, TRUE_CAUSE, Oracle
+from .raffle import Raffle
 from .tutorial import Tutorial
 
 
@@ -77,6 +79,17 @@ def check_events(oracle: Oracle, events: list[Json]) -> None:
     rests = {ONE_ORDER: units["confirmed"], ONE_RETURN: units["returned"], TRUE_CAUSE: refunds}
     for rule, rest in rests.items():
         oracle.require(rest == Counter(), rule, "further events", +rest, "missing ones", -rest)
+
+
+def check_raffle_events(raffle: Raffle, events: list[Json]) -> None:
+    """No wait ends again after the consumer has stopped, and each winner has one sale."""
+    entries = (None, "entered_raffle", "entered", "changed")
+    ends = {it["sequence"] for it in events if it.get("step") not in entries}
+    raffle.oracle.require(ends == raffle.events.keys(), ONE_END, ends ^ raffle.events.keys())
+    offers = raffle.carts.offers
+    sales = [it["reference"] for it in events if it["kind"] == "confirmed"]
+    winners = sorted(offers[it].cart for it in sales if it in offers)
+    raffle.oracle.require(winners == sorted(raffle.carts.paid), ONE_ORDER, winners)
 
 
 def goods_of(cart: HeldCart | PaidCart) -> dict[str, int]:

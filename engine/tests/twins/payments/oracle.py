@@ -226,7 +226,10 @@ class Oracle:
         return found
 
     def may_be_over(self, promise: Promise) -> bool:
-        return 0 < promise.ended_ms < now_ms() - self.retention_ms + CLOCK_DRIFT_MS
+        return self.may_have_aged(promise.ended_ms)
+
+    def may_have_aged(self, ended_ms: float) -> bool:
+        return 0 < ended_ms < now_ms() - self.retention_ms + CLOCK_DRIFT_MS
 
     def may_have_forgotten(self, cart: Cart) -> bool:
         """Whether the hold that has waited for a slow payment can be gone."""

@@ -13,7 +13,7 @@ from typing import Any
 
 import sluice
 from programs import DEADLINE_S
-from sluice.shop import Held, Paid, Refund, Refused, Sold, TakenBack, Unknown
+from sluice.shop import Held, Paid, Refund, Refused, Sold, TakenBack, Unknown, Waiting
 from steps import Call, Expiry, is_success, path
 from twin import Twin
 
@@ -34,15 +34,26 @@ def load(code: str, **names: object) -> dict[str, Any]:
     return program
 
 
+def printed_file(page: str, name: str) -> str:
+    text = (REPOSITORY / page).read_text(encoding="utf-8")
+    [code] = re.findall(rf"(?s)<!-- file: {name} -->\n```\w+\n(.*?)```", text)
+    return str(code)
+
+
+def new_provider() -> Any:
+    stand_in = runpy.run_path(str(REPOSITORY / "client/examples/provider.py"))
+    provider = stand_in["Provider"](0, "")
+    provider.server_close()
+    return provider
+
+
 class Tutorial:
     def __init__(self, twin: Twin, address: str, oracle: Oracle, log: Callable[..., None]) -> None:
         self.twin = twin
         self.oracle = oracle
         self.log = log
         self.shop = sluice.Shop(f"http://{address}", timeout=DEADLINE_S / 2)
-        stand_in = runpy.run_path(str(REPOSITORY / "client/examples/provider.py"))
-        self.provider = stand_in["Provider"](0, "")
-        self.provider.server_close()
+        self.provider = new_provider()
         self.charges: dict[str, Charge] = {}
         # Each return that the shop has sent: its reference, its id and its goods.
         self.returns: list[tuple[str, str | None, Goods | None]] = []
@@ -55,8 +66,7 @@ class Tutorial:
         self.program = self.load_program()
 
     def load_program(self) -> dict[str, Any]:
-        page = (REPOSITORY / "docs/start/tutorial.md").read_text(encoding="utf-8")
-        [code] = re.findall(r"(?s)<!-- file: shop.py -->\n```python\n(.*?)```", page)
+        code = printed_file("docs/start/tutorial.md", "shop.py")
         return load(code, shop=self, provider=self.call_provider, print=lambda *_, **__: None)
 
     def click(self, form: Form, walks_away: bool = False) -> str | None:
@@ -90,6 +100,7 @@ class Tutorial:
             cart, user, self.form.goods, note=self.form.note, ticket=ticket
         )
         self.log(self.form, answer, "expires" if brief else "")
+        assert not isinstance(answer, Waiting)
         if isinstance(answer, Held):
             self.oracle.held(self.form, answer.reference)
         else:
