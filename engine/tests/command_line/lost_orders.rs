@@ -13,6 +13,7 @@ use crate::run;
 with_each_store! {
     used_tickets_stay_used_and_members_keep_their_units,
     carts_and_both_purchases_of_an_id_come_back,
+    a_cart_that_has_had_its_offer_gets_no_second_one,
     orders_by_staff_come_back_with_their_reason_and_in_no_round,
 }
 
@@ -162,5 +163,33 @@ fn orders_by_staff_come_back_with_their_reason_and_in_no_round(store: &OrderStor
             assert_eq!(drill.ok(&format!("show {id}"))["staff_reason"], id, "{record}");
         }
         drill.ok("reserve CAP --user cy");
+    }
+}
+
+fn a_cart_that_has_had_its_offer_gets_no_second_one(store: &OrderStore) {
+    let mut drill = DisasterDrill::start(store, 9);
+    let file = drill.path("drop.toml");
+    let terms = "drop = 'caps'\nproducts.CAP.stock = 1\nwaiting_list.answer_time = '1h'";
+    std::fs::write(&file, terms).unwrap();
+    let apply = format!("apply {} --yes", file.display());
+    drill.ok(&format!("{apply}; drop start caps"));
+    let enter = |name: &str| format!("cart hold {name} CAP --user {name} --one-purchase --wait");
+    drill.ok(&["ann", "bob", "cy", "dee"].map(enter).join(";"));
+    drill.back_up();
+    drill.ok(&enter("eve"));
+    drill.ok("cancel ann#1; cancel bob#1");
+    drill.drain_and_stop_sink();
+    drill.assert_equal();
+    let tail = ["tail", "--from", "beginning", "--no-follow", "--server", &drill.node.url];
+    assert!(run_sluice_text(&tail).1.contains("cart cy  offered until "));
+
+    for record in both_records(&drill) {
+        drill.destroy_and_restore();
+        let report = drill.ok(&format!("reconcile --catch-up {record}"));
+        assert!(report["ended_waits"] == 2 && report["catalogue_changes"] == 0, "{report}");
+        assert_eq!(report["findings"][0]["finding"], "needs_apply", "{report}");
+        drill.ok(&format!("{apply}; resume --accept-risk; cancel cy#1"));
+        assert_eq!(drill.ok("show dee#1")["state"], "held", "{record}");
+        assert_eq!(drill.ok(&enter("fay"))["ahead"], 0, "the later entry is lost");
     }
 }

@@ -85,6 +85,13 @@ pub(super) fn describe(
 }
 
 fn describe_drops(mut output: CommandOutput, report: &CatchUpReport) -> CommandOutput {
+    if report.has_lists {
+        output = output.field("ended_waits", report.ended_waits).note(
+            "Carts that have entered a raffle or a waiting list since the backup, or have changed \
+             there, have not come back. Send them again after `sluice resume`. If their raffle \
+             has closed by then, they go to the end of the list.",
+        );
+    }
     if report.guessed_rounds > 0 {
         output = output.field("guessed_rounds", report.guessed_rounds).note(
             "guessed rounds: the record does not name the drop of these orders. Each counts in the \

@@ -159,7 +159,7 @@ fn event_text(event: &Event, texts: &Texts) -> String {
             details.push(format!("reason {}", cause.unwrap_or(&event.detail.to_string())));
         }
         EventType::WrittenOff if event.id.0 == 0 => details.push("pays a shortfall".to_owned()),
-        EventType::Joined => details.push(format!("line {}", event.detail)),
+        EventType::Joined => details.push(describe_join(event, texts)),
         _ => {}
     }
     if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {
@@ -193,6 +193,13 @@ fn event_text(event: &Event, texts: &Texts) -> String {
         None => {}
     }
     text + "\n"
+}
+
+fn describe_join(event: &Event, texts: &Texts) -> String {
+    let Some(wait) = event.of_list(texts) else { return format!("line {}", event.detail) };
+    let mut text = format!("cart {}  {}", printable(wait.cart), wait.step.name().replace('_', " "));
+    text.extend(wait.deadline_ms.map(|deadline_ms| format!(" until {}", Utc(deadline_ms))));
+    text
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use sluice_json::event::EventJson;
 use sluice_json::saved_messages::{MessageError, MessagePart, read_messages};
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
 use sluice_protocol::text::{DropRound, TextFields};
+use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserId, UserKey};
 
 const NAMES: [&str; 7] =
@@ -220,4 +221,28 @@ fn an_event_comes_back_if_all_its_values_are_texts() {
         }
     }
     assert_eq!(events_of(&json!(objects).to_string()), events);
+}
+
+#[test]
+fn each_step_of_a_waiting_cart_comes_back() {
+    for (&step, cart) in ListStep::ALL.iter().zip(NAMES.iter().cycle()) {
+        let event = Event::from(EventView {
+            sequence: 3,
+            index: 2,
+            time_ms: 1,
+            kind: EventKind::Joined,
+            product: ProductId(7),
+            user: UserId(42),
+            quantity: 2,
+            id: ReservationId(0),
+            detail: step.detail(900),
+        });
+        let id = format!("{cart}#1");
+        let texts = Texts::from(TextFields { id: id.as_bytes(), ..TextFields::NONE });
+        let object = json!(EventJson::new(&event, &texts));
+        assert_eq!([&object["cart"], &object["step"]], [*cart, step.name()]);
+        assert_eq!(object["deadline_ms"].as_u64(), (step == ListStep::Offered).then_some(900));
+        assert_eq!(object.get("id"), None);
+        assert_eq!(events_of(&object.to_string()), [(event, texts)]);
+    }
 }

@@ -25,6 +25,10 @@ pub struct CatchUpReport {
     pub stock_changes: u64,
     /// The refunds that it has taken over.
     pub refunds: u64,
+    /// The waiting carts of the backup that it has removed, because they have left or changed.
+    pub ended_waits: u64,
+    /// Whether a drop that has not ended lets carts wait. Its later entries are lost.
+    pub has_lists: bool,
     /// The held and sold baskets of which the record has only a part.
     pub split: Vec<ReservationKey>,
     /// The orders that the ledger has refused. If there are any, it has not caught up.
@@ -129,9 +133,11 @@ impl CatchUpReport {
             Some(Definition::TicketMove(_) | Definition::TicketUse(_) | Definition::Turn(..))
         );
         let is_refund = matches!(definition, Some(Definition::Refund(..)));
+        let ends_wait = matches!(definition, Some(Definition::WaitEnded(_)));
         match (status == Status::Done, moves_units) {
             (true, true) => self.stock_changes += u64::from(answer.has_changed()),
             (true, false) if is_about_ticket => {}
+            (true, false) if ends_wait => self.ended_waits += u64::from(answer.has_changed()),
             (true, false) if is_refund => self.refunds += u64::from(answer.has_changed()),
             (true, false) => self.catalogue_changes += u64::from(answer.has_changed()),
             (false, true) => self.left_out.push((run.texts.id_key(item.id()), status)),

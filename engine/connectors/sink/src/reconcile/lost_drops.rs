@@ -96,7 +96,8 @@ pub(super) async fn check_drops(
         if status.called_off_ms.is_some() || terms.calendar.round_at(at.time_ms).is_none() {
             continue;
         }
-        if status.lacks_secret && terms.room.is_some() {
+        report.has_lists |= terms.list().is_some();
+        if status.lacks_secret && (terms.room.is_some() || terms.list().is_some()) {
             report.secrets.push(LostSecret::Draws(name));
         }
         for (id, fingerprint) in last_keys(notices, name) {
