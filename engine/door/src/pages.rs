@@ -29,8 +29,15 @@ const MODULES: [&str; 7] = [
 
 /// A translation for an earlier release lacks these. The page then does without them, so that it
 /// does not mix two languages.
-const OPTIONAL_TEXTS: [&str; 6] =
-    ["may_lock", "planned.title", "next_slot", "turn_length", "presale", "presale_now"];
+const OPTIONAL_TEXTS: [&str; 7] = [
+    "may_lock",
+    "planned.title",
+    "next_slot",
+    "turn_length",
+    "presale",
+    "presale_now",
+    "waiting_list",
+];
 
 /// Turbo would put the room into the shop's document, where its script runs only the first time.
 const TURBO_RELOAD: &str = r#"<meta name="turbo-visit-control" content="reload">"#;

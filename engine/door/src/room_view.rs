@@ -189,6 +189,18 @@ impl RoomLines {
         Some(self.status.as_ref()?.terms.as_ref()?.added.title.as_str()).filter(|it| !it.is_empty())
     }
 
+    /// The address of the shop's form for the waiting list, while an offer could still be paid.
+    fn waiting_list_form(&self) -> Option<&str> {
+        let terms = self.status.as_ref()?.terms.as_ref()?;
+        let now_ms = self.front().line.at.time_ms;
+        let answer_ends_ms = now_ms + u64::from(terms.list()?.answer_ms);
+        let is_in_time = answer_ends_ms <= terms.calendar.round_at(now_ms)?.closes_ms;
+        let form = terms.added.list_form.as_str();
+        // The ledger takes any text, and a browser would run a `javascript:` address.
+        let is_page = ["/", "http://", "https://"].iter().any(|start| form.starts_with(start));
+        (is_in_time && is_page).then_some(form)
+    }
+
     /// From when visitors can join a draw. `None` if they always can, and `u64::MAX` while the
     /// draw has no date.
     pub(crate) fn list_opens_ms(&self, room: &RoomLine) -> Option<u64> {
@@ -293,6 +305,7 @@ impl RoomLines {
             ("turn_ms", Some(self.added().turn_ms).filter(|it| *it > 0).map(Value::from)),
             ("presale_ms", self.presale_ms().map(Value::from)),
             ("next_slot_ms", next_slot_ms.map(Value::from)),
+            ("waiting_list_form", self.waiting_list_form().map(Value::from)),
         ];
         for (name, value) in optional {
             if let Some(value) = value {

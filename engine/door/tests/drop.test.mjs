@@ -140,3 +140,17 @@ it("says so if there is no way past the lots", LIMIT, async (test) => {
   await reads(page, "Try another network");
   await inspect(page, "door-blocked");
 });
+
+it("leads to the shop's form for the waiting list when no unit is free", LIMIT, async (test) => {
+  const room = `turn = "10m"\n[waiting_list]\nanswer_time = "1h"\nform = "/waitlist?a=1&b=2"`;
+  const { sluice, visit } = await startDrop(test, { room, each: "stock = 1" });
+  await sluice("drop start drop --yes");
+  const reference = await hold(sluice, await visit("/checkout"), "cart", "SNK-42 SNK-43");
+  const late = await visit("/checkout");
+  await button(late, "Join the waiting list").waitFor();
+  await sluice(`payment settle ${reference} pay-1`);
+  await sees(late, "Sold out");
+  await inspect(late, "door-waiting-list");
+  await button(late, "Join the waiting list").click();
+  await late.waitForURL((url) => url.pathname + url.search === "/waitlist?a=1&b=2");
+});

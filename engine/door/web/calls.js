@@ -58,7 +58,7 @@ import { part, say, setText } from "./view.js";
 /** @typedef {DrawState & {
  *   now_ms?: number, absence_ms?: number, draws?: Record<number, DrawState>,
  *   paused?: boolean, message?: string, shop_down?: boolean,
- *   title?: string, turn_ms?: number, presale_ms?: number, next_slot_ms?: number,
+ *   title?: string, turn_ms?: number, presale_ms?: number, next_slot_ms?: number, waiting_list_form?: string,
  * }} PublicState */
 
 const REQUEST_TIMEOUT_MS = 15_000;
