@@ -10,7 +10,7 @@
 //! They share [`settings`], [`catalogue`], [`database`], [`http_client`] and `signer`. The other
 //! modules exist only for the demonstration:
 //! - [`supervisor`]: starts three nodes and both processes, and restarts them.
-//! - `sale`: creates the products, the sale and its line.
+//! - `sale`: creates the products, and the sale with its line or its raffle.
 //! - `provider`: a pretend payment provider.
 //! - [`crowd`]: buyers and bots, and an audit of their answers.
 //!

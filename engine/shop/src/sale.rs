@@ -1,12 +1,14 @@
-//! Creates the products, the sale and its line. An operator does this with the command `sluice`.
+//! Creates the products, and the sale with its line or its raffle. An operator does this with the
+//! command `sluice`.
 
 use std::time::Duration;
 
 use clap::Args;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, LineChange, ProductTerms, RateLimit, SaleChange};
+use sluice_client::{Client, LineChange, ProductTerms, RateLimit, SaleChange, Utc};
 use sluice_engine::command::parse_stock;
 use sluice_engine::command::time::parse_duration;
+use tokio::process::Command;
 
 use crate::catalogue::ShopCatalogue;
 use crate::settings::{SALE, ShopError, ShopSettings, now_ms};
@@ -36,6 +38,9 @@ pub(crate) struct SaleArgs {
     /// Time in which an admitted buyer must press the button
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_duration)]
     ticket_time: Duration,
+    /// Sell by a raffle and a waiting list, instead of a waiting room
+    #[arg(long, conflicts_with_all = ["wave", "ticket_time"])]
+    pub(crate) raffle: bool,
 }
 
 impl SaleArgs {
@@ -55,6 +60,10 @@ impl SaleArgs {
             require(product.is_done(), &sku, &product)?;
         }
         let catalogue = ShopCatalogue::read(settings, client).await?;
+        if self.raffle {
+            self.apply_raffle(settings, &catalogue).await?;
+            return Ok(catalogue);
+        }
 
         let user_rate = Some(RateLimit { burst: 20, ..RateLimit::per_second(5) });
         let sale = client.put_sale(SALE, SaleChange { user_rate, ..SaleChange::default() }).await?;
@@ -80,6 +89,35 @@ impl SaleArgs {
             client.put_sale(SALE, SaleChange { opens_ms, ..SaleChange::default() }).await?;
         require(schedule.is_done(), "the opening time", &schedule)?;
         Ok(catalogue)
+    }
+
+    /// Writes the file of the drop, and applies it.
+    async fn apply_raffle(
+        &self,
+        settings: &ShopSettings,
+        catalogue: &ShopCatalogue,
+    ) -> Result<(), ShopError> {
+        let opens = Utc(now_ms().saturating_add(self.opens_in.as_millis() as u64));
+        let mut lines = vec![
+            format!("drop = '{SALE}'"),
+            format!("opens = '{opens}'"),
+            "limit = 1".to_owned(),
+            "[waiting_list]".to_owned(),
+            format!("raffle_opens = '{}s'", self.opens_in.as_secs().saturating_add(60)),
+            format!("answer_time = '{}ms'", self.hold.as_millis()),
+        ];
+        lines.extend(catalogue.shoes().map(|shoe| format!("[products.{}]", shoe.sku)));
+        let file = settings.data.join("drop.toml");
+        std::fs::write(&file, lines.join("\n") + "\n")?;
+        let mut apply = Command::new(std::env::current_exe()?);
+        apply.args(["sluice", "apply", "--yes", "--deadline", "60s", "--server", &settings.engine]);
+        let output = apply.arg(file).kill_on_drop(true).output().await?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let text = [output.stdout, output.stderr].concat();
+        let text = String::from_utf8_lossy(&text);
+        Err(format!("Sluice refused the raffle; change the flags: {text}").into())
     }
 }
 

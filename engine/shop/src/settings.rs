@@ -55,6 +55,9 @@ pub struct ShopSettings {
     pub sizes: Vec<String>,
     /// The SKU of the socks, if the shop sells any.
     pub socks: Option<String>,
+    /// Whether carts wait for the shoe, in a raffle and then in a waiting list. There is no line.
+    #[serde(default)]
+    pub raffle: bool,
     /// The ops ports of its nodes.
     pub ops: Vec<SocketAddr>,
     /// The loopback address on which the gateway's door serves plain HTTP.

@@ -100,6 +100,7 @@ async fn supervise(args: &SupervisorArgs, data: &Path) -> Result<(), ShopError> 
         sku: Some(SKU.to_owned()),
         sizes: SIZES.map(str::to_owned).into(),
         socks: Some(SOCKS_SKU.to_owned()),
+        raffle: args.sale.raffle,
         ops,
         local: if https.is_some() { free_address()? } else { listen },
         postgres: args.postgres.clone(),
@@ -176,9 +177,11 @@ impl SupervisorArgs {
         if settings.https.is_some() && self.certificate.is_none() {
             println!("The certificate is new, so your browser will ask you to accept it.");
         }
-        println!("The page links to the console. To send a crowd, run:\n");
-        let program = std::env::args().next().unwrap_or_else(|| "sluice-shop".to_owned());
-        println!("    {program} crowd --data {}\n", data.display());
+        if !settings.raffle {
+            println!("The page links to the console. To send a crowd, run:\n");
+            let program = std::env::args().next().unwrap_or_else(|| "sluice-shop".to_owned());
+            println!("    {program} crowd --data {}\n", data.display());
+        }
         println!("Press Ctrl-C to stop the shop.");
     }
 }

@@ -81,6 +81,8 @@ const endOfLine = () => ({ no_stock: "sold_out", closed: "closed" })[sale.phase]
 /** How long the buyer state stays valid, in milliseconds. */
 function lifetime() {
   if (buyer.until_ms < now()) return 500;
+  // No event of this buyer announces the draw, or a shorter list.
+  if (buyer.state === "waiting") return 2000;
   if (events?.readyState === EventSource.OPEN) return Infinity;
   return buyer.state === "anonymous" || buyer.state === "new" ? Infinity : 2000;
 }
@@ -128,8 +130,10 @@ async function join() {
   const { size } = choice();
   if (buyer.state === "anonymous") {
     await ask("/api/login", { name: $("name").value.trim() });
+    if (buyer.state === "waiting") draft = {};
     if (buyer.state !== "new") return;
   }
+  if (sale.raffle) return send("/api/enter", { size });
   // A buyer who has had a turn needs a new place.
   if (buyer.state !== "new") await request("/_sluice/leave", {});
   await request("/api/size", { size });
@@ -143,6 +147,8 @@ async function leave() {
 
 /** The cart that the gateway knows: the held items, or else the size that the buyer waits for. */
 function stored() {
+  const awaited = sale.sizes.find(({ sku }) => sku === buyer.sku);
+  if (awaited) return { size: awaited.size, socks: 0 };
   if (buyer.state !== "held") return { size: buyer.size, socks: 0 };
   const [shoe, socks] = buyer.items;
   return { size: shoe.size, socks: socks?.quantity ?? 0 };
@@ -172,6 +178,7 @@ const ACTIONS = {
   undo: async () => (draft = {}),
   return: () => ask("/api/return", { order: buyer.order }),
   cancel: () => ask("/api/cancel", { order: buyer.order }),
+  withdraw: () => send("/api/withdraw", {}),
   check: () => ask("/api/me"),
 };
 
@@ -321,6 +328,46 @@ const VIEWS = {
   },
 };
 
+// ---- The views that differ in a raffle ----
+
+const isBeforeDraw = () => sale.opens_ms > now();
+const drawing = () => isBeforeDraw() && { "The draw is in": countdown(sale.opens_ms) };
+const ENTER_AGAIN = { label: "Join the waiting list" };
+
+function invitation() {
+  if (sale.phase === "closed") return welcome();
+  const [label, text] = isBeforeDraw()
+    ? ["Enter the raffle", "Each entry has the same chance. You pay only if you win."]
+    : [ENTER_AGAIN.label, "The raffle is over. Each free pair goes to the next buyer on the list."];
+  return { step: 0, title: label, text, figures: drawing(), action: "join", label, chooses: "size" };
+}
+
+function waiting({ ahead }) {
+  const hasPlace = ahead !== null;
+  return {
+    step: 1, title: hasPlace ? "You are on the waiting list" : "You are in the raffle",
+    text: "You can close this page. If your turn comes, we hold a pair and send you a mail.",
+    figures: hasPlace ? { "Ahead of you": number(ahead) } : drawing(),
+    note: hasPlace && isEdited() ? "With another size, you go to the end of the list." : "",
+    action: isEdited() && "join", label: "Change the size", chooses: "size",
+    other: ["withdraw", "Withdraw"],
+  };
+}
+
+const RAFFLE_VIEWS = {
+  ...VIEWS, anonymous: invitation, new: invitation, waiting,
+  held: (state) => {
+    // The offer is for the size that has waited, whatever the buyer was just choosing.
+    draft = {};
+    return { ...held(state), chooses: null };
+  },
+  expired: (state) => ({ ...VIEWS.expired(state), ...ENTER_AGAIN }),
+  cancelled: (state) => ({ ...VIEWS.cancelled(state), ...ENTER_AGAIN }),
+  returned: ({ total_cents }) => ({
+    title: "We have your return", text: `We refund ${euros(total_cents)}.`,
+  }),
+};
+
 // ---- Rendering ----
 
 let shown = null; // The view on the screen.
@@ -372,7 +419,8 @@ function renderCart({ chooses }) {
 }
 
 function render() {
-  const view = VIEWS[buyer.state](buyer);
+  const view = (sale.raffle ? RAFFLE_VIEWS : VIEWS)[buyer.state](buyer);
+  $("mail").hidden = !sale.raffle || buyer.state === "anonymous";
   setText($("price"), euros(sale.price_cents));
   setText($("stock"), STOCK[sale.stock]);
   $("stock").className = sale.stock;

@@ -75,6 +75,9 @@ pub async fn run(args: CrowdArgs) -> Result<ExitCode, ShopError> {
          It prints its data directory. Then run `sluice-shop crowd --data DIR`",
     )?;
     let settings = ShopSettings::read(data)?;
+    if settings.raffle {
+        return Err("the crowd needs a waiting room; start the shop without --raffle".into());
+    }
     let not_running = |error| format!("the shop does not answer; start it first: {error}");
     let client = settings.connect("shop-crowd").await.map_err(not_running)?;
     let database = Database::open(&settings).await?;

@@ -12,6 +12,11 @@ pub(super) enum BuyerState {
     Anonymous,
     /// The buyer has no turn. The door knows whether the buyer has a place.
     New,
+    /// The buyer's cart waits for this SKU. `ahead` is unknown before the draw.
+    Waiting {
+        sku: String,
+        ahead: Option<u64>,
+    },
     /// It is the buyer's turn.
     Admitted {
         until_ms: u64,
@@ -78,6 +83,7 @@ impl BuyerState {
             | Self::Cancelled { payment, .. } => matches!(payment, Some(PaymentProgress::Pending)),
             Self::Anonymous
             | Self::New
+            | Self::Waiting { .. }
             | Self::Admitted { .. }
             | Self::Returned { .. }
             | Self::Passed

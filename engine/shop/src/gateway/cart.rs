@@ -153,7 +153,7 @@ impl ShopGateway {
     }
 
     /// Returns the refusal, if there is one.
-    async fn hold(&self, cart: Cart) -> Result<Option<ShopRefusal>, ApiError> {
+    pub(super) async fn hold(&self, cart: Cart) -> Result<Option<ShopRefusal>, ApiError> {
         let HoldResult::Refused(refusal) = self.shop.hold(cart).await? else { return Ok(None) };
         match refusal.retry_after_ms {
             Some(ms) => Err(ApiError::AccountLimited(Duration::from_millis(ms.into()))),
@@ -179,7 +179,7 @@ impl ShopGateway {
 }
 
 /// The note carries the buyer's name to the workers, so the gateway writes no row.
-fn empty_cart(name: &str, buyer: &ShopBuyer) -> Cart {
+pub(super) fn empty_cart(name: &str, buyer: &ShopBuyer) -> Cart {
     Cart::new(name, &buyer.user).with_note(buyer.name.as_str())
 }
 

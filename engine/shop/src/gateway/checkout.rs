@@ -102,6 +102,9 @@ impl ShopGateway {
     /// bans count the account.
     #[deny(clippy::wildcard_enum_match_arm, reason = "a new outcome needs a decision")]
     pub(super) async fn state_of(&self, buyer: &ShopBuyer) -> Result<BuyerState, ApiError> {
+        if self.settings.raffle {
+            return self.state_in_raffle(buyer).await;
+        }
         let user = buyer.user.id();
         let Some(turn) = buyer.turn else {
             return Ok(self.order_in_database(user).await?.unwrap_or(BuyerState::New));

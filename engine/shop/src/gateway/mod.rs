@@ -10,6 +10,7 @@
 //! - `session`: the simulated login, and the door's headers
 //! - `checkout`: logs in, and binds the door's ticket to the account
 //! - `cart`: holds the cart, changes it, and gives it back
+//! - `raffle`: lets a cart wait instead, if the shop has no waiting room
 //! - `order_lookup`: finds the order of a buyer
 //! - `payment`: keeps the hold, and settles the payment when the provider calls back
 //! - `returns`: takes a paid order back
@@ -28,6 +29,7 @@ mod order_lookup;
 mod pages;
 mod payment;
 mod push;
+mod raffle;
 mod returns;
 mod session;
 
@@ -39,7 +41,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::middleware::{from_fn, map_response};
 use axum::routing::{get, post};
-use sluice_client::{Client, LineCache, ProductId, Shop};
+use sluice_client::{Client, DropCache, LineCache, ProductId, Shop};
 use tokio::net::TcpListener;
 
 use crate::catalogue::ShopCatalogue;
@@ -50,7 +52,7 @@ use crate::signer::Signer;
 use availability::Availability;
 use push::OrderListeners;
 
-/// How long the gateway reuses the state of the line.
+/// How long the gateway reuses the state of the line, or of the drop.
 const LINE_AGE_MAX: Duration = Duration::from_millis(200);
 
 /// What all requests share.
@@ -61,6 +63,7 @@ struct ShopGateway {
     /// For the line, and for orders that have ended.
     engine: Client,
     lines: LineCache,
+    drops: DropCache,
     database: Database,
     provider: PaymentProvider,
     sessions: Signer,
@@ -82,6 +85,7 @@ pub async fn run(settings: ShopSettings) -> Result<(), ShopError> {
     let engine = settings.connect("shop-gateway").await?;
     let gateway = Arc::new(ShopGateway {
         lines: LineCache::new(engine.clone(), LINE_AGE_MAX),
+        drops: DropCache::new(engine.clone(), LINE_AGE_MAX),
         catalogue: ShopCatalogue::read(&settings, &engine).await?,
         shop: Shop::new(engine.clone()),
         engine,
@@ -114,6 +118,9 @@ fn routes(gateway: &Arc<ShopGateway>) -> Router {
         .route("/api/order", post(cart::order))
         .route("/api/change", post(cart::change))
         .route("/api/cancel", post(cart::cancel))
+        .route("/api/enter", post(raffle::enter))
+        .route("/api/withdraw", post(raffle::withdraw))
+        .route("/api/mail", get(raffle::mail))
         .route("/api/pay", post(payment::start))
         .route("/api/return", post(returns::take_back))
         .route("/provider/charge", post(payment::charge))

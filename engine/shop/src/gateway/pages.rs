@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Json, Redirect, Response};
 use bytes::Bytes;
 use serde_json::{Value, json};
-use sluice_client::{LinePhase, Opening};
+use sluice_client::{DropPhase, LinePhase, Opening};
 use tokio::net::TcpStream;
 
 use super::availability::Availability;
@@ -18,7 +18,7 @@ use super::error::ApiError;
 use super::listener::RequestSource;
 use super::{GatewayState, ShopGateway};
 use crate::catalogue::Article;
-use crate::settings::{PRICE_CENTS, PRODUCT_NAME, SOCKS_MAX, now_ms};
+use crate::settings::{PRICE_CENTS, PRODUCT_NAME, SALE, SOCKS_MAX, now_ms};
 
 const HTML: &str = "text/html; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
@@ -65,45 +65,30 @@ pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
 
 /// The state of the sale. It costs Sluice at most nine requests a second, for any number of buyers.
 pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiError> {
-    let line = gateway.line().await?;
-    let phase = gateway.phase_of(&line);
-    let line = &line.state;
-    let phase_name = match phase {
-        LinePhase::Gathering => "gathering",
-        LinePhase::AwaitingDraw => "awaiting_draw",
-        LinePhase::Admitting => "admitting",
-        LinePhase::Paused => "paused",
-        LinePhase::AllTaken => "all_taken",
-        LinePhase::NoStock => "no_stock",
-        LinePhase::Closed => "closed",
+    let mut body = match gateway.settings.raffle {
+        true => describe_raffle(&gateway).await?,
+        false => describe_line(&gateway).await?,
     };
     let shoes = gateway.catalogue.shoes();
     let socks = gateway.catalogue.socks();
     let is_true = |words: &&str| shoes.clone().any(|shoe| gateway.stock_of(shoe) == *words);
     let best_first = ["plenty", "few", "held", "unknown", "not_open", "closed"];
-    let stock = match phase {
+    let stock = match body["phase"].as_str() {
         // The stock line lags while the workers are down.
-        LinePhase::NoStock => "gone",
-        LinePhase::Closed => "closed",
+        Some("no_stock") => "gone",
+        Some("closed") => "closed",
         _ => best_first.into_iter().find(is_true).unwrap_or("gone"),
     };
     let offer = |it: &Article| {
         let stock = gateway.stock_of(it);
         json!({ "sku": it.sku, "size": it.size, "price_cents": it.cents(), "stock": stock })
     };
-    let body = json!({
-        "name": PRODUCT_NAME,
-        "price_cents": PRICE_CENTS,
-        "opens_ms": Opening::from_field(line.start_ms).time_ms(),
-        "stock": stock,
-        "sizes": shoes.map(offer).collect::<Vec<_>>(),
-        "socks": socks.map(offer),
-        "socks_max": SOCKS_MAX,
-        "phase": phase_name,
-        "called_below": line.tier(0).map_or(0, |tier| tier.called_below),
-        "crowd": line.crowd + line.late_joins,
-        "wave_ms": line.settings.wave_ms,
-    });
+    body["name"] = PRODUCT_NAME.into();
+    body["price_cents"] = PRICE_CENTS.into();
+    body["stock"] = stock.into();
+    body["sizes"] = shoes.map(offer).collect();
+    body["socks"] = socks.map(offer).into();
+    body["socks_max"] = SOCKS_MAX.into();
     Ok(([(header::CACHE_CONTROL, "public, max-age=1")], Json(body)).into_response())
 }
 
@@ -154,6 +139,41 @@ pub(super) async fn follow_stock_line(gateway: Arc<ShopGateway>) {
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
+}
+
+async fn describe_line(gateway: &ShopGateway) -> Result<Value, ApiError> {
+    let line = gateway.line().await?;
+    let phase = gateway.phase_of(&line);
+    let line = &line.state;
+    let phase_name = match phase {
+        LinePhase::Gathering => "gathering",
+        LinePhase::AwaitingDraw => "awaiting_draw",
+        LinePhase::Admitting => "admitting",
+        LinePhase::Paused => "paused",
+        LinePhase::AllTaken => "all_taken",
+        LinePhase::NoStock => "no_stock",
+        LinePhase::Closed => "closed",
+    };
+    Ok(json!({
+        "opens_ms": Opening::from_field(line.start_ms).time_ms(),
+        "phase": phase_name,
+        "called_below": line.tier(0).map_or(0, |tier| tier.called_below),
+        "crowd": line.crowd + line.late_joins,
+        "wave_ms": line.settings.wave_ms,
+    }))
+}
+
+async fn describe_raffle(gateway: &ShopGateway) -> Result<Value, ApiError> {
+    let missing = || ApiError::Unavailable(format!("the drop {SALE} does not exist").into());
+    let drop = gateway.drops.get(SALE).await?.ok_or_else(missing)?;
+    let phase = match drop.phase {
+        DropPhase::Unscheduled | DropPhase::Scheduled | DropPhase::Presale => "gathering",
+        DropPhase::Open => "admitting",
+        DropPhase::Paused => "paused",
+        _ => "closed",
+    };
+    let opens_ms = drop.current.or(drop.next).map(|slot| slot.opens_ms);
+    Ok(json!({ "raffle": true, "phase": phase, "opens_ms": opens_ms }))
 }
 
 impl ShopGateway {

@@ -28,7 +28,7 @@ const SESSION_TIMEOUT_MS: u32 = 3_000;
 const BATCH_MAX: usize = 128;
 
 /// The pause after a failure.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Creates the groups that do not exist yet. They start with the first event.
 ///

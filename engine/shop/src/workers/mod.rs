@@ -6,11 +6,13 @@
 //! - `messages`: writes messages and bonus points to the outbox, sends them, and refunds returns
 //! - `stock_line`: keeps the stock in words for the page
 //! - `groups`: the consumer groups of these three workers, and the loop that they share
+//! - `offers`: writes the mail for the winners and the losers of a raffle
 //! - `comparison`, `reconciliation`: compare the order rows with the books of the engine
 
 mod comparison;
 mod groups;
 mod messages;
+mod offers;
 mod orders;
 mod reconciliation;
 mod stock_line;
@@ -40,6 +42,7 @@ pub async fn run(settings: ShopSettings) -> Result<(), ShopError> {
         ShopGroup::Orders.consume(&shop),
         ShopGroup::Messages.consume(&shop),
         ShopGroup::StockLine.consume(&shop),
+        offers::announce_forever(&shop),
         messages::send_forever(&shop.database),
         reconciliation::reconcile_forever(&shop.settings, &shop.client, &shop.database),
     );

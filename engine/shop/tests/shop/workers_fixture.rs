@@ -50,6 +50,7 @@ impl WorkersFixture {
             sku: Some(SKU.to_owned()),
             sizes: Vec::new(),
             socks: None,
+            raffle: false,
             ops: vec![server.ops_address()],
             local: SocketAddr::from(([127, 0, 0, 1], 0)),
             postgres: postgres.as_ref().map(PostgresServer::url),
