@@ -13,7 +13,8 @@
 //!   [`chart`]: draws the results
 //! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`],
 //!   [`connectors`], [`compare`], [`packages`], [`line`](mod@line), [`door`], [`names`], [`sweep`],
-//!   [`console`], [`checkouts`]: the commands of the binary; [`args`]: their shared arguments
+//!   [`console`], [`checkouts`], [`raffle`]: the commands of the binary; [`args`]: their shared
+//!   arguments
 //!
 //! Benchmarks of single stages (codec, ticket, gate, ledger, log) are in `benches/`. Deliberately
 //! not here: the correctness of the answers, which other tests check. The rates of a system that
@@ -44,6 +45,7 @@ pub mod names;
 pub mod packages;
 pub mod process;
 pub mod protocol;
+pub mod raffle;
 pub mod restart;
 mod runtime;
 pub mod server;

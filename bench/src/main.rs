@@ -18,6 +18,7 @@ use sluice_bench::line::LineBenchCommand;
 use sluice_bench::load::LoadArgs;
 use sluice_bench::names::NamesArgs;
 use sluice_bench::packages::PackagesArgs;
+use sluice_bench::raffle::RaffleArgs;
 use sluice_bench::restart::RestartArgs;
 use sluice_bench::soak::SoakArgs;
 use sluice_bench::stream::StreamArgs;
@@ -82,6 +83,8 @@ enum BenchCommand {
     Checkouts(CheckoutsArgs),
     /// Measure the processor time and the memory that a request costs one node, and Valkey
     RequestCosts(RequestCostsArgs),
+    /// Compare waiting carts with holds on three nodes, and measure their draw
+    Raffle(RaffleArgs),
     /// Measure the fairness and the costs of a waiting room
     #[command(subcommand)]
     Line(LineBenchCommand),
@@ -119,6 +122,7 @@ fn main() -> ExitCode {
         BenchCommand::Packages(args) => args.run(),
         BenchCommand::Checkouts(args) => args.run(),
         BenchCommand::RequestCosts(args) => args.run(),
+        BenchCommand::Raffle(args) => args.run(),
         BenchCommand::Line(command) => command.run(),
         BenchCommand::Door { command: Some(command), .. } => command.run(),
         BenchCommand::Door { command: None, crowd } => crowd.run(),

@@ -9,7 +9,7 @@
 
 mod behaviour;
 mod checks;
-mod http;
+pub(crate) mod http;
 mod simulate;
 
 use std::time::Duration;

@@ -63,6 +63,8 @@ pub struct SluiceAdapter {
     confirm_or_cancel_frames: u64,
     /// If this is set to n, the adapter sends the first n requests again and again.
     repeated: Option<u64>,
+    /// Workload `drop-carts` only: whether the carts enter a list.
+    waits: bool,
     counts: ResponseCounts,
 }
 
@@ -75,8 +77,14 @@ impl SluiceAdapter {
             reserved: VecDeque::new(),
             confirm_or_cancel_frames: 0,
             repeated: None,
+            waits: false,
             counts: ResponseCounts::default(),
         }
+    }
+
+    /// Creates an adapter whose carts wait. They are otherwise those of the workload `drop-carts`.
+    pub(crate) fn of_waiting_carts() -> Self {
+        Self { waits: true, ..Self::new(Workload::new(workload::WorkloadKind::DropCarts)) }
     }
 
     /// The workload.
@@ -137,17 +145,22 @@ impl SluiceAdapter {
         self.workload.kind() == workload::WorkloadKind::Keys
     }
 
-    async fn open_drop(&self, client: &Client) -> Result<(), BenchError> {
+    /// The name and the terms of a drop that sells this quota of the workload's SKU.
+    pub(crate) fn planned_drop(&self, quota: u64) -> (SaleName, DropChange) {
         let sku = self.workload.sku();
         let name = SaleName::new(&sku.to_lowercase()).expect("the SKU is a valid name");
         let own = self.workload.terms();
         let offer = OfferTerms {
             limit: own.per_user_limit,
             hold_ms: own.hold_ms,
-            ..OfferTerms::new(PLENTY)
+            ..OfferTerms::new(quota)
         };
         let terms = DropTerms { limit: 2, ..DropTerms::new(DropCalendar::once(0, NEVER)) };
-        let change = DropChange { offers: vec![(sku.into(), Some(offer))], ..terms.into() };
+        (name, DropChange { offers: vec![(sku.into(), Some(offer))], ..terms.into() })
+    }
+
+    async fn open_drop(&self, client: &Client) -> Result<(), BenchError> {
+        let (name, change) = self.planned_drop(PLENTY);
         let revision = DropCalls { client, name }.change(0, &change).await?;
         revision.map(drop).map_err(|_| BenchError::CheckFailed("the drop was refused"))
     }
@@ -200,7 +213,8 @@ impl SluiceAdapter {
         for planned in (tag..self.next).map(|number| self.workload.reservation(number)) {
             let item = ReserveItem::new(planned.id, ProductId(0), planned.user, 1);
             if self.has_carts() {
-                out.extend_from_slice(CartItem::new(item, 1, CartStamp::None, 0).as_bytes());
+                let cart = CartItem::new(item, 1, CartStamp::None, 0).with_wait(self.waits);
+                out.extend_from_slice(cart.as_bytes());
             } else {
                 out.extend_from_slice(item.as_bytes());
             }
@@ -309,6 +323,8 @@ impl SluiceAdapter {
                 Some(Status::Insufficient | Status::SoldOut | Status::LimitReached) => {
                     self.counts.refused += 1;
                 }
+                Some(Status::Done) if answer.is_waiting_cart() => self.counts.accepted += 1,
+                Some(Status::Closed) if self.waits => self.counts.refused += 1,
                 Some(Status::Busy) => self.counts.busy += 1,
                 _ => self.counts.other += 1,
             }

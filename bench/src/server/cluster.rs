@@ -194,6 +194,11 @@ impl SluiceCluster {
         self.cluster.node(id).process().map(|process| process.port_address("http"))
     }
 
+    /// The address of a node's ops port, or `None` if the node is not running.
+    pub(crate) fn ops_address(&self, id: u64) -> Option<SocketAddr> {
+        self.cluster.node(id).process()?.ops_address().parse().ok()
+    }
+
     /// The data folder of a node.
     pub fn data_folder(&self, id: u64) -> &Path {
         &self.cluster.node(id).launch().data

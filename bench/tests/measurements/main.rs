@@ -17,6 +17,7 @@ mod goals;
 mod line;
 mod names;
 mod packages;
+mod raffle;
 mod redis_port;
 mod soak;
 mod stream;

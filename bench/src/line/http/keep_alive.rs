@@ -18,18 +18,18 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// One connection. It opens with the first request, and again after an error.
 #[derive(Debug)]
-pub(super) struct KeepAliveConnection {
+pub(crate) struct KeepAliveConnection {
     address: SocketAddr,
     agent: Agent,
 }
 
 impl KeepAliveConnection {
-    pub(super) fn new(address: SocketAddr) -> Self {
+    pub(crate) fn new(address: SocketAddr) -> Self {
         Self { address, agent: agent(None, READ_TIMEOUT, READ_TIMEOUT) }
     }
 
     /// Returns the body of the response to a `GET`.
-    pub(super) fn get(&self, path: &str) -> Result<String, BenchError> {
+    pub(crate) fn get(&self, path: &str) -> Result<String, BenchError> {
         repeat(|| self.agent.get(format!("http://{}{path}", self.address)).call())
     }
 

@@ -10,7 +10,7 @@
 //! Deliberately not here: a beacon, tiers and a CDN.
 
 mod browsers;
-mod keep_alive;
+pub(crate) mod keep_alive;
 mod shop;
 
 use std::time::{Duration, Instant};
