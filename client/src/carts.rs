@@ -10,9 +10,7 @@ use crate::call::CallReply;
 use crate::client::Client;
 use crate::client::retry_loop::outcome_about;
 use crate::error::Error;
-use crate::outcome::{
-    CartOutcome, CartResult, ConfirmOutcome, FailedItem, Itemised, Outcome, OutcomeDetails,
-};
+use crate::outcome::{CartOutcome, CartResult, ConfirmOutcome, FailedItem, Itemised, Outcome};
 use crate::request::{Cart, CartCall};
 
 impl Client {
@@ -157,7 +155,7 @@ pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> 
 /// The ledger refuses an entry as a whole, but only its item leads to the waiting room, or to the
 /// message of a pause.
 fn needs_item(refusal: &Answer) -> bool {
-    refusal.status() == Some(Status::BadTicket) || OutcomeDetails::from_answer(refusal).is_paused
+    refusal.status() == Some(Status::BadTicket) || refusal.is_paused()
 }
 
 fn now_us() -> u64 {

@@ -8,11 +8,13 @@ use sluice_client::shop::{
     ShopEvent, ShopRefusal, ShownCart, TakeBack, TakeBackResult,
 };
 use sluice_client::{
-    Binding, Cart, ConsumeError, Error, Reference, RefundCause, SaleChange, SaleName, Shop,
-    UnknownCause,
+    Binding, Cart, ConsumeError, Error, ListStep, Reference, RefundCause, SaleChange, SaleName,
+    Shop, UnknownCause, UserKey,
 };
 use sluice_protocol::Answer;
-use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, RoomTerms};
+use sluice_protocol::drops::{
+    DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms, RoomTerms,
+};
 
 use crate::checkout::{ProxyStep, start, through_proxy};
 
@@ -236,4 +238,58 @@ async fn a_consumer_gets_no_part_of_a_bundle_and_a_failed_event_again() {
         seen
     });
     assert_eq!(consumer.await.unwrap(), ["sold ada#1 SHOE p", "returned ada#1 SHOE p", "q", "q"]);
+}
+
+#[tokio::test]
+async fn a_consumer_learns_how_each_wait_has_ended() {
+    let (_server, client, _) = start(&["SHOE"], 2).await;
+    let shop = Shop::new(client.clone());
+    let entry = |user| cart(user, 2).wait(true).with_note(user);
+    assert_eq!(refusal(&shop, entry("ada")).await.reason, Reason::NoList);
+    let drop = DropCalls { client: &client, name: SaleName::new("d").unwrap() };
+    let mut change = DropChange::from(DropTerms::new(DropCalendar::once(1, NEVER)));
+    change.offers.push(("SHOE".into(), Some(OfferTerms::new(2))));
+    change.terms.added.list = ListTerms { size: 2, answer_ms: 600_000, ..ListTerms::default() };
+    drop.change(0, &change).await.unwrap().unwrap();
+    hold(&shop, cart("first", 2)).await;
+    expect!(shop.hold(entry("ada")), Ok(HoldResult::Waiting { ahead: Some(0), .. }));
+    assert_eq!(
+        refusal(&shop, Cart::new("x", "ada").item("SHOE", 1).wait(true)).await.reason,
+        Reason::AlreadyWaiting
+    );
+    expect!(shop.hold(entry("bo")), Ok(HoldResult::Waiting { ahead: Some(1), .. }));
+    assert_eq!(refusal(&shop, entry("cy")).await.reason, Reason::ListFull);
+    expect!(shop.show("bo"), Ok(ShownCart::Waiting { ahead: Some(1), .. }));
+    expect!(client.cart_order("bo"), Ok(None));
+
+    let demand = drop.lists().await.unwrap().remove(0).products.remove(0);
+    assert_eq!((demand.carts, demand.units), (2, 4));
+    let carts = drop.first_carts(demand.id).await.unwrap();
+    assert_eq!(drop.carts_of_user(UserKey::from("bo").id()).await.unwrap(), [carts[1].clone()]);
+
+    for user in ["first", "bo"] {
+        expect!(shop.release(entry(user)), Ok(ReleaseResult::Released { .. }));
+    }
+    let mut seen = Vec::new();
+    let result: Result<(), ConsumeError> = shop
+        .consume("mails", |event| {
+            seen.push(event);
+            std::future::ready(if seen.len() < 2 { Ok(()) } else { Err(Error::NotSent.into()) })
+        })
+        .await;
+    assert_eq!(result, Err(Error::NotSent.into()));
+    let [
+        ShopEvent::CartOffered { cart: won, reference, deadline_ms, .. },
+        ShopEvent::CartLost { cart: lost, reason: ListStep::Withdrawn, .. },
+    ] = &seen[..]
+    else {
+        panic!("{seen:?}")
+    };
+    for (cart, user) in [(won, "ada"), (lost, "bo")] {
+        assert_eq!((&*cart.name, &cart.user, &cart.note), (user, &user.into(), &Some(user.into())));
+        assert_eq!((&cart.product, cart.quantity), (&"SHOE".into(), 2));
+        assert_eq!(cart.round.unwrap().drop, drop.name);
+    }
+    expect!(shop.show("ada"), Ok(ShownCart::Held { deadline_ms: it, .. }) if it == deadline_ms);
+    expect!(shop.settle(*reference, "p"), Ok(Settlement::Sold { .. }));
 }

@@ -10,7 +10,7 @@ use super::reply::as_text;
 use super::{Port, Reply};
 
 /// The statuses of a success, unless the reply has the field `ok`.
-const SUCCESSES: [&str; 12] = [
+const SUCCESSES: [&str; 13] = [
     "done",
     "reserved",
     "confirmed",
@@ -23,6 +23,7 @@ const SUCCESSES: [&str; 12] = [
     "sold",
     "paid",
     "not_held",
+    "waiting",
 ];
 
 pub struct RedisPort {

@@ -10,7 +10,8 @@ use sluice_testkit::resp_client::{RespClient, resp_command};
 use super::batch::{TRACE, answers_to, statuses};
 use super::start;
 use crate::scenarios::deals::{apply, last_hour_ms};
-use crate::scenarios::shop::{PortKind, Shop};
+use crate::scenarios::shop::{HOUR_MS, PortKind, Shop, now_ms};
+use crate::scenarios::waiting_carts::create_raffle;
 
 const PRODUCTS: [&str; 6] = ["deal", "7", "ä\"", "gone", "away", "8"];
 
@@ -112,6 +113,23 @@ fn short_calls_and_shared_texts_say_what_long_calls_say() {
     }
     let seen = Vec::from_iter(seen).join(" ");
     assert_eq!(seen, "closed held index insufficient invalid limit_reached refund sold");
+}
+
+#[test]
+fn a_short_call_enters_a_raffle_as_a_long_one_does() {
+    let mut shop = Shop::open(PortKind::Http, &[]);
+    create_raffle(&mut shop, now_ms() + HOUR_MS, None);
+    let entry = |cart: &str, user: &str| {
+        let long = json!({
+            "call": "holdCart", "cart": cart, "user": user, "one_purchase": true, "wait": true,
+            "items": [{ "product": "SHOE", "quantity": 1 }],
+        });
+        (json!(["hold", cart, user, ["SHOE", 1], { "wait": true }]), long)
+    };
+    let entered = compare(&shop.server, vec![entry("a", "ada"), entry("b", "bob")]);
+    assert_eq!([&entered[1]["status"], &entered[2]["status"]], ["waiting"; 2]);
+    let refused = compare(&shop.server, vec![entry("c", "ada"), entry("d", "di")]);
+    assert_eq!([&refused[1]["code"], &refused[2]["code"]], ["already_waiting", "list_full"]);
 }
 
 #[test]

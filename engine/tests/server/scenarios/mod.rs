@@ -11,6 +11,7 @@
 //! - `drops`: pauses, and what the refusals and the orders of a drop say
 //! - `deals`: a drop of products that also sell all year
 //! - `turns`: the tickets of a purchase, and the turn that they begin
+//! - `waiting_carts`: raffles and waiting lists
 //! - `shop`: the server and the port of a scenario
 //!
 //! Deliberately not here: what belongs to the syntax of one port.
@@ -61,3 +62,4 @@ mod returns;
 pub mod shop;
 mod stock_targets;
 mod turns;
+pub mod waiting_carts;
