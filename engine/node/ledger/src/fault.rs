@@ -150,6 +150,12 @@ mutants! {
     SecondPaymentKept = "second_payment_kept", Occurred, Proves("checkers::payments");
     /// A refund leaves neither a record nor an event, so its payment can still buy.
     RefundForgotten = "refund_forgotten", Proves("checkers::payments");
+    /// A cart that does not fit holds up the smaller ones.
+    LargeCartBlocksList = "large_cart_blocks_list", Proves("comparison::drops");
+    /// The offer of a cart is announced twice, so its shop charges the stored card twice.
+    CartOfferedTwice = "cart_offered_twice", Proves("comparison::drops");
+    /// A newcomer takes the units that an entry has freed, before the list is served.
+    NewcomerPassesList = "newcomer_passes_list", Proves("comparison::drops");
     /// The event of an ended hold lacks its texts.
     EventLosesTexts = "event_loses_texts", Proves("texts");
     /// The next page of a lookup starts one row too late.

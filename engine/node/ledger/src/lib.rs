@@ -209,7 +209,8 @@ borrower! {
 }
 borrower! {
     /// Executes the commands of consumer groups. A dead letter can cancel its hold.
-    Consumers<'e> changes [log, stock, orders, deadlines, sales, drops, limits, groups] reads [];
+    Consumers<'e> changes [log, stock, orders, deadlines, sales, drops, limits, groups]
+        reads [lists];
     fn consumers of EntryApplier
 }
 borrower! {

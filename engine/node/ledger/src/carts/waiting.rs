@@ -79,8 +79,8 @@ impl Market<'_> {
         Ok(WaitPlan::Enter(new))
     }
 
-    /// Whether the cart with this slot in the lists can still get an offer. A late payment or a
-    /// catch-up can have given it an order since it has entered.
+    /// Whether the cart with this slot in the lists can still get an offer. A request with an id
+    /// or a catch-up can have given it an order since it has entered.
     pub(crate) fn still_waits(&self, slot: u32, cart: &FoundCart<'_>) -> bool {
         let own = self.lists.get(slot);
         let has_order = cart.last.as_ref().is_some_and(|order| {
@@ -171,6 +171,13 @@ impl Checkout<'_, '_> {
         }
     }
 
+    /// Call it when a late payment gives the cart with this key an order.
+    pub(crate) fn withdraw_if_waiting(&mut self, key: u128) {
+        if let Some(slot) = self.lists.find(key) {
+            self.end_wait(slot, ListStep::Withdrawn);
+        }
+    }
+
     /// Makes the offer for the cart in this slot, or else removes the cart. The demand has its
     /// units, which are free. After an error, it is still the turn of this cart.
     pub(crate) fn give_turn(
@@ -248,6 +255,7 @@ impl Checkout<'_, '_> {
         };
         self.orders.update_cart(cart, own.stamp_row(row));
         self.orders.follow_in_cart(cart.last.as_ref().map(|order| order.head), head);
+        self.orders.change_mark(head, |state| state.is_offer = true);
         self.end_with_offer(slot, head);
         Ok(())
     }

@@ -116,6 +116,8 @@ rules! {
     sheds_capacities: 5,
     /// A takeover removes the waiting carts that have left their list or have changed.
     repeats_waits: 5,
+    /// A nak does not store the texts of a `Joined` whose user was forgotten since.
+    notes_forgettings: 5,
 }
 
 impl Rules {

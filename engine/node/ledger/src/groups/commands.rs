@@ -252,7 +252,10 @@ impl Consumers<'_, '_> {
         };
         let texts = if self.entry.texts.is_empty() { remembered() } else { self.entry.texts };
         let is_forgotten = self.log.rules().forgets_in_dead_letters
-            && event.event().is_some_and(|event| self.orders.was_forgotten_since(&event, texts));
+            && event.event().is_some_and(|event| {
+                self.orders.was_forgotten_since(&event, texts)
+                    || self.lists.may_be_forgotten(&event)
+            });
         Arc::new(if is_forgotten { texts.without_person() } else { texts }.into())
     }
 

@@ -93,6 +93,7 @@ impl Ledger {
                 SectionKind::Tallies => ledger.load_tallies(access_archive(archive)?)?,
                 SectionKind::Recall => ledger.offering().load_recall(access_archive(archive)?)?,
                 SectionKind::Lists | SectionKind::WaitingCarts => ledger.load_list(section?)?,
+                SectionKind::Forgettings => ledger.load_list(section?)?,
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
                 SectionKind::Keys => {
                     ledger.offering().load_key_section(access_archive(archive)?)?;
@@ -133,6 +134,9 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         match kind {
             SectionKind::Lists => self.lists.load_lists(self.log.index(), access_archive(archive)?),
+            SectionKind::Forgettings => {
+                self.lists.load_forgettings(self.log.index(), access_archive(archive)?)
+            }
             _ => self.lists.load_carts(self.log.index(), access_archive(archive)?, appendix),
         }
     }

@@ -6,7 +6,7 @@
 //!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms,
 //!                10 names with leading zeros, 11 limits for keys, 12 moved places,
 //!                13 forgotten orders, 14 drops, 15 their tallies, 16 a count of buyers,
-//!                17 times of carts, 18 lists, 19 their carts
+//!                17 times of carts, 18 lists, 19 their carts, 20 forgotten users
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -125,6 +125,7 @@ pub(super) enum SectionKind {
     CartTimes = 17,
     Lists = 18,
     WaitingCarts = 19,
+    Forgettings = 20,
 }
 
 /// The whole state except rows and groups.
@@ -242,6 +243,7 @@ impl Image {
             .chain(drop_sections(format, index, self.drops))
             .chain(tallies)
             .chain(whole_section(SectionKind::Recall, format, index, self.unrecalled.as_slice()))
+            .chain(whole_section(SectionKind::Forgettings, format, index, &self.lists.forgettings))
             .chain(list_sections(format, index, self.lists))
             .chain(self.groups.sections(index).map(move |(section, appendix)| {
                 encode_with(SectionKind::Groups, format, &section, &appendix)

@@ -179,6 +179,7 @@ impl LedgerImageReader {
             | SectionKind::CartTimes
             | SectionKind::Lists
             | SectionKind::WaitingCarts
+            | SectionKind::Forgettings
             | SectionKind::MovedPlaces => Ok(()),
             SectionKind::Forgotten => self.forgotten.load(index, access_archive(archive)?),
             SectionKind::Groups => self.skip_group(access_archive(archive)?),

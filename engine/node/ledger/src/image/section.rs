@@ -71,6 +71,7 @@ pub(crate) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
         17 => SectionKind::CartTimes,
         18 => SectionKind::Lists,
         19 => SectionKind::WaitingCarts,
+        20 => SectionKind::Forgettings,
         _ => return Err(Damaged("the kind of a section is unknown")),
     };
     if prefix[2] == 0 {

@@ -59,6 +59,9 @@ impl Reception<'_, '_> {
             return self.renew_kept_place(sale, claim).and(decision);
         }
         let ClaimCommand { user, tier, position, .. } = *claim;
+        if self.lists.has_waiting_carts() && self.market().is_list_first(sale) {
+            return Err(Refusal::EntryExhausted);
+        }
         let units = self.market().units_for_user(line, claim)?;
         let applicant = LineAdmission { tier, expires_ms: NO_TICKET_YET, position, user, units };
         self.waves().change_line(sale, |line, market| {

@@ -10,12 +10,13 @@
 //! - `obstacles`: why a list makes no offer, and when other buyers must wait for it
 //! - `entry`: whether a cart may enter; `steps`: adds and removes it, with its events
 //! - `serving`: the work after each entry: draws, offers, and the last events
-//! - `reads`: the answers to queries
+//! - `reads`: the answers to queries; `forgettings`: whose events a nak must not store again
 //!
 //! Deliberately not here: the requests and the hold of a cart (`carts`), and limits (`admission`).
 
 mod calendar;
 mod entry;
+mod forgettings;
 mod list;
 mod obstacles;
 mod queues;

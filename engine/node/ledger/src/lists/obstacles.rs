@@ -7,6 +7,7 @@ use super::list::{CartList, ListState};
 use super::queues::QueueKey;
 use crate::Market;
 use crate::demand::{BasketDemand, ProductDemand};
+use crate::fault::mutant;
 use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
 
@@ -14,6 +15,7 @@ impl Market<'_> {
     /// Defers a request for further units of a round whose list has an offer to make.
     #[inline(never)]
     pub(crate) fn spare_waiting_carts(&self, demand: &BasketDemand) -> Result<(), Refusal> {
+        mutant!(NewcomerPassesList => return Ok(()));
         let mut growing = demand.products.iter().filter(|it| it.growth() > 0);
         ensure(!growing.any(|it| self.claiming_list(it.round).is_some()), Refusal::EntryExhausted)
     }

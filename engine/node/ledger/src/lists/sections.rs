@@ -7,6 +7,7 @@ use sluice_protocol::limits::WAITING_UNITS_MAX;
 use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
+use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{UNRANKED, WaitingCart};
 use super::table::{CARTS_PER_CHUNK, WaitLists, holders};
@@ -22,6 +23,7 @@ pub(crate) struct FrozenLists {
     pub(crate) lists: Vec<ListState>,
     pub(crate) carts: Vec<FrozenChunk<WaitingCart>>,
     pub(crate) texts: TextTable<CARTS_PER_CHUNK>,
+    pub(crate) forgettings: Vec<NotedForgetting>,
 }
 
 impl WaitLists {
@@ -32,7 +34,12 @@ impl WaitLists {
 
     pub(crate) fn to_frozen(&self) -> FrozenLists {
         let lists = self.lists.values().map(|list| list.state.clone()).collect();
-        FrozenLists { lists, carts: self.rows.copy(), texts: self.texts.clone() }
+        FrozenLists {
+            lists,
+            carts: self.rows.copy(),
+            texts: self.texts.clone(),
+            forgettings: self.forgettings.clone(),
+        }
     }
 
     pub(crate) fn load_lists(

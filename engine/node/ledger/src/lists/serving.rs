@@ -7,6 +7,7 @@ use sluice_protocol::UserId;
 
 use crate::Checkout;
 use crate::demand::BasketDemand;
+use crate::fault::mutant;
 use crate::settings::{ENDED_CARTS_PER_ENTRY, LIST_TURNS_PER_ENTRY, RANKED_CARTS_PER_ENTRY};
 
 impl Checkout<'_, '_> {
@@ -81,6 +82,9 @@ impl Checkout<'_, '_> {
     fn give_turns(&mut self, id: u64) -> bool {
         let list = &self.lists.lists[&id];
         let round = list.state.round;
+        mutant!(LargeCartBlocksList
+            if self.market().likely_queues(list).count() < list.queues.keys().count()
+            => return true);
         let with_position = |key| Some((list.queues.first_of(key)?.0, key));
         let mut fronts: BTreeSet<_> =
             self.market().likely_queues(list).filter_map(with_position).collect();

@@ -9,6 +9,7 @@ use sluice_protocol::{ReservationId, Texts, UserId};
 use super::queues::WaitingCart;
 use crate::Checkout;
 use crate::effect::LedgerChange;
+use crate::fault::mutant;
 use crate::journal::TextSource;
 
 /// Stands for the secret that keeps users from inflating the estimate of a crowd. No rule of a
@@ -64,7 +65,9 @@ impl Checkout<'_, '_> {
         let texts = self.event_texts(self.lists.get(slot), texts);
         let cart = self.take_cart(slot);
         self.lists.list_mut(cart.list).state.offers += 1;
-        self.emit_step(&cart, ListStep::Offered.detail(self.orders.get(head).time_ms), &texts);
+        let detail = ListStep::Offered.detail(self.orders.get(head).time_ms);
+        self.emit_step(&cart, detail, &texts);
+        mutant!(CartOfferedTwice => self.emit_step(&cart, detail, &texts));
     }
 
     /// Returns the number of the user's carts.

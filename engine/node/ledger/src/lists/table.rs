@@ -7,6 +7,7 @@ use std::hash::BuildHasher;
 use sluice_protocol::Texts;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
+use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{CartQueues, WaitingCart};
 use crate::tables::chunked_table::{ChunkedTable, NO_ROW};
@@ -37,6 +38,8 @@ pub(crate) struct WaitLists {
     hash_key: HashKey,
     /// Whether the last entry has left work. It is not part of an image.
     pub(super) has_work: bool,
+    /// The oldest is first.
+    pub(super) forgettings: Vec<NotedForgetting>,
 }
 
 /// What other threads can ask about the lists.
@@ -61,6 +64,7 @@ impl WaitLists {
             index: ShardedTable::with_capacity(SHARD_BITS, 0, hash_key),
             hash_key,
             has_work: false,
+            forgettings: Vec::new(),
         }
     }
 

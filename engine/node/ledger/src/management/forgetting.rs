@@ -71,6 +71,9 @@ impl EntryApplier<'_, '_> {
         let moved: BTreeSet<_> = moved.map(|row| (row.id, row.user)).collect();
         let is_own =
             |event: &Event| event.user.0 == user || moved.contains(&(event.id.0, event.user.0));
+        if self.log.rules().notes_forgettings {
+            self.lists.note_forgetting(user, self.log.sequence());
+        }
         let mut erased = self.groups.erase_dead_letters(is_own);
         erased += u64::from(self.limits.erase_ban_texts(user));
         for slot in slots.iter().copied() {

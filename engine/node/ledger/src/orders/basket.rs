@@ -5,6 +5,7 @@
 
 use std::mem::take;
 
+use sluice_protocol::InvalidCause;
 use sluice_protocol::basket::split_run;
 use sluice_protocol::text::TextFields;
 
@@ -260,6 +261,10 @@ impl<'a> Checkout<'_, 'a> {
         demand: &BasketDemand,
     ) -> Result<HoldTerms, BasketFailure> {
         let first = &items[0];
+        if old.first().is_some_and(|it| self.orders.is_offer_to_other(it.slot, first.reserve.user))
+        {
+            return Err(Refusal::invalid(InvalidCause::WaitingUser, 0).into());
+        }
         for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
             self.market().check_lag(wanted.product)?;
         }

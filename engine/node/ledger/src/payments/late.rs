@@ -52,6 +52,7 @@ impl Checkout<'_, '_> {
             let further = keys.len().saturating_sub(self.orders.keys_of(ended).len());
             ensure(self.book().has_capacity_for(portions.len() * further), Refusal::Full)?;
             portions.into_iter().for_each(|slot| self.holds().replace_keys(slot, keys));
+            self.withdraw_if_waiting(cart.found.row.key);
             self.orders.mark_as_paid(ended, payment);
             self.holds().sell_expired_order(ended);
             return Ok(ended);
@@ -73,6 +74,10 @@ impl Checkout<'_, '_> {
         let last = cart.found.last.as_ref().map(|order| order.head);
         let head = last.filter(|it| self.orders.have_same_goods(*it, goods)).unwrap_or(goods);
         self.check_ended_hold(head, is_anew)?;
+        let user = self.orders.get(head).user;
+        let takes_offer =
+            cart.head_if(Held).is_some_and(|it| self.orders.is_offer_to_other(it, user));
+        ensure(!takes_offer, RefundCause::SoldOut)?;
         self.limit_check().check_secret(self.entry.texts.keys)?;
         let goods = LateGoods { head, replaced: cart.head_if(Held), rounds: LateRounds::Own };
         let mut result = Err(RefundCause::TooLate.into());
@@ -185,6 +190,7 @@ impl Checkout<'_, '_> {
         self.orders.update_cart(&cart.found, row);
         if version == 1 {
             self.orders.follow_in_cart(Some(last.head), head);
+            self.withdraw_if_waiting(row.key);
         }
         Ok(head)
     }

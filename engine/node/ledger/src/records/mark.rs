@@ -21,6 +21,8 @@ pub(crate) struct MarkState {
     pub(crate) is_announced: bool,
     /// A hold of its cart has waited for a slow payment.
     pub(crate) has_waited: bool,
+    /// A list has offered it, so it keeps its user.
+    pub(crate) is_offer: bool,
     /// The sequence in the reference of that payment, while the hold has its goods. Otherwise 0.
     pub(crate) awaited: u64,
 }
@@ -35,6 +37,7 @@ impl MarkState {
             is_cancelled: flags & 2 != 0,
             is_announced: flags & 4 != 0,
             has_waited: flags & 8 != 0,
+            is_offer: flags & 16 != 0,
             awaited: u64::from_le_bytes(awaited),
         }
     }
@@ -43,7 +46,8 @@ impl MarkState {
         let flags = u8::from(self.is_superseded)
             | u8::from(self.is_cancelled) << 1
             | u8::from(self.is_announced) << 2
-            | u8::from(self.has_waited) << 3;
+            | u8::from(self.has_waited) << 3
+            | u8::from(self.is_offer) << 4;
         [&[flags], &self.awaited.to_le_bytes()[..]].concat()
     }
 }
@@ -61,6 +65,11 @@ impl Orders {
 
     pub(crate) fn mark_state(&self, head: u32) -> MarkState {
         MarkState::from_bytes(self.mark_appendix(head))
+    }
+
+    #[inline]
+    pub(crate) fn is_offer_to_other(&self, head: u32, user: u64) -> bool {
+        self.get(head).user != user && self.mark_state(head).is_offer
     }
 
     /// Does nothing to an order without a mark.
@@ -101,6 +110,7 @@ impl Orders {
         self.change_mark(to, |state| {
             state.is_announced = earlier.is_announced && is_same_hold;
             state.has_waited = earlier.has_waited;
+            state.is_offer = earlier.is_offer && is_same_hold;
             state.awaited = if keeps_goods { earlier.awaited } else { 0 };
         });
     }

@@ -1,9 +1,12 @@
 //! Carts that wait: their order, their offers, who must wait for them, and how they end.
 
+mod found_bugs;
 mod shop;
 
-use sluice_ledger::command::{CommandBatch as Batch, LineCommand, RaiseLimitsCommand};
-use sluice_ledger::effect::LedgerChange;
+use sluice_ledger::command::{
+    CommandBatch as Batch, EntryPayload, FORMAT, LineCommand, RaiseLimitsCommand,
+};
+use sluice_ledger::effect::{DiscardEffects, LedgerChange};
 use sluice_ledger::settings::{
     ENDED_CARTS_PER_ENTRY, LIST_TURNS_PER_ENTRY, RANKED_CARTS_PER_ENTRY,
 };
@@ -297,6 +300,34 @@ fn an_image_has_each_list_and_each_cart_exactly_once() {
         let changed = [&image[..at], &own, &image[at + 2..]].concat();
         assert_eq!(load(&changed, 1).is_ok(), kept == [0, 1], "{kept:?}");
     }
+}
+
+#[test]
+fn an_image_with_any_wrong_byte_in_its_lists_is_refused_or_goes_on_working() {
+    let mut shop = ListShop::new(&raffle_of(1));
+    shop.send(&crowd(1..4));
+    shop.apply(vec![Batch::ForgetUser(vec![3])]);
+    let image = sections(&mut shop.sale.observed.ledger);
+    let own = (0..image.len()).filter(|nth| (18..=20).contains(&image[*nth][1]));
+    let mut loaded = 0;
+    for (nth, at) in own.flat_map(|nth| (12..image[nth].len()).map(move |at| (nth, at))) {
+        let mut changed = image.clone();
+        let section = &mut changed[nth];
+        section[at] ^= 1;
+        let checksum = crc32fast::hash(&[&section[..8], &section[12..]].concat());
+        section[8..12].copy_from_slice(&checksum.to_le_bytes());
+        let Ok(mut ledger) = load(&changed, 1) else { continue };
+        loaded += 1;
+        for proposer_time_ms in [OPENS_MS, OPENS_MS + HOUR] {
+            let batches = batches_of(&[wait(1, 2), wait(4, 1)]);
+            let entry = EntryPayload { proposer_term: 1, proposer_time_ms, grace_ms: 0, batches };
+            ledger
+                .apply(ledger.index() + 1, 1, &entry.encode_as(FORMAT), &mut DiscardEffects)
+                .unwrap();
+        }
+        assert!(!ledger.has_waiting_carts(), "byte {at} of section {nth}");
+    }
+    assert!(loaded > 0);
 }
 
 #[test]
