@@ -282,7 +282,8 @@ impl ObservedState {
             LedgerChange::Sealed => assert!(self.products.contains_key(&product)),
             LedgerChange::Joined { .. } => {
                 assert!(self.products.contains_key(&product));
-                assert_eq!((event.quantity, event.id.0), (0, 0), "a join takes no units");
+                assert_eq!(event.id.0, 0, "a join names no order");
+                assert!(quantity <= 100, "only a waiting cart has a quantity");
             }
             LedgerChange::Restocked | LedgerChange::WrittenOff => {
                 let sign = if event.change == LedgerChange::Restocked { 1 } else { -1 };

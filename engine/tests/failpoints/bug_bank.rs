@@ -51,6 +51,9 @@ const PAYMENTS: &str = "payments::random_payments_keep_the_invariant";
 /// The same for the promises of deals.
 const DEALS: &str = "drops::deals::no_order_takes_what_a_round_keeps_or_exceeds_a_shared_quota";
 
+/// The same for those of lists.
+const LISTS: &str = "drops::lists::no_unit_is_free_for_a_waiting_cart_and_each_wait_ends_once";
+
 /// Each mutant, and the check that finds it. The order is that of `fault.rs`.
 const BANK: &[(&str, BugCheck)] = &[
     (
@@ -95,6 +98,15 @@ const BANK: &[(&str, BugCheck)] = &[
     ("payment_buys_other_goods", Checker("checkers", PAYMENTS, "payments")),
     ("second_payment_kept", Checker("checkers", PAYMENTS, "payments")),
     ("refund_forgotten", Checker("checkers", PAYMENTS, "payments")),
+    ("large_cart_blocks_list", Test("comparison", LISTS)),
+    ("cart_offered_twice", Test("comparison", LISTS)),
+    (
+        "newcomer_passes_list",
+        Test(
+            "comparison",
+            "drops::lists::waiting_carts_follow_the_model_through_images_and_restores",
+        ),
+    ),
     ("event_loses_texts", Test("ledger", TEXTS)),
     ("lookup_skips_row", Test("ledger", TEXTS)),
     ("time_goes_back", Test("ledger", "product_scripts::time::never_goes_back")),

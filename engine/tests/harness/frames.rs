@@ -292,6 +292,7 @@ fn carts<T>(
             stamp: first.stamp(),
             is_purchase: false,
             deals: 0,
+            waits: false,
         });
     }
     calls

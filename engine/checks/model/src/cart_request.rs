@@ -23,6 +23,8 @@ pub struct CartRequest {
     pub is_purchase: bool,
     /// A bit for each item that asks for the deal, the lowest for the first.
     pub deals: u8,
+    /// Whether it wants to wait. Only a purchase whose item asks for the deal says so.
+    pub waits: bool,
 }
 
 impl CartRequest {
@@ -40,13 +42,14 @@ impl CartRequest {
     pub(crate) fn wire_items(&self) -> Vec<CartItem> {
         let item = |it: BasketItem| CartItem::new(it.reserve, it.lines, self.stamp, it.hold_ms());
         let items = self.basket.wire_items().into_iter().map(item).enumerate();
-        items.map(|(nth, item)| item.with_deal(self.asks_deal(nth))).collect()
+        items.map(|(nth, item)| item.with_wait(self.waits).with_deal(self.asks_deal(nth))).collect()
     }
 
     /// Its commands, without a verdict on the ticket.
     pub fn commands(&self) -> Vec<CartCommand> {
         let terms = CartTerms::new(self.stamp, self.basket.shared.reserve.user().0);
         let terms = if self.is_purchase { terms.as_purchase() } else { terms };
+        let terms = if self.waits { terms.as_waiting() } else { terms };
         let command = |(nth, item)| CartCommand {
             item: basket_line(&item),
             terms: terms.with_deal(self.asks_deal(nth)),
@@ -58,7 +61,7 @@ impl CartRequest {
 pub(crate) fn cart_runs(items: &[CartCommand], texts: &[Texts]) -> Vec<ItemRun<CartCommand>> {
     split_runs(items, texts, |CartCommand { item, terms }| {
         let order = (item.reserve.id, item.reserve.user, item.hold_ms, item.version, item.confirms);
-        (item.item_count, (order, terms.stamp, terms.is_time(), terms.is_purchase()))
+        (item.item_count, (order, terms.stamp, terms.is_time(), terms.is_purchase(), terms.waits()))
     })
 }
 
@@ -67,6 +70,7 @@ pub(crate) fn cart_command(run: &ItemRun<CartCommand>) -> LogCommand {
     let mut command = basket_command(&ItemRun { items, texts: run.texts.clone(), wrong_len: None });
     let terms = run.items[0].terms;
     let deals: Vec<_> = run.items.iter().map(|it| it.terms.asks_deal()).collect();
-    command.payload[5] = hash_of((terms.stamp, terms.is_time(), terms.is_purchase(), deals));
+    command.payload[5] =
+        hash_of((terms.stamp, terms.is_time(), terms.is_purchase(), terms.waits(), deals));
     LogCommand { kind: CommandKind::Cart, ..command }
 }

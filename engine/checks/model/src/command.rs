@@ -192,13 +192,15 @@ impl ModelCommand {
 
 /// Returns the commands of a log entry in order. Each that has one item comes with its texts.
 ///
+/// Each batch has its own list.
+///
 /// # Panics
 /// If a batch of texts does not fit the batch after it.
-pub(crate) fn commands_in(entry: &ArchivedEntryPayload) -> Vec<(ModelCommand, Texts)> {
+pub(crate) fn commands_in(entry: &ArchivedEntryPayload) -> Vec<Vec<(ModelCommand, Texts)>> {
     let mut commands = Vec::new();
     let mut texts = BatchTexts(&[]);
     for batch in entry.batches.iter() {
-        commands.extend(decode_batch(batch, texts));
+        commands.push(decode_batch(batch, texts));
         texts =
             BatchTexts(if let ArchivedCommandBatch::Texts(bytes) = batch { bytes } else { &[] });
     }

@@ -9,6 +9,7 @@
 //! - [`command`]: the commands in the log; [`log_command`]: one form in which all can be compared
 //! - [`model`]: the state and the rules of the whole service
 //! - [`honest_buyers`]: checks that these rules let no honest buyer lose
+//! - [`waits`]: checks that each entry of a waiting cart gets at most one offer
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
@@ -25,3 +26,4 @@ pub mod model;
 mod recorded_request;
 pub mod request_frames;
 pub mod violation;
+pub mod waits;

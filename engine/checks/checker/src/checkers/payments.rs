@@ -1,5 +1,5 @@
 //! Invariant 26: each payment has one final answer, each cart keeps one payment, a payment buys the
-//! goods of its reference, and no reference is issued twice.
+//! goods of its reference, and no reference is issued twice. No entry of a list gets two offers.
 //!
 //! This checker reads only what a shop sees: its calls, and the events. So it also finds an error
 //! that the ledger and the model share. Deliberately not here: payments that staff settle anew.
@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::violation::Violation;
+use sluice_model::waits::open_waits;
 use sluice_protocol::event::{Event, EventType};
 use sluice_protocol::payment::Reference;
 use sluice_protocol::{ProductId, ReservationId, ReservationState, Status, Texts};
@@ -38,6 +39,9 @@ pub fn check_run(
     events: &[(Event, Texts)],
     retention_ms: u64,
 ) -> Result<u64, Violation> {
+    if let Err(what) = open_waits(events) {
+        return violation!("payments", "{what}");
+    }
     let mut books = PaymentBooks::default();
     for lines in events.chunk_by(|_, (_, next)| next.order().is_some_and(|it| it.line > 1)) {
         books.add_step(lines, retention_ms)?;

@@ -60,6 +60,7 @@ fn refuse_cart(run: &mut ScriptedRun, quantity: u32, shortage: Answer) -> CheckR
     };
     let request = RecordedRequest::Cart(CartRequest {
         deals: 0,
+        waits: false,
         cart: 1,
         basket,
         stamp: CartStamp::None,

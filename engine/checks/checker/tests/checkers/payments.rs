@@ -47,8 +47,14 @@ impl PaymentRun {
         let items = RunItems::new(&[RunItem { product: product.into(), name: "", quantity: 1 }]);
         let basket =
             BasketRequest { shared: BasketItem::new(buyer, 1, 1, 0, false), items, ticket: None };
-        let cart =
-            CartRequest { cart, basket, stamp: CartStamp::None, is_purchase: true, deals: 0 };
+        let cart = CartRequest {
+            cart,
+            basket,
+            stamp: CartStamp::None,
+            is_purchase: true,
+            deals: 0,
+            waits: false,
+        };
         let texts = TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE };
         self.send(RecordedRequest::Cart(cart), texts, CommandBatch::Cart(cart.commands()))
             .reference_in(order.id())

@@ -111,6 +111,8 @@ pub struct ModelApplier<'a> {
     pub(super) trace: Option<TraceParent>,
     /// The number of changed bans that have got events in this entry.
     pub(super) ban_events: usize,
+    /// The number of waiting carts that have had their turns in it.
+    pub(super) list_turns: usize,
 }
 
 /// The result of sweeping due holds for a request.
@@ -147,6 +149,7 @@ impl<'a> ModelApplier<'a> {
             taken_by_rounds: BTreeSet::new(),
             ignores_openings: false,
             ban_events: 0,
+            list_turns: 0,
         }
     }
 

@@ -7,7 +7,7 @@ use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
+use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
@@ -241,10 +241,20 @@ impl ModelApplier<'_> {
         items: &[BasketCommand],
     ) -> Result<ModelRecord, Answer> {
         let BasketCommand { reserve, version, hold_ms, .. } = items[0];
-        let must_wait = |id| self.has_to_wait(id) && plan.growth(|line| line.product == id) > 0;
-        if plan.lines.iter().any(|line| must_wait(line.product))
-            || self.meets_admitted_users(plan, reserve.user)
+        if self
+            .shop()
+            .lines(reserve.id)
+            .first()
+            .is_some_and(|it| it.1.notes.is_offer && it.1.user != plan.user)
         {
+            return Err(InvalidCause::WaitingUser.answer(self.at, 0));
+        }
+        let must_wait = |id| self.has_to_wait(id) && plan.growth(|line| line.product == id) > 0;
+        if plan.lines.iter().any(|line| must_wait(line.product)) {
+            return Err(Answer::queueing());
+        }
+        self.defer_to_lists(plan)?;
+        if self.meets_admitted_users(plan, reserve.user) {
             return Err(Answer::queueing());
         }
         if items[0].confirms {

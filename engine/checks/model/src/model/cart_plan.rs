@@ -46,6 +46,8 @@ pub(super) enum CartAction {
     Restamp,
     Empty,
     Hold,
+    /// It has no hold, and wants to wait.
+    Wait,
 }
 
 /// The ids of the tombstones which say that an order has used a single-use ticket.
@@ -91,6 +93,11 @@ impl<'a> SentCart<'a> {
         if number == sent { self.items[0].reserve.id } else { cart_order_id(name, number).id().0 }
     }
 
+    fn can_wait(&self) -> bool {
+        matches!(self.items[..], [item] if item.hold_ms == 0 && item.reserve.quantity <= 100)
+            && self.name().1 == 1
+    }
+
     fn is_empty(&self) -> bool {
         self.items[0].reserve.quantity == 0
     }
@@ -127,6 +134,9 @@ impl dyn ShopState + '_ {
         }
         match named_items(items, texts)[..] {
             [(0, [], 0)] if !items[0].confirms => None,
+            _ if request.terms.waits() && !request.can_wait() => {
+                Some(InvalidCause::WaitingItems.answer(self.at(), items[0].reserve.quantity.into()))
+            }
             _ if let Some(nth) = request.first_mixed() => self
                 .invalid_basket(&items[..=nth], texts)
                 .or(Some(InvalidCause::MixedTerms.answer(self.at(), 2))),
@@ -199,6 +209,9 @@ impl dyn ShopState + '_ {
         cart: &KnownCart,
         format: u8,
     ) -> CartAction {
+        if let Some(outdated) = self.outdated_by_entry(request, cart) {
+            return CartAction::Answer(outdated);
+        }
         let answer = |answer| CartAction::Answer(cart.describe(answer));
         let stamp = request.terms.stamp;
         let paid = cart.last.as_ref().filter(|order| order.first().state == Confirmed);
@@ -226,6 +239,7 @@ impl dyn ShopState + '_ {
             return CartAction::Empty;
         }
         match cart.last.as_ref().filter(|hold| cart.is_kept && self.is_right(hold, request)) {
+            None if request.terms.waits() && !cart.is_kept => CartAction::Wait,
             None => CartAction::Hold,
             Some(hold) if is_repeat || (stamp == 0 && cart.is_stored) => {
                 let held = cart.describe(self.already_held(hold.first()));

@@ -5,6 +5,7 @@ use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::payment::REASON_RELEASED;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
+use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{Answer, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
@@ -36,6 +37,7 @@ impl ModelApplier<'_> {
             }
             CartAction::Restamp => Err(self.restamp_cart(&request, cart)),
             CartAction::Empty => Err(self.empty_cart(&request, &cart)),
+            CartAction::Wait => self.enter_list(&request, &cart).map(|answer| vec![answer]),
             CartAction::Hold => {
                 self.lent_tickets = self.borrowed_tickets(commands);
                 let result = self.hold_cart(&request, &cart);
@@ -149,6 +151,7 @@ impl ModelApplier<'_> {
             self.store_marks(ticket_marks(request.terms.ticket_id, items[0].reserve.id));
             self.record_ticket_use(request.terms.ticket_id, items[0].reserve.id);
         }
+        self.end_wait(cart.key, ListStep::Withdrawn);
         let reserved = reserved.of_cart(cart.number, items[0].version, row.revision);
         Ok(vec![self.shop().with_turn_end(reserved, request, cart); items.len()])
     }
@@ -229,6 +232,11 @@ impl ModelApplier<'_> {
                     Answer::cancelled(self.at, self.end_hold(order.lines[0].0, Cancelled, reason));
                 self.note(CheckoutCase::CartEmptied, true);
             }
+        }
+        if let Some(sequence) = self.end_wait(cart.key, ListStep::Withdrawn)
+            && !cart.is_kept
+        {
+            answer = Answer::cancelled(self.at, sequence);
         }
         if cart.is_stored || gets_row {
             self.store_cart(cart.key, ModelCart { is_emptied: true, ..row }, is_alone);

@@ -113,6 +113,10 @@ impl Timeline {
     pub fn compare_cart(&self, key: ReservationId, ledger: &Ledger) -> Result<(), String> {
         let at = ledger.position();
         let shop: &dyn ShopState = &PastState(self, at);
+        if let Some((row, expected)) = shop.waiting_row(key.0) {
+            let (rows, texts) = ledger.cart_replies(key, &[]);
+            return self.check_equal(&(rows, texts.get(0)), &(vec![row], expected.fields()));
+        }
         let cart = shop.referred_cart(key.0);
         let lines = cart.last().into_iter().flatten().filter(|(_, line)| !line.is_drawn());
         let expected = lines.map(|(id, line)| match shop.record(*id) == Some(*line) {

@@ -1,5 +1,5 @@
 //! Applies one log entry to the model: advances the time, executes the commands in order, expires
-//! due holds, cancels revoked holds, and forgets old outcomes.
+//! due holds, cancels revoked holds, serves the lists, and forgets old outcomes.
 
 use sluice_ledger::command::{ArchivedCommandBatch, EntryError, EntryPayload};
 use sluice_ledger::settings::TIME_SWEEPS_PER_ENTRY_MAX;
@@ -50,12 +50,20 @@ impl ModelApplier<'_> {
         applier.changed.pauses_lines = refuses_buyers && applier.protects_buyers();
         applier.advance_drops();
         applier.step_lines();
-        let answers = applier.execute_all(commands_in(payload));
+        let mut answers = Vec::new();
+        for (batch, commands) in payload.batches.iter().zip(commands_in(payload)) {
+            if matches!(batch, ArchivedCommandBatch::Claim(_) | ArchivedCommandBatch::Wish(_)) {
+                applier.make_offers();
+            }
+            applier.execute_all(commands, &mut answers);
+        }
         applier.fit_tiers_to_rounds();
         applier.announce_starts();
         applier.expire_all_due(TIME_SWEEPS_PER_ENTRY_MAX);
         applier.delete_ended_bans();
         applier.cancel_revoked_holds();
+        applier.serve_lists();
+        applier.fit_tiers_to_rounds();
         applier.forget_old_outcomes();
         Ok(Some(answers))
     }
@@ -120,8 +128,11 @@ impl ModelApplier<'_> {
         vec![answer; command.answer_count()]
     }
 
-    fn execute_all(&mut self, commands: Vec<(ModelCommand, Texts)>) -> Vec<CommandAnswer> {
-        let mut answers = Vec::new();
+    fn execute_all(
+        &mut self,
+        commands: Vec<(ModelCommand, Texts)>,
+        answers: &mut Vec<CommandAnswer>,
+    ) {
         for (command, texts) in commands {
             self.note_verdicts(answers.len(), &command);
             self.trace = texts.fields().trace.copied();
@@ -132,7 +143,6 @@ impl ModelApplier<'_> {
         }
         self.texts = Texts::default();
         self.trace = None;
-        answers
     }
 
     /// `position` is that of the command's first answer in the entry.

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use sluice_ledger::settings::NOTED_FORGETTINGS_MAX;
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{REASON_CHANGED, VersionItem, line_id};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{EventKind, EventType, partition_of};
+use sluice_protocol::event::{Event, EventKind, EventType, partition_of};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, Status, Texts};
 
@@ -26,7 +27,7 @@ impl ModelApplier<'_> {
         let name = Texts::from(TextFields { user: self.texts.fields().user, ..TextFields::NONE });
         let counts = self.bare_counts_of(item.user().0);
         let in_drops = self.keep_round_keys(item.user().0);
-        let erased = self.erase(item.user().0);
+        let erased = self.erase(item.user().0) + self.forget_waiting_carts(item.user().0);
         let sequence = self.state.sequence + 1;
         for product in &products {
             self.record_for_shop(*product, &Definition::Forgotten(item), name.fields());
@@ -66,10 +67,19 @@ impl ModelApplier<'_> {
         }
     }
 
+    /// Whether the user of a `Joined` was forgotten after it, or so many that nobody knows.
+    pub(super) fn is_forgotten_join(&self, event: &Event) -> bool {
+        let later = self.state.forgettings.iter().filter(|it| event.sequence <= it.1);
+        let users = Vec::from_iter(later.map(|it| it.0));
+        event.kind == EventType::Joined
+            && (users.contains(&event.user.0) || users.len() >= NOTED_FORGETTINGS_MAX)
+    }
+
     /// Returns the number of things that had texts of the user.
     pub(super) fn erase(&mut self, user: u64) -> u64 {
         let is_personal = |texts: TextFields<'_>| texts != texts.without_person();
         let mut erased = 0;
+        self.state.forgettings.extend((self.format >= 5).then_some((user, self.state.sequence)));
         for id in self.ids_of(user) {
             if is_personal(self.state.texts(self.state.records[&id].texts)) {
                 self.replace_keys(id, &[]);
@@ -162,6 +172,7 @@ impl ModelApplier<'_> {
             records.filter(|it| !it.state.took_nothing()).map(|it| it.product).collect();
         let purchases = self.state.purchases.known.iter().filter(|it| it.user == user);
         own.extend(purchases.flat_map(|it| &it.lines).map(|line| line.product));
+        own.extend(self.drops().listed_carts().filter(|it| it.user == user).map(|it| it.product));
         let mut all: Vec<_> = self.state.products.iter().filter(|(_, it)| !it.retired).collect();
         all.sort_by_key(|(_, product)| product.creation_order);
         let mut partitions = BTreeSet::new();

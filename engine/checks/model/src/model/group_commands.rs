@@ -262,7 +262,8 @@ impl ModelApplier<'_> {
             let sent = self.texts.fields();
             let has_words = |it: TextFields<'_>| !it.user.is_empty() || !it.note.is_empty();
             let is_bare = texts.keys.is_empty() || (self.format >= 4 && has_words(sent));
-            let is_forgotten = self.format >= 3 && is_own && !has_words(texts) && is_bare;
+            let is_forgotten = (self.format >= 3 && is_own && !has_words(texts) && is_bare)
+                || self.is_forgotten_join(event);
             return if is_forgotten { sent.without_person() } else { sent }.into();
         }
         TextFields { product: self.state.product_name(event.product.0), ..texts }.into()

@@ -1,6 +1,7 @@
 //! Answers the claims of a line.
 
 use sluice_ledger::command::{ClaimCommand, WishCommand};
+use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::line::order::places_between;
 use sluice_protocol::line::{WaitStage, WishObstacle};
@@ -43,6 +44,9 @@ impl ModelApplier<'_> {
 
         self.check_range(RefusedField::Quantity, quantity.into(), 1..=QUANTITY_MAX.into())?;
         if may_apply(line, claim) {
+            if self.is_list_first(name) {
+                return Err(Answer::busy(SWEEP_RETRY_MS));
+            }
             let (units, now_ms) = (self.units_of_claim(sale, line, claim)?, self.at.time_ms);
             let stock =
                 if has_shortlists(line) { line.last_stock.clone() } else { self.stock_of(name) };

@@ -419,7 +419,7 @@ pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
 }
 
 /// The Merkle tree hash in the recursive form of RFC 6962, section 2.1.
-fn merkle_root(users: &[u64]) -> [u8; 32] {
+pub(super) fn merkle_root(users: &[u64]) -> [u8; 32] {
     match users {
         [] => sha256(&[]),
         [user] => sha256(&[&[0], &user.to_be_bytes()]),

@@ -30,7 +30,7 @@ pub(super) struct LineStock {
     pub(super) is_halted: bool,
     /// Whether the schedule of the sale keeps out all users, or one who has a promise.
     pub(super) is_shut: bool,
-    /// Whether an order system lags, or the ledger is full.
+    /// Whether an order system lags, the ledger is full, or waiting carts come first.
     pub(super) delays_buyers: bool,
     /// Whether any unit is free or held.
     pub(super) has_units: bool,

@@ -90,7 +90,9 @@ impl ModelApplier<'_> {
                 || sale.is_room_off()
                 || now_ms < start_ms.max(line.shop_returns_ms)
                 || line.promises.iter().any(|promise| is_postponed(promise.tier)),
-            delays_buyers: is_full || products.iter().any(|id| self.has_to_wait(*id)),
+            delays_buyers: is_full
+                || self.is_list_first(sale.name)
+                || products.iter().any(|id| self.has_to_wait(*id)),
             has_units: products.iter().any(has_units) && self.shared_units(sale).1 > 0,
             have_products_closed: self.keeps_places()
                 && products.is_empty()

@@ -193,6 +193,9 @@ impl ModelApplier<'_> {
 
     /// Returns whether the value has changed.
     fn put_beacon_value(&mut self, item: &BeaconValueItem) -> Result<bool, Answer> {
+        if let Some(result) = self.put_list_beacon(item) {
+            return result;
+        }
         let ids = self.drops().all.get(&item.name).into_iter().flat_map(|drop| drop.line_ids());
         let meant = ids
             .map(|id| self.state.line_with_id(id))

@@ -45,6 +45,7 @@ impl ModelState {
 
         self.keep_holds(changed);
         Arc::make_mut(&mut self.access).drops.skip_draws(self.now_ms);
+        Arc::make_mut(&mut self.access).drops.replace_raffle_keys(now_ms);
         for group in self.groups.values_mut().map(Arc::make_mut) {
             while let Some(&(member, _)) = group.members.last() {
                 group.rebalance(member, false);

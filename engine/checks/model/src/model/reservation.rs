@@ -392,15 +392,15 @@ impl ModelApplier<'_> {
         Ok(!self.stay_promised(&holds)? && !self.shop().is_discontinued(&first))
     }
 
-    /// Whether a line has promised these units, even after a sweep. The error is `Busy`.
+    /// Whether a line or a list needs these units, even after a sweep. The error is `Busy`.
     pub(super) fn stay_promised(&mut self, holds: &[(u64, u8, u64)]) -> Result<bool, Answer> {
         if !self.are_units_promised(holds) {
-            return Ok(false);
+            return self.are_kept_for_carts(holds);
         }
         if holds.iter().any(|hold| self.sweep(hold.0, |_| false) == SweepResult::Exhausted) {
             return Err(Answer::busy(SWEEP_RETRY_MS));
         }
-        Ok(self.are_units_promised(holds))
+        Ok(self.are_units_promised(holds) || self.are_kept_for_carts(holds)?)
     }
 
     /// Cancels a reservation. If the id is unknown, it gets a tombstone, so that a late reserve

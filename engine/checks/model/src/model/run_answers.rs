@@ -147,6 +147,9 @@ impl Timeline {
                 }),
                 Err(invalid) => self.check_all_equal(answers, invalid),
             },
+            CartAction::Wait => {
+                self.check_equal(&Some(answers[0]), &shop.unlogged_entry_answer(&request, &cart))
+            }
             CartAction::Restamp | CartAction::Empty => Err("the cart must change".to_owned()),
         }
     }

@@ -102,6 +102,8 @@ pub struct ModelState {
     /// Whether a ban has changed while there was no product that its event could name.
     pub(super) owes_ban_event: bool,
     pub(super) restore: ModelRestore,
+    /// Each user who was forgotten from format 5 on, with the last event before.
+    pub(super) forgettings: Vec<(u64, u64)>,
 }
 
 /// The consumer groups by id.
@@ -173,6 +175,7 @@ impl ModelState {
             records_admissions: false,
             owes_ban_event: false,
             restore: ModelRestore::default(),
+            forgettings: Vec::new(),
         }
     }
 

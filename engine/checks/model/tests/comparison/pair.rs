@@ -41,6 +41,8 @@ pub(crate) struct LedgerAndModel {
     pub(crate) must_agree: bool,
     /// The events with which the ledger has answered the last entry.
     pub(crate) last_events: Vec<(Event, Texts)>,
+    /// All of them, since it was created, restored or forked.
+    pub(crate) events: Vec<(Event, Texts)>,
     history: Backup,
 }
 
@@ -114,6 +116,7 @@ impl LedgerAndModel {
             model: Timeline::new(settings),
             must_agree: true,
             last_events: Vec::new(),
+            events: Vec::new(),
             history: Backup { settings, format, steps: Vec::new() },
         }
     }
@@ -144,6 +147,7 @@ impl LedgerAndModel {
             model: self.model.clone(),
             history: self.backup(),
             last_events: Vec::new(),
+            events: Vec::new(),
             ..*self
         }
     }
@@ -200,6 +204,7 @@ impl LedgerAndModel {
         self.model.replay(&entry).unwrap();
         self.history.steps.push(BackupStep::Entry(entry));
         self.last_events.clone_from(&actual.events);
+        self.events.extend_from_slice(&actual.events);
         if !self.must_agree {
             return actual.answers;
         }

@@ -337,6 +337,12 @@ paths! {
     CartFromList = "drop: cart known after a restore", true;
     /// A cart has asked for a deal, and has got it.
     CartGotDeal = "drop: cart got the deal that it asked for", true;
+    /// A cart has entered a raffle.
+    CartInRaffle = "drop: cart waits for the draw", true;
+    /// A cart waits after the draw.
+    CartInList = "drop: cart waits for units", true;
+    /// A repeated entry has found the hold of its cart.
+    CartFoundOffer = "drop: cart found its offer", true;
     /// A shared quota has refused a cart.
     CartMetSharedQuota = "drop: cart refused by a shared quota", true;
     /// A round has kept its units from a cart.

@@ -96,6 +96,33 @@ impl CheckoutUser<'_> {
         self.add_job(0, steps);
     }
 
+    /// Enters a list, and asks again, changes or leaves. A repeat learns the reference of an offer.
+    pub(super) fn wait_with_cart(&mut self, cart: u64) {
+        let user = UserId(self.random.log_uniform(1, 300));
+        let mut items = vec![self.draw_drop_item()];
+        let mut steps = JobSteps::new();
+        for edit in 1..=self.random.between(2, 4) {
+            let stamp =
+                [CartStamp::Revision(edit), CartStamp::None, CartStamp::None][cart as usize % 3];
+            let waits = !items.is_empty();
+            let request = CartRequest {
+                is_purchase: true,
+                deals: waits.into(),
+                waits,
+                ..cart_request(cart, user, &items, stamp)
+            };
+            steps.push((self.delay_us(8), Request::Cart(request)));
+            match self.random.below(6) {
+                0 => items.clear(),
+                1 => items = vec![self.draw_drop_item()],
+                2 => {}
+                _ => steps.push((self.delay_us(8), payment_of(request))),
+            }
+        }
+        self.add_copies(&steps);
+        self.add_job(0, steps);
+    }
+
     /// Buys, and uses the id again when the order may be folded: for a repeat, or for other items.
     pub(super) fn return_to_order(&mut self) {
         let mut basket = self.new_basket(&[one(VOUCHER)]);
@@ -149,5 +176,5 @@ pub(super) fn cart_request(
     let basket =
         BasketRequest { shared: BasketItem::new(buyer, 0, 1, 0, false), items, ticket: None };
     let is_purchase = !matches!(stamp, CartStamp::SentUs(_)) && !cart.is_multiple_of(11);
-    CartRequest { cart, basket, stamp, is_purchase, deals: 0 }
+    CartRequest { cart, basket, stamp, is_purchase, deals: 0, waits: false }
 }

@@ -10,8 +10,8 @@ use sluice_model::access_operation::AccessOperation;
 use sluice_model::checkout_request::RunItem;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_protocol::drops::{
-    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, NEVER,
-    OfferTerms, OfferTier, ProductChange, SlotSeries, SteerAction, SteerSaleItem,
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, ListTerms,
+    NEVER, OfferTerms, OfferTier, ProductChange, SlotSeries, SteerAction, SteerSaleItem,
 };
 use sluice_protocol::key_limit::{KeyLimit, Renewal};
 use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem};
@@ -84,6 +84,7 @@ pub(super) fn add_jobs(
         match buyer.random.weighted(&[2, 1, 9]) {
             0 => buyer.reserve_in_drop(),
             1 => buyer.buy(),
+            _ if has_lists(plan) && number % 2 == 1 => buyer.wait_with_cart(CART_FIRST + number),
             _ => buyer.fill_cart(CART_FIRST + number),
         }
     }
@@ -127,6 +128,11 @@ impl CheckoutUser<'_> {
     }
 }
 
+/// Whether carts can wait for the slots.
+fn has_lists(plan: &RunPlan) -> bool {
+    plan.seed % 3 == 1
+}
+
 /// A slot cannot repeat more than once a second.
 fn period_us(plan: &RunPlan) -> u64 {
     (plan.span_us / PERIODS).max(SECOND_US)
@@ -162,6 +168,12 @@ fn plan_drops(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
     slots.unpaid_holds = *random.pick(&[0, 1, 2]);
     slots.added.payment_hold_ms = 4000;
     slots.added.slow_payment_hold_ms = 15_000;
+    if has_lists(plan) {
+        let answer_ms = (period_ms / 8).min(5000) as u32;
+        let size = *random.pick(&[4, 60]);
+        slots.added.list =
+            ListTerms { size, answer_ms, opens_lead_ms: period_ms / 3, ..ListTerms::default() };
+    }
     let daily = KeyLimit::new(KeyKind::USER, 4).renewing(every(2 * period_ms, 0));
     slots.key_limits.extend(random.chance(1, 2).then_some(daily));
 

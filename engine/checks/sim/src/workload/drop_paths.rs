@@ -17,6 +17,11 @@ pub(super) fn path_of(request: &Request, answer: &Answer, timeline: &Timeline) -
     match request {
         _ if answer.binding() == Some(Binding::SharedQuota) => Some(Path::CartMetSharedQuota),
         _ if answer.binding() == Some(Binding::Kept) => Some(Path::CartMetKeptUnits),
+        Request::Cart(_) if answer.carts_ahead().is_some() => Some(Path::CartInList),
+        Request::Cart(_) if answer.is_waiting_cart() => Some(Path::CartInRaffle),
+        Request::Cart(cart) if cart.waits && answer.state() == ReservationState::Held => {
+            Some(Path::CartFoundOffer)
+        }
         Request::Cart(cart) if answer.cart().is_some() => cart_path(cart, answer, timeline),
         Request::Cart(cart) => refused_cart_path(cart, answer, timeline),
         Request::Settle(_) if answer.status() == Some(Status::Confirmed) => {

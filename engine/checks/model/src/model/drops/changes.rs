@@ -216,6 +216,7 @@ fn keep_unknown_settings(new: &mut DropTerms, old: &DropTerms, last_known: u32) 
     keep!(new, old; 1: payment_hold_ms, 2: slow_payment_hold_ms, 3: title);
     keep!(new, old; 9: has_usual_orders, 10: keeps_back, 11: shared_quota, 12: shared_presale);
     keep!(new, old; 13: shared_presale_percent, 16: limit_in_all_slots, 17: kinds_in_all_slots);
+    keep!(new, old; 18: list, 19: list_form);
     keep!(new.calendar, old.calendar; 15: skipped_ms);
     if let (Some(new), Some(old)) = (&mut new.room, &old.room) {
         keep!(new, old; 4: turn_ms, 5: needs_login, 6: needs_captcha, 7: list_opens_ms);

@@ -8,7 +8,7 @@
 //! - `kept_keys`: what the keys of forgotten users go on counting
 //! - `changes`: stages and commits a change, after `checks`; `products`: what it does to products
 //! - `steering`: pauses, trials and calling off; `edits`: the commands of sales, for a drop
-//! - `draws`: the waiting rooms of a round
+//! - `draws`: the waiting rooms of a round; `lists`: its waiting carts
 //! - `notices`: the events about changes, and their takeover; `restores`: the rest of a restore
 //! - `reads`: compares what a ledger says about its drops with the model
 //!
@@ -22,6 +22,7 @@ mod draws;
 mod edits;
 mod journal;
 mod kept_keys;
+mod lists;
 mod notices;
 mod offers;
 mod orders;

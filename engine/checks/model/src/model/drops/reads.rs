@@ -38,6 +38,7 @@ impl Timeline {
                 .map_err(|difference| format!("the ended room {name:?} is {difference}"))?;
         }
         for (name, drop) in &drops.all {
+            self.compare_lists(ledger, *name)?;
             let memo = MemoPage { bytes: drop.memo.clone(), next: None };
             self.compare_read(ledger, *name, DropSubject::Memo, memo)?;
             let totals = state.product_page(drop, |it| it.drop_id == drop.id && !it.name.is_trial);
@@ -53,6 +54,8 @@ impl Timeline {
                     view.draws
                         .push(LineReply::new(Answer::done(ledger.position(), 0), Some(&line)));
                 }
+                let done = Answer::done(ledger.position(), 0);
+                view.draws.extend(drops.list_draw(round).map(|it| LineReply::new(done, Some(&it))));
                 rounds.push(view);
             }
             self.compare_read(
@@ -120,7 +123,7 @@ impl ModelState {
         TitlePage { version: all.len() as u64, titles, next: None }
     }
 
-    fn product_key(&self, id: u64) -> ProductKey {
+    pub(super) fn product_key(&self, id: u64) -> ProductKey {
         let name = str::from_utf8(self.product_name(id)).ok().filter(|name| !name.is_empty());
         ProductKey::from_parts(id.into(), name)
     }

@@ -37,6 +37,7 @@ impl ModelApplier<'_> {
         self.follow_calendar(name);
         self.end_due_trial(name);
         let mut times = self.arrange_draws(name);
+        times.extend(self.arrange_lists(name));
         self.forget_unused_rounds(name);
         let forgets_ms = self.forget_oldest_round(name);
         if forgets_ms.is_none() {
@@ -66,6 +67,7 @@ impl ModelApplier<'_> {
     }
 
     pub(super) fn remove_drop(&mut self, name: SaleName) {
+        self.end_lists(name, &[]);
         let access = Arc::make_mut(&mut self.state.access);
         if self.format >= 5 {
             let terms = &access.drops.all[&name].terms;

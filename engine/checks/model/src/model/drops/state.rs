@@ -9,6 +9,7 @@ use sluice_protocol::drops::{DropResults, DropTerms, DropUnits, OfferTerms};
 use sluice_protocol::line::LineReply;
 use sluice_protocol::sale::SaleName;
 
+use super::lists::ModelList;
 use super::round_lines::RoundLines;
 use crate::model::applier::ModelApplier;
 use crate::model::record::ModelRecord;
@@ -32,6 +33,8 @@ pub(in crate::model) struct ModelDrops {
     /// Each line that a round has ever had. None is removed.
     pub(super) lines: RoundLines,
     pub(super) kept_keys: Vec<KeptKey>,
+    /// By id. One that has ended stays until each of its carts has its event.
+    pub(super) lists: BTreeMap<u64, Arc<ModelList>>,
     /// For each product, the round whose offer a new order meets.
     pub(in crate::model) present: BTreeMap<u64, RoundId>,
     /// The bytes of each staged change, and the time of its last part.

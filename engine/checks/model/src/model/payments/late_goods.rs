@@ -3,6 +3,7 @@
 use sluice_protocol::ReservationState::{Expired, Held};
 use sluice_protocol::payment::RefundCause::{Banned, Cancelled, SoldOut, TooLate};
 use sluice_protocol::text::TextFields;
+use sluice_protocol::waiting::ListStep;
 
 use super::references::ReferredCart;
 use super::settling::PaymentFailure::{self, Refund};
@@ -44,6 +45,7 @@ impl ModelApplier<'_> {
         let further = late.plan.keys.len().saturating_sub(self.keys_of(&first).len());
         self.check_space(late.ended.len() * further).map_or(Ok(()), Err)?;
         late.ended.iter().for_each(|(id, _)| self.replace_keys(*id, &late.plan.keys));
+        self.end_wait(cart.known.key, ListStep::Withdrawn);
         Ok(late.ended)
     }
 
@@ -56,6 +58,12 @@ impl ModelApplier<'_> {
     ) -> Result<LateOrder, PaymentFailure> {
         let ended = cart.last().filter(|it| self.state.are_same_goods(it, goods)).unwrap_or(goods);
         self.check_ended_lines(ended, is_anew)?;
+        if cart
+            .last_if(Held)
+            .is_some_and(|it| it[0].1.notes.is_offer && it[0].1.user != ended[0].1.user)
+        {
+            return Err(Refund(SoldOut));
+        }
         let sent = self.texts.clone();
         self.check_secret(sent.fields().keys)?;
         let own: Vec<_> = ended.iter().map(|(_, line)| self.drops().round_of(line)).collect();
@@ -115,6 +123,9 @@ impl ModelApplier<'_> {
         let row =
             ModelCart { number, changed_ms: self.at.time_ms, is_emptied: false, ..cart.known.row };
         self.move_cart_on(&cart.known, row, order);
+        if version == 1 {
+            self.end_wait(cart.known.key, ListStep::Withdrawn);
+        }
 
         self.note_payment(PaymentCase::HeldAgain, version == 1);
         self.note_payment(PaymentCase::OtherGoodsReplaced, version > 1);

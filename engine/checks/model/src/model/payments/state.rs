@@ -34,6 +34,8 @@ pub(in crate::model) struct PaymentNotes {
     /// Its expiry is final only because its cart has moved on. That stops no payment.
     pub(in crate::model) is_passed: bool,
     pub(in crate::model) is_cancelled_by_staff: bool,
+    /// A list has offered it, so it keeps its user.
+    pub(in crate::model) is_offer: bool,
     pub(super) has_had_notice: bool,
     /// Whether any hold of its cart has waited for a slow payment.
     pub(super) has_waited: bool,
@@ -79,6 +81,7 @@ impl ModelApplier<'_> {
         let mut notes =
             PaymentNotes { has_waited: first.notes.has_waited, ..PaymentNotes::default() };
         if first.order(id) == order {
+            notes.is_offer = first.notes.is_offer;
             notes.has_had_notice = first.notes.has_had_notice;
             notes.awaited = first.notes.awaited.filter(|_| self.state.are_same_goods(old, &new));
         }

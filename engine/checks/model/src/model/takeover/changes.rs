@@ -108,10 +108,10 @@ impl ModelApplier<'_> {
                 self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
             }
             Definition::Turn(begun, round) => Ok(self.repeat_turn(begun, *round)),
-            Definition::WaitEnded(_)
-            | Definition::HoldTier(_)
-            | Definition::OmittedBans
-            | Definition::OmittedBuyers => Ok(false),
+            Definition::WaitEnded(key) => Ok(self.repeat_wait_end(key.0, item.sequence())),
+            Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
+                Ok(false)
+            }
         }
     }
 

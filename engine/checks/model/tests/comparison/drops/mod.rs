@@ -6,6 +6,7 @@
 //! - `payments`: buyers who pay with references; `payment_bugs`: their rarest errors
 //! - `lots`: the joins of doors; `turns`: carts that shop after a waiting room
 //! - `deals`: drops that share their products; `deal_promises`: judges them without the model
+//! - `lists`: carts that wait
 //! - `restores`: a shop that is lost, and catches up
 //! - `every_command`: each kind of command, for a drop of each age
 //! - `extremes`: values that no shop means, for the ledger alone
@@ -18,6 +19,7 @@ mod deals;
 mod every_command;
 mod extremes;
 mod found_bugs;
+mod lists;
 mod lots;
 mod payment_bugs;
 mod payments;
