@@ -116,7 +116,7 @@ layouts! {
         /// The status of the refusal.
         status: u8,
         /// For `BadTicket`, the fault of the ticket. Otherwise the sum of 1 if a confirm was
-        /// refused, and 2 if the answer had `FLAG_OF_DROP`.
+        /// refused, 2 if the answer had `FLAG_OF_DROP`, and 4 if it had `FLAG_LIST`.
         fault: u8,
         /// The kind of the key that has caused the refusal, with 6 bits for each letter, or zero.
         key_letters: [u8; 6],
@@ -208,6 +208,9 @@ impl RefusalReply {
     /// The bit of `fault` for a pause, and for too many unpaid holds.
     pub const OF_DROP: u8 = 2;
 
+    /// The bit of `fault` for a full list of waiting carts, and for a second entry.
+    pub const OF_LIST: u8 = 4;
+
     /// Creates the row. `cause` has the bytes of the status and of the fault.
     pub fn new(answer: Answer, product: ProductId, time_ms: u64, cause: [u8; 2]) -> Self {
         let [status, fault] = cause;
@@ -232,7 +235,7 @@ impl RefusalReply {
         (bits != 0).then(|| KeyKind::from_bits(u64::from_le_bytes(std::array::from_fn(letter))))
     }
 
-    /// Whether the refusal has [`Self::AT_PAYMENT`] or [`Self::OF_DROP`].
+    /// Whether the refusal has [`Self::AT_PAYMENT`], [`Self::OF_DROP`] or [`Self::OF_LIST`].
     pub fn has(&self, bit: u8) -> bool {
         self.status() != Some(Status::BadTicket) && self.fault & bit != 0
     }

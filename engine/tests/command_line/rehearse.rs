@@ -221,3 +221,19 @@ fn the_crowd_asks_for_a_deal_and_stops_at_a_shared_quota() {
         assert_eq!(sum(&report["products"], "left"), 0);
     }
 }
+
+#[test]
+fn waiting_carts_get_the_units_that_others_have_left() {
+    let list = "drop = 'drop'\nopens = '2097-01-15T20:00Z'\ncloses = '2097-01-16T20:00Z'\nlimit = 1
+        products = { S42.stock = 15, S43.stock = 15 }\n[waiting_list]\nanswer_time = '1h'\n";
+    let raffle = format!("{list}raffle_opens = '1d'\nraffle_closes = '1h'\n");
+    let proven = format!("{raffle}beacon = 'drand-quicknet'\nwait_for_beacon = true");
+    let with_room = format!("{raffle}[waiting_room]");
+    for (file, offers) in [(list, 1..30), (&proven, 31..100), (&with_room, 31..100)] {
+        let report = assert_verdict(file, &["--paying", "70"], &[]);
+        assert_eq!(sum(&report["products"], "sold"), 30, "{file}\n{report}");
+        assert!(offers.contains(&report["waiting_list"]["offers"].as_u64().unwrap()), "{report}");
+    }
+    assert_verdict(&format!("{raffle}size = 50"), ALL_PAY, &["list_full"]);
+    assert_verdict(&list.replace("'1h'", "'1d'"), ALL_PAY, &["not_ready"]);
+}

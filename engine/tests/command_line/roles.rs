@@ -135,6 +135,7 @@ const EXAMPLES: &str = "
     drop start filed --yes
     door ban filed 192.0.2.1
     drop results filed
+    ? drop waiting filed
     drop list
     ? drop check filed
     drop key add filed 1 --key-file drop.key

@@ -250,8 +250,10 @@ impl Answer {
         self
     }
 
+    /// Whether it is about a list of waiting carts.
+    #[doc(hidden)]
     #[inline]
-    pub(crate) fn has_list_flag(&self) -> bool {
+    pub fn has_list_flag(&self) -> bool {
         u16::from_le_bytes(self.flags) & FLAG_LIST != 0
     }
 

@@ -5,8 +5,10 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde_json::{Value as Json, json};
 use sluice_client::entrances::EntranceCache;
+use sluice_client::payments::CartReading;
 use sluice_client::{
-    Cart, Client, ProductKey, ReservationKey, ReservationState, UserKey, WholeOrder,
+    Cart, Client, NamedReservation, ProductKey, ReservationKey, ReservationState, UserKey,
+    WholeOrder,
 };
 use sluice_json::refusals::with_pause_message;
 use sluice_json::views::with_cause;
@@ -42,7 +44,7 @@ pub enum CartSubcommand {
     /// Make the hold of a cart equal to these items. Without items, the hold ends
     #[command(after_help = EXAMPLES)]
     Hold(Box<CartHoldArgs>),
-    /// Show what a cart holds, or what its payment has bought
+    /// Show what a cart holds or waits for, or what its payment has bought
     #[command(after_help = EXAMPLES)]
     Show(Box<CartShowArgs>),
     /// Sell the hold of a cart without a payment's id, if it has this user and these items
@@ -123,6 +125,9 @@ pub struct CartHoldArgs {
     /// Print a reference for `sluice payment`, and keep the cart closed once it is paid
     #[arg(long, conflicts_with = "last")]
     one_purchase: bool,
+    /// Enter the raffle or the waiting list of the one item's drop
+    #[arg(long, requires = "one_purchase", conflicts_with_all = ["hold", "ticket"])]
+    wait: bool,
     /// Ask for the deal of this product, and never get its usual terms. Repeat it for several
     #[arg(long = "deal", value_name = "PRODUCT", requires = "one_purchase")]
     #[arg(value_parser = parse_product_key)]
@@ -149,6 +154,7 @@ impl CartHoldArgs {
             .cart
             .to_cart()
             .one_purchase(self.one_purchase)
+            .wait(self.wait)
             .with_deals(&self.deals)
             .hold_for(self.hold)
             .with_note(self.note.clone().unwrap_or_default());
@@ -184,7 +190,11 @@ pub struct CartShowArgs {
 impl CartShowArgs {
     fn run(&self) -> Exit {
         self.remote.run(async |client| {
-            let order = client.cart_order(&self.name).await?;
+            let order = match client.read_cart(&self.name).await? {
+                CartReading::Waiting { item, ahead } => return self.waiting_output(&item, ahead),
+                CartReading::Order(order) => Some(order),
+                CartReading::Empty => None,
+            };
             match order.as_ref().map(|order| (order, order.state)) {
                 Some((order, ReservationState::Held)) => self
                     .output(order, success(ReportStatus::Reserved).deadline_ms(order.deadline_ms)),
@@ -199,6 +209,19 @@ impl CartShowArgs {
                 }
             }
         })
+    }
+
+    fn waiting_output(
+        &self,
+        item: &NamedReservation,
+        ahead: Option<u64>,
+    ) -> Result<CommandOutput, CommandError> {
+        let note = item.texts.note().map(|note| String::from_utf8_lossy(note).into());
+        let report = Report { note, ..success(ReportStatus::Waiting).ahead(ahead).at(item.at) };
+        let product = NumberOrText::new(item.product.0, item.texts.product());
+        let row = json!(CartItemReport::new(product, item.quantity, item.texts.round()));
+        let fields = json!({ "cart": self.name, "user": user_json(&item.user_key()) });
+        Ok(with_rounds(CommandOutput::of("cart show", fields, &report)?, vec![row]))
     }
 
     fn output(&self, order: &WholeOrder, report: Report) -> Result<CommandOutput, CommandError> {

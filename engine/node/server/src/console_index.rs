@@ -164,9 +164,14 @@ impl IndexFollower {
         for record in block.events() {
             let Some(event) = record.event() else { continue };
             let texts = block.texts_of(record);
+            // Only the join of a waiting cart has the name of a cart.
+            let is_of_list = event.kind == EventType::Joined && !texts.id.is_empty();
+            if is_of_list {
+                self.writer.add_list_event(&event, texts);
+            }
             if event.sequence > self.named_upto {
                 self.writer.add_names_of(&event, texts);
-            } else if event.kind == EventType::Joined {
+            } else if event.kind == EventType::Joined && !is_of_list {
                 joins.push(event);
             }
             events.push((HistoryKey::of(event.product, texts), event));

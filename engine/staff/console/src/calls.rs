@@ -11,7 +11,8 @@ use sluice_access::role::{Account, Permission, PermissionError};
 use crate::customers::{changes, reads, search};
 use crate::desk::StaffDesk;
 use crate::drops::{
-    check, edits, orders, overview, rehearsal, results, saving, slots, steering, upload, winners,
+    check, edits, orders, overview, rehearsal, results, saving, slots, steering, upload, waiting,
+    winners,
 };
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::products::{listing, released, shelves, stock, titles};
@@ -84,6 +85,7 @@ calls! {
     "rehearse": merchandise => rehearsal::start,
     "rehearsal": merchandise => rehearsal::read,
     "orders": staff_or_watcher => orders::list,
+    "waiting-carts": staff_or_watcher => waiting::first_carts,
     "titles": staff_or_watcher => titles::read,
 
     "search": support_or_watcher => search::find,

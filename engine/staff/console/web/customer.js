@@ -71,7 +71,7 @@ async function showCustomer(root, { session }, customer, marked) {
   async function load() {
     const story = await call("customer", { customer });
     const desk = { session, customer, story, reload: () => load().then(question.askAgain) };
-    const lists = [story.orders, story.moved_carts, story.waiting, story.refusals];
+    const lists = [story.orders, story.moved_carts, story.waiting, story.waiting_carts, story.refusals];
     const isUnknown = !story.ban && lists.every((list) => list.length === 0);
     const state = story.ban !== null && badge("bad", "Banned");
     fill(
@@ -99,7 +99,7 @@ async function showCustomer(root, { session }, customer, marked) {
       story.gaps.map((gap) => note(gap)),
     );
     const attempts = h("div", { class: "columns" }, refusalsCard(story), waitingCard(story));
-    fill(past, orders, !isKey && attempts);
+    fill(past, orders, waitingCartsCard(story), !isKey && attempts);
     return story;
   }
 
@@ -160,6 +160,16 @@ function waitingCard({ waiting }) {
     note(
       "Sluice can lose these steps at a restart and in a very large crowd. It does not know who has waited as a guest, or how long a page stayed open.",
     ),
+  );
+}
+
+/** @param {CustomerPage} story */
+function waitingCartsCard({ waiting_carts }) {
+  if (waiting_carts.length === 0) return false;
+  return card(
+    "Raffles and waiting lists",
+    listOf(waiting_carts.map((text) => h("li", {}, name(text)))),
+    note("An offer is among the orders. Sluice remembers only the newest waits that have ended."),
   );
 }
 

@@ -43,7 +43,7 @@ const CALL_OFF = {
   action: "call_off",
   verb: "Call off",
   effect:
-    "The drop ends for good, and all its unpaid carts are cancelled. Paid orders stay. You cannot undo this.",
+    "The drop ends for good, and all its unpaid carts are cancelled, also those that wait. Paid orders stay. You cannot undo this.",
   done: "The drop is called off.",
   isDangerous: true,
 };
@@ -150,7 +150,7 @@ function pause(drop) {
     action: "pause",
     verb: "Pause",
     effect:
-      "The drop takes no orders until you resume it. The schedule stays. Customers can still pay for their carts, and keep their places in the waiting room.",
+      "The drop takes no orders until you resume it. The schedule stays. Customers can still pay for their carts, and keep their places in the waiting room and the waiting list.",
     done: "The drop is paused.",
     content: [
       drop.is_drop && (drop.has_usual_orders || !hasBegun(drop)) && h("p", {}, OWN_TERMS),

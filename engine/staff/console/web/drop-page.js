@@ -9,6 +9,7 @@ import { funnel, room, spansSlots, tierCard } from "./drop-customers.js";
 import { downloads } from "./drop-downloads.js";
 import { isSoldOut, schedule, slotHours, stateBadge } from "./drop-list.js";
 import { chosenRound, placeOf, tabbedHeading, tabs } from "./drop-tabs.js";
+import { waitingList } from "./drop-waiting.js";
 import { count, duration, plural, sentence } from "./format.js";
 import { keepCurrent, update } from "./live.js";
 import { pager } from "./pager.js";
@@ -100,6 +101,7 @@ function cards(results) {
     summary(results),
     !drop.is_over &&
       bindingBanners(drop.binds, drop.products > 1 ? "The table below names the products." : ""),
+    waitingList(results),
     charts(results),
     h("div", { class: "columns" }, funnel(results), room(results)),
     tierCard(results),

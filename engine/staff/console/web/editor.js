@@ -5,6 +5,7 @@ import { tell } from "./dialog.js";
 import { capacityEditor } from "./editor-capacities.js";
 import { USER_RATE, limitsCard, roomCard, scheduleCard } from "./editor-cards.js";
 import { earlySales, quotaCard } from "./editor-deal.js";
+import { listCard } from "./editor-list.js";
 import { ProductEditor } from "./editor-products.js";
 import { StockEditor } from "./editor-stock.js";
 import { tierEditor } from "./editor-tiers.js";
@@ -93,6 +94,7 @@ async function edit(root, visit, draft) {
         { class: "stack" },
         isDrop(form) && [quotaCard(form, products, !isEdit), capacities.element],
         roomCard(form),
+        isDrop(form) && listCard(form),
       ),
     ),
     tierEditor(form, products, touch),

@@ -370,7 +370,7 @@ function forgetting({ customer }) {
     content: h(
       "p",
       {},
-      "Sluice erases the name, the notes, and the cards and addresses of this customer, and tells the order systems. The orders and a ban stay without the name. This cannot be undone.",
+      "Sluice erases the name, the notes, and the cards and addresses of this customer, and tells the order systems. The orders and a ban stay without the name. Waiting carts lose their places. This cannot be undone.",
     ),
     confirm: "Forget the customer",
     isDangerous: true,

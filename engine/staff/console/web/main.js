@@ -8,6 +8,7 @@ import { dropListPage } from "./drop-list.js";
 import { dropPage } from "./drop-page.js";
 import { rehearsalPage } from "./drop-rehearsal.js";
 import { slotsPage } from "./drop-rounds.js";
+import { waitingPage } from "./drop-waiting.js";
 import { copyPage, editPage, hasUnsavedChanges, newPage } from "./editor.js";
 import { sentence, zoneChoices } from "./format.js";
 import { ordersPage } from "./orders.js";
@@ -29,6 +30,7 @@ const PAGES = new Map([
   ["drop", ["drops", dropPage]],
   ["orders", ["drops", ordersPage]],
   ["slots", ["drops", slotsPage]],
+  ["waiting", ["drops", waitingPage]],
   ["history", ["drops", historyPage]],
   ["rehearsal", ["drops", rehearsalPage]],
   ["new", ["drops", newPage]],

@@ -11,6 +11,7 @@ const HINTS = {
   tickets_optional: "There is no waiting room, so the fastest customers win.",
   no_user_rate: "A script can send any number of requests.",
   no_consumer_group: "No order system receives the orders yet. Ask your engineers to connect one.",
+  offers_unread: "Your shop does not learn of the offers to waiting carts yet. Ask your engineers.",
   no_turn: "Customers cannot add a second unit to their carts. Set the minutes to shop.",
   no_beacon: "The order in the line is random, but outsiders cannot verify it.",
 };

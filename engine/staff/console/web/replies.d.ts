@@ -71,6 +71,7 @@ export type CustomerPage = {
   orders: Array<ToldOrder>;
   moved_carts: Array<RelatedOrder>;
   waiting: Array<ToldStay>;
+  waiting_carts: Array<string>;
   refusals: Array<ToldRefusal>;
   gaps: Array<string>;
   now_ms: number;
@@ -146,6 +147,18 @@ export type DropForm = {
     beacon_period?: string;
     wait_for_beacon?: string;
     early_until?: string;
+  };
+  waiting_list?: {
+    size?: string;
+    answer_time?: string;
+    raffle_opens?: string;
+    raffle_closes?: string;
+    beacon?: string;
+    beacon_round?: string;
+    beacon_time?: string;
+    beacon_period?: string;
+    wait_for_beacon?: string;
+    form?: string;
   };
   sale?: string;
 };
@@ -578,6 +591,7 @@ export type Replies = {
   rehearse: RehearsalRun;
   rehearsal: LastRehearsal;
   orders: OrderListPart;
+  "waiting-carts": WaitingCartRows;
   titles: TitleList;
   search: SearchResults;
   customer: CustomerPage;
@@ -737,6 +751,7 @@ export type ShownResults = {
   rows: Array<ResultRow>;
   matching: number;
   line: RoomFigures | null;
+  waiting: WaitingFigures | null;
   has_index: boolean;
   has_sold_out: boolean;
   course: SalesCourse | null;
@@ -897,6 +912,35 @@ export type UploadedStock = {
   skipped_rows: number;
   notes: Array<string>;
   row_notes: UploadRemarks;
+};
+
+export type WaitingCartRow = {
+  cart: string;
+  customer: string;
+  quantity: number;
+  ahead: number | null;
+};
+
+export type WaitingCartRows = {
+  is_trial: boolean;
+  carts: Array<WaitingCartRow>;
+};
+
+export type WaitingDemand = {
+  product: string;
+  carts: number;
+  units: number;
+  obstacle: string | null;
+};
+
+export type WaitingFigures = {
+  raffle_entries: number;
+  later_entries: number;
+  offers: number;
+  carts: number | null;
+  is_full: boolean;
+  obstacle: string | null;
+  products: Array<WaitingDemand>;
 };
 
 export type WinnerRows = {

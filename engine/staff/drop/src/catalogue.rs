@@ -40,6 +40,9 @@ pub struct DropCatalogue {
     pub(crate) now_ms: u64,
     pub(crate) has_keys: bool,
     pub(crate) line: Option<LineView>,
+    /// The draw of the carts that wait in its present round.
+    pub(crate) list_draw: Option<LineView>,
+    pub(crate) waiting_carts: u32,
     /// The units in paid orders of its trials.
     pub(crate) trial_units: u64,
     /// The bytes by which the ledger may still grow. `None` without a memory limit.
@@ -115,6 +118,8 @@ impl DropCatalogue {
                 now_ms: at.map_or(0, |at| at.time_ms),
                 has_keys: client.sale(name.as_str()).await?.is_some_and(|it| !it.keys.is_empty()),
                 line: client.kept_line(name.as_str()).await?.map(|line| line.state),
+                list_draw: None,
+                waiting_carts: 0,
                 trial_units: read_trial_units(calls).await?,
                 ledger_room_bytes: calls.ledger_room_bytes().await?,
                 groups: read_groups(client).await?,
@@ -122,6 +127,12 @@ impl DropCatalogue {
                 others: Vec::new(),
                 positions: HashMap::new(),
             };
+            if catalogue.terms.list().is_some()
+                && let Some(list) = calls.lists().await?.pop()
+            {
+                catalogue.list_draw = list.draw.view();
+                catalogue.waiting_carts = list.carts;
+            }
             let listed = calls.products(round).await?;
             catalogue.read_products(client, &listed, named.unwrap_or_default()).await?;
             if !catalogue.products.is_empty() {
@@ -194,6 +205,10 @@ impl DropCatalogue {
         round.is_some_and(|it| {
             (1..=it.results.ordered.sold).contains(&self.terms.added.shared_quota)
         })
+    }
+
+    pub(crate) fn has_raffle(&self) -> bool {
+        self.terms.added.list.opens_lead_ms > 0
     }
 
     pub(crate) fn is_paused(&self) -> bool {

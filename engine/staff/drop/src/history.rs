@@ -52,6 +52,7 @@ fn subject_words(subjects: &[&PlanSubject]) -> String {
     let name = |subject: &&PlanSubject| match subject {
         PlanSubject::Drop | PlanSubject::Sale | PlanSubject::StockFile => String::new(),
         PlanSubject::WaitingRoom => "The waiting room".to_owned(),
+        PlanSubject::WaitingList => "The waiting list".to_owned(),
         PlanSubject::Product(key) => key.to_string(),
         PlanSubject::Group(name) => format!("The consumer group {name}"),
     };

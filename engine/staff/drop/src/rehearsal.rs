@@ -25,6 +25,7 @@ impl WantedDrop {
             product.stock = Some(units.map_or(WantedStock::Unlimited, WantedStock::Total));
         }
         let lead_ms = self.presale_ms() + self.rules.room.map_or(0, |room| room.list_lead_ms);
+        let lead_ms = lead_ms.max(self.rules.added.list.closes_lead_ms);
         if self.rules.opens_ms == NEVER {
             self.rules.opens_ms = default_ms + lead_ms;
             self.names_opening = true;

@@ -9,7 +9,7 @@ pub(crate) const NOT_IN_FILE: &str = "is not in the file, and stays. --prune rem
 /// The changes that a plan makes only on request.
 #[derive(Clone, Debug, Default)]
 pub struct PlanOptions {
-    /// Removes the products, the tiers and the waiting room that the file lacks.
+    /// Removes the products, the tiers, the waiting room and the waiting list that the file lacks.
     pub prunes: bool,
     /// The existing products that get the stock of the file in any case. An empty set means all.
     pub changes_stock: Option<HashSet<ProductKey>>,
@@ -41,6 +41,8 @@ pub enum PlanSubject {
     Sale,
     /// Its waiting room.
     WaitingRoom,
+    /// Its list of waiting carts.
+    WaitingList,
     /// The stock file.
     StockFile,
     /// A product.

@@ -69,6 +69,7 @@ impl WantedDrop {
             ("usual_orders", terms.has_usual_orders),
             ("keep_back", terms.keeps_back),
             ("quota", terms.shared_quota > 0),
+            ("waiting_list", terms.list.size > 0),
             ("turn", room.turn_ms > 0),
             ("login", room.needs_login),
             ("captcha", room.needs_captcha),

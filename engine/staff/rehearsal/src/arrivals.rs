@@ -89,6 +89,7 @@ impl CrowdArrivals {
             let end_ms = list_ms.unwrap_or(u64::MAX).min(round.begins_ms());
             [GATHERING_MS, GATHERED_MS].map(|ms| end_ms.saturating_sub(ms).max(now_ms))
         });
+        let raffle_ms = raffle_times_ms(shop, round);
         let releases: Vec<_> = round.releases.values().collect();
         let shares = running_shares(shop, round);
         let random = &mut self.random;
@@ -101,8 +102,10 @@ impl CrowdArrivals {
             let start_ms = releases.get(nth_release).map_or(round.opens_ms, |release| {
                 *release.starts_ms.get(&tier).unwrap_or(&release.starts_ms[&0])
             });
-            let is_early =
-                is_reseller || gathering_ms.is_some() && random.u32(..100) < EARLY_PERCENT;
+            // Members prefer their presale.
+            let raffle_ms = raffle_ms.filter(|_| start_ms >= round.opens_ms);
+            let is_early = is_reseller
+                || gathering_ms.or(raffle_ms).is_some() && random.u32(..100) < EARLY_PERCENT;
             let delay_ms =
                 if is_early { 0.0 } else { -ARRIVAL_MS_MEAN * (1.0 - random.f64()).ln() };
             // In a short slot, they come in its first half.
@@ -111,6 +114,14 @@ impl CrowdArrivals {
             customer.is_reseller = is_reseller;
             customer.will_pay = is_reseller || random.u32(..100) < self.paying_percent;
             customer.ready_ms = start_ms.max(now_ms) + delay_ms as u64 % coming_ms;
+            if let Some([first_ms, last_ms]) = raffle_ms.filter(|_| is_early)
+                && let Some(release) = releases.get(nth_release)
+                && let Some(&product) = random.choice(&release.products)
+            {
+                let time_ms = random.u64(first_ms..=last_ms);
+                customers.push((customer, time_ms, CustomerStep::Enter { product }));
+                continue;
+            }
             let (time_ms, step) = match gathering_ms {
                 Some([first_ms, last_ms]) if is_early && nth_release == 0 => {
                     (random.u64(first_ms..=last_ms), CustomerStep::Join)
@@ -122,6 +133,14 @@ impl CrowdArrivals {
         }
         customers
     }
+}
+
+/// When the first and the last customer enter the raffle. `None` if there is none.
+fn raffle_times_ms(shop: &RehearsalShop, round: &RehearsedRound) -> Option<[u64; 2]> {
+    let list = shop.list.filter(|list| list.opens_lead_ms > 0)?;
+    let from_ms = round.opens_ms.saturating_sub(list.opens_lead_ms).max(shop.node.now_ms());
+    let end_ms = round.opens_ms.saturating_sub(list.closes_lead_ms);
+    Some([GATHERING_MS, GATHERED_MS].map(|ms| end_ms.saturating_sub(ms).max(from_ms)))
 }
 
 /// The running sum of the shares that the releases have in the crowd. Half of it follows the units,

@@ -8,12 +8,16 @@ use sluice_client::{Error, LinePhase, LineView};
 use sluice_core::ledger::Ledger;
 use sluice_protocol::drops::NEVER;
 
-use crate::customer::{Customer, CustomerStep, Disappointment};
+use crate::customer::{Customer, CustomerStep, Disappointment, WaitStage};
+use crate::list::ListedCustomers;
 use crate::round::RehearsedRound;
 use crate::shop::RehearsalShop;
 
 /// Nobody waits for longer than this after the last product has opened.
 const PATIENCE_MS: u64 = 24 * 3_600_000;
+
+/// With a list, they also wait while a unit is offered to this many carts in a row.
+const OFFERS_IN_A_ROW_MAX: u64 = 10;
 
 /// The longest step of the clock while a line has work.
 const LINE_STEP_MS: u64 = 1000;
@@ -45,6 +49,7 @@ pub(crate) struct Crowd {
     changed_ms: u64,
     /// The customers before this index have come to rounds that have ended.
     present_from: usize,
+    listed: ListedCustomers,
 }
 
 impl Crowd {
@@ -64,7 +69,8 @@ impl Crowd {
         mut progress: impl FnMut(u64, usize),
     ) -> Result<(), Error> {
         let last_start_ms = round.releases.keys().copied().fold(round.opens_ms, u64::max);
-        let end_ms = round.closes_ms.min(last_start_ms.saturating_add(PATIENCE_MS));
+        let offers_ms = shop.list.map_or(0, |list| u64::from(list.answer_ms)) * OFFERS_IN_A_ROW_MAX;
+        let end_ms = round.closes_ms.min(last_start_ms.saturating_add(PATIENCE_MS + offers_ms));
         let mut now_ms = shop.node.now_ms();
         while now_ms < end_ms && (!self.steps.is_empty() || self.waiting() > 0) {
             if let Some(line) = shop.line() {
@@ -76,7 +82,9 @@ impl Crowd {
                 let active = self.waiting() + self.steps.values().map(Vec::len).sum::<usize>();
                 progress(now_ms, self.customers.len().saturating_sub(active));
             }
-            now_ms = shop.node.advance_to(self.next_moment(shop, now_ms).await?.min(end_ms));
+            let list_ms = self.follow_list(shop, now_ms).await?;
+            let next_ms = self.next_moment(shop, now_ms).await?;
+            now_ms = shop.node.advance_to(next_ms.min(list_ms).min(end_ms));
         }
         self.end_round(now_ms >= round.closes_ms);
         Ok(())
@@ -91,7 +99,7 @@ impl Crowd {
     }
 
     fn waiting(&self) -> usize {
-        self.undrawn.len() + self.uncalled.len()
+        self.undrawn.len() + self.uncalled.len() + self.listed.len()
     }
 
     fn plan(&mut self, customer: usize, time_ms: u64, step: CustomerStep) {
@@ -124,6 +132,25 @@ impl Crowd {
         Ok([beacon_ms, ledger_ms, line_ms].into_iter().flatten().fold(step_ms, u64::min))
     }
 
+    /// Passes the offers on to their customers. Returns when the list can next change by itself.
+    async fn follow_list(&mut self, shop: &RehearsalShop, now_ms: u64) -> Result<u64, Error> {
+        if self.listed.len() == 0 {
+            return Ok(NEVER);
+        }
+        let Some(list) = shop.client.drop_calls(shop.sale.as_str())?.lists().await?.pop() else {
+            return Ok(NEVER);
+        };
+        let draw = list.draw.view().ok_or(Error::Unanswered)?;
+        let turns = self.listed.take_turns(shop, &draw, list.carts as usize, &mut self.customers);
+        for (nth, time_ms, step) in turns.await? {
+            self.plan(nth, time_ms, step);
+        }
+        let beacon_ms = shop.follow_beacon(&draw).await?;
+        let work_ms = shop.node.read(Ledger::has_due_records).then_some(now_ms);
+        let ledger_ms = work_ms.or(shop.node.read(Ledger::next_time_entry_ms));
+        Ok(ledger_ms.unwrap_or(NEVER).max(now_ms + TICK_MS).min(beacon_ms.unwrap_or(NEVER)))
+    }
+
     /// Calls the customers whose positions the line calls, or sends all of them home.
     fn follow_line(&mut self, line: &LineView, now_ms: u64) {
         if line.id != self.line_id {
@@ -152,7 +179,9 @@ impl Crowd {
         match line.phase {
             LinePhase::NoStock => self.send_line_home(Disappointment::NothingLeft),
             LinePhase::Closed => self.send_line_home(Disappointment::Closed),
-            LinePhase::AllTaken if line.issued > 0 => self.is_all_taken = true,
+            LinePhase::AllTaken if line.issued > 0 || self.listed.has_offered() => {
+                self.is_all_taken = true;
+            }
             _ => {}
         }
     }
@@ -191,6 +220,7 @@ impl Crowd {
         }
         self.steps.retain(|_, steps| !steps.is_empty());
         self.present_from = self.customers.len();
+        self.listed = ListedCustomers::default();
     }
 
     async fn take_steps(
@@ -221,6 +251,10 @@ impl Crowd {
                 }
             });
             for (nth, is_waiting, customer, next) in try_join_all(acts.collect::<Vec<_>>()).await? {
+                // A customer takes no further step while the cart waits.
+                if matches!(customer.wait, WaitStage::Waiting { .. }) {
+                    self.listed.add(nth);
+                }
                 self.customers[nth] = customer;
                 self.undrawn.extend(is_waiting.then_some(nth));
                 next.into_iter().for_each(|(time_ms, step)| self.plan(nth, time_ms, step));

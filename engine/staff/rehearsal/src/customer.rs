@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use serde::Serialize;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Cart, ClaimOutcome, Error, Place, ReservationKey, Ticket, UserKey};
+use sluice_client::{
+    Cart, CartOutcome, ClaimOutcome, Error, Place, ReservationKey, Ticket, UserKey, WholeOrder,
+};
 use sluice_protocol::drops::NEVER;
 use sluice_protocol::report::{Report, ReportStatus};
 
@@ -53,7 +55,19 @@ pub(crate) enum CustomerStep {
     Join,
     Claim,
     Order,
+    Enter { product: usize },
     Pay { order: ReservationKey, version: u16, product: usize, units: u32 },
+}
+
+/// How far a customer has come in the list of waiting carts. Each tries it once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WaitStage {
+    Untried,
+    Refused,
+    FoundFull,
+    Waiting { product: usize, units: u32, sequence: u64 },
+    LostTurn,
+    Offered,
 }
 
 /// The steps that follow one step, each with its time.
@@ -72,6 +86,7 @@ pub(crate) struct Customer {
     pub(crate) place: Option<Place>,
     /// Whether the crowd must call the customer when the line does.
     pub(crate) awaits_call: bool,
+    pub(crate) wait: WaitStage,
     pub(crate) first_cart_ms: Option<u64>,
     /// Each payment: the position of its product, its units, and its time.
     pub(crate) purchases: Vec<(usize, u32, u64)>,
@@ -100,6 +115,7 @@ impl Customer {
             ready_ms: 0,
             place: None,
             awaits_call: false,
+            wait: WaitStage::Untried,
             first_cart_ms: None,
             purchases: Vec::new(),
             disappointment: Disappointment::NoTurn,
@@ -123,6 +139,7 @@ impl Customer {
             CustomerStep::Join => self.join(shop, now_ms).await?,
             CustomerStep::Claim => self.claim(shop, now_ms).await?,
             CustomerStep::Order => self.order(shop, now_ms).await?,
+            CustomerStep::Enter { product } => self.enter(shop, product, now_ms).await?,
             CustomerStep::Pay { order, version, product, units } => {
                 match shop.client.confirm_version(order, version).await?.report().is_success {
                     true => self.purchases.push((product, units, now_ms)),
@@ -141,6 +158,67 @@ impl Customer {
         if !has_cause && self.first_cart_ms.is_none() {
             self.disappointment = cause;
         }
+    }
+
+    /// The customer reads the shop's mail in the first half of the time to answer.
+    pub(crate) fn take_offer(
+        &mut self,
+        offer: WholeOrder,
+        product: usize,
+        units: u32,
+        now_ms: u64,
+    ) -> NextSteps {
+        self.wait = WaitStage::Offered;
+        self.first_cart_ms = Some(now_ms);
+        let read_ms = now_ms + self.random.u64(..=offer.deadline_ms.saturating_sub(now_ms) / 2);
+        let payment = CustomerStep::Pay { order: offer.id, version: offer.version, product, units };
+        self.fill_cart(payment, units, read_ms)
+    }
+
+    pub(crate) fn lose_turn(&mut self) {
+        self.wait = WaitStage::LostTurn;
+        self.disappoint(Disappointment::Limit);
+    }
+
+    pub(crate) fn name(&self) -> UserKey {
+        format!("customer-{}", self.user).into()
+    }
+
+    pub(crate) fn cart_name(&self) -> String {
+        format!("cart-{}-{}-{}", self.round, self.user, self.carts)
+    }
+
+    async fn enter(
+        &mut self,
+        shop: &RehearsalShop,
+        product: usize,
+        now_ms: u64,
+    ) -> Result<NextSteps, Error> {
+        let units = self.wanted_units().min(self.order_units);
+        let entry =
+            shop.client.hold_cart(&self.cart(shop, product, units, now_ms).wait(true)).await?;
+        if let CartOutcome::Waiting { sequence, .. } = entry.outcome {
+            self.wait = WaitStage::Waiting { product, units, sequence };
+            self.disappoint(Disappointment::NothingLeft);
+            return Ok(Vec::new());
+        }
+        let report = entry.report();
+        let again = CustomerStep::Enter { product };
+        if report.status == ReportStatus::LimitReached && units > 1 {
+            let lower = report.limit.filter(|limit| (1..units.into()).contains(limit));
+            self.order_units = lower.map_or(units / 2, |limit| limit as u32);
+            return Ok(vec![(now_ms + SCRIPT_MS, again)]);
+        }
+        if report.status == ReportStatus::Limited {
+            return Ok(Vec::from_iter(self.retry_ms(&report, now_ms).map(|ms| (ms, again))));
+        }
+        self.wait = match report.status {
+            ReportStatus::ListFull => WaitStage::FoundFull,
+            _ => WaitStage::Refused,
+        };
+        let must_join = self.place.is_none() && shop.line().is_some();
+        let step = if must_join { CustomerStep::Join } else { CustomerStep::Order };
+        Ok(vec![(self.ready_ms.max(now_ms) + self.pause_ms(), step)])
     }
 
     async fn join(&mut self, shop: &RehearsalShop, now_ms: u64) -> Result<NextSteps, Error> {
@@ -184,11 +262,16 @@ impl Customer {
         }
         let page = shop.page(self.tier, now_ms);
         let Some(product) = self.random.choice(&page.available).copied() else {
-            self.disappoint(match (page.is_open, page.chance_ms) {
+            self.disappoint(match (!page.open.is_empty(), page.chance_ms) {
                 (true, _) => Disappointment::NothingLeft,
                 (false, Some(_)) => Disappointment::NotOpen,
                 (false, None) => Disappointment::Closed,
             });
+            let may_wait =
+                shop.list.is_some() && self.wait == WaitStage::Untried && self.carts == 0;
+            if may_wait && let Some(&product) = self.random.choice(&page.open) {
+                return Ok(vec![(now_ms + self.pause_ms(), CustomerStep::Enter { product })]);
+            }
             return Ok(self.come_back(page.chance_ms, now_ms));
         };
         let hold = shop.client.hold_cart(&self.cart(shop, product, units, now_ms)).await?;
@@ -204,14 +287,9 @@ impl Customer {
         Ok(self.follow_refusal(&report, units, now_ms))
     }
 
-    fn name(&self) -> UserKey {
-        format!("customer-{}", self.user).into()
-    }
-
     fn cart(&self, shop: &RehearsalShop, product: usize, units: u32, now_ms: u64) -> Cart {
         let user = self.name();
-        let cart = Cart::new(format!("cart-{}-{}-{}", self.round, self.user, self.carts), &user)
-            .with_keys(shop.keys_of(&user));
+        let cart = Cart::new(self.cart_name(), &user).with_keys(shop.keys_of(&user));
         let product = shop.shelf[product].product.key();
         let cart = match shop.must_ask {
             true => cart.one_purchase(true).deal_item(product, units),

@@ -46,6 +46,7 @@ impl RehearsalReport {
             ("never_sold", self.check_sales()),
             ("units_left", self.check_left_units()),
             ("paid_too_late", self.check_payments()),
+            ("list_full", self.check_list()),
             ("not_ready", check_readiness(readiness)),
         ];
         let finding =
@@ -60,7 +61,13 @@ impl RehearsalReport {
         });
         let slots = self.has_later_slots.then(|| "Later slots were not rehearsed.".to_owned());
         let end = self.stock_end_words().filter(|_| self.is_endless);
-        [stock, slots, end].into_iter().flatten().collect()
+        let list = self.waiting_list.map(|it| {
+            format!(
+                "{} of the customers let a cart wait, and {} got an offer.",
+                it.entries, it.offers
+            )
+        });
+        [list, stock, slots, end].into_iter().flatten().collect()
     }
 
     /// The share of a group in all units that were paid for.
@@ -173,9 +180,17 @@ impl RehearsalReport {
 
     fn check_payments(&self) -> Option<String> {
         let late = self.without_purchase.get(&Disappointment::PaidTooLate)?;
+        let more = self.waiting_list.map_or("", |_| " and the time to answer");
         Some(format!(
-            "{late} of the customers paid too late, and need a refund. Lengthen the hold."
+            "{late} of the customers paid too late, and need a refund. Lengthen the hold{more}."
         ))
+    }
+
+    fn check_list(&self) -> Option<String> {
+        let refused = self.waiting_list?.found_full;
+        (refused > 0).then(|| {
+            format!("{refused} of the customers found the waiting list full. Raise its size.")
+        })
     }
 
     fn percent_of(&self, units: u64) -> u64 {

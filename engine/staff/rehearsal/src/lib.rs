@@ -4,6 +4,7 @@
 //! - `node`: the node, and the way of a client to it
 //! - `round`: what a round offers; `shop`: the pages, tickets and keys that customers get
 //! - `customer`: what one customer does, and what has happened to them
+//! - `list`: the customers whose carts wait
 //! - `arrivals`: creates the customers; `crowd`: lets each act at the right time
 //! - `report`: who got what; `findings`: what looks wrong in it
 //! - `worker`: runs a rehearsal for the console
@@ -14,6 +15,7 @@ mod arrivals;
 mod crowd;
 mod customer;
 mod findings;
+mod list;
 mod node;
 mod report;
 mod round;

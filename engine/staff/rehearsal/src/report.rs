@@ -8,7 +8,7 @@ use sluice_client::ProductKey;
 use sluice_drop::ShopZone;
 use sluice_protocol::drops::NEVER;
 
-use crate::customer::{Customer, Disappointment};
+use crate::customer::{Customer, Disappointment, WaitStage};
 use crate::round::{RehearsedRound, ShelfProduct};
 use crate::shop::RehearsalShop;
 
@@ -26,6 +26,9 @@ pub struct RehearsalReport {
     pub without_purchase: BTreeMap<Disappointment, u64>,
     /// The whole drop, or each slot that was rehearsed.
     pub rounds: Vec<RoundResult>,
+    /// `None` unless carts can wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) waiting_list: Option<WaitingListResult>,
     /// The most units that the limits allow one customer of each tier in the first round.
     #[serde(skip)]
     pub(crate) allowances: BTreeMap<u8, u64>,
@@ -37,6 +40,14 @@ pub struct RehearsalReport {
     /// The first product that a later slot will lack, and this slot.
     #[serde(skip)]
     pub(crate) stock_end: Option<(String, String)>,
+}
+
+/// What became of the customers who wanted to wait, in all rounds.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct WaitingListResult {
+    pub(crate) entries: usize,
+    pub(crate) offers: usize,
+    pub(crate) found_full: usize,
 }
 
 /// What one round has sold. A bundle is one unit, and what products share counts once.
@@ -139,6 +150,7 @@ impl RehearsalReport {
         }
         report.groups = by_kind.values().map(|members| GroupResult::new(members)).collect();
         report.without_purchase = count_causes(customers.iter());
+        report.waiting_list = shop.list.map(|_| WaitingListResult::new(customers));
         report.products.extend(shop.shelf.iter().map(|it| ProductResult {
             product: it.product.key().to_string(),
             sold: shop.node.read(|ledger| ledger.product(it.product.id)).map_or(0, |it| it.sold),
@@ -258,6 +270,20 @@ impl GroupResult {
             most_units: members.iter().map(units_of).max().unwrap_or(0),
             wait_median_ms: waits_ms.get(waits_ms.len() / 2).copied(),
             wait_longest_ms: waits_ms.last().copied(),
+        }
+    }
+}
+
+impl WaitingListResult {
+    fn new(customers: &[Customer]) -> Self {
+        use WaitStage::{FoundFull, LostTurn, Offered, Waiting};
+        let stages = || customers.iter().map(|customer| customer.wait);
+        Self {
+            entries: stages()
+                .filter(|it| matches!(it, Waiting { .. } | LostTurn | Offered))
+                .count(),
+            offers: stages().filter(|it| *it == Offered).count(),
+            found_full: stages().filter(|it| *it == FoundFull).count(),
         }
     }
 }

@@ -9,7 +9,7 @@ use sluice_client::{
     UserKey, new_key_secret,
 };
 use sluice_core::ledger::Ledger;
-use sluice_protocol::drops::{DropCalendar, NEVER};
+use sluice_protocol::drops::{DropCalendar, ListTerms, NEVER};
 
 use crate::node::MemoryNode;
 use crate::round::{RehearsedRound, ShelfProduct, state_for};
@@ -27,8 +27,9 @@ pub(crate) struct RehearsalShop {
     pub(crate) client: Client,
     pub(crate) sale: SaleName,
     pub(crate) shelf: Vec<ShelfProduct>,
-    /// Whether an item gets the deal only if it asks.
+    /// Whether an item gets the deal only if it asks, or its cart may come to wait.
     pub(crate) must_ask: bool,
+    pub(crate) list: Option<ListTerms>,
     requires_ticket: bool,
     key_kinds: Vec<KeyKind>,
     secret: KeySecret,
@@ -41,8 +42,8 @@ pub(crate) struct RehearsalShop {
 pub(crate) struct ShopPage {
     /// The positions of the open products that have free units.
     pub(crate) available: Vec<usize>,
-    /// Whether any product is open.
-    pub(crate) is_open: bool,
+    /// The positions of all open products.
+    pub(crate) open: Vec<usize>,
     /// When a product opens, or units can come back.
     pub(crate) chance_ms: Option<u64>,
     read_ms: u64,
@@ -60,8 +61,10 @@ impl RehearsalShop {
         let secret = new_key_secret();
         let _ = client.add_sale_key(name.as_str(), KEY_ID, &secret).await?;
         let terms = node.read(|ledger| ledger.drop_status(ledger.sale_named(name)?).terms);
+        let list = terms.as_ref().and_then(|terms| terms.list().copied());
         Ok(Self {
-            must_ask: terms.is_some_and(|terms| terms.added.has_usual_orders),
+            list,
+            must_ask: list.is_some() || terms.is_some_and(|terms| terms.added.has_usual_orders),
             sale: name,
             shelf: ShelfProduct::read_all(&client).await?,
             requires_ticket: sale.settings.requires_ticket,
@@ -145,7 +148,7 @@ impl RehearsalShop {
         let openings = states.iter().filter_map(|state| state.schedule().opening().time_ms());
         let returns = states.iter().map(|state| state.earliest_return_ms);
         ShopPage {
-            is_open: open.clone().next().is_some(),
+            open: open.clone().collect(),
             available: open.filter(has_units).collect(),
             chance_ms: openings.chain(returns).filter(|ms| *ms > now_ms).min(),
             read_ms: now_ms,

@@ -9,13 +9,14 @@ use sluice_client::{
     BanTerms, Client, Error, Opening, Product, ProductKey, RateLimit, Sale, Status, TicketFault,
     TurnStage, UserKey,
 };
-use sluice_protocol::drops::{DropStatus, RoundView};
+use sluice_protocol::drops::{DropStatus, ListObstacle, RoundView};
 use sluice_protocol::report::ReportStatus;
 use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
 
 use crate::drops::{front_round, read_status, selling_sale};
 use crate::keys::UncheckedKeys;
 use crate::limits::LimitingOrders;
+use crate::lists::{explain_list_obstacle, read_lists, tell_waiting_carts};
 use crate::refusals::{ToldRefusal, tell_refusals};
 use crate::waiting::read_turn;
 use crate::waiting::tell_stays;
@@ -70,6 +71,8 @@ struct JudgedPurchase<'a> {
     /// Whether a turn allows units that no ticket covers. The ledger has judged a request without a
     /// cart, which has no turn.
     relies_on_turn: bool,
+    /// What holds up the draw of waiting carts, for which all other buyers must wait.
+    late_draw: Option<ListObstacle>,
 }
 
 impl PurchaseQuestion {
@@ -98,6 +101,8 @@ impl PurchaseQuestion {
             ));
             usual.remarks.extend(asking.obstacles.into_iter().chain(asking.remarks));
         }
+        let user = client.stored_user(&self.user).await?;
+        usual.remarks.extend(tell_waiting_carts(client, user.id(), words).await?);
         Ok(Some(usual))
     }
 
@@ -133,6 +138,7 @@ impl PurchaseQuestion {
             product,
             reply,
             sale,
+            late_draw: read_late_draw(client, status.as_ref()).await?,
             status,
             lacks_issuer,
             relies_on_turn,
@@ -159,6 +165,16 @@ fn gives_turns(status: Option<&DropStatus>) -> bool {
     status.and_then(|it| it.terms.as_ref()?.room).is_some_and(|room| room.added.turn_ms > 0)
 }
 
+async fn read_late_draw(
+    client: &Client,
+    status: Option<&DropStatus>,
+) -> Result<Option<ListObstacle>, Error> {
+    use ListObstacle::{AwaitsBeacon, Drawing, LacksSecret};
+    let lists = read_lists(client, status).await?;
+    let obstacle = lists.first().filter(|list| list.carts > 0).and_then(|list| list.obstacle);
+    Ok(obstacle.filter(|obstacle| matches!(obstacle, AwaitsBeacon | LacksSecret | Drawing)))
+}
+
 async fn lacks_issuer(client: &Client, sale: &Sale) -> Result<bool, Error> {
     if !sale.settings.requires_ticket || !sale.keys.is_empty() {
         return Ok(false);
@@ -170,6 +186,7 @@ impl JudgedPurchase<'_> {
     fn answer(&self) -> ReportStatus {
         match self.reply.verdict.status() {
             _ if self.lacks_issuer || self.line_fault().is_some() => ReportStatus::BadTicket,
+            Some(Status::Done) if self.late_draw.is_some() => ReportStatus::Unavailable,
             Some(Status::Done) => ReportStatus::Reserved,
             Some(Status::Queueing) => ReportStatus::Queueing,
             Some(Status::Invalid) => ReportStatus::Invalid,
@@ -216,7 +233,10 @@ impl JudgedPurchase<'_> {
         let verdict = reply.verdict;
         let product = self.product.key();
         Ok(Some(match verdict.status() {
-            Some(Status::Done) => return Ok(None),
+            Some(Status::Done) => {
+                let Some(obstacle) = self.late_draw else { return Ok(None) };
+                format!("Waiting carts come first. {}", explain_list_obstacle(obstacle))
+            }
             Some(Status::Banned) => {
                 let until_ms = verdict.banned_until_ms();
                 let terms =

@@ -7,6 +7,7 @@
 //! - `orders`: reads the orders of a customer
 //! - `trail`: finds the returns, exchanges and transfers of an order; `told_trail`: tells them
 //! - `told_order`, `refusals`, `waiting`: tell an order, a refusal, and a stay in a waiting room
+//! - `lists`: tells the carts that wait, and why they get no offer
 //! - `story`: all these, and the ban
 //! - `keys`: the limits for cards and addresses, which only a real order can check
 //! - `limits`: the orders that count towards a limit
@@ -21,6 +22,7 @@ mod drops;
 mod explanation;
 mod keys;
 mod limits;
+mod lists;
 mod obstacle;
 mod orders;
 mod refusals;
@@ -34,6 +36,7 @@ mod words;
 
 pub use drops::{front_round, read_status, selling_sale};
 pub use explanation::{PurchaseExplanation, PurchaseQuestion};
+pub use lists::{EndedWait, explain_list_obstacle, is_list_draw, read_lists};
 pub use obstacle::OrderObstacle;
 pub use story::CustomerStory;
 pub use told_trail::ToldTrail;

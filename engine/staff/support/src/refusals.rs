@@ -30,7 +30,9 @@ pub(crate) async fn tell_refusals(
         let name = product.as_deref().unwrap_or("a product");
         let time = words.time(refusal.time_ms());
         let key = refusal.key_kind().filter(|kind| *kind != KeyKind::USER);
+        let is_entry = refusal.has(RefusalReply::OF_LIST);
         let cause = match key {
+            _ if is_entry => cause_in_list(&refusal, key),
             Some(kind) => cause_in_key(&refusal, kind),
             None => cause_of(&refusal).to_owned(),
         };
@@ -39,10 +41,18 @@ pub(crate) async fn tell_refusals(
             false => format!("Was refused {name} at {time}: {cause}."),
         };
         let is_spent = matches!(refusal.status(), Some(Status::LimitReached | Status::Banned));
-        let key_kind = key.filter(|_| is_spent).map(|kind| kind.to_string());
+        let key_kind = key.filter(|_| is_spent && !is_entry).map(|kind| kind.to_string());
         told.push(ToldRefusal { sentence, product, key_kind });
     }
     Ok(told)
+}
+
+fn cause_in_list(refusal: &RefusalReply, key: Option<KeyKind>) -> String {
+    match (refusal.status(), key) {
+        (Some(Status::Closed), _) => "the waiting list was full".to_owned(),
+        (_, Some(kind)) => format!("another cart with the same {kind} was waiting already"),
+        (_, None) => "another cart of the customer was waiting already".to_owned(),
+    }
 }
 
 fn cause_in_key(refusal: &RefusalReply, kind: KeyKind) -> String {

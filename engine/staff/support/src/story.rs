@@ -10,6 +10,7 @@ use sluice_client::{
     Ban, Client, Error, Lookup, NamedReservation, ReservationKey, ReservationState, UserKey,
 };
 
+use crate::lists::{EndedWait, tell_waiting_carts};
 use crate::orders::CustomerRows;
 use crate::refusals::{ToldRefusal, tell_refusals};
 use crate::told_order::{OrderTeller, ToldOrder};
@@ -26,6 +27,8 @@ pub struct CustomerStory {
     /// The carts that belong to another customer now.
     moved_carts: Vec<RelatedOrder>,
     waiting: Vec<ToldStay>,
+    /// The carts that wait in a list, and then those that have waited.
+    waiting_carts: Vec<String>,
     refusals: Vec<ToldRefusal>,
     /// Which orders the story may lack.
     gaps: Vec<String>,
@@ -58,6 +61,22 @@ impl CustomerStory {
         Self::tell(client, user, None, words).await
     }
 
+    /// Adds what the caller knows from the events.
+    ///
+    /// # Errors
+    /// The cluster does not answer.
+    pub async fn add_ended_waits(
+        &mut self,
+        client: &Client,
+        waits: &[EndedWait],
+        words: &SupportWords<'_>,
+    ) -> Result<(), Error> {
+        for wait in waits {
+            self.waiting_carts.push(wait.tell(client, words).await?);
+        }
+        Ok(())
+    }
+
     async fn tell(
         client: &Client,
         user: &UserKey,
@@ -79,6 +98,7 @@ impl CustomerStory {
             orders,
             moved_carts: tell_moves(client, &user, &found, words).await?,
             waiting: tell_stays(client, user.id(), words).await?,
+            waiting_carts: tell_waiting_carts(client, user.id(), words).await?,
             refusals: tell_refusals(client, user.id(), words).await?,
             gaps: tell_gaps(client, &user, &found, words).await?,
             now_ms: found.now_ms,

@@ -5,6 +5,7 @@
 //! - `staff`: changes from both sides; `counts`: stock files
 //! - `deals`: everyday products, what binds them, and advice that is followed
 //! - `promises`: what the check and an old file mean as time passes, on a node in memory
+//! - `waiting_carts`: the table `[waiting_list]`, and what staff see of its carts
 //! - `whole`: a change is made whole, or not at all
 //! - `surprises`: what the older commands warn of, and how a drop avoids it
 //! - `older_form`: its warnings, and its conversion
@@ -17,6 +18,7 @@ mod reading;
 mod slots;
 mod staff;
 mod surprises;
+mod waiting_carts;
 mod weeks;
 mod whole;
 

@@ -2,12 +2,13 @@
 //!
 //! - `state`: its state; `results`: what it has sold
 //! - `steering`: pauses, another start, ending and calling off
-//! - `trial`: a round for testers
+//! - `trial`: a round for testers; `waiting`: the carts that wait
 
 mod results;
 pub(crate) mod state;
 mod steering;
 mod trial;
+mod waiting;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -35,6 +36,8 @@ pub enum DropSubcommand {
     Show(DropNameArgs),
     /// Show what a drop has sold
     Results(results::DropResultsArgs),
+    /// Show the carts that wait for each product, and why they get no offer
+    Waiting(waiting::DropWaitingArgs),
     /// Stop the new orders of a drop or a sale. Its schedule, places and tickets stay
     Pause(steering::PauseArgs),
     /// End the pause of a drop or a sale
@@ -72,6 +75,7 @@ impl DropSubcommand {
             Self::Check(args) => args.remote.run(async |client| check(&client, &args.name).await),
             Self::Show(args) => args.remote.run(async |client| state::show(&client, args).await),
             Self::Results(args) => args.run(),
+            Self::Waiting(args) => args.run(),
             Self::Pause(args) => args.run(),
             Self::Resume(args) => steering::resume(args),
             Self::Postpone(args) => args.run(),

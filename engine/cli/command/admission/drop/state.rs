@@ -7,6 +7,7 @@ use sluice_json::drops::DropStateJson;
 use sluice_protocol::drops::{AddedTerms, DropStatus};
 
 use super::DropNameArgs;
+use super::waiting::count_carts;
 use crate::command::admission::sale::readiness::{problem_json, problem_sentences};
 use crate::command::output::{CommandError, CommandOutput};
 
@@ -55,7 +56,10 @@ pub(super) async fn show(
         .field("revision", status.revision)
         .json_only(json!({ "lacks_secret": status.lacks_secret }))
         .note_if(status.lacks_secret, "A restore has lost the keys of its draws. Apply its file.");
-    let output = with_trial(with_sharing(output, &terms.added), status);
+    let mut output = with_trial(with_sharing(output, &terms.added), status);
+    if let Some(carts) = count_carts(client, status).await? {
+        output = output.field("waiting_carts", carts);
+    }
     Ok(with_effects(client, &state, output).await)
 }
 

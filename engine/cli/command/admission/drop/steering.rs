@@ -11,6 +11,7 @@ use sluice_protocol::drops::{DropStatus, PAUSE_MESSAGE_MAX};
 
 use super::DropNameArgs;
 use super::state::with_new_state;
+use super::waiting::count_carts;
 use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::{TimeArg, now_ms, parse_duration, parse_time};
@@ -125,9 +126,11 @@ impl ConfirmedDropArgs {
 
     pub(super) fn end(&self) -> Exit {
         let name = &self.drop.name;
-        self.drop.run_on_drop("sluice sale close", async |client, _, _| {
+        self.drop.run_on_drop("sluice sale close", async |client, status, _| {
+            let loss = describe_loss(client, &status).await?;
             self.question.ask(&format!(
-                "{name} will end now, with all its slots. `sluice drop pause` only interrupts it."
+                "{name} will end now, with all its slots.{loss} `sluice drop pause` only \
+                 interrupts it."
             ))?;
             steering_output(client, "sale close", name, client.close_sale(name).await?).await
         })
@@ -139,14 +142,23 @@ impl ConfirmedDropArgs {
             if self.question.must_ask() && status.called_off_ms.is_none() {
                 let rounds = client.drop_calls(name)?.rounds().await?;
                 let held = count_of(rounds.iter().map(|it| it.results.ordered.held).sum(), "unit");
+                let loss = describe_loss(client, &status).await?;
                 self.question.ask(&format!(
                     "{name} will never sell again, and its unpaid carts with {held} will be \
-                     cancelled. Paid orders stay."
+                     cancelled.{loss} Paid orders stay."
                 ))?;
             }
             steering_output(client, "drop call-off", name, client.call_off_drop(name).await?).await
         })
     }
+}
+
+/// A sentence with a blank before it, or nothing.
+async fn describe_loss(client: &Client, status: &DropStatus) -> Result<String, CommandError> {
+    Ok(match count_carts(client, status).await? {
+        None | Some(0) => String::new(),
+        Some(carts) => format!(" Its waiting list ends with {}.", count_of(carts, "cart")),
+    })
 }
 
 async fn steering_output(

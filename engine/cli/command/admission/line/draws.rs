@@ -5,8 +5,9 @@ use clap::Args;
 use serde_json::json;
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Bytes32, Client, Error, Line, Opening, SaleName};
-use sluice_protocol::drops::{DropDraws, RoundView};
+use sluice_client::{Bytes32, Client, Error, Line, LineView, Opening, SaleName};
+use sluice_protocol::drops::{DropDraws, ListSummary, RoundView};
+use sluice_support::{is_list_draw, read_lists, read_status};
 
 use super::state::with_beacon;
 use super::{SaleNameArgs, parse_value, unknown_line};
@@ -52,8 +53,7 @@ impl LineValueArgs {
     /// A drop gives the value to its next draw, so this checks that no other is meant.
     async fn pass_in(&self, client: &Client) -> Result<CommandOutput, CommandError> {
         let name = &self.line.sale.name;
-        let draws = live_draws(client, name).await?.draws;
-        let lines = draws.iter().filter_map(|draw| draw.line.view());
+        let lines = draws_for_value(client, name).await?.into_iter();
         let coming: Vec<_> = lines.filter(|line| line.ordering_key.is_none()).collect();
         let line_id = self.line.line_id.or(coming.first().map(|line| line.id));
         if self.line.line_id.is_none() && coming.get(1).is_some_and(|line| line.root.is_some()) {
@@ -93,10 +93,18 @@ pub(super) async fn list(client: &Client, name: &str) -> Result<CommandOutput, C
             "issued": state.issued,
         })
     };
+    let lists = open_lists(client, name).await?;
+    let mut raffles = Vec::new();
     let mut rows = Vec::new();
     for round in rounds(client, name).await? {
         let lines = round.draws.iter().filter_map(Line::from_reply);
+        raffles.extend(lines.clone().map(|line| is_list_draw(&line.state, &lists)));
         rows.extend(lines.map(|line| row(line, round.round.is_trial)));
+    }
+    if raffles.contains(&true) {
+        for (row, is_raffle) in rows.iter_mut().zip(raffles) {
+            row["raffle"] = is_raffle.into();
+        }
     }
     if rows.is_empty() {
         let Some(line) = client.kept_line(name).await? else { return Ok(unknown_line(name, None)) };
@@ -105,7 +113,8 @@ pub(super) async fn list(client: &Client, name: &str) -> Result<CommandOutput, C
     Ok(CommandOutput::success("listed", json!({ "sale": name })).table("lines", rows))
 }
 
-/// The line with this id, which can be past or to come. Without an id, the present one.
+/// The line with this id, which can be past or to come. Without an id, the present one of the
+/// waiting room, or else the raffle.
 pub(super) async fn find_line(
     client: &Client,
     name: &str,
@@ -113,8 +122,11 @@ pub(super) async fn find_line(
 ) -> Result<Option<Line>, Error> {
     let is_meant = |line: &Line| line_id.is_none_or(|id| id == line.state.id);
     let present = client.kept_line(name).await?.filter(is_meant);
-    if present.is_some() || line_id.is_none() {
+    if present.is_some() {
         return Ok(present);
+    }
+    if line_id.is_none() {
+        return last_raffle(client, name).await;
     }
     let rounds = rounds(client, name).await?;
     Ok(rounds.iter().flat_map(|round| &round.draws).filter_map(Line::from_reply).find(is_meant))
@@ -130,6 +142,30 @@ pub(super) async fn has_next_draw(
     let has = |round: &RoundView, id| round.draws.iter().any(|it| it.view().map(|it| it.id) == id);
     let rounds = rounds(client, name).await?;
     Ok(rounds.iter().any(|round| has(round, Some(line_id)) && has(round, present)))
+}
+
+pub(super) async fn open_lists(client: &Client, name: &str) -> Result<Vec<ListSummary>, Error> {
+    let status = read_status(client, SaleName::new(name).unwrap_or(SaleName::NONE)).await?;
+    read_lists(client, status.as_ref()).await
+}
+
+async fn last_raffle(client: &Client, name: &str) -> Result<Option<Line>, Error> {
+    if let Some(list) = open_lists(client, name).await?.first() {
+        return Ok(Line::from_reply(&list.draw));
+    }
+    let rounds = rounds(client, name).await?;
+    let draws = rounds.iter().filter(|it| !it.round.is_trial).flat_map(|round| &round.draws);
+    let raffles = draws.filter_map(Line::from_reply).filter(|line| is_list_draw(&line.state, &[]));
+    Ok(raffles.max_by_key(|line| line.state.start_ms))
+}
+
+/// A raffle that has announced a beacon gets the value, and otherwise the waiting room does.
+async fn draws_for_value(client: &Client, name: &str) -> Result<Vec<LineView>, Error> {
+    let raffle = open_lists(client, name).await?.last().and_then(|list| list.draw.view());
+    if let Some(raffle) = raffle.filter(|it| it.settings.announcement.beacon.is_some()) {
+        return Ok(vec![raffle]);
+    }
+    Ok(live_draws(client, name).await?.draws.iter().filter_map(|draw| draw.line.view()).collect())
 }
 
 async fn live_draws(client: &Client, name: &str) -> Result<DropDraws, Error> {

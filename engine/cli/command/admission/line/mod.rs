@@ -22,6 +22,7 @@ use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Bytes32, Client, Place};
 use sluice_protocol::report::ReportStatus;
+use sluice_support::is_list_draw;
 
 use super::SaleNameArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit};
@@ -68,6 +69,9 @@ impl LineSubcommand {
             Self::Put(args) => args.run(),
             Self::Show(args) => args.sale.remote.run(async |client| {
                 let Some(line) = args.read(&client).await? else { return Ok(args.unknown()) };
+                if is_list_draw(&line.state, &draws::open_lists(&client, &args.sale.name).await?) {
+                    return Ok(state::raffle_output(&line));
+                }
                 let room = client.room(&args.sale.name).await?;
                 Ok(state::advised_state_output(&line, room.as_ref()))
             }),

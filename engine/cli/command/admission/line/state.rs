@@ -41,6 +41,14 @@ pub(super) fn advised_state_output(line: &Line, room: Option<&RoomStatus>) -> Co
     }
 }
 
+/// The text of a raffle leaves out what only a waiting room has.
+pub(super) fn raffle_output(line: &Line) -> CommandOutput {
+    advised_state_output(line, None)
+        .hide(&["rate", "wave_ms", "ticket_ms", "absence_ms", "crowd"])
+        .hide(&["wave_ends_ms", "applicants", "tickets", "used"])
+        .note("This is the draw of waiting carts. `sluice drop waiting` shows them.")
+}
+
 pub(super) fn with_settings(
     output: CommandOutput,
     settings: &LineSettings,

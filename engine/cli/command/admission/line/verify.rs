@@ -107,7 +107,7 @@ impl LineVerifyArgs {
         let line_id = self.line_id.or(of_place).or(known.saved.first().map(|it| it.line_id));
         let line = match find_line(client, name, line_id).await? {
             // The audit then reports that the line was replaced.
-            None if self.line_id.is_none() => client.kept_line(name).await?,
+            None if self.line_id.is_none() => find_line(client, name, None).await?,
             line => line,
         };
         let Some(line) = line else { return Ok(unknown_line(name, self.line_id)) };

@@ -49,7 +49,7 @@ pub struct ApplyArgs {
     /// Let the file undo the settings that staff have changed. The stock and a pause stay
     #[arg(long)]
     overwrite: bool,
-    /// Remove the products and the waiting room that the file lacks
+    /// Remove the products, the waiting room and the waiting list that the file lacks
     #[arg(long)]
     prune: bool,
     /// Give existing products the stock of the file, or only this one. It undoes write-offs

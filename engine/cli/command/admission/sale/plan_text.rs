@@ -148,6 +148,7 @@ fn heading(subjects: &[&PlanSubject]) -> String {
         PlanSubject::Drop => "the drop".to_owned(),
         PlanSubject::Sale => "the sale".to_owned(),
         PlanSubject::WaitingRoom => "the waiting room".to_owned(),
+        PlanSubject::WaitingList => "the waiting list".to_owned(),
         PlanSubject::StockFile => "the stock file".to_owned(),
         PlanSubject::Product(key) => printable(key),
         PlanSubject::Group(name) => format!("the consumer group {name}"),
@@ -164,6 +165,7 @@ fn remark_json(PlanRemark { subject, text }: &PlanRemark) -> Json {
         PlanSubject::Drop => json!({ "subject": "drop", "text": text }),
         PlanSubject::Sale => json!({ "subject": "sale", "text": text }),
         PlanSubject::WaitingRoom => json!({ "subject": "waiting_room", "text": text }),
+        PlanSubject::WaitingList => json!({ "subject": "waiting_list", "text": text }),
         PlanSubject::StockFile => json!({ "subject": "stock_file", "text": text }),
         PlanSubject::Product(key) => {
             json!({ "subject": "product", "product": product_json(key), "text": text })

@@ -100,6 +100,7 @@ fn fault_of(answer: &Answer) -> Option<u8> {
         BadTicket => answer.ticket_fault().map_or(0, |fault| fault as u8),
         NotOpen if answer.is_paused() => RefusalReply::OF_DROP,
         LimitReached if answer.is_too_many_unpaid() => RefusalReply::OF_DROP,
+        Closed | LimitReached if answer.has_list_flag() => RefusalReply::OF_LIST,
         WrongPhase | InUse if answer.key_kind().is_some() => 0,
         Insufficient | SoldOut | LimitReached | NotOpen | Closed | Banned | UnknownProduct
         | Limited | Queueing => 0,

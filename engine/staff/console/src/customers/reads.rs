@@ -55,11 +55,15 @@ pub(crate) async fn customer(
     let zone = &desk.zone;
     let time = |ms| zone.format_seconds(ms);
     let words = SupportWords { time: &time, ban_reasons: desk.ban_reasons };
-    let story = if desk.account.check(Permission::Support).is_ok() {
+    let mut story = if desk.account.check(Permission::Support).is_ok() {
         CustomerStory::read(desk.client, &name.customer, &words).await?
     } else {
         CustomerStory::read_without_ban(desk.client, &name.customer, &words).await?
     };
+    if let Some(index) = desk.index {
+        let user = desk.client.stored_user(&name.customer).await?;
+        story.add_ended_waits(desk.client, &index.ended_waits(user.id()), &words).await?;
+    }
     Ok(CustomerPage { story, return_id: new_reservation_id().to_string() })
 }
 

@@ -3,7 +3,8 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Error, Lookup, ReservationKey, UserKey};
+use sluice_client::drop_calls::DropCalls;
+use sluice_client::{Error, Lookup, ReservationKey, SaleName, UserKey};
 use sluice_support::{find_order, read_visits};
 
 use crate::desk::StaffDesk;
@@ -85,13 +86,16 @@ async fn exact_customer(desk: &StaffDesk<'_>, text: &str) -> Result<Option<Strin
 }
 
 /// A key is known like a customer. Refusals, late joins and forgotten customers have only the hash
-/// of a name, so the index lacks them.
+/// of a name, so the index lacks them. After a restart, it also lacks those who have only waited.
 async fn is_known(desk: &StaffDesk<'_>, user: &UserKey) -> Result<bool, Error> {
     let page = desk.client.look_up(&Lookup::of_user(user).limit(1)).await?.unwrap_or_default();
+    let drops = DropCalls { client: desk.client, name: SaleName::NONE };
     Ok(!page.reservations.is_empty()
         || desk.client.ban_of(user).await?.is_some()
         || !read_visits(desk.client, user.id()).await?.is_empty()
-        || !desk.client.recent_refusals(user.id()).await?.is_empty())
+        || !desk.client.recent_refusals(user.id()).await?.is_empty()
+        || !drops.carts_of_user(user.id()).await?.is_empty()
+        || desk.index.is_some_and(|index| !index.ended_waits(user.id()).is_empty()))
 }
 
 /// The name of a cart finds its first order.

@@ -8,6 +8,7 @@
 //! - `saving`: loads, plans and saves a drop; `sale_saving`: the same for a sale
 //! - `upload`: the preview of a stock file
 //! - `results`: the page of a drop; `winners`: its paid orders as a spreadsheet
+//! - `waiting`: the carts that wait for its units
 //! - `slots`, `orders`, `edits`: its lists; `rehearsal`: runs it with a simulated crowd
 
 mod bounds;
@@ -26,4 +27,5 @@ mod sell_out;
 pub(crate) mod slots;
 pub(crate) mod steering;
 pub(crate) mod upload;
+pub(crate) mod waiting;
 pub(crate) mod winners;

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::{LineView, Status};
-use sluice_protocol::drops::{OfferTier, RefusedBuyers, RoundView};
+use sluice_protocol::drops::{ListSummary, OfferTier, RefusedBuyers, RoundView};
 use sluice_protocol::line::order::places_between;
-use sluice_support::front_round;
+use sluice_support::{front_round, is_list_draw, read_lists};
 
 use super::figures::{ChosenRound, ProductFigures, ShownDrop};
 use super::overview::{DropName, DropOverview, RoundRow, round_row, summary};
 use super::sell_out::{ShownHistory, complete_history};
+use super::waiting::WaitingFigures;
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::index::ProductHistory;
@@ -54,6 +55,7 @@ pub(crate) struct ShownResults {
     rows: Vec<ResultRow>,
     matching: usize,
     line: Option<RoomFigures>,
+    waiting: Option<WaitingFigures>,
     has_index: bool,
     /// Whether its last payment has taken its last unit.
     has_sold_out: bool,
@@ -139,7 +141,9 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleRe
     }
     let figures = shown.figures(client).await?;
     complete_history(desk, &figures).await?;
-    let line = read_line(desk, &shown, round).await?;
+    let lists = read_lists(client, shown.status.as_ref()).await?;
+    let list_size = shown.added().map_or(0, |added| added.list.size);
+    let line = read_line(desk, &shown, round, &lists).await?;
     let begins_ms = rounds.iter().filter(|it| shown.covers(Some(it.round))).map(|it| it.begins_ms);
     let begins_ms = begins_ms.chain(shown.only.is_none().then(|| shown.begins_ms())).min();
     let refused = shown.calls(client).refused_buyers(shown.only).await?;
@@ -164,6 +168,7 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleRe
         rows: rows.iter().map(|product| result_row(product, history)).collect(),
         matching: wanted.len(),
         line: line.as_ref().map(room_figures),
+        waiting: round.and_then(|round| WaitingFigures::of_round(round, &lists, list_size)),
         has_index: history.is_some(),
         has_sold_out: history.is_some_and(|history| history.has_sold_out(&figures)),
         course: history.and_then(|history| sales_course(history, &figures.products, rows, &titles)),
@@ -175,12 +180,14 @@ async fn read_line(
     desk: &StaffDesk<'_>,
     shown: &ShownDrop,
     round: Option<&RoundView>,
+    lists: &[ListSummary],
 ) -> ConsoleResult<Option<LineView>> {
     let front = shown.status.as_ref().and_then(front_round).map(|view| view.round);
     if front == shown.round() && !shown.is_over() {
         return Ok(desk.client.kept_line(shown.sale.name.as_str()).await?.map(|line| line.state));
     }
-    Ok(round.and_then(|view| view.draws.last()?.view()))
+    let mut draws = round.iter().flat_map(|view| &view.draws).filter_map(|draw| draw.view());
+    Ok(draws.rfind(|draw| !is_list_draw(draw, lists)))
 }
 
 fn refused_figures(refused: &RefusedBuyers, begins_ms: u64) -> RefusedFigures {

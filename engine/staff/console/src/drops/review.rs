@@ -71,6 +71,7 @@ pub(super) fn review_blocks(remarks: &[PlanRemark]) -> Vec<ReviewBlock> {
         let name = |subject: &&PlanSubject| match subject {
             PlanSubject::Drop | PlanSubject::Sale => "The drop".to_owned(),
             PlanSubject::WaitingRoom => "The waiting room".to_owned(),
+            PlanSubject::WaitingList => "The waiting list".to_owned(),
             PlanSubject::StockFile => "The stock file".to_owned(),
             PlanSubject::Product(key) => key.to_string(),
             PlanSubject::Group(name) => format!("The consumer group {name}"),

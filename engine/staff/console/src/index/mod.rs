@@ -4,27 +4,36 @@
 //!
 //! - `names`: finds names by their beginning
 //! - `history`: the units over time; `unsold`: the stock at an earlier time
+//! - `waits`: how waiting carts have left their lists
 //!
-//! Both have a limit of memory. At the limit, they forget what is oldest.
+//! All have a limit of memory. At the limit, they forget what is oldest.
 
 mod history;
 mod names;
 mod unsold;
+mod waits;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use sluice_client::{Event, EventType, ProductId, ReservationId, UserId};
+use sluice_protocol::DropRound;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::text::TextFields;
+use sluice_protocol::waiting::ListStep;
+use sluice_support::EndedWait;
 
 pub use self::history::HistoryKey;
 pub(crate) use self::history::{ProductHistory, SalesHistory};
 use self::names::{NameShelf, NewNames};
+use self::waits::EndedWaits;
 
 /// The history gets the memory limit divided by this, and the names get the rest.
 const HISTORY_DIVISOR: usize = 8;
+
+/// Ended waits can take the memory limit divided by this from the names.
+const WAITS_DIVISOR: usize = 4;
 
 /// A segment of names has at most the memory limit divided by this. So a merge needs little more.
 const SEGMENT_DIVISOR: usize = 16;
@@ -42,6 +51,7 @@ pub(crate) enum NameKind {
 pub struct StaffIndex {
     names: Mutex<IndexedNames>,
     history: Mutex<SalesHistory>,
+    waits: Mutex<EndedWaits>,
     last_call: Mutex<Option<Instant>>,
 }
 
@@ -77,6 +87,10 @@ impl StaffIndex {
 
     pub(crate) fn names(&self) -> IndexedNames {
         self.names.lock().clone()
+    }
+
+    pub(crate) fn ended_waits(&self, user: UserId) -> Vec<EndedWait> {
+        self.waits.lock().of_user(user)
     }
 
     pub(crate) fn history(&self) -> MutexGuard<'_, SalesHistory> {
@@ -160,6 +174,16 @@ impl IndexWriter {
         }
     }
 
+    /// Adds the next event of a waiting cart.
+    pub fn add_list_event(&mut self, event: &Event, texts: TextFields<'_>) {
+        if let Some(step) = event.of_list(&texts.into()).map(|it| it.step)
+            && (step == ListStep::Offered || step.is_loss())
+            && let Some(round) = DropRound::from_text(texts.round)
+        {
+            self.index.waits.lock().add(event, step, round, self.bytes_max / WAITS_DIVISOR);
+        }
+    }
+
     /// Adds the next events to the history.
     pub fn add_history(&mut self, events: &[(HistoryKey, Event)]) {
         let mut history = self.index.history();
@@ -179,7 +203,7 @@ impl IndexWriter {
     pub fn publish(&mut self, read_upto: Option<u64>) -> usize {
         self.complete_upto = read_upto.filter(|_| !self.may_have_erased_names);
         self.shelve();
-        self.name_bytes() + self.index.history().bytes()
+        self.name_bytes() + self.index.history().bytes() + self.index.waits.lock().bytes()
     }
 
     fn add(&mut self, kind: NameKind, text: &[u8], number: impl std::fmt::Display) {
@@ -197,7 +221,8 @@ impl IndexWriter {
         for (shelf, new) in self.shelves.iter_mut().zip(&mut self.new) {
             shelf.add(std::mem::take(new), self.bytes_max / SEGMENT_DIVISOR);
         }
-        while self.name_bytes() > self.bytes_max - self.bytes_max / HISTORY_DIVISOR {
+        let other_bytes = self.bytes_max / HISTORY_DIVISOR + self.index.waits.lock().bytes();
+        while self.name_bytes() > self.bytes_max.saturating_sub(other_bytes) {
             let largest = self.shelves.iter_mut().max_by_key(|shelf| shelf.bytes());
             largest.expect("there are three shelves").forget_oldest();
         }

@@ -98,6 +98,8 @@ pub(crate) struct DropFileTable {
     pub(crate) stock_file: Option<StockFileTable>,
     /// Puts the customers into a fair order. An empty table has the defaults.
     pub(crate) waiting_room: Option<RoomTable>,
+    /// Lets carts wait for units, in a raffle or in the order of their arrival.
+    pub(crate) waiting_list: Option<ListTable>,
     /// The consumer groups that deliver the orders, by their names.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, GroupTable>")]
@@ -253,6 +255,41 @@ pub(crate) struct RoomTable {
     /// Whether a draw waits until it has the value. The default is false.
     #[schemars(with = "Option<bool>")]
     pub(crate) wait_for_beacon: FileField,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "a table: write [waiting_list]")]
+pub(crate) struct ListTable {
+    /// The most carts that wait at once. The default is 100,000.
+    #[schemars(with = "Option<u32>")]
+    pub(crate) size: FileField,
+    /// How long a customer has to pay for an offer, such as "1h". At most "7d".
+    #[schemars(with = "String")]
+    pub(crate) answer_time: FileValue,
+    /// Carts can enter a raffle from this long before the start, such as "3d".
+    #[schemars(with = "Option<String>")]
+    pub(crate) raffle_opens: FileField,
+    /// The raffle takes its last cart this long before the start. The default is "0s".
+    #[schemars(with = "Option<String>")]
+    pub(crate) raffle_closes: FileField,
+    /// The public source of the random value, such as "drand-quicknet".
+    #[schemars(with = "Option<String>")]
+    pub(crate) beacon: FileField,
+    /// The number of one value. Sluice knows it for drand.
+    #[schemars(with = "Option<u64>")]
+    pub(crate) beacon_round: FileField,
+    /// When the source publishes that value. Sluice knows it for drand.
+    #[schemars(with = "Option<String>")]
+    pub(crate) beacon_time: FileField,
+    /// The time between two values. Sluice knows it for drand.
+    #[schemars(with = "Option<String>")]
+    pub(crate) beacon_period: FileField,
+    /// Whether a draw waits until it has the value. The default is false.
+    #[schemars(with = "Option<bool>")]
+    pub(crate) wait_for_beacon: FileField,
+    /// Where customers enter the list, such as "/waitlist". The sold-out page links to it.
+    #[schemars(with = "Option<String>")]
+    pub(crate) form: FileField,
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -3,10 +3,13 @@
 //! - `format`: its tables and keys, which are also its JSON schema
 //! - `fields`: reads one value, and names its line if it is wrong
 //! - `tables`, `stock_file`, `products`, `read`: turn a file into a `WantedDrop`
+//! - `list`: reads and writes `[waiting_list]`; `beacon`: the keys that it shares with the room
 //! - `writer`: writes values; `write`: turns a catalogue into a file
 
+mod beacon;
 pub(crate) mod fields;
 pub(crate) mod format;
+mod list;
 mod products;
 mod read;
 mod stock_file;

@@ -3,19 +3,16 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
-use sluice_client::{BeaconSchedule, BeaconSource};
 use sluice_input::parse_line_rate;
-use sluice_protocol::drops::{
-    AddedCalendar, AddedRoom, AddedTerms, BeaconTerms, NEVER, NO_QUOTA, RoomTerms,
-};
+use sluice_protocol::drops::{AddedCalendar, AddedRoom, AddedTerms, NEVER, NO_QUOTA, RoomTerms};
 use sluice_protocol::limits::{
     HOLD_AGE_MS_MAX, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LOTS_PER_ADDRESS_MAX,
     PAYMENT_HOLD_MS_MAX, RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX, TURN_MS_MAX,
 };
 use toml::Value;
 
-use super::ROUND_GAP_MS;
-use super::fields::{EARLY_MS_MAX, FieldReader, NAME_RULE, parse_count};
+use super::beacon::BeaconKeys;
+use super::fields::{EARLY_MS_MAX, FieldReader, parse_count};
 use super::format::{DropFileTable, FileValue, RoomTable};
 use super::products::{parse_presale, parse_quota, parse_title};
 use crate::error::DropError;
@@ -137,6 +134,7 @@ impl FieldReader<'_> {
         added.shared_quota = quota.unwrap_or(0);
         let presale = self.field(&file.presale, |text| parse_shared_presale(text, quota))?;
         presale.unwrap_or_default().put_into_drop(&mut added);
+        self.add_list(file, &mut added)?;
         Ok(added)
     }
 
@@ -189,13 +187,21 @@ impl FieldReader<'_> {
         let period = || LINE_PERIOD_MS_MIN.into()..=LINE_PERIOD_MS_MAX.into();
         let list_lead_ms = self.span(&room.list_closes, 0..=EARLY_MS_MAX)?.unwrap_or(0);
         let rate = self.field(&room.rate, parse_line_rate)?;
+        let beacon = BeaconKeys {
+            source: &room.beacon,
+            round: &room.beacon_round,
+            time: &room.beacon_time,
+            period: &room.beacon_period,
+            is_required: &room.wait_for_beacon,
+            closing_key: "list_closes",
+        };
         Ok(RoomTerms {
             added: self.added_room(room, list_lead_ms)?,
             rate_per_minute: rate.unwrap_or(defaults.rate_per_minute),
             wave_ms: self.span(&room.wave, period())?.unwrap_or(defaults.wave_ms),
             ticket_ms: self.span(&room.ticket_time, period())?.unwrap_or(defaults.ticket_ms),
             list_lead_ms,
-            beacon: self.beacon_terms(room, list_lead_ms)?,
+            beacon: self.beacon_terms(&beacon, list_lead_ms)?,
             absence_ms: self.absence_ms(&room.absence)?,
         })
     }
@@ -213,53 +219,6 @@ impl FieldReader<'_> {
             return Err(self.error(at, why));
         }
         Ok(added)
-    }
-
-    fn beacon_terms(
-        &self,
-        room: &RoomTable,
-        list_lead_ms: u64,
-    ) -> Result<Option<BeaconTerms>, DropError> {
-        let is_required = self.flag(&room.wait_for_beacon)?.unwrap_or(false);
-        let own = [&room.beacon_round, &room.beacon_time, &room.beacon_period];
-        let own = own.into_iter().flatten().next();
-        let Some(at) = &room.beacon else {
-            let stray = own.or(room.wait_for_beacon.as_ref().filter(|_| is_required));
-            return stray.map_or(Ok(None), |at| Err(self.error(at, "this needs a beacon")));
-        };
-        let source = self.value(at, |name| BeaconSource::new(name).ok_or(NAME_RULE.to_owned()))?;
-        let schedule = match (BeaconSchedule::of(source), own) {
-            (Some(_), Some(at)) => {
-                return Err(self.error(at, "Sluice knows this for drand: omit it"));
-            }
-            (Some(known), None) => {
-                let times = known.time_ms(1).zip(known.time_ms(2));
-                [Some(1), known.time_ms(1), times.map(|(first_ms, next_ms)| next_ms - first_ms)]
-            }
-            (None, _) => [
-                self.count(&room.beacon_round, u64::MAX)?,
-                self.time(&room.beacon_time, NEVER)?.filter(|time_ms| *time_ms != NEVER),
-                self.span(&room.beacon_period, 1..=EARLY_MS_MAX)?,
-            ],
-        };
-        let [Some(round), Some(time_ms), Some(period_ms)] = schedule else {
-            let why = "add beacon_round, beacon_time and beacon_period, or use drand-quicknet";
-            return Err(self.error(at, why));
-        };
-        if list_lead_ms < ROUND_GAP_MS + period_ms {
-            let least = format_span(ROUND_GAP_MS + period_ms);
-            return Err(
-                self.error(at, format!("this beacon needs list_closes of at least {least}"))
-            );
-        }
-        Ok(Some(BeaconTerms {
-            source,
-            round,
-            time_ms,
-            period_ms,
-            gap_ms: ROUND_GAP_MS,
-            is_required,
-        }))
     }
 }
 

@@ -1,6 +1,5 @@
 //! Writes the file of a drop. It leaves out each value that is the default, and all secrets.
 
-use sluice_client::BeaconSchedule;
 use sluice_protocol::drops::{NEVER, NO_QUOTA, OfferTerms, RoomTerms};
 use toml::Value;
 
@@ -50,6 +49,9 @@ pub fn write_drop_file(catalogue: &DropCatalogue) -> String {
     if let Some(room) = &rules.room {
         file.room_terms(room);
     }
+    if let Some(list) = catalogue.terms.list() {
+        file.list_terms(list, &rules.added.list_form);
+    }
     for (product, offer) in catalogue.offers().filter(|(product, _)| !product.is_retired()) {
         file.offer(product, offer);
     }
@@ -84,14 +86,7 @@ impl FileWriter<'_> {
         self.number("lots_per_address", room.added.lots_per_address.into());
         self.span("list_opens", room.added.list_opens_ms);
         self.span("list_closes", room.list_lead_ms);
-        let Some(beacon) = room.beacon else { return };
-        self.text("beacon", Some(beacon.source.as_str()));
-        if BeaconSchedule::of(beacon.source).is_none() {
-            self.plain("beacon_round", Some(beacon.round));
-            self.time("beacon_time", beacon.time_ms);
-            self.span("beacon_period", beacon.period_ms);
-        }
-        self.plain("wait_for_beacon", beacon.is_required.then_some(true));
+        self.beacon(room.beacon);
     }
 
     fn offer(&mut self, product: &CatalogueProduct, offer: &OfferTerms) {

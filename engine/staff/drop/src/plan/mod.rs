@@ -1,11 +1,12 @@
 //! Turns a file into one change of a drop, and makes it.
 //!
 //! - `merge`: decides one setting from the file, the memo and the ledger, and says so
-//! - `terms`, `slots`, `products`: do this for each setting
+//! - `terms`, `slots`, `list`, `products`: do this for each setting
 //! - `stock`: totals and counts, which belong to the product and so need more care
 //! - `ended`: what has ended stays as it was
 
 mod ended;
+mod list;
 mod merge;
 mod products;
 mod slots;
@@ -224,7 +225,8 @@ impl DropPlan {
         self.changes.extend(self.groups().changes());
         self.obstacles.extend(self.groups().obstacles());
         for remarks in [&mut self.changes, &mut self.differences, &mut self.obstacles] {
-            remarks.sort_by_key(|it| (it.subject != drop, it.subject != PlanSubject::WaitingRoom));
+            let first = [&drop, &PlanSubject::WaitingRoom, &PlanSubject::WaitingList];
+            remarks.sort_by_key(|it| first.map(|subject| it.subject != *subject));
         }
     }
 

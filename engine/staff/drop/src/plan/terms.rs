@@ -46,9 +46,13 @@ impl DropPlan {
             file.room = ledger.room;
             memo.room = said_room;
         }
+        if let Some(said) = said {
+            self.keep_list(&said.added, &mut file.added, &mut memo.added);
+        }
         let sides = MergeSides { said, file: &file, ledger: &ledger };
         let mut rules = self.merge_rules(sides);
         self.merge_across_slots(sides, &mut rules);
+        self.merge_list(sides.map(|it| &it.added), &mut rules.added);
         match rules.terms(self.after.presale_ms(), &self.before.terms, now_ms) {
             Ok(terms) => self.after.terms = terms,
             Err(why) => self.obstacles.push(PlanSubject::Drop.remark(why)),
@@ -56,6 +60,7 @@ impl DropPlan {
         self.describe_instants(&ledger, &rules);
         self.plan_moved_slot();
         self.check_schedule();
+        self.check_raffle();
         self.check_across_slots();
         self.change.terms = self.after.terms.clone();
         memo
@@ -292,7 +297,7 @@ fn span_if_set(ms: u32) -> String {
     if ms == 0 { "not set".to_owned() } else { format_span(ms.into()) }
 }
 
-fn beacon_words(beacon: Option<BeaconTerms>, zone: &ShopZone) -> String {
+pub(super) fn beacon_words(beacon: Option<BeaconTerms>, zone: &ShopZone) -> String {
     let Some(beacon) = beacon else { return "none".to_owned() };
     let mut text = beacon.source.to_string();
     if BeaconSchedule::of(beacon.source).is_none() {

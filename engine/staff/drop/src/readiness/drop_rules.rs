@@ -37,14 +37,21 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         code: "no_key",
         message: "The drop requires tickets, but has no waiting room and no key. Add \
             `[waiting_room]` to its file, or use `sluice drop key add`.",
-        applies: |drop| drop.terms.needs_ticket && drop.terms.room.is_none() && !drop.has_keys,
+        applies: |drop| {
+            drop.terms.needs_ticket
+                && drop.terms.room.is_none()
+                && !drop.has_keys
+                && !drop.has_raffle()
+        },
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "secret_lost",
         message: "A restore has lost the secret of its draws, so nobody can join. Apply its file \
             again, or save it in the console.",
-        applies: |drop| drop.lacks_secret() && drop.terms.room.is_some(),
+        applies: |drop| {
+            drop.lacks_secret() && (drop.terms.room.is_some() || drop.terms.list().is_some())
+        },
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
@@ -98,7 +105,7 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         code: "tickets_optional",
         message: "Users can buy without a ticket. To prevent this, add `[waiting_room]` to the \
             file.",
-        applies: |drop| !drop.terms.needs_ticket && drop.terms.room.is_none(),
+        applies: |drop| !drop.terms.needs_ticket && drop.terms.room.is_none() && !drop.has_raffle(),
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
@@ -129,7 +136,10 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         code: "no_beacon",
         message: "The waiting room has no beacon, so its order cannot be proven. To prove it, set \
             `beacon`.",
-        applies: |drop| drop.terms.room.is_some_and(|room| room.beacon.is_none()),
+        applies: |drop| {
+            drop.terms.room.is_some_and(|room| room.beacon.is_none())
+                && drop.terms.added.list.beacon.is_none()
+        },
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
@@ -181,8 +191,11 @@ fn allows_several(drop: &DropCatalogue) -> bool {
 
 /// When the value appears that the present draw lacks.
 fn missing_value_ms(drop: &DropCatalogue, is_drawn: bool) -> Option<u64> {
-    drop.terms.room?.beacon?;
-    let line = drop.line.as_ref().filter(|line| line.ordering_key.is_some() == is_drawn)?;
+    let line = match drop.terms.added.list.beacon {
+        Some(_) => drop.list_draw.as_ref().filter(|draw| draw.early_joins > 0),
+        None => drop.terms.room?.beacon.and(drop.line.as_ref()),
+    };
+    let line = line.filter(|line| line.ordering_key.is_some() == is_drawn)?;
     let beacon = line.settings.announcement.beacon.filter(|_| line.beacon_value.is_none())?;
     Some(beacon.time_ms)
 }

@@ -1,15 +1,17 @@
 //! Decides what is missing in a drop, so that an operator can check it days before it opens.
 //!
-//! - `drop_rules`, `offer_rules`: the problems, with their codes and their advice
+//! - `drop_rules`, `list_rules`, `offer_rules`: the problems, with their codes and their advice
 //! - `sharing_rules`: those that come from usual orders and from other drops
 
 mod drop_rules;
+mod list_rules;
 mod offer_rules;
 mod sharing_rules;
 
 use sluice_client::{Client, KeyKind, Sale};
 
 use self::drop_rules::DROP_RULES;
+use self::list_rules::LIST_RULES;
 use self::offer_rules::{OFFER_RULES, OfferFacts};
 use self::sharing_rules::sharing_problems;
 use crate::catalogue::DropCatalogue;
@@ -43,6 +45,9 @@ impl DropCatalogue {
     pub fn readiness(&self) -> SaleReadiness {
         let offers = OfferFacts::of_offers(self);
         let mut problems: Vec<_> = DROP_RULES.iter().filter_map(|rule| rule.check(self)).collect();
+        if self.terms.list().is_some() && self.round().is_some() {
+            problems.extend(LIST_RULES.iter().filter_map(|rule| rule.check(self)));
+        }
         for rule in OFFER_RULES {
             let affected = offers.iter().filter(|facts| (rule.applies)(facts));
             let keys: Vec<_> = affected.map(|facts| (facts.product.key.clone(), None)).collect();
