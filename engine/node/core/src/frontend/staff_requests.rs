@@ -48,10 +48,15 @@ impl Frontend {
             for nth in deals.into_iter().map(usize::from).filter(|nth| is_own(&answers[*nth])) {
                 self.deal_refusal_counter.count(&self.published, at, &buyers[nth], &answers[nth]);
             }
-            let items = buyers.into_iter().zip(&answers).filter(|(_, answer)| is_own(answer));
+            // Support reads why a list has refused a cart, but the funnel does not count it.
+            let is_told = |answer: &Answer| is_own(answer) || answer.has_list_flag();
+            let items = buyers.into_iter().zip(&answers).filter(|(_, answer)| is_told(answer));
             let counter = &mut self.refusal_counter;
-            let items =
-                items.inspect(|(it, answer)| counter.count(&self.published, at, it, answer));
+            let items = items.inspect(|(it, answer)| {
+                if !answer.has_list_flag() {
+                    counter.count(&self.published, at, it, answer);
+                }
+            });
             self.published.recent_refusals.record(items, at.time_ms);
         }
         self.replies.push(FrameReply::with_rounds(target, answers, rounds));
