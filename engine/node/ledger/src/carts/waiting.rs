@@ -54,7 +54,9 @@ impl Market<'_> {
         let other_user = Refusal::invalid(InvalidCause::WaitingUser, 0);
         ensure(before.is_none_or(|before| before.user == wanted.user), other_user)?;
         if let Some(slot) = earlier.filter(|slot| self.waits_with_all_of(*slot, request)) {
-            return Ok(match [0, self.lists.get(slot).stamp].contains(&terms.stamp) {
+            let own = self.lists.get(slot);
+            let is_known = own.stamp == terms.stamp && own.is_stamp_time == terms.is_time();
+            return Ok(match is_known || terms.stamp == 0 {
                 true => WaitPlan::Unchanged(self.waiting_outcome(slot, cart)),
                 false => WaitPlan::Keep(slot),
             });

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use sluice_ledger::command::{CartTerms, CommandBatch as Batch, ConsumerGroupCommand};
 use sluice_model::waits::open_waits;
+use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::drops::{
     DropCalendar, DropSubject, ListObstacle, ListSummary, ListTerms, Packed, ProductPage,
@@ -17,7 +18,7 @@ use sluice_protocol::{ProductId, Status};
 
 use super::days::{DropShop, steer};
 use super::payments::PayingShop;
-use crate::purchases::{cart, purchase};
+use crate::purchases::{cart, purchase, settle};
 use crate::seeds;
 
 /// The users of the waiting carts. The first four also send the other commands.
@@ -29,11 +30,13 @@ fn waiting_carts_follow_the_model_through_images_and_restores() {
     let mut statuses = BTreeSet::new();
     for seed in seeds().step_by(3) {
         let mut paying = PayingShop::new(seed);
-        paying.queue(10 + 70 * (seed as usize % 2));
+        paying.queue(10 + 50 * (seed as usize % 2));
         if seed % 7 < 2 {
             paying.lose_cluster(|it| it.queue(25));
         }
-        paying.queue(100);
+        paying.queue(80);
+        paying.shop.pair.apply(0, steer(SaleName::new("a").unwrap(), &SteerAction::CallOff));
+        paying.queue(3);
         let model = &paying.shop.pair.model;
         let events = model.events_after(0);
         open_waits(events).unwrap();
@@ -55,7 +58,7 @@ fn no_unit_is_free_for_a_waiting_cart_and_each_wait_ends_once() {
     for seed in seeds().filter(|seed| seed % 6 == 2) {
         let mut paying = PayingShop::new(seed);
         paying.shop.pair.must_agree = false;
-        for _ in 0..120 {
+        for _ in 0..90 {
             paying.queue(1);
             shortages += paying.shop.try_units_of_waiting_carts();
         }
@@ -109,6 +112,9 @@ impl DropShop {
             30..32 => self.announce_payment(),
             32..35 => self.return_purchase(),
             35..37 => self.visit(),
+            37..40 => self.change_customer(),
+            40..44 => self.change_purchase(),
+            44..60 => self.contest_turn().unwrap_or_else(|| self.send_waiter()),
             _ => self.send_waiter(),
         };
         self.sent.push(batches.clone());
@@ -123,7 +129,7 @@ impl DropShop {
 
     fn send_waiter(&mut self) -> Vec<Batch> {
         let (name, user) = self.waiter();
-        let usual = (1 + user % 4, 1 + u32::from(user.is_multiple_of(3)));
+        let usual = ([1, 1, 4, 1, 2][user as usize % 5], 1 + u32::from(user.is_multiple_of(3)));
         let mut order = purchase(&name, user, usual);
         match self.random.u32(..40) {
             0..6 => order.items = vec![self.item()],
@@ -153,6 +159,33 @@ impl DropShop {
         }
     }
 
+    /// Something happens to the user of a waiting cart. Then an offer of its product is declined,
+    /// and a newcomer or a late payment wants the units.
+    fn contest_turn(&mut self) -> Option<Vec<Batch>> {
+        let events = self.pair.model.events_after(0).to_vec();
+        let waiting = *self.random.choice(open_waits(&events).unwrap().into_values())?;
+        let terms = |user| CartTerms::new(CartStamp::None, user).as_purchase();
+        let hold = |name: &str, user, product| {
+            cart(&purchase(name, user, (product, 1)), terms(user).with_deal(true), false)
+        };
+        let name = format!("rival-{}", self.new_id());
+        let ban = BanTerms { until_ms: self.pair.now_ms() + 200, ..BanTerms::default() };
+        let mut batches = match self.one_in(4) {
+            true => vec![Batch::AddBan(vec![AddBanItem::new(waiting.user, ban)])],
+            false => hold(&format!("second-{name}"), waiting.user.0, self.pick(&[2, 3, 5])),
+        };
+        let own = events.iter().filter(|it| it.0.product == waiting.product);
+        let offer =
+            own.filter_map(|it| it.0.of_list(&it.1)).rfind(|it| it.step == ListStep::Offered)?;
+        batches.extend(cart(&purchase(offer.cart, 0, (0, 0)), terms(0), false));
+        let (item, payment) = self.payment();
+        batches.extend(match self.one_in(3) {
+            true => settle(item, &payment, &[]),
+            false => hold(&name, USERS + 1, waiting.product.0),
+        });
+        Some(batches)
+    }
+
     fn change_list(&mut self, name: SaleName) -> Vec<Batch> {
         let mut change = self.next_change(name);
         let terms = &mut change.terms;
@@ -173,6 +206,7 @@ impl DropShop {
                 closes_lead_ms,
                 beacon,
             };
+            terms.limit = self.pick(&[0, 1, 2, 2]);
             terms.added.has_usual_orders = self.one_in(3);
             terms.added.keeps_back = self.one_in(3);
             terms.added.shared_quota = self.pick(&[0, 0, 4]);

@@ -2,6 +2,7 @@
 
 use sluice_ledger::command::{CommandBatch as Batch, RaiseLimitsCommand};
 use sluice_ledger::settings::{LIST_TURNS_PER_ENTRY, NOTED_FORGETTINGS_MAX};
+use sluice_protocol::cart::CartStamp::{Revision, SentUs};
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::event::EventType;
 use sluice_protocol::group::GroupSettings;
@@ -34,6 +35,13 @@ fn an_offer_keeps_its_user_in_each_version() {
         shop.send(&[release(1), by_other(hold(1, 1)), hold(1, 1)]),
         ["cancelled", "reserved", "reserved"]
     );
+}
+
+#[test]
+fn a_revision_counts_after_a_time_with_the_same_number() {
+    let requests =
+        [SentUs(5), Revision(5), Revision(4)].map(|stamp| SentCart { stamp, ..wait(1, 1) });
+    assert_eq!(ListShop::new(&raffle_of(1)).send(&requests), ["waiting", "waiting", "changed"]);
 }
 
 #[test]
