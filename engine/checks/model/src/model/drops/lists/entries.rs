@@ -6,7 +6,7 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{Answer, InvalidCause, Status};
 
-use super::state::ListedCart;
+use super::state::ModelWaitingCart;
 use crate::model::applier::ModelApplier;
 use crate::model::cart_plan::{KnownCart, SentCart};
 use crate::model::drops::calendar::earlier_by;
@@ -51,7 +51,11 @@ impl dyn ShopState + '_ {
     }
 
     /// The cart that a request describes, in its old place if it has one.
-    fn wanted_entry(&self, request: &SentCart<'_>, cart: &KnownCart) -> Result<ListedCart, Answer> {
+    fn wanted_entry(
+        &self,
+        request: &SentCart<'_>,
+        cart: &KnownCart,
+    ) -> Result<ModelWaitingCart, Answer> {
         let ReserveCommand { product, user, quantity, .. } = request.items[0].reserve;
         let old = self.entry_of(cart);
         let unstamped = old.filter(|_| request.terms.stamp == 0);
@@ -62,7 +66,7 @@ impl dyn ShopState + '_ {
         let earlier = old.map_or(&[][..], |old| old.texts.fields().keys);
         let keys = order_keys(self, user, &[], sent.keys, earlier)?;
         let texts = TextFields { product: &[], keys: &keys, ..sent.without_trace() };
-        Ok(ListedCart {
+        Ok(ModelWaitingCart {
             list: old.map_or(0, |old| old.list),
             key: cart.key,
             user,
@@ -77,12 +81,12 @@ impl dyn ShopState + '_ {
         })
     }
 
-    fn has_items(&self, old: &ListedCart, request: &SentCart<'_>) -> bool {
+    fn has_items(&self, old: &ModelWaitingCart, request: &SentCart<'_>) -> bool {
         let mut items = named_items(&request.items, request.texts);
         items.len() == 1 && self.take_items_of(old.product, &mut items) == u64::from(old.quantity)
     }
 
-    fn is_unchanged(&self, old: &ListedCart, request: &SentCart<'_>) -> bool {
+    fn is_unchanged(&self, old: &ModelWaitingCart, request: &SentCart<'_>) -> bool {
         let sent = request.texts[0].fields();
         let stored = old.texts.fields();
         self.has_items(old, request)
@@ -91,7 +95,7 @@ impl dyn ShopState + '_ {
     }
 
     /// Gives a cart its list and its lots. The error is a refusal.
-    fn choose_list(&self, new: &mut ListedCart) -> Result<(), Answer> {
+    fn choose_list(&self, new: &mut ModelWaitingCart) -> Result<(), Answer> {
         let at = self.at();
         let drops = &self.access().drops;
         let product =
@@ -118,7 +122,7 @@ impl dyn ShopState + '_ {
         Ok(())
     }
 
-    fn buyer_refusal(&self, new: &ListedCart) -> Option<Answer> {
+    fn buyer_refusal(&self, new: &ModelWaitingCart) -> Option<Answer> {
         let reason = match self.plan_of_offer(new).and_then(|it| it.unless_banned(self, FORMAT)) {
             Ok(plan) => plan.stock_reason(self, new.product),
             Err(refusal) => Some(refusal),
@@ -127,7 +131,7 @@ impl dyn ShopState + '_ {
     }
 
     /// The refusal if another cart has the lot of this one, or if the list has no space for it.
-    fn lot_refusal(&self, new: &ListedCart) -> Option<Answer> {
+    fn lot_refusal(&self, new: &ModelWaitingCart) -> Option<Answer> {
         let list = &self.access().drops.lists[&new.list];
         let terms = &self.access().drops.owner(list.round).terms;
         let others: Vec<_> = list.carts.iter().filter(|it| it.key != new.key).collect();
@@ -180,7 +184,7 @@ impl ModelApplier<'_> {
         Ok(self.shop().entry_answer(cart))
     }
 
-    fn check_entry(&mut self, new: &ListedCart) -> Result<(), Answer> {
+    fn check_entry(&mut self, new: &ModelWaitingCart) -> Result<(), Answer> {
         let list = self.drops().lists[&new.list].clone();
         let sale = self.state.access.sales[&list.name.drop].clone();
         if sale.settings.requires_ticket && self.fits(new) {

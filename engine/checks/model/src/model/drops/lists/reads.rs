@@ -7,7 +7,7 @@ use sluice_protocol::response::{ReservationReply, ReservationView};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
 
-use super::state::ListedCart;
+use super::state::ModelWaitingCart;
 use crate::model::shop_state::ShopState;
 use crate::model::timeline::{PastState, Timeline};
 
@@ -33,7 +33,7 @@ impl dyn ShopState + '_ {
         Some(((self.waiting_answer(cart), Some(view)).into(), texts.into()))
     }
 
-    fn waiting_view(&self, cart: &ListedCart) -> WaitingCartView {
+    fn waiting_view(&self, cart: &ModelWaitingCart) -> WaitingCartView {
         let list = &self.access().drops.lists[&cart.list];
         WaitingCartView {
             round: list.name,

@@ -24,7 +24,7 @@ pub(in crate::model) struct ModelList {
     pub(super) is_hasty: bool,
     pub(super) raffle_users: Vec<u64>,
     /// In the order of their sequences.
-    pub(super) carts: Vec<ListedCart>,
+    pub(super) carts: Vec<ModelWaitingCart>,
     /// The step of its remaining carts, if it has ended.
     pub(super) ending: Option<ListStep>,
     /// Whether offers were still due when it was last served.
@@ -32,7 +32,7 @@ pub(in crate::model) struct ModelList {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::model) struct ListedCart {
+pub(in crate::model) struct ModelWaitingCart {
     pub(super) list: u64,
     pub(super) key: u128,
     pub(in crate::model) user: u64,
@@ -57,7 +57,7 @@ impl ModelList {
         self.view.ordering_key.is_some() && self.carts.iter().all(|it| it.position.is_some())
     }
 
-    pub(super) fn ahead_of(&self, cart: &ListedCart) -> Option<u64> {
+    pub(super) fn ahead_of(&self, cart: &ModelWaitingCart) -> Option<u64> {
         let rivals = self.carts.iter().filter(|it| it.product == cart.product);
         let ahead = rivals.filter(|it| it.position < cart.position).count();
         self.is_ranked().then_some(ahead as u64)
@@ -74,12 +74,12 @@ impl ModelDrops {
     }
 
     /// Also those of lists that have ended.
-    pub(in crate::model) fn listed_carts(&self) -> impl Iterator<Item = &ListedCart> {
+    pub(in crate::model) fn listed_carts(&self) -> impl Iterator<Item = &ModelWaitingCart> {
         self.lists.values().flat_map(|list| &list.carts)
     }
 }
 
-impl ListedCart {
+impl ModelWaitingCart {
     pub(super) fn stamped(&self, row: ModelCart) -> ModelCart {
         match self.stamp {
             0 => row,
@@ -91,7 +91,7 @@ impl ListedCart {
 
 impl dyn ShopState + '_ {
     /// The entry of a cart, unless its list has ended, or it has had an order since.
-    pub(super) fn entry_of(&self, cart: &KnownCart) -> Option<&ListedCart> {
+    pub(super) fn entry_of(&self, cart: &KnownCart) -> Option<&ModelWaitingCart> {
         let mut all = self.access().drops.live_lists().flat_map(|list| &list.carts);
         let entry = all.find(|it| it.key == cart.key)?;
         let has_order = cart.last.as_ref().map(|it| it.first()).is_some_and(|it| {
@@ -100,7 +100,7 @@ impl dyn ShopState + '_ {
         (!has_order).then_some(entry)
     }
 
-    pub(super) fn waiting_answer(&self, cart: &ListedCart) -> Answer {
+    pub(super) fn waiting_answer(&self, cart: &ModelWaitingCart) -> Answer {
         let ahead = self.access().drops.lists[&cart.list].ahead_of(cart);
         Answer::cart_waits(self.at(), cart.sequence, ahead)
     }

@@ -7,7 +7,7 @@ use sluice_protocol::line::order::late_position;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::waiting::ListStep;
 
-use super::state::ListedCart;
+use super::state::ModelWaitingCart;
 use crate::model::applier::ModelApplier;
 
 impl ModelApplier<'_> {
@@ -35,7 +35,7 @@ impl ModelApplier<'_> {
         is_older && self.take_from_list(key).is_some()
     }
 
-    pub(super) fn take_from_list(&mut self, key: u128) -> Option<ListedCart> {
+    pub(super) fn take_from_list(&mut self, key: u128) -> Option<ModelWaitingCart> {
         let cart = self.drops().listed_carts().find(|it| it.key == key)?.clone();
         if self.state.records_catalogue && self.drops().lists[&cart.list].ending.is_none() {
             let ended = Definition::WaitEnded(key.into());
@@ -45,7 +45,7 @@ impl ModelApplier<'_> {
         Some(cart)
     }
 
-    pub(super) fn store_entry(&mut self, mut new: ListedCart) {
+    pub(super) fn store_entry(&mut self, mut new: ModelWaitingCart) {
         let is_change = self.take_from_list(new.key).is_some_and(|old| old.list == new.list);
         let view = &self.drops().lists[&new.list].view;
         let keeps_place = is_change && view.ordering_key.is_none();
@@ -69,7 +69,7 @@ impl ModelApplier<'_> {
             list.view.late_joins += 1;
             new.position = Some(late_position(list.view.late_joins));
         }
-        list.carts.push(ListedCart { sequence, ..new });
+        list.carts.push(ModelWaitingCart { sequence, ..new });
     }
 
     /// `told` counts the carts that have got their last events in this entry.
@@ -88,7 +88,12 @@ impl ModelApplier<'_> {
         self.drops_mut().lists.remove(&id);
     }
 
-    pub(super) fn record_step(&mut self, cart: &ListedCart, detail: u64, payment: &[u8]) -> u64 {
+    pub(super) fn record_step(
+        &mut self,
+        cart: &ModelWaitingCart,
+        detail: u64,
+        payment: &[u8],
+    ) -> u64 {
         let round = &self.drops().lists[&cart.list].name.to_text();
         let texts = TextFields { round, payment, ..cart.texts.fields() }.into();
         let sent = std::mem::replace(&mut self.texts, texts);
@@ -99,7 +104,7 @@ impl ModelApplier<'_> {
         sequence
     }
 
-    fn named_product(&self, cart: &ListedCart) -> u64 {
+    fn named_product(&self, cart: &ModelWaitingCart) -> u64 {
         let is_retired = self.state.products[&cart.product].retired;
         self.newest_product().filter(|_| is_retired).unwrap_or(cart.product)
     }

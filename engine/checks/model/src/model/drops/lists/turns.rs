@@ -9,7 +9,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{Answer, Status};
 
-use super::state::{ListedCart, ModelList};
+use super::state::{ModelList, ModelWaitingCart};
 use crate::model::applier::ModelApplier;
 use crate::model::cart_plan::KnownCart;
 use crate::model::cart_rows::ModelCart;
@@ -22,7 +22,7 @@ use crate::model::shop_state::ShopState;
 /// A request that must let the offers pass is repeated after this many milliseconds.
 const DEFERRED_MS: u32 = 20;
 
-impl ListedCart {
+impl ModelWaitingCart {
     pub(super) fn name(&self) -> &str {
         split_cart_order_id(self.texts.fields().id).expect("the request was valid").0
     }
@@ -39,7 +39,7 @@ impl ListedCart {
 }
 
 impl dyn ShopState + '_ {
-    pub(super) fn known_cart(&self, cart: &ListedCart) -> KnownCart {
+    pub(super) fn known_cart(&self, cart: &ModelWaitingCart) -> KnownCart {
         self.search_cart(1, |it| cart.order_id(it)).expect("no test uses up a cart")
     }
 
@@ -55,7 +55,7 @@ impl dyn ShopState + '_ {
     }
 
     /// The lines are in no sale, because they need no ticket.
-    pub(super) fn plan_of_offer(&self, cart: &ListedCart) -> Result<OrderPlan, Answer> {
+    pub(super) fn plan_of_offer(&self, cart: &ModelWaitingCart) -> Result<OrderPlan, Answer> {
         let mut plan = OrderPlan::of_items(self, &cart.items(0), OldUnits::default())?;
         plan.asking = Some(vec![cart.product]);
         plan.choose_rounds(self);
@@ -130,7 +130,7 @@ impl ModelApplier<'_> {
         if self.are_offers_due(round) { Err(Answer::busy(DEFERRED_MS)) } else { Ok(()) }
     }
 
-    pub(super) fn fits(&mut self, cart: &ListedCart) -> bool {
+    pub(super) fn fits(&mut self, cart: &ModelWaitingCart) -> bool {
         let shop = self.shop();
         let round = self.drops().lists[&cart.list].round;
         let Ok(plan) = shop.plan_of_offer(cart) else { return false };
@@ -159,7 +159,7 @@ impl ModelApplier<'_> {
         !list.is_ranked() || self.first_fitting(id).is_some()
     }
 
-    fn first_fitting(&mut self, id: u64) -> Option<ListedCart> {
+    fn first_fitting(&mut self, id: u64) -> Option<ModelWaitingCart> {
         let list = self.drops().lists[&id].clone();
         let mut carts = Vec::from_iter(&list.carts);
         carts.sort_by_key(|it| it.position);
@@ -184,7 +184,7 @@ impl ModelApplier<'_> {
     }
 
     /// Returns false if the list must wait.
-    fn give_turn(&mut self, cart: &ListedCart) -> bool {
+    fn give_turn(&mut self, cart: &ModelWaitingCart) -> bool {
         let shop = self.shop();
         let known = shop.known_cart(cart);
         let plan = shop.plan_of_offer(cart).expect("the cart fits");
@@ -209,7 +209,7 @@ impl ModelApplier<'_> {
         true
     }
 
-    fn make_offer(&mut self, cart: &ListedCart, known: &KnownCart, mut plan: OrderPlan) {
+    fn make_offer(&mut self, cart: &ModelWaitingCart, known: &KnownCart, mut plan: OrderPlan) {
         let now_ms = self.at.time_ms;
         let round = self.drops().lists[&cart.list].round;
         let answer_ms = u64::from(self.drops().list_terms(round).answer_ms);
