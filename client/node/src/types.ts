@@ -182,6 +182,8 @@ export interface DealOffer {
   readonly room?: string;
   /** How long a turn lasts, if this room gives turns. */
   readonly turnMs?: number;
+  /** True if its drop lets carts wait. */
+  readonly waitingList?: boolean;
 }
 
 /** The units and the terms that a new order of a product meets. */
@@ -587,7 +589,7 @@ export interface Event {
   readonly deadlineMs?: number;
   /** The code with which the reservation was cancelled. */
   readonly reason?: number;
-  /** The id of the line that the user has joined. */
+  /** The id of the line that the user has joined. With `cart`, it names no line. */
   readonly lineId?: bigint;
   /** The note of the reservation, if it is UTF-8. */
   readonly note?: string;

@@ -196,6 +196,8 @@ class DealOffer(Record):
     """The drop, if its waiting room gives these tickets."""
     turn_ms: int | None = None
     """How long a turn lasts, if this room gives turns."""
+    waiting_list: bool | None = None
+    """True if its drop lets carts wait."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -642,7 +644,7 @@ class Event(Record):
     reason: int | None = None
     """The code with which the reservation was cancelled."""
     line_id: int | None = None
-    """The id of the line that the user has joined."""
+    """The id of the line that the user has joined. With `cart`, it names no line."""
     note: str | None = None
     """The note of the reservation, if it is UTF-8."""
     note_base64: str | None = None

@@ -55,6 +55,9 @@ public final class DealOffer extends View {
     /** How long a turn lasts, if this room gives turns. */
     public Long turnMs() { return number("turn_ms"); }
 
+    /** True if its drop lets carts wait. */
+    public Boolean waitingList() { return flag("waiting_list"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -91,5 +94,6 @@ public final class DealOffer extends View {
         public Builder needsTicket(boolean value) { return set("needs_ticket", value); }
         public Builder room(String value) { return set("room", value); }
         public Builder turnMs(long value) { return set("turn_ms", value); }
+        public Builder waitingList(boolean value) { return set("waiting_list", value); }
     }
 }

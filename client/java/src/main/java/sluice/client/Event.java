@@ -44,7 +44,7 @@ public final class Event extends View {
     /** The code with which the reservation was cancelled. */
     public Long reason() { return number("reason"); }
 
-    /** The id of the line that the user has joined. */
+    /** The id of the line that the user has joined. With {@code cart}, it names no line. */
     public Long lineId() { return number("line_id"); }
 
     /** The note of the reservation, if it is UTF-8. */
