@@ -1,19 +1,11 @@
 //! The last users who were forgotten. A consumer can send an event back with a nak afterwards, and
 //! a `Joined` has no record which would show that its texts must not be stored again.
 
-use rkyv::{Archive, Serialize};
 use sluice_protocol::event::{Event, EventType};
 
-use super::table::WaitLists;
+use super::table::{NotedForgetting, WaitLists};
 use crate::settings::NOTED_FORGETTINGS_MAX;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, damaged_if};
-
-#[derive(Archive, Serialize, Clone, Copy)]
-pub(crate) struct NotedForgetting {
-    user: u64,
-    /// The last event that can have texts of the user.
-    sequence: u64,
-}
 
 impl WaitLists {
     pub(crate) fn note_forgetting(&mut self, user: u64, sequence: u64) {

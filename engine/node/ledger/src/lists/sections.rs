@@ -7,10 +7,9 @@ use sluice_protocol::limits::WAITING_UNITS_MAX;
 use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
-use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{UNRANKED, WaitingCart};
-use super::table::{CARTS_PER_CHUNK, WaitLists, holders};
+use super::table::{CARTS_PER_CHUNK, NotedForgetting, WaitLists, holders};
 use crate::Market;
 use crate::tables::chunked_table::FrozenChunk;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError};

@@ -82,12 +82,10 @@ impl Checkout<'_, '_> {
     fn give_turns(&mut self, id: u64) -> bool {
         let list = &self.lists.lists[&id];
         let round = list.state.round;
-        mutant!(LargeCartBlocksList
-            if self.market().likely_queues(list).count() < list.queues.keys().count()
-            => return true);
         let with_position = |key| Some((list.queues.first_of(key)?.0, key));
         let mut fronts: BTreeSet<_> =
             self.market().likely_queues(list).filter_map(with_position).collect();
+        mutant!(LargeCartBlocksList if fronts.len() < list.queues.keys().count() => return true);
         let mut demand = BasketDemand::default();
         while let Some((_, key)) = fronts.pop_first() {
             // An offer frees no units, so this queue will not fit after the others either.

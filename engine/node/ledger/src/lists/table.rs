@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 
+use rkyv::{Archive, Serialize};
 use sluice_protocol::Texts;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
-use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{CartQueues, WaitingCart};
 use crate::tables::chunked_table::{ChunkedTable, NO_ROW};
@@ -40,6 +40,13 @@ pub(crate) struct WaitLists {
     pub(super) has_work: bool,
     /// The oldest is first.
     pub(super) forgettings: Vec<NotedForgetting>,
+}
+
+#[derive(Archive, Serialize, Clone, Copy)]
+pub(crate) struct NotedForgetting {
+    pub(super) user: u64,
+    /// The last event that can have texts of the user.
+    pub(super) sequence: u64,
 }
 
 /// What other threads can ask about the lists.
