@@ -81,6 +81,8 @@ pub struct ModelAccess {
     /// The bans by user. A ban that has ended stays until the end of the entry.
     pub(super) bans: BTreeMap<u64, ModelBan>,
     pub(super) drops: ModelDrops,
+    /// The id of the shop's secret for keys. 0 = none yet.
+    pub(super) secret_id: u32,
 }
 
 impl ModelAccess {

@@ -19,7 +19,18 @@ use super::order_keys::{holder, key_ban, limits_of, limits_of_line};
 use super::order_plan::OrderPlan;
 use super::order_record::BuyerTotal;
 use super::record::{ModelRecord, RecordKind};
-use super::shop_state::StoredLine;
+use super::shop_state::{ShopState, StoredLine};
+
+impl dyn ShopState + '_ {
+    /// All keys of a cluster have the secret of the first one.
+    pub(super) fn secret_refusal(&self, given: &[BuyerKey]) -> Option<Answer> {
+        let mut ids =
+            [self.access().secret_id].into_iter().chain(given.iter().map(BuyerKey::secret_id));
+        let known = ids.find(|id| *id != 0).unwrap_or(0);
+        let key = given.iter().find(|key| key.secret_id() != known)?;
+        Some(Answer::secret_differs(self.at(), key.kind, key.secret_id(), known))
+    }
+}
 
 impl ModelApplier<'_> {
     /// `Err` contains a refusal.
@@ -35,8 +46,8 @@ impl ModelApplier<'_> {
         self.check_range(RefusedField::Limit, count, 0..=KEY_LIMITS_MAX as u64)?;
         if sale.is_drop {
             let done = self.edit_drop(item.name, |terms| terms.key_limits = sale.key_limits)?;
-            if ![0, self.state.secret_id].contains(&item.secret_id()) {
-                self.state.secret_id = item.secret_id();
+            if ![0, self.state.access.secret_id].contains(&item.secret_id()) {
+                Arc::make_mut(&mut self.state.access).secret_id = item.secret_id();
                 // No event may name a drop that the change has removed.
                 if self.state.access.sale(item.name).is_some() {
                     self.record_for_drop(item.name, &Definition::KeyLimit(*item));
@@ -46,11 +57,11 @@ impl ModelApplier<'_> {
         }
         self.recall_all_buyers(&sale, if item.limit.renews() { 0 } else { item.limit.units() })?;
         let secret_id =
-            Some(item.secret_id()).filter(|id| *id != 0).unwrap_or(self.state.secret_id);
-        if sale == before && secret_id == self.state.secret_id {
+            Some(item.secret_id()).filter(|id| *id != 0).unwrap_or(self.state.access.secret_id);
+        if sale == before && secret_id == self.state.access.secret_id {
             return Ok(Answer::done_without_event(self.at, false));
         }
-        self.state.secret_id = secret_id;
+        Arc::make_mut(&mut self.state.access).secret_id = secret_id;
         let first = sale.products.iter().copied().find(|id| !self.state.products[id].retired);
         Arc::make_mut(&mut self.state.access).sales.insert(item.name, sale);
         if first.is_none() {
@@ -81,14 +92,10 @@ impl ModelApplier<'_> {
         }
     }
 
-    /// All keys of a cluster have the secret of the first one.
     pub(super) fn check_secret(&mut self, given: &[BuyerKey]) -> Result<(), Answer> {
-        let mut ids =
-            [self.state.secret_id].into_iter().chain(given.iter().map(BuyerKey::secret_id));
-        let known = ids.find(|id| *id != 0).unwrap_or(0);
-        let Some(key) = given.iter().find(|key| key.secret_id() != known) else { return Ok(()) };
-        self.note(CheckoutCase::SecretChanged, true);
-        Err(Answer::secret_differs(self.at, key.kind, key.secret_id(), known))
+        let refusal = self.shop().secret_refusal(given);
+        self.note(CheckoutCase::SecretChanged, refusal.is_some());
+        refusal.map_or(Ok(()), Err)
     }
 
     pub(super) fn check_required_keys(&mut self, plan: &OrderPlan) -> Result<(), Answer> {
@@ -172,8 +179,10 @@ impl ModelApplier<'_> {
     }
 
     pub(super) fn take_key_units(&mut self, keys: &[BuyerKey], product: u64, units: u64) {
-        if self.state.secret_id == 0 {
-            self.state.secret_id = keys.first().map_or(0, BuyerKey::secret_id);
+        if self.state.access.secret_id == 0
+            && let Some(first) = keys.first()
+        {
+            Arc::make_mut(&mut self.state.access).secret_id = first.secret_id();
         }
         for key in keys.iter().filter(|_| units > 0) {
             self.take_units(product, key.number().0, units);

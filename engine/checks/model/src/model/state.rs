@@ -93,8 +93,6 @@ pub struct ModelState {
     pub(super) movements: Vec<StockMovement>,
     /// Whether the log has had an entry of a format with counts.
     pub(super) allows_counts: bool,
-    /// The id of the shop's secret for keys. 0 = none yet.
-    pub(super) secret_id: u32,
     /// Whether events have definitions.
     pub(super) records_catalogue: bool,
     /// Whether tiers and moved tickets cause events.
@@ -170,7 +168,6 @@ impl ModelState {
             text_store: TextStore::default(),
             movements: Vec::new(),
             allows_counts: false,
-            secret_id: 0,
             records_catalogue: false,
             records_admissions: false,
             owes_ban_event: false,

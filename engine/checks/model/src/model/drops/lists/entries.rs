@@ -42,7 +42,10 @@ impl dyn ShopState + '_ {
         if let Some(old) = self.entry_of(cart).filter(|old| self.is_unchanged(old, request)) {
             return (old.stamp == new.stamp).then(|| self.entry_answer(cart));
         }
-        self.choose_list(&mut new).err().or_else(|| self.buyer_refusal(&new))
+        self.choose_list(&mut new)
+            .err()
+            .or_else(|| self.secret_refusal(request.texts[0].fields().keys))
+            .or_else(|| self.buyer_refusal(&new))
     }
 
     fn entry_answer(&self, cart: &KnownCart) -> Answer {
