@@ -130,7 +130,7 @@ impl CheckoutUser<'_> {
 
 /// Whether carts can wait for the slots.
 fn has_lists(plan: &RunPlan) -> bool {
-    plan.seed % 3 == 1
+    plan.seed % 5 < 2
 }
 
 /// A slot cannot repeat more than once a second.
