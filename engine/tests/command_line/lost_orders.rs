@@ -181,7 +181,9 @@ fn a_cart_that_has_had_its_offer_gets_no_second_one(store: &OrderStore) {
     drill.drain_and_stop_sink();
     drill.assert_equal();
     let tail = ["tail", "--from", "beginning", "--no-follow", "--server", &drill.node.url];
-    assert!(run_sluice_text(&tail).1.contains("cart cy  offered until "));
+    let events = run_sluice_text(&tail).1;
+    assert!(events.contains("cart cy  offered until "), "{events}");
+    assert!(!events.contains("note"), "a definition is no note: {events}");
 
     for record in both_records(&drill) {
         drill.destroy_and_restore();

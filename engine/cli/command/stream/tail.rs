@@ -8,6 +8,7 @@ use serde_json::json;
 use sluice_client::{Client, Error, Event, EventType, ProductId, ProductKey, Start, Texts};
 use sluice_json::event::{EventJson, kind_names};
 use sluice_json::views::cause_of;
+use sluice_protocol::definition::Definition;
 
 use crate::command::input::arguments::{parse_count, parse_product_key};
 use crate::command::input::time::{HumanDuration, Utc, parse_start};
@@ -187,7 +188,8 @@ fn event_text(event: &Event, texts: &Texts) -> String {
         let kind = if round.is_trial { "trial" } else { "slot" };
         text.extend((round.slot_ms != 0).then(|| format!("  {kind} {}", Utc(round.slot_ms))));
     }
-    match texts.note().map(|note| str::from_utf8(note).map_err(|_| note)) {
+    let note = texts.note().filter(|_| Definition::bytes_of(event, texts).is_none());
+    match note.map(|note| str::from_utf8(note).map_err(|_| note)) {
         Some(Ok(note)) => text += &format!("\n    note {}", printable(note)),
         Some(Err(bytes)) => text += &format!("\n    note {}", bytes.escape_ascii()),
         None => {}
