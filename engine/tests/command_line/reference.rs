@@ -217,8 +217,11 @@ fn request_fields(operation: &Value) -> String {
 fn http_codes(status: ReportStatus) -> String {
     let problem = HttpProblem::from(AdapterReply::from(status)).document()["status"].to_string();
     match status.name() {
-        "done" | "reserved" | "joined" | "admitted" | "parked" | "gap" => "200".to_owned(),
-        "confirmed" | "cancelled" | "expired" | "refused" | "tombstone" | "queueing" => {
+        "done" | "reserved" | "joined" | "admitted" | "parked" | "gap" | "sold" | "waiting" => {
+            "200".to_owned()
+        }
+        "confirmed" | "cancelled" | "expired" | "refused" | "tombstone" | "queueing" | "paid"
+        | "not_held" => {
             format!("200, {problem}")
         }
         "invalid" => format!("400, 404, 405, {problem}, 413, 414, 415, 431"),
