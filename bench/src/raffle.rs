@@ -24,7 +24,7 @@ use crate::line::http::keep_alive::KeepAliveConnection;
 use crate::machine::Machine;
 use crate::measure::{Measurement, median};
 use crate::protocol::ProtocolAdapter;
-use crate::protocol::sluice::SluiceAdapter;
+use crate::protocol::sluice::{CARTS_MAX, SluiceAdapter};
 use crate::runtime::runtime;
 use crate::server::cluster::{SluiceCluster, measure_with_one_leader};
 use crate::server::sluice::binary;
@@ -58,6 +58,10 @@ pub struct RaffleArgs {
     /// Offer this many units
     #[arg(long, default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     units: u64,
+    /// Put this many carts into a frame
+    #[arg(long, default_value_t = RUSH.frame)]
+    #[arg(value_parser = value_parser!(u32).range(1..=i64::from(CARTS_MAX)))]
+    frame: u32,
     /// Send this many holds a second to another drop during the draw
     #[arg(long, default_value_t = 5_000, value_parser = value_parser!(u32).range(1..))]
     rate: u32,
@@ -207,14 +211,15 @@ impl RaffleSite<'_> {
 
     /// Sends carts as fast as possible, until the cluster has accepted `--carts`.
     fn rush(&self, adapter: &mut SluiceAdapter) -> Result<CartCosts, BenchError> {
-        let mut driver = LoadDriver::open(adapter, self.cluster.address(self.leader), &RUSH)?;
+        let plan = LoadPlan { frame: self.args.frame, ..RUSH };
+        let mut driver = LoadDriver::open(adapter, self.cluster.address(self.leader), &plan)?;
         let (ledger_before, resident_before) = self.memory_bytes()?;
         let earlier = adapter.response_counts();
         let began = Instant::now();
         let carts = loop {
             driver.run(adapter, None, &mut |_| {})?;
             let counts = adapter.response_counts().since(earlier);
-            require(counts.other == 0, "a cart has got an unexpected answer")?;
+            require(counts.other == 0, "a cart has timed out or failed: try a lower --frame")?;
             if counts.accepted >= self.args.carts.into() {
                 break counts.accepted as f64;
             }
