@@ -26,6 +26,7 @@ use serde_json::Value;
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, SaleName};
 use sluice_protocol::drops::DropTerms;
+use sluice_testkit::TIMEOUT;
 
 use crate::run;
 use crate::shop::TestShop;
@@ -58,7 +59,7 @@ fn free(shop: &TestShop, product: &str) -> u64 {
 
 fn with_drop<T>(shop: &TestShop, name: &str, act: impl AsyncFnOnce(DropCalls<'_>) -> T) -> T {
     run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+        let client = Client::connect(&shop.server.url).await.unwrap().with_deadline(TIMEOUT);
         act(DropCalls { client: &client, name: SaleName::new(name).unwrap() }).await
     })
 }
