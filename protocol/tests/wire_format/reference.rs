@@ -291,12 +291,13 @@ type FieldsByStatus = BTreeMap<String, BTreeSet<String>>;
 fn outcome_row<T: Outcome>(fields: &mut FieldsByStatus) -> String {
     let (mut successes, mut others) = (BTreeSet::new(), BTreeSet::new());
     for &status in Status::ALL {
-        // Some outcomes need the flag of a key, or that of a cart.
+        // Some outcomes need the flag of a key, of a cart, or of its list.
         for (&state, flags) in
-            ReservationState::ALL.iter().flat_map(|it| [(it, 0), (it, 8), (it, 64)])
+            ReservationState::ALL.iter().flat_map(|it| [(it, 0), (it, 8), (it, 64), (it, 4096)])
         {
             let mut bytes = [0; size_of::<Answer>()];
-            (bytes[2], bytes[40]) = (flags, if flags == 8 { b'k' } else { 0 });
+            bytes[2..4].copy_from_slice(&u16::to_le_bytes(flags));
+            bytes[40] = if flags == 8 { b'k' } else { 0 };
             (bytes[0], bytes[1], bytes[4], bytes[24]) = (status as u8, state as u8, 1, 1);
             let answer = Answer::read_from_bytes(&bytes).expect("the size is right");
             let outcome = T::from_answer_about(ReservationId(1), &answer)
