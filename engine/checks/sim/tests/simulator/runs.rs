@@ -123,3 +123,12 @@ fn listed_holds_with_one_deadline_expire_in_the_order_of_their_arrival() {
     let outcome = run(107, RunMode::Liveness, None, &RunScope::default(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
+
+/// The bug: the leader refused a waiting cart for the secret of its key without the log, and the
+/// model knew no secrets of the past.
+#[test]
+fn the_model_accepts_the_refusal_of_an_entry_with_another_secret() {
+    let scope = RunScope { no_digests: true, ..RunScope::default() };
+    let outcome = run(121, RunMode::Liveness, None, &scope, false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}
