@@ -122,8 +122,7 @@ def pass_outage(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     twin.back_up()
     buyers.tutorial.log("backup")
     if twin.source in COMPLETE:
-        entrants.carts.unsaved.clear()
-        entrants.run()
+        entrants.run_after_backup()
         restore_whole(twin, buyers)
         entrants.send_lost_entries()
     else:
@@ -155,7 +154,7 @@ def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     buyers.repeat_all_webhooks()
     audit.check_charges(buyers.tutorial)
     audit.check_orders(buyers.tutorial)
-    raffle.repeat_all_events()
+    raffle.repeat_events()
     raffle.check_charges()
     entrants.check_carts()
     if twin.source not in INCOMPLETE:

@@ -58,6 +58,11 @@ class CartList:
     def free(self) -> int:
         return self.stock - len(self.held) - len(self.sold)
 
+    def payers(self) -> set[str]:
+        """The waiting carts that would keep a pair."""
+        entries = self.waiting.values()
+        return {it.cart for it in entries if it.token == "good" and it.user not in self.banned}
+
     def ahead_of(self, cart: str) -> int | None:
         return list(self.waiting).index(cart) if self.is_drawn else None
 

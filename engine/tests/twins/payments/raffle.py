@@ -102,6 +102,7 @@ class Raffle:
                 self.carts.received(event)
 
     def fetch(self, count: int) -> list[CartOffered | CartLost]:
+        assert not self.oracle.findings, "a rule is broken, so the due events may never come"
         known = len(self.events)
         end = time.monotonic() + DEADLINE_S
 
@@ -130,11 +131,12 @@ class Raffle:
             self.oracle.seen["offer crash"] += 1
         self.crashes = False
 
-    def repeat_all_events(self) -> None:
+    def repeat_events(self, cart: str | None = None) -> None:
         handled = [it for it in self.events.values() if it not in self.inbox]
         before = (self.carts.waiting.copy(), self.carts.held.copy())
         for event in handled:
-            self.program["handle"](event)
+            if cart in (None, event.cart):
+                self.program["handle"](event)
         is_same = before == (self.carts.waiting, self.carts.held)
         self.oracle.require(is_same, ONE_END, "an old event has changed a cart", before)
 
@@ -182,6 +184,10 @@ class Raffle:
         units = [int(product[it]) for it in ("sold", "held", "free")]
         known = [len(carts.sold), len(carts.held), carts.free()]
         self.oracle.require(units == known, ONE_ORDER, SHOE, units, known)
+        for payment in self.provider.payments.values():
+            if payment["state"] == "failed":
+                is_back = carts.offers[payment["reference"]].cart not in carts.sold
+                self.oracle.require(is_back, ONE_ORDER, "goods without money", payment)
 
     def check_charges(self) -> None:
         carts = self.carts
