@@ -148,8 +148,10 @@ it("leads to the shop's form for the waiting list when no unit is free", LIMIT, 
   const reference = await hold(sluice, await visit("/checkout"), "cart", "SNK-42 SNK-43");
   const late = await visit("/checkout");
   await button(late, "Join the waiting list").waitFor();
+  await reads(late, "the waiting list gets it first");
   await sluice(`payment settle ${reference} pay-1`);
   await sees(late, "Sold out");
+  await reads(late, "the waiting list gets it first");
   await inspect(late, "door-waiting-list");
   await button(late, "Join the waiting list").click();
   await late.waitForURL((url) => url.pathname + url.search === "/waitlist?a=1&b=2");

@@ -116,15 +116,16 @@ function usedTurnView({ stage, time_ms: time }, situation, joinAgain) {
 /** @param {Situation} situation @returns {View} */
 function endView({ shared, draw }) {
   if (draw.phase !== "sold_out") return { name: draw.phase };
-  const view = { name: draw.phase, action: waitingListButton(shared) };
+  const view = { name: draw.phase, ...waitingListOffer(shared) };
   if (!shared.next_slot_ms || !say("next_slot")) return view;
   return { ...view, text: "next_slot.text", figures: [["next_slot", dateAndTime(shared.next_slot_ms)]] };
 }
 
-/** @param {Situation["shared"]} shared @returns {View["action"]} */
-function waitingListButton({ waiting_list_form: form, shop_down: isShopDown }) {
-  if (!form || isShopDown || !say("waiting_list")) return undefined;
-  return ["waiting_list", () => location.assign(new URL(form, location.href))];
+/** Waiting carts get units before the line does, so the usual text would promise too much.
+ * @param {Situation["shared"]} shared @returns {Pick<View, "text" | "action">} */
+function waitingListOffer({ waiting_list_form: form, shop_down: isShopDown }) {
+  if (!form || isShopDown || !say("waiting_list")) return {};
+  return { text: "waiting_list.text", action: ["waiting_list", () => location.assign(new URL(form, location.href))] };
 }
 
 /** @param {Situation} situation @returns {View} */
@@ -188,7 +189,7 @@ function waitingView(me, situation) {
   if (isGone) {
     const why = say(stock === "closed" ? "stock.closed" : "stock.sold_out");
     const title = `${choiceName} · ${why}`;
-    const action = stock === "closed" ? undefined : waitingListButton(situation.shared);
+    const action = stock === "closed" ? undefined : waitingListOffer(situation.shared).action;
     return { ...view, name: "choice_gone", title, text: "choice_gone", figures: opening(situation), action };
   }
   if (phase === "countdown") {
@@ -200,15 +201,14 @@ function waitingView(me, situation) {
     return { ...view, ...heading, text, waits, figures: opening(situation), ...presaleHint(situation) };
   }
   if (me.obstacle === "outnumbered") return { ...view, name: "waiting", text: "outnumbered" };
-  // Waiting carts get the units that come back before the line does.
-  const action = waitingListButton(situation.shared);
-  if (phase === "in_carts") return { ...view, name: phase, figures, action };
+  const list = waitingListOffer(situation.shared);
+  if (phase === "in_carts") return { ...view, name: phase, figures, ...list };
   if (phase === "not_open" || phase === "full") return { ...view, name: phase, figures };
   if (stock === "not_open") {
     return { ...view, name: "not_open", title: `${choiceName} · ${say("stock.not_open")}` };
   }
   if (stock === "in_carts" || me.obstacle === "all_taken") {
-    return { ...view, name: "waiting", text: "choice_in_carts", figures: me.ahead ? figures : [], action };
+    return { ...view, name: "waiting", text: "choice_in_carts", figures: me.ahead ? figures : [], ...list };
   }
   if (me.wait_ms !== null) figures.push(["wait", duration(me.wait_ms)]);
   const { mostAhead } = situation;

@@ -188,12 +188,13 @@ testSteps("the deals of the console", {
   async "a raffle shows its demand, its carts, and why it offers nothing"() {
     await draft({ Name: "raffle", ...LATER }, { BOOT: "1" });
     await page.getByLabel("Let carts wait for units").check();
-    await type({ "Minutes of the raffle before the start": "30000d" });
+    await type({ "Raffle opens, in minutes before the start": "30000d" });
     await inspect("list-editor");
     await save("time to answer: 1h");
     sluice("cart hold lot-1 BOOT --user ines --one-purchase --wait");
     await sees("The offers begin when the public sale does");
     await sees("Choose a product to see who is next");
+    await sees("Waiting carts get its units first");
     await inspect("waiting-list");
     await page.locator('a[href^="#waiting"]').click();
     await sees("not drawn yet");

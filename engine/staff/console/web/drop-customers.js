@@ -81,8 +81,9 @@ function refusals({ refused, line }) {
 }
 
 /** @param {Results} results */
-export function room({ line, drop }) {
+export function room({ line, drop, waiting }) {
   if (!line && drop.is_over) return card("Waiting room", note("Nobody has waited in one."));
+  if (!line && waiting) return card("Waiting room", note("This drop has none. Waiting carts get its units first."));
   if (!line) return card("Waiting room", note("This drop has none, so the fastest customers win."));
   const facts = [
     ["Not yet called, about", line.waiting],

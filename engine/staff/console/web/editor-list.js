@@ -40,11 +40,11 @@ function listFields(list) {
       "After this time, the units go to the next cart.",
     ),
     field(
-      "Minutes of the raffle before the start",
+      "Raffle opens, in minutes before the start",
       minutes("raffle_opens", "No raffle"),
       "Its carts get a random order, and later ones follow. A day has 1440 minutes.",
     ),
-    field("Minutes from its last entry to the start", minutes("raffle_closes", "0")),
+    field("Raffle closes, in minutes before the start", minutes("raffle_closes", "0")),
     field("Most waiting carts", plain("size", "100000")),
     field("Address of the shop's form", plain("form", "None"), "Such as /waitlist, for a link on the waiting page."),
     note("Your shop must take the entries, and tell customers about their offers."),
