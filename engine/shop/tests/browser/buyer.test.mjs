@@ -105,7 +105,7 @@ describe("a shop on localhost", () => {
     await page.keyboard.type("Ada");
     await page.keyboard.press("Enter");
     await reloadAndSee(page, "The sale opens soon");
-    await reads(page, "Keep this page open");
+    await reads(page, "Keep this page in view");
     await inspect(page, "3-draw");
 
     await sluice("sale", "put", "drop", "--opens", "+2s");
