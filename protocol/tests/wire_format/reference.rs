@@ -16,6 +16,7 @@ use sluice_protocol::payment::{RefundCause, UnknownCause};
 use sluice_protocol::sale::RateScope;
 use sluice_protocol::text::TextKinds;
 use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::waiting::ListStep;
 use sluice_protocol::wire_type::{WireField, WireForm, WireLayout};
 use sluice_protocol::{
     Answer, FaultCode, FrameType, RefusedField, ReservationId, ReservationState, Status, handshake,
@@ -203,6 +204,7 @@ fn numbers() -> String {
             UnknownCause::ROWS,
         ),
         list("## What binds", "The `BINDING_BITS` of `Insufficient`.", Binding::ROWS),
+        list("## Steps of a waiting cart", "In the `detail` of `Joined`.", ListStep::ROWS),
         list("## Ticket faults", "The `aux` of `BadTicket`.", TicketFault::ROWS),
         list("## Faults of a drop", "The `aux` of `WrongPhase` about a drop.", &of_drops),
         list("## Rate limits", "The `a` of `Limited`.", RateScope::ROWS),
@@ -289,12 +291,13 @@ type FieldsByStatus = BTreeMap<String, BTreeSet<String>>;
 fn outcome_row<T: Outcome>(fields: &mut FieldsByStatus) -> String {
     let (mut successes, mut others) = (BTreeSet::new(), BTreeSet::new());
     for &status in Status::ALL {
-        // Some outcomes need the flag of a key, or that of a cart.
+        // Some outcomes need the flag of a key, of a cart, or of its list.
         for (&state, flags) in
-            ReservationState::ALL.iter().flat_map(|it| [(it, 0), (it, 8), (it, 64)])
+            ReservationState::ALL.iter().flat_map(|it| [(it, 0), (it, 8), (it, 64), (it, 4096)])
         {
             let mut bytes = [0; size_of::<Answer>()];
-            (bytes[2], bytes[40]) = (flags, if flags == 8 { b'k' } else { 0 });
+            bytes[2..4].copy_from_slice(&u16::to_le_bytes(flags));
+            bytes[40] = if flags == 8 { b'k' } else { 0 };
             (bytes[0], bytes[1], bytes[4], bytes[24]) = (status as u8, state as u8, 1, 1);
             let answer = Answer::read_from_bytes(&bytes).expect("the size is right");
             let outcome = T::from_answer_about(ReservationId(1), &answer)

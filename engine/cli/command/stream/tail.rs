@@ -8,6 +8,7 @@ use serde_json::json;
 use sluice_client::{Client, Error, Event, EventType, ProductId, ProductKey, Start, Texts};
 use sluice_json::event::{EventJson, kind_names};
 use sluice_json::views::cause_of;
+use sluice_protocol::definition::Definition;
 
 use crate::command::input::arguments::{parse_count, parse_product_key};
 use crate::command::input::time::{HumanDuration, Utc, parse_start};
@@ -159,7 +160,7 @@ fn event_text(event: &Event, texts: &Texts) -> String {
             details.push(format!("reason {}", cause.unwrap_or(&event.detail.to_string())));
         }
         EventType::WrittenOff if event.id.0 == 0 => details.push("pays a shortfall".to_owned()),
-        EventType::Joined => details.push(format!("line {}", event.detail)),
+        EventType::Joined => details.push(describe_join(event, texts)),
         _ => {}
     }
     if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {
@@ -187,12 +188,20 @@ fn event_text(event: &Event, texts: &Texts) -> String {
         let kind = if round.is_trial { "trial" } else { "slot" };
         text.extend((round.slot_ms != 0).then(|| format!("  {kind} {}", Utc(round.slot_ms))));
     }
-    match texts.note().map(|note| str::from_utf8(note).map_err(|_| note)) {
+    let note = texts.note().filter(|_| Definition::bytes_of(event, texts).is_none());
+    match note.map(|note| str::from_utf8(note).map_err(|_| note)) {
         Some(Ok(note)) => text += &format!("\n    note {}", printable(note)),
         Some(Err(bytes)) => text += &format!("\n    note {}", bytes.escape_ascii()),
         None => {}
     }
     text + "\n"
+}
+
+fn describe_join(event: &Event, texts: &Texts) -> String {
+    let Some(wait) = event.of_list(texts) else { return format!("line {}", event.detail) };
+    let mut text = format!("cart {}  {}", printable(wait.cart), wait.step.name().replace('_', " "));
+    text.extend(wait.deadline_ms.map(|deadline_ms| format!(" until {}", Utc(deadline_ms))));
+    text
 }
 
 #[cfg(test)]

@@ -58,6 +58,7 @@ impl RunItem for CartItem {
         let terms = CartTerms::new(self.stamp(), reserve.user).with_deal(self.asks_deal());
         let is_purchase =
             matches!(operation, Operation::HoldPurchase | Operation::HoldPurchaseWithTicket);
+        let terms = if is_purchase && self.waits() { terms.as_waiting() } else { terms };
         CartCommand { item, terms: if is_purchase { terms.as_purchase() } else { terms } }
     }
 
@@ -104,6 +105,9 @@ impl RunItem for CartItem {
         let is_retry = !matches!(run.first.reserve.attempt, 0 | ATTEMPT_UNMARKED);
         let mut attempt = ReserveAttempt::new(item.reserve, is_retry);
         attempt.is_cart = true;
+        if terms.waits() && published.lacks_list_memory() {
+            terms = terms.without_list_memory();
+        }
         // The tickets of a purchase are picked once its products are known.
         if let Some(ticket) = run.ticket.filter(|_| !terms.is_purchase()) {
             let lender = published.lender_of(ticket, item.reserve.user);

@@ -5,6 +5,7 @@
 
 use std::mem::take;
 
+use sluice_protocol::InvalidCause;
 use sluice_protocol::basket::split_run;
 use sluice_protocol::text::TextFields;
 
@@ -260,8 +261,15 @@ impl<'a> Checkout<'_, 'a> {
         demand: &BasketDemand,
     ) -> Result<HoldTerms, BasketFailure> {
         let first = &items[0];
+        if old.first().is_some_and(|it| self.orders.is_offer_to_other(it.slot, first.reserve.user))
+        {
+            return Err(Refusal::invalid(InvalidCause::WaitingUser, 0).into());
+        }
         for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
             self.market().check_lag(wanted.product)?;
+        }
+        if self.lists.has_waiting_carts() {
+            self.market().spare_waiting_carts(demand)?;
         }
         for item in demand.ordered().iter().filter(|it| self.rooms.has_lines() && it.needs_ticket())
         {
