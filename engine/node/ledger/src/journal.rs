@@ -16,8 +16,9 @@ pub(crate) enum TextSource<'a> {
     None,
     Command,
     Record(u32),
-    /// Their note is a definition, or they are those of a waiting cart.
+    /// Their note is a definition.
     Definition(&'a Texts),
+    WaitingCart(&'a TextFields<'a>),
 }
 
 impl Journal<'_, '_> {
@@ -68,7 +69,7 @@ impl Journal<'_, '_> {
         let may_have_texts = match source {
             TextSource::None => false,
             TextSource::Command => !self.entry.texts.is_empty(),
-            TextSource::Definition(_) => true,
+            TextSource::Definition(_) | TextSource::WaitingCart(_) => true,
             TextSource::Record(_) => {
                 !self.orders.texts().is_unused() || self.entry.texts.trace.is_some()
             }
@@ -87,6 +88,9 @@ impl Journal<'_, '_> {
             TextSource::None => TextFields::NONE,
             TextSource::Command => self.entry.texts,
             TextSource::Definition(texts) => texts.fields(),
+            TextSource::WaitingCart(texts) => {
+                TextFields { trace: self.entry.texts.trace, ..*texts }
+            }
             TextSource::Record(slot) => TextFields {
                 trace: self.entry.texts.trace,
                 ..self.orders.texts().get(slot).for_clients()

@@ -37,7 +37,7 @@ pub const SEARCH_STEPS: usize = 3072;
 pub const RECALLED_ROWS_PER_ENTRY: u32 = 8192;
 
 /// The carts that get their positions in one entry after the draw of a raffle. Each costs an HMAC.
-pub const RANKED_CARTS_PER_ENTRY: usize = 8192;
+pub const RANKED_CARTS_PER_ENTRY: usize = 4096;
 
 /// The waiting carts that have their turns in one entry. Each costs about as much as two holds.
 pub const LIST_TURNS_PER_ENTRY: usize = 512;

@@ -17,6 +17,9 @@ use crate::time::Moment;
 
 /// The largest number of entries that are proposed together. They are written in one log step.
 const ENTRIES_PER_LOG_STEP_MAX: usize = 8;
+/// While lists have work, even the smallest entry takes far longer to apply than to store. So the
+/// disk must not set the pace: only full entries are proposed while this many are not applied.
+const COSTLY_ENTRIES_MAX: usize = 2;
 /// Ticks after which a former leader gives up the requests that it has proposed but not applied,
 /// and answers them with `OutcomeUnknown`. If it can reach the new leader, it learns their outcomes
 /// within a few ticks.
@@ -35,12 +38,14 @@ impl Replica {
             return;
         };
         self.propose_shedding(clock_ms, actions);
+        let is_ledger_busy = self.applied.ledger().has_list_work()
+            && self.pending_entries.len() >= COSTLY_ENTRIES_MAX;
         let mut proposed = 0;
         while proposed < ENTRIES_PER_LOG_STEP_MAX && self.proposal_queue.has_next_entry() {
-            let is_disk_idle = self.durability.is_idle();
+            let is_idle = self.durability.is_idle() && !is_ledger_busy;
             let can_queue_full_entry = self.proposal_queue.bytes() >= ENTRY_BYTES_MAX
                 && self.durability.can_queue_full_entry();
-            if !(is_disk_idle || can_queue_full_entry) {
+            if !(is_idle || can_queue_full_entry) {
                 break;
             }
             self.reject_newer_commands(actions);

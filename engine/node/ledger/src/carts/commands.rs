@@ -30,6 +30,9 @@ impl Checkout<'_, '_> {
         let mut scratch = CartScratch { basket: Vec::new(), demand: take(&mut self.entry.demand) };
         let prefetch = |checkout: &Self, next: &[CartCommand]| {
             checkout.limit_check().prefetch_baskets(next, |it| &it.item);
+            if checkout.lists.has_waiting_carts() {
+                checkout.market().prefetch_lists(next);
+            }
         };
         self.for_each_run(items, CartCommand::shared, prefetch, |checkout, items, texts| {
             let TextFields { keys, trace, .. } = texts_of(texts, 0);

@@ -11,7 +11,7 @@ use sluice_protocol::sale::SaleSettings;
 use sluice_protocol::schedule::Schedule;
 use sluice_protocol::tier::{TierTerms, TierView};
 
-use super::table::{DropOffers, LedgerDrop, RoundUnits, leads_of};
+use super::table::{DropOffers, LedgerDrop, leads_of};
 use crate::catalogue::offer::ProductOffer;
 use crate::catalogue::sales::{DropMarks, LedgerSale};
 use crate::{Drops, Holds, Offering, Planning, Shelf};
@@ -115,12 +115,14 @@ impl Shelf<'_> {
     pub(crate) fn offer_in(&self, number: u32, slot: u32) -> ProductOffer {
         let round = &self.drops.rounds[&number];
         let drop = &self.drops.drops[&round.sale];
-        let withdrawn = OfferTerms::new(0);
-        let unused = RoundUnits::default();
-        let units = round.units.get(&slot).unwrap_or(&unused);
+        let units = round.units.get(&slot);
+        let withdrawn;
         let (terms, end_ms) = match drop.offers.get(&slot) {
             Some(terms) => (terms, round.closes_ms),
-            None => (&withdrawn, round.closes_ms.min(drop.advanced_ms)),
+            None => {
+                withdrawn = OfferTerms::new(0);
+                (&withdrawn, round.closes_ms.min(drop.advanced_ms))
+            }
         };
         // In a trial, all products open at once, and for all tiers.
         let is_real = number != drop.trial;
@@ -135,7 +137,7 @@ impl Shelf<'_> {
                 set_aside: own.set_aside,
                 set_aside_until_ms: after(own.set_aside_ms).unwrap_or(NEVER).min(end_ms),
             },
-            taken: units.of_tiers.get(tier).copied().unwrap_or(0),
+            taken: units.and_then(|it| it.of_tiers.get(tier)).copied().unwrap_or(0),
         };
         let opens_ms = after(Some(terms.opens_after_ms)).unwrap_or(round.opens_ms);
         let presale = terms.presale.filter(|_| is_real && drop.advanced_ms < round.opens_ms);
@@ -156,8 +158,8 @@ impl Shelf<'_> {
             hold_ms: terms.hold_ms,
             allows_late_confirms: terms.allows_late_confirms,
             tiers: terms.tiers.iter().map(tier_view).collect(),
-            held: units.results.held(),
-            sold: units.results.sold(),
+            held: units.map_or(0, |it| it.results.held()),
+            sold: units.map_or(0, |it| it.results.sold()),
         }
     }
 

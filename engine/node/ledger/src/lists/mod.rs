@@ -28,4 +28,4 @@ mod table;
 
 pub(crate) use queues::{UNRANKED, WaitingCart};
 pub(crate) use sections::FrozenLists;
-pub(crate) use table::{ListKeys, WaitLists};
+pub(crate) use table::{ListHashes, ListKeys, WaitLists};

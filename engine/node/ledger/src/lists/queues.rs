@@ -47,7 +47,7 @@ pub(super) struct WaitingSum {
 /// It has the slots of the carts. No queue and no sum is empty.
 #[derive(Default)]
 pub(super) struct CartQueues {
-    /// By sequence.
+    /// By their inverted sequences. The newest is first, where a search ends soonest.
     unranked: BTreeMap<u64, u32>,
     /// Each by position.
     ranked: BTreeMap<QueueKey, BTreeMap<u64, u32>>,
@@ -85,6 +85,20 @@ impl CartQueues {
                 self.blocks.remove(&block_of(cart));
             }
         }
+        self.subtract(cart);
+    }
+
+    /// Removes the oldest unranked cart, and returns its slot.
+    pub(super) fn take_unranked<'a>(
+        &mut self,
+        cart_in: impl Fn(u32) -> &'a WaitingCart,
+    ) -> Option<u32> {
+        let (_, slot) = self.unranked.pop_last()?;
+        self.subtract(cart_in(slot));
+        Some(slot)
+    }
+
+    fn subtract(&mut self, cart: &WaitingCart) {
         let sum = self.sums.get_mut(&cart.product).expect("the cart was counted");
         sum.carts -= 1;
         sum.units -= u64::from(cart.quantity);
@@ -95,7 +109,7 @@ impl CartQueues {
 
     /// The unranked carts, the oldest first.
     pub(super) fn unranked(&self) -> impl Iterator<Item = u32> {
-        self.unranked.values().copied()
+        self.unranked.values().rev().copied()
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = QueueKey> {
@@ -134,7 +148,7 @@ impl CartQueues {
 
     fn queue_for(&mut self, cart: &WaitingCart) -> (&mut BTreeMap<u64, u32>, u64) {
         match cart.position {
-            UNRANKED => (&mut self.unranked, cart.sequence),
+            UNRANKED => (&mut self.unranked, !cart.sequence),
             position => (self.ranked.entry((cart.product, cart.quantity)).or_default(), position),
         }
     }

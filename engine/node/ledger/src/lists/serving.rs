@@ -3,8 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use sluice_protocol::UserId;
-
 use crate::Checkout;
 use crate::demand::BasketDemand;
 use crate::fault::mutant;
@@ -62,13 +60,10 @@ impl Checkout<'_, '_> {
 
     fn rank_carts(&mut self, id: u64, left: &mut usize) {
         let list = &self.lists.lists[&id];
-        if list.is_ordered() {
-            return;
-        }
-        let Some(draw) = list.state.draw() else { return };
-        for slot in list.queues.unranked().take(*left).collect::<Vec<_>>() {
-            self.lists.set_position(slot, draw.position(UserId(self.lists.get(slot).user)));
-            *left -= 1;
+        if !list.is_ordered()
+            && let Some(draw) = list.state.draw()
+        {
+            *left -= self.lists.rank(id, *left, &draw);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Adds a cart to its list, and removes it. Each step has one event.
 
+use std::mem::take;
+
 use sluice_protocol::definition::Definition;
 use sluice_protocol::line::order::late_position;
 use sluice_protocol::text::TextFields;
@@ -42,7 +44,7 @@ impl Checkout<'_, '_> {
             cart.position = late_position(list.late_joins);
         }
         self.limits.adopt_secret(texts.keys);
-        self.emit_step(&cart, step.detail(cart.list), &self.event_texts(&cart, texts));
+        self.emit_step(&cart, step.detail(cart.list), texts);
         self.lists.insert(cart, texts)
     }
 
@@ -52,22 +54,22 @@ impl Checkout<'_, '_> {
         if cause == ListStep::Forgotten {
             texts = texts.without_person();
         }
-        let texts = self.event_texts(self.lists.get(slot), texts);
+        let texts = Texts::from(texts);
         let cart = self.take_cart(slot);
         let step = self.lists.lists[&cart.list].state.last_step().unwrap_or(cause);
-        self.emit_step(&cart, step.detail(cart.list), &texts)
+        self.emit_step(&cart, step.detail(cart.list), texts.fields())
     }
 
     /// Removes a cart that has got the hold with this head.
     pub(crate) fn end_with_offer(&mut self, slot: u32, head: u32) {
         let payment = self.orders.texts().get(head).for_clients().payment;
         let texts = TextFields { payment, ..self.lists.texts_of(slot) };
-        let texts = self.event_texts(self.lists.get(slot), texts);
+        let texts = Texts::from(texts);
         let cart = self.take_cart(slot);
         self.lists.list_mut(cart.list).state.offers += 1;
         let detail = ListStep::Offered.detail(self.orders.get(head).time_ms);
-        self.emit_step(&cart, detail, &texts);
-        mutant!(CartOfferedTwice => self.emit_step(&cart, detail, &texts));
+        self.emit_step(&cart, detail, texts.fields());
+        mutant!(CartOfferedTwice => self.emit_step(&cart, detail, texts.fields()));
     }
 
     /// Returns the number of the user's carts.
@@ -95,17 +97,17 @@ impl Checkout<'_, '_> {
         cart
     }
 
-    fn event_texts(&self, cart: &WaitingCart, own: TextFields<'_>) -> Texts {
-        let round = &self.lists.lists[&cart.list].state.label;
-        TextFields { round, trace: self.entry.texts.trace, ..own }.into()
-    }
-
     /// Returns the sequence of the event, or 0 if all products are retired.
-    fn emit_step(&mut self, cart: &WaitingCart, detail: u64, texts: &Texts) -> u64 {
+    fn emit_step(&mut self, cart: &WaitingCart, detail: u64, own: TextFields<'_>) -> u64 {
         let Some(product) = self.product_for_event(cart) else { return 0 };
         let fields = (UserId(cart.user), cart.quantity.into(), ReservationId(0));
         let change = LedgerChange::Joined { line_id: detail };
-        self.journal().emit(change, product, fields, TextSource::Definition(texts))
+        let round = take(&mut self.lists.list_mut(cart.list).state.label);
+        let texts = TextFields { round: &round, ..own };
+        let sequence =
+            self.journal().emit(change, product, fields, TextSource::WaitingCart(&texts));
+        self.lists.list_mut(cart.list).state.label = round;
+        sequence
     }
 
     /// A retired product has had its last event.

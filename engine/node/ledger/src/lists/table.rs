@@ -2,16 +2,17 @@
 //! leaves. So a slot is valid only until the next removal, and an ended list frees its rows.
 
 use std::collections::BTreeMap;
-use std::hash::BuildHasher;
 
 use rkyv::{Archive, Serialize};
 use sluice_protocol::Texts;
+use sluice_protocol::line::order::Draw;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
 use super::list::{CartList, ListState};
 use super::queues::{CartQueues, WaitingCart};
 use crate::tables::chunked_table::{ChunkedTable, NO_ROW};
-use crate::tables::hash_key::{HashKey, id_words};
+use crate::tables::hash_key::{HashKey, HashMemo, id_words};
+use crate::tables::prefetch_batch::prefetch_all;
 use crate::tables::sharded_table::{HashSlot, ShardedTable, TableReader, position_hash};
 use crate::tables::text_table::TextTable;
 
@@ -35,7 +36,7 @@ pub(crate) struct WaitLists {
     pub(super) texts: TextTable<CARTS_PER_CHUNK>,
     /// Finds a cart by its key, and by its round together with each holder of one of its lots.
     index: ShardedTable<HashSlot, 8>,
-    hash_key: HashKey,
+    hashes: ListHashes,
     /// Whether the last entry has left work. It is not part of an image.
     pub(super) has_work: bool,
     /// The oldest is first.
@@ -49,15 +50,45 @@ pub(crate) struct NotedForgetting {
     pub(super) sequence: u64,
 }
 
+/// The hashes of the index, for one thread.
+#[derive(Debug)]
+pub(crate) struct ListHashes {
+    carts: HashMemo<(u64, u64)>,
+    lots: HashMemo<(u64, u32)>,
+    rounds: HashMemo<u32>,
+}
+
+impl ListHashes {
+    pub(crate) fn new(key: HashKey) -> Self {
+        Self { carts: HashMemo::new(key), lots: HashMemo::new(key), rounds: HashMemo::new(key) }
+    }
+
+    fn of_cart(&self, key: u128) -> u64 {
+        self.carts.hash(id_words(key), key as u64)
+    }
+
+    fn of_lot(&self, round: u32, holder: u64) -> u64 {
+        self.lots.hash((holder, round), holder)
+    }
+
+    fn of_invitation(&self, round: u32) -> u64 {
+        self.rounds.hash(round, round.into())
+    }
+}
+
 /// What other threads can ask about the lists.
 #[derive(Clone)]
-pub(crate) struct ListKeys(TableReader<HashSlot, 8>, HashKey);
+pub(crate) struct ListKeys(TableReader<HashSlot, 8>);
 
 impl ListKeys {
-    pub(crate) fn expects_entry(&self, round: u32, mut holders: impl Iterator<Item = u64>) -> bool {
-        let Self(index, hash_key) = self;
-        let has = |hash| index.may_contain(hash, |it| it.hash_part == position_hash(hash));
-        has(hash_key.hash_one(round)) && !holders.any(|it| has(hash_key.hash_one((round, it))))
+    pub(crate) fn expects_entry(
+        &self,
+        hashes: &ListHashes,
+        round: u32,
+        mut holders: impl Iterator<Item = u64>,
+    ) -> bool {
+        let has = |hash| self.0.may_contain(hash, |it| it.hash_part == position_hash(hash));
+        has(hashes.of_invitation(round)) && !holders.any(|it| has(hashes.of_lot(round, it)))
     }
 }
 
@@ -69,7 +100,7 @@ impl WaitLists {
             rows: ChunkedTable::new(),
             texts: TextTable::default(),
             index: ShardedTable::with_capacity(SHARD_BITS, 0, hash_key),
-            hash_key,
+            hashes: ListHashes::new(hash_key),
             has_work: false,
             forgettings: Vec::new(),
         }
@@ -85,7 +116,7 @@ impl WaitLists {
     }
 
     pub(crate) fn keys(&self) -> ListKeys {
-        ListKeys(self.index.reader(), self.hash_key)
+        ListKeys(self.index.reader())
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
@@ -99,7 +130,16 @@ impl WaitLists {
         if !self.has_waiting_carts() {
             return None;
         }
-        self.search(self.index.hash(id_words(key)), |slot| self.get(slot).key == key)
+        self.search(self.hashes.of_cart(key), |slot| self.get(slot).key == key)
+    }
+
+    pub(crate) fn prefetch_carts(&self, keys: impl Iterator<Item = u128>) {
+        prefetch_all(keys.map(|key| self.hashes.of_cart(key)), |hash| self.index.prefetch(hash));
+    }
+
+    pub(crate) fn prefetch_lots(&self, round: u32, users: impl Iterator<Item = u64>) {
+        let hashes = users.map(|user| self.hashes.of_lot(round, user));
+        prefetch_all(hashes, |hash| self.index.prefetch(hash));
     }
 
     pub(crate) fn get(&self, slot: u32) -> &WaitingCart {
@@ -159,14 +199,14 @@ impl WaitLists {
     pub(super) fn set_inviting(&mut self, id: u64, is_inviting: bool) {
         let list = self.list_mut(id);
         if std::mem::replace(&mut list.is_inviting, is_inviting) != is_inviting {
-            let hash = self.index.hash(self.lists[&id].state.round);
+            let hash = self.hashes.of_invitation(self.lists[&id].state.round);
             set_entry(&mut self.index, hash, INVITATION, is_inviting);
         }
     }
 
     /// The slot of the cart that has the lot of a user or a key.
     pub(super) fn find_lot(&self, list: &CartList, holder: u64) -> Option<u32> {
-        self.search(self.index.hash((list.state.round, holder)), |slot| {
+        self.search(self.hashes.of_lot(list.state.round, holder), |slot| {
             let cart = self.get(slot);
             cart.list == list.state.id
                 && holders(cart, self.texts.get(slot).keys).any(|it| it == holder)
@@ -198,19 +238,28 @@ impl WaitLists {
         self.rows.pop();
     }
 
-    pub(super) fn set_position(&mut self, slot: u32, position: u64) {
-        let cart = *self.get(slot);
-        self.list_mut(cart.list).queues.remove(&cart);
-        self.rows.get_mut(slot).position = position;
-        self.enqueue(slot);
+    /// Gives the oldest unranked carts of a list their positions, and returns how many.
+    pub(super) fn rank(&mut self, id: u64, carts_max: usize, draw: &Draw) -> usize {
+        let queues = &mut self.lists.get_mut(&id).expect("a list outlasts its carts").queues;
+        let mut drawn = Vec::with_capacity(carts_max);
+        while drawn.len() < carts_max
+            && let Some(slot) = queues.take_unranked(|slot| self.rows.get(slot))
+        {
+            let cart = self.rows.get_mut(slot);
+            cart.position = draw.position(cart.user.into());
+            drawn.push((cart.position, cart.sequence, slot));
+        }
+        // In this order, each cart finds most of its way into its queue in the processor cache.
+        drawn.sort_unstable();
+        drawn.iter().for_each(|(_, _, slot)| self.enqueue(*slot));
+        drawn.len()
     }
 
     pub(super) fn set_indexed(&mut self, slot: u32, is_indexed: bool) {
         let cart = self.rows.get(slot);
         let round = self.round_of(cart);
-        let lots =
-            holders(cart, self.texts.get(slot).keys).map(|it| self.hash_key.hash_one((round, it)));
-        for hash in lots.chain([self.hash_key.hash_one(id_words(cart.key))]) {
+        let lots = holders(cart, self.texts.get(slot).keys).map(|it| self.hashes.of_lot(round, it));
+        for hash in lots.chain([self.hashes.of_cart(cart.key)]) {
             set_entry(&mut self.index, hash, slot, is_indexed);
         }
     }

@@ -17,11 +17,11 @@ use sluice_protocol::basket::line_id;
 use sluice_protocol::text::TextFields;
 
 use crate::command::{
-    ArchivedCancelCommand, ArchivedReserveCommand, BasketCommand, ReserveCommand,
+    ArchivedCancelCommand, ArchivedReserveCommand, BasketCommand, CartCommand, ReserveCommand,
 };
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
-use crate::{Holds, LimitCheck, Orders};
+use crate::{Holds, LimitCheck, Market, Orders};
 
 impl Holds<'_, '_> {
     /// Prefetches what reserve commands need.
@@ -130,6 +130,19 @@ impl LimitCheck<'_> {
         let ids = commands.iter().map(|command| command.id.to_native());
         self.orders.prefetch_records(ids.clone());
         self.prefetch_unit_counts(ids.filter_map(|id| self.orders.find(id)));
+    }
+}
+
+impl Market<'_> {
+    /// Prefetches what tells whether these carts, or their users, wait in a list.
+    #[inline(never)]
+    pub(crate) fn prefetch_lists(&self, carts: &[CartCommand]) {
+        self.lists.prefetch_carts(carts.iter().map(|it| it.item.reserve.id));
+        let entries = carts.iter().filter(|it| it.terms.waits()).map(|it| &it.item.reserve);
+        let slot = entries.clone().next().and_then(|first| self.stock.find(first.product));
+        if let Some(round) = slot.and_then(|slot| self.shelf().deal_round(slot)) {
+            self.lists.prefetch_lots(round, entries.map(|it| it.user));
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use crate::Ledger;
 use crate::limits::sale_sums::{NO_SUM, sum_key};
 use crate::limits::tallies::tally_key;
 use crate::limits::unit_counts::{UnitCount, hash_buyer};
-use crate::lists::ListKeys;
+use crate::lists::{ListHashes, ListKeys};
 use crate::records::table::hash_id;
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::prefetch_batch::prefetch_all;
@@ -36,6 +36,7 @@ pub struct KeyReader {
     keys: LedgerKeys,
     ids: HashMemo<(u64, u64)>,
     buyers: HashMemo<(u64, u32)>,
+    lists: ListHashes,
 }
 
 impl Ledger {
@@ -62,7 +63,7 @@ impl LedgerKeys {
     pub fn reader(&self) -> KeyReader {
         let ids = HashMemo::new(self.hash_key);
         let buyers = HashMemo::new(self.hash_key);
-        KeyReader { keys: self.clone(), ids, buyers }
+        KeyReader { keys: self.clone(), ids, buyers, lists: ListHashes::new(self.hash_key) }
     }
 }
 
@@ -115,7 +116,7 @@ impl KeyReader {
     /// Whether the list of a round takes entries, and none of these users or keys has a lot in it.
     /// Either answer can be wrong, so it only chooses the way of a request.
     pub fn expects_entry(&self, round: u32, holders: impl Iterator<Item = u64>) -> bool {
-        self.keys.lists.expects_entry(round, holders)
+        self.keys.lists.expects_entry(&self.lists, round, holders)
     }
 
     /// Starts to load the memory that [`Self::may_contain_id`] will read.

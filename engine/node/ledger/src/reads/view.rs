@@ -94,6 +94,11 @@ impl LedgerMemory {
 }
 
 impl Ledger {
+    /// Whether the last entry has used up the work that it may do for lists, as the next one will.
+    pub fn has_list_work(&self) -> bool {
+        self.lists.has_work()
+    }
+
     /// Whether records remain that can be freed now, or that the ban sweep must read, or whether
     /// a list has work. If so, the leader should propose a time entry, which continues this work.
     pub fn has_due_records(&self) -> bool {

@@ -343,7 +343,7 @@ fn a_long_list_needs_no_records_and_its_work_is_spread_over_entries() {
     shop.go_to(OPENS_MS);
     assert_eq!((shop.steps().len(), shop.summary().obstacle), (500, Some(ListObstacle::HeldUp)));
     let drawn = shop.drawn(users);
-    assert_eq!(shop.ahead(drawn[7500]), Some(7000));
+    assert_eq!(shop.ahead(drawn[3500]), Some(3000));
 
     let observed = &mut shop.sale.observed;
     let mut work = |time_ms, batches| {
