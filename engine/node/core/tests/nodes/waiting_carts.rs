@@ -1,7 +1,8 @@
 //! Waiting carts on their way through a node: what reaches the log, and the tokens of their offers.
 
+use sluice_core::ledger::settings::RANKED_CARTS_PER_ENTRY;
 use sluice_core::published::WriteLevel;
-use sluice_protocol::Status;
+use sluice_core::replica::TICK_MS;
 use sluice_protocol::cart::{CartItem, CartStamp, cart_order_id};
 use sluice_protocol::drops::{
     ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, ListTerms,
@@ -12,24 +13,30 @@ use sluice_protocol::outcome::{CartOutcome, Outcome};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::KeySecret;
+use sluice_protocol::{Answer, Status};
 
+use crate::support::cluster::TestCluster;
 use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
 
 /// A raffle for one of 10 units. It takes 3 carts, opens after a second, and is drawn after two.
 fn node_with_raffle() -> TestNode {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    let calendar = DropCalendar::once(START_MS + 2000, START_MS + 3_600_000);
+    put_raffle(START_MS, 3, |items| node.request(items)[0]);
+    node
+}
+
+fn put_raffle(now_ms: u64, size: u32, mut request: impl FnMut(RequestItems<'_>) -> Answer) {
+    let calendar = DropCalendar::once(now_ms + 2000, now_ms + 3_600_000);
     let mut terms = DropTerms { limit: 1, ..DropTerms::new(calendar) };
     terms.added.list =
-        ListTerms { size: 3, answer_ms: 600_000, opens_lead_ms: 1000, ..ListTerms::default() };
+        ListTerms { size, answer_ms: 600_000, opens_lead_ms: 1000, ..ListTerms::default() };
     let change = DropChange { offers: vec![(1.into(), Some(OfferTerms::new(1)))], ..terms.into() };
     let bytes = ChangeHead::of(&change).pack_change(&change);
-    node.request(RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
+    request(RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
     let name = SaleName::new("raffle").unwrap();
     let item = CommitDropItem::new(name, 0, 1, bytes.len(), KeySecret([1; 32]));
-    assert_eq!(status(node.request(RequestItems::CommitDrop(&item))[0]), Status::Done);
-    node
+    assert_eq!(status(request(RequestItems::CommitDrop(&item))), Status::Done);
 }
 
 /// Returns the status, and the number of commands that have reached the log.
@@ -48,16 +55,20 @@ fn cart_item(cart: &str, user: u64, units: u32) -> CartItem {
     CartItem::new(reserve, 1, CartStamp::None, 0)
 }
 
+fn submit(node: &mut TestNode, cart: &str, item: CartItem, note: &[u8]) -> u64 {
+    let order = cart_order_id(cart, 1);
+    let texts = TextFields { id: order.text().unwrap().as_bytes(), note, ..TextFields::NONE };
+    node.send_named(RequestItems::HoldPurchase(&[item]), &[texts])
+}
+
 fn send_item(
     node: &mut TestNode,
     cart: &str,
     item: CartItem,
     note: &[u8],
 ) -> (&'static str, usize) {
-    let order = cart_order_id(cart, 1);
-    let texts = TextFields { id: order.text().unwrap().as_bytes(), note, ..TextFields::NONE };
     node.proposed_sizes.clear();
-    let frame = node.send_named(RequestItems::HoldPurchase(&[item]), &[texts]);
+    let frame = submit(node, cart, item, note);
     node.run_until_idle();
     let answer = node.reply(frame).unwrap().to_rows()[0];
     let report = CartOutcome::from_answer(&answer).unwrap().report();
@@ -137,4 +148,44 @@ fn a_list_without_memory_refuses_only_what_would_let_it_grow() {
     assert_eq!(node.tokens(1), 0, "the offer was made");
     node.published.set_lacks_list_memory(false);
     assert_eq!(send(&mut node, "b", 2, 1, true), ("waiting", 1));
+}
+
+/// Each further entry would rank carts too, and all later requests would wait for that.
+#[test]
+fn small_entries_do_not_pile_up_during_a_draw() {
+    const CARTS: u64 = 5 * RANKED_CARTS_PER_ENTRY as u64;
+    let mut cluster = TestCluster::new(3, u64::MAX);
+    cluster.put(1, 10);
+    cluster.put(2, 100);
+    let leader = cluster.leader();
+    let draw_ms = cluster.now.system_ms + 2000;
+    put_raffle(cluster.now.system_ms, CARTS as u32, |items| cluster.request(leader, items));
+    cluster.pass_ticks((2000 / TICK_MS - 1) as usize);
+    for user in 1..=CARTS {
+        let cart = format!("cart-{user}");
+        submit(cluster.node(leader), &cart, cart_item(&cart, user, 1).with_wait(true), b"");
+        if user % 128 == 0 {
+            cluster.run_until_idle();
+        }
+    }
+    cluster.now.mono_ms += draw_ms - cluster.now.system_ms;
+    cluster.now.system_ms = draw_ms;
+    while !cluster.node(leader).replica.ledger().has_list_work() {
+        assert!(cluster.run_once(), "the draw has not begun");
+    }
+
+    // Only the leader runs, as if the others were busy with the first part of the draw.
+    let node = cluster.node(leader);
+    let before = node.last_index();
+    let frames = Vec::from_iter((1..=20).map(|id| {
+        let frame = node.send(RequestItems::Reserve(&[reserve_item(id, 2, id as u64, 1)]));
+        node.run_until_idle();
+        frame
+    }));
+    assert!(node.last_index() <= before + 2);
+    cluster.run_until_idle();
+    for frame in frames {
+        assert_eq!(status(cluster.node(leader).answers(frame)[0]), Status::Reserved);
+    }
+    assert_eq!(cluster.node(leader).tokens(1), 0, "the offer was made");
 }
