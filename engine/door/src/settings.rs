@@ -25,6 +25,10 @@ pub struct DoorSettings {
     pub metrics_listen: Option<SocketAddr>,
     /// With these, it serves HTTPS.
     pub tls: Option<TlsFiles>,
+    /// Where it redirects to HTTPS, and answers the challenges of ACME.
+    pub http_listen: Option<SocketAddr>,
+    /// The programs that it asks for the answers to these challenges.
+    pub acme_clients: Vec<SiteUrl>,
     /// The number of threads that answer requests.
     pub threads: usize,
     /// The shop. Without it, the door only answers a gateway.
@@ -77,6 +81,8 @@ impl DoorSettings {
             listen,
             metrics_listen: None,
             tls: None,
+            http_listen: None,
+            acme_clients: Vec::new(),
             threads: std::thread::available_parallelism().map_or(1, usize::from),
             upstream: None,
             upstream_trust: None,

@@ -30,6 +30,7 @@ mod limits;
 mod logins;
 mod lots;
 mod outages;
+mod plain_port;
 mod proofs;
 mod proxying;
 mod readers;

@@ -94,6 +94,7 @@ impl Site {
 /// Dropping it kills the door.
 pub struct DoorProcess {
     pub address: SocketAddr,
+    pub http_address: Option<SocketAddr>,
     metrics: SocketAddr,
     pub child: Child,
 }
@@ -104,8 +105,13 @@ impl DoorProcess {
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let urls: Value = line.parse().expect("the door has started");
-        let address = |name: &str| urls[name].as_str().unwrap().split('/').nth(2).unwrap().parse();
-        Self { address: address("url").unwrap(), metrics: address("metrics").unwrap(), child }
+        let address = |name: &str| urls[name].as_str()?.split('/').nth(2)?.parse().ok();
+        Self {
+            address: address("url").unwrap(),
+            http_address: address("http"),
+            metrics: address("metrics").unwrap(),
+            child,
+        }
     }
 
     /// A new visitor from an address such as `192.0.2.1`.

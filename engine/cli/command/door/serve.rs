@@ -25,6 +25,7 @@ use crate::command::input::file::{read_secret_text, usage_error};
 use crate::command::input::signals::{stop_signal, survive_hangups};
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandError, Exit, printer};
+use crate::command::server_client::new_runtime;
 
 /// A shorter secret could be guessed from one token. RFC 7518 asks for as much.
 const LOGIN_SECRET_LEN_MIN: usize = 32;
@@ -73,6 +74,13 @@ pub(super) struct DoorServeArgs {
     /// Read the private key of the certificate from this file
     #[arg(long, value_name = "FILE", requires = "tls_certificate")]
     tls_key: Option<PathBuf>,
+    /// Redirect HTTP to HTTPS on this address, such as 0.0.0.0:80
+    #[arg(long, value_name = "HOST:PORT", requires = "tls_certificate", value_parser = parse_listen)]
+    http_listen: Option<SocketAddr>,
+    /// Pass ACME challenges from that address on to these programs, such as certbot
+    #[arg(long, value_name = "URL,…", env = "SLUICE_ACME_CLIENTS", hide_env_values = true)]
+    #[arg(value_delimiter = ',')]
+    acme_client: Vec<SiteUrl>,
     /// Let each ticket allow up to this many units
     #[arg(long, value_name = "UNITS", default_value = "1", value_parser = parse_quantity)]
     units: u32,
@@ -191,6 +199,13 @@ impl DoorServeArgs {
         self.serve().unwrap_or_else(|error| printer::print_result(Err(error), false))
     }
 
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        // Nothing drives this runtime, so the client never connects.
+        let runtime = new_runtime()?;
+        let _context = runtime.enter();
+        Ok(RunningDoor::check(self.settings()?, self.client()?)?)
+    }
+
     fn serve(&self) -> Result<Exit, CommandError> {
         let settings = self.settings()?;
         let internal = |error: io::Error| {
@@ -238,6 +253,8 @@ impl DoorServeArgs {
         Ok(DoorSettings {
             metrics_listen: self.metrics_listen,
             tls: tls.map(|(certificate, key)| TlsFiles { certificate, key, ca: None }),
+            http_listen: self.http_listen,
+            acme_clients: self.acme_client.clone(),
             threads: self.threads.map_or(defaults.threads, usize::from),
             upstream: self.upstream.clone(),
             upstream_trust: self.upstream_trust.clone(),
@@ -267,8 +284,9 @@ impl DoorServeArgs {
         let secure = if self.tls_certificate.is_some() { "s" } else { "" };
         let url = format!("http{secure}://{}", door.address);
         let metrics = door.metrics_address.map(|address| format!("http://{address}/metrics"));
+        let http = door.http_address.map(|address| format!("http://{address}"));
         let text = if self.json {
-            format!("{}\n", json!({ "url": url, "metrics": metrics }))
+            format!("{}\n", json!({ "url": url, "metrics": metrics, "http": http }))
         } else {
             format!("sluice {} is a door at {url}\n", env!("CARGO_PKG_VERSION"))
         };

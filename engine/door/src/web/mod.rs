@@ -1,7 +1,7 @@
 //! Answers requests. A request passes the modules in this order:
 //!
 //! - `server`: ports and threads; `occupancy` limits each address; `connection`: TLS and HTTP;
-//!   `batching` keeps the connections of a thread in step
+//!   `batching` keeps the connections of a thread in step; `plain_port` redirects to HTTPS
 //! - `routes`: tells the door's own paths from the shop's
 //! - `guard`: decides whether a request may reach the shop; `clearance` compares its badges with
 //!   the rules; `renewal` replaces a ticket that has run out
@@ -29,6 +29,7 @@ mod guard;
 mod joining;
 mod occupancy;
 mod permit;
+mod plain_port;
 mod probe;
 mod proofs;
 mod proxy;

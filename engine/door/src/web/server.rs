@@ -27,6 +27,7 @@ use tokio_rustls::TlsAcceptor;
 use super::batching::BATCH_STEPS_MAX;
 use super::connection::{DoorThread, IDLE_TIMEOUT, PROTOCOLS, VisitorConnection, http1_settings};
 use super::occupancy::AddressOccupancy;
+use super::plain_port::PlainPort;
 use super::proxy::ShopProxy;
 use super::responses::personal;
 use super::upload::UploadMemory;
@@ -54,6 +55,8 @@ const ARRIVAL_TIME: Duration = Duration::from_millis(500);
 pub struct RunningDoor {
     /// The address on which it listens.
     pub address: SocketAddr,
+    /// The address on which it redirects to HTTPS.
+    pub http_address: Option<SocketAddr>,
     /// The address of its metrics.
     pub metrics_address: Option<SocketAddr>,
     door: Arc<Door>,
@@ -81,6 +84,19 @@ impl RunningDoor {
         Box::pin(Self::start_tasks(settings, client))
     }
 
+    /// Reads all files as [`Self::start`] does, and opens no port.
+    ///
+    /// # Errors
+    /// A setting or a file is wrong.
+    pub fn check(settings: DoorSettings, client: Client) -> Result<(), DoorError> {
+        settings.tls.as_ref().map(load_certificate).transpose()?;
+        if let Some(shop) = &settings.upstream {
+            tls_for(shop, settings.upstream_trust.as_deref())?;
+        }
+        ShopProbe::new(&settings)?;
+        Door::new(settings, client).map(drop)
+    }
+
     async fn start_tasks(settings: DoorSettings, client: &Client) -> Result<Self, DoorError> {
         let tls = settings.tls.as_ref().map(load_certificate).transpose()?;
         let tls = tls.map(|config| Arc::new(ArcSwap::new(config)));
@@ -89,6 +105,8 @@ impl RunningDoor {
         let probe = ShopProbe::new(settings)?;
         let (listener, address) = bind(settings.listen)?;
         let metrics = settings.metrics_listen.map(bind).transpose()?;
+        let http = settings.http_listen.map(bind).transpose()?;
+        let plain_port = Arc::new(PlainPort::new(address.port(), &settings.acme_clients)?);
         let threads = start_threads(&door)?;
 
         let mut tasks = JoinSet::new();
@@ -108,8 +126,12 @@ impl RunningDoor {
             address
         });
         let targets = threads.iter().map(|it| (Arc::clone(&it.shared), it.runtime.clone()));
+        let http_address = http.map(|(listener, address)| {
+            tasks.spawn(accept_plain(listener, plain_port, targets.clone().collect()));
+            address
+        });
         tasks.spawn(accept(listener, tls, targets.collect()));
-        Ok(Self { address, metrics_address, door, tasks, threads })
+        Ok(Self { address, http_address, metrics_address, door, tasks, threads })
     }
 
     /// What it has done with its requests so far.
@@ -248,6 +270,20 @@ async fn accept(
                 connection.serve(socket, tls).await;
             }
         });
+    }
+}
+
+async fn accept_plain(
+    listener: TcpListener,
+    port: Arc<PlainPort>,
+    threads: Vec<(Arc<DoorThread>, Handle)>,
+) {
+    let occupancy = AddressOccupancy::default();
+    for (thread, runtime) in threads.iter().cycle() {
+        let (socket, address) = await_connection(&listener).await;
+        let peer = DoorPeer::new(address.ip(), false, &thread.door.settings.trusted_proxies);
+        let Some(slot) = occupancy.for_connection(peer) else { continue };
+        runtime.spawn(Arc::clone(&port).serve(socket, slot));
     }
 }
 
