@@ -52,6 +52,12 @@ impl CredentialArgs {
         })
     }
 
+    /// Reads both files.
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        self.token()?;
+        self.tls().map(drop)
+    }
+
     /// Returns the flags for a suggested command that needs the same credentials.
     pub(super) fn arguments(&self) -> Vec<String> {
         let flags = [("--token-file", &self.token_file), ("--trust", &self.trust)];

@@ -8,7 +8,7 @@
 //! - `stream`: events and consumer groups; `sink` and `relay` run the connectors
 //! - `repair`: reconciliation, dead letters, and the catch-up after a restore
 //! - `cluster`: nodes, their settings, their accounts and their health
-//! - `prepare`: all files of a cluster for production
+//! - `prepare`: all files of a cluster for production; `service_check` checks its services
 //! - [`demo`]: a flash sale on this machine
 //! - `help`: the groups of commands, completions, manual pages and errors of usage
 //!
@@ -46,10 +46,13 @@ mod relay;
 #[cfg(feature = "full")]
 mod repair;
 mod server_client;
+mod service_check;
 #[cfg(feature = "full")]
 mod sink;
 mod stock;
 mod stream;
+
+use std::ffi::OsString;
 
 use admission::sale::rehearse::RehearseArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -216,7 +219,7 @@ impl SluiceCli {
     /// Parses the command line of this process, and runs its subcommand. Returns the exit code of
     /// the process.
     pub fn main() -> Exit {
-        match Self::parse_with_old_names() {
+        match Self::parse_with_old_names(&Vec::from_iter(std::env::args_os())) {
             Ok(cli) => cli.run(),
             Err(error) => usage::print_clap_error(&error),
         }
@@ -284,15 +287,15 @@ impl SluiceCli {
         }
     }
 
-    fn parse_with_old_names() -> Result<Self, clap::Error> {
+    fn parse_with_old_names(words: &[OsString]) -> Result<Self, clap::Error> {
         let sluice = first_release::accept_old_names(Self::command());
         // Preparing all subcommands and their overview would take longer than parsing.
-        let chosen = std::env::args_os().nth(1).and_then(|word| sluice.find_subcommand(word));
+        let chosen = words.get(1).and_then(|word| sluice.find_subcommand(word));
         let parser = match chosen.map(|command| command.get_name().to_owned()) {
             Some(name) => sluice.mut_subcommand(name, read_paths),
             None => overview::with_groups(read_paths(sluice)),
         };
-        let matches = parser.try_get_matches()?;
+        let matches = parser.try_get_matches_from(words)?;
         let mut cli = Self::from_arg_matches(&matches)?;
         first_release::read_old_flags(&mut cli.command, &matches);
         Ok(cli)

@@ -175,7 +175,7 @@ fn with_early_warning(runtime: &Runtime, client: &Client, error: CommandError) -
     }
 }
 
-fn new_runtime() -> Result<Runtime, CommandError> {
+pub(super) fn new_runtime() -> Result<Runtime, CommandError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| {
         CommandError::new(Exit::Internal, "internal", format!("cannot start: {error}"))

@@ -5,12 +5,14 @@
 //! event handler. Deliberately not here: the guarantees and their implementation ([`sluice_sink`]).
 
 use std::pin::pin;
+use std::time::Duration;
 
 use clap::Args;
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, join_all};
 use serde_json::{Value as Json, json};
-use sluice_client::{ClusterId, ConsumeError};
+use sluice_client::binding::StoredBinding;
+use sluice_client::{Client, ClusterId, ConsumeError};
 use sluice_connector_base::unless_stopped;
 use sluice_postgres::orders::{OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::tokio_postgres::error::SqlState;
@@ -60,6 +62,11 @@ pub struct PostgresSinkArgs {
 }
 
 impl PostgresSinkArgs {
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        shard_groups(&self.group, postgres_targets(&self.postgres)?.len())?;
+        self.sink.connector.remote.credentials().check()
+    }
+
     pub(super) fn run(&self) -> Exit {
         let targets = postgres_targets(&self.postgres);
         let commands = PrintedCommands::new(&self.sink.connector.remote)
@@ -98,10 +105,21 @@ pub struct MysqlSinkArgs {
 
 impl MysqlSinkArgs {
     #[cfg(feature = "mysql")]
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        shard_groups(&self.group, database::mysql_targets(&self.mysql)?.len())?;
+        self.orders()?;
+        self.sink.connector.remote.credentials().check()
+    }
+
+    #[cfg(not(feature = "mysql"))]
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        Err(database::no_mysql(&self.mysql))
+    }
+
+    #[cfg(feature = "mysql")]
     pub(super) fn run(&self) -> Exit {
         let targets = database::mysql_targets(&self.mysql).and_then(|targets| {
-            let orders = sluice_mysql::MysqlOrders::new(&self.table)
-                .map_err(|error| CommandError::new(Exit::Usage, "usage", error.to_string()))?;
+            let orders = self.orders()?;
             Ok(targets.into_iter().map(|target| (target, orders.clone())).collect())
         });
         let commands = PrintedCommands::new(&self.sink.connector.remote)
@@ -124,6 +142,12 @@ impl MysqlSinkArgs {
         let error = database::no_mysql(&self.mysql);
         self.sink.connector.run("mysql_sink", Err(error), async |_, (), _| Ok(()))
     }
+
+    #[cfg(feature = "mysql")]
+    fn orders(&self) -> Result<sluice_mysql::MysqlOrders, CommandError> {
+        sluice_mysql::MysqlOrders::new(&self.table)
+            .map_err(|error| CommandError::new(Exit::Usage, "usage", error.to_string()))
+    }
 }
 
 #[derive(Debug, Args)]
@@ -132,6 +156,9 @@ struct SinkArgs {
     /// records them in the table sluice_gaps
     #[arg(long)]
     accept_gap: bool,
+    /// Let the group agree to exchanges and transfers, which the tables mark
+    #[arg(long)]
+    accept_exchanges: bool,
     #[command(flatten)]
     connector: ConnectorArgs,
 }
@@ -160,6 +187,9 @@ impl SinkArgs {
             let turns = watch::Sender::default();
             let mut sinks = Vec::new();
             for ((shard, group), target) in groups.into_iter().zip(targets) {
+                if self.accept_exchanges {
+                    tokio::spawn(accept_exchanges(client.clone(), group.clone()));
+                }
                 let mut settings = SinkSettings::new(client.consume(&group));
                 settings.shard = shard;
                 settings.accepts_skipped = self.accept_gap;
@@ -210,6 +240,18 @@ async fn run_in_turn(
         explained = explained.with_advice(&format!("As the owner of the schema, run: {sql}"));
     }
     Err(if shard.count() > 1 { explained.concerning(shard) } else { explained })
+}
+
+/// Waits until the sink has created its group. The sink itself reports the errors of the cluster.
+async fn accept_exchanges(client: Client, group: String) {
+    loop {
+        match StoredBinding::read(&client, &group).await {
+            Ok(Some(stored)) if stored.accepts_replacements => return,
+            Ok(Some(_)) => _ = client.accept_replacements(&group, true).await,
+            Ok(None) | Err(_) => {}
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
 }
 
 fn table_was_taken(owner: ClusterId) -> String {

@@ -2,6 +2,7 @@
 //!
 //! It also reads the files for accounts and TLS. The text output is a valid configuration file.
 
+use std::ffi::OsString;
 use std::fmt::Write;
 
 use clap::Args;
@@ -16,6 +17,7 @@ use sluice_server::node::MemoryLimit;
 
 use crate::command::output::layout::WIDTH;
 use crate::command::output::{Exit, printer};
+use crate::command::service_check;
 
 /// The comments after the settings are aligned. A setting that is longer than this has its comment
 /// on the line above, so that it does not move the other comments to the right.
@@ -24,6 +26,9 @@ const COMMENT_COLUMN_MAX: usize = 40;
 /// Print the settings that `serve` would use, or all errors in them.
 #[derive(Debug, Args)]
 pub struct CheckConfigArgs {
+    /// Check this command of a door, a connector or a backup instead
+    #[arg(last = true, value_name = "SERVICE")]
+    service: Vec<OsString>,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -33,6 +38,9 @@ pub struct CheckConfigArgs {
 
 impl CheckConfigArgs {
     pub(crate) fn run(&self) -> Exit {
+        if !self.service.is_empty() {
+            return service_check::run(&self.service, self.json);
+        }
         super::serve::warn_about_variables();
         let resolved = resolve_config(&self.config);
         match resolved.and_then(|resolved| resolved.check_files().map(|()| resolved)) {

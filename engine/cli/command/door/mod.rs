@@ -61,6 +61,10 @@ enum DoorSubcommand {
 }
 
 impl DoorArgs {
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        self.serve.check()
+    }
+
     pub(super) fn run(&self) -> Exit {
         match &self.command {
             None => self.serve.run(),

@@ -126,6 +126,25 @@ impl RelayArgs {
         })
     }
 
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        // The default is the id of the cluster, which is always a valid name.
+        let source = self.source.clone().unwrap_or_else(|| "cluster".to_owned());
+        match self.target()? {
+            RelayTarget::Nats(target) => _ = self.nats.destination(target, source)?,
+            #[cfg(feature = "rabbitmq")]
+            RelayTarget::Rabbitmq(target) => _ = self.rabbitmq.destination(target, source)?,
+            #[cfg(feature = "kafka")]
+            RelayTarget::Kafka(target) => {
+                _ = KafkaDestination::new(target, source)?.topic(&self.topic)?;
+            }
+            RelayTarget::Rocketmq(target) => {
+                _ = self.rocketmq.destination(target, source, &self.topic)?;
+            }
+            RelayTarget::Webhook(target) => _ = self.webhook.destination(target, source)?,
+        }
+        self.connector.remote.credentials().check()
+    }
+
     fn target(&self) -> Result<RelayTarget, CommandError> {
         let (kind, address) = self.address()?;
         kind.check_address(address)?;

@@ -39,6 +39,27 @@ fn assert_no_sale(hosts: &ListedHosts, host: u8) -> String {
 }
 
 #[test]
+fn empty_nodes_need_their_permit_to_found_a_cluster_but_not_to_join_one() {
+    let mut hosts = ListedHosts::new();
+    let permit = hosts.path(1, "permit");
+    let flags = ["--peer-founding-permit", permit.to_str().unwrap()];
+    for host in ALL {
+        hosts.start_with(host, &[], &flags);
+    }
+    for host in ALL {
+        hosts.wait_for_report(host, "no listed peer has data");
+    }
+    fs::write(&permit, "").unwrap();
+    let cluster = hosts.wait_until_formed().cluster;
+
+    fs::remove_file(&permit).unwrap();
+    hosts.kill(&[3]);
+    hosts.wipe(3);
+    hosts.start_with(3, &[], &flags);
+    assert_eq!(hosts.wait_until_formed().cluster, cluster);
+}
+
+#[test]
 fn a_node_that_lists_only_itself_sells_nothing_and_rejoins_as_its_status_says() {
     let mut hosts = ListedHosts::new();
     hosts.list = vec![1];

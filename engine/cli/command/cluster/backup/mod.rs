@@ -133,6 +133,11 @@ impl BackupArgs {
         exit
     }
 
+    /// Leaves out the target, which systemd creates only when the service starts.
+    pub(in crate::command) fn check(&self) -> Result<(), CommandError> {
+        self.credentials.check()
+    }
+
     fn interval(&self) -> Duration {
         self.every.unwrap_or(INTERVAL_DEFAULT)
     }

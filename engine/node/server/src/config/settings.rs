@@ -198,6 +198,9 @@ sections! {
         /// How long the first start of a new cluster waits for a call from an earlier cluster, of
         /// which this node was a member before its disk was wiped.
         founding_wait: Duration = "peer-founding-wait", "2s", SettingKind::duration(0, 10 * MINUTE);
+        /// Let the listed nodes form a new cluster only while this file exists. With `off`, they
+        /// always may.
+        founding_permit: Option<PathBuf> = "peer-founding-permit", "off", SettingKind::FileOrOff;
         /// Maximum bytes per second for sending snapshots to lagging nodes, for all nodes together.
         snapshot_rate: u64 = "peer-snapshot-rate", "64MiB", SettingKind::size(MIB, TIB);
         /// Maximum bytes of messages queued for one node. Beyond it, messages are dropped, and Raft

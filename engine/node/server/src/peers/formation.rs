@@ -6,6 +6,7 @@
 use std::cell::Cell;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,9 @@ use super::connection::read_frame;
 use super::entrance::{
     CERTIFICATE_REQUIRED, PeerEntrance, WRONG_SECRET, accept_connections, request_secret,
 };
-use super::founding::{FOUNDER_BITS, FormationStep, cluster_id, first_membership, next_step};
+use super::founding::{
+    FOUNDER_BITS, FormationStep, InquiryRound, cluster_id, first_membership, next_step,
+};
 use super::frame::PeerFrameKind;
 use super::handshake::{ConnectionPurpose, HANDSHAKE_TIMEOUT, PeerHandshake};
 use super::inquiry::{Inquirer, ListedState, PeerInquiry};
@@ -55,6 +58,7 @@ pub(crate) struct EmptyNode {
     list: Vec<String>,
     /// The index of this node in the list.
     own: usize,
+    founding_permit: Option<PathBuf>,
     settings: LedgerSettings,
     inquirer: Inquirer,
     entrance: PeerEntrance,
@@ -76,6 +80,7 @@ impl EmptyNode {
         Rc::new(Self {
             list: config.peers.list.clone(),
             own: own.expect("the configuration has checked that this node is listed"),
+            founding_permit: config.peers.founding_permit.clone(),
             settings: config.cluster.ledger_settings(),
             inquirer: Inquirer { access: Arc::clone(access), keyring },
             entrance: PeerEntrance::new(access, metrics),
@@ -112,7 +117,7 @@ impl EmptyNode {
                     "another process answers at {}: stop it, or correct peers.advertise",
                     self.list[self.own]
                 )),
-                _ => next_step(&self.list, self.own, &round, &previous),
+                _ => self.step_after(&round, &previous),
             };
             previous = round;
             match step {
@@ -129,6 +134,19 @@ impl EmptyNode {
                 }
             }
             tokio::time::sleep(PAUSE_PER_PEER * self.list.len() as u32).await;
+        }
+    }
+
+    fn step_after(&self, round: &InquiryRound, previous: &InquiryRound) -> FormationStep {
+        let are_empty = round.iter().all(|answer| matches!(answer, Ok(ListedState::Empty { .. })));
+        match &self.founding_permit {
+            Some(permit) if are_empty && !permit.exists() => FormationStep::Wait(format!(
+                "no listed peer has data: mount their disks, or run `sluice restore` on one of \
+                 them. An empty cluster would sell the same units again, so it forms only while \
+                 {} exists (peers.founding_permit)",
+                permit.display()
+            )),
+            _ => next_step(&self.list, self.own, round, previous),
         }
     }
 
