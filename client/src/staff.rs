@@ -1,7 +1,9 @@
-//! The requests behind the console and `sluice explain`. They are internal to Sluice.
+//! The requests behind the console, `sluice explain` and `sluice status`. They are internal to
+//! Sluice.
 
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::operation::RequestItems;
+use sluice_protocol::service::ServiceItem;
 use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, VisitReply};
 use sluice_protocol::{Answer, Status, UserId};
 
@@ -39,6 +41,12 @@ impl Client {
     #[doc(hidden)]
     pub async fn lock_sale(&self, item: &SaleLockItem) -> Result<bool, Error> {
         Ok(is_done(&self.answer_to(RequestItems::LockSale(item)).await?))
+    }
+
+    /// Tells the leader how a service is.
+    #[doc(hidden)]
+    pub async fn report_health(&self, item: &ServiceItem) -> Result<(), Error> {
+        self.answer_to(RequestItems::ReportHealth(item)).await.map(drop)
     }
 }
 

@@ -26,6 +26,7 @@
 //! - [`line`](mod@line): the waiting room of a sale; [`waiting`]: carts that wait for units
 //! - `lots`: the joins of doors, and the addresses of their guests
 //! - [`restore`]: how a restored cluster catches up; `definition`: what events say for this
+//! - `service`: the health of doors, connectors and backups
 //! - [`returns`]: the return terms of a product
 //! - [`event`]: committed changes, as consumers receive them
 //! - [`group`], [`consumer_request`]: the requests for consumer groups
@@ -96,6 +97,8 @@ pub mod restore;
 pub mod returns;
 pub mod sale;
 pub mod schedule;
+#[doc(hidden)]
+pub mod service;
 #[doc(hidden)]
 pub mod staff;
 mod status;

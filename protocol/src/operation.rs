@@ -60,6 +60,7 @@ use crate::response::{Answer, ProductReply, ReservationReply};
 use crate::restore::{RestoreReply, ResumeItem, TakeOverItem};
 use crate::returns::ReturnTermsItem;
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
+use crate::service::ServiceItem;
 use crate::staff::{
     PURCHASES_MAX, PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, USER_REFUSALS_MAX,
     USER_VISITS_MAX, VisitReply,
@@ -71,6 +72,8 @@ use crate::tier::{PutTierItem, TierReply};
 operations! {
     /// Checks the connection.
     Ping = 0x02, since 1: (), 0 => (), Each; [], ReadStream;
+    /// Tells the leader how a service is. The role that this service needs allows it too.
+    ReportHealth = 0x05, since 5: ServiceItem, 1 => Answer, Each; [Operate], ReadStream;
 
     /// Like JoinLineOnce, with the visitor's address, and with what a door has checked.
     JoinAtDoor = 0x06, since 5: [DoorJoinItem], LINE_ITEMS_MAX => SignedReply, Each;

@@ -41,7 +41,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
     let sale = |command| Call::Access(AccessOperation::Sale(command));
     let line = |command| Call::Line(LineRequest::Change(command));
     Some(match items {
-        R::Ping(()) => Vec::new(),
+        R::Ping(()) | R::ReportHealth(_) => Vec::new(),
         // Nodes copy missing events from each other through the port for clients.
         R::Fetch(item) if item.member == MemberItem::new(0, FetchItem::LOCAL_ONLY) => Vec::new(),
 

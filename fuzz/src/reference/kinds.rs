@@ -250,7 +250,9 @@ const KINDS_OF_VERSION_4: [KindRow; 26] = [
 ];
 
 /// The kinds that version 5 adds.
-const KINDS_OF_VERSION_5: [KindRow; 20] = [
+const KINDS_OF_VERSION_5: [KindRow; 22] = [
+    row(0x05, 120, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x85, 48, (1, 1), REPLY_BODY_MAX, &[]),
     row(0x06, 80, (1, 256), REQUEST_BODY_MAX, &[(41, 48), (76, 80)]),
     row(0x86, 160, (1, 256), REPLY_BODY_MAX, &[]),
     row(0x07, 56, (1, 1), REQUEST_BODY_MAX, &[(52, 56)]),

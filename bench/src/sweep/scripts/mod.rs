@@ -41,5 +41,6 @@ pub(super) const UNMEASURED: &[(Operation, &str)] = &[
     (Operation::TakeOver, "only a restored cluster that does not sell yet accepts it"),
     (Operation::RecordCatalogue, "it sets one flag, and has an effect only once"),
     (Operation::Resume, "it ends the pause of a restored cluster, and has an effect only once"),
+    (Operation::ReportHealth, "it reads nothing of the ledger"),
     (Operation::CheckOldNodes, "only a paused cluster does any work for it, on another thread"),
 ];

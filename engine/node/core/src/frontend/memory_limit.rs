@@ -103,7 +103,7 @@ impl Frontend {
             | AcceptReplacements(_) => false,
             // These write nothing to the log.
             Ping(()) | ExchangeBulletins(_) | QueryPurchase(_) | ListRefusals(_)
-            | ListVisits(_) | LockSale(_) => false,
+            | ListVisits(_) | LockSale(_) | ReportHealth(_) => false,
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_)
             | SignTicket(_) | ListSales(_) | ListSaleProducts(_) | ListTiers(_)

@@ -12,6 +12,7 @@ use sluice_protocol::payment::PurchaseReturnItem;
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::request::{ReservationIdItem, StockChangeItem};
 use sluice_protocol::ticket::Ticket;
+use sluice_protocol::{Answer, Status};
 
 use super::Frontend;
 use super::pending_frames::NewFrame;
@@ -28,6 +29,11 @@ impl Frontend {
         let target = frame.target;
         let operation = match request {
             R::Ping(()) => return self.reply_answers(target, Vec::new()),
+            // The server has kept the report.
+            R::ReportHealth(_) => {
+                let done = Answer::status_only(self.published.applied(), Status::Done);
+                return self.reply_answers(target, vec![done]);
+            }
 
             // Reservations and orders.
             R::Reserve(items) => return self.submit_reserves(frame, items, now),

@@ -43,7 +43,7 @@ pub(super) fn refuse_mistakes(
         CommitDrop(item) => refuse_one(check.drop_name(item)),
         PutLine(item) => refuse_one(check.line(item)),
         // These contain no time and no new name that could be mistaken.
-        Ping(()) => None,
+        Ping(()) | ReportHealth(_) => None,
         Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
         | Cancel(_) | Resolve(_) | Return(_) | QueryReservation(_) | ListReservations(_) => None,
         ReserveBasket(_) | ReserveBasketWithTicket(_) => None,

@@ -68,7 +68,7 @@ pub(super) fn check_frame(
             return check_ids(account, items.iter().map(DeadLetterItem::group_id), published);
         }
         // Some groups are not enough for these.
-        Ping(()) => false,
+        Ping(()) | ReportHealth(_) => false,
         Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
         | Cancel(_) | Resolve(_) | Extend(_) | Return(_) | QueryReservation(_)
         | ListReservations(_) => false,
