@@ -1,6 +1,6 @@
 //! The calls that give an order another owner or other items.
 
-use sluice_protocol::operation::RequestItems;
+use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationKey, UserKey};
@@ -35,7 +35,7 @@ impl Client {
         outcome_about(id.id(), self.answer_to(request).await)
     }
 
-    /// Exchanges or transfers sold units. It needs the role `operate`, and the consent of each
+    /// Exchanges or transfers sold units. It needs the role `returns`, and the consent of each
     /// consumer group: see [`Client::accept_replacements`]. The numbers of failed items count those
     /// that come back first, and then the new ones.
     ///
@@ -60,7 +60,13 @@ impl Client {
         if let Some(user) = request.user.take() {
             request.user = Some(self.stored_user(user).await?);
         }
-        let mut result = self.decide_items(&request, &request.lines()).await?;
+        let mut result = match self.decide_items(&request, &request.lines()).await {
+            // An exception by staff needs `operate`, as the change of a drop does.
+            Err(Error::Forbidden { .. }) if request.staff_reason.is_some() => {
+                return Err(Error::forbidden(Operation::CommitDrop));
+            }
+            result => result?,
+        };
         if request.is_whole() {
             result.failed_items.iter_mut().for_each(|failed| failed.item -= 1);
         }

@@ -12,7 +12,9 @@ mod declaration;
 
 use self::declaration::Effect::{Read, ReadStream, Write};
 use self::declaration::ReplyLength::{Delivery, Each, Page};
-use self::declaration::Role::{Buy, Consume, Issue, Observe, Operate, Returns, Support};
+use self::declaration::Role::{
+    Buy, Consume, Issue, Observe, Operate, Returns, Sign, Stock, Support,
+};
 use self::declaration::WriteLevel::{AllRequests, ExistingReservations, GroupCommands};
 use self::declaration::operations;
 pub use self::declaration::{Declaration, Effect, ReplyLength, Role, WriteLevel};
@@ -121,7 +123,7 @@ operations! {
         [Buy, Support], Read, texts ID => STORED;
     /// Reads a product.
     QueryProduct = 0x15, since 1: [ProductIdItem], ITEMS_MAX => ProductReply, Each;
-        [Buy, Support], Read, texts PRODUCT => PRODUCT;
+        [Buy, Support, Stock], Read, texts PRODUCT => PRODUCT;
     /// Reserves units with a ticket.
     ReserveWithTicket = 0x16, since 1: [TicketReserveItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -148,22 +150,22 @@ operations! {
         [Buy], Write(AllRequests), texts TRACED_OWNER => NONE;
     /// Takes sold units back, and sells a new order in their place: an exchange or a transfer.
     ReplaceOrder = 0x1E, since 3: [ReplaceItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts REPLACEMENT => NONE;
+        [Returns], Write(AllRequests), texts REPLACEMENT => NONE;
 
     /// Creates a product, or changes its terms.
     PutProduct = 0x20, since 1: [PutProductItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests), texts PRODUCT => NONE;
     /// Adds stock.
     Restock = 0x21, since 1: [StockChangeItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts ID => NONE;
+        [Stock], Write(AllRequests), texts ID => NONE;
     /// Removes free units from the stock.
     WriteOff = 0x22, since 1: [StockChangeItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts ID => NONE;
+        [Stock], Write(AllRequests), texts ID => NONE;
     /// Seals a product: its stock can never grow again.
     Seal = 0x23, since 1: [ProductIdItem], ITEMS_MAX => Answer, Each; [Operate], Write(AllRequests);
     /// Reads a page of products, sorted by id.
     ListProducts = 0x24, since 1: ListProductsItem, 1 => ProductReply, Page(ITEMS_MAX);
-        [Buy], Read, texts NONE => PRODUCT;
+        [Buy, Stock], Read, texts NONE => PRODUCT;
     /// Retires a product: closes it permanently, and frees its records.
     Retire = 0x25, since 1: [ProductIdItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests);
@@ -174,7 +176,7 @@ operations! {
         [Operate], Write(AllRequests), texts PRODUCT => NONE;
     /// Sets the unsold units of a product.
     SetCount = 0x28, since 2: [CountItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts ID => NONE;
+        [Stock], Write(AllRequests), texts ID => NONE;
     /// Like PutProductWithHoldAge, but gives the name of a retired product to a new one.
     ReuseName = 0x29, since 2: [HoldAgePutItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests), texts PRODUCT => NONE;
@@ -207,7 +209,8 @@ operations! {
     /// Moves the cursors of a consumer group.
     SeekGroup = 0x34, since 1: JoinOrSeekItem, 1 => Answer, Each; [Consume], Write(GroupCommands);
     /// Reads the first and last sequence of the stream, and finds the first event from a time on.
-    QueryStream = 0x35, since 1: QueryStreamItem, 1 => Answer, Each; [Consume, Observe], ReadStream;
+    QueryStream = 0x35, since 1: QueryStreamItem, 1 => Answer, Each;
+        [Consume, Observe, Stock], ReadStream;
     /// Joins a consumer group.
     Join = 0x36, since 1: JoinOrSeekItem, 1 => Answer, Each; [Consume], Write(ExistingReservations);
     /// Leaves a consumer group.
@@ -300,7 +303,7 @@ operations! {
 
     /// Signs a ticket with a key of a sale that has no line.
     SignTicket = 0x58, since 2: [SignTicketItem], LINE_ITEMS_MAX => SignedReply, Each;
-        [Operate], ReadStream;
+        [Sign], ReadStream;
     /// Lets purchases in another system count towards the limits of their users.
     ImportBuyers = 0x59, since 2: [BuyerItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests);
@@ -355,7 +358,7 @@ operations! {
         [Buy], Write(ExistingReservations), texts REQUEST => NONE;
     /// Restocks or writes off a product, so that it has this stock.
     SetStock = 0x6B, since 4: [SetStockItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts ID => NONE;
+        [Stock], Write(AllRequests), texts ID => NONE;
     /// Stores parts of the change of a drop. They have no effect before CommitDrop.
     StageDrop = 0x6C, since 4: [DropPartItem], PARTS_PER_FRAME_MAX => Answer, Each;
         [Operate], Write(AllRequests);

@@ -432,7 +432,7 @@ impl Report {
     }
 
     pub(crate) fn with_schedule(self, opens_ms: u64) -> Self {
-        let detail = "the sale has no opening time yet: ignore opens_in_ms";
+        let detail = "the drop has no opening time yet: ignore opens_in_ms";
         let report = self.scheduled(opens_ms != NOT_SCHEDULED);
         if opens_ms == NOT_SCHEDULED { report.detail(detail) } else { report }
     }
@@ -440,7 +440,7 @@ impl Report {
     pub(crate) fn with_advice_for(self, fault: TicketFault) -> Self {
         match fault {
             TicketFault::NotAdmitted => {
-                self.detail("the ticket was used, or the line has withdrawn it: join again")
+                self.detail("the ticket was used, or the room has withdrawn it: join again")
             }
             TicketFault::WrongReservation => self.detail(
                 "the single-use ticket belongs to another order: get a new ticket for this one",

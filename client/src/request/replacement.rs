@@ -33,7 +33,7 @@ pub struct Replacement {
     writes_off: bool,
     keeps_limit: bool,
     is_after_closing: bool,
-    staff_reason: Option<String>,
+    pub(crate) staff_reason: Option<String>,
 }
 
 impl Replacement {

@@ -75,13 +75,13 @@ impl Declaration {
         matches!((self.effect, self.roles), (Effect::Write(_), [Role::Buy | Role::Issue]))
     }
 
-    /// Whether the audit log records the request: it is a return, a change by an operator, or one
-    /// that changes what a consumer group receives.
+    /// Whether the audit log records the request: it is a return, a change of stock, a change by an
+    /// operator, or one that changes what a consumer group receives.
     pub fn is_audited(&self) -> bool {
         matches!(
             (self.effect, self.roles),
             (Effect::Write(WriteLevel::GroupCommands), _)
-                | (Effect::Write(_), [Role::Operate | Role::Returns])
+                | (Effect::Write(_), [Role::Operate | Role::Returns | Role::Stock])
         )
     }
 }
@@ -151,15 +151,19 @@ pub enum Role {
     /// In the console: find customers, and change their orders and bans. On the other ports: read
     /// what is needed to explain a refusal.
     Support,
-    /// Take sold units back.
+    /// Take sold units back, also in an exchange or a transfer.
     Returns,
     /// Take backups, and read the status of the cluster.
     Backup,
+    /// Create and read products, and change their stock.
+    Stock,
+    /// Sign any ticket, as a front node does for its clients.
+    Sign,
 }
 
 impl Role {
     /// All roles.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 11] = [
         Self::Buy,
         Self::Consume,
         Self::Issue,
@@ -169,6 +173,8 @@ impl Role {
         Self::Support,
         Self::Returns,
         Self::Backup,
+        Self::Stock,
+        Self::Sign,
     ];
 
     /// The name in the accounts file and on the command line.
@@ -189,8 +195,8 @@ impl std::str::FromStr for Role {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let role = Self::ALL.iter().find(|role| role.name() == text);
         role.copied().ok_or(
-            "expected buy, returns, consume, issue, merchandise, support, observe, backup or \
-             operate",
+            "expected buy, returns, stock, consume, issue, sign, merchandise, support, observe, \
+             backup or operate",
         )
     }
 }

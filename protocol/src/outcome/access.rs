@@ -109,7 +109,7 @@ outcomes! {
             => refusal(Is::Banned);
         /// The sale has closed, or has no product that is not retired.
         Closed { at: LedgerPosition } = (Closed, _) => refusal(Is::Closed)
-            .detail("the sale has closed, or has no product that is not retired");
+            .detail("the drop has closed, or has no product that is not retired");
         /// The user has reached the rate limit of the sale. Nothing was done.
         Limited { retry_after: Duration } = (Limited, _)
             => refusal(Is::Limited).scope(RateScope::User);

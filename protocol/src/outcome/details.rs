@@ -9,7 +9,7 @@ use crate::text::KeyKind;
 const UNVERIFIED: &str = "The return is unverified: Sluice has no record of this order. Check in your \
     own orders that these units were sold, and had not come back before.";
 
-const PAUSED: &str = "Staff have paused the sale. Holds can still be paid.";
+const PAUSED: &str = "Staff have paused the drop. Holds can still be paid.";
 const TOO_MANY_UNPAID: &str = "The user has left too many holds of this drop unpaid.";
 const CAPACITY: &str = "A capacity cannot come back alone, because its place would be sold twice. \
                         Return the product that contains it.";
@@ -32,7 +32,7 @@ pub struct OutcomeDetails {
     /// Space was short, so the ledger may have forgotten an earlier order with this id within its
     /// return period. Only your own orders show whether this request was a repeat.
     pub is_forgotten_early: bool,
-    /// For `NotOpen`, whether staff have paused the sale or the drop.
+    /// For `NotOpen`, whether staff have paused the drop or the drop.
     pub is_paused: bool,
     /// For `LimitReached`, when the limit starts afresh, if it renews.
     pub renews_ms: Option<u64>,

@@ -58,12 +58,12 @@ impl InvalidField {
             RefusedField::KeySecret => {
                 "A secret must be random bytes, and the two keys of a line must differ.".to_owned()
             }
-            RefusedField::SaleKeys => format!("A sale has at most {high} keys. Remove an old key."),
+            RefusedField::SaleKeys => format!("A drop has at most {high} keys. Remove an old key."),
             RefusedField::SaleProducts => {
-                format!("A sale has at most {high} products. Remove one, or use another sale.")
+                format!("A drop has at most {high} products. Remove one, or use another drop.")
             }
             RefusedField::Sales => {
-                format!("A cluster has at most {high} sales. Remove a finished sale.")
+                format!("A cluster has at most {high} drops. Remove a finished drop.")
             }
             RefusedField::ProductTiers => format!(
                 "A product has at most {high} tiers. Remove one. It counts as long as its \
@@ -73,7 +73,7 @@ impl InvalidField {
                 "A line has at most {high} different tiers until all nodes are upgraded. Use one \
                 that it has."
             ),
-            RefusedField::BeaconSource => "The line has announced no beacon. Announce one before \
+            RefusedField::BeaconSource => "The room has announced no beacon. Announce one before \
                 the early list closes."
                 .to_owned(),
             RefusedField::EarlyUntilMs => "The end of the early list must be in the future. \
@@ -84,7 +84,7 @@ impl InvalidField {
                 self.low
             ),
             RefusedField::RequiresTicket => {
-                "A sale with a line always requires tickets. Remove the line first.".to_owned()
+                "A waiting room always requires tickets. Remove the room first.".to_owned()
             }
             _ => return None,
         })
@@ -167,17 +167,17 @@ impl InvalidField {
                 back. Only an exchange can then name new items or keys, or write the old ones off."
                 .to_owned(),
             KeyKinds => format!(
-                "An order has at most {high} kinds of keys, and a sale limits at most {high}."
+                "An order has at most {high} kinds of keys, and a drop limits at most {high}."
             ),
             KeysWithRenewals => format!(
                 "An order has at most {high} keys and limits that renew, and this one would have \
-                {value}. Order the products of each sale separately."
+                {value}. Order the products of each drop separately."
             ),
             MissingKeyKind => "The limit must name a kind of key, such as `card`.".to_owned(),
             UnknownPoolChange => format!("No change of a pool has the number {value}."),
             KeyLimitUnits => format!("The limit for a key is at most {high} units."),
             Renewal => "A limit renews at most once a second. One for `user` must renew, because \
-                the sale has its own limit for each user."
+                the drop has its own limit for each user."
                 .to_owned(),
             HoldTimeOfChange => {
                 "A change cannot name a hold time. Extend the hold instead.".to_owned()
@@ -186,7 +186,7 @@ impl InvalidField {
                 format!("A hold cannot last {value} ms. Use a time from {low} to {high} ms.")
             }
             ReturnPeriod => format!("The return period is at most {high} ms."),
-            Absence => format!("A line forgives an absence of at most {high} ms."),
+            Absence => format!("A waiting room forgives an absence of at most {high} ms."),
             OlderDoor => {
                 "This drop has settings that older doors cannot enforce. Upgrade the door. \
                           A shop joins with join_line."
@@ -210,9 +210,9 @@ impl InvalidField {
                     .to_owned()
             }
             SaleNameForm => {
-                format!("The name of a sale has 1 to {high} of a-z, 0-9, '-', '_' and '.'.")
+                format!("The name of a drop has 1 to {high} of a-z, 0-9, '-', '_' and '.'.")
             }
-            SaleIsDrop => "The sale is a drop. Change its times, its products and its draws \
+            SaleIsDrop => "Change the times, the products and the draws of a drop \
                 with `sluice apply`, `sluice drop` or the console."
                 .to_owned(),
             RestoredSale => "The event would give its sale invalid settings.".to_owned(),

@@ -98,7 +98,7 @@ outcomes! {
         /// The new order would have more units of a sale that requires tickets than come back.
         BadTicket { fault: TicketFault, at: LedgerPosition } = (BadTicket, _)
             => refusal(Is::BadTicket).detail(
-                "This sale requires a ticket, so an exchange cannot add to the units of its buyer."
+                "This drop requires a ticket, so an exchange cannot add to the units of its buyer."
             );
         /// An order system lags too much. Nothing was decided, so send the same id again later.
         Queueing { id: ReservationId } = (Queueing, _) => refusal(Is::Queueing);

@@ -83,9 +83,9 @@ statuses! {
     SoldOut: Decided,
     /// The user would have more units than the limit for each user allows.
     LimitReached: Decided,
-    /// The product or its sale has not opened yet.
+    /// The product or its drop has not opened yet.
     NotOpen: Decided,
-    /// The product or its sale has closed.
+    /// The product or its drop has closed.
     Closed: Decided,
     /// The user is banned.
     Banned: Decided,
@@ -93,7 +93,7 @@ statuses! {
     BadTicket: Decided,
     /// A rate limit is reached. Send the same id again after `retry_after_ms`.
     Limited: Later,
-    /// Send the same request again later: an order system lags, or the user waits in a line.
+    /// Send the same request again later: an order system lags, or the user must wait.
     Queueing: Later,
     /// The request with this id was refused. `refusal` contains its status.
     Refused: Decided,
@@ -113,7 +113,7 @@ statuses! {
     Unverifiable: Decided,
     /// A consumer group has not accepted exchanges and transfers. Nothing was done.
     NotAccepted: Decided,
-    /// The sale requires a key of the kind `key_kind`. Nothing was done.
+    /// The drop requires a key of the kind `key_kind`. Nothing was done.
     KeyMissing: Decided,
     /// A key was made with another secret than the earlier ones. Nothing was done.
     SecretChanged: Decided,
@@ -133,29 +133,29 @@ statuses! {
     Retired: Decided,
     /// Holds, unacknowledged events, draws or the limit of its sale still need the product.
     InUse: Decided,
-    /// The sale does not exist.
+    /// The drop does not exist.
     UnknownSale: Missing,
     /// The sale has products that are not retired, so it cannot be removed.
     SaleInUse: Decided,
     /// The product belongs to another sale.
     InOtherSale: Decided,
-    /// The sale has a key with this id and another secret. Use a new id.
+    /// The drop has a key with this id and another secret. Use a new id.
     KeyConflict: Decided,
-    /// The sale has no such key, so it cannot issue the ticket. Add the key first.
+    /// The drop has no such key, so it cannot issue the ticket. Add the key first.
     NoKey: Decided,
-    /// The sale has a line, and accepts only its tickets. Join the line, and claim a ticket.
+    /// The drop accepts only the tickets of its waiting room. Join it, and claim a ticket.
     HasLine: Decided,
-    /// The user is in the line. Give `place` to the user, because no node can find it again.
+    /// The user is in the room. Give `place` to the user, because no node can find it again.
     Joined: Decided,
-    /// The line has admitted the user. `ticket` allows one reservation of up to `units` units.
+    /// The room has admitted the user. `ticket` allows one reservation of up to `units` units.
     Admitted: Decided,
-    /// The line has passed this place, and the user has no valid ticket. Join again.
+    /// The waiting room has passed this place, and the user has no valid ticket. Join again.
     PlacePassed: Decided,
-    /// The place is forged, or belongs to another user, sale or line.
+    /// The place is forged, or belongs to another user, drop or draw.
     BadPlace: Decided,
-    /// The sale does not exist, or has no line.
+    /// The drop does not exist, or has no waiting room.
     UnknownLine: Missing,
-    /// The line does not allow this change in its present phase.
+    /// The waiting room does not allow this change in its present phase.
     WrongPhase: Decided,
     /// The consumer group does not exist.
     UnknownGroup: Missing,

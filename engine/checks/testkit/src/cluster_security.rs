@@ -39,7 +39,7 @@ impl ClusterSecurity {
         let mut text = String::new();
         for (role, token) in Role::ALL.into_iter().zip(&security.tokens) {
             // Benchmarks also start released nodes, which cannot read these roles.
-            if matches!(role, Role::Returns | Role::Backup) {
+            if matches!(role, Role::Returns | Role::Backup | Role::Stock | Role::Sign) {
                 continue;
             }
             fs::write(security.token_file(role), token.reveal())?;

@@ -190,7 +190,7 @@ fn is_filler(name: &str, report: &Report) -> bool {
 
 /// Whether a command for sales was refused because its sale is a drop.
 fn is_about_drop(report: &Report) -> bool {
-    report.field.as_deref() == Some("sale_name") && report.explanation().contains("is a drop")
+    report.field.as_deref() == Some("sale_name") && report.explanation().contains("sluice apply")
 }
 
 fn exit_of(report: &Report) -> Exit {

@@ -27,6 +27,8 @@ pub enum Permission<'a> {
     Support,
     /// Take backups, and read the events that follow them.
     Backup,
+    /// Create products, and change their stock.
+    Stock,
     /// Make any other change, or read any other data.
     Operate,
 }
@@ -90,6 +92,7 @@ impl Account {
             Permission::Merchandise => (Role::Merchandise, ALL_GROUPS),
             Permission::Support => (Role::Support, ALL_GROUPS),
             Permission::Backup => (Role::Backup, ALL_GROUPS),
+            Permission::Stock => (Role::Stock, ALL_GROUPS),
             Permission::Operate => (Role::Operate, ALL_GROUPS),
         };
         if self.has_role(role, group) { Ok(()) } else { Err(self.error(role, group)) }

@@ -62,7 +62,8 @@ pub struct NamedAccountArgs {
 /// A new account.
 #[derive(Debug, Args)]
 pub struct AddAccountArgs {
-    /// Roles: buy, returns, consume, issue, merchandise, support, observe, backup or operate
+    /// Roles: buy, returns, stock, consume, issue, sign, merchandise, support, observe, backup or
+    /// operate
     #[arg(long, value_name = "ROLE,…", value_delimiter = ',', required = true)]
     role: Vec<Role>,
     /// Consumer group for the role consume, or '*' for all. Repeat the flag for several groups

@@ -73,9 +73,16 @@ pub(crate) fn authorize(
     account: &Account,
     command: &AdapterCommand,
 ) -> Result<(), AdapterReply> {
-    let checked = match command.basis() {
-        CommandBasis::Sends(operation) => account.check_request(operation, command.group()),
-        CommandBasis::IssuesTicket => account.check(Permission::Issue),
+    let checked = match (command, command.basis()) {
+        (AdapterCommand::StaffOrder(_), _) => account.check(Permission::Operate),
+        (AdapterCommand::Exchange(input), _) if input.staff_reason.is_some() => {
+            account.check(Permission::Operate)
+        }
+        (AdapterCommand::PutProduct(input), _) if !input.has_terms() => {
+            account.check(Permission::Stock)
+        }
+        (_, CommandBasis::Sends(operation)) => account.check_request(operation, command.group()),
+        (_, CommandBasis::IssuesTicket) => account.check(Permission::Issue),
     };
     checked.map_err(|error| {
         context.node.metrics.requests_forbidden.inc();

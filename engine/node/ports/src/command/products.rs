@@ -48,6 +48,11 @@ pub struct TermsInput<Stock> {
 }
 
 impl TermsInput<StockValue> {
+    pub(super) fn has_terms(&self) -> bool {
+        let plain = || ProductPut::existing(&self.product.0);
+        self.add_terms(plain()) != plain()
+    }
+
     pub(super) fn to_put(&self) -> ProductPut {
         self.add_terms(match self.stock.get() {
             Some(stock) => ProductPut::new(&self.product.0, stock),

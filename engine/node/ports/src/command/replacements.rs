@@ -50,7 +50,7 @@ pub struct ExchangeInput {
     write_off: Option<FlagValue>,
     /// Whether the new items may be of a sale that has closed.
     after_closing: Option<FlagValue>,
-    staff_reason: Option<StaffReasonValue>,
+    pub(super) staff_reason: Option<StaffReasonValue>,
     pub(super) keys: Option<KeysValue>,
     #[schemars(skip)]
     pub(super) traceparent: TraceValue,

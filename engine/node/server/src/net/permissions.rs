@@ -1,14 +1,16 @@
 //! Decides whether the account of a connection may send a frame. The table of requests declares
-//! the roles. This module adds the rules that depend on the consumer groups that the items name.
+//! the roles. This module adds the rules that depend on the items, such as their consumer groups.
 //!
 //! A frame is allowed only if all its items are.
 
 use sluice_access::role::{ALL_GROUPS, Account, Permission, Role};
 use sluice_core::frontend::BUSY_RETRY_MS;
 use sluice_core::published::PublishedState;
+use sluice_core::request::FrameTexts;
 use sluice_core::session::RequestItems;
 use sluice_protocol::consumer_request::DeadLetterItem;
 use sluice_protocol::group::{GROUP_KEEP_SETTINGS, GroupName, PutGroupItem};
+use sluice_protocol::request::{PUT_KEEP_TERMS, PutProductItem};
 use sluice_protocol::{Answer, Status};
 
 /// Whether a frame may go to the frontend.
@@ -26,6 +28,7 @@ pub(super) enum FrameVerdict {
 pub(super) fn check_frame(
     account: &Account,
     items: RequestItems<'_>,
+    texts: &FrameTexts,
     published: &PublishedState,
 ) -> FrameVerdict {
     use RequestItems::*;
@@ -38,7 +41,18 @@ pub(super) fn check_frame(
         CreatePool(item) if item.settings().admission_lag_max != 0 => {
             account.roles.contains(&Role::Operate)
         }
+        ReplaceOrder(items)
+            if (0..items.len()).any(|nth| texts.get(nth).staff_reason().is_some()) =>
+        {
+            account.roles.contains(&Role::Operate)
+        }
         _ if account.check_request(items.operation(), ALL_GROUPS).is_ok() => true,
+        PutProduct(items) => items.iter().all(only_creates) && account.roles.contains(&Role::Stock),
+        // With both values 0, an import reads how much space is left.
+        RaiseLimits(item) => {
+            (item.records_max(), item.retention_ms()) == (0, 0)
+                && account.roles.contains(&Role::Stock)
+        }
         // A backup follows all events, but acts in no group.
         RecordCatalogue(_) if account.check(Permission::Backup).is_ok() => true,
         Fetch(item) if item.member.group_id() == 0 => account.check(Permission::Backup).is_ok(),
@@ -76,7 +90,7 @@ pub(super) fn check_frame(
         HoldCart(_) | HoldCartWithTicket(_) | ConfirmCart(_) => false,
         HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) | QueryTurn(_) => false,
         AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => false,
-        PutProduct(_) | PutProductWithHoldAge(_) | ReuseName(_) => false,
+        PutProductWithHoldAge(_) | ReuseName(_) => false,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetCount(_) | SetStock(_)
         | Seal(_) | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_)
         | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_) => false,
@@ -92,7 +106,7 @@ pub(super) fn check_frame(
         JoinAtDoor(_) | BanAddress(_) => false,
         QueryPurchase(_) | ListRefusals(_) | ListVisits(_) | LockSale(_) => false,
         RemoveGroup(_) | Redrive(_) | DropDeadLetter(_) => false,
-        RaiseLimits(_) | TakeOver(_) | Resume(_) | QueryRestore(_) | CheckOldNodes(_) => false,
+        TakeOver(_) | Resume(_) | QueryRestore(_) | CheckOldNodes(_) => false,
     };
     if is_allowed { FrameVerdict::Allowed } else { FrameVerdict::Forbidden }
 }
@@ -101,6 +115,11 @@ pub(super) fn check_frame(
 fn may_consume(account: &Account, name: GroupName) -> bool {
     let name = if name.is_valid() { name.as_str() } else { ALL_GROUPS };
     account.check(Permission::Consume(name)).is_ok()
+}
+
+/// Whether the item leaves an existing product as it is.
+fn only_creates(item: &PutProductItem) -> bool {
+    item.kept() == PUT_KEEP_TERMS && item.late_confirms().is_none()
 }
 
 /// Whether the item changes no existing group, and creates no group that can stop the sale or

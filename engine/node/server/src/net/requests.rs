@@ -152,7 +152,7 @@ impl RequestExchange {
         self.count_frame(items.len());
         let metrics = &self.shared.metrics;
         let account = login.account();
-        match check_frame(account, items, &self.shared.published) {
+        match check_frame(account, items, &texts, &self.shared.published) {
             FrameVerdict::Allowed => {}
             FrameVerdict::Forbidden => {
                 let request = target.operation;

@@ -124,14 +124,15 @@ fn staff_pass_the_line_and_leave_exactly_the_promised_units() {
 }
 
 #[test]
-fn no_other_role_can_give_an_order_the_mark_and_older_readers_get_none() {
+fn no_request_of_a_buyer_can_give_an_order_the_mark_and_older_readers_get_none() {
     let texts =
         TextList::from_iter([TextFields { payment: &staff_mark("a gift"), ..TextFields::NONE }]);
     let with_mark =
         Operation::ALL.iter().filter(|it| texts.check(it.declaration().item_texts).is_ok());
     let of_others: Vec<_> =
         with_mark.filter(|it| it.declaration().roles != [Role::Operate]).collect();
-    // A consumer returns the texts of an event with it.
-    assert_eq!(of_others, [&Operation::Nak]);
+    // A consumer returns the texts of an event with it. For a replacement with the mark, each port
+    // demands `operate`.
+    assert_eq!(of_others, [&Operation::ReplaceOrder, &Operation::Nak]);
     assert!(texts.in_version(4).is_empty());
 }
