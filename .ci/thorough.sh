@@ -26,7 +26,7 @@ declare -A parts=(
     [bug-bank]="bug_bank"
     [fuzzing]="lint_shipped_code lint_fuzz_targets fuzzing documentation"
     [deployments]="build deployments"
-    [production]="build production tasks_on_hosts"
+    [production]="build host_system production public_certificate breakages tasks_on_hosts"
     [rollouts]="build rollouts"
     [oldest-kubernetes]="build oldest_kubernetes"
     [packages]="build packages with_gradle install_clients thorough_clients"
@@ -314,11 +314,22 @@ deployments() {
     with_kubernetes "$libraries"/kubernetes chart
 }
 
+# on_hosts SCRIPT: runs a check whose hosts have systemd and sshd.
+on_hosts() {
+    as_root env HOST_SYSTEM="$libraries"/host-system/root python3 -B "engine/deploy/checks/$1.py" "$built"/sluice
+}
+
 # Follows the manual from empty hosts to a drop, and through the later changes.
-production() { as_root python3 -B engine/deploy/checks/production.py "$built"/sluice; }
+production() { on_hosts production; }
+
+public_certificate() { on_hosts public_certificate; }
+
+breakages() { on_hosts breakages; }
 
 # Runs the examples of the manual that need several hosts.
-tasks_on_hosts() { as_root python3 -B engine/tests/manual/examples.py "$built" "$clients_folder" --hosts; }
+tasks_on_hosts() {
+    as_root python3 -B engine/tests/manual/examples.py "$built" "$clients_folder" --hosts --libraries "$libraries"
+}
 
 rollouts() {
     newest_kubernetes

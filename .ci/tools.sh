@@ -56,6 +56,28 @@ schemathesis() {
         --requirement engine/tests/schemathesis/requirements.txt
 }
 
+# Installs the system that the hosts of the production checks boot. It is the release of this machine,
+# from the same sources, because the hosts run a program that was linked here.
+host_system() {
+    local folder=$libraries/host-system sources
+    local packages=systemd-sysv,dbus,openssh-server,ca-certificates,certbot,haproxy
+    need systemd-nspawn systemd-container
+    need ssh openssh-client
+    need pebble pebble
+    need mmdebstrap mmdebstrap
+    [ "$(cat "$folder"/packages 2>/dev/null)" != $packages ] || return 0
+    as_root rm -rf --one-file-system "$folder"
+    mkdir -p "$folder"
+    as_root apt-get update -qq
+    # shellcheck disable=SC2016 # apt fills in these fields.
+    sources=$(apt-get indextargets --format '$(ORIGIN) $(REPO_URI) $(RELEASE) $(COMPONENT)' |
+        sed -nE 's/^(Debian|Ubuntu) /deb /p' | sort -u)
+    # In a namespace, an interruption leaves no mounts.
+    as_root unshare --mount mmdebstrap --variant=apt --include=$packages --dpkgopt=force-unsafe-io \
+        --keyring=/usr/share/keyrings '' "$folder"/root - <<<"$sources"
+    echo $packages >"$folder"/packages
+}
+
 # Installs the library that drives Chromium, and two that the tests load into pages.
 browser_library() {
     npm install --prefix "$libraries"/browser --prefer-offline \

@@ -183,7 +183,7 @@ def main(check: Callable[[Sandbox], None]) -> None:
     isolate(lambda binary: check(Sandbox(binary)))
 
 
-def isolate(check: Callable[[str], None]) -> None:
+def isolate(check: Callable[[str], None], *wrapper: str | Path) -> None:
     """Starts the script again in new namespaces, and runs the check there with the binary."""
     if len(sys.argv) != 2 or os.geteuid() != 0:
         sys.exit(f"usage, as root: {sys.argv[0]} BINARY")
@@ -196,8 +196,8 @@ def isolate(check: Callable[[str], None]) -> None:
         # No proxy, token or cluster of the caller is inherited.
         env = {"PATH": os.environ["PATH"] + ":/usr/sbin", "HOME": name, "SANDBOX": str(folder)}
         status = subprocess.call(
-            ["unshare", "--net", "--ipc", "--pid", "--mount-proc", "--kill-child", sys.executable, "-Bu",
+            [*wrapper, "unshare", "--net", "--ipc", "--pid", "--mount-proc", "--kill-child", sys.executable, "-Bu",
              *map(os.path.abspath, sys.argv)], cwd=folder, env=env)
         for log in sorted(folder.glob("logs/*")) if status else []:
-            print(f"--- {log.name}", *log.read_text().splitlines()[-20:], sep="\n")
+            print(f"--- {log.name}", *log.read_text(errors="replace").splitlines()[-20:], sep="\n")
     sys.exit(status)

@@ -50,8 +50,9 @@ def needs_hosts(page):
     return "<!-- run: start_production" in page
 
 
-def run(steps, has_node, options, folder):
+def run(steps, page, options, folder):
     """Leaves the output and the exit code of each step in the folder."""
+    has_node = "<!-- no node -->" not in page
     script = [f"source {shlex.quote(str(HERE / 'functions.sh'))}", "start_node" * has_node]
     for nth, step in enumerate(steps):
         script.append(f"{{ {command_of(step)}\n}} >$results/{nth} 2>&1; echo $? >$results/{nth}.code")
@@ -64,11 +65,13 @@ def run(steps, has_node, options, folder):
     user = ["--map-current-user", "--keep-caps"] if os.geteuid() else []
     # All processes of the page end with its shell.
     alone = ["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
+    wrapper = [ROOT / "engine/deploy/checks/in_cgroup"] if needs_hosts(page) else []
     inherited = {name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")}
     own = {
         "PATH": f"{options.programs.resolve()}:{packages}/python/venv/bin:{os.environ['PATH']}:/usr/sbin",
         "CLASSPATH": f"{packages}/java/*",
         "PYTHONDONTWRITEBYTECODE": "1",
+        "HOST_SYSTEM": str(options.libraries.resolve() / "host-system/root"),
         "TZ": "UTC",
         "RUST_BACKTRACE": "0",
         "results": str(folder),
@@ -76,7 +79,7 @@ def run(steps, has_node, options, folder):
         "libraries": str(options.libraries.resolve()),
     }
     subprocess.run(
-        ["timeout", "--signal=KILL", str(PAGE_SECONDS), *alone, "bash", folder / "script"],
+        [*wrapper, "timeout", "--signal=KILL", str(PAGE_SECONDS), *alone, "bash", folder / "script"],
         cwd=folder / "work",
         env=inherited | own,
         stdin=subprocess.DEVNULL,
@@ -89,7 +92,7 @@ def check(page, options):
     steps, complaints = list(steps_of(page)), []
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         folder = Path(name)
-        run(steps, "<!-- no node -->" not in page, options, folder)
+        run(steps, page, options, folder)
         for nth, step in enumerate(steps):
             output, code = folder / str(nth), folder / f"{nth}.code"
             printed = output.read_text(errors="replace") if output.exists() else ""

@@ -81,47 +81,38 @@ apply_sneakers() {
     await sluice apply drop.toml --deadline 60s && sluice drop start sneakers --yes --deadline 60s
 }
 
-# buy USER: holds a pair of that drop, and pays.
+# buy USER: holds a pair of that drop, and pays. In production, the user first waits for a turn.
 buy() {
-    sluice cart hold "cart-of-$1" SNK-AIR-43 --user "$1" --deadline 60s &&
-        sluice cart confirm "cart-of-$1" SNK-AIR-43 --user "$1" --deadline 60s
+    local place ticket hold flags=(--user "$1" --deadline 60s)
+    if [ -d production ]; then
+        place=$(sluice room join sneakers "${flags[@]}") &&
+            ticket=$(sluice room claim sneakers --place "$place" --wait "${flags[@]}") || return
+        flags+=(--ticket "$ticket")
+    fi
+    hold=$(sluice cart hold "cart-of-$1" SNK-AIR-43 --one-purchase --json "${flags[@]}") || { echo "$hold" && return 1; }
+    sluice payment settle "$(jq -r .reference <<<"$hold")" "payment-of-$1" --deadline 60s
 }
 
-# start_production: the hosts of docs/operate/production.md without doors, and the drop above. The
-# page reaches them with ssh and scp. It needs root.
+# start_production: types the five commands of docs/operate/production.md, and starts its drop. The
+# page reaches the hosts with ssh and scp. It needs root.
 start_production() {
-    export SANDBOX=$results SSL_CERT_FILE=$results/database/ca.pem
+    export SSL_CERT_FILE=$PWD/database/ca.pem
     export SLUICE_POSTGRES='postgres://shop:PASSWORD@orders/shop?sslmode=verify-full&sslrootcert=system'
-    with_hosts "create_network('$(command -v sluice)'); start_database()" || exit
-    # The stand-ins for ssh and scp must hide the real programs.
-    PATH=$results/bin:$PATH
-    boot db1 db2 db3 || exit
-    sluice prepare production --host db1,db2,db3 --postgres "$SLUICE_POSTGRES" || exit
-    sed -n '/^# deploy.sh/,/^exit/p' "$repository"/docs/operate/production.md >deploy.sh
-    sh deploy.sh || exit
+    with_hosts "create_network('$(command -v sluice)'); boot('db1', 'db2', 'db3'); set_up()" || exit
     # shellcheck source=/dev/null
     source production/operator/env
-    apply_sneakers && await_output sluice_orders sluice group list || exit
+    sluice drop start sneakers --yes --deadline 60s || exit
 }
 
 with_hosts() {
-    env --chdir="$results" PYTHONPATH="$repository"/engine/deploy/checks python3 -c "from hosts import *; $1"
+    PYTHONPATH=$repository/engine/deploy/checks python3 -c "from hosts import *; from operator_steps import set_up; $1"
 }
 
 # await_voters COUNT
 await_voters() { await_transcript "$1" "sluice node list | grep -cE '(leader|voter) .*:7401'" | grep -x "$1"; }
 
 # boot HOST…
-boot() {
-    local host
-    for host; do with_hosts "Host('$host')" || return; done
-}
+boot() { with_hosts "boot(*'$*'.split())"; }
 
 # destroy HOST…: cuts their power, and takes their disks away.
-destroy() {
-    local host
-    for host; do
-        ip link delete "$host" && kill -KILL "$(<"$results/machines/$host/pid")" &&
-            mv --backup=numbered -T "$results/machines/$host"{,.lost} || return
-    done
-}
+destroy() { with_hosts "[Host(name).destroy() for name in '$*'.split()]"; }
