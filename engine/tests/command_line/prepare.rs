@@ -12,7 +12,7 @@ use sluice_access::role::Role;
 use crate::accounts::account;
 use crate::command::{CommandResult, run_sluice, run_sluice_text};
 
-const FIRST_RUN: &str = "--host db1,db2,db3 --upstream http://shop:8000 --sale air --protect /buy \
+const FIRST_RUN: &str = "--host db1,db2,db3 --upstream http://shop:8000 --drop air --protect /buy \
     --postgres postgres://shop@orders/shop?sslrootcert=system";
 
 struct PreparedFolder(tempfile::TempDir);
@@ -36,6 +36,23 @@ impl PreparedFolder {
         fs::write(self.path(name), self.read(name) + text).unwrap();
     }
 
+    fn replace(&self, name: &str, old: &str, new: &str) {
+        fs::write(self.path(name), self.read(name).replace(old, new)).unwrap();
+    }
+
+    fn copy(&self) -> Self {
+        let copy = Self(tempfile::tempdir().unwrap());
+        let status = Command::new("cp").arg("-a").args([self.path(""), copy.path("")]).status();
+        assert!(status.unwrap().success());
+        copy
+    }
+
+    /// The format, the cluster and the revisions, as a host gets them.
+    fn history(&self) -> Vec<String> {
+        let text = self.read("hosts/db1/history");
+        text.lines().map(|line| line.split(' ').nth(1).unwrap().to_owned()).collect()
+    }
+
     fn run(&self, flags: &str) -> CommandResult {
         let root = self.path("");
         let words = ["prepare", root.to_str().unwrap()].into_iter().chain(flags.split_whitespace());
@@ -51,7 +68,7 @@ impl PreparedFolder {
         let changed = before.keys().filter(|path| after.get(*path) != before.get(*path));
         let mut names: Vec<_> =
             changed.map(|it| it.file_name().unwrap().to_str().unwrap()).collect();
-        names.retain(|name| *name != "checksums");
+        names.retain(|name| !["checksums", "history"].contains(name));
         names.sort_unstable();
         names.dedup();
         names.join(" ")
@@ -95,6 +112,70 @@ fn a_later_run_changes_only_what_it_is_asked_to() {
 }
 
 #[test]
+fn two_copies_have_one_history_until_their_changes_differ() {
+    let ours = PreparedFolder::new();
+    let first = ours.history();
+    assert_ne!(PreparedFolder::new().history()[1], first[1]);
+    let theirs = ours.copy();
+    for folder in [&ours, &theirs] {
+        folder.replace("shared/backup/backup.env", "48", "72");
+        folder.change("");
+    }
+    assert_eq!(ours.history(), theirs.history());
+
+    // A change that is taken back is a new revision, which an old copy lacks.
+    ours.replace("shared/backup/backup.env", "72", "48");
+    ours.change("");
+    theirs.change("--new-token shop");
+    assert!(ours.history().starts_with(&first));
+    assert!(!theirs.history().contains(&ours.history()[4]));
+
+    ours.replace("history", "format 2", "format 3");
+    ours.assert_changes_nothing("", 2, "Update the program");
+}
+
+#[test]
+fn the_unit_of_a_node_follows_its_memory_limit_and_its_data_directory() {
+    let folder = PreparedFolder::new();
+    let unit = || folder.read("hosts/db1/etc/systemd/system/sluice.service.d/10-prepared.conf");
+    assert!(unit().contains("MemoryMax=80%"));
+    folder.replace("shared/sluice.toml", "\"auto\"", "\"64GiB\"");
+    folder.replace("shared/sluice.toml", "/var/lib/", "/mnt/");
+    folder.change("");
+    assert!(!unit().contains("MemoryMax") && unit().contains("ReadWritePaths=\"/mnt/sluice\""));
+    folder.replace("shared/sluice.toml", "/mnt/", "/home/");
+    folder.assert_changes_nothing("", 2, "node.data");
+    folder.replace("shared/sluice.toml", "/home/", "/mnt/");
+    folder.replace("shared/hosts.toml", "db3", "db4");
+    assert!(folder.run("").json["warnings"].to_string().contains("secrets stay on db3"));
+}
+
+#[test]
+fn the_check_of_a_service_reads_its_flags_and_files_without_a_cluster() {
+    let folder = PreparedFolder::new();
+    let door = "door --upstream http://127.0.0.1:1 --rules rules.toml --tls-certificate tls.pem";
+    for (line, code, words) in [
+        (&*format!("{door} --tls-key tls.key"), 0, "valid"),
+        (&format!("{door} --tls-key ../node/tls.key"), 2, "tls.key"),
+        (&format!("{door} --tls-key tls.key --logo logo.png"), 2, "logo.png"),
+        ("backup /backups --follow --token-file door.token", 0, "valid"),
+        ("backup /backups --follow --kep 4", 2, "--kep"),
+        ("backup /backups --token-file lost.token", 2, "lost.token"),
+        ("postgres-sink --postgres postgres://shop@127.0.0.1:1/shop", 0, "valid"),
+        ("postgres-sink --postgres mysql://127.0.0.1:1/shop", 2, "mysql"),
+        ("relay --nats nats://127.0.0.1:1", 0, "valid"),
+        ("relay --nats nats://127.0.0.1:1 --stream a.b", 2, "a.b"),
+        ("status", 2, "the services are"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        command.current_dir(folder.path("hosts/db1/etc/sluice/door"));
+        let output = command.args(["check-config", "--"]).args(line.split(' ')).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(code) && text.contains(words), "{line}: {text}");
+    }
+}
+
+#[test]
 fn a_lost_or_revoked_secret_does_not_come_back_unasked() {
     let folder = PreparedFolder::new();
     let away = folder.path("away");
@@ -103,6 +184,7 @@ fn a_lost_or_revoked_secret_does_not_come_back_unasked() {
         ("shared/node/backup.key", ""),
         ("shared/node/accounts.toml", ""),
         ("tokens/door.token", ""),
+        ("history", ""),
         ("certificates/db2/node.key", ""),
         ("certificates/ca.pem", ""),
         ("certificates/ca.key", "--host db4"),
@@ -135,9 +217,9 @@ fn the_edits_of_the_operator_stay() {
     let folder = PreparedFolder::new();
     assert!(folder.read("shared/door/rules.toml").contains("\nturn = \"air\"\n"));
     folder.append("shared/door/rules.toml", "# Ours\n");
-    folder.append("shared/sluice.toml", "[limits]\r\nconnections_max = 999\r\n");
+    folder.append("shared/sluice.toml", "[console]\r\nrefusals_kept = 999\r\n");
     assert_eq!(folder.change(FIRST_RUN), "rules.toml sluice.toml");
-    assert!(folder.read("hosts/db3/etc/sluice.toml").contains("connections_max = 999"));
+    assert!(folder.read("hosts/db3/etc/sluice.toml").contains("refusals_kept = 999"));
     folder.assert_changes_nothing(&FIRST_RUN.replace("air", "dunk"), 1, "rules.toml was edited");
 
     folder.append("hosts/db2/etc/sluice.toml", "# Mine\n");
@@ -190,6 +272,8 @@ fn a_mistake_is_named_and_changes_nothing() {
         ("shared/connector/orders.env", "SLUICE_POSTGRES='host=db user=shop'", "verify-full"),
         ("shared/connector/orders.env", "ARGUMENTS=a --postgres=postgres://db/a", "verify-full"),
         ("shared/door/door.env", "    --units 4", "line 4"),
+        ("shared/connector/orders.env", "A=--metrics-listen=127.0.0.1:7480", "uses port 7480"),
+        ("history", "<<<<<<< HEAD", "line 4 is damaged"),
     ] {
         let good = folder.read(name);
         folder.append(name, mistake);
@@ -228,7 +312,7 @@ fn a_folder_of_released_nodes_gets_no_role_that_they_cannot_read() {
         let file = AccountsFile::read(&path).unwrap();
         ["shop", "backup"].map(|name| file.entries[name].roles.clone())
     };
-    assert_eq!(roles(), [vec![Role::Buy, Role::Returns], vec![Role::Backup]]);
+    assert_eq!(roles(), [vec![Role::Buy, Role::Returns, Role::Stock], vec![Role::Backup]]);
     for line in ["remove shop", "remove backup"] {
         assert_eq!(account(&path, line).code, 0);
     }

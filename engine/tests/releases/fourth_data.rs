@@ -76,13 +76,22 @@ fn a_prepared_folder_keeps_its_secrets_and_gets_another_host() {
         let output = command.arg(&root).args(flags).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert_eq!(report["warnings"], json!([]));
+        let advice = r#"shared/sluice.toml has no memory limit: set limits.memory_max to "auto""#;
+        assert_eq!(report["warnings"], json!([advice]));
     };
     let sources = || ["shared", "tokens", "certificates"].map(|name| contents(&root.join(name)));
     let recorded = sources();
     prepare(&[]);
     prepare(&["--upstream=http://shop:8000", "--sale=air", "--protect=/checkout"]);
+    prepare(&["--postgres=postgres://shop@orders/shop?sslrootcert=system"]);
     assert!(sources() == recorded, "a file of the operator has changed");
+
+    let read = |name| fs::read_to_string(root.join("hosts/db1").join(name));
+    let history = read("history").unwrap();
+    assert!(history.starts_with("format 2\n") && history.lines().count() == 3, "{history}");
+    assert!(read("new-cluster").is_err(), "the folder may found a second cluster");
+    let unit = read("etc/systemd/system/sluice.service.d/10-prepared.conf").unwrap();
+    assert!(!unit.contains("MemoryMax"), "{unit}");
 
     let secret = recorded[0][Path::new("node/cluster.secret")];
     prepare(&["--host", "db4,db5", "--renew"]);

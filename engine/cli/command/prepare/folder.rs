@@ -177,6 +177,11 @@ impl ProductionFolder {
         self.made.keys().filter_map(|path| path.strip_prefix(prefix)).collect()
     }
 
+    /// The files that earlier runs have made below a prefix, without it.
+    pub(super) fn recorded_below(&self, prefix: &str) -> Vec<&str> {
+        self.recorded.keys().filter_map(|path| path.strip_prefix(prefix)).collect()
+    }
+
     pub(super) fn warn(&mut self, warning: impl Into<String>) {
         self.warnings.push(warning.into());
     }
@@ -273,7 +278,7 @@ pub(super) fn checksum(content: &[u8]) -> String {
 }
 
 fn is_derived(path: &str) -> bool {
-    path.starts_with("hosts/") || path.starts_with("operator/")
+    path.starts_with("hosts/") || path.starts_with("operator/") || path == "deploy"
 }
 
 fn lock(directory: &Path) -> io::Result<File> {

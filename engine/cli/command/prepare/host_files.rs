@@ -6,14 +6,24 @@ use std::path::{Path, PathBuf};
 
 use super::authority::{AUTHORITIES, HostCertificate, check_pair};
 use super::folder::ProductionFolder;
-use super::hosts::{ProductionHosts, ServiceKind};
+use super::hosts::{ProductionHosts, ServiceKind, address};
+use super::ports::check_ports;
 use super::secrets::{ADMIN, token_path};
 use super::services::HostService;
-use super::settings::SharedSettings;
+use super::settings::{self, SharedSettings};
 use crate::command::output::{CommandError, shell_word};
 
 /// The operator's certificate for the public name of the shop, and its key.
 const PUBLIC_PAIR: [&str; 2] = ["shared/door/tls.pem", "shared/door/tls.key"];
+
+/// The `install` of format 1 knows no history, but it refuses a host whose name file differs.
+const HOST_NOTE: &str = "\
+# If `install` says that this file names another host, Sluice 0.1.1 may have prepared your folder.
+# This host has a newer one. Get the newest copy of the folder, and update your program.
+";
+
+/// Where certbot answers the challenges that a door passes on.
+const ACME_PORT: u16 = 402;
 
 /// What the hosts shall run.
 pub(super) struct ProductionPlan {
@@ -31,8 +41,11 @@ impl ProductionPlan {
             check_pair(folder, certificate, key, None)?;
         }
         for host in self.hosts.all() {
+            check_ports(folder, host, &self.sources_of(host))?;
             self.derive_host(folder, host)?;
         }
+        self.warn_about_removed_hosts(folder);
+        folder.derive("deploy", include_str!("templates/deploy"))?;
         self.derive_operator(folder)
     }
 
@@ -52,9 +65,32 @@ impl ProductionPlan {
         self.services.iter().filter(move |service| service.kind == kind)
     }
 
+    /// The files that configure the services of a host.
+    fn sources_of(&self, host: &str) -> Vec<String> {
+        let sources = |kind| match kind {
+            ServiceKind::Node => vec![settings::FILE.to_owned()],
+            _ => self.services_of(kind).map(HostService::source).collect(),
+        };
+        self.kinds_on(host).flat_map(sources).collect()
+    }
+
+    /// No deployment reaches such a host again.
+    fn warn_about_removed_hosts(&self, folder: &mut ProductionFolder) {
+        let paths = folder.recorded_below("hosts/").into_iter();
+        let earlier = paths.filter_map(|path| path.strip_suffix("/etc/sluice/host"));
+        let removed: Vec<_> = earlier.filter(|host| !self.hosts.all().contains(host)).collect();
+        if !removed.is_empty() {
+            folder.warn(format!(
+                "the services and their secrets stay on {}, which hosts.toml no longer has: stop \
+                 them, and delete /etc/sluice there",
+                removed.join(", ")
+            ));
+        }
+    }
+
     fn derive_host(&self, folder: &mut ProductionFolder, host: &str) -> Result<(), CommandError> {
         let root = format!("hosts/{host}/");
-        folder.derive(&format!("{root}etc/sluice/host"), format!("{host}\n"))?;
+        folder.derive(&format!("{root}etc/sluice/host"), format!("{host}\n{HOST_NOTE}"))?;
         copy(folder, AUTHORITIES, &format!("{root}etc/sluice/ca.pem"))?;
         for kind in self.kinds_on(host) {
             let (unit, text) = unit_of(kind);
@@ -63,6 +99,12 @@ impl ProductionPlan {
             if kind == ServiceKind::Node {
                 let settings = self.settings.text_for(host, &self.hosts);
                 folder.derive(&format!("{root}etc/sluice.toml"), settings)?;
+                let path = format!("{root}etc/systemd/system/sluice.service.d/10-prepared.conf");
+                folder.derive(&path, self.settings.unit_additions.as_str())?;
+            }
+            if kind == ServiceKind::Door {
+                let hook = include_str!("templates/certbot-hook");
+                folder.derive(&format!("{root}etc/sluice/certbot-hook"), hook)?;
             }
             if let Some(certificate) = self.certificate_of(folder, host, kind) {
                 certificate.prepare(folder, self.renews)?;
@@ -102,20 +144,27 @@ impl ProductionPlan {
     ) -> Result<(), CommandError> {
         let kind = service.kind.name();
         let name = &service.name;
-        let source = format!("shared/{kind}/{name}.env");
+        let source = service.source();
+        let acme = if service.kind == ServiceKind::Door { self.acme_line() } else { String::new() };
         let text = format!(
             "# `sluice prepare` has made this file from {source}.\n\
              SLUICE_SERVER={}\n\
              SLUICE_OPS={}\n\
              SLUICE_TRUST=/etc/sluice/ca.pem\n\
              SLUICE_TOKEN_FILE=/etc/sluice/{kind}/{name}.token\n\
-             {}\n",
+             {acme}{}\n",
             self.addresses(self.settings.client_port),
             self.addresses(self.settings.ops_port),
             folder.text(&source)?.trim(),
         );
         folder.derive(&format!("{target}{name}.env"), text)?;
         copy(folder, &token_path(&service.account()), &format!("{target}{name}.token"))
+    }
+
+    fn acme_line(&self) -> String {
+        let doors = self.hosts.of(ServiceKind::Door).iter();
+        let urls: Vec<_> = doors.map(|it| format!("http://{}", address(it, ACME_PORT))).collect();
+        format!("SLUICE_ACME_CLIENTS={}\n", urls.join(","))
     }
 
     fn derive_operator(&self, folder: &mut ProductionFolder) -> Result<(), CommandError> {

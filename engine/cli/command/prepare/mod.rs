@@ -1,18 +1,20 @@
 //! `sluice prepare`: writes all files of a cluster for production. It connects to nothing.
 //!
 //! The operator owns `shared/`, `tokens/` and `certificates/`. Each run creates what they lack, and
-//! derives `hosts/` and `operator/` from them.
+//! derives `hosts/`, `operator/` and `deploy` from them.
 //!
-//! - `host_files`: the derived folders
+//! - `host_files`: the derived folders; `history`: their revisions
 //! - `services`: the doors, connectors and backups; `settings`: those of the nodes
-//! - `hosts`: what runs where
+//! - `hosts`: what runs where; `ports`: whether it fits on one host
 //! - `secrets`: keys, accounts and tokens; `authority`: the certificates
 //! - `folder`: writes the files, and protects the operator's edits
 
 mod authority;
 mod folder;
+mod history;
 mod host_files;
 mod hosts;
+mod ports;
 mod secrets;
 mod services;
 mod settings;
@@ -23,6 +25,7 @@ use clap::{Args, ValueHint};
 use serde_json::json;
 
 use self::folder::{FolderChanges, ProductionFolder};
+use self::history::FolderHistory;
 use self::host_files::ProductionPlan;
 use self::hosts::{ProductionHosts, parse_host};
 use self::services::ServiceArgs;
@@ -66,6 +69,7 @@ impl PrepareArgs {
 
     fn prepare(&self) -> Result<CommandOutput, CommandError> {
         let mut folder = ProductionFolder::open(&self.directory)?;
+        let history = FolderHistory::load(&folder)?;
         let hosts = ProductionHosts::load(&mut folder, &self.host)?;
         let settings = SharedSettings::load(&mut folder, &hosts)?;
         let services = self.services.load(&mut folder, &hosts)?;
@@ -74,6 +78,7 @@ impl PrepareArgs {
         authority::prepare_authority(&mut folder)?;
         let plan = ProductionPlan { hosts, settings, services, renews: self.renew };
         plan.derive_folders(&mut folder)?;
+        history.record(&mut folder, plan.hosts.all())?;
         Ok(self.output(&plan, &folder.save()?))
     }
 
@@ -93,9 +98,8 @@ impl PrepareArgs {
             output = output.note(format!("Warning: {warning}."));
         }
         let next = format!(
-            "Copy each folder in {} to its host, and run its `install` as root. Your commands find \
-             the cluster after `. {}`.",
-            path("hosts"),
+            "`{}` installs the hosts. Your commands find the cluster after `. {}`.",
+            path("deploy"),
             path("operator/env"),
         );
         output.note_if(!changes.changed.is_empty(), next)

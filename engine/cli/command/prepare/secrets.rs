@@ -15,6 +15,8 @@ use crate::command::output::CommandError;
 /// The account of the operator's commands.
 pub(super) const ADMIN: &str = "admin";
 
+pub(super) const BACKUP_KEY: &str = "shared/node/backup.key";
+
 const ACCOUNTS: &str = "shared/node/accounts.toml";
 
 /// A node refuses a shorter key.
@@ -22,7 +24,7 @@ const KEY_LEN_MIN: usize = 32;
 
 pub(super) fn prepare_keys(folder: &mut ProductionFolder) -> Result<(), CommandError> {
     folder.put_once(".gitignore", "# This folder has secrets.\n*\n");
-    for path in ["shared/node/cluster.secret", "shared/node/backup.key"] {
+    for path in ["shared/node/cluster.secret", BACKUP_KEY] {
         folder.put_once(path, checksum(&random_bytes::<32>()) + "\n");
         if read_secret(&folder.text(path)?).len() < KEY_LEN_MIN {
             let why = format!("it has fewer than {KEY_LEN_MIN} characters. Put a copy back");
@@ -43,7 +45,8 @@ pub(super) fn prepare_accounts(
     let mut required = vec![(ADMIN.to_owned(), vec![Role::Operate])];
     let has_new_roles = allows_new_roles(&before);
     required.extend(services.iter().map(|it| (it.account(), roles_of(it.kind, has_new_roles))));
-    let shop = if has_new_roles { vec![Role::Buy, Role::Returns] } else { vec![Role::Buy] };
+    let shop =
+        if has_new_roles { vec![Role::Buy, Role::Returns, Role::Stock] } else { vec![Role::Buy] };
     let optional = [("shop".to_owned(), shop), ("monitor".to_owned(), vec![Role::Observe])];
     for (name, roles) in required.iter().chain(&optional) {
         let path = token_path(name);
@@ -92,11 +95,12 @@ fn read_accounts(folder: &ProductionFolder) -> Result<AccountsFile, CommandError
     AccountsFile::read(&folder.path(ACCOUNTS)).map_err(|error| folder.error(ACCOUNTS, error.why))
 }
 
-/// A node of release 93e47def does not start with the role `returns` or `backup`. So an existing
+/// A node of release 93e47def does not start with the roles that came after it. So an existing
 /// file gets them only after the operator has used one.
 fn allows_new_roles(accounts: &AccountsFile) -> bool {
     let mut roles = accounts.entries.values().flat_map(|account| &account.roles);
-    accounts.entries.is_empty() || roles.any(|role| matches!(role, Role::Returns | Role::Backup))
+    let new = [Role::Returns, Role::Backup, Role::Stock, Role::Sign];
+    accounts.entries.is_empty() || roles.any(|role| new.contains(role))
 }
 
 fn roles_of(kind: ServiceKind, has_new_roles: bool) -> Vec<Role> {

@@ -25,11 +25,11 @@ pub(super) struct ServiceArgs {
     /// Add doors in front of the shop at this address
     #[arg(long, value_name = "URL", value_parser = check_as::<SiteUrl>, requires = "sale")]
     upstream: Option<String>,
-    /// Let the doors admit visitors to this drop or sale
-    #[arg(long, value_name = "SALE", value_parser = parse_sale)]
+    /// Let the doors admit visitors to this drop
+    #[arg(long = "drop", alias = "sale", value_name = "DROP", value_parser = parse_sale)]
     #[arg(requires = "upstream")]
     sale: Option<String>,
-    /// Let the doors require a turn for this path, and not for ?drop=SALE. Repeat it for more
+    /// Let the doors require a turn for this path, and not for ?drop=DROP. Repeat it for more
     #[arg(long, value_name = "PATH", value_parser = check_as::<PathPattern>, requires = "sale")]
     protect: Vec<String>,
     /// Add sinks that keep the orders in this database
@@ -45,6 +45,10 @@ pub(super) struct HostService {
 }
 
 impl HostService {
+    pub(super) fn source(&self) -> String {
+        format!("shared/{}/{}.env", self.kind.name(), self.name)
+    }
+
     pub(super) fn account(&self) -> String {
         match self.kind {
             ServiceKind::Connector => format!("connector-{}", self.name),
@@ -97,11 +101,8 @@ impl ServiceArgs {
                 Value::from(sale.as_str()),
             )
         });
-        // The same flags leave the folder of an earlier release as it is.
-        let is_released = folder.has(RULES) && folder.has_written(RULES, released.as_bytes());
-        let rules = if is_released { released } else { rules };
         let earlier = folder.has(RULES).then(|| folder.text(RULES)).transpose()?;
-        folder.derive(RULES, rules)?;
+        derive_unless_released(folder, RULES, released, rules)?;
         if let Some(earlier) = earlier
             && earlier != folder.text(RULES)?
         {
@@ -114,7 +115,10 @@ impl ServiceArgs {
             &format!("--listen {}:443 --metrics-listen 127.0.0.1:7281", hosts.wildcard()),
             "--tls-certificate /etc/sluice/door/tls.pem --tls-key /etc/sluice/door/tls.key",
         ];
-        folder.derive("shared/door/door.env", format!("ARGUMENTS={}\n", lines.join(" \\\n    ")))
+        let arguments = lines.join(" \\\n    ");
+        let released = format!("ARGUMENTS={arguments}\n");
+        let text = format!("ARGUMENTS={arguments} --http-listen {}:80\n", hosts.wildcard());
+        derive_unless_released(folder, "shared/door/door.env", released, text)
     }
 
     fn add_sink(&self, folder: &mut ProductionFolder) -> Result<(), CommandError> {
@@ -124,11 +128,27 @@ impl ServiceArgs {
         }
         postgres_targets(std::slice::from_ref(url))?;
         let url = url.replace('\\', r"\\").replace('"', "\\\"");
+        let path = "shared/connector/orders.env";
+        // Those who read the tables of an existing sink may take an exchange for a refund.
+        let has_agreed = !folder.has(path) || folder.text(path)?.contains("--accept-exchanges");
+        let consent = if has_agreed { " --accept-exchanges" } else { "" };
         let text = format!(
-            "ARGUMENTS=postgres-sink --metrics-listen 127.0.0.1:7410\nSLUICE_POSTGRES=\"{url}\"\n"
+            "ARGUMENTS=postgres-sink{consent} --metrics-listen 127.0.0.1:7410\n\
+             SLUICE_POSTGRES=\"{url}\"\n"
         );
-        folder.derive("shared/connector/orders.env", text)
+        folder.derive(path, text)
     }
+}
+
+/// The same flags leave the file of an earlier release as it is.
+fn derive_unless_released(
+    folder: &mut ProductionFolder,
+    path: &str,
+    released: String,
+    text: String,
+) -> Result<(), CommandError> {
+    let is_released = folder.has(path) && folder.has_written(path, released.as_bytes());
+    folder.derive(path, if is_released { released } else { text })
 }
 
 fn check_as<T: FromStr<Err: Display>>(text: &str) -> Result<String, String> {

@@ -2,20 +2,26 @@
 
 use std::ffi::OsStr;
 use std::fs;
+use std::path::Path;
 
 use clap::{Args, Command, FromArgMatches};
-use sluice_server::config::{Config, ConfigArgs, resolve_config};
+use sluice_server::config::{Config, ConfigArgs, MemoryChoice, resolve_config};
 use toml::{Table, Value};
 
 use super::folder::ProductionFolder;
 use super::hosts::{ProductionHosts, ServiceKind, address};
 use crate::command::output::CommandError;
 
-const FILE: &str = "shared/sluice.toml";
+pub(super) const FILE: &str = "shared/sluice.toml";
+
+/// The unit of the node hides these folders, or empties them at each start.
+const HIDDEN_FOLDERS: [&str; 4] = ["/home", "/root", "/tmp", "/var/tmp"];
 
 /// The settings, which a node would accept.
 pub(super) struct SharedSettings {
     table: Table,
+    /// What the unit of a node needs for these settings.
+    pub(super) unit_additions: String,
     pub(super) client_port: u16,
     pub(super) peer_port: u16,
     pub(super) ops_port: u16,
@@ -30,7 +36,11 @@ impl SharedSettings {
     ) -> Result<Self, CommandError> {
         let template = include_str!("templates/sluice.toml");
         folder.put_once(FILE, template.replace("0.0.0.0", hosts.wildcard()));
-        Self::read(folder.table(FILE)?, hosts).map_err(|why| folder.error(FILE, why))
+        let table = folder.table(FILE)?;
+        if !names_memory_limit(&table) {
+            folder.warn(format!("{FILE} has no memory limit: set limits.memory_max to \"auto\""));
+        }
+        Self::read(table, hosts).map_err(|why| folder.error(FILE, why))
     }
 
     /// The file for one node.
@@ -53,6 +63,7 @@ impl SharedSettings {
             peer_port: port("peers")?,
             ops_port: port("ops")?,
             host_names: Vec::new(),
+            unit_additions: String::new(),
             table,
         };
         let host = &hosts.of(ServiceKind::Node)[0];
@@ -61,7 +72,9 @@ impl SharedSettings {
                 return Err(format!("remove {section}.{key}, which follows from hosts.toml"));
             }
         }
-        settings.host_names = resolve(&settings.text_for(host, hosts))?.access.host_names;
+        let config = resolve(&settings.text_for(host, hosts))?;
+        settings.unit_additions = unit_additions(&settings.table, &config)?;
+        settings.host_names = config.access.host_names;
         Ok(settings)
     }
 
@@ -73,6 +86,25 @@ impl SharedSettings {
             ("peers", "list", hosts.addresses(self.peer_port).into()),
         ]
     }
+}
+
+fn unit_additions(table: &Table, config: &Config) -> Result<String, String> {
+    let data = table["node"].get("data").and_then(Value::as_str).unwrap_or_default();
+    let is_hidden = HIDDEN_FOLDERS.iter().any(|folder| Path::new(data).starts_with(folder));
+    if !data.starts_with('/') || is_hidden {
+        let hidden = HIDDEN_FOLDERS.join(", ");
+        return Err(format!("node.data needs an absolute path that is not in {hidden}"));
+    }
+    let mut text = format!(include_str!("templates/node.conf"), data = data.replace('%', "%%"));
+    // A limit that nobody has asked for could stop a sale that has fitted so far.
+    if names_memory_limit(table) && config.limits.memory_max == MemoryChoice::Auto {
+        text += "MemoryMax=80%\n";
+    }
+    Ok(text)
+}
+
+fn names_memory_limit(table: &Table) -> bool {
+    table.get("limits").is_some_and(|limits| limits.get("memory_max").is_some())
 }
 
 fn listen_port(table: &Table, section: &str) -> Option<u16> {
