@@ -17,6 +17,7 @@ use sluice_connector_base::unless_stopped;
 use sluice_postgres::orders::{OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::tokio_postgres::error::SqlState;
 use sluice_postgres::{GROUP_DEFAULT, PostgresSinkError, SchemaError};
+use sluice_server::metrics::services::ServiceKind;
 use sluice_sink::database::SinkDatabase;
 use sluice_sink::failure::within;
 use sluice_sink::reconcile::take_back::can_take_back;
@@ -196,7 +197,7 @@ impl SinkArgs {
                 observe(
                     &mut settings,
                     product,
-                    monitor.watch(&group),
+                    monitor.watch(ServiceKind::Sink, &group),
                     commands.clone(),
                     turns.clone(),
                 );

@@ -10,6 +10,7 @@ use sluice_client::{Client, Error, Product, ReservationId};
 use crate::bulletin::{Bulletin, BulletinKind};
 use crate::clock::DoorClock;
 use crate::error::DoorError;
+use crate::health::DoorHealth;
 use crate::limits::{DoorLimits, ShopPace};
 use crate::metrics::DoorMetrics;
 use crate::pages::DoorPages;
@@ -25,8 +26,7 @@ pub(crate) struct Door {
     pub(crate) client: Client,
     pub(crate) clock: DoorClock,
     pub(crate) rules: ArcSwap<DoorRules>,
-    /// Whether the file of the rules has a change that the door cannot use.
-    pub(crate) has_stale_rules: AtomicBool,
+    pub(crate) health: Mutex<DoorHealth>,
     /// Whether the servers now belong to another cluster, as after a restore.
     pub(crate) is_cluster_replaced: AtomicBool,
     pub(crate) is_stopping: AtomicBool,
@@ -46,7 +46,7 @@ impl Door {
             client,
             clock: DoorClock::new(),
             rules: ArcSwap::from_pointee(DoorRules::load(&settings)?),
-            has_stale_rules: AtomicBool::new(false),
+            health: Mutex::default(),
             is_cluster_replaced: AtomicBool::new(false),
             is_stopping: AtomicBool::new(false),
             shop: Mutex::default(),

@@ -15,7 +15,7 @@
 //! - `turns`: what the cluster has said about badges whose tickets have run out
 //! - `room_line`, `room_view`: the state of the lines, as the door has last read it
 //! - `room`: what a door has for each sale; `rules`: which requests need the badge of which room
-//! - `metrics`, `pages`: what operators and visitors read
+//! - `health`, `metrics`, `pages`: what operators and visitors read
 //! - `door`: what all requests share; `cluster`, `reload`, `outage`: the tasks that keep it current
 //! - `web`: answers requests, and passes them on
 //! - [`staff`], [`lots`], [`pass`], [`check`]: the commands for people
@@ -29,6 +29,7 @@ mod clock;
 mod cluster;
 mod door;
 mod error;
+mod health;
 mod host;
 mod http_client;
 mod limits;
@@ -55,6 +56,7 @@ mod web;
 
 pub use address::{Subscriber, TrustedProxy};
 pub use error::DoorError;
+pub use health::{DoorHealth, ShopCondition};
 pub use host::HostName;
 pub use http_client::SiteUrl;
 pub use metrics::DoorFunnel;

@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use crate::bulletin::{Bulletin, BulletinKind};
 use crate::door::Door;
 use crate::error::DoorError;
+use crate::health::ShopCondition;
 use crate::host::HostName;
 use crate::http_client::{SiteClient, site_client, tls_for, with_causes};
 use crate::room::Room;
@@ -25,7 +26,7 @@ use crate::shop_health::{ShopHealthCheck, ShopReach, ShopVerdict};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// While no room guards, a probe only tells staff in good time that its address is useless.
+/// While no room guards, a probe only tells staff in good time that something is wrong.
 const IDLE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A shop that answers within this time is slow, but not down.
@@ -53,6 +54,9 @@ pub(crate) struct ShopProbe {
     /// A name in `--shop-health` can be that of another service, so it stays until it is refused.
     keeps_own_host: bool,
     failures: u32,
+    /// These two also count the probes while no room guards, which must pause no room.
+    misses: u32,
+    has_succeeded: bool,
     probed: Option<Instant>,
 }
 
@@ -81,6 +85,8 @@ impl ShopProbe {
             should_work: *shop_health != ShopHealthCheck::Upstream,
             keeps_own_host: is_name && matches!(shop_health, ShopHealthCheck::Url(..)),
             failures: 0,
+            misses: 0,
+            has_succeeded: false,
             probed: None,
         }))
     }
@@ -94,8 +100,12 @@ impl ShopProbe {
             } else {
                 self.failures = 0;
                 *door.shop.lock() = ShopVerdict::Unknown;
-                if self.probed.is_none_or(|time| time.elapsed() >= IDLE_INTERVAL) {
-                    self.await_site(&door).await;
+                if self.misses > 0 || self.probed.is_none_or(|time| time.elapsed() >= IDLE_INTERVAL)
+                {
+                    let ProbeResult { detail, .. } = self.await_site(&door).await;
+                    if self.misses == FAILURES_MIN {
+                        tracing::warn!("the shop fails at {}: {detail}", self.shown_address());
+                    }
                 }
             }
             sleep(if self.is_retrying() { RETRY_INTERVAL } else { PROBE_INTERVAL }).await;
@@ -136,7 +146,26 @@ impl ShopProbe {
                 self.shown_address()
             );
         }
+        self.record_condition(&result, door);
         result
+    }
+
+    fn record_condition(&mut self, result: &ProbeResult, door: &Door) {
+        let mut health = door.health.lock();
+        let is_success = result.status.is_some_and(|status| status.is_success());
+        self.has_succeeded |= is_success;
+        let is_miss = match result.reach {
+            ShopReach::Unreachable => true,
+            ShopReach::Failing => self.should_work || self.has_succeeded,
+            ShopReach::Working => false,
+        };
+        self.misses = if is_miss { self.misses.saturating_add(1) } else { 0 };
+        health.shop = match self.misses {
+            0 if is_success => ShopCondition::Works,
+            0 => ShopCondition::NotWatched,
+            1..FAILURES_MIN => health.shop,
+            FAILURES_MIN.. => ShopCondition::Fails,
+        };
     }
 
     async fn await_result(&self, host: Option<&HostName>) -> ProbeResult {

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
@@ -24,7 +23,7 @@ pub(crate) async fn follow_rules(door: Arc<Door>) {
         if let Some(why) = obstacle.as_ref().filter(|_| obstacle != last_obstacle) {
             tracing::warn!("keeping the last good rules: {}: {why}", path.display());
         }
-        door.has_stale_rules.store(obstacle.is_some(), Ordering::Relaxed);
+        door.health.lock().has_stale_rules = obstacle.is_some();
         last_obstacle = obstacle;
     }
 }

@@ -9,6 +9,7 @@
 //! - `peer_client`: how these commands reach a cluster on its peer ports
 //! - `status`: `sluice status`, with `diagnosis` for what counts as a problem, `survey` for
 //!   several nodes, and `drop_status` for `--drop`
+//! - `health_reports`: how doors, connectors and backups report to the leader
 
 pub(super) mod account;
 pub(super) mod backup;
@@ -20,6 +21,7 @@ mod diagnosis;
 pub(super) mod digest;
 mod drop_status;
 pub(super) mod front;
+pub(super) mod health_reports;
 mod kubernetes;
 pub(super) mod limits;
 pub(super) mod node;

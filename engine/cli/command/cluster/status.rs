@@ -9,6 +9,7 @@ use clap::Args;
 use serde_json::{Value as Json, json};
 use sluice_server::metrics::groups::GroupStats;
 use sluice_server::metrics::members::{MemberProgress, MemberStatus};
+use sluice_server::metrics::services::ServiceStats;
 use sluice_server::metrics::stats::{LatencyQuantiles, ReplicationStats, Stats};
 
 use super::diagnosis::{StatusProblem, all_is_well};
@@ -16,7 +17,7 @@ use super::drop_status::DropStatusArgs;
 use super::survey::NodeSurvey;
 use crate::command::credentials::CredentialArgs;
 use crate::command::input::arguments::{OpsAddress, parse_ops_address};
-use crate::command::input::time::{HumanDuration, parse_duration};
+use crate::command::input::time::{HumanDuration, Utc, parse_duration};
 use crate::command::output::layout::wrap;
 use crate::command::output::{CommandOutput, Exit, printer};
 
@@ -54,6 +55,10 @@ pub struct StatusArgs {
     ops: Vec<OpsAddress>,
     #[command(flatten)]
     for_drop: DropStatusArgs,
+    /// Forget the services of this kind that have ended, because you have removed them
+    #[arg(long, value_name = "KIND", conflicts_with_all = ["drop", "verbose"])]
+    #[arg(value_parser = ["door", "sink", "relay", "backup"])]
+    forget: Option<String>,
     #[command(flatten)]
     credentials: CredentialArgs,
     /// Give up if there is no answer within this time
@@ -69,17 +74,27 @@ pub struct StatusArgs {
 
 impl StatusArgs {
     pub(crate) fn run(&self) -> Exit {
-        let survey = match NodeSurvey::take(&self.ops, &self.credentials, self.deadline) {
+        let mut survey = match NodeSurvey::take(&self.ops, &self.credentials, self.deadline) {
             Ok(survey) => survey,
             Err(failure) => return printer::print_result(Err(failure), self.json),
         };
         if let Some(name) = &self.for_drop.drop {
             return self.for_drop.run(name, survey, self.json);
         }
+        if let Some(kind) = &self.forget {
+            let output =
+                |count: u64| CommandOutput::success("forgotten", json!({ "services": count }));
+            return printer::print_result(survey.forget_services(kind).map(output), self.json);
+        }
         let stats = survey.main();
         let mut problems = survey.problems();
         for failure in &survey.failures {
             problems.push(StatusProblem::warning(format!("Not checked: {}.", failure.line())));
+        }
+        for finding in survey.services().iter().flat_map(|service| &service.findings) {
+            if finding.is_problem {
+                problems.push(StatusProblem::warning(finding.message.clone()));
+            }
         }
         let exit = exit_code(&problems);
         if !self.json {
@@ -110,7 +125,24 @@ fn status_text(stats: &Stats, problems: &[StatusProblem], is_verbose: bool) -> S
         [] => output,
         groups => output.table("groups", groups.iter().map(group_fields)),
     };
-    format!("{}\n\n{}", wrap(&sentences.join("\n")), output.details())
+    let services = stats.services.as_deref().unwrap_or_default();
+    let output = match services {
+        [] => output,
+        services => output.table("services", services.iter().map(service_fields)),
+    };
+    let text = format!("{}\n\n{}", wrap(&sentences.join("\n")), output.details());
+    let hints = services.iter().flat_map(|it| &it.findings).filter(|it| !it.is_problem);
+    let hints: Vec<_> = hints.map(|hint| format!("Hint: {}", hint.message)).collect();
+    if hints.is_empty() { text } else { format!("{text}\n{}\n", wrap(&hints.join("\n"))) }
+}
+
+fn service_fields(service: &ServiceStats) -> Json {
+    let detail = match (service.certificate_until_ms, service.backup_age_ms) {
+        (Some(until_ms), _) => format!("certificate until {:.10}", Utc(until_ms).to_string()),
+        (_, Some(ms)) => format!("last backup {} ago", HumanDuration { ms: ms - ms % 1000 }),
+        (None, None) => String::new(),
+    };
+    json!({ "service": service.title(), "host": service.host, "state": service.state, "detail": detail })
 }
 
 /// The figures that an operator needs during a sale.

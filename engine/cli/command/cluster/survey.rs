@@ -5,6 +5,8 @@ use std::io::Read;
 use std::thread;
 use std::time::Duration;
 
+use serde_json::{Value as Json, json};
+use sluice_server::metrics::services::ServiceStats;
 use sluice_server::metrics::stats::Stats;
 use sluice_server::ops::setup::NodeSetup;
 
@@ -14,7 +16,7 @@ use crate::command::input::arguments::OpsAddress;
 use crate::command::ops_client::OpsClient;
 use crate::command::output::{CommandError, Exit};
 
-/// Maximum size of a response, in bytes. `/stats` needs less than a tenth of it.
+/// Maximum size of a response, in bytes. `/stats` needs at most half of it.
 const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
 /// The answers of the ops ports of one cluster.
@@ -82,6 +84,24 @@ impl<'a> NodeSurvey<'a> {
     /// The statistics of the node that knows the most.
     pub(super) fn main(&self) -> &Stats {
         &self.nodes[0].stats
+    }
+
+    pub(super) fn services(&self) -> &[ServiceStats] {
+        self.main().services.as_deref().unwrap_or_default()
+    }
+
+    /// Lets the leader forget the ended services of a kind, and returns their number.
+    pub(super) fn forget_services(&mut self, kind: &str) -> Result<u64, CommandError> {
+        self.find_other_members();
+        if self.main().services.is_none() {
+            let message = "no leader takes reports: wait for the election, or upgrade the nodes";
+            return Err(CommandError::new(Exit::Unavailable, "unavailable", message));
+        }
+        let client = OpsClient::new(&self.nodes[0].ops, self.credentials, self.deadline)?;
+        let body = client.post("/reports/forget", &json!({ "kind": kind }))?;
+        let answer: Json =
+            serde_json::from_reader(body.take(RESPONSE_BYTES_MAX)).unwrap_or_default();
+        answer["services"].as_u64().ok_or_else(|| client.unavailable("the response has no result"))
     }
 
     pub(super) fn has(&self, node: u64) -> bool {

@@ -16,6 +16,7 @@ use sluice_client::Client;
 
 pub(super) use self::kind::ConnectorKind;
 pub(super) use self::monitor::{ConnectorMonitor, GroupReport};
+use super::cluster::health_reports::report_during;
 use super::input::time::parse_duration;
 use super::output::{CommandError, Exit, printer};
 use super::server_client::ServerArgs;
@@ -57,7 +58,8 @@ impl ConnectorArgs {
             let monitor = ConnectorMonitor::new(key, self.remote.is_json());
             self.metrics_listen.map_or(Ok(()), |address| monitor.serve_metrics(address))?;
             tokio::spawn(monitor.clone().print_progress(self.progress_every));
-            work(client, input, &monitor).await?;
+            let working = Box::pin(work(client.clone(), input, &monitor));
+            report_during(&client, &|| monitor.health(), working).await?;
             Ok(monitor.print_stopped())
         })
     }

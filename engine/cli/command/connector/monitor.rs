@@ -1,4 +1,4 @@
-//! Prints the notices and the progress of a connector, and serves its metrics.
+//! Prints the notices and the progress of a connector, serves its metrics, and knows its health.
 //!
 //! With `--json`, each message is one object on standard output. Otherwise messages go to standard
 //! error, and only the last totals go to standard output.
@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
+use sluice_server::metrics::services::{ServiceKind, ServiceReport, ServiceState, ServiceSymptom};
 use sluice_server::ops::metrics_port::serve_metrics;
 
 use super::counts::{ConnectorCounts, TOTALS};
@@ -30,10 +31,10 @@ pub(crate) struct GroupReport {
     index: usize,
 }
 
-#[derive(Default)]
 struct WatchedGroup {
     name: String,
     is_active: bool,
+    health: ServiceReport,
     counts: Option<ConnectorCounts>,
     printed: Option<ConnectorCounts>,
 }
@@ -44,9 +45,15 @@ impl ConnectorMonitor {
     }
 
     /// Call it once for each group.
-    pub(crate) fn watch(&self, group: &str) -> GroupReport {
+    pub(crate) fn watch(&self, kind: ServiceKind, group: &str) -> GroupReport {
         let mut groups = self.groups();
-        groups.push(WatchedGroup { name: group.to_owned(), ..WatchedGroup::default() });
+        groups.push(WatchedGroup {
+            name: group.to_owned(),
+            is_active: false,
+            health: ServiceReport::starting(kind, group),
+            counts: None,
+            printed: None,
+        });
         GroupReport { monitor: self.clone(), index: groups.len() - 1 }
     }
 
@@ -56,6 +63,10 @@ impl ConnectorMonitor {
             let message = format!("the {} cannot wait for signals: {error}", self.key);
             CommandError::new(Exit::Internal, "internal", message)
         })
+    }
+
+    pub(super) fn health(&self) -> Vec<ServiceReport> {
+        self.groups().iter().map(|group| group.health.clone()).collect()
     }
 
     pub(super) fn serve_metrics(&self, address: SocketAddr) -> Result<(), CommandError> {
@@ -165,7 +176,14 @@ impl GroupReport {
     pub(crate) fn notice(&self, state: &str, fields: Json, text: &str) {
         let is_active = matches!(state, "connected" | "started");
         if is_active || matches!(state, "connection_lost" | "restarting" | "standby") {
-            self.monitor.groups()[self.index].is_active = is_active;
+            let group = &mut self.monitor.groups()[self.index];
+            group.is_active = is_active;
+            let health = &mut group.health;
+            health.state =
+                if state == "standby" { ServiceState::Standby } else { ServiceState::Running };
+            health.set(ServiceSymptom::Starting, false);
+            health.set(ServiceSymptom::DatabaseFails, state == "connection_lost");
+            health.set(ServiceSymptom::DeliveryFails, state == "restarting");
         }
         self.monitor.print(&self.monitor.message(Some(self.index), state, fields, text));
     }

@@ -24,6 +24,7 @@ use sluice_relay::{
     Destination, DestinationError, GROUP_DEFAULT, PushDestination, PushRelay, Relay, RelayError,
     RelayNotice, SettingError, TargetSyntaxError,
 };
+use sluice_server::metrics::services::ServiceKind;
 
 use super::connector::{ConnectorArgs, ConnectorKind, ConnectorMonitor, GroupReport};
 use super::input::arguments::parse_group;
@@ -196,7 +197,7 @@ impl RelayArgs {
         monitor: &ConnectorMonitor,
     ) -> Result<(), CommandError> {
         let group = self.group.as_deref().unwrap_or(default_group);
-        let report = monitor.watch(group);
+        let report = monitor.watch(ServiceKind::Relay, group);
         let stop = monitor.stop_signal()?;
         let relay = Relay::new(client, destination).group(group).kinds(&self.kinds);
         let relay = relay.progress_every(COUNT_INTERVAL);
@@ -212,7 +213,7 @@ impl RelayArgs {
         monitor: &ConnectorMonitor,
     ) -> Result<(), CommandError> {
         let group = self.group.as_deref().unwrap_or(destination.default_group());
-        let report = monitor.watch(group);
+        let report = monitor.watch(ServiceKind::Relay, group);
         let stop = monitor.stop_signal()?;
         let relay = PushRelay::new(client, destination).group(group).kinds(&self.kinds);
         let relay = relay.accept_gaps(self.accept_gap).progress_every(Duration::ZERO);

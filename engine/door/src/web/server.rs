@@ -35,6 +35,7 @@ use crate::address::DoorPeer;
 use crate::cluster::{EXCHANGE_INTERVAL, exchange_bulletins, follow_rooms};
 use crate::door::Door;
 use crate::error::DoorError;
+use crate::health::{DoorHealth, ShopCondition};
 use crate::http_client::tls_for;
 use crate::metrics::{DoorFunnel, room_gauge};
 use crate::outage::{ShopProbe, report_outages};
@@ -99,8 +100,10 @@ impl RunningDoor {
 
     async fn start_tasks(settings: DoorSettings, client: &Client) -> Result<Self, DoorError> {
         let tls = settings.tls.as_ref().map(load_certificate).transpose()?;
-        let tls = tls.map(|config| Arc::new(ArcSwap::new(config)));
         let door = Door::new(settings, client.with_deadline(CLUSTER_DEADLINE))?;
+        door.health.lock().certificate_expiry_seconds =
+            tls.as_ref().and_then(|it| it.expiry_seconds);
+        let tls = tls.map(|loaded| Arc::new(ArcSwap::new(loaded.server)));
         let settings = &door.settings;
         let probe = ShopProbe::new(settings)?;
         let (listener, address) = bind(settings.listen)?;
@@ -117,9 +120,11 @@ impl RunningDoor {
         if let Some(probe) = probe {
             tasks.spawn(probe.run(Arc::clone(&door)));
             tasks.spawn(report_outages(Arc::clone(&door)));
+        } else {
+            door.health.lock().shop = ShopCondition::NotWatched;
         }
         if let Some((config, files)) = tls.clone().zip(settings.tls.clone()) {
-            tasks.spawn(follow_certificate(config, files));
+            tasks.spawn(follow_certificate(Arc::clone(&door), config, files));
         }
         let metrics_address = metrics.map(|(listener, address)| {
             tasks.spawn(serve_metrics(listener, Arc::clone(&door)));
@@ -132,6 +137,12 @@ impl RunningDoor {
         });
         tasks.spawn(accept(listener, tls, targets.collect()));
         Ok(Self { address, http_address, metrics_address, door, tasks, threads })
+    }
+
+    /// Returns a function that reads its present health, also while it stops.
+    pub fn health_reader(&self) -> impl Fn() -> DoorHealth + use<> {
+        let door = Arc::clone(&self.door);
+        move || *door.health.lock()
     }
 
     /// What it has done with its requests so far.
@@ -211,26 +222,31 @@ async fn await_first_news(door: &Door) {
     }
 }
 
-fn load_certificate(files: &TlsFiles) -> Result<Arc<ServerConfig>, DoorError> {
+fn load_certificate(files: &TlsFiles) -> Result<NodeTls, DoorError> {
     let loaded = NodeTls::load(files).map_err(|error| DoorError::Setting(error.to_string()))?;
     let mut config = Arc::unwrap_or_clone(loaded.server);
     config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
-    Ok(Arc::new(config))
+    Ok(NodeTls { server: Arc::new(config), ..loaded })
 }
 
 /// Only a changed file replaces the settings, because they also keep the sessions for resumption.
-async fn follow_certificate(config: Arc<ArcSwap<ServerConfig>>, files: TlsFiles) {
-    let mut loaded = std::fs::read(&files.certificate).ok();
+async fn follow_certificate(door: Arc<Door>, config: Arc<ArcSwap<ServerConfig>>, files: TlsFiles) {
+    let read = || [&files.certificate, &files.key].map(|path| std::fs::read(path).ok());
+    let mut loaded = read();
     loop {
         sleep(CERTIFICATE_INTERVAL).await;
-        let current = std::fs::read(&files.certificate).ok();
+        let current = read();
         if current == loaded {
+            door.health.lock().has_stale_certificate = false;
             continue;
         }
-        match load_certificate(&files) {
+        let result = load_certificate(&files);
+        door.health.lock().has_stale_certificate = result.is_err();
+        match result {
             Ok(new) => {
                 tracing::info!("loaded a new certificate");
-                config.store(new);
+                config.store(new.server);
+                door.health.lock().certificate_expiry_seconds = new.expiry_seconds;
                 loaded = current;
             }
             Err(error) => tracing::warn!("keeping the old certificate: {error}"),
@@ -305,7 +321,7 @@ fn metrics_of(door: &Door) -> String {
     let rules = door.rules.load();
     let is_away = rules.rooms.iter().any(|room| room.is_cluster_away.load(Ordering::Relaxed));
     let is_shop_down = matches!(*door.shop.lock(), ShopVerdict::Down { .. });
-    let is_stale = door.has_stale_rules.load(Ordering::Relaxed);
+    let is_stale = door.health.lock().has_stale_rules;
     let guarding = rules.rooms.iter().map(|room| (&*room.sale, room.is_guarding(now_ms)));
     let rooms = room_gauge("room_guarding", "1 if the rules of the room need a badge.", guarding);
     door.metrics.to_text(&[

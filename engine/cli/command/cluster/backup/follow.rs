@@ -4,6 +4,7 @@
 //! to that event, so an older backup and the later files have no hole either. Events are stored
 //! also while a backup is taken.
 
+use std::cell::RefCell;
 use std::fs::{File, TryLockError};
 use std::io;
 use std::path::Path;
@@ -14,9 +15,11 @@ use sluice_client::{Client, ClusterId, Error, ServerAttempt, ServerFailure, Star
 
 use super::event_file::{EXTENSION, EventFile, start_of};
 use super::file_names::{files_in, short_id};
+use super::health::BackupHealth;
 use super::heartbeat::BackupHeartbeat;
 use super::target::{BackupTarget, delete_old};
 use super::{BackupArgs, StoredBackup};
+use crate::command::cluster::health_reports::report_during;
 use crate::command::input::file::usage_error;
 use crate::command::input::signals::stop_signal;
 use crate::command::output::{CommandError, Exit, printer};
@@ -43,11 +46,15 @@ pub(super) fn run(args: &BackupArgs) -> Exit {
         let stop = stop_signal().map_err(|error| {
             CommandError::new(Exit::Internal, "internal", format!("cannot start: {error}"))
         })?;
-        let mut follower = BackupFollower::start(args, client).await?;
-        tokio::select! {
-            error = follower.follow() => Err(error),
-            () = stop => Ok(Exit::Done),
-        }
+        let health = RefCell::new(BackupHealth::new(args.interval()));
+        let following = Box::pin(async {
+            let mut follower = BackupFollower::start(args, client.clone(), &health).await?;
+            tokio::select! {
+                error = follower.follow() => Err(error),
+                () = stop => Ok(Exit::Done),
+            }
+        });
+        report_during(&client, &|| vec![health.borrow().report(Instant::now())], following).await
     })
 }
 
@@ -77,6 +84,7 @@ struct BackupFollower<'a> {
     source: ClusterId,
     copy: Option<EventCopy>,
     heartbeat: BackupHeartbeat,
+    health: &'a RefCell<BackupHealth>,
     /// Whether events are missing since the last backup, so that no heartbeat may claim them.
     has_gap: bool,
     /// When the last backup was started. `None` before the first has succeeded.
@@ -90,7 +98,11 @@ struct BackupFollower<'a> {
 }
 
 impl<'a> BackupFollower<'a> {
-    async fn start(args: &'a BackupArgs, client: Client) -> Result<Self, CommandError> {
+    async fn start(
+        args: &'a BackupArgs,
+        client: Client,
+        health: &'a RefCell<BackupHealth>,
+    ) -> Result<Self, CommandError> {
         let status = client.restore_status().await?;
         let cluster = client.cluster_id().ok_or(Error::Unanswered)?;
         let mut follower = Self {
@@ -100,6 +112,7 @@ impl<'a> BackupFollower<'a> {
             source: status.map_or(cluster, |status| status.origin()),
             copy: None,
             heartbeat: BackupHeartbeat::start(args, cluster),
+            health,
             has_gap: false,
             last_start: None,
             needs_backup: false,
@@ -219,6 +232,7 @@ impl<'a> BackupFollower<'a> {
         if self.last_start.is_none() {
             return Err(error);
         }
+        self.health.borrow_mut().record_failure();
         printer::report(&format!(
             "sluice: the backup has failed, and is retried: {}",
             error.line()
@@ -227,6 +241,7 @@ impl<'a> BackupFollower<'a> {
     }
 
     fn finish_backup(&mut self, backup: StoredBackup) -> Result<BackupPhase, CommandError> {
+        self.health.borrow_mut().record_success();
         let deleted = match self.args.keep {
             Some(keep) => delete_old(&backup.path, keep),
             None => Ok(0),

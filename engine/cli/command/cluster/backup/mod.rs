@@ -2,13 +2,14 @@
 //!
 //! - `target`: the file, the folder or standard output; `file_names`: the names in a folder
 //! - `follow`: `--follow`, which also writes an `event_file` beside each backup, and sends a
-//!   `heartbeat`
+//!   `heartbeat` and its `health`
 //! - `restore`: `sluice restore` and `sluice recover`
 //! - `progress`: how far each of them is
 
 pub(crate) mod event_file;
 mod file_names;
 mod follow;
+mod health;
 mod heartbeat;
 mod progress;
 pub(crate) mod restore;

@@ -3,6 +3,7 @@
 
 use sluice_client::{Client, Standstill};
 use sluice_drop::{DropDemand, ProblemSeverity};
+use sluice_server::metrics::services::{ServiceKind, ServiceStats};
 
 use super::report::DropFinding;
 use crate::command::admission::sale::doors::door_problems;
@@ -12,21 +13,36 @@ pub(super) async fn check(
     client: &Client,
     name: &str,
     demand: &DropDemand,
+    services: &[ServiceStats],
 ) -> Result<Vec<DropFinding>, CommandError> {
     if !demand.has_room {
         return Ok(vec![DropFinding::ok("It has no waiting room, so it needs no door.")]);
     }
-    let mut findings = vec![match count_doors(client, name).await? {
+    let doors = count_doors(client, name).await?;
+    let reporting =
+        services.iter().filter(|it| it.is_up && it.kind == ServiceKind::Door.name()).count();
+    let mut findings = Vec::new();
+    match doors {
         0 => {
             let text = format!(
                 "No door serves its waiting room. Add a rule with turn = \"{name}\" to the \
                 rules of your doors. With your own waiting page, pass --skip door."
             );
-            DropFinding::error("no_door", text)
+            findings.push(DropFinding::error("no_door", text));
         }
-        1 => DropFinding::hint("one_door", "Only one door runs. Start a second one."),
-        doors => DropFinding::ok(format!("{doors} doors serve its waiting room.")),
-    }];
+        1 => {
+            findings.push(DropFinding::hint("one_door", "Only one door runs. Start a second one."));
+        }
+        _ if reporting < doors => {}
+        _ => findings.push(DropFinding::ok(format!("{doors} doors serve its waiting room."))),
+    }
+    if reporting < doors {
+        let text = format!(
+            "Of the doors that serve its waiting room, {reporting} of {doors} report on the shop \
+             and the certificate. Upgrade the doors and the nodes, or run `sluice door check`."
+        );
+        findings.push(DropFinding::hint("no_report", text));
+    }
     for problem in door_problems(client, name).await? {
         findings.push(match problem.severity {
             ProblemSeverity::Error => DropFinding::error(problem.code, problem.message),

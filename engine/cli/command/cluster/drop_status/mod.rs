@@ -3,19 +3,22 @@
 //! - `report`: the findings and the verdict. What could not be checked never counts as ready
 //! - `nodes`: the nodes and their accounts
 //! - `sink`, `door`, `backup`, `ledger`: the checks of these names
+//! - `services`: what sinks, doors and backups report about themselves
 
 mod backup;
 mod door;
 mod ledger;
 mod nodes;
 mod report;
+mod services;
 mod sink;
 
 use std::time::Instant;
 
 use clap::Args;
-use sluice_client::Client;
+use sluice_client::{Client, Sale};
 use sluice_drop::{DropDemand, ProblemSeverity, SaleReadiness};
+use sluice_server::metrics::services::ServiceStats;
 
 use self::nodes::ClusterSetup;
 use self::report::{DropCheck, DropFinding, DropReport};
@@ -54,45 +57,51 @@ impl DropStatusArgs {
         let remote = ServerArgs::new(&servers, survey.deadline, survey.credentials, as_json);
         let checked = remote.connect_and_run(async |client| {
             check_cluster(&client, &survey)?;
-            self.check_drop(&client, name, &setup, &mut report).await
+            self.check_drop(&client, name, &setup, survey.services(), &mut report).await
         });
-        match checked {
-            Ok(()) => {}
+        let sale = match checked {
+            Ok(sale) => sale,
             Err(error) if error.is("clusters") || error.is("usage") => {
                 return printer::print_result(Err(error), as_json);
             }
-            Err(error) => report.add(DropCheck::Drop, vec![unread_drop(error)]),
-        }
+            Err(error) => {
+                report.add(DropCheck::Drop, vec![unread_drop(error)]);
+                None
+            }
+        };
         if report.wants(DropCheck::Backup) {
             report.add(DropCheck::Backup, backup::check(&survey, &setup, began));
         }
+        services::add_findings(&mut report, survey.services(), sale.as_ref());
         report.print(as_json)
     }
 
-    /// Makes the checks that need the client port.
+    /// Makes the checks that need the client port. Returns the drop, if it exists.
     async fn check_drop(
         &self,
         client: &Client,
         name: &str,
         setup: &ClusterSetup,
+        services: &[ServiceStats],
         report: &mut DropReport,
-    ) -> Result<(), CommandError> {
+    ) -> Result<Option<Sale>, CommandError> {
         let Some(sale) = client.sale(name).await? else {
             let text = "No drop has this name. Run `sluice apply FILE`, or see `sluice drop list`.";
             report.add(DropCheck::Drop, vec![DropFinding::error("unknown_drop", text)]);
-            return Ok(());
+            return Ok(None);
         };
         let readiness = SaleReadiness::read(client, &sale).await?;
         let demand = DropDemand::read(client, &sale, setup.retention_ms()).await?;
         let failed = |error| vec![DropFinding::failed(&error)];
         report.add(DropCheck::Drop, drop_findings(&readiness));
         report.add(DropCheck::Ledger, ledger::check(setup, &demand, self.holds));
-        report.add(DropCheck::Sink, sink::check(client, &demand).await.unwrap_or_else(failed));
+        let findings = sink::check(client, &demand, services).await;
+        report.add(DropCheck::Sink, findings.unwrap_or_else(failed));
         if report.wants(DropCheck::Door) {
-            let findings = door::check(client, name, &demand).await;
+            let findings = door::check(client, name, &demand, services).await;
             report.add(DropCheck::Door, findings.unwrap_or_else(failed));
         }
-        Ok(())
+        Ok(Some(sale))
     }
 }
 

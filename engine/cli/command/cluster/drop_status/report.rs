@@ -36,7 +36,7 @@ enum FindingKind {
 #[derive(Debug)]
 pub(super) struct DropFinding {
     kind: FindingKind,
-    code: &'static str,
+    code: String,
     text: String,
 }
 
@@ -66,19 +66,19 @@ impl FindingKind {
 
 impl DropFinding {
     pub(super) fn ok(text: impl Into<String>) -> Self {
-        Self { kind: FindingKind::Ok, code: "ok", text: text.into() }
+        Self { kind: FindingKind::Ok, code: "ok".into(), text: text.into() }
     }
 
-    pub(super) fn hint(code: &'static str, text: impl Into<String>) -> Self {
-        Self { kind: FindingKind::Hint, code, text: text.into() }
+    pub(super) fn hint(code: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { kind: FindingKind::Hint, code: code.into(), text: text.into() }
     }
 
-    pub(super) fn unknown(code: &'static str, text: impl Into<String>) -> Self {
-        Self { kind: FindingKind::Unknown, code, text: text.into() }
+    pub(super) fn unknown(code: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { kind: FindingKind::Unknown, code: code.into(), text: text.into() }
     }
 
-    pub(super) fn error(code: &'static str, text: impl Into<String>) -> Self {
-        Self { kind: FindingKind::Error, code, text: text.into() }
+    pub(super) fn error(code: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { kind: FindingKind::Error, code: code.into(), text: text.into() }
     }
 
     /// For a request that has failed.
@@ -97,7 +97,7 @@ impl DropReport {
         let first_finding = |check: &DropCheck| {
             if skipped.contains(check) {
                 let text = "--skip leaves it out.".to_owned();
-                return DropFinding { kind: FindingKind::Skipped, code: "skipped", text };
+                return DropFinding { kind: FindingKind::Skipped, code: "skipped".into(), text };
             }
             DropFinding::unknown("drop_not_read", "This check needs the drop.")
         };
@@ -114,6 +114,15 @@ impl DropReport {
         assert!(!findings.is_empty(), "each check says what it has seen");
         if self.wants(check) {
             self.findings.insert(check, findings);
+        }
+    }
+
+    /// Adds a finding to those of a check, which is then no longer `ok` unless it is only a hint.
+    pub(super) fn append(&mut self, check: DropCheck, finding: DropFinding) {
+        if self.wants(check) {
+            let findings = self.findings.entry(check).or_default();
+            findings.retain(|it| it.kind != FindingKind::Ok || finding.kind == FindingKind::Hint);
+            findings.push(finding);
         }
     }
 

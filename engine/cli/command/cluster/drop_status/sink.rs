@@ -2,6 +2,7 @@
 
 use sluice_client::{Client, EventType, Group, ProductId};
 use sluice_drop::DropDemand;
+use sluice_server::metrics::services::ServiceStats;
 
 use super::report::{DropFinding, some_names};
 use crate::command::input::time::HumanDuration;
@@ -15,6 +16,7 @@ const START_ADVICE: &str = "Start `sluice postgres-sink`, a relay, or your own c
 pub(super) async fn check(
     client: &Client,
     demand: &DropDemand,
+    services: &[ServiceStats],
 ) -> Result<Vec<DropFinding>, CommandError> {
     let mut groups = client.groups().await?;
     groups.retain(|group| demand.products.iter().any(|(id, _)| gets_orders(group, *id)));
@@ -27,7 +29,7 @@ pub(super) async fn check(
         findings.push(if group.is_pool {
             check_pool(client, group).await?
         } else {
-            check_group(group)
+            check_group(group, services)
         });
     }
     let is_covered = |id| groups.iter().any(|group| gets_orders(group, id));
@@ -49,9 +51,13 @@ fn gets_orders(group: &Group, product: ProductId) -> bool {
         && (products.contains(&product) || products.iter().all(|id| id.0 == 0))
 }
 
-fn check_group(group: &Group) -> DropFinding {
+fn check_group(group: &Group, services: &[ServiceStats]) -> DropFinding {
     if group.members == 0 {
         return stopped(group);
+    }
+    let name = group.name.as_str();
+    if services.iter().any(|service| service.is_up && service.group == name) {
+        return DropFinding::ok(format!("{name} runs, and reaches its destination."));
     }
     seen_within(group, group.settings.session_timeout_ms.into())
 }
@@ -74,7 +80,13 @@ async fn check_pool(client: &Client, group: &Group) -> Result<DropFinding, Comma
 }
 
 fn seen_within(group: &Group, ms: u64) -> DropFinding {
-    DropFinding::ok(format!("{} was running within the last {}.", group.name, HumanDuration { ms }))
+    let text = format!(
+        "{} was running within the last {}, but no report says that it can store orders. Check \
+         this yourself.",
+        group.name,
+        HumanDuration { ms }
+    );
+    DropFinding::hint("no_report", text)
 }
 
 fn stopped(group: &Group) -> DropFinding {

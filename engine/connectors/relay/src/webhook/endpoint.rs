@@ -28,6 +28,9 @@ const TLS_FLAGS: TlsSettingNames = TlsSettingNames {
 /// An unused connection is closed after this time, before a server or a firewall forgets it.
 const IDLE_MAX: Duration = Duration::from_secs(1);
 
+/// A relay without events notices within this time that its webhook is down.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+
 /// The body of an answer is read only to reuse the connection. This limits its length and its time.
 const ANSWER_BODY_MAX: (usize, Duration) = (64 << 10, Duration::from_millis(200));
 
@@ -55,19 +58,21 @@ pub(super) struct WebhookEndpoint {
     tls: Option<Arc<ClientConfig>>,
     /// The connection of the last request, and the time of its answer.
     idle: Option<(EndpointConnection, Instant)>,
-    is_reachable: bool,
+    /// When the last connection was made. `None` if it has failed.
+    reached: Option<Instant>,
 }
 
 impl WebhookEndpoint {
     pub(super) fn new(target: WebhookTarget, secrets: WebhookSecrets, timeout: Duration) -> Self {
-        Self { target, timeout, secrets, tls: None, idle: None, is_reachable: false }
+        Self { target, timeout, secrets, tls: None, idle: None, reached: None }
     }
 
-    /// Tries a connection, unless the last one has succeeded. It is closed at once, as it would
-    /// occupy a server with one thread.
+    /// Tries a connection, unless the last one has succeeded lately. It is closed at once, as it
+    /// would occupy a server with one thread.
     pub(super) async fn check(&mut self) -> Result<(), SocketError> {
         self.idle.take_if(|(_, since)| since.elapsed() > IDLE_MAX);
-        if !self.is_reachable {
+        let is_due = |reached: Instant| self.idle.is_none() && reached.elapsed() > CHECK_INTERVAL;
+        if self.reached.is_none_or(is_due) {
             self.connect().await?;
         }
         Ok(())
@@ -98,12 +103,12 @@ impl WebhookEndpoint {
     }
 
     async fn connect(&mut self) -> Result<Box<dyn DestinationSocket>, SocketError> {
-        self.is_reachable = false;
+        self.reached = None;
         if self.tls.is_none() {
             self.tls = self.target.tls.as_ref().map(DestinationTls::read).transpose()?;
         }
         let socket = self.target.host.connect(self.tls.clone(), TLS_FLAGS).await?;
-        self.is_reachable = true;
+        self.reached = Some(Instant::now());
         Ok(socket)
     }
 

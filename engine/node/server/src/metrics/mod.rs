@@ -16,6 +16,7 @@
 //! - [`rates`]: answers per second; [`groups`]: consumer groups; [`members`]: the members of the
 //!   cluster; [`lines`]: the waiting rooms; [`holds`]: holds by age
 //! - [`reports`], [`report_types`]: what a shop reports about its reconciliation and its gateway
+//! - [`services`]: what doors, connectors and backups report about themselves
 //! - [`health`]: the condition of the node and its reason
 //! - [`stats`]: the main numbers as JSON; `export`: all of them in the OpenMetrics format
 //! - `figures`: one sample of the numbers, for the console
@@ -37,6 +38,7 @@ pub mod members;
 pub mod rates;
 pub mod report_types;
 pub mod reports;
+pub mod services;
 pub mod stats;
 
 use std::hash::Hash;
@@ -60,6 +62,7 @@ use self::lines::LinesCell;
 use self::members::ClusterStatus;
 use self::rates::AnswerRatesCell;
 use self::reports::ReportsCell;
+use self::services::ServiceBoard;
 
 /// A gauge that its owner sets. Its value is never negative.
 pub type UnsignedGauge = Gauge<u64, AtomicU64>;
@@ -88,6 +91,8 @@ macro_rules! metrics {
             pub lines: LinesCell,
             /// The reports of programs outside the node.
             pub reports: ReportsCell,
+            /// The health of doors, connectors and backups.
+            pub services: ServiceBoard,
             /// The time of the last stored backup, in milliseconds since 1970. 0 = none.
             pub last_backup_ms: UnsignedGauge,
             /// The most records of the ledger. 0 until it is loaded.
@@ -424,7 +429,9 @@ impl Collector for Metrics {
         groups::encode(&self.groups.get(), &mut encoder)?;
         self.lines.encode(&mut encoder)?;
         self.reports.encode(&mut encoder)?;
-        let age_ms = crate::clock::system_clock_ms().saturating_sub(self.last_backup_ms.get());
+        let now_ms = crate::clock::system_clock_ms();
+        services::encode(&self.services.stats(now_ms).unwrap_or_default(), &mut encoder)?;
+        let age_ms = now_ms.saturating_sub(self.last_backup_ms.get());
         let help =
             "Age of the last backup that this node knows of. Without one, the time since 1970.";
         export(&mut encoder, "sluice_backup_age_seconds", help, &ConstGauge::new(age_ms / 1000))?;

@@ -21,6 +21,8 @@ use super::holds::{self, HoldAgeRange};
 use super::labels::{Queue, RejectionReason};
 use super::members::ClusterStatus;
 use super::rates::RateStats;
+use crate::clock::system_clock_ms;
+use crate::metrics::services::ServiceStats;
 
 const MICROS_PER_SECOND: f64 = 1e6;
 
@@ -49,6 +51,9 @@ stats! {
         /// The warnings of all connected members: what is wrong, and what to do.
         #[serde(default)]
         warnings: Vec<String> = metrics.warnings.get();
+        /// The doors, connectors and backups that report. `None` while no leader takes reports.
+        #[serde(default)]
+        services: Option<Vec<ServiceStats>> = metrics.services.stats(system_clock_ms());
         /// The totals of the ledger.
         ledger: LedgerStats = LedgerStats::new(metrics, health, totals);
         /// The holds of all products by age. At most [`holds::HOLDS_COUNTED_MAX`] are counted.

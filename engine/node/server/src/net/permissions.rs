@@ -13,6 +13,8 @@ use sluice_protocol::group::{GROUP_KEEP_SETTINGS, GroupName, PutGroupItem};
 use sluice_protocol::request::{PUT_KEEP_TERMS, PutProductItem};
 use sluice_protocol::{Answer, Status};
 
+use crate::metrics::services::ServiceReport;
+
 /// Whether a frame may go to the frontend.
 #[derive(Debug)]
 pub(super) enum FrameVerdict {
@@ -53,6 +55,8 @@ pub(super) fn check_frame(
             (item.records_max(), item.retention_ms()) == (0, 0)
                 && account.roles.contains(&Role::Stock)
         }
+        ReportHealth(item) => ServiceReport::from_item(item)
+            .is_some_and(|report| account.check(report.id.permission()).is_ok()),
         // A backup follows all events, but acts in no group.
         RecordCatalogue(_) if account.check(Permission::Backup).is_ok() => true,
         Fetch(item) if item.member.group_id() == 0 => account.check(Permission::Backup).is_ok(),
@@ -82,7 +86,7 @@ pub(super) fn check_frame(
             return check_ids(account, items.iter().map(DeadLetterItem::group_id), published);
         }
         // Some groups are not enough for these.
-        Ping(()) | ReportHealth(_) => false,
+        Ping(()) => false,
         Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
         | Cancel(_) | Resolve(_) | Extend(_) | Return(_) | QueryReservation(_)
         | ListReservations(_) => false,

@@ -19,6 +19,7 @@ use sluice_core::request::{FrameTexts, ReplyItems};
 use sluice_core::session::RequestItems;
 use sluice_protocol::NodeId;
 use sluice_protocol::operation::Operation;
+use sluice_protocol::service::ServiceItem;
 use sluice_protocol::text::TextList;
 use sluice_storage::failpoint::{self, Point};
 
@@ -29,6 +30,7 @@ use crate::config::LimitsConfig;
 use crate::events::read_queue::EventReadRequest;
 use crate::metrics::Metrics;
 use crate::metrics::labels::GateOutcome;
+use crate::metrics::services::ServiceReport;
 use crate::shared::{NetHandle, NodeShared};
 
 /// Interval at which the frontend checks deferred requests again. It also checks them after each
@@ -175,6 +177,9 @@ impl RequestExchange {
         {
             audit.record_request(&account.name, target, items, &texts);
         }
+        if let RequestItems::ReportHealth(item) = items {
+            self.record_health(item);
+        }
         // The history of a drop shows the author. Only the console and the ports may name another.
         let items = match items {
             RequestItems::CommitDrop(item) if !login.is_node() => {
@@ -266,6 +271,14 @@ impl RequestExchange {
         self.update_counts();
         // The frontend may have requested a ReadIndex for its deferred requests.
         is_sent || self.frontend.has_deferred()
+    }
+
+    /// This comes before the limits of the frontend, so that an overload makes no service silent.
+    #[cold]
+    fn record_health(&self, item: &ServiceItem) {
+        if let Some((gate, report)) = self.published().gate().zip(ServiceReport::from_item(item)) {
+            self.metrics().services.record(report, gate.term(), self.shared.clock.now().system_ms);
+        }
     }
 
     fn count_frame(&mut self, items: usize) {

@@ -1,5 +1,5 @@
 //! Limits what the leader admits to what its own disk and memory allow, and those of a majority of
-//! the voters. Also exchanges the warnings of all members.
+//! the voters. Also exchanges the warnings of all members, and the roster of the services.
 //!
 //! The levels only reject requests before anything is done, so an outdated report cannot make an
 //! answer wrong. A minority without space does not stop the sale.
@@ -9,6 +9,7 @@ use std::time::Duration;
 use sluice_core::published::{MemoryLevel, WriteLevel};
 use sluice_core::replica::disk::Membership;
 use sluice_core::replica::{PeerStatus, Replica};
+use sluice_protocol::group::GroupName;
 
 use super::disk_space::DiskSpace;
 use super::draw_retention::DrawRetention;
@@ -18,6 +19,7 @@ use super::peer_driver::PeerDriver;
 use super::redis_topology::RedisPorts;
 use super::warnings;
 use crate::config::Config;
+use crate::metrics::services::ServiceRoster;
 use crate::peers::NodeReport;
 use crate::shared::NodeShared;
 
@@ -104,6 +106,7 @@ impl ResourceMonitor {
         let own = ResourceLevels { disk: self.disk.own_level(), memory };
         let mut present = vec![(node, own)];
         let mut of_peers = Vec::new();
+        let mut rosters = Vec::new();
         let mut members = replica.peers();
         // The best successor comes last.
         members.sort_by_key(|peer| peer.progress.map(|progress| progress.matched));
@@ -114,7 +117,10 @@ impl ResourceMonitor {
                 present.push((peer.node, levels));
             }
             match report {
-                Some(report) => of_peers.extend(report.warnings),
+                Some(report) => {
+                    of_peers.extend(report.warnings);
+                    rosters.extend(report.services.map(|roster| (peer.node, roster)));
+                }
                 None if peers.is_connected(peer.node) => {
                     of_peers.extend(warnings::disk_warning(peer.node, levels.disk));
                 }
@@ -137,12 +143,9 @@ impl ResourceMonitor {
         metrics.stopped_by_disks.set((leads && disk < WriteLevel::AllRequests).into());
         let is_fenced = check_rivals(shared, replica, peers);
         self.old_nodes.watch(shared, replica);
-        let has_old_nodes = self.old_nodes.warning().is_some() && !replica.ledger().is_paused();
-        metrics.has_rival.set((has_old_nodes || shared.published.is_fenced()).into());
-        let mut texts = warnings::of_rivals(shared, self.old_nodes.warning());
-        texts.extend(warnings::own_warnings(shared, own.disk, self.expiry_warning));
-        texts.extend(warnings::accounts_warning(shared, peers));
+        let texts = self.own_warnings(shared, replica, peers, own.disk);
         warnings::publish(shared, replica.membership(), &texts, of_peers);
+        self.check_services(shared, &rosters);
         let redis = self.redis_ports.update(shared, replica, peers);
         if let Some(inbox) = &shared.peer_inbox {
             inbox.set_report(NodeReport {
@@ -155,11 +158,44 @@ impl ResourceMonitor {
                 related_addresses: shared.rivals.related_addresses(),
                 accounts: shared.access.accounts.digest(),
                 revoked_tokens: shared.access.accounts.last_revoked(NodeReport::REVOKED_TOKENS_MAX),
+                services: Some(metrics.services.roster()),
             });
         }
         if self.must_transfer(own, majority, now_ms) && hand_over(replica, &present, allowed) {
             self.transferred_at = Some(own);
         }
+    }
+
+    fn own_warnings(
+        &self,
+        shared: &NodeShared,
+        replica: &Replica,
+        peers: &PeerDriver,
+        disk: WriteLevel,
+    ) -> Vec<String> {
+        let has_old_nodes = self.old_nodes.warning().is_some() && !replica.ledger().is_paused();
+        shared.metrics.has_rival.set((has_old_nodes || shared.published.is_fenced()).into());
+        let mut texts = warnings::of_rivals(shared, self.old_nodes.warning());
+        texts.extend(warnings::own_warnings(shared, disk, self.expiry_warning));
+        texts.extend(warnings::accounts_warning(shared, peers));
+        texts
+    }
+
+    /// `rosters` are those of the connected peers, each with its node.
+    fn check_services(&self, shared: &NodeShared, rosters: &[(u64, ServiceRoster)]) {
+        let board = &shared.metrics.services;
+        board.set_expiry_warning(self.expiry_warning);
+        for (_, roster) in rosters {
+            board.adopt(roster);
+        }
+        let Some(gate) = shared.published.gate() else {
+            return board
+                .follow(rosters.iter().any(|(node, _)| *node == shared.published.leader()));
+        };
+        let groups = shared.published.stream.groups();
+        let has_group =
+            |name: &str| GroupName::new(name).is_some_and(|it| groups.by_name(it).is_some());
+        board.lead(gate.term(), shared.clock.now().system_ms, has_group);
     }
 
     /// Stops the growth of lists while any member lacks memory for them, because the next majority

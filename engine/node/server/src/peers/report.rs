@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use sluice_access::token::TokenHash;
 use sluice_adapter::RedisAddress;
 
+use crate::metrics::services::ServiceRoster;
+
 /// The resources of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeReport {
@@ -32,6 +34,8 @@ pub(crate) struct NodeReport {
     /// The tokens that it knows to be revoked.
     #[serde(default)]
     pub(crate) revoked_tokens: Vec<TokenHash>,
+    /// The services that it knows. `None` if it runs an earlier release.
+    pub(crate) services: Option<ServiceRoster>,
 }
 
 impl NodeReport {
