@@ -1,12 +1,13 @@
 // A real node for the tests of a shop.
 
-import { execFile, spawn } from "node:child_process";
+import { type ChildProcessByStdio, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
 import { Client } from "./client.js";
@@ -43,7 +44,14 @@ export async function startSluice(test?: { after(end: () => unknown): void }): P
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("SLUICE_")));
   const data = mkdtempSync(join(tmpdir(), "sluice-"));
   const words = ["serve", `--data=${data}`, ...FLAGS];
-  const node = spawn(binary, words, { env, stdio: ["ignore", "pipe", "inherit"] });
+  let node: ChildProcessByStdio<null, Readable, null>;
+  try {
+    node = spawn(binary, words, { env, stdio: ["ignore", "pipe", "inherit"] });
+  } catch (error) {
+    // The program can be one for another system, which npm has put on the path.
+    rmSync(data, { recursive: true });
+    throw notStarted(binary, error);
+  }
   const closed = once(node, "close").catch((error: unknown) => error);
   const kill = () => void node.kill("SIGKILL");
   process.on("exit", kill);
@@ -60,8 +68,7 @@ export async function startSluice(test?: { after(end: () => unknown): void }): P
   const url = typeof started === "string" ? /"http":"([^"]+)"/.exec(started)?.[1] : undefined;
   if (url === undefined) {
     await stop();
-    const advice = "put it on the path, install a file sluice-server-*.tgz, or set SLUICE_BINARY";
-    throw new Error(`${binary} serve has not started: ${advice}`, { cause: started });
+    throw notStarted(binary, started);
   }
   client = new Client(url);
   test?.after(stop);
@@ -72,6 +79,14 @@ export async function startSluice(test?: { after(end: () => unknown): void }): P
     if (options?.start) await run(binary, ["drop", "start", drop], commandEnv);
   };
   return { url, client, apply, stop };
+}
+
+function notStarted(binary: string, cause: unknown): Error {
+  const advice =
+    process.platform === "linux"
+      ? `put it on the path, install a file ${SERVER_PACKAGE}-*.tgz, which needs glibc, or set SLUICE_BINARY`
+      : `there is no sluice-server for ${process.platform}, so run these tests on Linux, such as in a container`;
+  return new Error(`${binary} serve has not started: ${advice}`, { cause });
 }
 
 function run(binary: string, words: string[], env: NodeJS.ProcessEnv): Promise<string> {

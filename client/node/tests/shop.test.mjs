@@ -97,3 +97,14 @@ test("a program that does not start is named", async () => {
     await assert.rejects(startSluice(), new RegExp(binary));
   }
 });
+
+test("another system hears that the server needs Linux", async (t) => {
+  const { platform } = process;
+  Object.defineProperty(process, "platform", { value: "darwin" });
+  t.after(() => Object.defineProperty(process, "platform", { value: platform }));
+  // For the second path, `spawn` throws at once.
+  for (const binary of ["false", "/dev/null/sluice"]) {
+    process.env.SLUICE_BINARY = binary;
+    await assert.rejects(startSluice(), /for darwin, so run these tests on Linux/);
+  }
+});

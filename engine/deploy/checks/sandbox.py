@@ -103,7 +103,7 @@ class Sandbox:
         [archive] = Path("packages").glob("*-image.tar")
         container = run("buildah", "from", "--quiet", f"docker-archive:{archive}").strip()
         image = json.loads(run("buildah", "inspect", container))
-        self.image_name: str = image["FromImage"]
+        self.image_name = "localhost/sluice:" + archive.name.removeprefix("sluice-").removesuffix("-image.tar")
         self.image_config: Any = image["OCIv1"]["config"]
         self.image_root = Path(run("buildah", "mount", container).strip())
         run("cp", "resolv.conf", self.image_root / "etc")
