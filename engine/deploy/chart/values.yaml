@@ -23,8 +23,9 @@ credentialsSecret: ""
 accounts:
   shop:
     roles: [buy, issue]
-# With true, shop also gets the role returns, and backup gets the role backup instead of operate. All nodes
-# must have version 0.1.2 or later. Default: true for a new `helm install`, and an upgrade keeps the roles.
+# With true, shop also gets the roles returns and stock, and backup and front lose operate. front keeps it if
+# one of the accounts above has it. All nodes must have version 0.1.2 or later.
+# Default: true for a new `helm install`, and an upgrade keeps the roles.
 newRoles: null
 
 # Argo CD and `helm template` cannot read the cluster. With them, a job creates the missing secrets and

@@ -56,10 +56,13 @@ def accept_each_role_of_the_manual() -> None:
 
 
 def give_new_roles_only_to_nodes_that_know_them() -> None:
-    for role in '"returns"', 'roles = ["backup"]':
+    for role in '"returns"', '"stock"', '"sign"', 'roles = ["backup"]':
         for values, is_given in ("newRoles=true", True), ("newRoles=false", False), ("", False):
             [accounts] = re.findall(r"accounts\.toml: (.*)", render("secretsJob.enabled=false", values))
             assert (role in base64.b64decode(accounts).decode()) == is_given, (role, values)
+    for values, operators in ("", 1), ("accounts.tool.roles={operate}", 3):
+        [accounts] = re.findall(r"accounts\.toml: (.*)", render("secretsJob.enabled=false,newRoles=true", values))
+        assert base64.b64decode(accounts).count(b'"operate"') == operators, values
 
 
 def give_each_pod_the_pull_policy() -> None:

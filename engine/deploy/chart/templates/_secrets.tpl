@@ -11,7 +11,7 @@ template would make new ones each time. Only there does the list of secrets lack
 {{- end }}
 
 {{/*
-Whether the chart gives out the roles returns and backup. A node of release 93e47def does not start with them,
+Whether the chart gives out the roles of version 0.1.2. A node of release 93e47def does not start with them,
 so by default only a new installation gets them. With the job, nothing shows that it is new.
 */}}
 {{- define "sluice.hasNewRoles" -}}
@@ -44,8 +44,14 @@ so by default only a new installation gets them. With the job, nothing shows tha
 {{- end }}
 {{- if include "sluice.hasNewRoles" . }}
 {{- $_ := set $accounts "backup" (dict "roles" (list "backup")) }}
+{{- $front := dict "roles" (list "buy" "returns" "stock" "issue" "sign" "consume" "observe") "groups" (list "*") }}
+{{- /* The roles of a front node limit those of its clients. */}}
+{{- range .Values.accounts }}
+{{- if has "operate" .roles }}{{ $front = $operator }}{{ end }}
+{{- end }}
+{{- $_ := set $accounts "front" $front }}
 {{- with $accounts.shop }}
-{{- $_ := set $accounts "shop" (set (deepCopy .) "roles" (append .roles "returns" | uniq)) }}
+{{- $_ := set $accounts "shop" (set (deepCopy .) "roles" (concat .roles (list "returns" "stock") | uniq)) }}
 {{- end }}
 {{- end }}
 {{- /* No node would start with such a name. */}}
