@@ -45,7 +45,7 @@ pub enum LineFinding {
     /// The verifier has no state with the root from before the value. So only the operator says
     /// that the key and the list were fixed in time.
     RootNotWitnessed,
-    /// The verifier has no state from after the draw. So only the operator says that the line has
+    /// The verifier has no state from after the draw. So only the operator says that the room has
     /// used this value.
     DrawNotWitnessed,
     /// The audit does not know the schedule of the source, and the verifier has not checked it.
@@ -102,14 +102,14 @@ impl fmt::Display for LineFinding {
             }
             Self::NotDrawn => "This state is from before the draw, so it has no order yet.",
             Self::NoBeacon => {
-                "The line has announced no beacon. The operator could have chosen the order."
+                "The room has announced no beacon. The operator could have chosen the order."
             }
             Self::NoValueUsed => {
                 "The operator did not pass in the value of the beacon before the start. The \
                 operator could have chosen the order."
             }
             Self::RootTooLate => {
-                "The line has published its root only after the value of the beacon existed."
+                "The room has published its root only after the value of the beacon existed."
             }
             Self::ValueTooEarly => {
                 "The draw has used the value before its announced time. The value, this time or \
@@ -122,7 +122,7 @@ impl fmt::Display for LineFinding {
                 "Only the operator says that the key and the list were fixed before the value \
                 existed."
             }
-            Self::DrawNotWitnessed => "Only the file says that the line has used this value.",
+            Self::DrawNotWitnessed => "Only the file says that the room has used this value.",
             Self::UnknownSource => "This program does not know the source of the value.",
             Self::BeaconChanged => {
                 "The operator has changed the beacon after you saved the state. Use a state that \
@@ -133,7 +133,7 @@ impl fmt::Display for LineFinding {
                 operator could have kept users out of the draw."
             }
             Self::OtherLine => {
-                "The place belongs to another sale, or to a line that the operator has replaced."
+                "The place belongs to another drop, or to a draw that the operator has replaced."
             }
             Self::UserNotListed => {
                 "The early list does not contain the user. To check a late or a missing join, \

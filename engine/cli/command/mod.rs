@@ -120,7 +120,7 @@ pub enum SluiceCommand {
     Certificates(cluster::certificates::CertificatesArgs),
     /// Run a flash sale on this machine, kill the leader halfway, and check every answer
     Demo(demo::DemoArgs),
-    /// Show whether all is well, and the main figures of the sale
+    /// Show whether all is well, and the main figures of the cluster
     Status(cluster::status::StatusArgs),
     /// Show or raise the limits of the ledger
     Limits(cluster::limits::LimitsArgs),
@@ -144,7 +144,7 @@ pub enum SluiceCommand {
     #[command(subcommand)]
     Sale(admission::sale::SaleSubcommand),
     /// Manage the waiting room of a drop, and check that its order is fair
-    #[command(subcommand)]
+    #[command(subcommand, name = "room", alias = "line")]
     Line(admission::line::LineSubcommand),
     /// Run a waiting room in front of a shop, or manage its doors
     Door(Box<DoorArgs>),

@@ -72,7 +72,7 @@ async fn read_room(door: &Door, room: &Room) {
             format!("visitors cannot join {sale}, because its file needs a door with {flag}")
         }
         Ok(facts) => describe(facts, sale),
-        Err(error) => format!("cannot read the sale {sale}, so nobody new is admitted: {error}"),
+        Err(error) => format!("cannot read the drop {sale}, so nobody new is admitted: {error}"),
     };
     let is_away = read.is_err();
     let was_away = room.is_cluster_away.swap(is_away, Ordering::Relaxed);
@@ -106,11 +106,11 @@ fn keep_seats_in_standstill(door: &Door, room: &Room, view: &RoomView, now_ms: u
 /// Gets the keys and the state of a new room, before any request meets it. An error says why not.
 pub(crate) async fn prepare_room(door: &Door, room: &Room) -> Result<(), String> {
     let sale = &room.sale;
-    let unread = || format!("the cluster has not answered about the sale {sale}");
+    let unread = || format!("the cluster has not answered about the drop {sale}");
     let ended = DropCalls { client: &door.client, name: room.name }.ended().await;
     let has_ended = ended.map_err(|_| unread())?.is_some();
     if !has_ended && !fetch_keys(door, room).await.map_err(|_| unread())? {
-        return Err(format!("the sale {sale} does not exist: check its name, or apply its file"));
+        return Err(format!("the drop {sale} does not exist: check its name, or apply its file"));
     }
     read_room(door, room).await;
     if room.is_informed() { Ok(()) } else { Err(unread()) }
@@ -146,18 +146,18 @@ fn missing_flag(door: &Door, facts: &RoomFacts) -> Option<&'static str> {
 fn describe(facts: &RoomFacts, sale: &str) -> String {
     match (facts, facts.phase()) {
         (RoomFacts::Unknown | RoomFacts::NoSale, _) => format!(
-            "the sale {sale} does not exist, so protected paths are closed: check its name, or run \
-             `sluice line put` or `sluice door capacity`"
+            "the drop {sale} does not exist, so protected paths are closed: check its name, or run \
+             `sluice apply` or `sluice door capacity`"
         ),
         (RoomFacts::Ended(_), _) => format!("the drop {sale} is over: you can remove its rules"),
         (RoomFacts::Off(_), _) | (_, RoomPhase::Off) => {
             format!("the room is off, so everybody passes: `sluice door on {sale}` changes this")
         }
         (RoomFacts::NoLine { .. }, _) => format!(
-            "the sale {sale} needs tickets and has no line, so protected paths are closed: run \
-             `sluice line put {sale}`"
+            "the drop {sale} needs tickets and has no room, so protected paths are closed: run \
+             `sluice room put {sale}`"
         ),
-        (RoomFacts::Line(_), _) => format!("the room of the sale {sale} is on"),
+        (RoomFacts::Line(_), _) => format!("the room of the drop {sale} is on"),
     }
 }
 

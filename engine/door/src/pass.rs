@@ -34,7 +34,7 @@ pub async fn issue(client: &Client, sale: &str, time: Duration) -> Result<Issued
     let exchanged = BulletinReader::new(client.clone(), name).exchange(&[]).await?;
     let reply = exchanged.ok_or_else(|| unknown_sale(sale))?.reply;
     let keys = DoorKeys::from_reply(&reply)
-        .ok_or_else(|| DoorError::Refused(format!("the sale {sale} has no waiting room")))?;
+        .ok_or_else(|| DoorError::Refused(format!("the drop {sale} has no waiting room")))?;
     let expires_ms = reply.clock_ms.get() + time.as_millis() as u64;
     let sealed = StaffPass::new(expires_ms).seal(&keys);
     Ok(IssuedPass {

@@ -62,8 +62,8 @@ pub async fn set_capacity(
     let products = client.sale_products(sale).await?.unwrap_or_default();
     if products.iter().any(|product| product.key().text() != Some(&names.turns)) {
         return Err(DoorError::Refused(format!(
-            "the sale {sale} has products, so its stock decides how many visitors enter. Change \
-             its rate with `sluice line put`, or choose another name"
+            "the drop {sale} has products, so its stock decides how many visitors enter. Change \
+             its rate with `sluice room put`, or choose another name"
         )));
     }
     let seats = put_seats(client, &names, capacity).await?;
@@ -355,7 +355,7 @@ pub(crate) async fn keys_of(client: &Client, sale: &str) -> Result<Option<DoorKe
 }
 
 pub(crate) fn unknown_sale(sale: &str) -> DoorError {
-    DoorError::Refused(format!("the sale {sale} does not exist: see `sluice sale list`"))
+    DoorError::Refused(format!("the drop {sale} does not exist: see `sluice drop list`"))
 }
 
 pub(crate) fn ended_drop(sale: &str) -> DoorError {

@@ -229,7 +229,7 @@ fn a_cart_keeps_its_turn_and_its_deal(store: &OrderStore) {
     let second_cart = hold(&format!("C PHONE --ticket {ticket}"));
     assert_eq!(drill.node.outcome(&second_cart), (1, "bad_ticket".into()));
     assert!(drill.ok("cart show B")["items"][0]["drop"].is_null());
-    assert_eq!(drill.ok("product show PHONE")["deal"]["left"], 2);
+    assert_eq!(drill.ok("product show PHONE")["offer"]["deal"]["left"], 2);
     drill.start_sink();
     drill.assert_equal();
 }

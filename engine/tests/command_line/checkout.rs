@@ -187,7 +187,8 @@ fn an_item_asks_for_the_deal_and_names_its_drop() {
     shop.expect("sluice cart hold D TEE --deal TEE --user ada", 2, "usage");
     assert!(!shop.run(&hold("D TEE")).contains("drop"));
     let shown = shop.expect("sluice product show TEE", 0, "product");
-    assert!(shown["available"] == 6 && shown["deal"]["held"] == 2, "{shown}");
+    assert!(shown["available"] == 6 && shown["offer"]["deal"]["held"] == 2, "{shown}");
+    assert!(shown.get("deal").is_none(), "{shown}");
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
     shop.run("sluice ban add eve --reason 7");
     for (purchase, answer, sentence) in [
         ("SHOE --user ann", "limit_reached", "ann has 1 of 1 allowed of SHOE, by order A-1."),
-        ("SHOE --user bob", "limit_reached", "has 2 of 2 allowed in the sale drop, by order B-1."),
+        ("SHOE --user bob", "limit_reached", "has 2 of 2 allowed in the drop drop, by order B-1."),
         ("CAP --user ann --quantity 2", "limit_reached", "2 × CAP would exceed this."),
         ("LAST --user dan", "insufficient", "Carts hold 1 unit."),
         ("SET --user dan", "insufficient", "LAST, a part of SET,"),

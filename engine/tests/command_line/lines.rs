@@ -219,3 +219,41 @@ fn both_forms_of_a_file_set_the_absence_and_leave_a_room_off() {
         assert_eq!(after["commitment"], before["commitment"]);
     }
 }
+
+const ROOM_FILE: &str = "drop = 'air'
+drop_rate = '900/s'
+products.A.stock = 9
+waiting_room = { wave = '500ms', turn = '10m', login = true, lots_per_address = 3 }";
+
+#[test]
+fn a_reset_ends_places_and_tickets_and_no_new_room_loses_its_settings() {
+    let shop = TestShop::start();
+    shop.write("air.toml", ROOM_FILE);
+    shop.run("sluice apply air.toml --yes; sluice drop start air --yes");
+    let export = || shop.run("sluice drop export air");
+    let of_file = export();
+    assert!(of_file.contains("900/s") && of_file.contains("login"), "{of_file}");
+    for command in ["room put", "line put", "door on"] {
+        shop.run(&format!("sluice room remove air --yes; sluice {command} air"));
+        assert_eq!(export(), of_file, "{command}");
+    }
+
+    shop.run("sluice room put air --rate 7/s");
+    let of_staff = export();
+    let claim = "sluice room claim air --user ada --place $(cat place) --wait 2m";
+    let enter = format!("sluice room join air --user ada >place; {claim} >ticket");
+    let hold = "sluice cart hold C A --user ada --one-purchase --ticket $(cat ticket)";
+    shop.run(&enter);
+    assert_eq!(shop.expect("sluice room reset air", 1, "confirmation_required")["tickets"], 1);
+    assert!(text_of(&shop, "sluice room reset air --yes").starts_with("reset drop air"));
+    assert_eq!(export(), of_staff);
+    shop.expect(hold, 1, "bad_ticket");
+    shop.expect(claim, 1, "bad_place");
+    shop.run(&format!("{enter}; {hold} --json >held; sluice room reset air --yes"));
+    shop.run("sluice payment settle $(jq -r .reference held) pay-1");
+
+    shop.run("sluice door off air --yes; ! sluice room reset air --yes");
+    shop.run("sluice cart hold D A --user bob");
+    shop.write("air.toml", format!("sale_rate = '1/s'\n{ROOM_FILE}"));
+    assert!(shop.run("! sluice apply air.toml 2>&1").contains("older name"));
+}

@@ -17,28 +17,29 @@ use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::run;
 
 /// What an account can have, in the words of the table, with the role and the group.
-const GRANTS: [(&str, Role, Option<&str>); 8] = [
+const GRANTS: [(&str, Role, Option<&str>); 9] = [
     ("`buy`", Role::Buy, None),
     ("`issue`", Role::Issue, None),
     ("`observe`", Role::Observe, None),
     ("`consume` with the group", Role::Consume, Some("orders")),
     ("`consume` with the group `*`", Role::Consume, Some("*")),
     ("`returns`", Role::Returns, None),
+    ("`stock`", Role::Stock, None),
     ("`operate`", Role::Operate, None),
     ("`backup`", Role::Backup, None),
 ];
 
 /// Sets of [`GRANTS`] have one bit for each. There is an account for each set.
-const OWN_GROUP: u8 = 1 << 3;
-const ALL_GROUPS: u8 = 1 << 4;
-const OPERATE: u8 = 1 << 6;
+const OWN_GROUP: u16 = 1 << 3;
+const ALL_GROUPS: u16 = 1 << 4;
+const OPERATE: u16 = 1 << 7;
 /// It includes other grants, as `operate` does. Its only account has nothing else.
-const BACKUP: u8 = 1 << 7;
+const BACKUP: u16 = 1 << 8;
 
 /// One use of each command, in an order in which they succeed. `?` marks those whose answer may be
 /// no. `$id`, `$place`, `$ticket` and `$reference` are the last values of these fields.
 const EXAMPLES: &str = "
-    product put 1 --stock 9
+    product put 1 --stock 9 --hold 15m
     product restock 1 2
     product write-off 1 1
     product set-stock 1 11
@@ -92,8 +93,8 @@ const EXAMPLES: &str = "
     ban list
     ban remove 66
     forget 66
-    limits
-    product put 2 --stock 9
+    limits --records-max 900000000
+    product put 2 --stock 9 --late-confirms yes
     sale put drop --opens +2d
     sale limit drop 4
     sale key-limit drop card 2
@@ -102,24 +103,24 @@ const EXAMPLES: &str = "
     sale product list drop
     sale key add drop 1 --key-file drop.key
     sale key remove drop 1 --yes
-    line put drop --rate 100/s --wave 500ms
-    line show drop
-    line list drop
-    line join drop --user 3
-    ? line value drop 00000000000000000000000000000000000000000000000000000000000000ff
+    room put drop --rate 100/s --wave 500ms
+    room show drop
+    room list drop
+    room join drop --user 3
+    ? room value drop 00000000000000000000000000000000000000000000000000000000000000ff
     sale show drop
     ? sale check drop
     sale list
     sale open drop
-    line claim drop --user 3 --place $place --wait 2m
-    line bind --ticket $ticket --user 4
-    line turn drop --user 3
-    line leave drop --user 3 --place $place
-    line move drop --user 3 --place $place --to-user 5
-    line export drop --file line.txt
-    ? line verify drop --user 3
+    room claim drop --user 3 --place $place --wait 2m
+    room bind --ticket $ticket --user 4
+    room turn drop --user 3
+    room leave drop --user 3 --place $place
+    room move drop --user 3 --place $place --to-user 5
+    room export drop --file line.txt
+    ? room verify drop --user 3
     sale close drop
-    line remove drop --yes
+    room remove drop --yes
     sale product remove drop 2 --yes
     sale remove drop --yes
     door capacity room --visitors 1 --rate 1/s
@@ -134,6 +135,7 @@ const EXAMPLES: &str = "
     drop postpone filed --delay 1h
     drop start filed --yes
     door ban filed 192.0.2.1
+    room reset filed --yes
     drop results filed
     ? drop waiting filed
     drop list
@@ -142,6 +144,7 @@ const EXAMPLES: &str = "
     drop key remove filed 1 --yes
     drop end filed --yes
     drop call-off filed --yes
+    drop remove filed --yes
     product open 1
     product close 1
     product seal 1
@@ -172,7 +175,7 @@ const TWO_ROLE_EXAMPLES: [&str; 5] = [
 ];
 
 /// Returns the grants that the table names for a command line. Without an account, it has none.
-fn documented_grants(line: &str) -> u8 {
+fn documented_grants(line: &str) -> u16 {
     let lines = include_str!("../../../docs/reference/access.md").lines();
     let mut rows = (lines.skip_while(|line| *line != "| commands | need |").skip(2))
         .map_while(|row| row.trim_matches(['|', ' ']).split_once(" | "));
@@ -185,11 +188,11 @@ fn documented_grants(line: &str) -> u8 {
     grants.filter(|words| *words != "no account").map(bit).sum()
 }
 
-fn token(grants: u8) -> AccessToken {
-    AccessToken::from_secret(&[grants; 32])
+fn token(grants: u16) -> AccessToken {
+    AccessToken::from_secret(&std::array::from_fn(|nth| grants.to_le_bytes()[nth % 2]))
 }
 
-fn account(grants: u8) -> AccountEntry {
+fn account(grants: u16) -> AccountEntry {
     let mut entry = AccountEntry { tokens: vec![token(grants).hash()], ..AccountEntry::default() };
     for (_, (_, role, group)) in (0..).zip(GRANTS).filter(|(bit, _)| grants >> bit & 1 == 1) {
         entry.roles.push(role);
@@ -222,7 +225,7 @@ impl NodeWithAccounts {
     }
 
     /// Returns the exit code of a command, and the last JSON object that it has printed.
-    fn run_as(&self, grants: u8, line: &str) -> (i32, Value) {
+    fn run_as(&self, grants: u16, line: &str) -> (i32, Value) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
         command.args(line.split(' ')).args(["--json", "--deadline", "60s"]).stdin(Stdio::null());
         command.env("SLUICE_SERVER", &self.server.url).env("SLUICE_OPS", &self.server.ops);
@@ -236,13 +239,13 @@ impl NodeWithAccounts {
     }
 
     /// Checks that all grants together, except these and `operate`, do not allow a command.
-    fn assert_needs(&self, grants: u8, line: &str) {
+    fn assert_needs(&self, grants: u16, line: &str) {
         let implied = if grants & OWN_GROUP == 0 { 0 } else { ALL_GROUPS };
         let (code, json) = self.run_as((OPERATE - 1) & !(grants | implied), line);
         assert!(code == 2 && json["error"] == "forbidden", "{line}: {code} {json}");
     }
 
-    fn change_account(&mut self, grants: u8, change: impl FnOnce(&mut AccountEntry)) {
+    fn change_account(&mut self, grants: u16, change: impl FnOnce(&mut AccountEntry)) {
         change(self.accounts.entries.get_mut(&format!("a{grants}")).unwrap());
         let [new, file] = ["new", "accounts.toml"].map(|name| self.directory.path().join(name));
         fs::write(&new, self.accounts.to_text()).unwrap();
@@ -270,6 +273,19 @@ fn each_command_needs_exactly_its_documented_roles() {
             }
         }
     }
+}
+
+#[test]
+fn a_warehouse_imports_new_products_and_a_shop_makes_no_exception() {
+    let node = NodeWithAccounts::start();
+    fs::write(node.directory.path().join("new.csv"), "product,stock\nCAP,5\n").unwrap();
+    let import = "product import new.csv";
+    let (code, json) = node.run_as(documented_grants(import), import);
+    assert_eq!(code, 0, "{json}");
+    assert_eq!(node.run_as(OPERATE, "basket CAP --user ada --id A --confirm").0, 0);
+    let line = "exchange A --for CAP=2 --staff-reason gift";
+    let (_, json) = node.run_as(OPERATE - 1, line);
+    assert!(json["message"].as_str().unwrap().contains("the role operate"), "{json}");
 }
 
 #[test]

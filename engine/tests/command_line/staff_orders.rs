@@ -74,6 +74,10 @@ fn only_operators_make_exceptions_and_the_audit_log_has_each_reason() {
         let headers = [who, ("Content-Type", "application/json"), ("Idempotency-Key", "H")];
         let request = format!("POST /v1/staff-orders {body}");
         assert_eq!(http_request::send(&http, None, &request, headers).status, status);
+        let body = json!({ "order": "H", "new_items": items, "staff_reason": "by-http" });
+        let headers = [who, ("Content-Type", "application/json"), ("Idempotency-Key", "X")];
+        let request = format!("POST /v1/exchanges {body}");
+        assert_eq!(http_request::send(&http, None, &request, headers).status, status);
         for action in ["staff_order", "exchange"] {
             let form = json!({
                 "action": action, "id": action, "order": "A", "customer": "ada",

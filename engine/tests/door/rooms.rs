@@ -72,7 +72,7 @@ fn weekly_drops_take_turns_on_one_path_which_is_open_between_them() {
 
     let both = format!("{first}[[rule]]\npath = '/shoe'\nroom = 'second'\n");
     site.file("rules.toml", format!("{both}{OTHERWISE_OPEN}"));
-    site.wait_for_log("the sale second does not exist");
+    site.wait_for_log("the drop second does not exist");
     ada.assert_sent_to("shop", "/shoe");
     site.plan_drop("second", "boot");
     door.wait_for_metric("sluice_door_room_guarding{room=\"second\"} 0");

@@ -1,4 +1,4 @@
-//! The commands that decide who may buy, and when: `sluice sale`, `line`, `ban`, `key` and
+//! The commands that decide who may buy, and when: `sluice sale`, `room`, `ban`, `key` and
 //! `forget`, and `sluice drop`.
 
 pub(super) mod ban;
@@ -15,8 +15,8 @@ use crate::command::server_client::ServerArgs;
 /// The name of a sale, and the servers that have it.
 #[derive(Debug, Args)]
 pub struct SaleNameArgs {
-    /// Name of the drop or the sale, such as black-friday
-    #[arg(value_name = "SALE", value_parser = parse_sale)]
+    /// Name of the drop, such as black-friday
+    #[arg(value_name = "DROP", value_parser = parse_sale)]
     pub(super) name: String,
     #[command(flatten)]
     pub(super) remote: ServerArgs,

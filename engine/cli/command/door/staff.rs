@@ -115,7 +115,7 @@ impl DoorAddressArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct SwitchOffArgs {
-    /// Confirm that anybody can buy the stock of the sale without a ticket
+    /// Confirm that anybody can buy the stock of the drop without a ticket
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -129,7 +129,7 @@ impl SwitchOffArgs {
             let guards_stock = staff::guards_stock(&client, name).await?;
             if guards_stock && !self.yes {
                 let effect = "anybody can buy without a ticket; while a node runs an earlier \
-                              release, the line is also removed";
+                              release, the room is also removed";
                 let fields = json!({ "sale": name, "effect": effect });
                 return Ok(CommandOutput::confirmation_required(fields));
             }
@@ -143,7 +143,7 @@ impl SwitchOffArgs {
             staff::switch_off(&client, name, report).await?;
             let is_removed = guards_stock && !staff::keeps_line(&client, name).await?;
             let note =
-                "The line was removed with its places, because a server runs an earlier release.";
+                "The room was removed with its places, because a server runs an earlier release.";
             let fields = json!({ "sale": name, "room": "off" });
             Ok(CommandOutput::success("done", fields).note_if(is_removed, note))
         })
@@ -154,8 +154,9 @@ pub(super) fn switch_on(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
     remote.run(async |client| {
         let had_line =
             staff::guards_stock(&client, name).await? || staff::keeps_line(&client, name).await?;
+        let is_restored = !had_line && sluice_drop::restore_room(&client, name).await?;
         staff::switch_on(&client, name).await?;
-        let is_new = !had_line && staff::guards_stock(&client, name).await?;
+        let is_new = !had_line && !is_restored && staff::guards_stock(&client, name).await?;
         let flag = if staff::has_draws(&client, name).await? { ", with --overwrite" } else { "" };
         let note = format!(
             "The waiting room is new, and has the default settings. It may admit more visitors \

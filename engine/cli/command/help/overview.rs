@@ -14,7 +14,7 @@ const DESCRIPTION_COLUMN: usize = 17;
 /// is in exactly one group.
 const GROUPS: &[(&str, &str)] = &[
     ("Commands to start with", "demo serve apply drop cart payment status"),
-    ("Commands for those who prepare a drop", "rehearse product door line ban"),
+    ("Commands for those who prepare a drop", "rehearse product door room ban"),
     (
         "Commands for support staff",
         "show reservations explain extend cancel return exchange transfer staff-order forget",

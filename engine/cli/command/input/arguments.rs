@@ -208,7 +208,7 @@ pub(crate) fn parse_group(text: &str) -> Result<String, String> {
 pub(crate) fn parse_sale(text: &str) -> Result<String, String> {
     SaleName::new(text).map(|_| text.to_owned()).ok_or_else(|| {
         format!(
-            "the name of a sale has 1 to {SALE_NAME_MAX} characters of a-z, 0-9, '-', '_' and '.', \
+            "the name of a drop has 1 to {SALE_NAME_MAX} characters of a-z, 0-9, '-', '_' and '.', \
             for example black-friday"
         )
     })

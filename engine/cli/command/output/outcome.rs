@@ -35,7 +35,7 @@ const ADVICE: &[(Is, &str, &str)] = &[
     (Is::Invalid, "records_max", "A limit can only be raised."),
     (Is::Invalid, "retention_ms", "A limit can only be raised."),
     (Is::Invalid, "sale_keys", "Use `sluice drop key remove`."),
-    (Is::Invalid, "sales", "Use `sluice sale remove`."),
+    (Is::Invalid, "sales", "Use `sluice drop remove`."),
     (Is::Invalid, "ticket_ms", "The time must be from 500ms to 1d."),
     (Is::Invalid, "wave_ms", "The time must be from 500ms to 1d."),
     (Is::Retired, "", "To sell the goods again, use a new product id."),

@@ -72,12 +72,30 @@ fn word_for(object: &OutputFields, name: &str, number: u64) -> Option<&'static s
 
 /// The name of a field in the text.
 pub(super) fn label(name: &str) -> String {
-    match name {
+    match drop_word(name) {
         "hold_age_ms_max" => "max hold age".to_owned(),
         "product_count" => "products".to_owned(),
         "retention_ms" => "outcome retention".to_owned(),
-        _ => name.trim_end_matches("_ms").replace('_', " "),
+        name => name.trim_end_matches("_ms").replace('_', " "),
     }
+}
+
+/// JSON has the names from before drops. The text keeps them only for those who type the older
+/// commands and flags.
+pub(super) fn drop_word(name: &str) -> &str {
+    let word = match name {
+        "line_id" => "draw_id",
+        "not_in_sale" => "not_in_drop",
+        "sale" => "drop",
+        "sale_rate" => "drop_rate",
+        "unknown_line" => "no_waiting_room",
+        "unknown_sale" => "unknown_drop",
+        _ => return name,
+    };
+    let mut words = std::env::args_os().skip(1);
+    let is_older = words.next().is_some_and(|it| it == "sale" || it == "line")
+        || words.any(|it| it == "--sale");
+    if is_older { name } else { word }
 }
 
 /// Formats a field of an object. `now_ms` is ledger time, because holds expire by this clock.

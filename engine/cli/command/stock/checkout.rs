@@ -35,7 +35,7 @@ struct BasketContentArgs {
     note: Option<String>,
     #[command(flatten)]
     buyer: BuyerKeyArgs,
-    /// Ticket of the user, for the items in its sale
+    /// Ticket of the user, for the items in its drop
     #[arg(long, value_name = "TICKET", value_parser = parse_ticket)]
     ticket: Option<Ticket>,
     /// Sell the units at once

@@ -35,7 +35,7 @@ pub struct ExplainArgs {
     /// Number of units
     #[arg(long, value_name = "UNITS", default_value = "1", value_parser = parse_quantity)]
     quantity: u32,
-    /// Tier of the user [default: none, or that of the user's turn in the line]
+    /// Tier of the user [default: none, or that of the user's turn in the waiting room]
     #[arg(long, value_name = "TIER", value_parser = parse_tier)]
     tier: Option<u8>,
     /// Write the times in this zone, such as Europe/Berlin

@@ -25,8 +25,8 @@ const HEADER: [&str; 7] = ["product", "unsold", "free", "held", "sold", "shortfa
 pub struct ProductExportArgs {
     /// The CSV file to write or replace [default: standard output]
     file: Option<PathBuf>,
-    /// Export only the products of this sale
-    #[arg(long, value_name = "SALE", value_parser = parse_sale)]
+    /// Export only the products of this drop
+    #[arg(long = "drop", alias = "sale", value_name = "DROP", value_parser = parse_sale)]
     sale: Option<String>,
     #[command(flatten)]
     remote: ServerArgs,
@@ -67,7 +67,7 @@ impl ProductExportArgs {
         if let Some(sale) = &self.sale {
             let products = client.sale_products(sale).await?;
             let products =
-                products.ok_or_else(|| usage_error(format!("there is no sale {sale}")))?;
+                products.ok_or_else(|| usage_error(format!("there is no drop {sale}")))?;
             let mut table = ExportTable::new(products.iter().any(|it| it.sale_limit > 0));
             products.iter().for_each(|product| table.push(product));
             return Ok(table);

@@ -42,14 +42,11 @@ pub(super) fn with_availability(
     let view = AvailableJson::from(found);
     let units = json!({ "available": found.available, "for_public": found.for_public });
     let mut output = output.json_only(units);
-    if let Some(deal) = &view.deal {
-        output = output.json_only(json!({ "deal": deal }));
-    }
     if view.state == Some("open") && found.for_public < found.available {
         output = output.show(["for_public"]);
     }
     if let Some(sale) = view.sale.filter(|_| found.is_paused) {
-        return output.note(format!("Its sale {sale} is paused."));
+        return output.note(format!("Its drop {sale} is paused."));
     }
     let Some(drop) = view.drop else { return output };
     let mut terms = Vec::from_iter(view.state.map(str::to_owned));

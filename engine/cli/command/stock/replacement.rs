@@ -93,7 +93,7 @@ pub struct ExchangeArgs {
     /// Remove the old units from the stock, instead of selling them again
     #[arg(long)]
     write_off: bool,
-    /// Allow new items whose sale has closed
+    /// Allow new items whose drop has closed
     #[arg(long)]
     after_closing: bool,
     /// Pass the waiting room, the times, the quota and the limits. The new order is marked with

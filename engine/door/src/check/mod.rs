@@ -58,7 +58,7 @@ pub async fn check(client: &Client, plan: &CheckPlan) -> Result<DoorCheckReport,
     match (DoorKeys::from_reply(&reply).filter(|_| facts.phase() != RoomPhase::Off), seen) {
         (None, _) => run.problem(
             "room",
-            format!("The room is off or has no line: run `sluice door on {}`.", plan.sale),
+            format!("The room is off or missing: run `sluice door on {}`.", plan.sale),
         ),
         (Some(keys), Some(seen)) => {
             // With a ticket, the door looks for no seat. This one is invalid, so it buys nothing.

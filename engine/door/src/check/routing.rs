@@ -39,7 +39,7 @@ impl CheckRun<'_> {
         let seen = json_of(&first);
         if seen["sale"] != self.plan.sale {
             let sale = &self.plan.sale;
-            self.problem("routes", format!("This door serves the sale {other}, but not {sale}."));
+            self.problem("routes", format!("This door serves the drop {other}, but not {sale}."));
             return None;
         }
         self.ok("routes", "The door answers under /_sluice/.");

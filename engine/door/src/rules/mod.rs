@@ -103,7 +103,7 @@ impl DoorRules {
     /// The longer path decides, and of equal ones the stricter flag.
     fn of_flags(settings: &DoorSettings) -> Result<Self, DoorError> {
         let name = SaleName::new(&settings.sale)
-            .ok_or_else(|| DoorError::Setting("the name of the sale is invalid".to_owned()))?;
+            .ok_or_else(|| DoorError::Setting("the name of the drop is invalid".to_owned()))?;
         let options = options_of(settings);
         let first_room = Arc::new(Room::only(name, options));
         let rooms = vec![Arc::clone(&first_room)];

@@ -63,7 +63,7 @@ impl LoginClaims {
         let audience = &claims["aud"];
         let named = audience.as_array().map_or(std::slice::from_ref(audience), Vec::as_slice);
         if !named.iter().filter_map(Value::as_str).any(|name| audiences.contains(&name)) {
-            return Err("aud must be the name of the sale, or the door's --login-audience");
+            return Err("aud must be the name of the drop, or the door's --login-audience");
         }
         let expires_seconds = claims["exp"].as_f64().ok_or("exp is missing")? as u64;
         if claims["nbf"].as_f64().is_some_and(|start| start as u64 > now_ms / 1000) {

@@ -170,7 +170,7 @@ async fn answer_in_room(
     };
     let Some(room) = room else {
         Box::pin(read_body(body)).await;
-        return error(StatusCode::NOT_FOUND, "unknown_room", "This door serves no such sale.");
+        return error(StatusCode::NOT_FOUND, "unknown_room", "This door serves no such drop.");
     };
     let visit = Visit { room, ..*visit };
     match shared_file(&visit, name) {

@@ -14,6 +14,7 @@
 //! - `history`: the changes of a drop in words
 //! - `plan`: merges the file, the memo and the catalogue into one change, and makes it
 //! - `steer`: moves a start, and ends a trial; `rehearsal`: prepares a file for an empty node
+//! - `room`: resets a waiting room, or brings it back
 //! - `sale`: the same for the older form of the file; `shop_file`: reads either form
 //! - `demand`: what a drop of either form asks of the cluster
 //!
@@ -39,6 +40,7 @@ mod refusal;
 mod rehearsal;
 mod remarks;
 mod renewal;
+mod room;
 mod rules;
 mod sale;
 mod shop_file;
@@ -61,6 +63,7 @@ pub use problems::{ProblemSeverity, SaleProblem, SaleReadiness};
 pub use refusal::explain_refusal;
 pub use remarks::{PlanOptions, PlanRemark, PlanSubject, RemarkBlock};
 pub use renewal::{read_renewal, read_renewal_at, renewal_hour};
+pub use room::{reset_room, restore_room};
 pub use sale::{
     ConvertedFile, SaleCatalogue, SalePlan, WantedSale, convert_file, convert_sale_text,
     read_sale_text, sale_schema, write_sale_file,

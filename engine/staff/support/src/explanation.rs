@@ -355,7 +355,7 @@ impl JudgedPurchase<'_> {
         }
         let scope = match (reply.limiting_sale.is_valid(), orders.round) {
             (true, Some(round)) => format!("in {}", words.round(round)),
-            (true, None) => format!("in the sale {}", reply.limiting_sale),
+            (true, None) => format!("in the drop {}", reply.limiting_sale),
             (false, Some(round)) => format!("of {} in {}", part.key(), words.round(round)),
             (false, None) => format!("of {}", part.key()),
         };

@@ -104,7 +104,7 @@ fn no_command_drops_an_event() {
     assert_eq!(client.call("XTRIM s MAXLEN ~ 0"), Integer(0));
     assert_eq!(read_ids(&client.call(READ)), taken);
     for (line, advice) in [
-        ("XADD s * user 1", "SLUICE.RESERVE"),
+        ("XADD s * user 1", "SLUICE.CART"),
         ("XTRIM s MAXLEN 0", "stream.retention_bytes"),
         ("XCLAIM s g ada 0 1-1 FORCE", "XGROUP SETID"),
         ("XREAD STREAMS s t 0 0", "one stream"),

@@ -11,7 +11,7 @@ use sluice_testkit::{TestServer, until};
 use super::client::{HttpClient, ack_request, sequences};
 use super::{start_with, with_new_key};
 
-pub const ROLES: [&str; 6] = ["buy", "consume", "issue", "observe", "operate", "returns"];
+pub const ROLES: [&str; 7] = ["buy", "consume", "issue", "observe", "operate", "returns", "stock"];
 
 pub fn token_of(role: &str) -> AccessToken {
     AccessToken::from_secret(&[ROLES.iter().position(|other| *other == role).unwrap() as u8; 32])
@@ -41,16 +41,18 @@ pub fn start_with_accounts(file: &Path) -> (TestServer, HttpClient) {
 fn roles_of(operation: &str) -> &'static [&'static str] {
     match operation {
         "reserve" | "extend" | "confirm" | "cancel" | "resolve" | "showReservation"
-        | "showProduct" | "listProducts" | "showSale" | "listSales" | "listSaleProducts" => {
-            &["buy"]
-        }
+        | "showSale" | "listSales" | "listSaleProducts" => &["buy"],
         "holdCart" | "confirmCart" | "showDrop" | "showDropResults" | "showTurn" => &["buy"],
         "listUserReservations" | "listProductReservations" => &["buy"],
-        "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
+        "reserveBasket" | "changeItems" | "showOrder" | "listDraws" => &["buy"],
+        "showProduct" | "listProducts" | "showAvailable" => &["buy", "stock"],
+        "putProduct" | "restock" | "writeOff" | "setStock" | "setCount" | "previewCount" => {
+            &["stock"]
+        }
         "showReturnTerms" | "explainPurchase" | "moveHold" | "listKeyLimits" => &["buy"],
         "settle" | "announcePayment" => &["buy"],
         "showCart" => &["buy", "returns"],
-        "returnUnits" | "returnPurchase" => &["returns"],
+        "returnUnits" | "returnPurchase" | "exchange" | "transfer" => &["returns"],
         "showGroup" => &["consume", "observe", "buy"],
         "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => &["consume"],
         "createPool" | "takeEvents" | "ackEvents" | "acceptExchanges" => &["consume"],
@@ -108,7 +110,9 @@ fn each_route_needs_a_token_and_its_role() {
             }
         }
     }
-    assert_eq!(with_role(&http, "operate").done("GET /v1/products")["products"], json!([]));
+    let with_terms = r#"PUT /v1/products/2 {"stock":"1","per_user_limit":1}"#;
+    with_role(&http, "stock").expect(with_terms, 403, "forbidden");
+    with_role(&http, "operate").expect("GET /v1/products/2", 404, "unknown_product");
     for header in ["Bearer wrong", "Basic YTpi"] {
         let answer = http.with("Authorization", header).send("GET /v1/products");
         assert!(answer.status == 401 && answer.head.contains("www-authenticate: bearer"));

@@ -47,3 +47,15 @@ fn responses_allow_unknown_fields_and_names_and_requests_do_not() {
     http.expect(r#"PUT /v1/products/1 {"stock":"1","colour":"red"}"#, 400, "invalid");
     http.expect(r#"PUT /v1/groups/orders {"kinds":["painted"]}"#, 400, "invalid");
 }
+
+#[test]
+fn only_the_hold_of_a_cart_has_the_fields_of_a_waiting_one() {
+    let (_server, http) = start();
+    let paths = &http.send_unchecked("GET /openapi.json").json["paths"];
+    let (hold, confirm) =
+        (&paths["/v1/carts/{cart}"]["put"], &paths["/v1/carts/{cart}/confirm"]["post"]);
+    for field in ["\"ahead\"", "\"message\""] {
+        assert!(hold["responses"]["200"].to_string().contains(field), "{hold}");
+        assert!(!confirm["responses"]["200"].to_string().contains(field), "{confirm}");
+    }
+}

@@ -19,7 +19,7 @@ use sluice_protocol::report::ReportStatus;
 use super::sale::convert::ConvertArgs;
 use super::sale::export::SaleExportArgs;
 use super::sale::keys::{KeySubcommand, TicketArgs};
-use super::sale::{CHECK_EXIT_CODES, SaleListArgs, check};
+use super::sale::{CHECK_EXIT_CODES, SaleListArgs, SaleRemoveArgs, check};
 use crate::command::input::arguments::parse_sale;
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 use crate::command::server_client::ServerArgs;
@@ -27,7 +27,7 @@ use crate::command::server_client::ServerArgs;
 /// Show and steer drops.
 #[derive(Debug, Subcommand)]
 pub enum DropSubcommand {
-    /// List the drops and the sales, ordered by name
+    /// List the drops, ordered by name
     List(SaleListArgs),
     /// Check that a drop is ready for buyers, and list what is missing
     #[command(after_help = CHECK_EXIT_CODES)]
@@ -38,9 +38,9 @@ pub enum DropSubcommand {
     Results(results::DropResultsArgs),
     /// Show the carts that wait for each product, and why they get no offer
     Waiting(waiting::DropWaitingArgs),
-    /// Stop the new orders of a drop or a sale. Its schedule, places and tickets stay
+    /// Stop the new orders of a drop. Its schedule, places and tickets stay
     Pause(steering::PauseArgs),
-    /// End the pause of a drop or a sale
+    /// End the pause of a drop
     Resume(DropNameArgs),
     /// Move the start and the end of the running or the next round
     Postpone(steering::PostponeArgs),
@@ -52,12 +52,14 @@ pub enum DropSubcommand {
     End(steering::ConfirmedDropArgs),
     /// End a drop for good, and cancel its unpaid carts
     CallOff(steering::ConfirmedDropArgs),
+    /// Remove a drop that does not run, and has no held or sold units
+    Remove(SaleRemoveArgs),
     /// Add and remove the keys with which your shop signs tickets
     #[command(subcommand)]
     Key(KeySubcommand),
     /// Issue one ticket, to try a drop. The command needs no server
     #[command(
-        override_usage = "sluice drop ticket <SALE> --user <USER> --key <KEY> --key-file <FILE>"
+        override_usage = "sluice drop ticket <DROP> --user <USER> --key <KEY> --key-file <FILE>"
     )]
     Ticket(TicketArgs),
     /// Print a drop as a file for `sluice apply`, without its secrets
@@ -83,6 +85,7 @@ impl DropSubcommand {
             Self::Try(args) => args.run(),
             Self::End(args) => args.end(),
             Self::CallOff(args) => args.call_off(),
+            Self::Remove(args) => args.run(),
             Self::Key(command) => command.run(),
             Self::Ticket(args) => args.run(),
             Self::Export(args) => args.run(),
@@ -126,6 +129,6 @@ impl DropNameArgs {
 
     fn unknown(&self) -> CommandOutput {
         CommandOutput::missing(ReportStatus::UnknownSale, json!({ "drop": self.name }))
-            .note("`sluice drop list` lists all drops and sales.")
+            .note("`sluice drop list` lists all drops.")
     }
 }

@@ -26,12 +26,12 @@ pub struct DropWaitingArgs {
 
 impl DropWaitingArgs {
     pub(super) fn run(&self) -> Exit {
-        self.drop.run_on_drop("sluice line show", async |client, status, at| {
+        self.drop.run_on_drop("sluice room show", async |client, status, at| {
             let lists = read_lists(client, Some(&status)).await?;
             let terms = status.terms.as_ref().and_then(|terms| terms.list());
             let Some((list, terms)) = lists.first().zip(terms) else {
                 let note = match terms {
-                    Some(_) => "Its list has ended. `sluice line list` still has its raffle.",
+                    Some(_) => "Its list has ended. `sluice room list` still has its raffle.",
                     None => "To let carts wait, add `[waiting_list]` to its file.",
                 };
                 let fields = json!({ "drop": self.drop.name });
@@ -93,7 +93,7 @@ fn summary(list: &ListSummary, size: u32) -> Result<CommandOutput, Error> {
         .json_only(json!({ "trial": list.round.is_trial }))
         .note_if(list.round.is_trial, "This is the list of the trial.")
         .note_if(list.carts >= size, "The list is full. To take more carts, raise its `size`.")
-        .note_if(awaits_value, "Pass in the value of the beacon with `sluice line value`."))
+        .note_if(awaits_value, "Pass in the value of the beacon with `sluice room value`."))
 }
 
 fn with_demand(output: CommandOutput, list: &ListSummary) -> CommandOutput {

@@ -1,4 +1,4 @@
-//! `sluice line join`, `claim`, `bind` and `leave`: what a shop does for one buyer. They serve to
+//! `sluice room join`, `claim`, `bind` and `leave`: what a shop does for one buyer. They serve to
 //! try a line.
 //!
 //! Without `--json`, a success prints only the place or the ticket, for use in a script.
@@ -32,19 +32,19 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// How often `--wait` prints the estimate.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The end of `sluice line claim --help`.
+/// The end of `sluice room claim --help`.
 const CLAIM_HELP: &str = "\
 Exit codes:
    0  the user has a ticket
-   1  refused: for example, the line has passed the place
+   1  refused: for example, the room has passed the place
    3  the user must wait, or no server answered
 
 Examples:
-  place=$(sluice line join drop --user 7)
-  ticket=$(sluice line claim drop --user 7 --place $place --wait)
+  place=$(sluice room join drop --user 7)
+  ticket=$(sluice room claim drop --user 7 --place $place --wait)
   sluice cart hold cart-1 SNK-AIR-42 --user 7 --ticket $ticket";
 
-/// Arguments of `sluice line join`.
+/// Arguments of `sluice room join`.
 #[derive(Debug, Args)]
 pub struct LineJoinArgs {
     /// Number or name of the user, such as 7 or ann@example.com
@@ -86,7 +86,7 @@ pub struct LineClaimArgs {
     /// Number or name of the user, such as 7 or ann@example.com
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     user: UserKey,
-    /// Place of the user, as `sluice line join` prints it
+    /// Place of the user, as `sluice room join` prints it
     #[arg(long, value_name = "PLACE", value_parser = parse_place)]
     place: Place,
     /// Units that the user wants
@@ -95,7 +95,7 @@ pub struct LineClaimArgs {
     /// Wait for this product, as PRODUCT=UNITS. Repeat it for up to 8, the most important first
     #[arg(long = "item", value_name = "ITEM", conflicts_with = "quantity", value_parser = parse_item)]
     items: Vec<(ProductKey, u32)>,
-    /// Keep waiting until the line has all items
+    /// Keep waiting until the room has all items
     #[arg(long, requires = "items", conflicts_with = "quantity")]
     all: bool,
     /// Repeat the claim until it has a final answer. Give up after TIME, or else after one day
@@ -229,10 +229,10 @@ impl LineClaimArgs {
     }
 }
 
-/// Arguments of `sluice line bind`.
+/// Arguments of `sluice room bind`.
 #[derive(Debug, Args)]
 pub struct LineBindArgs {
-    /// Unused ticket of a line, as a door sends it to the shop
+    /// Unused ticket of a waiting room, as a door sends it to the shop
     #[arg(long, value_name = "TICKET", value_parser = parse_ticket)]
     ticket: Ticket,
     /// Number or name of the user who gets it, such as 7 or ann@example.com
@@ -258,15 +258,15 @@ impl LineBindArgs {
     }
 }
 
-/// Arguments of `sluice line move`.
+/// Arguments of `sluice room move`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "sluice line move <SALE> --place <PLACE> --user <USER> --to-user <USER>"
+    override_usage = "sluice room move <DROP> --place <PLACE> --user <USER> --to-user <USER>"
 )]
 pub struct LineMoveArgs {
     #[command(flatten)]
     sale: SaleNameArgs,
-    /// The place, as `sluice line join` has printed it
+    /// The place, as `sluice room join` has printed it
     #[arg(long, value_name = "PLACE")]
     place: Place,
     /// The present holder, such as the session of a guest
@@ -293,13 +293,13 @@ impl LineMoveArgs {
     }
 }
 
-/// Arguments of `sluice line leave`.
+/// Arguments of `sluice room leave`.
 #[derive(Debug, Args)]
 pub struct LineLeaveArgs {
     /// Number or name of the user, such as 7 or ann@example.com
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     user: UserKey,
-    /// Place of the user, as `sluice line join` prints it
+    /// Place of the user, as `sluice room join` prints it
     #[arg(long, value_name = "PLACE", value_parser = parse_place)]
     place: Place,
     #[command(flatten)]
@@ -318,7 +318,7 @@ impl LineLeaveArgs {
     }
 }
 
-/// Arguments of `sluice line turn`.
+/// Arguments of `sluice room turn`.
 #[derive(Debug, Args)]
 pub struct LineTurnArgs {
     /// Number or name of the user whom the ticket names
@@ -363,7 +363,7 @@ fn blocked_text(obstacle: WishObstacle) -> &'static str {
     match obstacle {
         WishObstacle::NoStock => "the wanted units are sold, or their product has closed",
         WishObstacle::Outnumbered => "too many earlier users wait for the same items",
-        WishObstacle::NotInSale => "a wanted product is not in the sale",
+        WishObstacle::NotInSale => "a wanted product is not in the drop",
         WishObstacle::OtherTicket => "the ticket of the user cannot be exchanged for these items",
         _ => "the user waits until the wanted units become free",
     }
@@ -389,8 +389,8 @@ fn waiting_error(
 
 fn waiting_text(stage: WaitStage, estimate: Option<WaitEstimate>) -> String {
     let reason = match stage {
-        WaitStage::BeforeDraw => "the user waits for the start of the sale",
-        WaitStage::NotCalled => "the user waits until the line calls the place",
+        WaitStage::BeforeDraw => "the user waits for the start of the drop",
+        WaitStage::NotCalled => "the user waits until the room calls the place",
         WaitStage::Applicant => "the user waits for the end of the current wave",
     };
     let Some(estimate) = estimate else { return reason.to_owned() };

@@ -1,5 +1,5 @@
-//! The lines of a drop, which has one for each draw: `sluice line list`, the flag `--line`, and
-//! `sluice line value`.
+//! The lines of a drop, which has one for each draw: `sluice room list`, the flag `--draw`, and
+//! `sluice room value`.
 
 use clap::Args;
 use serde_json::json;
@@ -18,8 +18,8 @@ use crate::command::output::{CommandError, CommandOutput, Exit};
 /// One line of a sale.
 #[derive(Debug, Args)]
 pub struct ChosenLineArgs {
-    /// Use the draw that has this id in `sluice line list`
-    #[arg(long = "line", value_name = "ID", value_parser = parse_count)]
+    /// Use the draw that has this id in `sluice room list`
+    #[arg(long = "draw", alias = "line", value_name = "ID", value_parser = parse_count)]
     line_id: Option<u64>,
     #[command(flatten)]
     pub(super) sale: SaleNameArgs,
@@ -35,7 +35,7 @@ impl ChosenLineArgs {
     }
 }
 
-/// Arguments of `sluice line value`.
+/// Arguments of `sluice room value`.
 #[derive(Debug, Args)]
 pub struct LineValueArgs {
     #[command(flatten)]
@@ -57,14 +57,14 @@ impl LineValueArgs {
         let coming: Vec<_> = lines.filter(|line| line.ordering_key.is_none()).collect();
         let line_id = self.line.line_id.or(coming.first().map(|line| line.id));
         if self.line.line_id.is_none() && coming.get(1).is_some_and(|line| line.root.is_some()) {
-            return Err(usage_error("several draws wait for a value; choose one with --line"));
+            return Err(usage_error("several draws wait for a value; choose one with --draw"));
         }
         if self.line.line_id.is_some() && self.line.read(client).await?.is_none() {
             return Ok(self.line.unknown());
         }
         if let Some(next) = coming.first().filter(|next| Some(next.id) != line_id) {
             let message =
-                format!("only the next draw takes a value, and it has the line {}", next.id);
+                format!("only the next draw takes a value, and it has the id {}", next.id);
             return Err(CommandError::new(Exit::Refused, "wrong_phase", message));
         }
         let report = client.put_beacon_value(name, self.value).await?.report();
@@ -74,14 +74,14 @@ impl LineValueArgs {
         }
         let state = find_line(client, name, line_id).await?.map(|line| line.state);
         let Some(state) = state.filter(|state| state.beacon_value == Some(self.value)) else {
-            let message = "another draw has this value; check each with `sluice line show --line`";
+            let message = "another draw has this value; check each with `sluice room show --draw`";
             return Err(CommandError::new(Exit::Refused, "wrong_phase", message));
         };
         Ok(with_beacon(output.field("line_id", state.id), state.settings.announcement.beacon))
     }
 }
 
-/// `sluice line list`.
+/// `sluice room list`.
 pub(super) async fn list(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let row = |Line { state, .. }: Line, is_trial: bool| {
         json!({

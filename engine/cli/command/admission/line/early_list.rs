@@ -1,6 +1,6 @@
-//! `sluice line export`, and the two sources of an early list: the events and an exported file.
+//! `sluice room export`, and the two sources of an early list: the events and an exported file.
 //!
-//! The first line of the file is the output of `sluice line show --json`. Each further line is the
+//! The first line of the file is the output of `sluice room show --json`. Each further line is the
 //! decimal user id of one join, in the order of the joins. For a user with a name, this is the
 //! number of the name: the hashes of the line cover it, and the file can be published.
 
@@ -29,7 +29,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// The progress reads the clock once for this many joins.
 const JOINS_PER_CLOCK_READ: u64 = 4096;
 
-/// Arguments of `sluice line export`.
+/// Arguments of `sluice room export`.
 #[derive(Debug, Args)]
 pub struct LineExportArgs {
     /// File to write. It contains the ids of all early users
@@ -67,7 +67,7 @@ impl LineExportArgs {
         let Some(line) = self.line.read(client).await? else { return Ok(self.line.unknown()) };
         if line.state.root.is_none() {
             let note = "The early list is still open. Repeat the command after it has closed, or \
-                choose an earlier draw with --line.";
+                choose an earlier draw with --draw.";
             let output = CommandOutput::refusal("list_open", json!({ "sale": name }));
             return Ok(output.note(note).at(line.at));
         }
@@ -81,7 +81,7 @@ impl LineExportArgs {
         })
         .await?;
         if !list.matches(&LineEvidence::from(&line)) {
-            let message = "the events do not have the root that the line has published, so no \
+            let message = "the events do not have the root that the room has published, so no \
                 file was written. Keep the data of all nodes, and report a bug";
             return Err(CommandError::new(Exit::Refused, "wrong_list", message));
         }
@@ -97,7 +97,7 @@ impl LineExportArgs {
             "root": line.state.root.map(|root| root.to_string()),
             "drawn": is_drawn,
         });
-        let note = "The file has no ordering key yet. Export the line again after the start.";
+        let note = "The file has no ordering key yet. Export it again after the start.";
         Ok(CommandOutput::success("exported", fields).note_if(!is_drawn, note).at(line.at))
     }
 
@@ -138,7 +138,7 @@ pub(super) async fn read_events(
                 "the servers no longer store the events {from} to {to}, so they have only {} of \
                 {} early joins. They keep a list for stream.draw_retention, unless its events \
                 exceed stream.retention_bytes, the disk fills up, or a restore loses them. \
-                Use a file that `sluice line export` has written earlier",
+                Use a file that `sluice room export` has written earlier",
                 progress.joins, line.early_joins
             );
             Err(CommandError::new(Exit::Refused, "events_deleted", message))
@@ -152,7 +152,7 @@ pub(super) fn read_header(input: &mut dyn BufRead) -> io::Result<Json> {
     match state {
         Some(Ok(state)) if state.is_object() => Ok(state),
         Some(Err(error)) if error.is_io() => Err(error.into()),
-        _ => Err(io::Error::other("it is not a file that `sluice line export` has written")),
+        _ => Err(io::Error::other("it is not a file that `sluice room export` has written")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! `sluice line …`: manages the waiting room of a sale, waits in it, and checks its order.
+//! `sluice room …`: manages the waiting room of a sale, waits in it, and checks its order.
 //!
 //! - `put`: creates a line, or changes its settings
 //! - `buyer`: joins a line, claims a ticket, binds it, and gives it back; moves a place; reads a
@@ -20,7 +20,7 @@ mod verify;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Bytes32, Client, Place};
+use sluice_client::{Bytes32, Client, Line, Place};
 use sluice_protocol::report::ReportStatus;
 use sluice_support::is_list_draw;
 
@@ -35,17 +35,19 @@ use verify::LineVerifyArgs;
 /// Manage lines. A line is the waiting room of a sale.
 #[derive(Debug, Subcommand)]
 pub enum LineSubcommand {
-    /// Give a sale a line, or change the settings of its line
+    /// Give a drop a waiting room, or change its settings
     Put(LinePutArgs),
-    /// Show the public state of a line
+    /// Show the public state of a waiting room
     Show(ChosenLineArgs),
-    /// List the lines of a drop, which has one for each draw
+    /// List the draws of a drop
     List(SaleNameArgs),
-    /// Remove a line. All its places and tickets become invalid
-    Remove(LineRemoveArgs),
+    /// End all places and tickets of a drop, and keep the settings of its waiting room
+    Reset(LineEndArgs),
+    /// Remove a waiting room with its settings. All its places and tickets become invalid
+    Remove(LineEndArgs),
     /// Pass in the value of the beacon, after the early list has closed and before the start
     Value(LineValueArgs),
-    /// Add a user to a line, and print the place
+    /// Add a user to a waiting room, and print the place
     Join(LineJoinArgs),
     /// Present a place, and print the ticket if it is the user's turn
     Claim(Box<LineClaimArgs>),
@@ -59,7 +61,7 @@ pub enum LineSubcommand {
     Turn(LineTurnArgs),
     /// Write the public state and the early list to a file, so that others can check the order
     Export(LineExportArgs),
-    /// Check that the order of a line is fair, and compute the exact place of a user
+    /// Check that the order of a draw is fair, and compute the exact place of a user
     Verify(Box<LineVerifyArgs>),
 }
 
@@ -78,6 +80,7 @@ impl LineSubcommand {
             Self::List(args) => {
                 args.remote.run(async |client| draws::list(&client, &args.name).await)
             }
+            Self::Reset(args) => args.line.remote.run(async |client| args.reset(&client).await),
             Self::Remove(args) => args.line.remote.run(async |client| args.remove(&client).await),
             Self::Value(args) => args.run(),
             Self::Join(args) => args.run(),
@@ -92,39 +95,60 @@ impl LineSubcommand {
     }
 }
 
-/// Arguments of `sluice line remove`.
+/// Arguments of `sluice room reset` and `remove`.
 #[derive(Debug, Args)]
-pub struct LineRemoveArgs {
-    /// Remove the line. Without this flag, the command only shows what it would remove
+pub struct LineEndArgs {
+    /// End the places and tickets. Without this flag, the command only counts them
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
     line: SaleNameArgs,
 }
 
-impl LineRemoveArgs {
+impl LineEndArgs {
+    async fn reset(&self, client: &Client) -> Result<CommandOutput, CommandError> {
+        let name = &self.line.name;
+        let Some(line) = client.kept_line(name).await? else { return Ok(unknown_line(name, None)) };
+        if !self.yes {
+            return Ok(ask_to_end(name, &line));
+        }
+        let advice = "If the drop has lost its waiting room, `sluice room put` brings it back.";
+        if let Err(error) = sluice_drop::reset_room(client, name).await {
+            let has_room = matches!(client.kept_line(name).await, Ok(Some(_)));
+            let error = CommandError::from(error);
+            return Err(if has_room { error } else { error.with_lines(&[advice.to_owned()]) });
+        }
+        Ok(CommandOutput::success("reset", json!({ "sale": name }))
+            .note("Each buyer must join again. Carts stay held, and can be paid."))
+    }
+
     async fn remove(&self, client: &Client) -> Result<CommandOutput, CommandError> {
         let name = &self.line.name;
         let Some(line) = client.kept_line(name).await? else { return Ok(unknown_line(name, None)) };
         if !self.yes {
-            let joins = line.state.early_joins + line.state.late_joins;
-            let fields = json!({ "sale": name, "joins": joins, "tickets": line.state.tickets });
-            let note = "All places and tickets of the line will be refused.";
-            return Ok(CommandOutput::confirmation_required(fields).note(note).at(line.at));
+            let note = "To keep the waiting room of a drop, use `sluice room reset`.";
+            return Ok(ask_to_end(name, &line).note(note));
         }
         let was_on = client.line(name).await?.is_some();
         let report = client.remove_line(name).await?.report();
         let output = CommandOutput::of("line remove", json!({ "sale": name }), &report)?;
-        let note = "The sale still requires tickets. It accepts those of its own keys.";
+        let note = "The drop still requires tickets. It accepts those of its own keys.";
         Ok(output.note_if(report.is_success && was_on, note))
     }
+}
+
+fn ask_to_end(name: &str, line: &Line) -> CommandOutput {
+    let joins = line.state.early_joins + line.state.late_joins;
+    let fields = json!({ "sale": name, "joins": joins, "tickets": line.state.tickets });
+    let note = "All places and tickets of the waiting room will be refused.";
+    CommandOutput::confirmation_required(fields).note(note).at(line.at)
 }
 
 fn unknown_line(name: &str, line_id: Option<u64>) -> CommandOutput {
     match line_id {
         None => CommandOutput::missing(ReportStatus::UnknownLine, json!({ "sale": name })),
         Some(id) => CommandOutput::refusal("unknown_line", json!({ "sale": name, "line_id": id }))
-            .note("The sale has no line with this id. See `sluice line list`."),
+            .note("The drop has no draw with this id. See `sluice room list`."),
     }
 }
 
@@ -137,5 +161,5 @@ fn parse_value(text: &str) -> Result<Bytes32, String> {
 fn parse_place(text: &str) -> Result<Place, String> {
     sluice_input::trim(text)
         .parse()
-        .map_err(|error| format!("{error}; `sluice line join` prints one"))
+        .map_err(|error| format!("{error}; `sluice room join` prints one"))
 }

@@ -1,4 +1,4 @@
-//! `sluice line put`: gives a sale a line, or changes the settings that the command names.
+//! `sluice room put`: gives a sale a line, or changes the settings that the command names.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Beacon, BeaconSchedule, BeaconSource, Client, LineAnnouncement, LineChange};
-use sluice_drop::ROUND_GAP_MS;
+use sluice_drop::{ROUND_GAP_MS, restore_room};
 use sluice_input::parse_line_rate;
 use sluice_protocol::limits::LINE_ABSENCE_MS_MAX;
 
@@ -19,20 +19,27 @@ use crate::command::input::time::{
 };
 use crate::command::output::{CommandError, CommandOutput, Exit};
 
-/// The end of `sluice line put --help`.
+/// The end of `sluice room put --help`.
 const PUT_EXAMPLES: &str = "\
 A drop has these settings in `[waiting_room]` of its file.
 
-Settings that are not given stay unchanged. A new line gets the defaults.
-A room that is off is switched on.
+Settings that are not given stay unchanged. A new room gets those that the
+file of its drop had last, or else the defaults. A room that is off is
+switched on.
 
 For drand-quicknet and drand-default, the command chooses the first round that
 appears at least 10s after --early-until. It chooses again when you change that
 time. Other sources need --beacon-round and --beacon-time.
 
 Examples:
-  sluice line put drop --rate 100/s --ticket-time 5m
-  sluice line put drop --early-until 2026-11-27T19:55Z --beacon drand-quicknet";
+  sluice room put drop --rate 100/s --ticket-time 5m
+  sluice room put drop --early-until 2026-11-27T19:55Z --beacon drand-quicknet";
+
+const RESTORED: &str =
+    "The waiting room is back, with the settings that the file of the drop had last.";
+
+const PLAIN: &str = "The waiting room is new. It has no `turn`, no login and no limit of lots, \
+    which only the file of a drop or the console can set.";
 
 /// The value of `--beacon`. `None` stands for the word `none`.
 #[derive(Clone, Copy, Debug)]
@@ -79,9 +86,12 @@ impl LinePutArgs {
     /// the parts that it keeps.
     async fn put(&self, client: &Client) -> Result<CommandOutput, CommandError> {
         let name = &self.line.name;
-        let before = client.kept_line(name).await?.map(|line| line.state.settings);
-        let old = before.unwrap_or_default();
-        let announcement = self.announcement(old.announcement, now_ms())?;
+        let before = client.kept_line(name).await?;
+        let is_restored = before.is_none() && restore_room(client, name).await?;
+        let old = client.kept_line(name).await?.map(|line| line.state.settings).unwrap_or_default();
+        let announcement = self
+            .announcement(old.announcement, now_ms())
+            .map_err(|error| if is_restored { error.with_advice(RESTORED) } else { error })?;
         let change = LineChange {
             rate_per_minute: self.rate,
             wave_ms: self.wave.map(millis_saturating),
@@ -89,12 +99,18 @@ impl LinePutArgs {
             announcement: Some(announcement).filter(|new| *new != old.announcement),
         };
         let report = client.put_room(name, change, self.absence).await?.report();
-        let output = CommandOutput::of("line put", json!({ "sale": name }), &report)?;
+        let output = CommandOutput::of("line put", json!({ "sale": name }), &report)?
+            .note_if(is_restored, RESTORED);
         if !output.is_success() {
             return Ok(output);
         }
         let is_new = before.is_none() && report.changed == Some(true);
-        let output = if is_new { output.named("created") } else { output };
+        let output = if is_new || is_restored {
+            output.named("created").json_only(json!({ "changed": true }))
+        } else {
+            output
+        };
+        let output = output.note_if(is_new && !is_restored, PLAIN);
         // The change is certain even if the commitment cannot be read.
         let commitment = client.line(name).await.ok().flatten().map(|line| line.state.commitment);
         let absence_ms = client.room(name).await.ok().flatten().map(|room| room.absence_ms);
@@ -102,10 +118,10 @@ impl LinePutArgs {
             .field("commitment", commitment.map(|hash| hash.to_string()));
         Ok(match announcement.beacon {
             Some(beacon) if change.announcement.is_some() => output
-                .note("Pass in the value with `sluice line value` before the start.")
+                .note("Pass in the value with `sluice room value` before the start.")
                 .note(value_location(beacon)),
             Some(_) => output,
-            None => output.note("The line has no beacon, so its order cannot be proven."),
+            None => output.note("The waiting room has no beacon, so its order cannot be proven."),
         })
     }
 

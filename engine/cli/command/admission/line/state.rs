@@ -1,5 +1,5 @@
 //! The public state of a line as text and as JSON. The JSON has the member names of the HTTP port,
-//! so `sluice line verify` reads a state from either source.
+//! so `sluice room verify` reads a state from either source.
 
 use serde_json::{Value as Json, json};
 use sluice_client::line_audit::LineEvidence;
@@ -9,7 +9,7 @@ use sluice_json::views::LineJson;
 use crate::command::input::time::Utc;
 use crate::command::output::CommandOutput;
 
-/// The output of `sluice line show`. No name in the text is longer than 12 characters, so that a
+/// The output of `sluice room show`. No name in the text is longer than 12 characters, so that a
 /// hash fits on the line.
 pub(super) fn state_output(line: &Line, room: Option<&RoomStatus>) -> CommandOutput {
     let state = &line.state;
@@ -85,12 +85,12 @@ pub(super) fn value_location(Beacon { source, round, .. }: Beacon) -> String {
     }
 }
 
-/// Reads a state that `sluice line show --json` or the HTTP port has returned.
+/// Reads a state that `sluice room show --json` or the HTTP port has returned.
 pub(super) fn parse_state(state: &Json) -> Result<LineEvidence, String> {
     let invalid = |name: &str| {
         format!(
-            "its member `{name}` is missing or invalid. Expected is the state of a line, as \
-            `sluice line show --json` prints it"
+            "its member `{name}` is missing or invalid. Expected is the state of a room, as \
+            `sluice room show --json` prints it"
         )
     };
     let number = |name: &str| {

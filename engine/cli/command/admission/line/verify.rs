@@ -1,4 +1,4 @@
-//! `sluice line verify`: collects the inputs of an audit from a server or from files, and explains
+//! `sluice room verify`: collects the inputs of an audit from a server or from files, and explains
 //! its result.
 
 use std::io;
@@ -22,9 +22,9 @@ use crate::command::input::time::Utc;
 use crate::command::output::{CommandError, CommandOutput, Exit, printer, user_json};
 use crate::command::server_client::ServerArgs;
 
-/// The end of `sluice line verify --help`.
+/// The end of `sluice room verify --help`.
 const VERIFY_HELP: &str = "\
-With only a sale, the command reads the state and the list from the servers.
+With only a drop, the command reads the state and the list from the servers.
 With only --file, it needs no server. With both, it reads the state from the
 servers and the list from the file.
 
@@ -38,38 +38,39 @@ Exit codes:
    3  no server answered
 
 Examples:
-  sluice line verify drop --place $place --value $value --saved before.json
-  sluice line verify --file drop.line --user 7 --value $value \\
+  sluice room verify drop --place $place --value $value --saved before.json
+  sluice room verify --file draw.txt --user 7 --value $value \\
     --saved before.json --saved after.json";
 
 /// Check that the order of a line is fair, and compute the exact place of a user.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "sluice line verify [OPTIONS] <SALE|--file <FILE>> <--place|--user>",
+    override_usage = "sluice room verify [OPTIONS] <DROP|--file <FILE>> <--place|--user>",
     after_help = VERIFY_HELP,
     group = ArgGroup::new("source").args(["sale", "file"]).required(true).multiple(true),
     group = ArgGroup::new("subject").args(["place", "user"]).required(true)
 )]
 pub struct LineVerifyArgs {
-    /// Name of the sale, such as black-friday
-    #[arg(value_name = "SALE", value_parser = parse_sale)]
+    /// Name of the drop, such as black-friday
+    #[arg(value_name = "DROP", value_parser = parse_sale)]
     sale: Option<String>,
-    /// File that `sluice line export` has written, or - for standard input
+    /// File that `sluice room export` has written, or - for standard input
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     file: Option<PathBuf>,
     /// Check the draw with this id [default: that of --place or --saved, or the present one]
-    #[arg(long = "line", value_name = "ID", requires = "sale", value_parser = parse_count)]
+    #[arg(long = "draw", alias = "line", value_name = "ID", requires = "sale")]
+    #[arg(value_parser = parse_count)]
     line_id: Option<u64>,
-    /// Place to check, as `sluice line join` prints it
+    /// Place to check, as `sluice room join` prints it
     #[arg(long, value_name = "PLACE", value_parser = parse_place)]
     place: Option<Place>,
     /// Number or name of an early user, such as 7 or ann@example.com
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     user: Option<UserKey>,
-    /// Value of the announced round. Get it from the source of the beacon, not from the line
+    /// Value of the announced round. Get it from the source of the beacon, not from the room
     #[arg(long, value_name = "HEX", value_parser = parse_value)]
     value: Option<Bytes32>,
-    /// State that you saved from the line. Repeat the flag for each state
+    /// State that you saved from the room. Repeat the flag for each state
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     saved: Vec<PathBuf>,
     /// Accept a source other than drand. Check its independence and its time first
@@ -140,7 +141,7 @@ impl LineVerifyArgs {
             let header = read_header(input)?;
             let evidence = parse_state(&header).map_err(io::Error::other)?;
             let sale = header["sale"].as_str().and_then(SaleName::new);
-            let sale = sale.ok_or_else(|| io::Error::other("its first line names no sale"))?;
+            let sale = sale.ok_or_else(|| io::Error::other("its first line names no drop"))?;
             let mut audit = LineAudit::new(sale, evidence, self.subject(self.user.as_ref()));
             read_users(input, evidence.early_joins, |user| audit.push(user))?;
             let report = audit.finish(known);
@@ -215,7 +216,7 @@ fn remedy(finding: LineFinding, beacon: Beacon) -> Vec<String> {
             saved before {time}."
         )],
         LineFinding::DrawNotWitnessed => {
-            vec!["Give --saved with a state that you saved during the sale.".into()]
+            vec!["Give --saved with a state that you saved during the drop.".into()]
         }
         LineFinding::UnknownSource => vec![format!(
             "Check that the source {source} is independent of the operator, and did not reveal \

@@ -34,7 +34,7 @@ Examples:
 
 /// The end of `sluice sale ticket --help`.
 const TICKET_EXAMPLES: &str = "\
-A drop with a waiting room refuses these tickets. Use `sluice line claim`.
+A drop with a waiting room refuses these tickets. Use `sluice room claim`.
 
 Examples:
   ticket=$(sluice drop ticket sneakers --key 1 --key-file 1.key --user ada)
@@ -43,7 +43,7 @@ Examples:
 /// Manage the ticket keys of a sale.
 #[derive(Debug, Subcommand)]
 pub enum KeySubcommand {
-    /// Add a key. The other keys of the sale stay valid
+    /// Add a key. The other keys stay valid
     Add(KeyAddArgs),
     /// Remove a key. The tickets that it has signed are then refused
     Remove(KeyRemoveArgs),
@@ -62,7 +62,7 @@ impl KeySubcommand {
     }
 }
 
-/// Add a key. The other keys of the sale stay valid.
+/// Add a key. The other keys stay valid.
 #[derive(Debug, Args)]
 #[command(after_help = ADD_EXAMPLES)]
 pub struct KeyAddArgs {
@@ -109,7 +109,7 @@ impl KeyAddArgs {
         let fields = json!({ "sale": name, "key": self.key });
         let output = CommandOutput::of("sale key add", fields, &outcome.report())?;
         if !output.is_success() {
-            let note = format!("The sale does not have the new secret. You can delete {file}.");
+            let note = format!("The drop does not have the new secret. You can delete {file}.");
             return Ok(output.note_if(self.generate, note));
         }
         let fingerprint = TicketIssuer::new(name, self.key, &secret)?.fingerprint();
@@ -125,7 +125,7 @@ pub struct KeyRemoveArgs {
     yes: bool,
     #[command(flatten)]
     sale: SaleNameArgs,
-    /// Id of the key, as `sluice sale show` prints it
+    /// Id of the key, as `sluice drop key add` has set it
     #[arg(value_parser = parse_key)]
     key: u32,
 }
@@ -155,8 +155,8 @@ impl KeyRemoveArgs {
 #[derive(Debug, Args)]
 #[command(after_help = TICKET_EXAMPLES)]
 pub struct TicketArgs {
-    /// Name of the drop or the sale, such as black-friday
-    #[arg(value_parser = parse_sale)]
+    /// Name of the drop, such as black-friday
+    #[arg(value_name = "DROP", value_parser = parse_sale)]
     sale: String,
     /// Number or name of the user, such as 7 or ann@example.com
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]

@@ -49,7 +49,7 @@ use readiness::with_readiness;
 pub(super) const CHECK_EXIT_CODES: &str = "\
 Exit codes:
    0  there is no error, but there may be hints
-   1  there is an error, or the sale does not exist
+   1  there is an error, or the drop does not exist
    3  no server answered";
 
 const DROP_STAYS: &str = "A drop cannot be removed while it runs, or has held or sold units. \
@@ -94,7 +94,7 @@ pub enum SaleSubcommand {
     Key(KeySubcommand),
     /// Issue one ticket, to try a sale. The command needs no server
     #[command(
-        override_usage = "sluice sale ticket <SALE> --user <USER> --key <KEY> --key-file <FILE>"
+        override_usage = "sluice sale ticket <DROP> --user <USER> --key <KEY> --key-file <FILE>"
     )]
     Ticket(TicketArgs),
 }
@@ -120,7 +120,7 @@ impl SaleSubcommand {
             Self::Schema => printer::print(&sluice_drop::sale_schema(), Exit::Done),
             Self::Open(args) => args.remote.run(async |client| open(&client, &args.name).await),
             Self::Close(args) => args.remote.run(async |client| close(&client, &args.name).await),
-            Self::Remove(args) => args.sale.remote.run(async |client| args.remove(&client).await),
+            Self::Remove(args) => args.run(),
             Self::Product(command) => command.run(),
             Self::Key(command) => command.run(),
             Self::Ticket(args) => args.run(),
@@ -155,7 +155,7 @@ pub struct SaleLimitArgs {
 /// Arguments of `sluice sale remove`.
 #[derive(Debug, Args)]
 pub struct SaleRemoveArgs {
-    /// Remove the sale. Without this flag, the command only shows what it would remove
+    /// Remove it. Without this flag, the command only shows what it would remove
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -163,6 +163,10 @@ pub struct SaleRemoveArgs {
 }
 
 impl SaleRemoveArgs {
+    pub(super) fn run(&self) -> Exit {
+        self.sale.remote.run(async |client| self.remove(&client).await)
+    }
+
     async fn remove(&self, client: &Client) -> Result<CommandOutput, CommandError> {
         let name = &self.sale.name;
         let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };

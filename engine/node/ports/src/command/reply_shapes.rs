@@ -59,6 +59,10 @@ pub(super) const CART: ReplyShape = report(
         "message",
     ],
 );
+pub(super) const CONFIRMED_CART: ReplyShape = ReplyShape {
+    sometimes: &["version", "deadline_ms", "returned", "detail", "forgotten_early"],
+    ..CART
+};
 pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
     sometimes: &[
         "reference",

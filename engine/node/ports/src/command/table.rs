@@ -77,7 +77,7 @@ with_consumer_rows! { |context, client, it|
         call it.send(client).await?;
     /// Sell the hold of a cart, if it has these items
     ConfirmCart(Box<ConfirmCartInput>): Sends(Op::ConfirmCart);
-        http "POST /v1/carts/{cart}/confirm" => CART;
+        http "POST /v1/carts/{cart}/confirm" => CONFIRMED_CART;
         redis "CART cart CONFIRM user [ITEM items: product quantity]... [LAST last] [KEY keys]... \
             [TRACEPARENT traceparent]";
         subject Reservation(it.cart.first_id());

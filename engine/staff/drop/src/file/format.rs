@@ -82,6 +82,9 @@ pub(crate) struct DropFileTable {
     pub(crate) user_rate: FileField,
     /// The most requests of all customers together, such as "2000/s".
     #[schemars(with = "Option<String>")]
+    pub(crate) drop_rate: FileField,
+    /// The older name of `drop_rate`.
+    #[schemars(with = "Option<String>")]
     pub(crate) sale_rate: FileField,
     /// The terms of each product that has none of its own.
     #[serde(default)]

@@ -71,6 +71,12 @@ impl FieldReader<'_> {
         {
             return Err(self.error(at, "with a waiting room, each buyer needs a ticket"));
         }
+        let drop_rate = match (&file.drop_rate, &file.sale_rate) {
+            (Some(_), Some(at)) => {
+                return Err(self.error(at, "sale_rate is the older name of drop_rate: omit it"));
+            }
+            (None, rate) | (rate, None) => rate,
+        };
         let keep_ms = self.span(&file.keep_results, 0..=RETURN_PERIOD_MS_MAX)?;
         Ok(DropRules {
             added: self.added_terms(file)?,
@@ -84,7 +90,7 @@ impl FieldReader<'_> {
             key_limits: self.key_limits(file)?,
             needs_ticket: needs_ticket.unwrap_or(false),
             user_rate: self.rate(&file.user_rate)?,
-            sale_rate: self.rate(&file.sale_rate)?,
+            sale_rate: self.rate(drop_rate)?,
             room: file.waiting_room.as_ref().map(|room| self.room(room)).transpose()?,
             keep_ms: keep_ms.unwrap_or(default_terms().keep_ms),
         })

@@ -57,7 +57,7 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         severity: ProblemSeverity::Error,
         code: "beacon_value_missing",
         message: "The beacon has published its value, but the draw does not have it. Pass it in \
-            with `sluice line value`.",
+            with `sluice room value`.",
         applies: |drop| missing_value_ms(drop, false).is_some_and(|due_ms| due_ms <= drop.now_ms),
     },
     ReadinessRule {

@@ -150,7 +150,7 @@ fn run_probe(probe: &mut Command, port: u16, token: &str, account: &str, protoco
     let step = |name| *steps.get(name).unwrap_or_else(|| panic!("no step {name} in\n{output}"));
     assert_eq!((step("name"), step("select")), ("checkout", "OK"), "{output}");
     assert_eq!(step("pipeline"), "reserved confirmed", "{output}");
-    assert!(step("decr").contains("use SLUICE.RESERVE"), "{output}");
+    assert!(step("decr").contains("use SLUICE.CART"), "{output}");
     assert!(step("multi").contains("Sluice has no transactions"), "{output}");
     let json: Value = serde_json::from_str(step("json")).expect(&output);
     assert_eq!((&json["status"], &json["user"]), (&"confirmed".into(), &"7".into()), "{output}");

@@ -147,7 +147,7 @@ pub(super) const LINE_RULES: &[ReadinessRule<LineFacts>] = &[
         severity: ProblemSeverity::Error,
         code: "beacon_value_missing",
         message: "The beacon has published its value, but the line does not have it. Pass it in \
-            with `sluice line value` before the start.",
+            with `sluice room value` before the start.",
         applies: |facts| facts.value_due_ms().is_some_and(|due_ms| due_ms <= facts.now_ms),
     },
     ReadinessRule {
@@ -168,7 +168,7 @@ pub(super) const LINE_RULES: &[ReadinessRule<LineFacts>] = &[
         severity: ProblemSeverity::Hint,
         code: "beacon_value_pending",
         message: "The early list has closed. When the beacon publishes its value, pass it in with \
-            `sluice line value`.",
+            `sluice room value`.",
         applies: |facts| {
             facts.line.is_listed && facts.value_due_ms().is_some_and(|due| due > facts.now_ms)
         },
