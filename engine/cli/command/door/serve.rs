@@ -12,11 +12,14 @@ use serde_json::json;
 use sluice_access::tls::TlsFiles;
 use sluice_client::{Client, RateLimit};
 use sluice_door::{
-    CaptchaService, CaptchaSettings, Colour, DoorSettings, HostName, LimitSettings, LoginSettings,
-    PageSettings, PathPattern, RunningDoor, ShopHealthCheck, SiteUrl, TrustedProxy,
+    CaptchaService, CaptchaSettings, Colour, DoorHealth, DoorSettings, HostName, LimitSettings,
+    LoginSettings, PageSettings, PathPattern, RunningDoor, ShopCondition, ShopHealthCheck, SiteUrl,
+    TrustedProxy,
 };
 use sluice_input::parse_rate;
+use sluice_server::metrics::services::{ServiceKind, ServiceReport, ServiceState, ServiceSymptom};
 
+use crate::command::cluster::health_reports::{report_during, report_end};
 use crate::command::cluster::serve::{log_to_stderr, notify_systemd};
 use crate::command::connector::parse_listen;
 use crate::command::credentials::CredentialArgs;
@@ -32,8 +35,9 @@ const LOGIN_SECRET_LEN_MIN: usize = 32;
 
 #[derive(Debug, Args)]
 pub(super) struct DoorServeArgs {
-    /// Admit visitors through the line of this sale
-    #[arg(long, value_name = "SALE", required_unless_present = "rules", value_parser = parse_sale)]
+    /// Admit visitors through the waiting room of this drop
+    #[arg(long = "drop", alias = "sale", value_name = "DROP")]
+    #[arg(required_unless_present = "rules", value_parser = parse_sale)]
     sale: Option<String>,
     /// Require a turn for this path and all below it. Repeat it for more
     #[arg(long, value_name = "PATH", required_unless_present = "rules")]
@@ -148,7 +152,7 @@ struct DoorProofArgs {
     /// Require the login only if the drop does, or an address has no lot left
     #[arg(long, requires = "login_page")]
     login_if_needed: bool,
-    /// Accept logins with this `aud` in all rooms, beside those that name the sale
+    /// Accept logins with this `aud` in all rooms, beside those that name the drop
     #[arg(long, value_name = "NAME", requires = "login_secret_file")]
     login_audience: Option<String>,
     /// Require a captcha of turnstile, hcaptcha or recaptcha
@@ -172,7 +176,7 @@ struct DoorProofArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "The waiting page")]
 struct DoorPageArgs {
-    /// Show this name of the shop or the sale
+    /// Show this name of the shop or the drop
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
     /// Show this image: SVG, PNG, JPEG, GIF or WebP
@@ -217,17 +221,39 @@ impl DoorServeArgs {
         let runtime = runtime.and_then(survive_hangups).map_err(internal)?;
         let result = runtime.block_on(async {
             let stop = stop_signal().map_err(internal)?;
-            let door = RunningDoor::start(settings, &self.client()?).await?;
-            self.announce(&door);
+            self.serve_until(stop, settings).await
+        });
+        // A lookup of a host name may still block a thread.
+        runtime.shutdown_background();
+        result
+    }
+
+    async fn serve_until(
+        &self,
+        stop: impl Future<Output = ()>,
+        settings: DoorSettings,
+    ) -> Result<Exit, CommandError> {
+        let client = self.client()?;
+        let mut report = ServiceReport::starting(ServiceKind::Door, "");
+        report.id.port = self.listen.port();
+        let door = match RunningDoor::start(settings, &client).await {
+            Ok(door) => door,
+            Err(error) => {
+                report_end(&client, vec![report], ServiceState::Failed).await;
+                return Err(error.into());
+            }
+        };
+        report.id.port = door.address.port();
+        self.announce(&door);
+        let read_health = door.health_reader();
+        let serving = async {
             stop.await;
             tracing::info!("stopping: finishing the requests in flight");
             notify_systemd(NotifyState::Stopping);
             door.stop(self.drain_delay.unwrap_or_default(), self.stop_timeout).await;
             Ok(Exit::Done)
-        });
-        // A lookup of a host name may still block a thread.
-        runtime.shutdown_background();
-        result
+        };
+        report_during(&client, &|| vec![with_health(report.clone(), read_health())], serving).await
     }
 
     /// It connects in the background, so that the shop's other paths work without the cluster.
@@ -343,6 +369,16 @@ impl DoorPageArgs {
             languages: self.language_file.clone(),
         }
     }
+}
+
+fn with_health(mut report: ServiceReport, health: DoorHealth) -> ServiceReport {
+    report.set(ServiceSymptom::Starting, health.shop == ShopCondition::Awaited);
+    report.set(ServiceSymptom::ShopFails, health.shop == ShopCondition::Fails);
+    report.set(ServiceSymptom::ShopNotWatched, health.shop == ShopCondition::NotWatched);
+    report.set(ServiceSymptom::RulesInvalid, health.has_stale_rules);
+    report.set(ServiceSymptom::CertificateInvalid, health.has_stale_certificate);
+    report.certificate_until_ms = health.certificate_expiry_seconds.map(|seconds| seconds * 1000);
+    report
 }
 
 fn read_secret(path: &Path) -> Result<String, CommandError> {
