@@ -650,6 +650,25 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceServiceFails and SluiceServiceWillFail
+    interval: 15s
+    input_series:
+      - series: 'sluice_service_problem{job="sluice",instance="a",message="lasts"}'
+        values: '2x3 stale'
+      - series: 'sluice_service_problem{job="sluice",instance="b",message="lasts"}'
+        values: '2x3 stale 2x10'
+      - series: 'sluice_service_problem{job="sluice",instance="b",message="restarts"}'
+        values: '2 2 2 stale'
+      - series: 'sluice_service_problem{job="sluice",instance="b",message="expires"}'
+        values: '1x15'
+    promql_expr_test:
+      - expr: count by (message) (ALERTS{alertname="SluiceServiceFails",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{message="lasts"}', value: 1}]
+      - expr: count by (message) (ALERTS{alertname="SluiceServiceWillFail",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{message="expires"}', value: 1}]
+
   - name: SluiceReconciliationIsStale
     interval: 1m
     input_series:

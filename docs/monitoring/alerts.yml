@@ -411,6 +411,29 @@ groups:
             clients.
           runbook: docs/reference/access.md#tls
 
+  # Each node exports these problems. The range bridges an election, during which none does.
+  - name: sluice-services
+    rules:
+      - alert: SluiceServiceFails
+        expr: max by (job, kind, code, message) (last_over_time(sluice_service_problem[1m])) == 2
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.message }} It belongs to {{ $labels.job }}.
+          runbook: docs/operate/trouble.md#a-service-has-a-problem
+
+      - alert: SluiceServiceWillFail
+        expr: max by (job, kind, code, message) (last_over_time(sluice_service_problem[1m])) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.message }} It belongs to {{ $labels.job }}.
+          runbook: docs/operate/trouble.md#a-service-has-a-problem
+
   - name: sluice-lines
     rules:
       - alert: SluiceLineIsPaused
