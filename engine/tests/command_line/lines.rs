@@ -240,8 +240,8 @@ fn a_reset_ends_places_and_tickets_and_no_new_room_loses_its_settings() {
 
     shop.run("sluice room put air --rate 7/s");
     let of_staff = export();
-    let claim = "sluice room claim air --user ada --place $(cat place) --wait 2m";
-    let enter = format!("sluice room join air --user ada >place; {claim} >ticket");
+    let claim = "sluice room claim air --user ada --place $(cat place)";
+    let enter = format!("sluice room join air --user ada >place; {claim} --wait 2m >ticket");
     let hold = "sluice cart hold C A --user ada --one-purchase --ticket $(cat ticket)";
     shop.run(&enter);
     assert_eq!(shop.expect("sluice room reset air", 1, "confirmation_required")["tickets"], 1);
