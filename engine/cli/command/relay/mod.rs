@@ -24,6 +24,7 @@ use sluice_relay::{
     Destination, DestinationError, GROUP_DEFAULT, PushDestination, PushRelay, Relay, RelayError,
     RelayNotice, SettingError, TargetSyntaxError,
 };
+use sluice_server::metrics::services::ServiceKind;
 
 use super::connector::{ConnectorArgs, ConnectorKind, ConnectorMonitor, GroupReport};
 use super::input::arguments::parse_group;
@@ -126,6 +127,25 @@ impl RelayArgs {
         })
     }
 
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        // The default is the id of the cluster, which is always a valid name.
+        let source = self.source.clone().unwrap_or_else(|| "cluster".to_owned());
+        match self.target()? {
+            RelayTarget::Nats(target) => _ = self.nats.destination(target, source)?,
+            #[cfg(feature = "rabbitmq")]
+            RelayTarget::Rabbitmq(target) => _ = self.rabbitmq.destination(target, source)?,
+            #[cfg(feature = "kafka")]
+            RelayTarget::Kafka(target) => {
+                _ = KafkaDestination::new(target, source)?.topic(&self.topic)?;
+            }
+            RelayTarget::Rocketmq(target) => {
+                _ = self.rocketmq.destination(target, source, &self.topic)?;
+            }
+            RelayTarget::Webhook(target) => _ = self.webhook.destination(target, source)?,
+        }
+        self.connector.remote.credentials().check()
+    }
+
     fn target(&self) -> Result<RelayTarget, CommandError> {
         let (kind, address) = self.address()?;
         kind.check_address(address)?;
@@ -177,7 +197,7 @@ impl RelayArgs {
         monitor: &ConnectorMonitor,
     ) -> Result<(), CommandError> {
         let group = self.group.as_deref().unwrap_or(default_group);
-        let report = monitor.watch(group);
+        let report = monitor.watch(ServiceKind::Relay, group);
         let stop = monitor.stop_signal()?;
         let relay = Relay::new(client, destination).group(group).kinds(&self.kinds);
         let relay = relay.progress_every(COUNT_INTERVAL);
@@ -193,7 +213,7 @@ impl RelayArgs {
         monitor: &ConnectorMonitor,
     ) -> Result<(), CommandError> {
         let group = self.group.as_deref().unwrap_or(destination.default_group());
-        let report = monitor.watch(group);
+        let report = monitor.watch(ServiceKind::Relay, group);
         let stop = monitor.stop_signal()?;
         let relay = PushRelay::new(client, destination).group(group).kinds(&self.kinds);
         let relay = relay.accept_gaps(self.accept_gap).progress_every(Duration::ZERO);

@@ -27,6 +27,7 @@ use tokio_rustls::TlsAcceptor;
 use super::batching::BATCH_STEPS_MAX;
 use super::connection::{DoorThread, IDLE_TIMEOUT, PROTOCOLS, VisitorConnection, http1_settings};
 use super::occupancy::AddressOccupancy;
+use super::plain_port::PlainPort;
 use super::proxy::ShopProxy;
 use super::responses::personal;
 use super::upload::UploadMemory;
@@ -34,6 +35,7 @@ use crate::address::DoorPeer;
 use crate::cluster::{EXCHANGE_INTERVAL, exchange_bulletins, follow_rooms};
 use crate::door::Door;
 use crate::error::DoorError;
+use crate::health::{DoorHealth, ShopCondition};
 use crate::http_client::tls_for;
 use crate::metrics::{DoorFunnel, room_gauge};
 use crate::outage::{ShopProbe, report_outages};
@@ -54,6 +56,8 @@ const ARRIVAL_TIME: Duration = Duration::from_millis(500);
 pub struct RunningDoor {
     /// The address on which it listens.
     pub address: SocketAddr,
+    /// The address on which it redirects to HTTPS.
+    pub http_address: Option<SocketAddr>,
     /// The address of its metrics.
     pub metrics_address: Option<SocketAddr>,
     door: Arc<Door>,
@@ -81,14 +85,31 @@ impl RunningDoor {
         Box::pin(Self::start_tasks(settings, client))
     }
 
+    /// Reads all files as [`Self::start`] does, and opens no port.
+    ///
+    /// # Errors
+    /// A setting or a file is wrong.
+    pub fn check(settings: DoorSettings, client: Client) -> Result<(), DoorError> {
+        settings.tls.as_ref().map(load_certificate).transpose()?;
+        if let Some(shop) = &settings.upstream {
+            tls_for(shop, settings.upstream_trust.as_deref())?;
+        }
+        ShopProbe::new(&settings)?;
+        Door::new(settings, client).map(drop)
+    }
+
     async fn start_tasks(settings: DoorSettings, client: &Client) -> Result<Self, DoorError> {
         let tls = settings.tls.as_ref().map(load_certificate).transpose()?;
-        let tls = tls.map(|config| Arc::new(ArcSwap::new(config)));
         let door = Door::new(settings, client.with_deadline(CLUSTER_DEADLINE))?;
+        door.health.lock().certificate_expiry_seconds =
+            tls.as_ref().and_then(|it| it.expiry_seconds);
+        let tls = tls.map(|loaded| Arc::new(ArcSwap::new(loaded.server)));
         let settings = &door.settings;
         let probe = ShopProbe::new(settings)?;
         let (listener, address) = bind(settings.listen)?;
         let metrics = settings.metrics_listen.map(bind).transpose()?;
+        let http = settings.http_listen.map(bind).transpose()?;
+        let plain_port = Arc::new(PlainPort::new(address.port(), &settings.acme_clients)?);
         let threads = start_threads(&door)?;
 
         let mut tasks = JoinSet::new();
@@ -99,17 +120,29 @@ impl RunningDoor {
         if let Some(probe) = probe {
             tasks.spawn(probe.run(Arc::clone(&door)));
             tasks.spawn(report_outages(Arc::clone(&door)));
+        } else {
+            door.health.lock().shop = ShopCondition::NotWatched;
         }
         if let Some((config, files)) = tls.clone().zip(settings.tls.clone()) {
-            tasks.spawn(follow_certificate(config, files));
+            tasks.spawn(follow_certificate(Arc::clone(&door), config, files));
         }
         let metrics_address = metrics.map(|(listener, address)| {
             tasks.spawn(serve_metrics(listener, Arc::clone(&door)));
             address
         });
         let targets = threads.iter().map(|it| (Arc::clone(&it.shared), it.runtime.clone()));
+        let http_address = http.map(|(listener, address)| {
+            tasks.spawn(accept_plain(listener, plain_port, targets.clone().collect()));
+            address
+        });
         tasks.spawn(accept(listener, tls, targets.collect()));
-        Ok(Self { address, metrics_address, door, tasks, threads })
+        Ok(Self { address, http_address, metrics_address, door, tasks, threads })
+    }
+
+    /// Returns a function that reads its present health, also while it stops.
+    pub fn health_reader(&self) -> impl Fn() -> DoorHealth + use<> {
+        let door = Arc::clone(&self.door);
+        move || *door.health.lock()
     }
 
     /// What it has done with its requests so far.
@@ -189,26 +222,31 @@ async fn await_first_news(door: &Door) {
     }
 }
 
-fn load_certificate(files: &TlsFiles) -> Result<Arc<ServerConfig>, DoorError> {
+fn load_certificate(files: &TlsFiles) -> Result<NodeTls, DoorError> {
     let loaded = NodeTls::load(files).map_err(|error| DoorError::Setting(error.to_string()))?;
     let mut config = Arc::unwrap_or_clone(loaded.server);
     config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
-    Ok(Arc::new(config))
+    Ok(NodeTls { server: Arc::new(config), ..loaded })
 }
 
 /// Only a changed file replaces the settings, because they also keep the sessions for resumption.
-async fn follow_certificate(config: Arc<ArcSwap<ServerConfig>>, files: TlsFiles) {
-    let mut loaded = std::fs::read(&files.certificate).ok();
+async fn follow_certificate(door: Arc<Door>, config: Arc<ArcSwap<ServerConfig>>, files: TlsFiles) {
+    let read = || [&files.certificate, &files.key].map(|path| std::fs::read(path).ok());
+    let mut loaded = read();
     loop {
         sleep(CERTIFICATE_INTERVAL).await;
-        let current = std::fs::read(&files.certificate).ok();
+        let current = read();
         if current == loaded {
+            door.health.lock().has_stale_certificate = false;
             continue;
         }
-        match load_certificate(&files) {
+        let result = load_certificate(&files);
+        door.health.lock().has_stale_certificate = result.is_err();
+        match result {
             Ok(new) => {
                 tracing::info!("loaded a new certificate");
-                config.store(new);
+                config.store(new.server);
+                door.health.lock().certificate_expiry_seconds = new.expiry_seconds;
                 loaded = current;
             }
             Err(error) => tracing::warn!("keeping the old certificate: {error}"),
@@ -251,6 +289,20 @@ async fn accept(
     }
 }
 
+async fn accept_plain(
+    listener: TcpListener,
+    port: Arc<PlainPort>,
+    threads: Vec<(Arc<DoorThread>, Handle)>,
+) {
+    let occupancy = AddressOccupancy::default();
+    for (thread, runtime) in threads.iter().cycle() {
+        let (socket, address) = await_connection(&listener).await;
+        let peer = DoorPeer::new(address.ip(), false, &thread.door.settings.trusted_proxies);
+        let Some(slot) = occupancy.for_connection(peer) else { continue };
+        runtime.spawn(Arc::clone(&port).serve(socket, slot));
+    }
+}
+
 async fn serve_metrics(listener: TcpListener, door: Arc<Door>) {
     loop {
         let (socket, _) = await_connection(&listener).await;
@@ -269,7 +321,7 @@ fn metrics_of(door: &Door) -> String {
     let rules = door.rules.load();
     let is_away = rules.rooms.iter().any(|room| room.is_cluster_away.load(Ordering::Relaxed));
     let is_shop_down = matches!(*door.shop.lock(), ShopVerdict::Down { .. });
-    let is_stale = door.has_stale_rules.load(Ordering::Relaxed);
+    let is_stale = door.health.lock().has_stale_rules;
     let guarding = rules.rooms.iter().map(|room| (&*room.sale, room.is_guarding(now_ms)));
     let rooms = room_gauge("room_guarding", "1 if the rules of the room need a badge.", guarding);
     door.metrics.to_text(&[
