@@ -66,7 +66,8 @@ def stop_services(hosts: list[Host]) -> None:
         for host in hosts:
             host.run(f"systemctl stop {unit}")
         expect_finding(rf"The {kind} [^.]* was stopped")
-        shell("sh deploy.sh")
+        for host in hosts:
+            host.run(f"systemctl start {unit}")
         wait_until_ready()
 
 
@@ -88,7 +89,7 @@ def fill_disk_of_backups(host: Host) -> None:
     folder = "/var/lib/sluice-backup"
     host.run(f"systemctl stop sluice-backup && mount -t tmpfs -o size=4k tmpfs {folder} && echo >{folder}/other")
     host.run("systemctl start --no-block sluice-backup")
-    expect_finding(f"The backup on {host.name} (cannot|has ended with an error)")
+    expect_finding(f"The backup on {host.name} has (failed|ended with an error)")
     host.run("journalctl -u sluice-backup | grep 'No space left'")
     host.run(f"mount -o remount,size=1g {folder}")
     wait_until_ready()

@@ -33,6 +33,7 @@ FOR_A_TERMINAL = re.compile(r"sluice (sale|line|door|ban|reserve|product tier) (
 # A URL must not be broken, and an error is one line.
 TOO_WIDE = re.compile(r"^(?! *https://|sluice: ).{81}", re.MULTILINE)
 PAGE_SECONDS = 480
+PAGE_WITH_HOSTS_SECONDS = 1200
 
 
 def command_of(step):
@@ -56,6 +57,9 @@ def run(steps, page, options, folder):
     script = [f"source {shlex.quote(str(HERE / 'functions.sh'))}", "start_node" * has_node]
     for nth, step in enumerate(steps):
         script.append(f"{{ {command_of(step)}\n}} >$results/{nth} 2>&1; echo $? >$results/{nth}.code")
+        if step.must_succeed and needs_hosts(page):
+            # Each later step would wait in vain for minutes.
+            script.append(f"grep -qx 0 $results/{nth}.code || exit")
     (folder / "script").write_text("\n".join(script))
     (folder / "work").mkdir()
     packages = options.packages.resolve()
@@ -66,6 +70,7 @@ def run(steps, page, options, folder):
     # All processes of the page end with its shell.
     alone = ["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
     wrapper = [ROOT / "engine/deploy/checks/in_cgroup"] if needs_hosts(page) else []
+    seconds = PAGE_WITH_HOSTS_SECONDS if needs_hosts(page) else PAGE_SECONDS
     inherited = {name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")}
     own = {
         "PATH": f"{options.programs.resolve()}:{packages}/python/venv/bin:{os.environ['PATH']}:/usr/sbin",
@@ -79,7 +84,7 @@ def run(steps, page, options, folder):
         "libraries": str(options.libraries.resolve()),
     }
     subprocess.run(
-        [*wrapper, "timeout", "--signal=KILL", str(PAGE_SECONDS), *alone, "bash", folder / "script"],
+        [*wrapper, "timeout", "--signal=KILL", str(seconds), *alone, "bash", folder / "script"],
         cwd=folder / "work",
         env=inherited | own,
         stdin=subprocess.DEVNULL,
