@@ -52,7 +52,7 @@ pub struct ReservationsArgs {
     #[arg(long, value_name = "PRODUCT", value_parser = parse_product_key)]
     product: Option<ProductKey>,
     /// List only those of this drop, without its trials, and mark exchanges and transfers
-    #[arg(long, value_name = "NAME", value_parser = parse_sale)]
+    #[arg(long, value_name = "DROP", value_parser = parse_sale)]
     drop: Option<String>,
     /// List only those in this state [default: all]
     #[arg(long, value_name = "STATE", ignore_case = true)]

@@ -32,7 +32,7 @@ use crate::command::server_client::ServerArgs;
 #[derive(Debug, Args)]
 pub(super) struct DropStatusArgs {
     /// Say whether everything is ready for this drop
-    #[arg(long, value_name = "NAME", value_parser = parse_sale, conflicts_with = "verbose")]
+    #[arg(long, value_name = "DROP", value_parser = parse_sale, conflicts_with = "verbose")]
     pub(super) drop: Option<String>,
     /// With --drop, leave out these checks
     #[arg(long, value_name = "CHECK,…", requires = "drop", value_delimiter = ',')]
