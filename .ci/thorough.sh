@@ -26,7 +26,7 @@ declare -A parts=(
     [bug-bank]="bug_bank"
     [fuzzing]="lint_shipped_code lint_fuzz_targets fuzzing documentation"
     [deployments]="build deployments"
-    [production]="build host_system production public_certificate breakages tasks_on_hosts"
+    [production]="build host_system production public_certificate breakages refusals tasks_on_hosts"
     [rollouts]="build rollouts"
     [oldest-kubernetes]="build oldest_kubernetes"
     [packages]="build packages with_gradle install_clients thorough_clients"
@@ -36,7 +36,7 @@ declare -A parts=(
     [upgrade-71fa258f]="upgrade_from_71fa258f"
     [upgrade-856d6e24]="upgrade_from_856d6e24"
     [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
-    [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def"
+    [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def build host_system folder_of_93e47def"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -314,9 +314,9 @@ deployments() {
     with_kubernetes "$libraries"/kubernetes chart
 }
 
-# on_hosts SCRIPT: runs a check whose hosts have systemd and sshd.
+# on_hosts SCRIPT [NAME=VALUE…]: runs a check whose hosts have systemd and sshd.
 on_hosts() {
-    as_root env HOST_SYSTEM="$libraries"/host-system/root python3 -B "engine/deploy/checks/$1.py" "$built"/sluice
+    as_root env HOST_SYSTEM="$libraries"/host-system/root "${@:2}" python3 -B "engine/deploy/checks/$1.py" "$built"/sluice
 }
 
 # Follows the manual from empty hosts to a drop, and through the later changes.
@@ -325,6 +325,8 @@ production() { on_hosts production; }
 public_certificate() { on_hosts public_certificate; }
 
 breakages() { on_hosts breakages; }
+
+refusals() { on_hosts refusals; }
 
 # Runs the examples of the manual that need several hosts.
 tasks_on_hosts() {
@@ -377,6 +379,10 @@ upgrade_from_93e47def() { upgrade_from 93e47def second_release --skip fourth_rel
 # Today's packages use a node of this release.
 clients_with_eeea3107() {
     engine/tests/clients/check fall-back "$clients_folder" "$target"/released/eeea3107/target/debug
+}
+
+folder_of_93e47def() {
+    on_hosts released_folder RELEASED_SLUICE="$(realpath "$target"/released/93e47def/target/debug/sluice)"
 }
 
 shop_with_93e47def() {

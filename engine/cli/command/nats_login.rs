@@ -32,6 +32,10 @@ pub(super) struct NatsLoginArgs {
 }
 
 impl NatsLoginArgs {
+    pub(super) fn files(&self) -> [&Option<PathBuf>; 4] {
+        [&self.creds, &self.nats_trust, &self.nats_certificate, &self.nats_key]
+    }
+
     /// The servers at this address, with the login.
     pub(super) fn target(&self, address: &str) -> Result<NatsTarget, CommandError> {
         let mut target = NatsTarget::parse(address)?;

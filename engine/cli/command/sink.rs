@@ -28,6 +28,7 @@ use tokio::sync::watch;
 
 use super::connector::{ConnectorArgs, GroupReport};
 use super::input::arguments::parse_group;
+use super::input::file::usage_error;
 use super::output::{CommandError, Exit, printable};
 use super::repair::database::{self, orders_table, postgres_targets, shard_groups, sink_tables};
 use super::repair::printed_commands::PrintedCommands;
@@ -64,7 +65,11 @@ pub struct PostgresSinkArgs {
 
 impl PostgresSinkArgs {
     pub(super) fn check(&self) -> Result<(), CommandError> {
-        shard_groups(&self.group, postgres_targets(&self.postgres)?.len())?;
+        let targets = postgres_targets(&self.postgres)?;
+        shard_groups(&self.group, targets.len())?;
+        for target in &targets {
+            target.check_files().map_err(|error| usage_error(error.to_string()))?;
+        }
         self.sink.connector.remote.credentials().check()
     }
 
@@ -107,7 +112,11 @@ pub struct MysqlSinkArgs {
 impl MysqlSinkArgs {
     #[cfg(feature = "mysql")]
     pub(super) fn check(&self) -> Result<(), CommandError> {
-        shard_groups(&self.group, database::mysql_targets(&self.mysql)?.len())?;
+        let targets = database::mysql_targets(&self.mysql)?;
+        shard_groups(&self.group, targets.len())?;
+        for target in &targets {
+            target.check_files().map_err(|error| usage_error(error.to_string()))?;
+        }
         self.orders()?;
         self.sink.connector.remote.credentials().check()
     }

@@ -18,14 +18,15 @@ NAMES = "db1", "db2", "db3", "db4", "db5", "vault", "sluice.internal"
 ADDRESSES = {name: f"10.77.0.{number}" for number, name in enumerate(NAMES, start=11)}
 
 
-def with_hosts(check: Callable[[], None]) -> None:
-    """Runs a check that can boot hosts. The script's argument is the program."""
+def with_hosts(check: Callable[[], None], *variables: str) -> None:
+    """Runs a check that can boot hosts, and that inherits these variables. The script's argument is the program."""
     def set_up(binary: str) -> None:
         create_network(binary)
         check()
 
     system = os.path.abspath(os.environ.get("HOST_SYSTEM", DEPLOY / "../../target/libraries/host-system/root"))
-    isolate(set_up, DEPLOY / "checks/in_cgroup", "env", f"HOST_SYSTEM={system}")
+    inherited = [f"{name}={os.environ[name]}" for name in variables]
+    isolate(set_up, DEPLOY / "checks/in_cgroup", "env", f"HOST_SYSTEM={system}", *inherited)
 
 
 def create_network(binary: str) -> None:

@@ -165,6 +165,9 @@ fn the_check_of_a_service_reads_its_flags_and_files_without_a_cluster() {
         ("postgres-sink --postgres mysql://127.0.0.1:1/shop", 2, "mysql"),
         ("relay --nats nats://127.0.0.1:1", 0, "valid"),
         ("relay --nats nats://127.0.0.1:1 --stream a.b", 2, "a.b"),
+        ("relay --nats tls://127.0.0.1:1 --nats-trust rules.toml", 2, "rules.toml"),
+        ("relay --nats nats://127.0.0.1:1 --creds lost.creds", 2, "lost.creds"),
+        ("postgres-sink --postgres postgres://a@127.0.0.1:1/a?sslrootcert=lost.pem", 2, "lost.pem"),
         ("status", 2, "the services are"),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
@@ -223,6 +226,7 @@ fn the_edits_of_the_operator_stay() {
     folder.assert_changes_nothing(&FIRST_RUN.replace("air", "dunk"), 1, "rules.toml was edited");
 
     folder.append("hosts/db2/etc/sluice.toml", "# Mine\n");
+    assert_eq!(folder.change(""), "", "only the history changes");
     folder.assert_changes_nothing("", 0, "stays as it is");
     folder.assert_changes_nothing("--host db4", 1, "sluice.toml was edited");
 

@@ -23,10 +23,10 @@ const ID_LEN: usize = 16;
 /// Has the Unix time until which the folder may found its cluster. `deploy` deletes it.
 const PERMIT: &str = "new-cluster";
 
-/// A copy from before the first deployment keeps the file, and must not found a cluster months later.
+/// A copy from before the first deployment keeps the file, and must not use it months later.
 const PERMIT_TIME: Duration = Duration::from_hours(24);
 
-/// Load it before anything else is read, and call [`Self::record`] after the hosts have their files.
+/// Load it first, and call [`Self::record`] after the hosts have their files.
 #[derive(Default)]
 pub(super) struct FolderHistory {
     text: String,

@@ -49,6 +49,10 @@ enum SaslArg {
 
 #[cfg(feature = "kafka")]
 impl KafkaArgs {
+    pub(super) fn files(&self) -> [&Option<PathBuf>; 4] {
+        [&self.kafka_password_file, &self.kafka_trust, &self.kafka_certificate, &self.kafka_key]
+    }
+
     pub(super) fn target(&self, address: &str) -> Result<KafkaTarget, CommandError> {
         let mut target = KafkaTarget::parse(address)
             .map_err(|error| CommandError::new(Exit::Usage, "usage", error.to_string()))?;

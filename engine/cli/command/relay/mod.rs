@@ -10,10 +10,12 @@ mod rocketmq;
 mod webhook;
 
 use std::env;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use serde_json::json;
+use sluice_client::certificates::{ClientCertificate, client_config, read_authorities};
 use sluice_client::{Client, ConsumeError, EventType};
 #[cfg(feature = "kafka")]
 use sluice_relay::kafka::KafkaDestination;
@@ -25,9 +27,11 @@ use sluice_relay::{
     RelayNotice, SettingError, TargetSyntaxError,
 };
 use sluice_server::metrics::services::ServiceKind;
+use tokio_rustls::rustls::RootCertStore;
 
 use super::connector::{ConnectorArgs, ConnectorKind, ConnectorMonitor, GroupReport};
 use super::input::arguments::parse_group;
+use super::input::file::usage_error;
 use super::output::{CommandError, Exit};
 use super::stream::tail::parse_kind;
 
@@ -143,6 +147,13 @@ impl RelayArgs {
             }
             RelayTarget::Webhook(target) => _ = self.webhook.destination(target, source)?,
         }
+        check_files(self.nats.login.files())?;
+        #[cfg(feature = "rabbitmq")]
+        check_files(self.rabbitmq.files())?;
+        #[cfg(feature = "kafka")]
+        check_files(self.kafka.files())?;
+        check_files(self.rocketmq.files())?;
+        check_files(self.webhook.files())?;
         self.connector.remote.credentials().check()
     }
 
@@ -255,6 +266,21 @@ fn report_notice(report: &GroupReport, group: &str, notice: &RelayNotice<'_>) {
         _ => ("note", json!({ "message": text })),
     };
     report.notice(state, fields, &text);
+}
+
+/// A destination reads these files only when it connects.
+fn check_files(
+    [secret, trust, certificate, key]: [&Option<PathBuf>; 4],
+) -> Result<(), CommandError> {
+    if let Some(path) = secret {
+        sluice_input::read_text_file(path)
+            .map_err(|error| usage_error(format!("cannot read {}: {error}", path.display())))?;
+    }
+    let pair = certificate.clone().zip(key.clone());
+    let own = pair.map(|(certificate, key)| ClientCertificate { certificate, key });
+    let authorities = trust.as_deref().map_or_else(|| Ok(RootCertStore::empty()), read_authorities);
+    let config = authorities.and_then(|authorities| client_config(authorities, own.as_ref()));
+    config.map(drop).map_err(|error| usage_error(error.to_string()))
 }
 
 fn redrive_advice(group: &str, sequence: u64) -> String {

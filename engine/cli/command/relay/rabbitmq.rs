@@ -42,6 +42,15 @@ pub(super) struct RabbitmqArgs {
 
 #[cfg(feature = "rabbitmq")]
 impl RabbitmqArgs {
+    pub(super) fn files(&self) -> [&Option<PathBuf>; 4] {
+        [
+            &self.rabbitmq_password_file,
+            &self.rabbitmq_trust,
+            &self.rabbitmq_certificate,
+            &self.rabbitmq_key,
+        ]
+    }
+
     pub(super) fn target(&self, address: &str) -> Result<RabbitmqTarget, TargetSyntaxError> {
         let files = [&self.rabbitmq_trust, &self.rabbitmq_certificate, &self.rabbitmq_key];
         let target = RabbitmqTarget::parse(address)?.tls(super::webhook::tls_files(files))?;

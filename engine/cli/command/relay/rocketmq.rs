@@ -40,6 +40,15 @@ pub(super) struct RocketmqArgs {
 }
 
 impl RocketmqArgs {
+    pub(super) fn files(&self) -> [&Option<PathBuf>; 4] {
+        [
+            &self.rocketmq_password_file,
+            &self.rocketmq_trust,
+            &self.rocketmq_certificate,
+            &self.rocketmq_key,
+        ]
+    }
+
     pub(super) fn target(&self, address: &str) -> Result<RocketmqTarget, TargetSyntaxError> {
         let files = [&self.rocketmq_trust, &self.rocketmq_certificate, &self.rocketmq_key];
         let mut target = RocketmqTarget::parse(address)?.tls(super::webhook::tls_files(files))?;

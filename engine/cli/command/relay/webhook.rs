@@ -53,6 +53,15 @@ pub(super) struct WebhookArgs {
 }
 
 impl WebhookArgs {
+    pub(super) fn files(&self) -> [&Option<PathBuf>; 4] {
+        [
+            &self.webhook_secret_file,
+            &self.webhook_trust,
+            &self.webhook_certificate,
+            &self.webhook_key,
+        ]
+    }
+
     pub(super) fn target(
         &self,
         url: &str,

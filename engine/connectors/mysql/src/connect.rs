@@ -28,6 +28,13 @@ const HOST_NOT_CHECKED: &str = "the name of the host is not checked, because ssl
     ssl-mode=verify_ca in the URL";
 
 impl MysqlTarget {
+    /// Reads the password and the certificates, as each connection does.
+    #[doc(hidden)]
+    pub fn check_files(&self) -> Result<(), MysqlError> {
+        self.read_password()?;
+        tls_settings(&self.options, self.options.mode).map(drop)
+    }
+
     /// Connects to the first host that answers.
     ///
     /// # Errors

@@ -37,6 +37,12 @@ pub struct PostgresTarget {
 }
 
 impl PostgresTarget {
+    /// Reads the certificates, as each connection does.
+    #[doc(hidden)]
+    pub fn check_files(&self) -> Result<(), PostgresTlsError> {
+        Ok(self.tls.connector().map(drop)?)
+    }
+
     /// The names or addresses of the hosts to which a connection may go without TLS, although the
     /// string does not switch it off.
     #[doc(hidden)]

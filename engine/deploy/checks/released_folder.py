@@ -1,0 +1,82 @@
+"""Upgrades hosts that release 93e47def has prepared, with the deploy.sh that its users have saved.
+
+RELEASED_SLUICE has the absolute path of that release's program.
+"""
+
+import os
+import shutil
+from functools import partial
+from pathlib import Path
+
+from hosts import Host, boot, with_hosts
+from operator_steps import INSTALL, PREPARE, has_voters, shell, start_shop
+from sandbox import expect_error, wait_for
+
+SAVED_SCRIPT = """sluice prepare production || exit
+for host in ${*:-$(ls production/hosts)}; do
+    scp -rp production/hosts/$host root@$host: && ssh root@$host $host/install || failed=1
+done
+exit ${failed:-0}
+"""
+
+
+def as_released(script: str) -> str:
+    return shell(f"PATH=$PWD/released:$PATH\n{script}")
+
+
+def install_program(host: Host, path: str) -> None:
+    shell(f"scp -p {path} root@{host.name}:/usr/bin/sluice.new")
+    host.run("mv /usr/bin/sluice.new /usr/bin/sluice")
+
+
+def convert(old_backup_host: Host) -> None:
+    """Only the operator has the new program."""
+    tokens = partial(old_backup_host.run, "find /etc /root -name 'backup.token*'")
+    as_released("echo 'backup = [\"db3\"]' >>production/shared/hosts.toml\n" + INSTALL)
+    assert len(tokens().split()) == 2
+    shell("mkdir colleague; cp -a production deploy.sh colleague; sluice prepare production --new-token shop")
+    shell(INSTALL)
+    assert not tokens()
+    old_backup_host.run("systemctl restart 'sluice*.service'")
+    expect_error("Nothing was changed", as_released, "cd colleague\n" + INSTALL)
+    expect_error("which this folder lacks", shell, "cd colleague\n" + INSTALL)
+
+
+def upgrade(hosts: list[Host]) -> None:
+    shell("sed -i 's/postgres-sink/& --accept-exchanges/' production/shared/connector/orders.env")
+    expect_error("orders.env and sluice 0.1.1", shell, INSTALL)
+    for host in hosts:
+        install_program(host, "common/usr/bin/sluice")
+        host.run("systemctl restart 'sluice*.service'")
+    shell(INSTALL)
+    wait_for("the upgraded cluster", partial(has_voters, 3))
+
+
+def replace(hosts: list[Host]) -> None:
+    for host in hosts:
+        host.destroy()
+    boot(*(host.name for host in hosts))
+
+
+def check() -> None:
+    hosts = boot("db1", "db2", "db3")
+    Path("deploy.sh").write_text(SAVED_SCRIPT)
+    Path("released").mkdir()
+    shutil.copy(os.environ["RELEASED_SLUICE"], "released/sluice")
+    for host in hosts:
+        install_program(host, "released/sluice")
+    as_released(PREPARE.replace("--drop", "--protect /checkout --sale") + INSTALL)
+    start_shop()
+    wait_for("the released cluster", partial(has_voters, 3))
+    convert(hosts[0])
+    upgrade(hosts)
+
+    replace(hosts)
+    assert "sluice restore" in shell(INSTALL)
+    wait_for("the refusal to found", partial(hosts[0].run, "journalctl -u sluice | grep 'no listed peer has data'"))
+    replace(hosts)
+    shell("rm -r production\n" + PREPARE + INSTALL)
+    wait_for("the cluster of a new folder", partial(has_voters, 3))
+
+
+with_hosts(check, "RELEASED_SLUICE")
