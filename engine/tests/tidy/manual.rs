@@ -8,12 +8,23 @@ use super::{files, root, tidy};
 const PAGES_WITH_RELEASES: [&str; 4] = [
     "docs/CHANGELOG.md",
     "docs/internals/performance.md",
-    "docs/operate/upgrade.md",
     "docs/reference/compatibility.md",
+    "docs/reference/older-upgrades.md",
 ];
 
-/// The file of a drop and the cart do the jobs of these commands.
-const OLDER_COMMANDS: [&str; 5] = ["product put", "sale put", "line put", "reserve", "basket"];
+/// `docs/reference/older.md` says what replaces these commands and flags.
+const OLDER_COMMANDS: [&str; 10] = [
+    "$ sluice room put",
+    "--sale",
+    "sluice basket",
+    "sluice cart confirm",
+    "sluice change",
+    "sluice confirm",
+    "sluice line",
+    "sluice product put",
+    "sluice reserve",
+    "sluice sale",
+];
 
 fn pages_in(places: &[&str]) -> Vec<(String, String)> {
     let mut pages = files(&["md"]);
@@ -44,8 +55,8 @@ fn no_guide_teaches_an_older_command() {
     let guides = ["README.md", "docs/start/", "docs/concepts/", "docs/guides/", "docs/operate/"];
     let mut complaints = Vec::new();
     for (path, text) in pages_in(&guides) {
-        let taught = OLDER_COMMANDS.iter().filter(|it| text.contains(&format!("$ sluice {it} ")));
-        complaints.extend(taught.map(|command| format!("{path}: teaches `sluice {command}`")));
+        let taught = OLDER_COMMANDS.iter().filter(|it| text.contains(**it));
+        complaints.extend(taught.map(|command| format!("{path}: teaches `{command}`")));
     }
     tidy(&complaints);
 }
