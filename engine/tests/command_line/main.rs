@@ -79,6 +79,7 @@ mod sale_check;
 mod sales;
 mod secured_node;
 mod serve;
+mod services;
 mod shop;
 mod sink_operation;
 mod spreadsheet;

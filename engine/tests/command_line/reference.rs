@@ -13,6 +13,7 @@ use sluice_adapter::command::AdapterReply;
 use sluice_adapter::http::HttpProblem;
 use sluice_protocol::report::ReportStatus;
 use sluice_server::http_client::{self, OpsCredentials};
+use sluice_server::metrics::services::{ServiceKind, ServiceReport};
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
@@ -169,6 +170,12 @@ fn scrape_all_metrics() -> String {
         let sent = OpsCredentials::default().post_json(ops, &path, &report, TIMEOUT);
         assert_eq!(sent.unwrap().0, 200);
     }
+    run(async {
+        let client = sluice_client::Client::connect(&node.url).await.unwrap();
+        let mut door = ServiceReport::starting(ServiceKind::Door, "");
+        door.certificate_until_ms = Some(1);
+        client.with_deadline(TIMEOUT).report_health(&door.to_item()).await.unwrap();
+    });
     let mut scrape = String::new();
     run(until("a sample of each metric", async || {
         scrape = http_client::get(ops, "/metrics", TIMEOUT).unwrap().1;

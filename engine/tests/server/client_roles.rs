@@ -166,6 +166,25 @@ async fn each_role_may_send_exactly_the_documented_requests() {
 }
 
 #[tokio::test]
+async fn an_account_reports_only_on_a_service_that_it_could_run() {
+    use sluice_server::metrics::services::{ServiceKind, ServiceReport};
+    let server = ServerWithAccounts::start();
+    for (name, ..) in ACCOUNTS {
+        let client = server.client(name).await;
+        for (kind, allowed) in [
+            (ServiceKind::Door, "lobby admin"),
+            (ServiceKind::Sink, "orders archive admin"),
+            (ServiceKind::Relay, "orders archive admin"),
+            (ServiceKind::Backup, "backup admin"),
+        ] {
+            let sent =
+                client.report_health(&ServiceReport::starting(kind, "orders").to_item()).await;
+            assert_eq!(sent.is_ok(), allowed.contains(name), "{name}, {kind:?}: {sent:?}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_account_uses_only_its_own_pool_and_cannot_stop_the_sale() {
     use sluice_client::pool::PoolError;
     let (server, start) = (ServerWithAccounts::start(), Start::End);

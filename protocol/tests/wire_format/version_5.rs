@@ -143,3 +143,15 @@ fn a_deal_has_its_bytes() {
     assert_eq!(reply.as_bytes()[112..], bytes(104, &fields));
     assert_eq!(reply.view(), Some(found));
 }
+
+#[test]
+fn the_report_of_a_service_has_its_bytes() {
+    let mut item = sluice_protocol::service::ServiceItem::new_zeroed();
+    [item.kind, item.state, item.host[0]] = [1, 2, 7];
+    item.port.set(3);
+    item.symptoms.set(4);
+    item.certificate_until_ms.set(5);
+    item.backup_ms.set(6);
+    let fields: Vec<_> = [0, 1, 2, 4, 8, 16, 56].into_iter().zip(1..).collect();
+    check(RequestItems::ReportHealth(&item), 0x05, &bytes(120, &fields));
+}

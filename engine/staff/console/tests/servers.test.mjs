@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { startShop } from "../../../shop/tests/browser/shop.mjs";
-import { DEADLINE_MS, startNode, waitUntil } from "../../../tests/browser/programs.mjs";
+import { DEADLINE_MS, startDoor, startNode, waitUntil } from "../../../tests/browser/programs.mjs";
 import {
   button, change, dialog, field, inspect, link, page, refusal, runSteps, sees, visit,
 } from "./staff.mjs";
@@ -273,7 +273,8 @@ it("each account gets the pages of its roles", LIMIT, async (test) => {
     await button("Sign in").click();
   }
 
-  await runSteps(test, await startNode(test, ["--accounts", accounts]), {
+  const node = await startNode(test, ["--accounts", accounts]);
+  await runSteps(test, node, {
     async "a wrong token is refused"() {
       await signIn("wrong");
       await page.locator(".signin .bad").waitFor();
@@ -285,7 +286,21 @@ it("each account gets the pages of its roles", LIMIT, async (test) => {
       await reads("Reconciliation", "No report");
       assert.deepEqual(await sections(), ["Servers"]);
       assert.equal(await page.locator("main :is(a, button)").count(), 0);
+      await reads("Services", "No door, sink, relay or backup has reported.");
+    },
+
+    async "an observer sees what a door reports, and cannot make the leader forget it"() {
+      const token = join(folder, "token");
+      writeFileSync(token, operator);
+      // The ops port speaks no TLS, so each probe of this shop fails.
+      const upstream = node.ops.replace("http:", "https:");
+      const flags = ["--sale", "air", "--protect", "/a", "--upstream", upstream];
+      await startDoor(test, [...flags, "--server", node.url, "--token-file", token]);
+      await reads("Condition", /The door on .* cannot reach the shop/);
+      await reads("Services", /door.*running.*cannot reach the shop/);
       await inspect("observer");
+      const options = { method: "POST", headers: { authorization: `Bearer ${observer}` } };
+      assert.equal((await request(`${node.ops}/reports/forget`, options)).status, 403);
       await button("Sign out").click();
     },
 

@@ -107,6 +107,7 @@ export type DropForm = {
   }>;
   needs_ticket?: string;
   user_rate?: string;
+  drop_rate?: string;
   sale_rate?: string;
   products?: Record<string, {
     title?: string;
@@ -716,6 +717,23 @@ export type SearchResults = {
 
 export type SellingState = "retired" | "capacity" | "closed" | "paused" | "scheduled" | "on_sale" | "in_carts" | "quota_taken" | "kept" | "sold_out" | "no_stock";
 
+export type ServiceFinding = {
+  code: string;
+  is_problem: boolean;
+  message: string;
+};
+
+export type ServiceStats = {
+  kind: string;
+  group: string;
+  host: string;
+  state: string;
+  is_up: boolean;
+  certificate_until_ms: number | null;
+  backup_age_ms: number | null;
+  findings: Array<ServiceFinding>;
+};
+
 export type SharedTier = {
   tier: number;
   early_ms: number;
@@ -782,6 +800,7 @@ export type StaffSession = {
 export type Stats = {
   node: NodeStats;
   warnings: Array<string>;
+  services: Array<ServiceStats> | null;
   ledger: LedgerStats;
   holds_by_age: Array<HoldAgeRange>;
   held_units_not_counted: number;

@@ -1,10 +1,10 @@
-// The cards that say whether the cluster is well: its stock, its nodes, and who reads its events.
+// The cards that say whether the cluster is well: its stock, its nodes, its services and its groups.
 
-import { count, duration, plural } from "./format.js";
+import { count, duration, moment, plural } from "./format.js";
 import { badge, banner, card, h, name, note, table } from "./view.js";
 
 /**
- * @import {MemberStatus, Stats, StoredReports} from "./replies.js"
+ * @import {MemberStatus, ServiceStats, Stats, StoredReports} from "./replies.js"
  * @import {Cluster} from "./servers.js"
  * @typedef {[import("./view.js").Level, string]} Finding
  */
@@ -119,6 +119,38 @@ export function groups({ stats, hasLeader }) {
   );
 }
 
+/** @param {Cluster} cluster */
+export function services({ stats, hasLeader, isLive }) {
+  const title = "Services";
+  if (!hasLeader) return card(title, note(NO_LEADER));
+  if (!stats.services) return card(title, note("The leader takes no reports yet."));
+  if (stats.services.length === 0) {
+    return card(title, note("No door, sink, relay or backup has reported."));
+  }
+  const rows = stats.services.map((service) => [
+    [name(`${service.kind} ${service.group}`), note(name(service.host))],
+    [
+      badge(isLive ? levelOf(service) : "quiet", service.state),
+      detailsOf(service).map((text) => note(text)),
+    ],
+  ]);
+  return card(title, table([["Service"], ["State"]], rows));
+}
+
+/** @param {ServiceStats} service */
+function levelOf({ findings }) {
+  if (findings.some((finding) => finding.is_problem)) return "warn";
+  return findings.length > 0 ? "quiet" : "good";
+}
+
+/** @param {ServiceStats} service */
+function detailsOf({ findings, certificate_until_ms: untilMs, backup_age_ms: ageMs }) {
+  const texts = findings.map((finding) => finding.message);
+  if (untilMs !== null) texts.push(`Certificate until ${moment(untilMs)}`);
+  if (ageMs !== null) texts.push(`Last backup ${duration(ageMs)} ago`);
+  return texts;
+}
+
 /** @param {Cluster} cluster @param {number} problems */
 function verdictOf({ isConnected, hasLeader }, problems) {
   if (!isConnected) return "These figures are not current";
@@ -162,6 +194,9 @@ function problemsOf({ stats, reports, isConnected, hasLeader, leaderError }) {
     if (stops_reservations) fail(`The lag of the group ${group} stops new orders.`);
     else if (is_late) warn(`The group ${group} lags.`);
     if (dead_letters > 0) warn(`The group ${group} has dead letters.`);
+  }
+  for (const finding of stats.services?.flatMap((service) => service.findings) ?? []) {
+    if (finding.is_problem) warn(finding.message);
   }
   for (const report of reports.reconciliation) {
     const [level, result] = judgeReport(report);

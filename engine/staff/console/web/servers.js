@@ -5,7 +5,7 @@
 import { mayWatchStock, read } from "./api.js";
 import { duration } from "./format.js";
 import { STALE_MS, isLockedOut, sleep, update } from "./live.js";
-import { condition, groups, nodes, reconciliation, stockCheck } from "./server-health.js";
+import { condition, groups, nodes, reconciliation, services, stockCheck } from "./server-health.js";
 import { addSample } from "./server-samples.js";
 import { answers, cartAges, charts, funnel } from "./server-traffic.js";
 import { buttonLink, h, heading, note } from "./view.js";
@@ -80,6 +80,7 @@ function content(cluster, session) {
     [stockCheck(cluster), reconciliation(cluster)],
     charts(cluster),
     [nodes(cluster), groups(cluster)],
+    [services(cluster)],
     [funnel(cluster), cartAges(cluster)],
     [answers(cluster)],
   ];

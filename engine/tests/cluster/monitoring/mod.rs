@@ -10,7 +10,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde_json::{Value, json};
+use sluice_client::Client;
 use sluice_server::http_client::{self, OpsCredentials};
+use sluice_server::metrics::services::{ServiceKind, ServiceReport, ServiceState};
 
 use self::files::{MetricQuery, alerts, between, panel_queries, read};
 use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
@@ -38,6 +40,12 @@ async fn start_shop() -> (ClusterHarness, Vec<String>) {
     for node in &nodes {
         send_report(node, "reconciliation", &json!({ "source": "shop", "result": "equal" }));
         send_report(node, "funnel", &json!({ "source": "shop", "stages": stages }));
+    }
+    let client = Client::connect(&harness.cluster.url()).await.unwrap().with_deadline(TIMEOUT);
+    let mut backup = ServiceReport::starting(ServiceKind::Backup, "");
+    for state in [ServiceState::Running, ServiceState::Failed] {
+        backup.state = state;
+        client.report_health(&backup.to_item()).await.unwrap();
     }
     (harness, nodes)
 }
@@ -90,6 +98,12 @@ fn the_rules_and_the_dashboard_name_only_metrics_and_labels_that_exist() {
         let seconds = harness.wait_until("the line on the first node", beacon_seconds).await;
         let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
         assert!((now..now + 2 * 86_400).contains(&seconds), "{seconds} is not tomorrow");
+
+        let lacks_problem = |node: &&String| !scrape(node).contains("code=\"service_failed\"");
+        let uninformed = || nodes.iter().filter(lacks_problem).cloned().collect();
+        wait_until_empty("nodes without the failed backup", uninformed);
+        harness.transfer_leadership(harness.leader().await % 3 + 1).await;
+        wait_until_empty("nodes that have lost it with the leader", uninformed);
     });
 }
 

@@ -19,7 +19,6 @@ use super::peer_driver::PeerDriver;
 use super::redis_topology::RedisPorts;
 use super::warnings;
 use crate::config::Config;
-use crate::metrics::services::ServiceRoster;
 use crate::peers::NodeReport;
 use crate::shared::NodeShared;
 
@@ -106,7 +105,6 @@ impl ResourceMonitor {
         let own = ResourceLevels { disk: self.disk.own_level(), memory };
         let mut present = vec![(node, own)];
         let mut of_peers = Vec::new();
-        let mut rosters = Vec::new();
         let mut members = replica.peers();
         // The best successor comes last.
         members.sort_by_key(|peer| peer.progress.map(|progress| progress.matched));
@@ -117,10 +115,7 @@ impl ResourceMonitor {
                 present.push((peer.node, levels));
             }
             match report {
-                Some(report) => {
-                    of_peers.extend(report.warnings);
-                    rosters.extend(report.services.map(|roster| (peer.node, roster)));
-                }
+                Some(report) => of_peers.extend(report.warnings),
                 None if peers.is_connected(peer.node) => {
                     of_peers.extend(warnings::disk_warning(peer.node, levels.disk));
                 }
@@ -145,7 +140,7 @@ impl ResourceMonitor {
         self.old_nodes.watch(shared, replica);
         let texts = self.own_warnings(shared, replica, peers, own.disk);
         warnings::publish(shared, replica.membership(), &texts, of_peers);
-        self.check_services(shared, &rosters);
+        self.check_services(shared, replica, peers);
         let redis = self.redis_ports.update(shared, replica, peers);
         if let Some(inbox) = &shared.peer_inbox {
             inbox.set_report(NodeReport {
@@ -181,16 +176,18 @@ impl ResourceMonitor {
         texts
     }
 
-    /// `rosters` are those of the connected peers, each with its node.
-    fn check_services(&self, shared: &NodeShared, rosters: &[(u64, ServiceRoster)]) {
+    fn check_services(&self, shared: &NodeShared, replica: &Replica, peers: &PeerDriver) {
         let board = &shared.metrics.services;
         board.set_expiry_warning(self.expiry_warning);
-        for (_, roster) in rosters {
-            board.adopt(roster);
+        let mut has_leader_roster = false;
+        for node in replica.membership().nodes() {
+            if let Some(roster) = peers.report_of(node).and_then(|report| report.services) {
+                board.adopt(&roster);
+                has_leader_roster |= node == shared.published.leader();
+            }
         }
         let Some(gate) = shared.published.gate() else {
-            return board
-                .follow(rosters.iter().any(|(node, _)| *node == shared.published.leader()));
+            return board.follow(has_leader_roster);
         };
         let groups = shared.published.stream.groups();
         let has_group =
