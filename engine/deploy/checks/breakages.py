@@ -19,27 +19,17 @@ from operator_steps import (
 )
 from sandbox import run, wait_for
 
-# The files below /etc without which a service cannot work, and what its journal then says.
+# The files below /etc without which a service cannot work.
 FILES = {
-    "sluice": {
-        "sluice.toml": "sluice.toml",
-        "sluice/node/accounts.toml": "accounts.toml",
-        "sluice/node/cluster.secret": "cluster.secret",
-        "sluice/node/backup.key": "backup.key",
-        "sluice/node/tls.pem": "tls.pem",
-        "sluice/node/tls.key": "tls.key",
-        "sluice/ca.pem": "ca.pem",
-    },
-    "sluice-door": {
-        "sluice/door/door.env": "--oops",
-        "sluice/door/rules.toml": "rules.toml",
-        "sluice/door/tls.pem": "tls.pem",
-        "sluice/door/tls.key": "tls.key",
-        "sluice/door/door.token": "token",
-    },
-    "sluice-connector@orders": {"sluice/connector/orders.env": "--oops", "sluice/connector/orders.token": "token"},
-    "sluice-backup": {"sluice/backup/backup.env": "--oops", "sluice/backup/backup.token": "token"},
+    "sluice": ["sluice.toml", "sluice/ca.pem", "sluice/node/accounts.toml", "sluice/node/cluster.secret",
+               "sluice/node/backup.key", "sluice/node/tls.pem", "sluice/node/tls.key"],
+    "sluice-door": ["sluice/door/door.env", "sluice/door/door.token", "sluice/door/rules.toml",
+                    "sluice/door/tls.pem", "sluice/door/tls.key"],
+    "sluice-connector@orders": ["sluice/connector/orders.env", "sluice/connector/orders.token"],
+    "sluice-backup": ["sluice/backup/backup.env", "sluice/backup/backup.token"],
 }
+# The journal names a damaged file, or says this about a file with this ending.
+CAUSES = {".env": "unexpected argument '--oops'", ".token": "no account has this token"}
 
 
 def prints(script: str, pattern: str) -> bool:
@@ -73,7 +63,7 @@ def stop_services(hosts: list[Host]) -> None:
 
 def stop_node(host: Host) -> None:
     host.run("systemctl stop sluice")
-    expect_finding(rf"{host.name}[^.]* (not connected|no answer|does not answer)")
+    expect_finding(f"is not connected: {host.name}:7401")
     host.run("systemctl start sluice")
     wait_until_ready()
 
@@ -110,7 +100,8 @@ def damage_running_door(host: Host, file: str, text: str, finding: str) -> None:
 
 def damage_files(host: Host) -> None:
     for unit, files in FILES.items():
-        for file, cause in files.items():
+        for file in files:
+            cause = f"{file}|{CAUSES.get(Path(file).suffix, file)}"
             host.run(f"systemctl stop {unit} && cp /etc/{file} intact && echo ARGUMENTS=--oops >/etc/{file}")
             since = host.run("date +@%s.%6N").strip()
             host.run(f"systemctl start --no-block {unit}")
