@@ -20,6 +20,7 @@ pub struct LineCache {
     client: Client,
     lines: ReadCache<Option<Arc<Line>>>,
     draws: ReadCache<Arc<[Arc<Line>]>>,
+    raffles: ReadCache<Arc<[Arc<Line>]>>,
     rooms: ReadCache<Option<Arc<RoomStatus>>>,
 }
 
@@ -31,6 +32,7 @@ impl LineCache {
             client,
             lines: ReadCache::new(age_max),
             draws: ReadCache::new(age_max),
+            raffles: ReadCache::new(age_max),
             rooms: ReadCache::new(age_max),
         }
     }
@@ -70,5 +72,19 @@ impl LineCache {
         };
         let lines = self.draws.get(name, |_| false, read).await?;
         Ok(lines.iter().find(|line| line.state.id == line_id).cloned())
+    }
+
+    /// Returns a recent state of the raffle with this id, or `None` if its list has ended.
+    ///
+    /// # Errors
+    /// As [`Client::line`].
+    pub async fn raffle(&self, drop: &str, id: u64) -> Result<Option<Arc<Line>>, Error> {
+        let name = parse_sale_name(drop)?;
+        let read = async {
+            let lists = DropCalls { client: &self.client, name }.lists().await?;
+            Ok(lists.iter().filter_map(|list| Line::from_reply(&list.draw)).map(Arc::new).collect())
+        };
+        let raffles = self.raffles.get(name, |_| false, read).await?;
+        Ok(raffles.iter().find(|raffle| raffle.state.id == id).cloned())
     }
 }

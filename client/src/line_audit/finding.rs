@@ -137,7 +137,7 @@ impl fmt::Display for LineFinding {
             }
             Self::UserNotListed => {
                 "The early list does not contain the user. To check a late or a missing join, \
-                give the place."
+                give the place. A cart that has missed its raffle has no place to prove."
             }
         })
     }

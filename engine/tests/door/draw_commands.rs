@@ -34,6 +34,17 @@ fn send(address: &str, request: &str) -> Value {
 }
 
 #[test]
+fn buyers_can_save_the_state_of_a_raffle() {
+    let (site, http) = site_with_http();
+    let site = site.with_drop("waiting_list = { answer_time = '1h', raffle_opens = '1d' }");
+    let draws = site.done("room list drop")["lines"].take();
+    let id = &draws.as_array().unwrap().iter().find(|it| it["raffle"] == true).unwrap()["line_id"];
+    let shown = site.done(&format!("room show drop --draw {id}"));
+    let saved = send(&http, &format!("GET /v1/sales/drop/lines/{id}"));
+    assert_eq!(saved["commitment"], shown["commitment"].as_str().unwrap());
+}
+
+#[test]
 fn a_place_for_a_later_draw_has_its_own_state_and_estimate_and_can_move() {
     let (site, http) = site_with_http();
     let site = site.with_drop(PRESALE);

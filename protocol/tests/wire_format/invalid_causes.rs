@@ -44,7 +44,7 @@ const RELEASED: &[(InvalidCause, RefusedField, [u64; 2], &str, &str)] = &[
     (OrderState, Reservation, [1, 4], "reservation", "The state"),
     (MemberOfPool, Member, [0, 0], "member", "is a pool"),
     (SaleNameForm, SaleName, [1, 32], "sale_name", "1 to 32"),
-    (SaleIsDrop, SaleName, [0, 1], "sale_name", "is a drop"),
+    (SaleIsDrop, SaleName, [0, 1], "sale_name", "the draws of a drop"),
     (RestoredSale, SaleName, [1, 1], "sale_name", "invalid settings"),
 ];
 

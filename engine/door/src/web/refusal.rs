@@ -135,7 +135,7 @@ pub(super) fn send_to_wait(visit: &Visit<'_>, target: &str) -> DoorResponse {
         let base = &visit.room.base;
         let body = json!({
             "error": "not_admitted",
-            "message": format!("Wait in the line first: open the page, or call POST {base}me."),
+            "message": format!("Go to the waiting room first: open the page, or call POST {base}me."),
             "room": visit.room.sale,
             "api": base,
             "other_site": visit.header("sec-fetch-site") == "cross-site",

@@ -192,7 +192,7 @@ testSteps("the deals of the console", {
     await inspect("list-editor");
     await save("time to answer: 1h");
     sluice("cart hold lot-1 BOOT --user ines --one-purchase --wait");
-    await sees("The offers begin when the public sale does");
+    await sees("The offers begin at the public start of the drop");
     await sees("Choose a product to see who is next");
     await sees("Waiting carts get its units first");
     await inspect("waiting-list");

@@ -51,7 +51,7 @@ pub fn is_list_draw(draw: &LineView, open: &[ListSummary]) -> bool {
 /// Why no cart gets an offer, and what changes this.
 pub fn explain_list_obstacle(obstacle: ListObstacle) -> &'static str {
     match obstacle {
-        ListObstacle::NotOpen => "The offers begin when the public sale does.",
+        ListObstacle::NotOpen => "The offers begin at the public start of the drop.",
         ListObstacle::AwaitsBeacon => {
             "The raffle waits for the value of its beacon, and nobody can buy until an operator \
              passes it in."

@@ -70,7 +70,9 @@ fn cause_of(refusal: &RefusalReply) -> &'static str {
     match refusal.status() {
         Some(Status::Insufficient) => "too few units were free",
         Some(Status::SoldOut) => "it was sold out",
-        Some(Status::Expired) => "it came after the time to pay, and has bought nothing",
+        Some(Status::Expired) => {
+            "it came after the time to pay, could not get the units again, and has bought nothing"
+        }
         Some(Status::LimitReached) if refusal.has(RefusalReply::OF_DROP) => {
             "the customer had left too many carts unpaid"
         }

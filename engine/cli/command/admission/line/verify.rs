@@ -192,7 +192,12 @@ impl LineVerifyArgs {
         }
         if let (LineVerdict::Proven, Some(beacon)) = (report.verdict(), state.beacon) {
             let time = Utc(beacon.time_ms);
-            notes.push(format!("The proof requires that you saved the root before {time}."));
+            notes.push(format!("The proof requires that you saved the state before {time}."));
+        }
+        if !is_late && report.rank.is_some() {
+            notes.push(
+                "The place counts all who were in the draw, also those who have left.".into(),
+            );
         }
         if is_late && report.rank.is_some() {
             notes.push(

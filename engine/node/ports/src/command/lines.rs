@@ -55,8 +55,14 @@ pub(super) async fn read_line(
         Some(line_id) => cache.get_by_id(sale, line_id).await?,
         None => cache.get(sale).await?,
     };
-    let Some(line) = line else { return Ok(None) };
-    Ok(Some(Box::new(LineJson::from(&*line).with_room(cache.room(sale).await?.as_deref()))))
+    let state = match (line, line_id) {
+        (Some(line), _) => {
+            Some(LineJson::from(&*line).with_room(cache.room(sale).await?.as_deref()))
+        }
+        (None, Some(id)) => cache.raffle(sale, id).await?.as_deref().map(LineJson::from),
+        (None, None) => None,
+    };
+    Ok(state.map(Box::new))
 }
 
 /// The settings that a line gets. The others do not change.
