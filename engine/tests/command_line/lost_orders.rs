@@ -173,7 +173,7 @@ fn a_cart_that_has_had_its_offer_gets_no_second_one(store: &OrderStore) {
     std::fs::write(&file, terms).unwrap();
     let apply = format!("apply {} --yes", file.display());
     drill.ok(&format!("{apply}; drop start caps"));
-    let enter = |name: &str| format!("cart hold {name} CAP --user {name} --one-purchase --wait");
+    let enter = |name: &str| format!("cart hold {name} CAP --user {name} --one-purchase --enter");
     drill.ok(&["ann", "bob", "cy", "dee"].map(enter).join(";"));
     drill.back_up();
     drill.ok(&enter("eve"));

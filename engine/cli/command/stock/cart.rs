@@ -127,7 +127,7 @@ pub struct CartHoldArgs {
     one_purchase: bool,
     /// Enter the raffle or the waiting list of the one item's drop
     #[arg(long, requires = "one_purchase", conflicts_with_all = ["hold", "ticket"])]
-    wait: bool,
+    enter: bool,
     /// Ask for the deal of this product, and never get its usual terms. Repeat it for several
     #[arg(long = "deal", value_name = "PRODUCT", requires = "one_purchase")]
     #[arg(value_parser = parse_product_key)]
@@ -154,7 +154,7 @@ impl CartHoldArgs {
             .cart
             .to_cart()
             .one_purchase(self.one_purchase)
-            .wait(self.wait)
+            .wait(self.enter)
             .with_deals(&self.deals)
             .hold_for(self.hold)
             .with_note(self.note.clone().unwrap_or_default());

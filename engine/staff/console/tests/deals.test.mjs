@@ -191,7 +191,7 @@ testSteps("the deals of the console", {
     await type({ "Raffle opens, in minutes before the start": "30000d" });
     await inspect("list-editor");
     await save("time to answer: 1h");
-    sluice("cart hold lot-1 BOOT --user ines --one-purchase --wait");
+    sluice("cart hold lot-1 BOOT --user ines --one-purchase --enter");
     await sees("The offers begin at the public start of the drop");
     await sees("Choose a product to see who is next");
     await sees("Waiting carts get its units first");

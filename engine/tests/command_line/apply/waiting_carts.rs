@@ -27,7 +27,7 @@ fn full_raffle() -> TestShop {
 }
 
 fn enter(shop: &TestShop, cart: &str, user: &str, outcome: &str) {
-    let command = format!("sluice cart hold {cart} A --user {user} --one-purchase --wait");
+    let command = format!("sluice cart hold {cart} A --user {user} --one-purchase --enter");
     shop.expect(&command, i32::from(outcome != "waiting"), outcome);
 }
 

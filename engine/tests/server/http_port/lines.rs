@@ -110,10 +110,10 @@ fn a_sale_with_a_line_issues_no_other_tickets_and_says_why() {
     http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
     http.done("PUT /v1/sales/drop/line");
     let refusal = http.expect(ISSUE, 409, "has_line");
-    assert!(refusal["detail"].as_str().unwrap().contains("Join the line"), "{refusal}");
+    assert!(refusal["detail"].as_str().unwrap().contains("Join it, and claim"), "{refusal}");
     let refusal = http.expect(r#"PUT /v1/sales/drop {"requires_ticket":false}"#, 409, "invalid");
     assert_eq!(refusal["field"], "requires_ticket");
-    assert!(refusal["detail"].as_str().unwrap().contains("Remove the line"), "{refusal}");
+    assert!(refusal["detail"].as_str().unwrap().contains("Remove the room"), "{refusal}");
 
     let join = |tier: u8| format!(r#"POST /v1/sales/drop/line/join {{"user":"1","tier":{tier}}}"#);
     for tier in (0..=17).chain([255]) {
