@@ -75,7 +75,8 @@ fn the_checkers_judge_the_requests_of_a_whole_shop() {
 
 #[test]
 fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
-    for &operation in Operation::ALL.iter().filter(|it| **it != Operation::Ping) {
+    let without_ledger = [Operation::Ping, Operation::ReportHealth];
+    for &operation in Operation::ALL.iter().filter(|it| !without_ledger.contains(it)) {
         let mut item = vec![0; operation.declaration().item_len];
         let mut texts = TextList::new();
         match operation {
