@@ -142,9 +142,21 @@ impl Timeline {
         match shop.cart_action(&request, &cart, FORMAT) {
             CartAction::Answer(answer) => self.check_all_equal(answers, answer),
             CartAction::Hold => match shop.basket_of_cart(&request, &cart) {
-                Ok(items) => self.check_unlogged_refusal(call, &items, answers, |items| {
-                    OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
-                }),
+                Ok(items) => {
+                    let with_turns = self.check_unlogged_refusal(call, &items, answers, |items| {
+                        OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
+                    });
+                    if with_turns.is_ok() || request.terms.is_purchase() || cart.last.is_some() {
+                        return with_turns;
+                    }
+                    // A net thread knows no turns, and a new cart has none that could help it. So
+                    // it can get the true refusal of a basket, even if a turn gives a further one.
+                    let keys = call.texts.fields().keys;
+                    let like_basket = self.check_unlogged_refusal(call, &items, answers, |items| {
+                        OrderPlan::without_ban(shop, items, keys, FORMAT)
+                    });
+                    like_basket.or(with_turns)
+                }
                 Err(invalid) => self.check_all_equal(answers, invalid),
             },
             CartAction::Wait => {
