@@ -235,8 +235,16 @@ impl Timeline {
         for ((reason, item), answer) in reasons.iter_mut().zip(items).zip(answers) {
             // The clock of the leader can have reached an opening before ledger time.
             let is_early = |it: &Answer| it.status() == Some(Status::NotOpen) && !it.is_paused();
-            let is_told = is_early(answer) && (is_plain || answer.is_failed_line());
-            if reason.as_ref().is_some_and(is_early) && !is_told {
+            // A net thread knows no promises of a room, and so finds the next reason.
+            let is_promised = |it: &Answer| {
+                it.status() == Some(Status::BadTicket)
+                    && it.ticket_fault() == Some(TicketFault::TooManyUnits)
+            };
+            let is_untold = |is_kind: fn(&Answer) -> bool| {
+                let is_told = is_kind(answer) && (is_plain || answer.is_failed_line());
+                reason.as_ref().is_some_and(is_kind) && !is_told
+            };
+            if is_untold(is_early) || is_untold(is_promised) {
                 *reason = plan.stock_reason(shop, item.reserve.product);
             }
             if !is_plain {
