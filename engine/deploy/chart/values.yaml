@@ -25,7 +25,8 @@ accounts:
     roles: [buy, issue]
 # With true, shop also gets the roles returns and stock, and backup and front lose operate. front keeps it if
 # one of the accounts above has it. All nodes must have version 0.1.2 or later.
-# Default: true for a new `helm install`, and an upgrade keeps the roles.
+# By default, a new `helm install` gives shop and backup these roles, and an upgrade keeps theirs. front loses
+# operate only with true, and admin must then use the service of the nodes.
 newRoles: null
 
 # Argo CD and `helm template` cannot read the cluster. With them, a job creates the missing secrets and

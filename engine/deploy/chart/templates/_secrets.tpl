@@ -45,11 +45,11 @@ so by default only a new installation gets them. With the job, nothing shows tha
 {{- if include "sluice.hasNewRoles" . }}
 {{- $_ := set $accounts "backup" (dict "roles" (list "backup")) }}
 {{- $front := dict "roles" (list "buy" "returns" "stock" "issue" "sign" "consume" "observe") "groups" (list "*") }}
-{{- /* The roles of a front node limit those of its clients. */}}
+{{- /* The roles of a front node limit those of its clients, also of admin. So they shrink only on request. */}}
 {{- range .Values.accounts }}
 {{- if has "operate" .roles }}{{ $front = $operator }}{{ end }}
 {{- end }}
-{{- $_ := set $accounts "front" $front }}
+{{- if .Values.newRoles }}{{ $_ := set $accounts "front" $front }}{{ end }}
 {{- with $accounts.shop }}
 {{- $_ := set $accounts "shop" (set (deepCopy .) "roles" (concat .roles (list "returns" "stock") | uniq)) }}
 {{- end }}
