@@ -55,7 +55,7 @@ pub(crate) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
     }
     if stats.ledger.lag_seconds < -DIFFERENCE_SECONDS_MAX {
         problems.push(StatusProblem::warning(format!(
-            "Ledger time is {} ahead of the clocks, so sales open early. Check NTP.",
+            "Ledger time is {} ahead of the clocks, so drops open early. Check NTP.",
             duration(-stats.ledger.lag_seconds)
         )));
     }
@@ -132,7 +132,7 @@ fn lag_problem(stats: &Stats) -> StatusProblem {
     let lag = duration(stats.ledger.lag_seconds);
     StatusProblem::warning(if leader == node {
         format!(
-            "Ledger time lags by {lag}, so sales open late. Check whether the disk is slow or \
+            "Ledger time lags by {lag}, so drops open late. Check whether the disk is slow or \
             full, or a clock was changed."
         )
     } else {

@@ -38,7 +38,7 @@ With --drop:
    1  not ready: each error says what to do
    3  no error was found, but something could not be checked";
 
-/// Show whether all is well, and the main figures of the sale.
+/// Show whether all is well, and the main figures of the cluster.
 #[derive(Debug, Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct StatusArgs {

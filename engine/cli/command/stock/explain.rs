@@ -15,9 +15,10 @@ use crate::command::server_client::ServerArgs;
 
 /// The end of `sluice explain --help`.
 const EXAMPLE: &str = "\
-The ledger judges the purchase by the rules of a reserve, and takes nothing. The
+The ledger judges the purchase by the rules of a hold, and takes nothing. The
 exit code is 0 if the user can buy, and 1 if not. A limit for each card or
-address is named, but not checked.
+address is named, but not checked. It lists the carts that wait now. The console
+also shows how an earlier wait has ended.
 
 Example:
   sluice explain SNK-42 --user ann@example.com";

@@ -66,7 +66,7 @@ pub fn explain_list_obstacle(obstacle: ListObstacle) -> &'static str {
             "An order system lags, the ledger or a disk is full, or a restore is not complete. \
              Ask an operator."
         }
-        ListObstacle::TooLate => "The sale ends before the time to answer would be over.",
+        ListObstacle::TooLate => "The round ends before the time to answer would be over.",
         ListObstacle::NoUnits => "Too few units are free in the stock or in the quota.",
         ListObstacle::Promised => "The waiting room has promised the free units.",
     }

@@ -61,7 +61,7 @@ fn cause_in_key(refusal: &RefusalReply, kind: KeyKind) -> String {
             "the order would have exceeded the limit for each {kind}, which counts all accounts"
         ),
         Some(Status::Banned) => format!("the {kind} was banned"),
-        Some(Status::WrongPhase) => format!("the shop sent no {kind}, and the sale needs one"),
+        Some(Status::WrongPhase) => format!("the shop sent no {kind}, and the product needs one"),
         _ => format!("the shop made the key of the {kind} with the wrong secret"),
     }
 }
@@ -81,14 +81,14 @@ fn cause_of(refusal: &RefusalReply) -> &'static str {
         }
         Some(Status::LimitReached) => "the order would have exceeded the limit for each customer",
         Some(Status::NotOpen) if refusal.has(RefusalReply::OF_DROP) => "staff had paused the sale",
-        Some(Status::NotOpen) => "the sale was not open yet",
-        Some(Status::Closed) => "the sale had ended",
+        Some(Status::NotOpen) => "the product was not on sale yet",
+        Some(Status::Closed) => "the product was no longer on sale",
         Some(Status::Banned) => "the customer was banned",
         Some(Status::UnknownProduct) => "the shop asked for a product that Sluice does not have",
         Some(Status::Limited) => "too many requests came at once",
         Some(Status::Queueing) => "the order system had fallen behind",
         Some(Status::BadTicket) => match refusal.fault() {
-            Some(TicketFault::Missing) => "the shop sent no ticket, and the sale needs one",
+            Some(TicketFault::Missing) => "the shop sent no ticket, and the product needs one",
             Some(TicketFault::Expired) => "the time to order had run out",
             Some(TicketFault::TooEarly) => "the ticket was not valid yet",
             Some(TicketFault::NotAdmitted) => "the turn in the waiting room was used or over",

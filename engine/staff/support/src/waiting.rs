@@ -135,8 +135,10 @@ fn tell_step(row: &VisitReply, all: &[VisitReply], words: &SupportWords<'_>) -> 
                      order has missed the turn, and must join again."
                 .into()
         }
-        LineEnded if has_ended_turn || has_step(all, GotTicket) => "This line has ended.".into(),
-        LineEnded => "This line has ended, and no turn of the customer is known.".into(),
+        LineEnded if has_ended_turn || has_step(all, GotTicket) => {
+            "This waiting room has closed.".into()
+        }
+        LineEnded => "This waiting room has closed, and no turn of the customer is known.".into(),
     })
 }
 
@@ -144,7 +146,7 @@ fn cause_of(status: u64) -> &'static str {
     match Status::from_byte(status as u8) {
         Some(Status::Banned) => "the customer was banned",
         Some(Status::LimitReached) => "the customer had all units that the limits allow",
-        Some(Status::Closed) => "the sale had ended",
+        Some(Status::Closed) => "the waiting room had closed",
         _ => "the turn was over",
     }
 }
@@ -152,9 +154,13 @@ fn cause_of(status: u64) -> &'static str {
 async fn tell_standstill(client: &Client, row: &VisitReply) -> Result<Option<&'static str>, Error> {
     let line = client.line(row.sale.as_str()).await?.map(|line| line.state);
     Ok(match line.filter(|line| line.id == row.line_id()).map(|line| line.phase) {
-        Some(LinePhase::Paused) => Some("The line is paused, and everybody keeps their place."),
-        Some(LinePhase::AllTaken) => Some("The line stands still until units become free."),
-        Some(LinePhase::NoStock) => Some("The line stands still, because all units are sold."),
+        Some(LinePhase::Paused) => {
+            Some("The waiting room is paused, and everybody keeps their place.")
+        }
+        Some(LinePhase::AllTaken) => Some("The waiting room stands still until units become free."),
+        Some(LinePhase::NoStock) => {
+            Some("The waiting room stands still, because all units are sold.")
+        }
         _ => None,
     })
 }

@@ -47,7 +47,7 @@ Examples:
   sluice ban add --file scripts.txt
   echo '7 2026-12-01T00:00Z 3' | sluice ban add --file -";
 
-/// Manage bans. A banned user cannot reserve any product.
+/// Manage bans. A banned user cannot buy any product.
 #[derive(Debug, Subcommand)]
 pub enum BanSubcommand {
     /// Ban users, or replace the terms of their bans
@@ -130,7 +130,7 @@ pub struct BanAddArgs {
     /// Reason code that your shop defines, such as 3
     #[arg(long, value_name = "REASON", default_value = "0", value_parser = parse_reason)]
     reason: u32,
-    /// Also cancel the holds of the users. Confirmed reservations stay
+    /// Also cancel the holds of the users. Paid orders stay
     #[arg(long)]
     cancel: bool,
     #[command(flatten)]

@@ -24,7 +24,7 @@ pub(super) fn check(
     holds: Option<u64>,
 ) -> Vec<DropFinding> {
     let Some(holds) = holds.or(demand.units.map(|it| it.saturating_mul(HOLDS_PER_UNIT))) else {
-        let text = "A product is unlimited. Say with --holds how many reserved items you expect.";
+        let text = "A product is unlimited. Say with --holds how many held items you expect.";
         return vec![DropFinding::unknown("size_unknown", text)];
     };
     let mut findings = Vec::from_iter(setup.gap());

@@ -106,7 +106,7 @@ pub(super) fn check_accounts(survey: &NodeSurvey<'_>, setup: &ClusterSetup) -> V
 
 fn count_nodes(count: usize) -> DropFinding {
     if count < NODES_MIN {
-        return DropFinding::hint("few_nodes", "One failure stops the sale. Run three nodes.");
+        return DropFinding::hint("few_nodes", "One failure stops the drop. Run three nodes.");
     }
     DropFinding::ok(format!("All {count} nodes are well."))
 }
