@@ -36,7 +36,7 @@ declare -A parts=(
     [upgrade-71fa258f]="upgrade_from_71fa258f"
     [upgrade-856d6e24]="upgrade_from_856d6e24"
     [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
-    [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def build host_system folder_of_93e47def"
+    [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def build host_system folder_of_93e47def install_clients drop_of_93e47def"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -383,6 +383,11 @@ clients_with_eeea3107() {
 
 folder_of_93e47def() {
     on_hosts released_folder RELEASED_SLUICE="$(realpath "$target"/released/93e47def/target/debug/sluice)"
+}
+
+drop_of_93e47def() {
+    on_hosts released_drop RELEASED_SLUICE="$(realpath "$target"/released/93e47def/target/debug/sluice)" \
+        RELEASED_PACKAGES="$clients_folder"/93e47def DRIVER_PATH="$PATH"
 }
 
 shop_with_93e47def() {

@@ -1,32 +1,11 @@
-"""Upgrades hosts that release 93e47def has prepared, with the deploy.sh that its users have saved.
+"""Upgrades hosts that release 93e47def has prepared, with the deploy.sh that its users have saved."""
 
-RELEASED_SLUICE has the absolute path of that release's program.
-"""
-
-import os
-import shutil
 from functools import partial
-from pathlib import Path
 
 from hosts import Host, boot, with_hosts
 from operator_steps import INSTALL, PREPARE, has_voters, shell, start_shop
+from released_hosts import as_released, install_program, prepare_released_hosts
 from sandbox import expect_error, wait_for
-
-SAVED_SCRIPT = """sluice prepare production || exit
-for host in ${*:-$(ls production/hosts)}; do
-    scp -rp production/hosts/$host root@$host: && ssh root@$host $host/install || failed=1
-done
-exit ${failed:-0}
-"""
-
-
-def as_released(script: str) -> str:
-    return shell(f"PATH=$PWD/released:$PATH\n{script}")
-
-
-def install_program(host: Host, path: str) -> None:
-    shell(f"scp -p {path} root@{host.name}:/usr/bin/sluice.new")
-    host.run("mv /usr/bin/sluice.new /usr/bin/sluice")
 
 
 def convert(old_backup_host: Host) -> None:
@@ -59,15 +38,8 @@ def replace(hosts: list[Host]) -> None:
 
 
 def check() -> None:
-    hosts = boot("db1", "db2", "db3")
-    Path("deploy.sh").write_text(SAVED_SCRIPT)
-    Path("released").mkdir()
-    shutil.copy(os.environ["RELEASED_SLUICE"], "released/sluice")
-    for host in hosts:
-        install_program(host, "released/sluice")
-    as_released(PREPARE.replace("--drop", "--protect /checkout --sale") + INSTALL)
+    hosts = prepare_released_hosts()
     start_shop()
-    wait_for("the released cluster", partial(has_voters, 3))
     convert(hosts[0])
     upgrade(hosts)
 
