@@ -197,7 +197,7 @@ fn each_step_in_a_waiting_room_is_told_and_survives_a_crash() {
     assert_tells(&waiting(&shop, "cy"), &["as number 2", "Is waiting"]);
     assert_tells(&waiting(&shop, "eve"), &["turned the customer away", "banned"]);
     shop.run("sluice drop call-off d --yes");
-    run(until("the end", async || waiting(&shop, "cy").contains("has ended, and no turn")));
+    run(until("the end", async || waiting(&shop, "cy").contains("has closed, and no turn")));
 }
 
 #[test]
