@@ -21,7 +21,16 @@ from typing import Any
 from urllib.request import HTTPCookieProcessor, HTTPSHandler, Request, build_opener
 
 from hosts import query, with_hosts
-from operator_steps import AUTHORITY, FIND_CLUSTER, INSTALL, PAGE, PREPARE, commands, operate, shell
+from operator_steps import (
+    AUTHORITY,
+    FIND_CLUSTER,
+    INSTALL,
+    PAGE,
+    PREPARE,
+    commands,
+    operate,
+    shell,
+)
 from released_hosts import as_released, install_program, prepare_released_hosts
 from sandbox import PATIENCE_S, wait_for
 
