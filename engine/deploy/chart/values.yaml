@@ -25,7 +25,7 @@ accounts:
     roles: [buy, issue]
 # With true, shop also gets the roles returns and stock, and backup and front lose operate. front keeps it if
 # one of the accounts above has it. All nodes must have version 0.1.2 or later.
-# By default, a new `helm install` gives shop and backup these roles, and an upgrade keeps theirs. front loses
+# By default, a new `helm install` gives shop these roles, and an upgrade keeps what it has. backup and front lose
 # operate only with true, and admin must then use the service of the nodes.
 newRoles: null
 
@@ -144,6 +144,9 @@ restore:
   pod: 0
   # Further flags, such as --without-secrets.
   args: []
+  # Gives backup the role operate in spite of newRoles, so that you can catch up in its pod. In your own
+  # credentialsSecret, add the role yourself.
+  catchUp: false
 
 monitoring:
   # PodMonitors of the Prometheus operator, for nodes, front nodes, doors and connectors.

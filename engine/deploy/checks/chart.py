@@ -41,6 +41,7 @@ PAGE = (DEPLOY / "../../docs/operate/kubernetes.md").read_text()
 DATABASE = f"postgres://shop@{GATEWAY}/postgres"
 STOCK = 100_000
 VALUES = {
+    "newRoles": True,
     "nodes": {"minReadySeconds": 3, "settings": {"cluster": {"records_max": 2_000_000}}},
     "front": {"enabled": True, "autoscaler": {"maxReplicas": 3}},
     "connectors": [{"name": "orders", "args": ["postgres-sink"], "envFrom": [{"secretRef": {"name": "database"}}]}],
@@ -275,6 +276,7 @@ class Scenario:
                 refusal = json.loads(str(error).splitlines()[1])
                 assert refusal["outcome"] == "old_nodes_not_reached", refusal
                 self.sluice(*resume, "--gone", ",".join(node["address"] for node in refusal["old_nodes"]))
+        upgrade("restore.catchUp=false")
 
     def restore_a_scheduled_backup(self) -> None:
         old = set(disk("backups").glob("*.backup"))

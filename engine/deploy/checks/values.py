@@ -60,16 +60,16 @@ def give_new_roles_only_to_nodes_that_know_them() -> None:
         for values, is_given in ("newRoles=true", True), ("newRoles=false", False), ("", False):
             [accounts] = re.findall(r"accounts\.toml: (.*)", render("secretsJob.enabled=false", values))
             assert (role in base64.b64decode(accounts).decode()) == is_given, (role, values)
-    for values, operators in ("", 1), ("accounts.tool.roles={operate}", 3):
+    for values, operators in ("", 1), ("restore.catchUp=true", 2), ("accounts.tool.roles={operate}", 3):
         [accounts] = re.findall(r"accounts\.toml: (.*)", render("secretsJob.enabled=false,newRoles=true", values))
         assert base64.b64decode(accounts).count(b'"operate"') == operators, values
-    # With the values of a release, admin can still operate through a front node. `helm template` sees no
-    # cluster, so this copy pretends to be a new installation.
+    # With the values of a release, admin can still operate through a front node, and catch up in the pod of the
+    # backups. `helm template` sees no cluster, so this copy pretends to be a new installation.
     chart = shutil.copytree(CHART, Path("new-installation"))
     template = chart / "templates/_secrets.tpl"
     template.write_text(template.read_text().replace('lookup "v1" "Secret" .Release.Namespace ""', "true"))
     [accounts] = re.findall(r"accounts\.toml: (.*)", render("secretsJob.enabled=false", chart=chart))
-    assert base64.b64decode(accounts).count(b'"operate"') == 2, "admin and front"
+    assert base64.b64decode(accounts).count(b'"operate"') == 3, "admin, front and backup"
 
 
 def give_each_pod_the_pull_policy() -> None:

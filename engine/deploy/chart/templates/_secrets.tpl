@@ -20,7 +20,7 @@ so by default only a new installation gets them. With the job, nothing shows tha
 {{- else -}}
 {{- $old := lookup "v1" "Secret" .Release.Namespace (include "sluice.credentialsSecret" .) -}}
 {{- if $old -}}
-{{- if dig "data" "accounts.toml" "" $old | b64dec | contains "roles = [\"backup\"]" }}true{{ end -}}
+{{- if dig "data" "accounts.toml" "" $old | b64dec | contains "roles = [\"backup\"" }}true{{ end -}}
 {{- else if lookup "v1" "Secret" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}
 {{- end }}
@@ -43,7 +43,10 @@ so by default only a new installation gets them. With the job, nothing shows tha
 {{- $_ := set $accounts $account $entry }}
 {{- end }}
 {{- if include "sluice.hasNewRoles" . }}
-{{- $_ := set $accounts "backup" (dict "roles" (list "backup")) }}
+{{- /* After a restore, the operator catches up in the pod of the backups, with its token. */}}
+{{- $backup := list "backup" "operate" }}
+{{- if and .Values.newRoles (not .Values.restore.catchUp) }}{{ $backup = list "backup" }}{{ end }}
+{{- $_ := set $accounts "backup" (dict "roles" $backup) }}
 {{- $front := dict "roles" (list "buy" "returns" "stock" "issue" "sign" "consume" "observe") "groups" (list "*") }}
 {{- /* The roles of a front node limit those of its clients, also of admin. So they shrink only on request. */}}
 {{- range .Values.accounts }}
