@@ -2,6 +2,7 @@
 //! rules of readiness can judge a state that does not exist yet.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::OnceLock;
 
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, Error, LineView, Product, ProductId, ProductKey, SaleName};
@@ -55,6 +56,9 @@ pub struct DropCatalogue {
     pub(crate) products: Vec<CatalogueProduct>,
     /// A product can have several keys, such as `7` and `007`.
     positions: HashMap<ProductKey, usize>,
+    /// Finding it reads all offers, and a plan asks for it once for each. So only [`Self::put`] may
+    /// change an offer.
+    presale_ms: OnceLock<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -126,6 +130,7 @@ impl DropCatalogue {
                 products: Vec::new(),
                 others: Vec::new(),
                 positions: HashMap::new(),
+                presale_ms: OnceLock::new(),
             };
             if catalogue.terms.list().is_some()
                 && let Some(list) = calls.lists().await?.pop()
@@ -156,6 +161,7 @@ impl DropCatalogue {
 
     /// Adds a product or replaces it, and returns its position.
     pub(crate) fn put(&mut self, product: CatalogueProduct) -> usize {
+        self.presale_ms = OnceLock::new();
         let position = *self.positions.entry(product.key.clone()).or_insert(self.products.len());
         match self.products.get_mut(position) {
             Some(known) => *known = product,
@@ -169,7 +175,7 @@ impl DropCatalogue {
     }
 
     pub(crate) fn presale_ms(&self) -> u64 {
-        presale_ms(self.offers().map(|(_, offer)| offer))
+        *self.presale_ms.get_or_init(|| presale_ms(self.offers().map(|(_, offer)| offer)))
     }
 
     pub(crate) fn rules(&self) -> DropRules {
