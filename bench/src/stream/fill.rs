@@ -50,11 +50,22 @@ pub fn fill(
     address: SocketAddr,
     target: u64,
 ) -> Result<f64, BenchError> {
-    let bar = progress_bar(target, "reserving");
+    fill_with(&LOAD, "reserving", adapter, address, target)
+}
+
+/// Like [`fill`], with the load of one round and the text of the progress bar.
+pub(super) fn fill_with(
+    load: &LoadPlan,
+    activity: &'static str,
+    adapter: &mut impl ProtocolAdapter,
+    address: SocketAddr,
+    target: u64,
+) -> Result<f64, BenchError> {
+    let bar = progress_bar(target, activity);
     let (initial, mut seconds, mut empty_rounds) = (adapter.response_counts().accepted, 0.0, 0);
     let mut reached = initial;
     while reached < target {
-        seconds += drive(adapter, address, &LOAD, None, &mut |_| {})?.seconds;
+        seconds += drive(adapter, address, load, None, &mut |_| {})?.seconds;
         let granted = adapter.response_counts().accepted;
         empty_rounds = if granted > reached { 0 } else { empty_rounds + 1 };
         if empty_rounds > EMPTY_ROUNDS_MAX {

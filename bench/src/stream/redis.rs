@@ -13,10 +13,10 @@ use std::net::{SocketAddr, TcpStream};
 
 use super::args::{GROUP, StreamArgs};
 use super::consumer::{BATCH, ConsumptionResult, ConsumptionTimer};
+use super::fill::fill_with;
 use crate::connection::connect;
-use crate::driver::{LoadPlan, RequestPacing, drive};
+use crate::driver::{LoadPlan, RequestPacing};
 use crate::error::BenchError;
-use crate::protocol::ProtocolAdapter;
 use crate::protocol::redis::{KEYS, RedisAdapter, call, command};
 use crate::server::redis::{REDIS_SERVER, RedisDurability, RedisServer};
 use crate::workload::{Workload, WorkloadKind};
@@ -68,16 +68,7 @@ fn create_entries(address: SocketAddr, target: u64) -> Result<(), BenchError> {
     let workload = Workload::new(WorkloadKind::Hot);
     let script_digest = RedisAdapter::prepare(&workload, &mut connect(address)?)?;
     let mut adapter = RedisAdapter::new(workload, &script_digest);
-    let bar = super::fill::progress_bar(target, "reserving at Redis");
-    while adapter.response_counts().accepted < target {
-        let before = adapter.response_counts();
-        drive(&mut adapter, address, &LOAD, None, &mut |_| {})?;
-        if adapter.response_counts() == before {
-            return Err(BenchError::Protocol("Redis stopped granting reservations".to_owned()));
-        }
-        bar.set_position(adapter.response_counts().accepted);
-    }
-    bar.finish_and_clear();
+    fill_with(&LOAD, "reserving at Redis", &mut adapter, address, target)?;
     Ok(())
 }
 
