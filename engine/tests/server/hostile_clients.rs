@@ -109,7 +109,13 @@ fn a_frame_with_users_at_and_below_their_limit_is_answered(io: &str) {
 
 fn the_smallest_allowed_log_queue_is_sufficient(io: &str) {
     const FRAMES: u64 = 400;
-    let server = start_server(io, &[("limits.log_queue_max", "2")]);
+    // A frame that waits for longer than its budget gets `Busy`.
+    let settings = [
+        ("limits.log_queue_max", "2"),
+        ("limits.request_budget_default", "60s"),
+        ("limits.request_budget_max", "60s"),
+    ];
+    let server = start_server(io, &settings);
     let mut raw = RawClient::with_handshake(server.address());
     raw.put_product(1, 1 << 30, TERMS);
     let mut writer = second_handle(&raw);
@@ -121,9 +127,9 @@ fn the_smallest_allowed_log_queue_is_sufficient(io: &str) {
         }
     });
     for _ in 0..FRAMES {
-        assert!(
-            raw.receive_answers().1.iter().all(|answer| answer.status() == Some(Status::Reserved))
-        );
+        for answer in raw.receive_answers().1 {
+            assert_eq!(answer.status(), Some(Status::Reserved));
+        }
     }
     writing.join().unwrap();
 }
