@@ -125,7 +125,7 @@ const STEPS = {
       const height = await rise("Cart items per second", 2);
       // The table has only the answers of the current leader.
       const rows = await card("Answers").textContent();
-      if (height && /JoinDone.*CartReserved/.test(rows)) return true;
+      if (height && /JoinDone.*CartReserved.*PaymentConfirmed/.test(rows)) return true;
       await buy(`late buyer ${late++}`, true);
     });
     await reads("Time to answer", /Median: \d.*s/);

@@ -30,6 +30,8 @@ const STEPS = {
   reserve_basket_with_ticket: "reserve",
   hold_cart: "reserve",
   hold_cart_with_ticket: "reserve",
+  hold_purchase: "reserve",
+  hold_purchase_with_ticket: "reserve",
   join_line: "join",
   join_line_once: "join",
   join_at_door: "join",
@@ -38,6 +40,7 @@ const STEPS = {
   confirm: "confirm",
   confirm_version: "confirm",
   confirm_cart: "confirm",
+  settle: "confirm",
 };
 
 const YES = new Set(["reserved", "confirmed", "done"]);
@@ -79,7 +82,9 @@ export function answersOf(figures) {
     for (const [status, total] of Object.entries(figures.stats.answers[request] ?? {})) {
       if (IGNORED.has(status)) continue;
       const key = `${step} ${status}`;
-      const kind = YES.has(status) ? "yes" : LATER.has(status) ? "later" : "no";
+      // A cart that has entered a waiting list gets `done`, and no unit yet.
+      const isLater = LATER.has(status) || key === "reserve done";
+      const kind = isLater ? "later" : YES.has(status) ? "yes" : "no";
       rows.set(key, { key, step, status, kind, total: total + (rows.get(key)?.total ?? 0) });
     }
   }
