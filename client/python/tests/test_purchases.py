@@ -1,6 +1,7 @@
 """Each result of `Shop` and `AsyncShop`, from a real node."""
 
 import asyncio
+import re
 import threading
 import time
 from contextlib import closing
@@ -281,16 +282,23 @@ def test_a_shop_sells_where_batches_are_refused(sluice_shop, monkeypatch, page):
     assert list(dict.fromkeys(paths)) == [b"/v1/batch", b"/v1/carts/A", b"/v1/payments/settle"]
 
 
+# A node that was busy answers with an object, and any other with an array. These fit both.
 @pytest.mark.parametrize(
     ("part", "changed", "attempts"),
-    [(b":[", b": [", 1), (b"]}", b",0]}", 2), (b"answers", b"unknown", 2), (b"held", b"sold", 2)],
+    [
+        (rb":\[", b": [", 1),
+        (rb"]}$", b",0]}", 2),
+        (rb"answers", b"unknown", 2),
+        (rb"\[.*]", b'[["held","reference","A#1",1,[null]]]', 1),
+        (rb"\[.*]", b'[["sold","reference","A#1",1,[null]]]', 2),
+    ],
 )
 def test_a_lone_hold_trusts_only_its_answer(sluice_shop, monkeypatch, part, changed, attempts):
     def ask(stream, data, deadline):
         responses.append(response := send(stream, data, deadline))
         if len(responses) == 1:
-            assert part in response.body
-            response.body = response.body.replace(part, changed)
+            response.body, changes = re.subn(part, changed, response.body, count=1)
+            assert changes == 1
         return response
 
     sluice_shop.client.put_product("SHOE", stock=1)
