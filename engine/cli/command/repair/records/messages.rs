@@ -3,12 +3,13 @@
 //! sequences, times and products must fit too.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 use sluice_client::{
-    Client, ClusterId, Error, Event, EventType, ProductId, ProductKey, RestoreStatus, Texts, Utc,
+    Client, ClusterId, Error, Event, EventType, ProductId, ProductKey, REASON_CHANGED,
+    ReservationId, RestoreStatus, Texts, Utc,
 };
 use sluice_json::saved_messages::MessagePart;
 use sluice_sink::reconcile::record::Record;
@@ -29,6 +30,8 @@ pub(crate) struct SavedMessages {
     reached: u64,
     /// The products in the events that the backup has.
     old_products: HashSet<(ProductId, ProductKey)>,
+    /// The events that have begun the holds of the backup. A later version of a hold has its age.
+    old_holds: HashMap<ReservationId, Event>,
     /// The messages, with all repeats.
     count: u64,
     foreign: u64,
@@ -47,6 +50,7 @@ impl SavedMessages {
             events: BTreeMap::new(),
             reached: 0,
             old_products: HashSet::new(),
+            old_holds: HashMap::new(),
             count: 0,
             foreign: 0,
             torn: 0,
@@ -115,8 +119,9 @@ impl SavedMessages {
     /// Returns the record, and the fields by which a person judges it.
     pub(crate) fn into_record(self) -> (Record, Json) {
         let new_events = self.events.len();
-        let record = Record::from_events(&self.status, self.events.into_values().collect());
-        let record = record.reaching(self.reached);
+        let old_holds = self.old_holds.into_values().map(|event| (event, Texts::default()));
+        let events = old_holds.chain(self.events.into_values()).collect();
+        let record = Record::from_events(&self.status, events).reaching(self.reached);
         let holes = record.holes(&self.status);
         let fields = json!({
             "messages": self.count,
@@ -137,6 +142,7 @@ impl SavedMessages {
             return Err(self.other_cluster(&format!("event {sequence} is from a later restore")));
         }
         if self.is_in_backup(sequence) {
+            self.follow_old_hold(&event);
             return self.check_old_event(&event, &texts);
         }
         // The restored cluster has caused this event itself.
@@ -157,6 +163,22 @@ impl SavedMessages {
             *known = (event, texts);
         }
         Ok(())
+    }
+
+    fn follow_old_hold(&mut self, event: &Event) {
+        if self.old_holds.get(&event.id).is_some_and(|hold| hold.sequence > event.sequence) {
+            return;
+        }
+        match event.kind {
+            EventType::Reserved => {
+                self.old_holds.insert(event.id, *event);
+            }
+            EventType::Cancelled if event.detail == u64::from(REASON_CHANGED) => {}
+            EventType::Cancelled | EventType::Confirmed | EventType::Expired => {
+                self.old_holds.remove(&event.id);
+            }
+            _ => {}
+        }
     }
 
     fn check_old_event(&mut self, event: &Event, texts: &Texts) -> Result<(), String> {
