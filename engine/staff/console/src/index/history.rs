@@ -203,17 +203,14 @@ impl ProductHistory {
     }
 
     fn add_point(&mut self, time_ms: u64, sold: i64) {
-        match self.points.binary_search_by_key(&(time_ms / 1000), |point| point.0 / 1000) {
-            Ok(nth) => {
-                let point = &mut self.points[nth];
-                *point = (point.0.max(time_ms), point.1 + sold);
-            }
+        match self.points.binary_search_by_key(&time_ms, |point| point.0) {
+            Ok(nth) => self.points[nth].1 += sold,
             Err(nth) => self.points.insert(nth, (time_ms, sold)),
         }
         if self.points.len() < POINTS_MAX {
             return;
         }
-        let mut period_ms = 2000;
+        let mut period_ms = 1000;
         while self.points.len() > POINTS_MAX / 2 {
             self.points.dedup_by(|later, earlier| {
                 let is_same_period = later.0 / period_ms == earlier.0 / period_ms;
@@ -267,6 +264,15 @@ mod tests {
         assert_eq!((product.first_cart_ms, product.last_payment_ms), (1000, 50_000_000));
         assert!(product.points.len() < POINTS_MAX && product.points.is_sorted_by_key(|it| it.0));
         assert_eq!(product.points.iter().map(|it| it.1).sum::<i64>(), 99_995);
+    }
+
+    #[test]
+    fn a_return_in_the_second_of_the_last_payment_comes_after_it() {
+        let mut history = SalesHistory::default();
+        add(&mut history, EventType::Confirmed, 1, 1100, 2);
+        add(&mut history, EventType::Returned, 1, 1200, 1);
+        let (_, product) = history.of(ProductId(1)).next().unwrap();
+        assert_eq!(product.points_until(1100), [(1100, 2)]);
     }
 
     #[test]
