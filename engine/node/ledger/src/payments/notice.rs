@@ -2,8 +2,9 @@
 //! buyer keeps units for ever.
 
 use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
-use sluice_protocol::payment::PayingItem;
+use sluice_protocol::payment::{PayingItem, Reference};
 
 use super::settle::NoSale;
 use crate::carts::NamedCart;
@@ -73,10 +74,25 @@ impl Holds<'_, '_> {
         let length_ms = self.book().length_ms(hold);
         let is_extended = length_ms > self.stock.get(hold.product).selling_hold_ms();
         let slow_ms = self.order_check().slow_payment_hold_ms(head);
+        // Only a hold that a slow notice has made lasts exactly this long.
+        let is_held_again = is_extended && length_ms == slow_ms;
+        let awaited = if is_held_again { self.previous_reference(head) } else { None };
         self.orders.change_mark(head, |state| {
             state.is_announced |= is_extended;
             state.has_waited |= is_extended && (1..=length_ms).contains(&slow_ms);
+            if state.awaited == 0 {
+                state.awaited = awaited.map_or(0, |reference| reference.sequence());
+            }
         });
+    }
+
+    /// The last reference of the cart's previous hold, if that had the same goods.
+    fn previous_reference(&self, head: u32) -> Option<Reference> {
+        let (cart, number) = split_cart_order_id(self.orders.order_name(head))?;
+        let id = (number > 1).then(|| cart_order_id(cart, number - 1).id())?;
+        let slot = self.orders.find(id.0).filter(|it| self.orders.get(*it).has_taken_units())?;
+        let previous = self.orders.head_of(slot);
+        self.orders.reference(previous).filter(|_| self.orders.have_same_goods(previous, head))
     }
 }
 

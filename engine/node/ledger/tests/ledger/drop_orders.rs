@@ -61,8 +61,11 @@ fn created(product: u64, stock: Option<u64>) -> ProductChange {
 
 impl Shop {
     fn new() -> Self {
-        let settings = LedgerSettings { records_max: 1000, retention_ms: DAY };
-        let mut ledger = ObservedLedger::new(settings, 1);
+        Self::stocked(|settings| ObservedLedger::new(settings, 1))
+    }
+
+    fn stocked(new_ledger: fn(LedgerSettings) -> ObservedLedger) -> Self {
+        let mut ledger = new_ledger(LedgerSettings { records_max: 1000, retention_ms: DAY });
         let mut puts = [SMALL, LARGE, SOCKS].map(|product| put_command(product, 4, 60_000));
         puts[..2].iter_mut().for_each(|put| put.opens_ms = NEVER);
         ledger.expect_after(START, Batch::PutProduct(puts.into()), Done);

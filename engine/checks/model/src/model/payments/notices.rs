@@ -1,8 +1,9 @@
 //! Keeps the units of a reference while its payment is under way.
 
 use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::drops::AddedTerms;
-use sluice_protocol::payment::PayingItem;
+use sluice_protocol::payment::{PayingItem, Reference};
 use sluice_protocol::{Answer, Status};
 
 use super::references::ReferredCart;
@@ -63,7 +64,19 @@ impl ModelApplier<'_> {
             self.record_mut(id).notes.has_had_notice = true;
             self.record_mut(id).notes.has_waited |=
                 (1..=length_ms).contains(&self.slow_wait_ms(hold));
+            if length_ms == self.slow_wait_ms(hold) && first.notes.awaited.is_none() {
+                self.record_mut(id).notes.awaited = self.guess_awaited(hold);
+            }
         }
+    }
+
+    /// A hold that began with its notice waits for the hold before it, if their goods are equal.
+    fn guess_awaited(&self, hold: &[StoredLine]) -> Option<Reference> {
+        let (cart, number) =
+            split_cart_order_id(self.state.order_name(&hold[0].1)).filter(|it| it.1 > 1)?;
+        let before = self.shop().lines(cart_order_id(cart, number - 1).id().0);
+        let (_, first) = before.first().filter(|(_, line)| line.has_taken_units())?;
+        self.state.reference_of(first).filter(|_| self.state.are_same_goods(&before, hold))
     }
 
     fn hold_for_slow_payment(
