@@ -1,5 +1,6 @@
 """The cases that only Oscar has. Each gets a drop of its own, with two units."""
 
+import asyncio
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -300,6 +301,23 @@ async def an_allocation_that_the_shop_cancels_is_freed_once(case: Case) -> None:
 
 
 # The environment of a shop, and its cases.
+async def a_payment_does_not_deadlock_with_another_basket(case: Case) -> None:
+    """Both requests need the product's row in Oscar's analytics, and the addition gets it first."""
+    shop, requests = case.shop, []
+    payer = await case.buyer_with(1)
+
+    async def all_wait() -> bool:
+        return len(await shop.rows("SELECT pid FROM pg_locks WHERE NOT granted")) == len(requests)
+
+    async with await shop.postgres.connect(shop.database) as database, database.transaction():
+        await database.execute("UPDATE analytics_productrecord SET score = 0")
+        for request in shop.buyer().add(case.sku), payer.pay():
+            requests.append(asyncio.create_task(request))
+            await until("each request waits for the analytics", all_wait)
+    await asyncio.gather(*requests)
+    await case.has(1, 0, 1)
+
+
 CASES = [
     (
         {},
@@ -308,6 +326,7 @@ CASES = [
         the_shops_policy_decides_before_a_hold,
         a_hold_survives_a_merge_of_equal_lines,
         a_part_of_a_line_comes_back,
+        a_payment_does_not_deadlock_with_another_basket,
         a_refused_payment_gets_no_order_later,
         the_checkout_reports_a_paid_basket_without_stock,
         a_refunded_basket_is_sold_after_a_hand_back,

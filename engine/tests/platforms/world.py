@@ -75,9 +75,12 @@ class Postgres:
         await until("PostgreSQL answers", lambda: self.rows("postgres", "SELECT 1"))
         return self
 
-    async def rows(self, database, sql):
+    async def connect(self, database):
         address = f"host=127.0.0.1 port={self.port} user=postgres dbname={database}"
-        async with await psycopg.AsyncConnection.connect(address, autocommit=True) as db:
+        return await psycopg.AsyncConnection.connect(address, autocommit=True)
+
+    async def rows(self, database, sql):
+        async with await self.connect(database) as db:
             cursor = await db.execute(sql)
             return await cursor.fetchall() if cursor.description else []
 

@@ -54,7 +54,11 @@ def hand_back(drop: Drop) -> None:
 
 def lock(stockrecord: int) -> Any:
     """Returns the record as it is now. No order changes it until the transaction ends."""
-    return get_model("partner", "StockRecord").objects.select_for_update().get(pk=stockrecord)
+    # A lock on the key would stop each new line of a basket at its commit. That request has
+    # locked the product in Oscar's analytics, which an order needs too: a deadlock.
+    no_key = connection.features.has_select_for_no_key_update
+    records = get_model("partner", "StockRecord").objects.select_for_update(no_key=no_key)
+    return records.get(pk=stockrecord)
 
 
 def count(drop: Drop) -> Units:

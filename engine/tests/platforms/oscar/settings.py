@@ -69,6 +69,7 @@ warnings.filterwarnings("ignore", "(update|remove) is not implemented")
 EMAIL_BACKEND = "django.core.mail.backends.dummy.EmailBackend"
 LOGGING = {
     "version": 1,
+    "disable_existing_loggers": False,
     "handlers": {"errors": {"class": "logging.StreamHandler", "level": "ERROR"}},
     "root": {"handlers": ["errors"]},
     "loggers": {"oscar.checkout": {"level": "CRITICAL"}},
