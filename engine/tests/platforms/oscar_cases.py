@@ -300,7 +300,6 @@ async def an_allocation_that_the_shop_cancels_is_freed_once(case: Case) -> None:
     assert await case.shop.units(case.sku) == (0, 2)
 
 
-# The environment of a shop, and its cases.
 async def a_payment_does_not_deadlock_with_another_basket(case: Case) -> None:
     """Both requests need the product's row in Oscar's analytics, and the addition gets it first."""
     shop, requests = case.shop, []
@@ -318,6 +317,7 @@ async def a_payment_does_not_deadlock_with_another_basket(case: Case) -> None:
     await case.has(1, 0, 1)
 
 
+# The environment of a shop, and its cases.
 CASES = [
     (
         {},
