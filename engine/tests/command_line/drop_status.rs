@@ -62,6 +62,27 @@ fn a_group_counts_only_if_it_gets_the_orders_and_is_read() {
 }
 
 #[test]
+fn a_raffle_is_ready_only_while_a_consumer_reads_its_offers() {
+    let shop = TestShop::start();
+    apply(&shop, "shoes", "products.A.stock = 5");
+    apply(&shop, "caps", "products.B.stock = 5\nwaiting_list.raffle_opens = '3d'");
+    let add_worker = |pool: &str| {
+        run(async {
+            let client = sluice_client::Client::connect(&shop.server.url).await.unwrap();
+            client.pool(pool).unwrap().add_worker("first").await.unwrap();
+        });
+    };
+    shop.run("sluice group create orders --pool --kind confirmed");
+    add_worker("orders");
+    expect_status(&shop, &only("sink", "caps"), 1, &["offers_unread"]);
+    shop.run("sluice group create winners --pool --kind joined");
+    expect_status(&shop, &only("sink", "caps"), 1, &["sink_stopped"]);
+    expect_status(&shop, &only("sink", "shoes"), 0, &[]);
+    add_worker("winners");
+    expect_status(&shop, &only("sink", "caps"), 0, &[]);
+}
+
+#[test]
 fn the_ledger_must_have_records_and_memory_for_the_drop() {
     let shop = TestShop::start_with(&["--records-max", "1000", "--memory-max", "1GiB"]);
     apply(&shop, "big", "products.A.stock = 5000");

@@ -95,7 +95,7 @@ impl DropStatusArgs {
         let failed = |error| vec![DropFinding::failed(&error)];
         report.add(DropCheck::Drop, drop_findings(&readiness));
         report.add(DropCheck::Ledger, ledger::check(setup, &demand, self.holds));
-        let findings = sink::check(client, &demand, services).await;
+        let findings = sink::check(client, sale.name, &demand, services).await;
         report.add(DropCheck::Sink, findings.unwrap_or_else(failed));
         if report.wants(DropCheck::Door) {
             let findings = door::check(client, name, &demand, services).await;
@@ -142,7 +142,7 @@ fn drop_findings(readiness: &SaleReadiness) -> Vec<DropFinding> {
     if readiness.is_ready() {
         findings.push(DropFinding::ok("Its rules and its stock let buyers order."));
     }
-    let of_other_checks = ["no_consumer_group", "doors_not_checked"];
+    let of_other_checks = ["no_consumer_group", "offers_unread", "doors_not_checked"];
     for problem in readiness.problems.iter().filter(|it| !of_other_checks.contains(&it.code)) {
         let text = problem_sentences(problem);
         findings.push(match problem.severity {

@@ -1,8 +1,10 @@
-//! Checks that an order system gets the orders of each product. Any consumer group can be one.
+//! Checks that an order system gets the orders of each product, and the offers to waiting carts.
+//! Any consumer group can be one.
 
-use sluice_client::{Client, EventType, Group, ProductId};
+use sluice_client::{Client, EventType, Group, ProductId, SaleName};
 use sluice_drop::DropDemand;
-use sluice_server::metrics::services::ServiceStats;
+use sluice_server::metrics::services::{ServiceKind, ServiceStats};
+use sluice_support::{read_lists, read_status};
 
 use super::report::{DropFinding, some_names};
 use crate::command::input::time::HumanDuration;
@@ -15,17 +17,19 @@ const START_ADVICE: &str = "Start `sluice postgres-sink`, a relay, or your own c
 
 pub(super) async fn check(
     client: &Client,
+    drop: SaleName,
     demand: &DropDemand,
     services: &[ServiceStats],
 ) -> Result<Vec<DropFinding>, CommandError> {
-    let mut groups = client.groups().await?;
-    groups.retain(|group| demand.products.iter().any(|(id, _)| gets_orders(group, *id)));
-    if groups.is_empty() {
-        let text = format!("No consumer group gets its orders. {START_ADVICE}");
-        return Ok(vec![DropFinding::error("no_sink", text)]);
-    }
+    let status = read_status(client, drop).await?;
+    let has_list = !read_lists(client, status.as_ref()).await?.is_empty();
+    let groups = client.groups().await?;
+    let products = || demand.products.iter().map(|(id, _)| *id);
+    let has_orders = |group: &Group| products().any(|id| gets_orders(group, id));
+    let has_offers =
+        |group: &Group| has_list && products().any(|id| gets_offers(group, id, services));
     let mut findings = Vec::new();
-    for group in &groups {
+    for group in groups.iter().filter(|group| has_orders(group) || has_offers(group)) {
         findings.push(if group.is_pool {
             check_pool(client, group).await?
         } else {
@@ -35,20 +39,40 @@ pub(super) async fn check(
     let is_covered = |id| groups.iter().any(|group| gets_orders(group, id));
     let uncovered: Vec<_> =
         demand.products.iter().filter(|(id, _)| !is_covered(*id)).map(|(_, key)| key).collect();
-    if !uncovered.is_empty() {
+    if !groups.iter().any(has_orders) {
+        let text = format!("No consumer group gets its orders. {START_ADVICE}");
+        findings.push(DropFinding::error("no_sink", text));
+    } else if !uncovered.is_empty() {
         let names = some_names(&uncovered);
         let text = format!("No consumer group gets the orders of {names}. {START_ADVICE}");
         findings.push(DropFinding::error("sink_misses_products", text));
+    }
+    let is_announced = |id| groups.iter().any(|group| gets_offers(group, id, services));
+    if has_list && !products().all(is_announced) {
+        let text = "Nothing tells your shop of the offers to waiting carts, so they will expire. \
+            Start a consumer or a relay whose group has the kind `joined`.";
+        findings.push(DropFinding::error("offers_unread", text));
     }
     Ok(findings)
 }
 
 /// An order system starts an order either at the hold or at the payment.
 fn gets_orders(group: &Group, product: ProductId) -> bool {
-    let products = &group.settings.products;
     let kinds = EventType::Reserved.bit() | EventType::Confirmed.bit();
-    group.settings.selected_kinds() & kinds != 0
-        && (products.contains(&product) || products.iter().all(|id| id.0 == 0))
+    group.settings.selected_kinds() & kinds != 0 && selects(group, product)
+}
+
+/// A sink only keeps a table, which tells no winner.
+fn gets_offers(group: &Group, product: ProductId, services: &[ServiceStats]) -> bool {
+    let mut readers = services.iter().filter(|service| service.group == group.name.as_str());
+    group.settings.selected_kinds() & EventType::Joined.bit() != 0
+        && selects(group, product)
+        && !readers.any(|service| service.kind == ServiceKind::Sink.name())
+}
+
+fn selects(group: &Group, product: ProductId) -> bool {
+    let products = &group.settings.products;
+    products.contains(&product) || products.iter().all(|id| id.0 == 0)
 }
 
 fn check_group(group: &Group, services: &[ServiceStats]) -> DropFinding {
