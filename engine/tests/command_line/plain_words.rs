@@ -63,3 +63,16 @@ fn a_request_that_comes_after_the_confirm_does_not_read_like_a_sale() {
         assert!(text.contains("Nothing was done"), "{text}");
     }
 }
+
+#[test]
+fn the_events_name_a_refund_and_its_cause() {
+    let shop = TestShop::start();
+    shop.write("drop.toml", "drop = 'air'\nopens = '2026-01-01T00:00Z'\nproducts.A.stock = 1");
+    shop.run("sluice apply drop.toml --yes");
+    let held = shop.expect("sluice cart hold C A --user ann --one-purchase", 0, "reserved");
+    let settle = format!("sluice payment settle {}", held["reference"].as_str().unwrap());
+    shop.expect(&format!("{settle} pay-1"), 0, "sold");
+    shop.expect(&format!("{settle} pay-2"), 1, "refund");
+    let events = shop.run("sluice tail --kind terms-changed --from beginning --no-follow");
+    assert!(events.contains("refund the payment pay-2: paid twice"), "{events}");
+}

@@ -75,7 +75,8 @@ const FOR_DROPS: &[(&str, &str)] = &[
     ("sale put", "To move its start, use `sluice drop postpone` or `sluice drop start`."),
 ];
 
-const CANCEL_FIRST: &str = "A late confirm may still sell the units. Cancel the reservation before you refund its payment.";
+const CANCEL_FIRST: &str = "A late payment may still buy the units. Refund a payment only if \
+    `sluice payment settle` says so, or after you have cancelled this order.";
 
 const SHORTFALL: &str =
     "A count has not found the units of this hold, so it is cancelled. Refund any payment.";

@@ -18,7 +18,10 @@ const EXAMPLES: &str = "\
 Examples, with the reference that `sluice cart hold --one-purchase` has printed:
   sluice payment notice $reference
   sluice payment settle $reference pay-1
-  sluice payment return $reference LACES=1 --id parcel-1";
+  sluice payment return $reference LACES=1 --id parcel-1
+
+The sink keeps the refunds that you owe in its table sluice_refunds. They are
+also among the events of `sluice tail --kind terms-changed --from beginning`.";
 
 const KEEP_ONE: &str = "Keep one payment of this cart, and refund the others.";
 const LOOK_FIRST: &str = "Look for the payment in your tables and at your provider. If the cart \

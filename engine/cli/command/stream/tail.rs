@@ -113,7 +113,8 @@ pub(crate) fn parse_kind(text: &str) -> Result<EventType, String> {
     let name = text.replace('-', "_");
     let kind = EventType::ALL.iter().copied().find(|kind| kind.name() == name);
     kind.ok_or_else(|| {
-        format!("the kinds of events are {}", kind_names().join(", ").replace('_', "-"))
+        let kinds = kind_names().join(", ").replace('_', "-");
+        format!("the kinds of events are {kinds}. Refunds have the kind terms-changed")
     })
 }
 
@@ -170,6 +171,10 @@ fn event_text(event: &Event, texts: &Texts) -> String {
     if let Some(units) = event.returned() {
         details.extend(units.is_written_off.then(|| "written off".to_owned()));
         details.extend(units.keeps_limit.then(|| "keeps the limit".to_owned()));
+    }
+    if let Some(due) = event.refund_due(texts) {
+        let cause = due.cause.name().replace('_', " ");
+        details.push(format!("refund the payment {}: {cause}", printable(&due.payment)));
     }
     details.extend(event.part_of().map(|kind| format!("part of the {}", kind.name())));
     details.extend(texts.keys().map(|key| key.to_string()));
