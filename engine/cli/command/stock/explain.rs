@@ -36,6 +36,9 @@ pub struct ExplainArgs {
     /// Number of units
     #[arg(long, value_name = "UNITS", default_value = "1", value_parser = parse_quantity)]
     quantity: u32,
+    /// Answer for an item that asks for the deal, and not for a usual order
+    #[arg(long)]
+    deal: bool,
     /// Tier of the user [default: none, or that of the user's turn in the waiting room]
     #[arg(long, value_name = "TIER", value_parser = parse_tier)]
     tier: Option<u8>,
@@ -66,7 +69,11 @@ impl ExplainArgs {
         let words = SupportWords { time: &time, ban_reasons: &self.ban_reasons };
         self.remote.run_lines(async |client| {
             let is_json = self.remote.is_json();
-            let Some(explanation) = question.explain(&client, &words).await? else {
+            let explanation = match self.deal {
+                true => question.explain_deal(&client, &words).await?,
+                false => question.explain(&client, &words).await?,
+            };
+            let Some(explanation) = explanation else {
                 return Ok(printer::print_result(Ok(unknown_product(&self.product)), is_json));
             };
             let output = match explanation.can_buy {

@@ -106,6 +106,18 @@ impl PurchaseQuestion {
         Ok(Some(usual))
     }
 
+    /// Like [`Self::explain`], for an item that asks for the deal.
+    ///
+    /// # Errors
+    /// The cluster does not answer.
+    pub async fn explain_deal(
+        &self,
+        client: &Client,
+        words: &SupportWords<'_>,
+    ) -> Result<Option<PurchaseExplanation>, Error> {
+        self.explain_item(client, words, true).await
+    }
+
     async fn explain_item(
         &self,
         client: &Client,
@@ -305,6 +317,9 @@ impl JudgedPurchase<'_> {
             _ if is_unfinished => {
                 format!("{product} is closed, because a change of its terms is not finished.")
             }
+            (None, None) if self.sale.is_none() => format!(
+                "{product} is closed outside drops, until staff open it with `sluice product open`."
+            ),
             (None, None) => format!("The sale of {product} is paused, or has no start yet."),
             (None, Some(time)) => format!("The sale of {product} begins at {time}."),
         };
