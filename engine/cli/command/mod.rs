@@ -181,11 +181,11 @@ pub enum SluiceCommand {
     StaffOrder(Box<stock::replacement::StaffOrderArgs>),
     /// Give sold units to another user
     Transfer(Box<stock::replacement::TransferArgs>),
-    /// Cancel a reservation, or prevent it if it does not exist yet
+    /// Cancel an order, or prevent it if it does not exist yet
     Cancel(stock::reservation::CancelArgs),
     /// Show the outcome of an id. If it has none, make sure that it never gets one
     Resolve(stock::reservation::ResolveArgs),
-    /// Show a reservation, or a basket with its items
+    /// Show an order with its items
     Show(stock::reservation::ReservationArgs),
     /// List the reservations of a user or of a product
     Reservations(stock::lookup::ReservationsArgs),

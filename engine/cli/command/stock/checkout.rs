@@ -113,7 +113,7 @@ impl BasketArgs {
 /// Replace the items of a hold. If this is refused, the hold stays as it is.
 #[derive(Debug, Args)]
 pub struct BasketChangeArgs {
-    /// Id of the held reservation or basket
+    /// Id of the held order
     #[arg(value_parser = parse_reservation_key)]
     id: ReservationKey,
     /// Give the order this version: 2 in its first change, and a higher one in each later change
@@ -135,7 +135,7 @@ impl BasketChangeArgs {
 /// Take sold units of an order back.
 #[derive(Debug, Args)]
 pub struct ReturnArgs {
-    /// Id of the confirmed reservation or basket
+    /// Id of the sold order
     #[arg(value_parser = parse_reservation_key)]
     order: ReservationKey,
     /// What comes back as PRODUCT=UNITS. A product alone is one unit [default: all that is left]

@@ -28,7 +28,7 @@ use crate::command::server_client::ServerArgs;
 const EXAMPLES: &str = "\
 The list has no particular order, and no refused requests. It ends with how far
 back the ledger remembers. With --json, the command prints one object for each
-reservation, and then one with the outcome `listed`. Each item of a basket has
+reservation, and then one with the outcome `listed`. Each item of a cart has
 a row, which the text shows under the id of its order.
 
 Examples:

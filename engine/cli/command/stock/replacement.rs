@@ -23,7 +23,7 @@ use crate::command::server_client::ServerArgs;
 /// Give a hold to another user.
 #[derive(Debug, Args)]
 pub struct MoveArgs {
-    /// Id of the reservation or basket
+    /// Id of the order
     #[arg(value_parser = parse_reservation_key)]
     id: ReservationKey,
     /// The present owner, such as the session of a guest
@@ -51,7 +51,7 @@ impl MoveArgs {
 /// What an exchange and a transfer have in common.
 #[derive(Debug, Args)]
 struct OldOrderArgs {
-    /// Id of the confirmed reservation or basket
+    /// Id of the sold order
     #[arg(value_parser = parse_reservation_key)]
     order: ReservationKey,
     /// What the buyer gives up as PRODUCT=UNITS. A product alone is one unit [default: all that is

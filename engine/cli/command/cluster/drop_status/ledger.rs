@@ -32,8 +32,11 @@ pub(super) fn check(
     let needed = holds.saturating_mul(demand.item_records);
     let free = main.records_max.saturating_sub(setup.records);
     let holds = grouped(holds);
-    let sizes =
-        format!("{holds} holds need {} records, and {} are free.", grouped(needed), grouped(free));
+    let sizes = format!(
+        "The expected {holds} holds need {} records, and {} are free.",
+        grouped(needed),
+        grouped(free)
+    );
     if needed > free {
         let advice = advise_limit(setup.records.saturating_add(needed));
         findings.push(DropFinding::error("ledger_too_small", format!("{sizes} {advice}")));
