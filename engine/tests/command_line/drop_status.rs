@@ -65,7 +65,7 @@ fn a_group_counts_only_if_it_gets_the_orders_and_is_read() {
 fn a_raffle_is_ready_only_while_a_consumer_reads_its_offers() {
     let shop = TestShop::start();
     apply(&shop, "shoes", "products.A.stock = 5");
-    apply(&shop, "caps", "products.B.stock = 5\nwaiting_list.raffle_opens = '3d'");
+    apply(&shop, "caps", "products.B.stock = 5\nwaiting_list.answer_time = '1h'");
     let add_worker = |pool: &str| {
         run(async {
             let client = sluice_client::Client::connect(&shop.server.url).await.unwrap();

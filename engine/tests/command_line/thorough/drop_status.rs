@@ -70,7 +70,7 @@ fn an_idle_sink_names_its_stopped_database_and_goes_with_its_group() {
 fn a_sink_tells_no_winner_of_a_raffle() {
     let shop = TestShop::start();
     let postgres = PostgresServer::start();
-    apply(&shop, "caps", "products.A.stock = 5\nwaiting_list.raffle_opens = '3d'");
+    apply(&shop, "caps", "products.A.stock = 5\nwaiting_list.answer_time = '1h'");
     let _sink = start(&shop, &format!("postgres-sink --postgres {}", postgres.url()));
     expect_services(&shop, &["running"]);
     expect_status(&shop, &only("sink", "caps"), 1, &["offers_unread"]);
