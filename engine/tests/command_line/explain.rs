@@ -158,7 +158,7 @@ fn a_usual_order_and_the_deal_are_both_explained() {
     shop.run("sluice cart hold C POT=2 --user ann --one-purchase --deal POT");
     check("--user ann", true, "2 of 2 allowed in the drop hot, by order C#1");
     check("--user bob", true, "in the shared quota of");
-    check("--user bob --deal", false, "in the shared quota of");
+    check("--user bob --deal-only", false, "in the shared quota of");
     shop.run("sluice product close POT");
     check("--user bob", false, "`sluice product open`");
 }

@@ -38,7 +38,7 @@ pub struct ExplainArgs {
     quantity: u32,
     /// Answer for an item that asks for the deal, and not for a usual order
     #[arg(long)]
-    deal: bool,
+    deal_only: bool,
     /// Tier of the user [default: none, or that of the user's turn in the waiting room]
     #[arg(long, value_name = "TIER", value_parser = parse_tier)]
     tier: Option<u8>,
@@ -69,7 +69,7 @@ impl ExplainArgs {
         let words = SupportWords { time: &time, ban_reasons: &self.ban_reasons };
         self.remote.run_lines(async |client| {
             let is_json = self.remote.is_json();
-            let explanation = match self.deal {
+            let explanation = match self.deal_only {
                 true => question.explain_deal(&client, &words).await?,
                 false => question.explain(&client, &words).await?,
             };
