@@ -29,7 +29,7 @@ fn an_expiry_is_final_after_a_cancel_or_without_late_confirms() {
     shop.run("sluice product put 7 --stock 5 --hold 1ms --deadline 60s");
     let id = expired_hold(&shop);
     let text = shop.run(&format!("sluice resolve {id}"));
-    assert!(text.contains("Cancel the reservation"), "{text}");
+    assert!(text.contains("cancelled this order"), "{text}");
     for is_final in [false, true] {
         for (command, exit, word) in [
             ("resolve", 0, "expired"),
