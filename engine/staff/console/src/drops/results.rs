@@ -247,7 +247,8 @@ fn room_figures(state: &LineView) -> RoomFigures {
     }
 }
 
-/// `None` before the first order. It ends with the last order, so later returns leave it alone.
+/// `None` before the first order. It ends with the last payment, so later returns leave it alone.
+/// Unpaid carts must not move this end, because a restore can lose them.
 fn sales_course(
     history: ShownHistory<'_>,
     products: &[ProductFigures],
@@ -258,7 +259,7 @@ fn sales_course(
     let summed: Vec<_> = summed.flat_map(|product| history.of(product)).collect();
     let courses = || summed.iter().copied();
     let from_ms = courses().map(|course| course.first_cart_ms).min()?;
-    let last_ms = courses().map(|it| it.last_cart_ms.max(it.last_payment_ms)).max()?.max(from_ms);
+    let last_ms = courses().map(|course| course.last_payment_ms).max()?.max(from_ms);
     let step_ms = (last_ms - from_ms).div_ceil(STEPS).max(1000);
     let steps = (last_ms - from_ms).div_ceil(step_ms).max(1);
     let curve = |courses: &[&ProductHistory]| {
