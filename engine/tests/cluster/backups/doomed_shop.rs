@@ -109,14 +109,27 @@ impl DoomedShop {
     }
 
     /// Waits until the majority has ended, and the proposer too. Then kills the other nodes.
+    ///
+    /// A proposer that has lost the lead can outlive the others, and never learn of the commit.
+    /// So this starts them again, as a service manager would.
     pub async fn await_outage(&mut self, cause: &str) -> u64 {
         let dirs: Vec<_> = self.nodes.iter().map(|node| node.launch().data.clone()).collect();
-        let mut logs = Vec::new();
+        let (mut logs, mut ended) = (Vec::new(), Vec::new());
         until("the fail point, which needs `cargo test --workspace`", async || {
-            let ended = self.nodes.extract_if(.., |node| node.try_wait().unwrap().is_some());
-            logs.extend(ended.map(|node| fs::read_to_string(&node.launch().log).unwrap()));
+            for node in self.nodes.extract_if(.., |node| node.try_wait().unwrap().is_some()) {
+                logs.push(fs::read_to_string(&node.launch().log).unwrap());
+                ended.push(node);
+            }
+            if self.nodes.len() > self.peers.len() / 2 {
+                return false;
+            }
             let has_proposer = dirs.iter().any(|dir| marks_in(dir).concat().contains("proposed"));
-            self.nodes.is_empty() || has_proposer && self.nodes.len() <= self.peers.len() / 2
+            if self.nodes.is_empty() || has_proposer {
+                return true;
+            }
+            let start = |node: ServerProcess| ServerProcess::start(node.launch()).unwrap();
+            self.nodes.extend(ended.drain(..).map(start));
+            false
         })
         .await;
         self.nodes.clear();

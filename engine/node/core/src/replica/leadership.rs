@@ -43,6 +43,8 @@ pub(super) struct Leadership {
     state: LeadershipState,
     /// The last term in which this node led. It may be the current one.
     last_led_term: u64,
+    /// The terms that it has led before, as long as their entries may still be applied here.
+    earlier_led_terms: Vec<u64>,
     /// Ticks since this node last led.
     ticks_since_leading: u32,
     /// Ticks with an open gate since the leader last checked its system clock.
@@ -55,6 +57,7 @@ impl Leadership {
         Self {
             state: LeadershipState::NotLeader,
             last_led_term: 0,
+            earlier_led_terms: Vec::new(),
             ticks_since_leading: 0,
             ticks_since_clock_check: 0,
         }
@@ -78,9 +81,9 @@ impl Leadership {
         matches!(self.state, LeadershipState::WaitingForLedgerTime | LeadershipState::Open(_))
     }
 
-    /// Whether this is the last term that this process has led.
+    /// Whether this process has led the term of an entry that it is about to apply.
     pub(super) fn has_led(&self, term: u64) -> bool {
-        self.last_led_term == term
+        self.last_led_term == term || self.earlier_led_terms.contains(&term)
     }
 
     /// Ends the leadership if this node no longer leads its term. Returns whether it has ended now.
@@ -102,6 +105,7 @@ impl Leadership {
         if is_elected {
             debug_assert!(term > self.last_led_term, "a node leads each term at most once");
             self.state = LeadershipState::Elected;
+            self.earlier_led_terms.push(self.last_led_term);
             self.last_led_term = term;
             self.ticks_since_leading = 0;
         }
@@ -110,6 +114,7 @@ impl Leadership {
 
     /// Records that the first entry of this term was applied here.
     pub(super) fn record_first_entry_applied(&mut self) {
+        self.earlier_led_terms.clear();
         if matches!(self.state, LeadershipState::Elected) {
             self.state = LeadershipState::WaitingForLedgerTime;
         }
@@ -168,5 +173,16 @@ mod tests {
         assert!(leadership.begin_if_elected(5, true) && leadership.gate().is_none());
         leadership.stop();
         assert!(!leadership.end_if_lost(6, false) && !leadership.begin_if_elected(7, true));
+    }
+
+    #[test]
+    fn a_leader_that_is_elected_again_still_knows_its_entries() {
+        let mut leadership = Leadership::new();
+        for term in [3, 5, 6] {
+            leadership.end_if_lost(term, true);
+            assert!(leadership.begin_if_elected(term, true));
+        }
+        let own: Vec<_> = (1..=7).filter(|term| leadership.has_led(*term)).collect();
+        assert_eq!(own, [3, 5, 6]);
     }
 }
