@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { Injectable } from "@nestjs/common";
-import { Order, OrderLine, ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
+import { type ID, Order, OrderLine, ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
 import { type CartItem, Client, type Held, type Paid, type PaidCart, type Refused, Shop } from "sluice-client";
 import { In, IsNull, Like, MoreThan, Not } from "typeorm";
 import { askedBy, hasDeals, roundOf, type WantedItem } from "./deals.js";
@@ -130,6 +130,16 @@ export class SluiceCarts {
     if (!keepsOwn) await rows.update({ orderId: guest.id }, { orderId: existing.id });
     // If the guest ever had a hold, a charge may follow, which finds the order through her key.
     else if (incoming.heldUntil) await rows.update({ orderId: existing.id }, { key: incoming.key });
+  }
+
+  /** At a login, Vendure abandons the order of a guest who has given her name. A turn waits for her next order. */
+  async releaseAbandoned(ctx: RequestContext, orderId: ID): Promise<void> {
+    const orders = this.connection.getRepository(ctx, Order);
+    const order = await orders.findOne({ where: { id: orderId, active: true }, relations: { customer: { user: true } } });
+    if (!order?.customer || order.customer.user) return;
+    await this.locked(ctx, order, async (cart) => {
+      if (cart.order.state === "AddingItems" && !hasTurn(cart.row)) await this.release(cart);
+    });
   }
 
   async itemsOf(ctx: RequestContext, order: Order, drops: "current" | "former" = "current"): Promise<DropItem[]> {

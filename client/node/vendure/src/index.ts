@@ -10,6 +10,7 @@ import {
   type ID,
   LanguageCode,
   Logger,
+  LoginEvent,
   OrderEvent,
   OrderLineEvent,
   PluginCommonModule,
@@ -141,6 +142,9 @@ export class SluicePlugin implements OnApplicationBootstrap, OnApplicationShutdo
     events.ofType(CartShrinksEvent).subscribe(({ ctx, order }) => detach(this.carts.shrink(ctx, order)));
     events.ofType(OrderEvent).subscribe(({ ctx, entity, type }) => {
       if (type === "deleted") detach(this.carts.shrink(ctx, entity));
+    });
+    events.ofType(LoginEvent).subscribe(({ ctx }) => {
+      if (ctx.session?.activeOrderId) detach(this.carts.releaseAbandoned(ctx, ctx.session.activeOrderId));
     });
   }
 
