@@ -40,6 +40,13 @@ def is_about_forgetting(it: Difference) -> bool:
     return it.field != "rows" or (it.expected or it.got)["definition"][:2] in ("11", "12")
 
 
+def ends_with_the_sold_units(it: Difference) -> bool:
+    page = it.step.answer
+    own = [row for row in page["rows"] if row["product"] == it.row.get("product")]
+    has_returns = page["drop"]["returned"] > 0
+    return has_returns and bool(it.got[-1] == (own[0] if own else page["drop"])["sold"])
+
+
 ALLOWED = [
     Allowance(
         "aged",
@@ -74,6 +81,12 @@ ALLOWED = [
         r"results: course(.curves)?",
         "So does the empty curve of a product or a drop that was only in carts.",
         lambda it: it.got is None and not any(it.expected["sold"]),
+    ),
+    Allowance(
+        "restored",
+        r"results: course(.curves)?.sold",
+        "Without its event, an exchange or a transfer looks like a payment, and prolongs the chart.",
+        ends_with_the_sold_units,
     ),
     Allowance(
         "restored",
