@@ -14,6 +14,7 @@ declare -A parts=(
     [pages]="build browser install_clients manual site_tools site"
     [door]="build wordpress debian_caddy door_tests"
     [commands]="build schemathesis other_slow_tests benchmarks packed_client"
+    [catch-ups]="build catch_up_tests"
     [connectors]="build connector_tests newer_nats newest_postgres"
     [java]="build go_redis rocketmq_proxy seckill_example java_tests with_spring_boot_3 spring_shop spring_payments kafka"
     [platforms]="build install_platforms platform_upgrades platform_storefront platform_crowds"
@@ -45,6 +46,7 @@ of_java='test(/thorough::(\w+_follows_the_master|the_stream_listener|a_proxy_of_
 # These tests need another build or a server from outside, so their own checks run them.
 needs_set_up='test(/thorough::(two_builds::|gaps::|upgrade::|the_lists_of)/) | '$of_java
 of_connectors='binary(connectors) | binary(postgres_sink) | binary(nats_relay)'
+of_catch_ups='binary(command_line) & test(/^(catch_up|lost_\w+|reconcile\w*|sink_operation)::/)'
 
 # thorough PART…: runs these parts, or all.
 thorough() {
@@ -98,7 +100,11 @@ connector_tests() { slow_tests "$of_connectors"; }
 
 door_tests() { slow_tests 'binary(door)'; }
 
-other_slow_tests() { slow_tests "not (binary(cluster) | binary(door) | binary(faults) | $of_connectors)"; }
+catch_up_tests() { slow_tests "$of_catch_ups"; }
+
+other_slow_tests() {
+    slow_tests "not (binary(cluster) | binary(door) | binary(faults) | $of_connectors | $of_catch_ups)"
+}
 
 operation_tests() {
     in_all_programs --run-ignored all --filterset "($is_operation) - $is_thorough"

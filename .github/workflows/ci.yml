@@ -73,6 +73,7 @@ jobs:
           - pages
           - door
           - commands
+          - catch-ups
           - connectors
           - java
           - platforms
