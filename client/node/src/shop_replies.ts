@@ -94,12 +94,12 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
   const { sequence, product, note, reference, payment } = event;
   if (event.refund !== undefined) {
     const reason = event.refund as Result.RefundReason;
-    return withToJson({ kind: "refund_due", sequence, reference: reference!, payment: payment!, reason });
+    return withToJson<Result.ShopEvent>({ kind: "refund_due", sequence, reference: reference!, payment: payment!, reason });
   }
   if (event.cart !== undefined) return listEvent(event, event.cart);
   if (event.kind !== "confirmed" && event.kind !== "returned") return undefined;
   if (event.drawn || event.trial || event.partOf === "transfer") return undefined;
-  return withToJson({
+  return withToJson<Result.ShopEvent>({
     kind: event.kind === "confirmed" ? "item_sold" : "item_returned",
     sequence,
     order: event.order ?? event.id!,
@@ -118,9 +118,11 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
 function listEvent(event: Event, cart: string): Result.CartOffered | Result.CartLost | undefined {
   const { sequence, product, note, drop, slotMs, step } = event;
   const entry = { sequence, cart, user: event.user!, product, quantity: Number(event.quantity), note, drop, slotMs };
-  if (step === "offered") return withToJson({ kind: "cart_offered", ...entry, reference: event.reference!, deadlineMs: event.deadlineMs! });
+  if (step === "offered") {
+    return withToJson<Result.CartOffered>({ kind: "cart_offered", ...entry, reference: event.reference!, deadlineMs: event.deadlineMs! });
+  }
   const reason = LOSSES.find((it) => it === step);
-  return reason && withToJson({ kind: "cart_lost", ...entry, reason });
+  return reason && withToJson<Result.CartLost>({ kind: "cart_lost", ...entry, reason });
 }
 
 function paidOrRefused(reply: Reply): Result.Paid | Result.Refused {
