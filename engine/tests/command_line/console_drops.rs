@@ -329,8 +329,8 @@ fn the_results_stay_after_the_end_a_return_and_a_delivery() {
 fn an_unpaid_cart_brings_no_later_return_into_the_chart() {
     let shop = TestShop::start();
     create(&shop, json!({ "drop": "air", "opens": PAST, "products": { "CAP": { "stock": "9" } } }));
-    shop.run("sluice basket CAP=3 --user ann --id paid --confirm");
-    shop.run("sluice return paid CAP=2 && sluice cart hold left CAP --user bob");
+    shop.run("sluice cart hold paid CAP=3 --user ann && sluice cart confirm paid CAP=3 --user ann");
+    shop.run("sluice return 'paid#1' CAP=2 && sluice cart hold left CAP --user bob");
     let course = || call(&shop, "results", &json!({ "sale": "air" }))["course"].take();
     run(until("the cart", async || course()["carted"] == 4));
     assert_eq!(course()["sold"].as_array().unwrap().last().unwrap(), 3);
