@@ -12,16 +12,33 @@ const WORK_MS_MIN: u64 = 100;
 /// The most that this can add to a fail-over.
 const WAIT_MS_MAX: u64 = 2_000;
 
+/// A node with more committed entries to apply is catching up.
+const BACKLOG_ENTRIES_MAX: u64 = 128;
+
 /// The ticks in which the silence of other nodes does not count.
 #[derive(Debug, Default)]
 pub(super) struct PeerPatience {
     ticks: u64,
+    /// Whether the current work is a catch-up. The others did that work long ago, so it is no
+    /// reason for their silence.
+    is_catching_up: bool,
 }
 
 impl PeerPatience {
+    /// Notes that the node begins to apply this many entries, which the cluster has committed.
+    pub(super) fn record_backlog(&mut self, entries: u64) {
+        self.is_catching_up |= entries > BACKLOG_ENTRIES_MAX;
+    }
+
+    /// Notes that the node begins to install a snapshot.
+    pub(super) fn record_snapshot(&mut self) {
+        self.is_catching_up = true;
+    }
+
     /// It waits longer than it has worked. A leader has more to do, because it also fills the gate.
     pub(super) fn record_work(&mut self, duration_ms: u64) {
-        if duration_ms >= WORK_MS_MIN {
+        let was_catching_up = std::mem::take(&mut self.is_catching_up);
+        if duration_ms >= WORK_MS_MIN && !was_catching_up {
             self.ticks = self.ticks.max((2 * duration_ms).min(WAIT_MS_MAX) / TICK_MS);
         }
     }

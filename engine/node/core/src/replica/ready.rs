@@ -60,6 +60,9 @@ impl Replica {
             self.node.on_persist_ready(number);
         }
         if let Some(last) = committed.last().map(Entry::get_index) {
+            let backlog =
+                self.leader_commit.max(last).saturating_sub(self.applied.ledger().index());
+            self.patience.record_backlog(backlog);
             let may_take_long = self.prepare_for_long_entry(now);
             if (may_take_long || !entries.is_empty()) && !self.snapshots.is_installing() {
                 self.drain_outbox(actions);
@@ -127,6 +130,7 @@ impl Replica {
             self.stop_after_log_step = Some(self.durability.next_step());
             return Some((meta.index, meta.term));
         }
+        self.patience.record_snapshot();
         actions.event_log_steps.push(self.applied.replace(ledger));
         actions.applied_entries += 1;
         self.node.mut_store().reset(&meta);

@@ -460,3 +460,26 @@ fn a_hello_contains_the_state_recovered_from_disk() {
     });
     assert_eq!(hello, Some(PeerHello { formats: Formats::NEWEST, term: 0, last_index: 0 }));
 }
+
+#[test]
+fn a_long_catch_up_does_not_delay_the_next_election() {
+    for (snapshot_every_bytes, reservations) in [(u64::MAX, 200), (400, 60)] {
+        let mut cluster = TestCluster::new(3, snapshot_every_bytes);
+        cluster.put(1, 1_000);
+        let leader = cluster.leader();
+        let slow = if leader == 3 { 2 } else { 3 };
+        let disk = cluster.kill(slow);
+        for id in 1..=reservations {
+            assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        }
+        cluster.start(slow, slow + 100, disk);
+        cluster.pass_ticks(40);
+        cluster.assert_replicas_equal();
+        assert_eq!(cluster.first_chunk_count > 0, snapshot_every_bytes != u64::MAX);
+
+        cluster.node(slow).replica.record_apply_time(1_000);
+        cluster.kill(leader);
+        cluster.pass_ticks(60);
+        assert!(cluster.nodes.values().any(|node| node.replica.is_gate_open()));
+    }
+}
