@@ -2,22 +2,26 @@
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
+/// Dropping it closes its port. On a Mac, a test program may open only 256 files.
 pub struct EchoShop {
     pub address: SocketAddr,
     heads: Arc<Mutex<Vec<String>>>,
+    is_closed: Arc<AtomicBool>,
 }
 
 impl EchoShop {
-    /// Its threads end with the test program.
     pub fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let shop = Self { address: listener.local_addr().unwrap(), heads: Arc::default() };
-        let heads = Arc::clone(&shop.heads);
+        let address = listener.local_addr().unwrap();
+        let shop = Self { address, heads: Arc::default(), is_closed: Arc::default() };
+        let (heads, is_closed) = (Arc::clone(&shop.heads), Arc::clone(&shop.is_closed));
         thread::spawn(move || {
-            for socket in listener.incoming().flatten() {
+            let is_open = |_: &io::Result<TcpStream>| !is_closed.load(Ordering::SeqCst);
+            for socket in listener.incoming().take_while(is_open).flatten() {
                 let heads = Arc::clone(&heads);
                 thread::spawn(move || serve(socket, &heads));
             }
@@ -28,6 +32,14 @@ impl EchoShop {
     /// The heads of all requests that have reached it, except the probes of doors.
     pub fn heads(&self) -> Vec<String> {
         self.heads.lock().unwrap().clone()
+    }
+}
+
+impl Drop for EchoShop {
+    fn drop(&mut self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        // A connection wakes the thread that waits for one.
+        _ = TcpStream::connect(self.address);
     }
 }
 

@@ -62,6 +62,7 @@ struct StepRunner<'a> {
     visitors: BTreeMap<String, ReleasedVisitor>,
     postgres: Option<PostgresServer>,
     nats: Option<NatsServer>,
+    shop: Option<EchoShop>,
     /// It runs only during a step. So a consumer does nothing between the steps.
     runtime: Runtime,
     dir: TempDir,
@@ -88,6 +89,7 @@ pub fn run_file(binary: &Path, file: &Path) -> Items {
         visitors: BTreeMap::new(),
         postgres: None,
         nats: None,
+        shop: None,
         runtime: runtime::Builder::new_current_thread().enable_all().build().unwrap(),
         dir: memory_dir(),
     };
@@ -275,8 +277,8 @@ impl StepRunner<'_> {
             self.values.insert("nats".to_owned(), url);
         }
         if step.contains("$shop") {
-            let start = || format!("http://{}", EchoShop::start().address);
-            self.values.entry("shop".to_owned()).or_insert_with(start);
+            let address = self.shop.get_or_insert_with(EchoShop::start).address;
+            self.values.insert("shop".to_owned(), format!("http://{address}"));
         }
         let replace =
             |step: String, (name, text): (_, &String)| step.replace(&format!("${name}"), text);

@@ -140,6 +140,7 @@ fn changes_and_a_catch_up_of_the_fifth_release_keep_added_settings() {
 struct UpgradedDoor {
     address: SocketAddr,
     _process: ConsumerProcess,
+    _shop: EchoShop,
 }
 
 impl UpgradedDoor {
@@ -224,14 +225,14 @@ impl UpgradedShop {
 
     fn start_door(&self, binary: &Path, sale: &str) -> UpgradedDoor {
         let flags = "--protect /checkout --work 20 --threads 1 --listen 127.0.0.1:0";
-        let line =
-            format!("door --sale {sale} --upstream http://{} {flags}", EchoShop::start().address);
+        let shop = EchoShop::start();
+        let line = format!("door --sale {sale} --upstream http://{} {flags}", shop.address);
         let mut process =
             ConsumerProcess(self.command(binary, &line).stdout(Stdio::piped()).spawn().unwrap());
         let ready = BufReader::new(process.0.stdout.take().unwrap()).lines().next();
         let ready: Value = ready.unwrap().unwrap().parse().unwrap();
         let address = ready["url"].as_str().unwrap().split('/').nth(2).unwrap().parse().unwrap();
-        UpgradedDoor { address, _process: process }
+        UpgradedDoor { address, _process: process, _shop: shop }
     }
 
     fn hold_cart(&self, binary: &Path, visitor: &mut Visitor, user: u64) {
