@@ -30,6 +30,8 @@ class Crowd:
     def __init__(self, shop, way, door):
         self.shop, self.way, self.door = shop, way, door
         self.began, self.orders, self.failures = time.monotonic(), [], Counter()
+        # Vendure keeps the unit of a buyer whose worker has died after the sale, until her payment comes again.
+        self.units_kept = 0
 
     async def visit(self, buyer):
         """A buyer repeats a step that has failed, and leaves when the shop says that none is left."""
@@ -51,6 +53,7 @@ class Crowd:
                 await buyer.pay()
                 return self.orders.append(time.monotonic() - self.began)
             except Refused as refused:
+                self.units_kept += "checking your earlier payment" in str(refused)
                 if "try again" not in str(refused):
                     return
             except Failed:
@@ -111,7 +114,8 @@ async def measure(shop, way, nodes, buyers):
     waits = sorted(wait for visitor in visitors for wait in visitor.waits)
     sold_out = f"{crowd.orders[:UNITS][-1]:.1f} s" if crowd.orders else "never"
     print(
-        f"{shop.NAME:8} {way:8} sold {ordered:3}, the table has {left:4} left; sold out after "
+        f"{shop.NAME:8} {way:8} sold {ordered:3}, the table has {left:4} left, "
+        f"{crowd.units_kept} are kept for a lost payment; sold out after "
         f"{sold_out}, all told after {seconds:.1f} s; {len(waits)} requests to the shop, p99 "
         f"{waits[len(waits) * 99 // 100]:.2f} s; database CPU {cpu:.1f} s; failed: {dict(crowd.failures)}",
         flush=True,
@@ -119,9 +123,12 @@ async def measure(shop, way, nodes, buyers):
     if nodes:
         product = await nodes[0].ask("GET", f"products/{DROP}")
         in_sluice = [int(product[name]) for name in ("free", "held", "sold")]
-        assert (left, ordered, in_sluice) == (0, UNITS, [0, 0, UNITS]), in_sluice
+        kept = crowd.units_kept if way == "kills" else 0
+        assert (left, ordered, in_sluice) == (kept, UNITS - kept, [0, 0, UNITS]), in_sluice
         # A killed worker may have taken a payment.
         findings = (await shop.repair()).splitlines()
+        if kept:
+            findings.remove(f"{DROP}: Sluice has sold {kept} units that no order has")
         assert all(way == "kills" and "refund" in it for it in findings), findings
 
 
