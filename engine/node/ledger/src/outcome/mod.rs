@@ -1,4 +1,4 @@
-//! What the rules decide: an [`Outcome`] or a [`Refusal`].
+//! What the rules decide: an `Outcome` or a [`Refusal`].
 //!
 //! Neither has a position in the log. The dispatch of an entry and the public queries add it with
 //! [`ToAnswer`]. Only that conversion knows the numbers and flags of the wire.

@@ -9,7 +9,7 @@ use crate::OrderBook;
 /// The highest age of each range, in milliseconds. One more range has all older holds.
 pub const HOLD_AGE_BOUNDS_MS: [u64; 6] = [10_000, 30_000, 60_000, 120_000, 300_000, 900_000];
 
-/// The result of [`Ledger::hold_ages`].
+/// The result of [`Ledger::hold_ages`](crate::Ledger::hold_ages).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HoldAges {
     /// The holds in each range of [`HOLD_AGE_BOUNDS_MS`]. Each hold is in one range.
