@@ -35,7 +35,7 @@ pub(super) const KEY_ID: u32 = 1;
 /// The row of the entry that a node writes when time passes.
 pub(super) const TIME_ENTRY: &str = "time entry";
 
-/// A line that has not advanced after this many seconds never will.
+/// A line that has not advanced after this many seconds never will. Nor will a busy node answer.
 const WAIT_SECONDS_MAX: u32 = 100;
 
 pub(super) type SweepResult<T = ()> = Result<T, BenchError>;
@@ -86,9 +86,17 @@ impl SweepShop {
         self.order(product, user)
     }
 
-    /// Sends a request without measuring it. Each answer must have this status.
+    /// Sends a request without measuring it. Each answer must have this status. Like a client, it
+    /// repeats the request after `Busy`, which a large ledger answers to a new limit.
     pub(super) fn send(&mut self, request: R<'_>, status: Status) -> SweepResult<ReplyItems> {
-        let reply = self.node.call(request, TextList::new().into());
+        let mut reply = self.node.call(request, TextList::new().into());
+        for _ in 0..WAIT_SECONDS_MAX {
+            if !reply.as_ref().is_some_and(is_busy) {
+                break;
+            }
+            self.node.pass_second();
+            reply = self.node.call(request, TextList::new().into());
+        }
         check(request.operation().name(), reply, status)
     }
 
@@ -221,6 +229,10 @@ fn answers_of(reply: &ReplyItems) -> Vec<Answer> {
     let mut answers = Vec::new();
     reply.visit_answers(|more| answers.extend_from_slice(more));
     answers
+}
+
+fn is_busy(reply: &ReplyItems) -> bool {
+    answers_of(reply).iter().any(|answer| answer.status() == Some(Status::Busy))
 }
 
 fn check(request: &str, reply: Option<ReplyItems>, status: Status) -> SweepResult<ReplyItems> {

@@ -1,5 +1,5 @@
-//! Runs `sluice-bench sweep` with tiny ledgers. Its limit is so high or so low that no measured
-//! time decides a test.
+//! Runs `sluice-bench sweep`, mostly with tiny ledgers. Its limit is so high or so low that no
+//! measured time decides a test.
 
 use std::collections::BTreeSet;
 use std::process::{Command, Output};
@@ -7,10 +7,14 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use sluice_protocol::operation::Operation;
 
-fn sweep(arguments: &str) -> Output {
+fn sweep_of_usual_size(arguments: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-bench"));
-    command.args(["sweep", "--size", "1", "--rounds", "1"]).args(arguments.split(' '));
+    command.args(["sweep", "--rounds", "1"]).args(arguments.split(' '));
     command.output().unwrap()
+}
+
+fn sweep(arguments: &str) -> Output {
+    sweep_of_usual_size(&format!("--size 1 {arguments}"))
 }
 
 fn report(arguments: &str) -> Value {
@@ -61,4 +65,20 @@ fn a_ratio_above_the_limit_is_flagged_unless_it_is_expected() {
     let (expected, flagged) = text.split_once("FLAGGED").unwrap();
     assert!(flagged.contains("\nreserve ") && !flagged.contains("close_sale"), "{text}");
     assert!(expected.contains("it changes each product of the sale"), "{text}");
+}
+
+#[test]
+fn a_limit_that_must_wait_for_its_buyers_is_repeated() {
+    let output =
+        sweep_of_usual_size("--dimension sale-products --order limit-last --ratio-max inf");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+mod thorough {
+    #[test]
+    #[ignore = "takes minutes"]
+    fn each_large_ledger_can_be_set_up_in_each_order() {
+        let output = super::sweep_of_usual_size("--ratio-max inf");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
 }
