@@ -91,13 +91,7 @@ fn one_disk_becomes_three_voters_that_reject_the_old_nodes() {
         site.ok("reserve SHOE --user cy");
         for node in [&first, &restored, &third] {
             site.select(node);
-            let voters = || {
-                site.ok(&format!("node list --cluster {}", peers.join(",")))
-                    .to_string()
-                    .matches(r#":"voter""#)
-                    .count()
-            };
-            until("two voters beside the leader", async || voters() == 2).await;
+            until("three voters", async || metric(node, "sluice_raft_voters") == Some(3)).await;
             until("all events", async || metric(node, "sluice_events_missing") == Some(0)).await;
             assert_eq!(metric(node, "sluice_events_lost"), Some(0));
         }

@@ -12,8 +12,8 @@ use sluice_server::http_client;
 use sluice_testkit::cluster_security::ClusterSecurity;
 use sluice_testkit::{TIMEOUT, until};
 
-use super::OperatorSite;
 use super::partitions::{RESUME, SiteHosts, await_problem, refused};
+use super::{OperatorSite, metric};
 use crate::harness::run;
 
 /// Starts a directory at the client address of an earlier node.
@@ -155,9 +155,7 @@ fn the_old_nodes_are_known_after_a_recovery_a_second_restore_and_a_new_leader() 
 
         hosts.list = vec![5, 6, 7];
         let [restored, joined, _last] = hosts.start([5, 6, 7], "new").await;
-        let list = format!("node list --cluster {}", hosts.peer(5));
-        let voters = || hosts.site.ok(&list).to_string().matches(r#":"voter""#).count();
-        until("two voters beside the leader", async || voters() == 2).await;
+        until("three voters", async || metric(&joined, "sluice_raft_voters") == Some(3)).await;
         drop(restored);
         hosts.site.select(&joined);
         assert_eq!(refused(&hosts.site, RESUME, "old_nodes_answer"), others);

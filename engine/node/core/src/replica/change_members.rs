@@ -130,6 +130,9 @@ impl Replica {
         self.removed_nodes.before_change(self.members.applied());
         self.members.apply(&change, &conf);
         self.hello_sender.add_members(new_nodes);
+        // Until the followers hear of this commit, they elect by the old membership, which may have
+        // no majority without this node.
+        self.append_pacer.release();
         let read_indexes = &self.applied.published().read_indexes;
         read_indexes.set_only_member(self.members.is_alone());
         if was_member

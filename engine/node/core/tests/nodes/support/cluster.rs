@@ -27,6 +27,8 @@ pub(crate) struct TestCluster {
     pub(crate) stalled_disks: BTreeSet<u64>,
     /// Whether a chunk of an older snapshot arrives directly after Raft's snapshot message.
     pub(crate) injects_stray_chunks: bool,
+    /// Whether appends wait for their batch, as in a server.
+    pub(crate) paces_appends: bool,
     /// Drops all Raft messages of this type to this node.
     pub(crate) dropped_message: Option<(u64, MessageType)>,
     /// All messages about ReadIndexes between nodes, and whether such messages are dropped.
@@ -71,6 +73,7 @@ impl TestCluster {
             isolated: BTreeSet::new(),
             stalled_disks: BTreeSet::new(),
             injects_stray_chunks: false,
+            paces_appends: false,
             dropped_message: None,
             read_index_messages: Vec::new(),
             drops_read_indexes: false,
@@ -120,7 +123,11 @@ impl TestCluster {
         }
         let senders: Vec<u64> = self.nodes.keys().copied().collect();
         for from in senders {
-            let messages = std::mem::take(&mut self.nodes.get_mut(&from).unwrap().messages);
+            let sender = self.nodes.get_mut(&from).unwrap();
+            let mut messages = std::mem::take(&mut sender.messages);
+            if self.paces_appends {
+                sender.replica.pace_messages(self.now, &mut messages);
+            }
             for message in messages {
                 made_progress = true;
                 self.deliver(from, &message);
