@@ -177,3 +177,20 @@ fn refusals_of_old_members_count_even_if_many_nodes_were_removed() {
         assert_eq!(node.stop_reason, stop_reason, "after the refusal of node {peer}");
     }
 }
+
+#[test]
+fn a_cluster_survives_its_leader_directly_after_the_third_node_is_promoted() {
+    let mut cluster = TestCluster::new(2, u64::MAX);
+    cluster.put(1, 10);
+    cluster
+        .change_membership(1, MembershipChange::AddLearner { node: 3, incarnation: 103 })
+        .unwrap();
+    cluster.start(3, 103, TestDisk::default());
+    cluster.pass_ticks(20);
+    let old = cluster.leader();
+    cluster.paces_appends = true;
+    cluster.change_membership(2, MembershipChange::Promote { node: 3 }).unwrap();
+    cluster.kill(old);
+    let new = cluster.leader();
+    assert_eq!(cluster.reserve(new, 1).status(), Some(Status::Reserved));
+}

@@ -193,23 +193,6 @@ fn an_unreachable_learner_is_not_promoted() {
 }
 
 #[test]
-fn a_cluster_survives_its_leader_directly_after_the_third_node_is_promoted() {
-    let mut cluster = TestCluster::new(2, u64::MAX);
-    cluster.put(1, 10);
-    cluster
-        .change_membership(1, MembershipChange::AddLearner { node: 3, incarnation: 103 })
-        .unwrap();
-    cluster.start(3, 103, TestDisk::default());
-    cluster.pass_ticks(20);
-    let old = cluster.leader();
-    cluster.paces_appends = true;
-    cluster.change_membership(2, MembershipChange::Promote { node: 3 }).unwrap();
-    cluster.kill(old);
-    let new = cluster.leader();
-    assert_eq!(cluster.reserve(new, 1).status(), Some(Status::Reserved));
-}
-
-#[test]
 fn leadership_is_transferred_on_request_and_when_the_disk_stalls() {
     let mut cluster = TestCluster::new(3, u64::MAX);
     cluster.put(1, 10);
