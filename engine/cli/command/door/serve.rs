@@ -123,7 +123,7 @@ pub(super) struct DoorServeArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Limits of all doors together")]
 struct DoorLimitArgs {
-    /// Send the shop at most this many requests, such as 200/s [default: none]
+    /// Limit the requests to the shop to about this rate, such as 200/s [default: none]
     #[arg(long, value_name = "RATE", value_parser = parse_rate)]
     shop_rate: Option<RateLimit>,
     /// Limit each visitor with a place or a turn [default: "10/s, burst 1000"]
