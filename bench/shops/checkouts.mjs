@@ -1,8 +1,9 @@
-// Holds carts and sells them, with the package or with ioredis.
+// Holds carts and sells them, with the package, with ioredis as usual, or with batches for Valkey.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { Shop } from "sluice-client";
+import { batched } from "./batched.mjs";
 
 const PRODUCTS = Array.from({ length: 10 }, (_, number) => `SNK-AIR-${number}`);
 const HOLD_MS = 900_000;
@@ -12,6 +13,7 @@ const TIMED_EVERY = 7;
 const GIVES_UP_EVERY = 3;
 const [shop, library, url, ...rest] = process.argv.slice(2);
 const caFile = process.env.SHOP_CA_FILE;
+const tls = caFile && { ca: readFileSync(caFile) };
 
 /**
  * @template Answer
@@ -39,7 +41,7 @@ function withSluice() {
 /** @returns {Stock<number>} */
 function withIoredis() {
   const Redis = createRequire(import.meta.url)("ioredis");
-  const redis = new Redis(url, { enableAutoPipelining: true, tls: caFile && { ca: readFileSync(caFile) } });
+  const redis = new Redis(url, { enableAutoPipelining: true, tls });
   const [reserve, confirm, release] = rest;
   return {
     hold: (id, user, product) =>
@@ -52,6 +54,18 @@ function withIoredis() {
       redis.evalsha(release, 4, `stock:${product}`, "buyers", "deadlines", "events", id, user),
     isOk: (answer) => answer === 1,
     isSoldOut: (answer) => answer === -1,
+  };
+}
+
+/** @returns {Promise<Stock<string | true>>} */
+async function withBatches() {
+  const valkey = await batched(url, { tls }, library === "durable");
+  return {
+    hold: valkey.hold,
+    confirm: (cart) => valkey.settle(cart, `pi_${cart}`),
+    release: valkey.release,
+    isOk: (answer) => answer !== "",
+    isSoldOut: (answer) => answer === "",
   };
 }
 
@@ -114,5 +128,7 @@ async function runRounds(stock) {
   }
 }
 
-await (library === "sluice" ? runRounds(withSluice()) : runRounds(withIoredis()));
+if (library === "sluice") await runRounds(withSluice());
+else if (library === "valkey") await runRounds(withIoredis());
+else await runRounds(await withBatches());
 process.exit();

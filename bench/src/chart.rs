@@ -43,10 +43,10 @@ pub(crate) struct RatioBar {
 }
 
 /// Returns the SVG text of a comparison. Its axis starts at zero, and has a line at 1.
-pub(crate) fn ratios_svg(title: &str, bars: &[RatioBar]) -> String {
+pub(crate) fn ratios_svg(title: &str, note: &str, bars: &[RatioBar]) -> String {
     let unit = BAR_LEN_MAX / bars.iter().map(|bar| bar.ratio).fold(1.0, f64::max);
     let mut out = String::new();
-    let mut y = 68.0;
+    let mut y = 84.0;
     for group in bars.chunk_by(|one, next| one.group == next.group) {
         text(&mut out, WIDTH - RIGHT, y, "start", 14, group[0].group);
         for bar in group {
@@ -66,10 +66,11 @@ pub(crate) fn ratios_svg(title: &str, bars: &[RatioBar]) -> String {
         y += BAR_STEP / 2.0;
     }
     let x = BARS_LEFT + unit;
-    let _ = writeln!(out, "<path d=\"M{x:.1} 48V{y}\" stroke=\"#222\"/>");
+    let _ = writeln!(out, "<path d=\"M{x:.1} 64V{y}\" stroke=\"#222\"/>");
     text(&mut out, x - 6.0, y - 4.0, "end", 12, "Sluice is slower");
     text(&mut out, x + 6.0, y - 4.0, "start", 12, "Sluice is faster");
     text(&mut out, WIDTH - RIGHT, 28.0, "start", 16, &escape(title));
+    text(&mut out, WIDTH - RIGHT, 48.0, "start", 12, &escape(note));
     opening(y + BAR_STEP / 2.0) + &out + "</svg>\n"
 }
 

@@ -1,15 +1,16 @@
-//! `sluice-bench checkouts`: three nodes, against a Valkey with two replicas that syncs once a
-//! second. A checkout holds a cart in a drop, and settles it. When the drop is sold out, it ends
-//! with the refusal of the cart.
+//! `sluice-bench checkouts`: three nodes, against a Valkey with two replicas, run in up to three
+//! ways. A checkout holds a cart in a drop, and settles it. When the drop is sold out, it ends with
+//! the refusal of the cart.
 //!
-//! - `plan`: the rows
+//! - `plan`: the rows and the peers
 //! - `side`: the processes of a shop, and one round
 //! - `servers`: the servers of each side
 //! - `report`: the results
 //! - `costs`: `sluice-bench request-costs`, which sends such holds to a single server
 //!
-//! The programs are in `bench/shops`. Each row has new servers. The sides take turns in going
-//! first, and a ratio is the median of the ratios of the rounds.
+//! The programs are in `bench/shops`. Each row has new servers. Every second round reverses
+//! the order of the sides. A ratio is the median of the ratios of the rounds, and is shown with the
+//! figures of its round.
 
 mod costs;
 mod plan;
@@ -25,7 +26,7 @@ use sluice_testkit::cluster_security::ClusterSecurity;
 use tempfile::TempDir;
 
 pub use self::costs::RequestCostsArgs;
-use self::plan::{CheckoutJob, CheckoutPlan, ROWS};
+use self::plan::{CheckoutJob, CheckoutPeer, CheckoutPlan, ROWS};
 use self::report::{CheckoutRow, CheckoutsReport};
 use self::servers::{PRODUCTS, SluiceNodes, ValkeyNodes, valkey_version};
 use self::side::{CheckoutSample, CheckoutSide};
@@ -63,13 +64,16 @@ pub struct CheckoutsArgs {
     /// Write a chart of the rows to this SVG file
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// Draw the chart against this peer
+    #[arg(long, value_name = "PEER", default_value = "usual", requires = "svg")]
+    against: CheckoutPeer,
     /// Measure nothing, and show the report that an earlier run with --json has printed
     #[arg(long, value_name = "FILE", conflicts_with = "rows")]
     saved: Option<PathBuf>,
     /// Start the nodes from this binary, instead of the one beside this program
     #[arg(long, value_name = "PROGRAM")]
     sluice: Option<PathBuf>,
-    /// Compare with this program of Valkey or Redis
+    /// Compare with this program of Valkey, or of Redis 7.2 or later
     #[arg(long, value_name = "PROGRAM", default_value = "valkey-server")]
     valkey: String,
     /// Use the programs that `bench/shops/install FOLDER` has left, instead of installing them
@@ -95,7 +99,8 @@ impl CheckoutsArgs {
         let report = self.saved.as_deref().map_or_else(|| self.measure(), CheckoutsReport::read)?;
         self.server.bench.print_report(&report, CheckoutsReport::format);
         if let Some(file) = &self.svg {
-            std::fs::write(file, report.svg()).map_err(BenchError::io("writing the chart"))?;
+            std::fs::write(file, report.svg(self.against)?)
+                .map_err(BenchError::io("writing the chart"))?;
         }
         Ok(())
     }
@@ -117,7 +122,7 @@ impl CheckoutsArgs {
         let mut rows = Vec::new();
         for &plan in if self.rows.is_empty() { &ROWS[..] } else { &self.rows } {
             eprintln!("measuring {}", plan.name());
-            let mut samples = [Vec::new(), Vec::new()];
+            let mut samples = vec![Vec::new(); 1 + plan.peers().len()];
             if plan.job == CheckoutJob::Rush {
                 for round in 0..self.rounds {
                     eprintln!("  rush {} of {}", round + 1, self.rounds);
@@ -126,7 +131,7 @@ impl CheckoutsArgs {
             } else {
                 self.measure_on_new_servers(plan, &files, 0..self.rounds, &mut samples)?;
             }
-            let row = CheckoutRow::new(plan, samples);
+            let row = CheckoutRow::new(plan, &samples);
             eprintln!("{}", row.format());
             rows.push(row);
         }
@@ -135,12 +140,13 @@ impl CheckoutsArgs {
         Ok(CheckoutsReport { machine, peer, rounds, seconds, buyers, rows })
     }
 
+    /// `samples` has a list for Sluice, and then one for each peer of the row.
     fn measure_on_new_servers(
         &self,
         plan: CheckoutPlan,
         files: &CheckoutFiles,
         rounds: Range<u16>,
-        samples: &mut [Vec<CheckoutSample>; 2],
+        samples: &mut [Vec<CheckoutSample>],
     ) -> Result<(), BenchError> {
         let quota = match plan.job {
             CheckoutJob::Buy | CheckoutJob::BuyWithTls => LARGE_QUOTA,
@@ -149,12 +155,14 @@ impl CheckoutsArgs {
         };
         let security = (plan.job == CheckoutJob::BuyWithTls).then_some(&files.security);
         let nodes = SluiceNodes::start(&files.binary, &self.server, security, quota)?;
-        let peers = ValkeyNodes::start(&self.valkey, &self.server.bench.folder, security, quota)?;
+        let folder = &self.server.bench.folder;
+        let start = |&peer| ValkeyNodes::start(peer, &self.valkey, folder, security, quota);
+        let peers: Vec<_> = plan.peers().iter().map(start).collect::<Result<_, _>>()?;
         let ca_file = security.map(|security| security.certificates.ca.as_path());
-        let mut sides = [
-            CheckoutSide::start(plan, &files.installed, &nodes, ca_file)?,
-            CheckoutSide::start(plan, &files.installed, &peers, ca_file)?,
-        ];
+        let mut sides = vec![CheckoutSide::start(plan, &files.installed, &nodes, ca_file)?];
+        for peer in &peers {
+            sides.push(CheckoutSide::start(plan, &files.installed, peer, ca_file)?);
+        }
         for side in &mut sides {
             if plan.job == CheckoutJob::SoldOut {
                 side.sell_out(PRODUCTS * quota)?;
@@ -164,7 +172,11 @@ impl CheckoutsArgs {
             }
         }
         for round in rounds {
-            for index in if round.is_multiple_of(2) { [0, 1] } else { [1, 0] } {
+            let mut order = Vec::from_iter(0..sides.len());
+            if !round.is_multiple_of(2) {
+                order.reverse();
+            }
+            for index in order {
                 samples[index].push(match plan.job {
                     CheckoutJob::Rush => sides[index].rush(self.buyers, PRODUCTS * quota)?,
                     _ => sides[index].measure(self.seconds)?,

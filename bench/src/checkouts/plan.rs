@@ -1,4 +1,6 @@
-//! The rows of the comparison: who calls, what for, and the goal.
+//! The rows of the comparison: who calls, what for, against which peers, and the goal.
+
+use clap::ValueEnum;
 
 use self::CheckoutJob::{Buy, BuyWithTls, Rush, SoldOut};
 use self::CheckoutRuntime::{Asyncio, Java, Node, Python};
@@ -34,6 +36,17 @@ pub(super) enum CheckoutJob {
     Rush,
 }
 
+/// How a shop runs its Valkey, which always has two replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum CheckoutPeer {
+    /// Batches, and each answer waits until two servers have synced, as with Sluice
+    Durable,
+    /// Batches, and one sync a second
+    Tuned,
+    /// One script call for each buyer, and one sync a second
+    Usual,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CheckoutRuntime {
     Node,
@@ -48,7 +61,7 @@ pub(super) struct CheckoutPlan {
     pub(super) job: CheckoutJob,
     runtime: CheckoutRuntime,
     pub(super) callers: u16,
-    /// The least ratio.
+    /// The least ratio to the usual peer.
     pub(super) goal: Option<f64>,
 }
 
@@ -59,6 +72,16 @@ const fn row(
     goal: Option<f64>,
 ) -> CheckoutPlan {
     CheckoutPlan { job, runtime, callers, goal }
+}
+
+impl CheckoutPeer {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Durable => "durable",
+            Self::Tuned => "tuned",
+            Self::Usual => "usual",
+        }
+    }
 }
 
 impl CheckoutPlan {
@@ -86,6 +109,14 @@ impl CheckoutPlan {
             _ => "callers",
         };
         format!("{}, {} {callers}", self.runtime_name(), self.callers)
+    }
+
+    /// Only Node has a client that sends batches to Valkey.
+    pub(super) fn peers(self) -> &'static [CheckoutPeer] {
+        match self.runtime {
+            Node => &[CheckoutPeer::Durable, CheckoutPeer::Tuned, CheckoutPeer::Usual],
+            Java | Asyncio | Python => &[CheckoutPeer::Usual],
+        }
     }
 
     pub(super) fn program(self) -> String {

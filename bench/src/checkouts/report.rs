@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
-use super::plan::{CheckoutJob, CheckoutPlan, ROWS};
+use super::plan::{CheckoutJob, CheckoutPeer, CheckoutPlan, ROWS};
 use super::side::CheckoutSample;
 use crate::chart::{RatioBar, ratios_svg};
 use crate::error::BenchError;
@@ -26,36 +27,70 @@ pub(super) struct CheckoutsReport {
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) struct CheckoutRow {
     row: String,
+    goal: Option<f64>,
+    #[serde(flatten)]
+    usual: PeerComparison,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tuned: Option<PeerComparison>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    durable: Option<PeerComparison>,
+}
+
+/// The samples are those of the round with the median ratio, so their rates divide to it.
+#[derive(Debug, Deserialize, Serialize)]
+struct PeerComparison {
     /// The rate of Sluice ÷ that of Valkey: the median, and each round.
     ratio: f64,
     ratios: Vec<f64>,
-    goal: Option<f64>,
     sluice: CheckoutSample,
     valkey: CheckoutSample,
 }
 
 impl CheckoutRow {
-    /// The samples of Sluice are first.
-    pub(super) fn new(plan: CheckoutPlan, samples: [Vec<CheckoutSample>; 2]) -> Self {
-        let pairs = samples[0].iter().zip(&samples[1]);
-        let ratios: Vec<_> = pairs.map(|(own, peer)| own.rate / peer.rate).collect();
-        let [sluice, valkey] = samples.map(|rounds| CheckoutSample::median(&rounds));
-        Self { row: plan.name(), ratio: median(&ratios), ratios, goal: plan.goal, sluice, valkey }
+    /// `samples` has the rounds of Sluice, and then those of each peer of the plan.
+    pub(super) fn new(plan: CheckoutPlan, samples: &[Vec<CheckoutSample>]) -> Self {
+        let compare = |peer| {
+            let place = plan.peers().iter().position(|&it| it == peer)?;
+            Some(PeerComparison::new(&samples[0], &samples[1 + place]))
+        };
+        Self {
+            row: plan.name(),
+            goal: plan.goal,
+            usual: compare(CheckoutPeer::Usual).expect("each row has the usual peer"),
+            tuned: compare(CheckoutPeer::Tuned),
+            durable: compare(CheckoutPeer::Durable),
+        }
     }
 
     pub(super) fn format(&self) -> String {
-        let mut lines = vec![self.row.clone()];
-        for (name, sample) in [("sluice", &self.sluice), ("valkey", &self.valkey)] {
-            let CheckoutSample { form, rate, seconds, p50_ms, p99_ms, .. } = sample;
-            let [shop_us, servers_us] = [sample.shop_cpu_us, sample.servers_cpu_us]
-                .map(|us| us / sample.calls_per_checkout);
-            lines.push(format!(
-                "  {name} {rate:7.0}/s for {seconds:4.1} s  p50 {p50_ms:6.2} ms  p99 {p99_ms:6.1} ms  \
-                 shop {shop_us:5.1} µs  servers {servers_us:5.1} µs  {form}"
-            ));
+        let mut lines = Vec::new();
+        for &peer in CheckoutPeer::value_variants() {
+            let Some(comparison) = self.against(peer) else { continue };
+            let goal = self.goal.filter(|_| peer == CheckoutPeer::Usual);
+            lines.push(format!("{}, against the {} Valkey", self.row, peer.name()));
+            lines.push(format_sample("sluice", &comparison.sluice));
+            lines.push(format_sample("valkey", &comparison.valkey));
+            lines.push(format_ratio(comparison.ratio, &comparison.ratios, goal));
         }
-        lines.push(format_ratio(self.ratio, &self.ratios, self.goal));
         lines.join("\n")
+    }
+
+    fn against(&self, peer: CheckoutPeer) -> Option<&PeerComparison> {
+        match peer {
+            CheckoutPeer::Durable => self.durable.as_ref(),
+            CheckoutPeer::Tuned => self.tuned.as_ref(),
+            CheckoutPeer::Usual => Some(&self.usual),
+        }
+    }
+}
+
+impl PeerComparison {
+    fn new(own: &[CheckoutSample], peer: &[CheckoutSample]) -> Self {
+        let ratios: Vec<_> = own.iter().zip(peer).map(|(own, peer)| own.rate / peer.rate).collect();
+        let ratio = median(&ratios);
+        let round = ratios.iter().position(|it| it.total_cmp(&ratio).is_eq());
+        let round = round.expect("the median is one of the values");
+        Self { ratio, ratios, sluice: own[round].clone(), valkey: peer[round].clone() }
     }
 }
 
@@ -70,8 +105,9 @@ impl CheckoutsReport {
 
     pub(super) fn format(&self) -> String {
         let head = format!(
-            "{}\nThree nodes, against {} with two replicas and everysec.\n\
-             Medians of {} rounds. Rates count buyers. Latencies and CPU times are for one call.",
+            "{}\nThree nodes, against {} with two replicas.\n\
+             Each ratio is the median of {} rounds, and has the figures of its round.\n\
+             Rates count buyers. Latencies and CPU times are for one call.",
             self.machine.summary(),
             self.peer,
             self.rounds
@@ -79,24 +115,40 @@ impl CheckoutsReport {
         self.rows.iter().fold(head, |text, row| text + "\n\n" + &row.format())
     }
 
-    pub(super) fn svg(&self) -> String {
-        let bars: Vec<_> = ROWS.into_iter().filter_map(|plan| self.bar(plan)).collect();
-        let title = format!("Speed of three Sluice nodes ÷ {} with two replicas", self.peer);
-        ratios_svg(&title, &bars)
+    pub(super) fn svg(&self, peer: CheckoutPeer) -> Result<String, BenchError> {
+        let bars: Vec<_> = ROWS.into_iter().filter_map(|plan| self.bar(plan, peer)).collect();
+        if bars.is_empty() {
+            return Err(BenchError::Usage("no row has this peer: measure a row of Node"));
+        }
+        let title = format!("Speed of three Sluice nodes ÷ the {} {}", peer.name(), self.peer);
+        let rounds = self.rounds;
+        let note = format!("On the right: Sluice against Valkey, in the median of {rounds} rounds");
+        Ok(ratios_svg(&title, &note, &bars))
     }
 
-    fn bar(&self, plan: CheckoutPlan) -> Option<RatioBar> {
-        let row = self.rows.iter().find(|row| row.row == plan.name())?;
+    fn bar(&self, plan: CheckoutPlan, peer: CheckoutPeer) -> Option<RatioBar> {
+        let row = self.rows.iter().find(|row| row.row == plan.name())?.against(peer)?;
         let group = match plan.job {
             CheckoutJob::Buy | CheckoutJob::BuyWithTls => "Checkouts",
             CheckoutJob::SoldOut => "Sold out",
             CheckoutJob::Rush => "A whole rush",
         };
         let figures = [&row.sluice, &row.valkey].map(|sample| match plan.job {
-            CheckoutJob::Rush => format!("{:.1} s", sample.seconds),
+            CheckoutJob::Rush => format!("{:.2} s", sample.seconds),
+            _ if sample.rate < 10_000.0 => format!("{:.0}/s", sample.rate),
             _ => format!("{:.1}k/s", sample.rate / 1000.0),
         });
         let remark = figures.join(" against ");
         Some(RatioBar { group, label: plan.label(), ratio: row.ratio, remark })
     }
+}
+
+fn format_sample(name: &str, sample: &CheckoutSample) -> String {
+    let CheckoutSample { form, rate, seconds, p50_ms, p99_ms, .. } = sample;
+    let [shop_us, servers_us] =
+        [sample.shop_cpu_us, sample.servers_cpu_us].map(|us| us / sample.calls_per_checkout);
+    format!(
+        "  {name} {rate:7.0}/s for {seconds:4.1} s  p50 {p50_ms:6.2} ms  p99 {p99_ms:6.1} ms  \
+         shop {shop_us:5.1} µs  servers {servers_us:5.1} µs  {form}"
+    )
 }

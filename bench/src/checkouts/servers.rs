@@ -1,6 +1,7 @@
 //! The three servers of each side, with a drop of ten products and a limit of 2.
 //!
-//! Valkey has one counter for each product, which starts at the quota.
+//! Valkey has one counter for each product, which starts at the quota. The usual scripts and the
+//! one for batches have other keys.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,6 +10,7 @@ use serde_json::Value;
 use sluice_launcher::free_address;
 use sluice_testkit::cluster_security::ClusterSecurity;
 
+use super::plan::CheckoutPeer;
 use crate::args::ServerBenchArgs;
 use crate::connection::connect;
 use crate::error::BenchError;
@@ -43,7 +45,8 @@ pub(super) struct SluiceNodes<'a> {
 pub(super) struct ValkeyNodes {
     /// The primary is first.
     servers: Vec<RedisServer>,
-    /// The URL, and the digests of the scripts.
+    peer: CheckoutPeer,
+    /// The URL, and for the usual peer the digests of its scripts.
     arguments: Vec<String>,
     quota: u64,
 }
@@ -101,12 +104,16 @@ impl CheckoutServers for SluiceNodes<'_> {
 impl ValkeyNodes {
     /// With `security`, the shop and the replicas use TLS and an account.
     pub(super) fn start(
+        peer: CheckoutPeer,
         program: &str,
         folder: &Path,
         security: Option<&ClusterSecurity>,
         quota: u64,
     ) -> Result<Self, BenchError> {
-        let start = |more: &[&str]| start_valkey(program, folder, security, more);
+        let syncs: &[&str] =
+            if peer == CheckoutPeer::Durable { &["--appendfsync", "always"] } else { &[] };
+        let start =
+            |more: &[&str]| start_valkey(program, folder, security, &[syncs, more].concat());
         let (primary, port, url_start) = if security.is_some() {
             let port = free_address()?.port().to_string();
             (start(&["--tls-port", &port])?, port, "rediss://shop:secret@")
@@ -117,15 +124,23 @@ impl ValkeyNodes {
         };
         let mut arguments = vec![format!("{url_start}127.0.0.1:{port}")];
         let mut stream = connect(primary.address())?;
-        for script in SCRIPTS {
-            arguments.push(call(&mut stream, &["SCRIPT", "LOAD", script])?);
+        if peer == CheckoutPeer::Usual {
+            for script in SCRIPTS {
+                arguments.push(call(&mut stream, &["SCRIPT", "LOAD", script])?);
+            }
         }
+        let units = quota.to_string();
         for product in products() {
-            call(&mut stream, &["SET", &format!("stock:{product}"), &quota.to_string()])?;
+            match peer {
+                CheckoutPeer::Usual => {
+                    call(&mut stream, &["SET", &format!("stock:{product}"), &units])?
+                }
+                _ => call(&mut stream, &["HSET", "stock", &product, &units])?,
+            };
         }
         let as_replica = ["--replicaof", "127.0.0.1", &port];
         let servers = vec![primary, start(&as_replica)?, start(&as_replica)?];
-        let nodes = Self { servers, arguments, quota };
+        let nodes = Self { servers, peer, arguments, quota };
         nodes.wait_for_replicas()?;
         Ok(nodes)
     }
@@ -145,7 +160,8 @@ impl ValkeyNodes {
 
 impl CheckoutServers for ValkeyNodes {
     fn configure(&self, shop: &mut Command) {
-        shop.arg("valkey").args(&self.arguments);
+        let library = if self.peer == CheckoutPeer::Usual { "valkey" } else { self.peer.name() };
+        shop.arg(library).args(&self.arguments);
     }
 
     fn processes(&self) -> Vec<ProcessStats> {
@@ -154,15 +170,22 @@ impl CheckoutServers for ValkeyNodes {
 
     fn has_sold(&self, units: u64, released: u64) -> Result<bool, BenchError> {
         self.wait_for_replicas()?;
+        let is_usual = self.peer == CheckoutPeer::Usual;
+        let (deadlines, events) =
+            if is_usual { ("deadlines", "events") } else { ("due", "orders") };
         for server in &self.servers {
             let mut stream = connect(server.address())?;
-            let mut count = |command, key: &str| parse_count(&call(&mut stream, &[command, key])?);
+            let mut count = |words: &[&str]| parse_count(&call(&mut stream, words)?);
             let mut taken = 0;
             for product in products() {
-                taken += self.quota - count("GET", &format!("stock:{product}"))?;
+                let free = match is_usual {
+                    true => count(&["GET", &format!("stock:{product}")])?,
+                    false => count(&["HGET", "stock", &product])?,
+                };
+                taken += self.quota - free;
             }
-            let held = count("ZCARD", "deadlines")?;
-            let events = count("XLEN", "events")?;
+            let held = count(&["ZCARD", deadlines])?;
+            let events = count(&["XLEN", events])?;
             if taken != units || held != 0 || events != 2 * (units + released) {
                 return Ok(false);
             }
@@ -219,7 +242,7 @@ fn token_file(security: &ClusterSecurity, role: &str) -> PathBuf {
 }
 
 fn secure_flags(security: &ClusterSecurity) -> Vec<String> {
-    let words = "--tls-replication yes --tls-auth-clients no --user shop on >secret ~* +@all \
+    let words = "--tls-replication yes --tls-auth-clients no --user shop on >secret ~* &* +@all \
                  --masteruser shop --masterauth secret";
     let mut flags: Vec<_> = words.split(' ').map(str::to_owned).collect();
     let files = &security.certificates;

@@ -2,7 +2,8 @@
 //!
 //! A program gets its own number, and then `sluice URLS [TOKEN_FILE]`, or `valkey URL` and the
 //! digests of the scripts. With TLS, `SHOP_CA_FILE` is set. For each line `FORM CALLERS SECONDS` of
-//! its input, it buys for this long. The one for Node also takes `rush CALLERS BUYERS`.
+//! its input, it buys for this long. The one for Node also takes the arguments `tuned URL` and
+//! `durable URL`, and the line `rush CALLERS BUYERS`.
 //!
 //! It prints the number of its buyers, how many have bought a unit, how many have given theirs up,
 //! the seconds, and the p50 and the p99 of a call in milliseconds. It ends with an error if a call
@@ -26,7 +27,7 @@ const QUIET_SECONDS: f64 = 0.015;
 const QUIET_INTERVAL: Duration = Duration::from_millis(150);
 const QUIET_INTERVALS_MAX: usize = 40;
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct CheckoutSample {
     /// What the callers are, such as threads.
     pub(super) form: String,
@@ -50,23 +51,6 @@ pub(super) struct CheckoutSide<'a> {
     form: &'static str,
     sold: u64,
     released: u64,
-}
-
-impl CheckoutSample {
-    /// The median of each figure.
-    pub(super) fn median(rounds: &[Self]) -> Self {
-        let of = |figure: fn(&Self) -> f64| median(&Vec::from_iter(rounds.iter().map(figure)));
-        Self {
-            form: rounds[0].form.clone(),
-            seconds: of(|it| it.seconds),
-            calls_per_checkout: of(|it| it.calls_per_checkout),
-            rate: of(|it| it.rate),
-            p50_ms: of(|it| it.p50_ms),
-            p99_ms: of(|it| it.p99_ms),
-            shop_cpu_us: of(|it| it.shop_cpu_us),
-            servers_cpu_us: of(|it| it.servers_cpu_us),
-        }
-    }
 }
 
 impl<'a> CheckoutSide<'a> {

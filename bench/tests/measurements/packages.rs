@@ -1,30 +1,43 @@
-//! Runs `sluice-bench packages`, `checkouts` and `request-costs`. Redis stands in for Valkey.
+//! Runs `sluice-bench packages`, `checkouts` and `request-costs`.
 
 use crate::report::report_alone;
 
 mod thorough {
+    use serde_json::Value;
+    use sluice_testkit::installed_program;
+
     use super::*;
 
     #[test]
-    #[ignore = "needs redis-server, pip, npm and Maven"]
-    fn both_sides_sell_each_counted_checkout() {
-        let command =
-            "checkouts --valkey redis-server --rounds 1 --seconds 0.1 --warm-up 0.1 --buyers 50000";
-        let report = report_alone(&command.split(' ').collect::<Vec<_>>());
+    #[ignore = "needs Valkey, pip, npm and Maven"]
+    fn each_side_sells_each_counted_checkout() {
+        // The durable peer needs `WAITAOF`, which Debian's Redis lacks.
+        let valkey = installed_program("valkey/bin/valkey-server").display().to_string();
+        let command = "checkouts --rounds 3 --seconds 0.05 --warm-up 0.1 --buyers 50000 --valkey";
+        let report = report_alone(&command.split(' ').chain([&*valkey]).collect::<Vec<_>>());
         let rows = report["rows"].as_array().unwrap();
         assert_eq!(rows.len(), 18);
-        for row in rows {
-            let [own, peer] = ["sluice", "valkey"].map(|side| row[side]["rate"].as_f64().unwrap());
-            assert!((row["ratio"].as_f64().unwrap() * peer / own - 1.0).abs() < 1e-9, "{row}");
-        }
         let folder = tempfile::tempdir().unwrap();
         let [saved, chart] =
             ["saved", "chart"].map(|name| folder.path().join(name).display().to_string());
         std::fs::write(&saved, report.to_string()).unwrap();
-        report_alone(&["checkouts", "--saved", &saved, "--svg", &chart]);
-        let chart = std::fs::read_to_string(chart).unwrap();
-        for row in rows {
-            assert!(chart.contains(&format!(">{:.2} ×<", row["ratio"].as_f64().unwrap())), "{row}");
+
+        for peer in ["usual", "tuned", "durable"] {
+            report_alone(&["checkouts", "--saved", &saved, "--svg", &chart, "--against", peer]);
+            let chart = std::fs::read_to_string(&chart).unwrap();
+            let is_node = |row: &&Value| row["row"].as_str().unwrap().starts_with("node-");
+            let comparisons: Vec<_> = match peer {
+                "usual" => rows.iter().collect(),
+                _ => rows.iter().filter(is_node).map(|row| &row[peer]).collect(),
+            };
+            assert_eq!(chart.matches(" ×<").count(), comparisons.len());
+            for it in comparisons {
+                let ratio = it["ratio"].as_f64().unwrap();
+                let [own, other] =
+                    ["sluice", "valkey"].map(|side| it[side]["rate"].as_f64().unwrap());
+                assert!((ratio * other / own - 1.0).abs() < 1e-9, "{it}");
+                assert!(chart.contains(&format!(">{ratio:.2} ×<")), "{it}");
+            }
         }
     }
 
