@@ -2,7 +2,7 @@
 //!
 //! Each module `in_…` contains the old names of one public module, which re-exports them.
 //! Deliberately not here: renamed fields, variants with data, and functions whose parameters have
-//! changed. Rust has no aliases for them, so `docs/reference/compatibility.md` lists them.
+//! changed. Rust has no aliases for them, so `docs/reference/older-upgrades.md` lists them.
 
 #![allow(non_upper_case_globals, reason = "a constant stands for a variant")]
 

@@ -3,7 +3,7 @@
 //! Each module `in_…` contains the old names of one public module, which re-exports them. `HandOff`
 //! and `News` are adapters, because a released example uses their old parameters and fields.
 //! Deliberately not here: the other renamed fields and variants. Rust has no aliases for them, so
-//! `docs/reference/compatibility.md` lists them.
+//! `docs/reference/older-upgrades.md` lists them.
 
 use sluice_protocol::renamed;
 

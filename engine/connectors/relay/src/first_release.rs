@@ -2,7 +2,7 @@
 //!
 //! Each module `in_…` contains the old names of one public module, which re-exports them.
 //! Deliberately not here: renamed fields, variants and methods of traits. Rust has no aliases for
-//! them, so `docs/reference/compatibility.md` lists them.
+//! them, so `docs/reference/older-upgrades.md` lists them.
 
 use bytes::Bytes;
 use sluice_protocol::renamed;
