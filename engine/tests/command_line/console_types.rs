@@ -15,7 +15,7 @@ const LONG: &str = "/* oxlint-disable max-lines -- this is a generated table */\
 
 #[test]
 fn the_types_of_the_pages_are_current() {
-    let mut schemas = sluice_server::ops::console_schemas();
+    let mut schemas = sluice_console::reply_schemas();
     schemas.sort_keys();
     let declare = |(name, schema)| format!("\nexport type {name} = {};\n", type_of(schema, ""));
     let types: String = schemas.iter().map(declare).collect();

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use sluice_access::Access;
+use sluice_console::Console;
 use sluice_protocol::ban::BanTerms;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::response::LedgerPosition;
@@ -43,7 +44,14 @@ impl OpsFixture {
         let config = Config::load(&args).unwrap();
         let (metrics, health) = (Metrics::new(), NodeHealth::new());
         let access = Arc::new(Access::load(config.access_settings()).unwrap());
-        let server = OpsServer::start(&config.ops, access.clone(), metrics.clone(), health.clone());
+        let console = Arc::new(Console::default());
+        let server = OpsServer::start(
+            &config.ops,
+            Some(console),
+            access.clone(),
+            metrics.clone(),
+            health.clone(),
+        );
         Self { server: server.unwrap(), access, metrics, health }
     }
 
@@ -366,8 +374,8 @@ fn an_address_in_use_is_reported() {
     let ops = OpsFixture::open(&[]);
     let address = ops.server.address().to_string();
     let config = Config::load(&ConfigArgs::default().with("ops.listen", &address)).unwrap();
-    let error =
-        OpsServer::start(&config.ops, ops.access, Metrics::new(), NodeHealth::new()).unwrap_err();
+    let error = OpsServer::start(&config.ops, None, ops.access, Metrics::new(), NodeHealth::new())
+        .unwrap_err();
     assert!(matches!(error, OpsError::Listen { .. }));
     assert!(error.to_string().contains(&address) && error.to_string().contains("--ops"), "{error}");
 }

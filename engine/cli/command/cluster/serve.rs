@@ -2,14 +2,16 @@
 //!
 //! The command prints its addresses on standard output when the node is ready. It also notifies
 //! systemd, writes log messages to standard error, and ends with an exit code. Deliberately not
-//! here: the threads of the node, which [`Node::start`] starts.
+//! here: the threads of the node, which [`Node::start_with`] starts.
 
 use std::io::{self, IsTerminal};
+use std::sync::Arc;
 use std::sync::Arc;
 
 use clap::Args;
 use sd_notify::NotifyState;
 use serde_json::json;
+use sluice_console::Console;
 use sluice_server::config::{Config, ConfigArgs, misspelt_variables};
 use sluice_server::node::{BootstrapError, Node, NodeError, RecoveryError, report_needed_upgrade};
 use sluice_server::ops::server::OpsError;
@@ -54,7 +56,7 @@ impl ServeArgs {
             }
         };
         fatal_entry::watch_node(&config.node.data);
-        let node = match Node::start(&config) {
+        let node = match Node::start_with(&config, Some(Arc::new(Console::default()))) {
             Ok(node) => node,
             Err(error) => {
                 if let NodeError::Recovery(error) = &error

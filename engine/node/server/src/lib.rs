@@ -4,7 +4,7 @@
 //! - [`node`]: starts and stops the threads, and connects them
 //! - [`ops`]: the HTTP port for operators; [`statement`]: stock statements for auditors
 //! - [`backup`]: takes backups, and makes a new cluster from one
-//! - `console_index`: the thread that fills the index of the console
+//! - [`console`]: what a console is for a node, and what it may use
 //! - `net`: connections of clients
 //! - `shared`: the queues between the threads, and the state that they share
 //! - [`events`]: the threads for the event files
@@ -26,7 +26,7 @@ pub mod backup;
 mod backup_key;
 pub mod clock;
 pub mod config;
-mod console_index;
+pub mod console;
 mod descriptors;
 pub mod events;
 pub mod first_release;

@@ -19,21 +19,20 @@ use crate::products::{listing, released, shelves, stock, titles};
 use crate::{bans, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
-pub const LARGE_BODY_BYTES_MAX: usize = upload::FILE_BYTES_MAX / 3 * 4 + (64 << 10);
+pub(crate) const LARGE_BODY_BYTES_MAX: usize = upload::FILE_BYTES_MAX / 3 * 4 + (64 << 10);
 
 /// Whether this account may send a body of up to [`LARGE_BODY_BYTES_MAX`] to this call.
-pub fn takes_large_body(call: &str, account: &Account) -> bool {
+pub(crate) fn takes_large_body(call: &str, account: &Account) -> bool {
     matches!(call, "upload" | "plan" | "save" | "drop-file" | "shelves")
         && account.check(Permission::Merchandise).is_ok()
 }
 
 /// The JSON Schema of each type in a reply, by its name. `Replies` has the reply of each call.
-/// `add_others` adds the types that the pages get from other routes of the node.
-pub fn reply_schemas(add_others: impl FnOnce(&mut SchemaGenerator)) -> Map<String, Json> {
+pub fn reply_schemas() -> Map<String, Json> {
     let mut generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
     let replies = schema_of_replies(&mut generator);
     generator.subschema_for::<ConsoleError>();
-    add_others(&mut generator);
+    sluice_server::ops::add_console_schemas(&mut generator);
     let mut schemas = generator.take_definitions(true);
     schemas.insert("Replies".to_owned(), replies.to_value());
     schemas

@@ -7,8 +7,9 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::role::Account;
-use sluice_client::{Client, ProductId};
+use sluice_client::Client;
 use sluice_drop::ShopZone;
+use sluice_server::metrics::Metrics;
 use sluice_support::BanReasons;
 
 use crate::error::{ConsoleError, ConsoleResult};
@@ -24,7 +25,7 @@ pub(crate) struct StaffDesk<'a> {
     pub(crate) ban_reasons: &'a BanReasons,
     pub(crate) title_cache: &'a TitleCache,
     pub(crate) rehearsals: &'a RehearsalStage,
-    pub(crate) busiest_products: &'a dyn Fn() -> Vec<ProductId>,
+    pub(crate) metrics: &'a Metrics,
     /// The zone in which the person reads times.
     pub(crate) zone: ShopZone,
 }

@@ -14,10 +14,10 @@ pub(crate) type ConsoleResult<T> = Result<T, ConsoleError>;
 
 /// The failure of a call, and the body of its response.
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct ConsoleError {
+pub(crate) struct ConsoleError {
     /// The HTTP status.
     #[serde(skip)]
-    pub status: u16,
+    pub(crate) status: u16,
     code: &'static str,
     #[serde(rename = "error")]
     message: String,

@@ -11,7 +11,7 @@
 //! - `products`, `bans`, `rates`: these lists, and the changes of operators
 //! - `session`: who has signed in
 //! - `calls`: the table of all calls, with their roles
-//! - `service`: the thread that runs them
+//! - `service`: the [`Console`] that a node gets, and the thread that runs the calls
 //! - `pages`: the files in the folder `web`
 //!
 //! Deliberately not here: HTTP and the sign-in (`sluice-server`), plans (`sluice-drop`), and the
@@ -35,10 +35,6 @@ mod stage;
 mod titles;
 mod wording;
 
-pub use calls::{LARGE_BODY_BYTES_MAX, reply_schemas, takes_large_body};
-pub use error::ConsoleError;
-pub use index::{HistoryKey, IndexWriter, StaffIndex};
-pub use pages::{CONSOLE_FILES, CONSOLE_PAGE};
-pub use service::{Console, ConsoleParts, lower_priority};
-pub use session::StaffSession;
-pub use stage::NodeProbes;
+pub use calls::reply_schemas;
+pub use pages::CONSOLE_FILES;
+pub use service::Console;

@@ -2,12 +2,9 @@
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
-/// The HTML that loads all other files.
-pub const CONSOLE_PAGE: &str = include_str!("../web/index.html");
-
 /// The path below `/console`, the media type, and the content of each file.
 pub const CONSOLE_FILES: &[(&str, &str, &str)] = &[
-    ("/", "text/html; charset=utf-8", CONSOLE_PAGE),
+    ("/", "text/html; charset=utf-8", include_str!("../web/index.html")),
     ("/style.css", "text/css; charset=utf-8", include_str!("../web/style.css")),
     ("/icon.svg", "image/svg+xml", include_str!("../web/icon.svg")),
     ("/api.js", SCRIPT, include_str!("../web/api.js")),

@@ -4,13 +4,17 @@
 use std::fmt;
 use std::io;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use serde::Serialize;
 use serde_json::Value as Json;
 use sluice_access::role::Account;
-use sluice_client::{Client, ProductId};
+use sluice_client::Client;
 use sluice_drop::ShopZone;
+use sluice_server::console::{ConsoleNode, ConsoleReply, NodeConsole};
+use sluice_storage::events::EventReader;
 use sluice_support::BanReasons;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::{LocalSet, spawn_local};
@@ -18,8 +22,10 @@ use tokio::task::{LocalSet, spawn_local};
 use crate::calls;
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::index::StaffIndex;
-use crate::stage::{NodeProbes, RehearsalStage};
+use crate::index::{StaffIndex, follower};
+use crate::pages::CONSOLE_FILES;
+use crate::session::StaffSession;
+use crate::stage::RehearsalStage;
 use crate::titles::TitleCache;
 
 /// On a core that a sale keeps busy, a thread with this `nice` value gets about 3 % of the time.
@@ -29,24 +35,19 @@ const NICENESS: i32 = 15;
 /// do not limit them.
 const CALLS_MAX: usize = 64;
 
-/// What the console needs from its node.
-pub struct ConsoleParts {
-    /// Starts a client with the account of the node, on the runtime of the caller.
-    pub start_client: Box<dyn Fn() -> Client + Send + Sync>,
-    /// The products that the list of all products begins with.
-    pub busiest_products: Box<dyn Fn() -> Vec<ProductId> + Send + Sync>,
-    /// `None` if it is switched off.
-    pub index: Option<Arc<StaffIndex>>,
-    /// The words for the reasons of bans.
-    pub ban_reasons: Arc<BanReasons>,
-    /// The load of the node.
-    pub probes: Arc<NodeProbes>,
+/// The console of one node. Its thread starts at the first call, and ends when this is dropped.
+#[derive(Default)]
+pub struct Console {
+    /// Empty until the node has loaded its state.
+    parts: OnceLock<ConsoleParts>,
+    calls: Mutex<Option<mpsc::Sender<ConsoleCall>>>,
 }
 
-/// The console of one node. Its thread starts at the first call, and ends when this is dropped.
-pub struct Console {
-    parts: Arc<ConsoleParts>,
-    calls: Mutex<Option<mpsc::Sender<ConsoleCall>>>,
+#[derive(Clone)]
+struct ConsoleParts {
+    node: Arc<ConsoleNode>,
+    /// `None` if it is switched off.
+    index: Option<Arc<StaffIndex>>,
 }
 
 /// What the calls share on their thread.
@@ -63,31 +64,63 @@ struct ConsoleCall {
     reply: oneshot::Sender<ConsoleResult<String>>,
 }
 
-impl Console {
-    /// Creates the console.
-    pub fn new(parts: ConsoleParts) -> Self {
-        Self { parts: Arc::new(parts), calls: Mutex::new(None) }
+impl NodeConsole for Console {
+    fn files(&self) -> &'static [(&'static str, &'static str, &'static str)] {
+        CONSOLE_FILES
     }
 
-    /// Runs a call for an account, and returns the JSON of its result. A change is completed even
-    /// if the caller stops waiting.
-    ///
-    /// # Errors
-    /// [`ConsoleError`], also if the account lacks the role.
-    pub async fn call(
+    fn large_body_limit(&self, call: &str, account: &Account) -> Option<usize> {
+        calls::takes_large_body(call, account).then_some(calls::LARGE_BODY_BYTES_MAX)
+    }
+
+    fn connect(&self, node: ConsoleNode, events: EventReader) -> io::Result<()> {
+        let node = Arc::new(node);
+        let index = match node.index_bytes_max {
+            0 => None,
+            _ => Some(follower::start(&node, events)?),
+        };
+        assert!(self.parts.set(ConsoleParts { node, index }).is_ok(), "a console has one node");
+        Ok(())
+    }
+
+    fn call(
         &self,
         account: Account,
         name: String,
         body: Vec<u8>,
-    ) -> Result<String, ConsoleError> {
+    ) -> BoxFuture<'_, Option<ConsoleReply>> {
+        Box::pin(async move {
+            let Some(parts) = self.parts.get() else {
+                // An operator can watch a node while it loads its state.
+                let session = || StaffSession::new(&account, &BanReasons::default());
+                return (name == "session").then(|| reply(200, &session()));
+            };
+            Some(match self.send(parts, account, name, body).await {
+                Ok(json) => ConsoleReply { status: 200, json },
+                Err(error) => reply(error.status, &error),
+            })
+        })
+    }
+}
+
+impl Console {
+    /// Returns the JSON of the call's result. A change is completed even if the caller stops
+    /// waiting.
+    async fn send(
+        &self,
+        parts: &ConsoleParts,
+        account: Account,
+        name: String,
+        body: Vec<u8>,
+    ) -> ConsoleResult<String> {
         let busy = || ConsoleError::unavailable("The console is busy. Try again in a moment.");
-        let calls = self.queue().map_err(ConsoleError::unavailable)?;
+        let calls = self.queue(parts).map_err(ConsoleError::unavailable)?;
         let (reply, result) = oneshot::channel();
         calls.try_send(ConsoleCall { account, name, body, reply }).map_err(|_| busy())?;
         result.await.map_err(|_| busy())?
     }
 
-    fn queue(&self) -> io::Result<mpsc::Sender<ConsoleCall>> {
+    fn queue(&self, parts: &ConsoleParts) -> io::Result<mpsc::Sender<ConsoleCall>> {
         let mut calls = self.calls.lock();
         if let Some(calls) = &*calls {
             return Ok(calls.clone());
@@ -97,7 +130,7 @@ impl Console {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         let runtime =
             builder.max_blocking_threads(1).thread_name("uploads").enable_all().build()?;
-        let parts = Arc::clone(&self.parts);
+        let parts = parts.clone();
         std::thread::Builder::new().name("console".to_owned()).spawn(move || {
             lower_priority();
             LocalSet::new().block_on(&runtime, serve(parts, receiver));
@@ -113,23 +146,27 @@ impl fmt::Debug for Console {
 }
 
 /// Lets the calling thread, and those that it starts, yield to the threads that sell.
-pub fn lower_priority() {
+pub(crate) fn lower_priority() {
     if let Err(error) = sluice_os::system().lower_thread_priority(NICENESS) {
         tracing::warn!(%error, "cannot lower the priority of a thread of the console");
     }
 }
 
-async fn serve(parts: Arc<ConsoleParts>, mut calls: mpsc::Receiver<ConsoleCall>) {
+fn reply(status: u16, body: &impl Serialize) -> ConsoleReply {
+    ConsoleReply { status, json: serde_json::to_string(body).expect("a reply has only text keys") }
+}
+
+async fn serve(parts: ConsoleParts, mut calls: mpsc::Receiver<ConsoleCall>) {
     let state = Rc::new(ConsoleState {
-        client: (parts.start_client)(),
+        client: parts.node.client(),
         title_cache: TitleCache::default(),
-        rehearsals: RehearsalStage::new(Arc::clone(&parts.probes)),
+        rehearsals: RehearsalStage::new(Arc::clone(&parts.node)),
     });
     let permits = Arc::new(Semaphore::new(CALLS_MAX));
     while let Some(ConsoleCall { account, name, body, reply }) = calls.recv().await {
         parts.index.iter().for_each(|index| index.record_call());
         let permit = Arc::clone(&permits).acquire_owned().await;
-        let parts = Arc::clone(&parts);
+        let parts = parts.clone();
         let state = Rc::clone(&state);
         spawn_local(async move {
             // The browser may have left.
@@ -157,8 +194,8 @@ async fn run(
         rehearsals,
         account,
         index,
-        ban_reasons: &parts.ban_reasons,
-        busiest_products: &*parts.busiest_products,
+        ban_reasons: &parts.node.ban_reasons,
+        metrics: parts.node.metrics(),
         zone,
     };
     calls::answer(&desk, name, input).await

@@ -12,7 +12,7 @@ use crate::error::ConsoleResult;
 
 /// The reply to the call `session`.
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct StaffSession {
+pub(crate) struct StaffSession {
     name: String,
     may_merchandise: bool,
     may_support: bool,
@@ -31,7 +31,7 @@ struct BanReasonChoice {
 
 impl StaffSession {
     /// Needs nothing from the ledger.
-    pub fn new(account: &Account, ban_reasons: &BanReasons) -> Self {
+    pub(crate) fn new(account: &Account, ban_reasons: &BanReasons) -> Self {
         let may = |permission| account.check(permission).is_ok();
         let reasons = ban_reasons.iter().filter(|_| may(Permission::Support));
         let reasons = reasons.map(|(code, words)| BanReasonChoice { code, words: words.into() });

@@ -10,7 +10,10 @@ use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::Client;
+use sluice_protocol::Status;
 use sluice_rehearsal::{RehearsalJob, RehearsalState, start_worker};
+use sluice_server::console::ConsoleNode;
+use sluice_server::metrics::Metrics;
 
 use crate::error::{ConsoleError, ConsoleResult};
 
@@ -25,17 +28,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// because both processes can share a quota of processor time.
 const QUIET_EVENTS_MAX: u64 = 100;
 
-/// Tells whether the node has room for a rehearsal.
-pub struct NodeProbes {
-    /// The bytes that the node could still use.
-    pub spare_memory: Box<dyn Fn() -> u64 + Send + Sync>,
-    /// How many requests for units it has answered, with the refused ones.
-    pub answers_to_buyers: Box<dyn Fn() -> u64 + Send + Sync>,
-}
-
 /// The last rehearsal of this node.
 pub(crate) struct RehearsalStage {
-    pub(crate) node: Arc<NodeProbes>,
+    pub(crate) node: Arc<ConsoleNode>,
     last: Mutex<Option<SharedRun>>,
 }
 
@@ -52,7 +47,7 @@ pub(crate) struct RehearsalRun {
 }
 
 impl RehearsalStage {
-    pub(crate) fn new(node: Arc<NodeProbes>) -> Self {
+    pub(crate) fn new(node: Arc<ConsoleNode>) -> Self {
         Self { node, last: Mutex::default() }
     }
 
@@ -73,7 +68,7 @@ impl RehearsalStage {
                 "This server is rehearsing {name}. Wait for its end, or stop it."
             )));
         }
-        if (self.node.spare_memory)() < MEMORY_BYTES {
+        if spare_memory(self.node.metrics()) < MEMORY_BYTES {
             return Err(ConsoleError::refused(
                 "This server has too little memory to spare. An engineer can rehearse the file of \
                  the drop on another machine.",
@@ -131,16 +126,16 @@ fn follow(
 /// `sequence` is that of the last event. Refusals have no events, so it also counts the answers.
 pub(crate) async fn supervise(
     client: Client,
-    node: Arc<NodeProbes>,
+    node: Arc<ConsoleNode>,
     mut sequence: u64,
     mut worker: Child,
     run: SharedRun,
 ) {
     let started = Instant::now();
-    let mut answers = (node.answers_to_buyers)();
+    let mut answers = answers_to_buyers(node.metrics());
     while run.lock().is_running() {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let earlier = std::mem::replace(&mut answers, (node.answers_to_buyers)());
+        let earlier = std::mem::replace(&mut answers, answers_to_buyers(node.metrics()));
         let new_answers = answers.saturating_sub(earlier);
         match client.stream_bounds().await {
             Ok(bounds) if bounds.last + new_answers <= sequence + QUIET_EVENTS_MAX => {
@@ -157,4 +152,17 @@ pub(crate) async fn supervise(
     // It may have ended by itself.
     let _ = worker.kill();
     let _ = tokio::task::spawn_blocking(move || worker.wait()).await;
+}
+
+/// The bytes that the node could still use.
+fn spare_memory(metrics: &Metrics) -> u64 {
+    match metrics.memory_limit_bytes.get() {
+        0 => u64::MAX,
+        bytes => bytes.saturating_sub(metrics.memory_resident_bytes.get()),
+    }
+}
+
+/// How many requests for units the node has answered, with the refused ones.
+fn answers_to_buyers(metrics: &Metrics) -> u64 {
+    Status::ALL.iter().map(|status| metrics.answers.of_reserves(*status)).sum()
 }

@@ -15,16 +15,15 @@ use sluice_adapter::{
     AdapterUpstream, KnownLeader, LocalConnect, PortLink, RedisTopology, ReplicaStock,
     SentinelState, StockFigures,
 };
-use sluice_console::{Console, ConsoleParts, NodeProbes};
 use sluice_core::published::PublishedState;
+use sluice_protocol::ProductKey;
 use sluice_protocol::availability::ProductAvailability;
-use sluice_protocol::{ProductKey, Status};
 use sluice_storage::events::EventReader;
 
 use super::redis_topology::own_address;
 use super::{NodeError, upkeep};
 use crate::config::{AdapterAddress, Config, LimitsConfig};
-use crate::console_index;
+use crate::console::ConsoleNode;
 use crate::listener;
 use crate::metrics::Metrics;
 use crate::ops::server::OpsServer;
@@ -101,7 +100,15 @@ pub(super) fn start(
         ..adapter_node(config, limits, &shared.access, metrics, upstream)
     };
     ops.set_adapter(AdapterHandle::new(node.clone()));
-    ops.set_console(new_console(config, shared, &node, for_console).map_err(NodeError::Thread)?);
+    if let Some(console) = ops.console() {
+        let of_console = ConsoleNode {
+            shared: Arc::clone(shared),
+            adapter: AdapterHandle::new(node.clone()),
+            ban_reasons: Arc::clone(&node.ban_reasons),
+            index_bytes_max: config.console.index_memory,
+        };
+        console.connect(of_console, for_console).map_err(NodeError::Thread)?;
+    }
     let address = |socket: &Option<TcpListener>| {
         socket.as_ref().map(TcpListener::local_addr).transpose().map_err(NodeError::Thread)
     };
@@ -182,37 +189,6 @@ fn known_leader(published: &PublishedState) -> Option<KnownLeader> {
         id if id == published.node().0 => Some(KnownLeader::ThisNode),
         id => Some(KnownLeader::Other(id)),
     }
-}
-
-fn new_console(
-    config: &Config,
-    shared: &Arc<NodeShared>,
-    node: &AdapterNode,
-    events: EventReader,
-) -> io::Result<Console> {
-    let index = match config.console.index_memory {
-        0 => None,
-        bytes_max => Some(console_index::start(shared, events, bytes_max)?),
-    };
-    let adapter = AdapterHandle::new(node.clone());
-    let start_client = Box::new(move || adapter.client().clone());
-    let limit = shared.metrics.memory_limit_bytes.clone();
-    let resident = shared.metrics.memory_resident_bytes.clone();
-    let spare_memory = Box::new(move || match limit.get() {
-        0 => u64::MAX,
-        bytes => bytes.saturating_sub(resident.get()),
-    });
-    let metrics = Arc::clone(&shared.metrics);
-    let answers_to_buyers =
-        Box::new(move || Status::ALL.iter().map(|it| metrics.answers.of_reserves(*it)).sum());
-    let metrics = Arc::clone(&shared.metrics);
-    Ok(Console::new(ConsoleParts {
-        busiest_products: Box::new(move || metrics.totals.get().busiest.ids().collect()),
-        probes: Arc::new(NodeProbes { spare_memory, answers_to_buyers }),
-        start_client,
-        index,
-        ban_reasons: Arc::clone(&node.ban_reasons),
-    }))
 }
 
 fn new_figures(replica: Option<Box<dyn ReplicaStock>>, metrics: &Metrics) -> Arc<StockFigures> {

@@ -72,7 +72,7 @@ impl FrontNode {
     /// # Errors
     /// [`NodeError`].
     pub fn start(config: &Config, upstream: FrontUpstream) -> Result<Self, NodeError> {
-        let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Front)?;
+        let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Front, None)?;
         let NodeServices { access, metrics, health, .. } = services;
         health.set_not_ready("the cluster has not answered yet");
         let FrontUpstream { url, builder, connector, probe } = upstream;

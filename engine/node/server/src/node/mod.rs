@@ -105,6 +105,7 @@ use self::snapshot_worker::{SnapshotFiles, SnapshotJob, SnapshotQueue};
 pub use self::upgrade::report_needed_upgrade;
 use crate::backup::source::BackupSource;
 use crate::config::{Config, LimitsConfig};
+use crate::console::NodeConsole;
 use crate::descriptors;
 use crate::events::read_queue::EventReadQueue;
 use crate::events::writer::EventWriterHandle;
@@ -141,16 +142,28 @@ pub struct Node {
 }
 
 impl Node {
+    /// Starts a node without a console.
+    ///
+    /// # Errors
+    ///
+    /// [`NodeError`].
+    pub fn start(config: &Config) -> Result<Self, NodeError> {
+        Self::start_with(config, None)
+    }
+
     /// Recovers or creates the data directory, and starts all threads. With `peers.list` and an
     /// empty directory, it first waits for the peers, without a time limit.
     ///
     /// # Errors
     ///
     /// [`NodeError`].
-    pub fn start(config: &Config) -> Result<Self, NodeError> {
+    pub fn start_with(
+        config: &Config,
+        console: Option<Arc<dyn NodeConsole>>,
+    ) -> Result<Self, NodeError> {
         failpoint::load_plan();
         let config = &fit_to_memory(config);
-        let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member)?;
+        let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member, console)?;
         let config = &listed_start::prepare(config, &services)?;
         let NodeServices { metrics, access, health, .. } = &services;
         let limits = effective_limits(config, metrics)?;

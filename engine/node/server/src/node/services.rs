@@ -9,6 +9,7 @@ use sluice_access::{Access, FileWatcher};
 use super::NodeError;
 use crate::clock::NodeClock;
 use crate::config::Config;
+use crate::console::NodeConsole;
 use crate::metrics::Metrics;
 use crate::metrics::health::NodeHealth;
 use crate::ops::server::{OpsScope, OpsServer};
@@ -31,6 +32,7 @@ impl NodeServices {
     pub(super) fn start(
         config: &Config,
         scope: OpsScope,
+        console: Option<Arc<dyn NodeConsole>>,
     ) -> Result<(Self, OpsServer, Option<FileWatcher>), NodeError> {
         let metrics = Metrics::new();
         let health = NodeHealth::new();
@@ -48,6 +50,7 @@ impl NodeServices {
         let ops = OpsServer::start_for(
             scope,
             &config.ops,
+            console,
             StaffProxy::new(&config.console),
             access.clone(),
             metrics.clone(),

@@ -2,7 +2,7 @@
 //!
 //! Deliberately not here: what a call does, and which role it needs (`sluice-console`).
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -13,18 +13,15 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::map_response;
 use axum::response::{Html, IntoResponse, Json, Redirect, Response};
 use axum::routing::{get, post};
-use serde_json::{Map, Value, json};
+use schemars::SchemaGenerator;
+use serde_json::json;
 use sluice_access::web_guard::WebGuardError;
-use sluice_console::{
-    CONSOLE_FILES, CONSOLE_PAGE, Console, LARGE_BODY_BYTES_MAX, StaffSession, reply_schemas,
-    takes_large_body,
-};
-use sluice_support::BanReasons;
 
 use super::bounded::TimeExtension;
 use super::browser_rules::add_browser_rules;
 use super::dashboard::{FiguresReply, not_started};
 use super::guard::{self, OpsGuard};
+use crate::console::{ConsoleReply, NodeConsole};
 use crate::metrics::reports::StoredReports;
 
 const CALLS_PATH: &str = "/console/api/";
@@ -32,30 +29,26 @@ const CALLS_PATH: &str = "/console/api/";
 /// The time for an upload over a slow line, or for saving the largest drop during a sale.
 const CALL_TIME_MAX: Duration = Duration::from_mins(10);
 
-/// Empty until the node has loaded its state.
-pub(super) type ConsoleSlot = Arc<OnceLock<Console>>;
-
-/// The JSON Schema of each type that the pages receive, by its name.
-pub fn console_schemas() -> Map<String, Value> {
-    reply_schemas(|generator| {
-        generator.subschema_for::<FiguresReply>();
-        generator.subschema_for::<StoredReports>();
-    })
+/// Adds the types that the pages get from other routes than their calls.
+pub fn add_console_schemas(generator: &mut SchemaGenerator) {
+    generator.subschema_for::<FiguresReply>();
+    generator.subschema_for::<StoredReports>();
 }
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     guard: &OpsGuard,
-    console: &ConsoleSlot,
+    console: &Arc<dyn NodeConsole>,
 ) -> Router<S> {
     let calls = Router::new().route("/api/{call}", post(call).layer(DefaultBodyLimit::disable()));
-    let files = CONSOLE_FILES.iter().fold(calls, |router, (path, media_type, content)| {
+    let (_, _, page) = console.files()[0];
+    let files = console.files().iter().fold(calls, |router, (path, media_type, content)| {
         router.route(path, get(([(header::CONTENT_TYPE, *media_type)], *content)))
     });
     Router::new()
         .route("/", get(Redirect::temporary("/console")))
         .route("/console/", get(Redirect::temporary("/console")))
         // A released address, whose status must stay 200. The page itself goes on to the servers.
-        .route("/dashboard", get(Html(CONSOLE_PAGE)))
+        .route("/dashboard", get(Html(page)))
         .nest("/console", files)
         .layer(map_response(add_browser_rules))
         .with_state((guard.clone(), Arc::clone(console)))
@@ -63,17 +56,19 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
 
 /// The limit for the body of this request, if it is not the usual one. The account is checked
 /// first, so that a stranger cannot fill the memory.
-pub(super) fn body_limit(guard: &OpsGuard, head: &Parts, time: &TimeExtension) -> Option<usize> {
+pub(super) fn body_limit(
+    guard: &OpsGuard,
+    console: &dyn NodeConsole,
+    head: &Parts,
+    time: &TimeExtension,
+) -> Option<usize> {
     let call = head.uri.path().strip_prefix(CALLS_PATH)?;
     let login = guard.log_in(&head.headers).ok()?;
-    takes_large_body(call, login.account()).then(|| {
-        time.grant(CALL_TIME_MAX);
-        LARGE_BODY_BYTES_MAX
-    })
+    console.large_body_limit(call, login.account()).inspect(|_| time.grant(CALL_TIME_MAX))
 }
 
 async fn call(
-    State((guard, console)): State<(OpsGuard, ConsoleSlot)>,
+    State((guard, console)): State<(OpsGuard, Arc<dyn NodeConsole>)>,
     ConnectInfo(time): ConnectInfo<TimeExtension>,
     Path(name): Path<String>,
     headers: HeaderMap,
@@ -88,23 +83,13 @@ async fn call(
         let body = json!({ "error": WebGuardError::NotJson.to_string(), "code": "invalid" });
         return (StatusCode::UNSUPPORTED_MEDIA_TYPE, Json(body)).into_response();
     }
-    let Some(console) = console.get() else {
-        // An operator can watch a node while it loads its state.
-        if name == "session" {
-            return Json(StaffSession::new(&account, &BanReasons::default())).into_response();
-        }
+    time.grant(CALL_TIME_MAX);
+    let Some(ConsoleReply { status, json }) = console.call(account, name, body.into()).await else {
         return not_started();
     };
-    time.grant(CALL_TIME_MAX);
-    match console.call(account, name, body.into()).await {
-        Ok(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
-        Err(error) => {
-            let status =
-                StatusCode::from_u16(error.status).expect("the console knows its statuses");
-            if status == StatusCode::FORBIDDEN {
-                guard.metrics.requests_forbidden.inc();
-            }
-            (status, Json(error)).into_response()
-        }
+    let status = StatusCode::from_u16(status).expect("the console knows its statuses");
+    if status == StatusCode::FORBIDDEN {
+        guard.metrics.requests_forbidden.inc();
     }
+    (status, [(header::CONTENT_TYPE, "application/json")], json).into_response()
 }

@@ -31,4 +31,4 @@ pub(crate) mod staff_proxy;
 mod statement;
 mod stream;
 
-pub use console::console_schemas;
+pub use console::add_console_schemas;

@@ -23,13 +23,12 @@ use serde_json::{Value, json};
 use sluice_access::Access;
 use sluice_access::role::{ALL_GROUPS, Permission};
 use sluice_adapter::AdapterHandle;
-use sluice_console::Console;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
 use super::backup::BackupSourceSlot;
 use super::bounded::BoundedListener;
-use super::console::{self, ConsoleSlot};
+use super::console;
 use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
 use super::paths::{PATHS, error_response};
@@ -38,6 +37,7 @@ use super::statement::{self, StatementBuilderSlot};
 use super::stream::OpsListener;
 use crate::backup::source::BackupSource;
 use crate::config::OpsConfig;
+use crate::console::NodeConsole;
 use crate::first_release;
 use crate::metrics::health::{NodeCondition, NodeHealth};
 use crate::metrics::stats::Stats;
@@ -81,7 +81,7 @@ pub struct OpsServer {
     statement_builder: StatementBuilderSlot,
     dashboard: Arc<Dashboard>,
     backup_source: BackupSourceSlot,
-    console: ConsoleSlot,
+    console: Option<Arc<dyn NodeConsole>>,
 }
 
 /// The state that all HTTP handlers of the ops port share.
@@ -100,16 +100,18 @@ impl OpsServer {
     /// [`OpsError`] if the port cannot listen on the address or the thread cannot be started.
     pub fn start(
         config: &OpsConfig,
+        console: Option<Arc<dyn NodeConsole>>,
         access: Arc<Access>,
         metrics: Arc<Metrics>,
         health: Arc<NodeHealth>,
     ) -> Result<Self, OpsError> {
-        Self::start_for(OpsScope::Member, config, None, access, metrics, health)
+        Self::start_for(OpsScope::Member, config, console, None, access, metrics, health)
     }
 
     pub(crate) fn start_for(
         scope: OpsScope,
         config: &OpsConfig,
+        console: Option<Arc<dyn NodeConsole>>,
         proxy: Option<StaffProxy>,
         access: Arc<Access>,
         metrics: Arc<Metrics>,
@@ -126,7 +128,6 @@ impl OpsServer {
         let guard = OpsGuard { access, metrics, proxy: proxy.map(Arc::new) };
         let dashboard = Dashboard::new(guard.clone(), Arc::clone(&health));
         let backup_source = BackupSourceSlot::default();
-        let console = ConsoleSlot::default();
         let router = router(
             scope,
             guard.clone(),
@@ -134,15 +135,16 @@ impl OpsServer {
             Arc::clone(&statement_builder),
             &dashboard,
             &backup_source,
-            &console,
+            console.as_ref(),
         );
         let (stop_sender, stop_receiver) = oneshot::channel::<()>();
         let limits = (config.connections_max, config.request_timeout);
+        let for_listener = console.clone();
         let serve = async move {
             let listener = tokio::net::TcpListener::from_std(listener)
                 .expect("the listener is open and non-blocking");
             let listener = BoundedListener::new(listener, limits.0, limits.1);
-            let listener = OpsListener { listener, guard };
+            let listener = OpsListener { listener, guard, console: for_listener };
             tokio::select! {
                 () = listener.serve(router) => {}
                 _ = stop_receiver => {}
@@ -169,9 +171,8 @@ impl OpsServer {
         self.dashboard.adapter.set(adapter).expect("a node starts its net threads once");
     }
 
-    /// Enables the calls of the console, at the same time.
-    pub(crate) fn set_console(&self, console: Console) {
-        self.console.set(console).expect("a node starts its net threads once");
+    pub(crate) fn console(&self) -> Option<&dyn NodeConsole> {
+        self.console.as_deref()
     }
 
     /// Enables stock statements. The node calls this once, after it has loaded its state.
@@ -209,7 +210,7 @@ fn router(
     statement_builder: StatementBuilderSlot,
     dashboard: &Arc<Dashboard>,
     backup_source: &BackupSourceSlot,
-    console: &ConsoleSlot,
+    console: Option<&Arc<dyn NodeConsole>>,
 ) -> Router {
     let metrics = Arc::clone(&guard.metrics);
     let mut registry = Registry::default();
@@ -241,7 +242,7 @@ fn router(
             .merge(super::backup::routes(&guard, backup_source, dashboard))
             .merge(super::setup::routes(&guard, backup_source))
             .merge(dashboard.router())
-            .merge(console::routes(&guard, console))
+            .merge(console.map(|it| console::routes(&guard, it)).unwrap_or_default())
             .fallback(unknown_path),
         OpsScope::Front => Router::new().fallback(unknown_front_path),
     };

@@ -16,6 +16,7 @@ use tokio_rustls::{Accept, TlsAcceptor};
 use super::bounded::{BoundedListener, BoundedStream, spawn_connection};
 use super::console;
 use super::guard::OpsGuard;
+use crate::console::NodeConsole;
 use crate::metrics::Metrics;
 
 /// Accepts the connections of the ops port. Each one uses the current certificate of the node.
@@ -23,6 +24,7 @@ use crate::metrics::Metrics;
 pub(super) struct OpsListener {
     pub(super) listener: BoundedListener,
     pub(super) guard: OpsGuard,
+    pub(super) console: Option<Arc<dyn NodeConsole>>,
 }
 
 impl OpsListener {
@@ -41,11 +43,12 @@ impl OpsListener {
             };
             let stream = OpsStream { state, metrics: Arc::clone(&self.guard.metrics) };
             let guard = self.guard.clone();
+            let console = self.console.clone();
             spawn_connection(stream, time_extension, &routes, move |head, time_extension| {
                 if let Some(proxy) = &guard.proxy {
                     proxy.remove_forged_name(peer, &mut head.headers);
                 }
-                console::body_limit(&guard, head, time_extension)
+                console::body_limit(&guard, console.as_deref()?, head, time_extension)
             });
         }
     }

@@ -16,7 +16,7 @@ const PRODUCT_BYTES: usize = 2 * size_of::<(HistoryKey, ProductHistory, ProductI
 
 /// Names the units that share one curve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct HistoryKey {
+pub(crate) struct HistoryKey {
     product: ProductId,
     /// The round in which they were ordered. The parts of a bundle have none, because the results
     /// of a drop count the bundle.
@@ -55,12 +55,12 @@ pub(crate) struct ProductHistory {
 
 impl HistoryKey {
     /// The key of a portion of an order.
-    pub fn new(product: ProductId, round: Option<DropRound>, is_component: bool) -> Self {
+    pub(crate) fn new(product: ProductId, round: Option<DropRound>, is_component: bool) -> Self {
         Self { product, round: round.filter(|_| !is_component) }
     }
 
     /// The key of an event with these texts.
-    pub fn of(product: ProductId, texts: TextFields<'_>) -> Self {
+    pub(crate) fn of(product: ProductId, texts: TextFields<'_>) -> Self {
         let is_component = texts.link().is_some_and(|(link, _)| link.is_drawn());
         Self::new(product, DropRound::from_text(texts.round), is_component)
     }

@@ -1,13 +1,15 @@
 //! What a node keeps in memory for its console: the names that support searches, and the units that
-//! each product has sold over time. One thread of the node fills both from the events and from a
+//! each product has sold over time. One thread fills both from the events and from a
 //! frozen ledger, and the replica never touches them.
 //!
 //! - `names`: finds names by their beginning
 //! - `history`: the units over time; `unsold`: the stock at an earlier time
 //! - `waits`: how waiting carts have left their lists
+//! - `follower`: the thread
 //!
 //! All have a limit of memory. At the limit, they forget what is oldest.
 
+pub(crate) mod follower;
 mod history;
 mod names;
 mod unsold;
@@ -24,7 +26,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::waiting::ListStep;
 use sluice_support::EndedWait;
 
-pub use self::history::HistoryKey;
+pub(crate) use self::history::HistoryKey;
 pub(crate) use self::history::{ProductHistory, SalesHistory};
 use self::names::{NameShelf, NewNames};
 use self::waits::EndedWaits;
@@ -48,7 +50,7 @@ pub(crate) enum NameKind {
 
 /// The part that calls read. An [`IndexWriter`] fills it.
 #[derive(Debug, Default)]
-pub struct StaffIndex {
+pub(crate) struct StaffIndex {
     names: Mutex<IndexedNames>,
     history: Mutex<SalesHistory>,
     waits: Mutex<EndedWaits>,
@@ -77,7 +79,7 @@ impl IndexedNames {
 
 impl StaffIndex {
     /// Whether staff have used the console of this node within this time.
-    pub fn was_used_within(&self, time: Duration) -> bool {
+    pub(crate) fn was_used_within(&self, time: Duration) -> bool {
         self.last_call.lock().is_some_and(|call| call.elapsed() < time)
     }
 
@@ -100,7 +102,7 @@ impl StaffIndex {
 
 /// Fills an index. What it gets becomes visible with [`IndexWriter::publish`], or earlier.
 #[derive(Debug)]
-pub struct IndexWriter {
+pub(crate) struct IndexWriter {
     index: Arc<StaffIndex>,
     bytes_max: usize,
     shelves: [NameShelf; 3],
@@ -111,7 +113,7 @@ pub struct IndexWriter {
 
 impl IndexWriter {
     /// Creates a writer that keeps the index within this much memory.
-    pub fn new(index: Arc<StaffIndex>, bytes_max: usize) -> Self {
+    pub(crate) fn new(index: Arc<StaffIndex>, bytes_max: usize) -> Self {
         Self {
             index,
             bytes_max,
@@ -124,27 +126,32 @@ impl IndexWriter {
 
     /// Whether the ledger may have erased names that no event spells. The caller must then
     /// clear the names, and add those of the ledger again.
-    pub fn may_have_erased_names(&self) -> bool {
+    pub(crate) fn may_have_erased_names(&self) -> bool {
         self.may_have_erased_names
     }
 
     /// Removes all names, and keeps the history.
-    pub fn clear_names(&mut self) {
+    pub(crate) fn clear_names(&mut self) {
         *self = Self::new(Arc::clone(&self.index), self.bytes_max);
     }
 
     /// Adds a product. `name` is empty if it has only a number.
-    pub fn add_product(&mut self, product: ProductId, name: &[u8]) {
+    pub(crate) fn add_product(&mut self, product: ProductId, name: &[u8]) {
         self.add(NameKind::Product, name, product);
     }
 
     /// Adds a customer, like [`Self::add_product`].
-    pub fn add_customer(&mut self, user: UserId, name: &[u8]) {
+    pub(crate) fn add_customer(&mut self, user: UserId, name: &[u8]) {
         self.add(NameKind::Customer, name, user);
     }
 
     /// Adds the order and the customer of a reservation.
-    pub fn add_reservation(&mut self, id: ReservationId, user: UserId, texts: TextFields<'_>) {
+    pub(crate) fn add_reservation(
+        &mut self,
+        id: ReservationId,
+        user: UserId,
+        texts: TextFields<'_>,
+    ) {
         match texts.link() {
             Some((link, _)) if link.line() > 1 => return,
             Some((link, name)) => self.add(NameKind::Order, name, link.order()),
@@ -154,7 +161,7 @@ impl IndexWriter {
     }
 
     /// Adds the names that an event brings.
-    pub fn add_names_of(&mut self, event: &Event, texts: TextFields<'_>) {
+    pub(crate) fn add_names_of(&mut self, event: &Event, texts: TextFields<'_>) {
         match event.kind {
             EventType::Reserved => self.add_reservation(event.id, event.user, texts),
             EventType::Joined => self.add_customer(event.user, texts.user),
@@ -175,7 +182,7 @@ impl IndexWriter {
     }
 
     /// Adds the next event of a waiting cart.
-    pub fn add_list_event(&mut self, event: &Event, texts: TextFields<'_>) {
+    pub(crate) fn add_list_event(&mut self, event: &Event, texts: TextFields<'_>) {
         if let Some(step) = event.of_list(&texts.into()).map(|it| it.step)
             && (step == ListStep::Offered || step.is_loss())
             && let Some(round) = DropRound::from_text(texts.round)
@@ -185,14 +192,14 @@ impl IndexWriter {
     }
 
     /// Adds the next events to the history.
-    pub fn add_history(&mut self, events: &[(HistoryKey, Event)]) {
+    pub(crate) fn add_history(&mut self, events: &[(HistoryKey, Event)]) {
         let mut history = self.index.history();
         events.iter().for_each(|(key, event)| history.add(*key, event));
         history.trim(self.bytes_max / HISTORY_DIVISOR);
     }
 
     /// Adds a payment to the history, or a return with negative units, whose event is gone.
-    pub fn add_sold(&mut self, key: HistoryKey, time_ms: u64, units: i64) {
+    pub(crate) fn add_sold(&mut self, key: HistoryKey, time_ms: u64, units: i64) {
         let mut history = self.index.history();
         history.add_without_event(key, time_ms, units);
         history.trim(self.bytes_max / HISTORY_DIVISOR);
@@ -200,7 +207,7 @@ impl IndexWriter {
 
     /// Shows all names to the readers, with the last event that they follow. That is `None` if
     /// events were skipped. Returns the memory of the index in bytes.
-    pub fn publish(&mut self, read_upto: Option<u64>) -> usize {
+    pub(crate) fn publish(&mut self, read_upto: Option<u64>) -> usize {
         self.complete_upto = read_upto.filter(|_| !self.may_have_erased_names);
         self.shelve();
         self.name_bytes() + self.index.history().bytes() + self.index.waits.lock().bytes()

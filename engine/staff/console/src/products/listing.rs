@@ -134,7 +134,7 @@ pub(super) async fn existing(desk: &StaffDesk<'_>, key: &ProductKey) -> ConsoleR
 /// The busiest products come first. The others follow in the order of their numbers, so the cost of
 /// a page does not depend on the number of products.
 async fn list_all(desk: &StaffDesk<'_>, from: ProductCursor) -> ConsoleResult<ProductListPage> {
-    let busiest = (desk.busiest_products)();
+    let busiest: Vec<_> = desk.metrics.totals.get().busiest.ids().collect();
     let first = from.number.as_deref().map_or(Ok(0), str::parse).map_err(ConsoleError::invalid)?;
     let ranked = busiest.iter().skip(from.rank).take(PAGE_LEN);
     let ranked: Vec<_> = ranked.map(|id| ProductKey::from(*id)).collect();

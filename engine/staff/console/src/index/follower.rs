@@ -11,15 +11,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use sluice_console::{HistoryKey, IndexWriter, StaffIndex, lower_priority};
 use sluice_core::ledger::LineVisit;
 use sluice_core::ledger::image::{Image, NamedRow};
 use sluice_core::stream::EventBlock;
 use sluice_protocol::event::{Event, EventType};
 use sluice_protocol::staff::VisitStep;
+use sluice_server::console::ConsoleNode;
 use sluice_storage::events::{EventReadError, EventReader};
 
-use crate::shared::NodeShared;
+use super::{HistoryKey, IndexWriter, StaffIndex};
+use crate::service::lower_priority;
 
 /// How often the thread looks for new events.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -44,7 +45,7 @@ const USE_TIME: Duration = Duration::from_mins(15);
 const EARLIER_EVENTS_MAX: u64 = 4 << 20;
 
 struct IndexFollower {
-    shared: Arc<NodeShared>,
+    node: Arc<ConsoleNode>,
     events: EventReader,
     index: Arc<StaffIndex>,
     writer: IndexWriter,
@@ -55,16 +56,11 @@ struct IndexFollower {
 }
 
 /// Starts the thread. It ends by itself when the node stops.
-pub(crate) fn start(
-    shared: &Arc<NodeShared>,
-    events: EventReader,
-    bytes_max: usize,
-) -> io::Result<Arc<StaffIndex>> {
+pub(crate) fn start(node: &Arc<ConsoleNode>, events: EventReader) -> io::Result<Arc<StaffIndex>> {
     let index = Arc::new(StaffIndex::default());
-    let writer = IndexWriter::new(Arc::clone(&index), bytes_max);
-    let shared = Arc::clone(shared);
+    let writer = IndexWriter::new(Arc::clone(&index), node.index_bytes_max);
     let follower = IndexFollower {
-        shared,
+        node: Arc::clone(node),
         events,
         index: Arc::clone(&index),
         writer,
@@ -79,7 +75,7 @@ impl IndexFollower {
     fn run(mut self) {
         lower_priority();
         // An earlier state would show the names again that the rest of the log erases.
-        while self.is_starting() && !self.shared.is_stopping() {
+        while self.is_starting() && !self.node.is_stopping() {
             thread::sleep(START_POLL_INTERVAL);
         }
         let Some(image) = self.freeze_after_catch_up() else { return };
@@ -88,7 +84,7 @@ impl IndexFollower {
         self.skipped.push(0..next);
         self.load(image);
         let mut next_load = Instant::now();
-        while !self.shared.is_stopping() {
+        while !self.node.is_stopping() {
             let started = Instant::now();
             let last = self.last_event();
             let has_advanced = next <= last && self.step(&mut next);
@@ -103,7 +99,7 @@ impl IndexFollower {
                 continue;
             }
             let read_upto = self.skipped.is_empty().then_some(self.named_upto.max(next - 1));
-            self.shared.metrics.console_index_bytes.set(self.writer.publish(read_upto) as u64);
+            self.node.metrics().console_index_bytes.set(self.writer.publish(read_upto) as u64);
             let rest = if self.last_event() == last {
                 Duration::ZERO
             } else {
@@ -128,12 +124,12 @@ impl IndexFollower {
 
     /// Whether the node neither follows a leader, nor leads and has applied its whole log.
     fn is_starting(&self) -> bool {
-        let published = &self.shared.published;
+        let published = self.node.published();
         published.gate().is_none() && [0, published.node().0].contains(&published.leader())
     }
 
     fn last_event(&self) -> u64 {
-        self.shared.published.stream.recent.last()
+        self.node.published().stream.recent.last()
     }
 
     /// Returns `false` if the next event cannot be read yet.
@@ -183,7 +179,7 @@ impl IndexFollower {
     /// Gives support the early joins from before a restart. An event names neither the sale nor
     /// the tier, so a join counts in the lowest tier of its line.
     fn recall_joins(&self, joins: &[Event]) {
-        let published = &self.shared.published;
+        let published = self.node.published();
         let mut lines = HashMap::new();
         for &Event { user, detail: line_id, time_ms, .. } in joins {
             let (sale, tier) = *lines.entry(line_id).or_insert_with(|| {
@@ -208,8 +204,8 @@ impl IndexFollower {
     /// `None` if the node stops.
     fn freeze_after_catch_up(&mut self) -> Option<Image> {
         self.writer.publish(None);
-        while !self.shared.is_stopping() {
-            if let Some(image) = self.shared.freeze_ledger().filter(|it| !it.is_paused()) {
+        while !self.node.is_stopping() {
+            if let Some(image) = self.node.freeze_ledger().filter(|it| !it.is_paused()) {
                 return Some(image);
             }
             thread::sleep(POLL_INTERVAL);
