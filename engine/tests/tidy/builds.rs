@@ -2,9 +2,10 @@
 //! makes the commands of the README slower.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::process::Command;
 
-use super::{root, tidy};
+use super::{files, root, tidy};
 
 /// What the alias `cargo demo` builds.
 const DEMO: &[&str] = &["--package", "sluice-engine", "--no-default-features"];
@@ -91,4 +92,22 @@ fn the_tests_reuse_the_basic_libraries_of_the_demo() {
             assert!(of_tests.contains(build), "{build}: add its features to engine/Cargo.toml");
         }
     }
+}
+
+#[test]
+fn the_server_is_built_without_the_console_and_the_rehearsal() {
+    let mut found = packages(&["--package", "sluice-server"]);
+    found.retain(|it| it.starts_with("sluice-console ") || it.starts_with("sluice-rehearsal "));
+    tidy(&found.into_iter().collect::<Vec<_>>());
+}
+
+#[test]
+fn each_file_that_a_program_writes_is_marked_as_generated() {
+    let attributes = fs::read_to_string(root().join(".gitattributes")).expect("it is readable");
+    let is_marked = |path: &str| attributes.contains(&format!("\n/{path} linguist-generated\n"));
+    let mut generated = files(&["java", "md", "py", "ts"]);
+    generated.retain(|_, text| text.lines().take(3).any(|line| line.contains("Do not edit: ")));
+    assert!(!generated.is_empty(), "the first lines of generated files may have changed");
+    let unmarked = generated.keys().filter(|path| !is_marked(path));
+    tidy(&unmarked.map(|path| format!("{path}: add it to .gitattributes")).collect::<Vec<_>>());
 }
