@@ -92,7 +92,7 @@ limits! {
     /// The largest stock of one product, in units.
     pub const STOCK_MAX: u64 = 1 << 40;
 
-    /// The longest hold in milliseconds: seven days.
+    /// The longest hold time of a product, in milliseconds: seven days.
     pub const HOLD_MS_MAX: u32 = 7 * 24 * 3600 * 1000;
 
     /// The highest maximum age that a product can give its holds, in milliseconds.
