@@ -16,9 +16,9 @@ use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_model::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_protocol::{Answer, ReservationState, Status};
+use sluice_testkit::harness::{run, seed};
 
-use crate::harness::evidence::check_all_used;
-use crate::harness::{ClusterHarness, run, seed};
+use crate::evidence::{check_all_used, start_checked, stop_for_evidence};
 
 /// Number of answers in the sale, and in the drop.
 const ANSWERS: usize = 3_000;
@@ -65,7 +65,7 @@ const TAMPERINGS: &[Tampering] = &[
 #[test]
 fn each_manipulation_of_a_history_is_found_by_its_checker() {
     run(async {
-        let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+        let mut harness = start_checked(seed(), &FLAGS).await;
         // Several checkers and known bugs need a crowd that sends single reservations.
         let load = harness.start_sale_without_texts(&PRODUCTS).await;
         harness.wait("answers", load.callers.wait_for_answers(ANSWERS)).await;
@@ -76,7 +76,7 @@ fn each_manipulation_of_a_history_is_found_by_its_checker() {
         harness.wait("answers in the drop", load.callers.wait_for_answers(ANSWERS)).await;
         harness.wait("all carts to be answered", load.finish()).await;
         harness.wait_until_caught_up().await;
-        let evidence = harness.stop_for_evidence().await;
+        let evidence = stop_for_evidence(&mut harness).await;
         check_all_used(&evidence, || harness.log_output());
         for (what, checker, tamper) in TAMPERINGS {
             let mut tampered = evidence.clone();

@@ -6,14 +6,13 @@ use sluice_client::Client;
 use sluice_protocol::cart::CartStamp::Revision;
 use sluice_protocol::drops::{DropChange, DropTerms, OfferTerms};
 use sluice_testkit::TestServer;
-
-use crate::harness::checkout::audit::audit;
-use crate::harness::checkout::history::{CheckedCarts, check_history};
-use crate::harness::checkout::log::{CheckoutLog, StepAnswer, StepResult};
-use crate::harness::checkout::offers::{CheckoutOffer, HOLD_MS, LIMIT, create_drop};
-use crate::harness::checkout::order::{OrderContents, OrderStep};
-use crate::harness::checkout::request::send_step;
-use crate::harness::run;
+use sluice_testkit::harness::checkout::audit::audit;
+use sluice_testkit::harness::checkout::history::{CheckedCarts, check_history};
+use sluice_testkit::harness::checkout::log::{CheckoutLog, StepAnswer, StepResult};
+use sluice_testkit::harness::checkout::offers::{CheckoutOffer, HOLD_MS, LIMIT, create_drop};
+use sluice_testkit::harness::checkout::order::{OrderContents, OrderStep};
+use sluice_testkit::harness::checkout::request::send_step;
+use sluice_testkit::harness::run;
 
 const DROP: &str = "drop";
 const SHOE: &str = "drop/shoe";

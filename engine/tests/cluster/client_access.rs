@@ -16,13 +16,12 @@ use sluice_client::{Builder, Client, ClientTls, KeySecret, SaleChange, ServerAdd
 use sluice_protocol::FrameKind;
 use sluice_protocol::handshake::Hello;
 use sluice_protocol::header::{FrameHeader, HEADER_LEN, write_header};
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 use sluice_testkit::raw_client::TERMS;
 use sluice_testkit::until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
-
-use crate::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 
 /// The number of clients that connect at once, and the time in which all must be connected.
 const CROWD: u64 = 10_000;

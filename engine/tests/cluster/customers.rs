@@ -8,10 +8,10 @@ use sluice_client::{
     Basket, BuyerKey, Client, ConfirmOutcome, Error, KeyLimit, LineChange, ProductId, ProductTerms,
     Replacement, SaleChange,
 };
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::{http_request, until};
 
-use crate::harness::evidence::check_and_report;
-use crate::harness::{ClusterHarness, run, seed};
+use crate::evidence::{check_and_report, start_checked, stop_for_evidence};
 use crate::statements::ops_address;
 
 const SIZES: [ProductId; 2] = [ProductId(42), ProductId(43)];
@@ -23,7 +23,7 @@ const LIMIT: u32 = 2;
 fn a_card_buys_exactly_its_limit_while_leaders_are_killed() {
     run(async {
         let flags = ["--snapshot-every-bytes", "1GiB"];
-        let mut harness = ClusterHarness::start_checked(seed(), &flags, &[]).await;
+        let mut harness = start_checked(seed(), &flags).await;
         let client = harness.client().await;
         open_sale(&client).await.unwrap();
 
@@ -54,7 +54,7 @@ fn a_card_buys_exactly_its_limit_while_leaders_are_killed() {
         }
         assert_eq!(sold, rounds.get() * u64::from(CARDS * LIMIT));
         harness.wait_until_caught_up().await;
-        let evidence = harness.stop_for_evidence().await;
+        let evidence = stop_for_evidence(&mut harness).await;
         check_and_report(&evidence, || harness.log_output());
     });
 }

@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use sluice_access::role::Role;
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
 use sluice_testkit::{http_request, until};
 
 use crate::front_nodes;
-use crate::harness::network_faults::PeerNetwork;
-use crate::harness::proxies::PeerProxies;
-use crate::harness::{ClusterHarness, run, seed};
+use crate::network::PeerNetwork;
+use crate::network::proxies::PeerProxies;
 use crate::redis_failover::exchange;
 
 /// What the docs promise.

@@ -12,12 +12,12 @@ use sluice_access::role::Role;
 use sluice_client::new_reservation_id;
 use sluice_launcher::{FrontLaunch, FrontProcess, LaunchError, free_address};
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{http_request, until};
 use tokio::task::spawn_blocking;
 
-use crate::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
-use crate::http_port::client::HttpClient;
 use crate::redis_failover::{RedisSale, RepeatingClient, exchange};
 
 pub async fn start(dir: &Path, server: &str, flags: &str) -> Result<FrontProcess, LaunchError> {

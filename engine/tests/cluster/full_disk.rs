@@ -13,9 +13,8 @@ use std::time::Duration;
 use sluice_audit::InitialTerms;
 use sluice_client::{Client, UserId};
 use sluice_launcher::ServerProcess;
-
-use crate::harness::isolation::{IsolatedResource, run_isolated};
-use crate::harness::{ClusterHarness, RunningSale, TIMEOUT, seed};
+use sluice_testkit::harness::{ClusterHarness, RunningSale, TIMEOUT, seed};
+use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 
 /// Number of answers to wait for before, during and after each fault.
 const ANSWERS: usize = 500;

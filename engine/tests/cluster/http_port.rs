@@ -2,24 +2,16 @@
 //! when it changes its node or when the leader fails. A line keeps its places and its tickets. The
 //! dashboard of a follower reaches the leader.
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/http_client.rs"]
-pub mod client;
-#[allow(dead_code, unused_imports, reason = "these tests use a part of it")]
-#[path = "../harness/ports/mod.rs"]
-mod ports;
-
 use sluice_access::role::Role;
 use sluice_client::new_reservation_id;
-use sluice_testkit::resp_client::RespClient;
-use sluice_testkit::until;
-
-use self::client::{HttpClient, ack_request, sequences};
-use self::ports::call::{
+use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::http_client::{HttpClient, ack_request, sequences};
+use sluice_testkit::ports::call::{
     Call, cancel, claim, join, put_line, put_product, reserve, restock, show_line,
 };
-use self::ports::{HttpPort, Port, RedisPort, Reply};
-use crate::harness::{ClusterHarness, run, seed};
+use sluice_testkit::ports::{HttpPort, Port, RedisPort, Reply};
+use sluice_testkit::resp_client::RespClient;
+use sluice_testkit::until;
 
 fn http_of(harness: &ClusterHarness, id: u64) -> HttpClient {
     let process = harness.cluster.node(id).process().unwrap();

@@ -8,9 +8,6 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
-#[path = "../harness/mod.rs"]
-mod harness;
-
 mod backups;
 mod balancers;
 mod checkers;
@@ -18,19 +15,23 @@ mod checkout_audit;
 mod client_access;
 mod consumers;
 mod customers;
+mod data_dir_copy;
 mod display_reads;
 mod documented_setup;
+mod evidence;
 mod front_nodes;
 mod full_disk;
 mod http_port;
 mod membership;
 mod membership_doubt;
 mod monitoring;
+mod network;
 mod node_faults;
 mod peer_access;
 mod peer_list;
 mod random_kills;
 mod recorded_requests;
+mod recorder;
 mod redis_failover;
 mod redis_streams;
 mod rejected_nodes;

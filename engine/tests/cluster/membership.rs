@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_server::peers::operator::OperatorRequest;
+use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 use sluice_testkit::event_reader;
+use sluice_testkit::harness::cluster::EXIT_REFUSED;
+use sluice_testkit::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed, snapshots_in};
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 
-use crate::harness::cluster::EXIT_REFUSED;
-use crate::harness::command::{CommandResult, run_sluice, run_sluice_text};
-use crate::harness::proxies::peer_frame_len;
-use crate::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed, snapshots_in};
+use crate::network::proxies::peer_frame_len;
 
 /// Answers before and after each step.
 const ANSWERS: usize = 300;

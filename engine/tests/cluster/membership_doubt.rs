@@ -1,7 +1,7 @@
 //! A change of the membership whose leader loses its majority is unknown, and never a final no.
 
-use crate::harness::command::run_sluice;
-use crate::harness::{ClusterHarness, run, seed};
+use sluice_testkit::command::run_sluice;
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 
 #[test]
 fn a_removal_without_a_majority_is_unknown_and_its_repetition_succeeds() {

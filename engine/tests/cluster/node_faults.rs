@@ -9,10 +9,12 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
-use crate::harness::evidence::pay_twice;
-use crate::harness::network_faults::{ANSWERS, NetworkFaultScenario, PRODUCTS, PeerNetwork};
-use crate::harness::proxies::PeerProxies;
-use crate::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed};
+use sluice_testkit::harness::cluster::pay_twice;
+use sluice_testkit::harness::{RunningCallers, TIMEOUT, run, seed};
+
+use crate::evidence::start_checked;
+use crate::network::proxies::PeerProxies;
+use crate::network::{ANSWERS, NetworkFaultScenario, PRODUCTS, PeerNetwork};
 
 /// No snapshots except at a clean stop, because the checkers need the whole log. `random_kills`
 /// covers snapshots during a sale.
@@ -67,7 +69,7 @@ fn random_network_failures_cause_no_wrong_answer() {
 #[test]
 fn a_paused_follower_fails_no_call() {
     run(async {
-        let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+        let mut harness = start_checked(seed(), &FLAGS).await;
         pay_twice(&harness.client().await).await;
         let callers = RunningCallers::start(&harness).await;
         harness.wait("answers", callers.wait_for_answers(ANSWERS)).await;
@@ -90,7 +92,7 @@ fn a_paused_follower_fails_no_call() {
 #[test]
 fn a_node_with_a_log_error_stops_and_can_restart() {
     run(async {
-        let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+        let mut harness = start_checked(seed(), &FLAGS).await;
         for point in ["log.write", "log.sync"] {
             let load = harness.start_sale(&PRODUCTS).await;
             harness.wait("answers", load.callers.wait_for_answers(ANSWERS)).await;
@@ -123,7 +125,7 @@ mod thorough {
     #[ignore = "takes many seconds"]
     fn a_node_with_a_full_disk_stops_and_can_restart_when_space_is_free() {
         run(async {
-            let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+            let mut harness = start_checked(seed(), &FLAGS).await;
             let load = harness.start_sale(&PRODUCTS).await;
             let node = 1 + harness.leader().await % 3;
             let binary = harness.launch.binary.clone();

@@ -14,9 +14,8 @@ use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_launcher::free_address;
 use sluice_server::peers::operator::{OperatorRequest, OperatorResponse};
 use sluice_server::peers::operator_client::OperatorClient;
-
-use crate::harness::command::{CommandResult, run_sluice, run_sluice_text};
-use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
+use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
+use sluice_testkit::harness::{ClusterHarness, TIMEOUT, run, seed};
 
 fn text(path: &Path) -> &str {
     path.to_str().unwrap()

@@ -13,8 +13,11 @@ use std::env;
 use std::time::Instant;
 
 use sluice_audit::InitialTerms;
+use sluice_testkit::harness::{
+    ClusterHarness, RandomCallers, SeededRng, random_answers, run, seed,
+};
 
-use crate::harness::{ClusterHarness, RandomCallers, SeededRng, random_answers, run, seed};
+use crate::evidence::start_checked;
 
 /// Number of kills, if SLUICE_KILL_CYCLES is not set.
 const CYCLES: u64 = 15;
@@ -90,10 +93,7 @@ fn answers_before_kills_are_true_on_every_node_after_them() {
 }
 
 async fn kill_one_cluster(seed: u64, cycles: u64, counts: &mut KillCounts) {
-    let mut killer = Killer {
-        harness: ClusterHarness::start_checked(seed, &FLAGS, &[]).await,
-        dead: BTreeSet::new(),
-    };
+    let mut killer = Killer { harness: start_checked(seed, &FLAGS).await, dead: BTreeSet::new() };
     // Only the first node has the beginning of the log, and a later snapshot would delete it. The
     // harness can read a log only while its node is stopped, so the node is killed once now, and
     // the harness reads these entries.

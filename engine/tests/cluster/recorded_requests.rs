@@ -9,6 +9,7 @@ use std::mem::offset_of;
 use std::time::Duration;
 
 use sluice_checker::recorded_run::ClientEvent;
+use sluice_checker::recorded_run::frames::calls_in;
 use sluice_client::{
     BanTerms, Basket, Client, Count, Error, GroupSettings, KeySecret, LineChange, Lookup,
     NamedReserve, ProductId, ProductPut, ProductTerms, Return, SaleChange, Start, TierTerms,
@@ -22,11 +23,10 @@ use sluice_protocol::operation::{Effect, Operation, RequestItems};
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_testkit::TestServer;
+use sluice_testkit::harness::{run, seed};
 
-use crate::harness::evidence::check_and_report;
-use crate::harness::frames::calls_in;
-use crate::harness::recorder::TrafficRecorder;
-use crate::harness::{ClusterHarness, run, seed};
+use crate::evidence::{check_and_report, start_checked, stop_for_evidence};
+use crate::recorder::TrafficRecorder;
 
 /// No snapshots, because the checkers need the whole log.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1GiB"];
@@ -38,14 +38,14 @@ const IN_SALE: ProductId = ProductId(7);
 #[test]
 fn the_checkers_judge_the_requests_of_a_whole_shop() {
     run(async {
-        let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+        let mut harness = start_checked(seed(), &FLAGS).await;
         let client = harness.client().await;
         keep_stock(&client).await.unwrap();
         check_out(&client).await.unwrap();
         run_a_sale(&client).await.unwrap();
         change_a_group(&client).await.unwrap();
         harness.wait_until_caught_up().await;
-        let mut evidence = harness.stop_for_evidence().await;
+        let mut evidence = stop_for_evidence(&mut harness).await;
         // The newest image has the raised limits. The replay must not start with them.
         evidence.images.sort_by_key(|image| Reverse(image.index));
         check_and_report(&evidence, || harness.log_output());

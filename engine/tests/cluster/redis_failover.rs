@@ -9,11 +9,10 @@ use sluice_access::role::Role;
 use sluice_client::connector::{Connector, TcpConnector};
 use sluice_client::{ClientTls, new_reservation_id};
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, http_request, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
-use crate::harness::{ClusterHarness, run, seed};
 
 /// What the buyers and the test share.
 #[derive(Default)]

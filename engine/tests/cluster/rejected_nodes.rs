@@ -8,10 +8,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use sluice_launcher::cluster::LocalCluster;
+use sluice_testkit::harness::cluster::EXIT_REFUSED;
+use sluice_testkit::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed};
 
-use crate::harness::cluster::EXIT_REFUSED;
-use crate::harness::data_dir_copy::DataDirCopy;
-use crate::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed};
+use crate::data_dir_copy::DataDirCopy;
 
 /// Answers before and after each step.
 const ANSWERS: usize = 200;

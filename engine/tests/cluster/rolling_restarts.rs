@@ -1,7 +1,7 @@
 //! Rolling restarts and leadership transfers on three real processes, as operators do them. No call
 //! may fail.
 
-use crate::harness::{ClusterHarness, RunningCallers, run, seed};
+use sluice_testkit::harness::{ClusterHarness, RunningCallers, run, seed};
 
 /// Answers before and after each step.
 const ANSWERS: usize = 300;

@@ -2,9 +2,8 @@
 //! leader enforces the rules.
 
 use sluice_client::{Client, ReadFrom};
-
-use crate::harness::command::run_sluice;
-use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
+use sluice_testkit::command::run_sluice;
+use sluice_testkit::harness::{ClusterHarness, TIMEOUT, run, seed};
 
 /// Runs a command against the cluster, and checks its exit code and its outcome.
 pub fn expect(harness: &ClusterHarness, line: &str, expected: (i32, &str)) -> serde_json::Value {

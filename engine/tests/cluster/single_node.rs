@@ -10,8 +10,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use sluice_audit::InitialTerms;
 use sluice_launcher::{ServerLaunch, ServerProcess};
-
-use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, scaled, seed};
+use sluice_testkit::harness::{ServerHarness, TIMEOUT, random_answers, run, scaled, seed};
 
 /// Minimum number of kills. The test continues until it has killed a server that had a snapshot.
 const CYCLES: u64 = 16;

@@ -13,12 +13,12 @@ use sluice_client::{
     Client, ProductId, ProductTerms, ReadFrom, ReservationId, ReserveOutcome, UserId,
 };
 use sluice_model::history::{RecordedCall, RecordedRequest};
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 use tokio::task::spawn_local;
 
-use crate::harness::evidence::check_and_report;
-use crate::harness::network_faults::PeerNetwork;
-use crate::harness::proxies::PeerProxies;
-use crate::harness::{ClusterHarness, run, seed};
+use crate::evidence::{check_and_report, recorded_events, start_checked_with, stop_for_evidence};
+use crate::network::PeerNetwork;
+use crate::network::proxies::PeerProxies;
 
 const PRODUCT: ProductId = ProductId(1);
 
@@ -73,7 +73,7 @@ impl ProxiedCluster {
 
     /// The calls that clients have sent so far and that match the filter.
     fn sent_calls(&self, filter: impl Fn(&RecordedCall) -> bool) -> Vec<RecordedCall> {
-        let events = self.harness.evidence.as_ref().unwrap().recorder.events();
+        let events = recorded_events(&self.harness);
         let sent = events.into_iter().filter_map(|event| match event {
             ClientEvent::Sent(call) => Some(call).filter(&filter),
             ClientEvent::Answered(..) => None,
@@ -86,7 +86,7 @@ impl ProxiedCluster {
         // `false`: the proxies deliver the data that is waiting, and do not drop it.
         self.proxies.heal(false);
         self.harness.wait_until_caught_up().await;
-        let evidence = self.harness.stop_for_evidence().await;
+        let evidence = stop_for_evidence(&mut self.harness).await;
         check_and_report(&evidence, || self.harness.log_output());
     }
 }
@@ -156,13 +156,8 @@ fn nothing_is_answered_before_a_disk_has_stored_it() {
         let file = dir.path().join("hold");
         let plan = format!("log.write=block:{}", file.display());
         let variables = [(sluice_storage::failpoint::PLAN_VARIABLE, plan.as_str())];
-        let mut harness = ClusterHarness::start_checked_with(
-            seed(),
-            &["--snapshot-every-bytes", "1GiB"],
-            &[],
-            &variables,
-        )
-        .await;
+        let mut harness =
+            start_checked_with(seed(), &["--snapshot-every-bytes", "1GiB"], &[], &variables).await;
         let client = harness.client().await;
         assert!(client.put_product(PRODUCT, 1_000, TERMS).await.unwrap().is_done());
         // Each node must have stored the snapshot with which it has joined. With a mutant, it would
@@ -185,7 +180,7 @@ fn nothing_is_answered_before_a_disk_has_stored_it() {
         harness.leader().await;
         assert!(harness.client().await.product(PRODUCT).await.unwrap().is_some());
         harness.wait_until_caught_up().await;
-        let evidence = harness.stop_for_evidence().await;
+        let evidence = stop_for_evidence(&mut harness).await;
         check_and_report(&evidence, || harness.log_output());
     });
 }

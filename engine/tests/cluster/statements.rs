@@ -8,8 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use sluice_audit::InitialTerms;
-
-use crate::harness::{ClusterHarness, run, seed};
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 
 /// Number of comparisons. A leader is killed between two of them.
 const ROUNDS: u64 = 4;

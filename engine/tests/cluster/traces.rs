@@ -5,11 +5,10 @@ use std::io::{BufRead, BufReader, Write};
 
 use serde_json::{Value, json};
 use sluice_client::{Client, NamedReserve, Reserve, TraceParent, new_reservation_id};
+use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::http_client::{HttpClient, connect};
 use sluice_testkit::resp_client::{RespClient, resp_command};
-
-use crate::harness::command::run_sluice_text;
-use crate::harness::{ClusterHarness, run, seed};
-use crate::http_port::client::{HttpClient, connect};
 
 /// The kinds of the events of a step, and the step in HTTP, in Redis and on the command line.
 const STEPS: [[&str; 4]; 9] = [

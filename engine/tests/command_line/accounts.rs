@@ -7,8 +7,7 @@ use std::path::Path;
 use serde_json::json;
 use sluice_access::accounts::Accounts;
 use sluice_access::accounts_file::AccountsFile;
-
-use crate::command::{CommandResult, run_sluice, run_sluice_text};
+use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 
 /// Runs `sluice account` on a file.
 pub fn account(file: &Path, line: &str) -> CommandResult {

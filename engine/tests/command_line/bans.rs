@@ -1,8 +1,8 @@
 //! Tests `sluice ban` against a real server.
 
 use serde_json::{Value, json};
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::shop::TestShop;
 
 #[test]

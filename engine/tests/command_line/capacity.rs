@@ -4,9 +4,8 @@
 use rustix::process::Signal;
 use sluice_client::{BanTerms, Client, Reserve, UserId};
 use sluice_server::http_client;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use sluice_testkit::{TIMEOUT, until};
-
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 
 #[tokio::test]
 async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {

@@ -6,12 +6,12 @@ use std::time::Instant;
 use serde_json::json;
 use sluice_client::Client;
 use sluice_testkit::MysqlFlavour::Mariadb;
+use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::sample_checkout;
 
-use crate::command::run_sluice_text;
 use crate::disaster::{DisasterDrill, destroy_and_restore, restart_after, wait_for};
 use crate::order_store::{OrderStore, with_each_store};
-use crate::process::ServingProcess;
 use crate::run;
 
 with_each_store! {

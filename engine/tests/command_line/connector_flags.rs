@@ -1,8 +1,7 @@
 //! What all connector commands refuse before they connect to a destination.
 
 use sluice_testkit::TestServer;
-
-use crate::command::run_sluice_text;
+use sluice_testkit::command::run_sluice_text;
 
 fn refusal(line: &str, server: &TestServer) -> String {
     let line = format!("{line} --server {}", server.url());

@@ -6,12 +6,12 @@ use std::thread;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use sluice_client::{Client, Opening, ProductPut, TermsChange};
+use sluice_testkit::saved_forms::saved_forms;
 use sluice_testkit::{http_request, until};
 
 use crate::accounts::{account, new_token};
 use crate::aged_shop::{aged_shop, wait_for_folding};
 use crate::run;
-use crate::saved_forms::saved_forms;
 use crate::shop::TestShop;
 
 type Headers<'a> = &'a [(&'a str, &'a str)];

@@ -5,10 +5,10 @@ use std::path::Path;
 
 use sluice_access::test_certificates::TestCertificates;
 use sluice_client::{Client, ProductTerms, ReserveOutcome};
+use sluice_testkit::command::run_sluice;
+use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::{PostgresServer, TestServer, until};
 
-use crate::command::run_sluice;
-use crate::command_process::CommandProcess;
 use crate::run;
 
 const ORDERS: u64 = 5;

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use sluice_client::{Basket, Client, ReserveOutcome};
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use tempfile::TempDir;
 
-use crate::command::run_sluice_text;
-use crate::command_process::CommandProcess;
 use crate::order_store::OrderStore;
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::run;
 
 pub struct DisasterDrill<'a> {

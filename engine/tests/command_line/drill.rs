@@ -8,12 +8,12 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::{MysqlFlavour, children, until};
 use tempfile::TempDir;
 
 use crate::disaster::wait_for;
 use crate::order_store::OrderStore;
-use crate::process::ServingProcess;
 use crate::run;
 
 /// A live node that has sold one of three consoles before its backup.

@@ -1,8 +1,8 @@
 //! `sluice apply` and `sluice sale export` with the older form of the file, against a real server.
 
 use serde_json::{Value, json};
+use sluice_testkit::saved_forms::saved_forms;
 
-use crate::saved_forms::saved_forms;
 use crate::shop::TestShop;
 
 const WHOLE: &str = r#"

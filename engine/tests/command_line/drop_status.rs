@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde_json::Value;
 use sluice_launcher::free_address;
 use sluice_server::http_client;
+use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::until;
 
-use crate::command_process::CommandProcess;
 use crate::run;
 use crate::shop::TestShop;
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 use fastrand::Rng;
 use serde_json::{Value, json};
 use sluice_client::{Basket, Client, Count, Product, ProductPut, SaleChange, TermsChange};
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use sluice_testkit::until;
 
 use crate::counts::next_moment;
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::run;
 use crate::shop::TestShop;
 

@@ -1,19 +1,14 @@
 //! Runs programs that are not written in Rust against the HTTP port: schemathesis, and the example
 //! in Java. `.ci/run` installs both.
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/http_client.rs"]
-mod client;
-
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use sluice_access::token::AccessToken;
 use sluice_testkit::TestServer;
+use sluice_testkit::http_client::{HttpClient, forbid_additions};
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
-
-use self::client::{HttpClient, forbid_additions};
 
 const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 

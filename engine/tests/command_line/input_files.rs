@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::{Value, json};
 use sluice_input::decode;
+use sluice_testkit::saved_forms::saved_forms;
 
-use crate::saved_forms::saved_forms;
 use crate::shop::TestShop;
 
 /// Imports a list. Returns the bans as `[user, until_ms, reason]`, and removes them.

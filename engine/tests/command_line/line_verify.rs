@@ -5,10 +5,10 @@ use std::fs;
 use serde_json::{Value, json};
 use sluice_client::{Bytes32, Draw, Place, PlaceClaims, UserId, Utc};
 use sluice_protocol::ticket::{KeySecret, TicketKey};
+use sluice_testkit::saved_forms::saved_forms;
 
 use crate::lines::{PLANNED_SALE, join, text_of, wait_for_state};
 use crate::sale_check::assert_problems;
-use crate::saved_forms::saved_forms;
 use crate::shop::TestShop;
 
 /// The early list. Two users join twice.

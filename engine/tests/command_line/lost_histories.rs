@@ -7,11 +7,11 @@
 
 use fastrand::Rng;
 use serde_json::{Value, json};
+use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 
-use crate::command::run_sluice_text;
 use crate::disaster::{DisasterDrill, restart_after, wait_for};
 use crate::order_store::{OrderStore, StoreServer};
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 
 const PRODUCTS: [&str; 5] = ["PHONE", "CASE", "KIT", "CAP", "7"];
 const USERS: [&str; 4] = ["ann", "bob@example.com", "12", "dee"];

@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use sluice_client::Client;
+use sluice_testkit::command::run_sluice_text;
 use sluice_testkit::until;
 
-use crate::command::run_sluice_text;
 use crate::disaster::{DisasterDrill, destroy_and_restore};
 use crate::order_store::{OrderStore, with_each_store};
 use crate::run;

@@ -8,17 +8,6 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/command.rs"]
-mod command;
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/command_process.rs"]
-mod command_process;
-#[path = "../process/mod.rs"]
-mod process;
-#[path = "../harness/saved_forms.rs"]
-mod saved_forms;
-
 mod accounts;
 mod aged_shop;
 mod apply;

@@ -2,10 +2,9 @@
 
 use sluice_client::{Client, GroupSettings, ReservationId, Start};
 use sluice_sink::Shard;
+use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::{MysqlFlavour, MysqlServer, PostgresServer, TIMEOUT, psql};
 use tempfile::TempDir;
-
-use crate::command_process::CommandProcess;
 
 /// Runs each of these functions with all stores. The gate runs it with PostgreSQL, and also with
 /// two databases of MariaDB if a name for that test follows. After `thorough:`, the gate runs none.

@@ -8,9 +8,9 @@ use std::process::Command;
 
 use sluice_access::accounts_file::AccountsFile;
 use sluice_access::role::Role;
+use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 
 use crate::accounts::account;
-use crate::command::{CommandResult, run_sluice, run_sluice_text};
 
 const FIRST_RUN: &str = "--host db1,db2,db3 --upstream http://shop:8000 --drop air --protect /buy \
     --postgres postgres://shop@orders/shop?sslrootcert=system";

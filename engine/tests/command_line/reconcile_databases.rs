@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use sluice_client::{Client, ReservationId};
+use sluice_testkit::command::run_sluice;
 use sluice_testkit::{MysqlFlavour, MysqlServer, PASSWORD, TestServer};
 
-use crate::command::run_sluice;
 use crate::order_store::{OrderStore, StoreServer};
 use crate::reconcile::{lines, reconcile, sell};
 use crate::run;

@@ -14,10 +14,10 @@ use sluice_adapter::http::HttpProblem;
 use sluice_protocol::report::ReportStatus;
 use sluice_server::http_client::{self, OpsCredentials};
 use sluice_server::metrics::services::{ServiceKind, ServiceReport};
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
-use crate::process::ServingProcess;
 use crate::reference_commands::commands_page;
 use crate::run;
 

@@ -1,8 +1,7 @@
 //! `sluice rehearse` finds the mistakes of a file before the day.
 
 use serde_json::Value;
-
-use crate::command::run_sluice;
+use sluice_testkit::command::run_sluice;
 
 const DROP: &str = "
 sale = 'drop'

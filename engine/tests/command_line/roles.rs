@@ -9,11 +9,11 @@ use sluice_access::accounts_file::{AccountEntry, AccountsFile};
 use sluice_access::role::Role;
 use sluice_access::token::AccessToken;
 use sluice_launcher::free_address;
+use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use sluice_testkit::{MysqlFlavour, MysqlServer, NatsServer, PostgresServer, until};
 
-use crate::command::run_sluice_text;
-use crate::command_process::CommandProcess;
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::run;
 
 /// What an account can have, in the words of the table, with the role and the group.

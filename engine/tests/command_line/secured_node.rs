@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_launcher::free_address;
+use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
+use sluice_testkit::saved_forms::saved_forms;
 use sluice_testkit::{NatsServer, PostgresServer, until};
 
 use crate::accounts::{account, new_token};
-use crate::command::{CommandResult, run_sluice, run_sluice_text};
-use crate::command_process::CommandProcess;
-use crate::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
 use crate::run;
-use crate::saved_forms::saved_forms;
 
 /// Certificates, and an accounts file with the account `monitor`.
 struct SecurityFiles {

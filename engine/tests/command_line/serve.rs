@@ -10,8 +10,9 @@ use std::time::Duration;
 use rustix::process::Signal;
 use sluice_launcher::free_address;
 use sluice_storage::wal::Backend;
-
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit};
+use sluice_testkit::process::{
+    FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit,
+};
 
 #[test]
 fn each_command_of_a_sale_has_the_expected_outcome() {

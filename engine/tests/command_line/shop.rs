@@ -6,9 +6,8 @@ use std::process::{Command, Output, Stdio};
 
 use rustix::process::Signal;
 use serde_json::Value;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess};
 use tempfile::TempDir;
-
-use crate::process::{FREE_PORTS, ServingProcess};
 
 /// Creates the open sale `drop`, which requires tickets. It has key 1 in the file `1.key`, and 10
 /// units of product 42.

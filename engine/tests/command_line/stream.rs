@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use sluice_client::{Client, ConsumerMessage, Count, NamedReserve, ProductTerms};
 use sluice_testkit::TestServer;
+use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 
-use crate::command::{CommandResult, run_sluice, run_sluice_text};
 use crate::run;
 
 /// Interval between status requests.

@@ -4,10 +4,10 @@ use std::io::{BufRead, BufReader};
 
 use serde_json::{Value, json};
 use sluice_protocol::drops::SteerAction;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use sluice_testkit::{http_request, memory_dir};
 
 use crate::drop_site::{PRESALE, SLOTS};
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::shop::EchoShop;
 use crate::site::{Site, wait_until};
 

@@ -2,8 +2,8 @@
 
 use rustix::process::Signal;
 use sluice_testkit::memory_dir;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::rules_site::{OTHERWISE_OPEN, own_paths};
 use crate::shop::EchoShop;
 use crate::site::{DoorProcess, Site, wait_until};

@@ -6,13 +6,6 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../process/mod.rs"]
-mod process;
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/saved_forms.rs"]
-mod saved_forms;
-
 mod admission;
 mod capacity;
 mod checking;

@@ -6,8 +6,8 @@ use rustix::process::Signal;
 use serde_json::json;
 use sluice_door::LoginClaims;
 use sluice_testkit::memory_dir;
+use sluice_testkit::process::{ServingProcess, spawn_server};
 
-use crate::process::{ServingProcess, spawn_server};
 use crate::rules_site::{OTHERWISE_OPEN, own_paths};
 use crate::shop::EchoShop;
 use crate::site::{Site, wait_until};

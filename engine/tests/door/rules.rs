@@ -2,8 +2,9 @@
 
 use std::os::unix::fs::symlink;
 
+use sluice_testkit::saved_forms::saved_forms;
+
 use crate::rules_site::{OTHERWISE_OPEN, own_paths};
-use crate::saved_forms::saved_forms;
 use crate::site::Site;
 
 #[test]

@@ -1,6 +1,7 @@
 //! The files of the page, and flags that cannot work.
 
-use crate::saved_forms::saved_forms;
+use sluice_testkit::saved_forms::saved_forms;
+
 use crate::site::Site;
 
 #[test]

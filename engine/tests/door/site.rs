@@ -8,9 +8,9 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_testkit::memory_dir;
+use sluice_testkit::process::ServingProcess;
 use tempfile::TempDir;
 
-use crate::process::ServingProcess;
 use crate::shop::EchoShop;
 use crate::visitor::Visitor;
 pub use crate::visitor::wait_until;

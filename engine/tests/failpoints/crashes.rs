@@ -17,11 +17,11 @@ use sluice_audit::{InitialTerms, OutcomeClaim};
 use sluice_client::{Client, ProductId, UserId};
 use sluice_storage::failpoint::{ErrorEffect, PLAN_VARIABLE, POINTS, PointInfo, PointPhase};
 use sluice_storage::wal::Backend;
-
-use self::server::{CrashHarness, wait_until};
-use crate::harness::{
+use sluice_testkit::harness::{
     SaleLog, SeededRng, ServerHarness, TIMEOUT, backend, run, seed, snapshots_in,
 };
+
+use self::server::{CrashHarness, wait_until};
 
 /// Crashes at each fail point, if SLUICE_FAIL_ROUNDS is not set.
 const ROUNDS: u64 = 3;

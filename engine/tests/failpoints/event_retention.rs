@@ -7,9 +7,8 @@
 
 use sluice_audit::InitialTerms;
 use sluice_client::{Client, GroupSettings};
-
-use crate::harness::consumer::{RecordingConsumer, assert_events_match_stock};
-use crate::harness::{ServerHarness, TIMEOUT, run, seed};
+use sluice_testkit::harness::consumer::{RecordingConsumer, assert_events_match_stock};
+use sluice_testkit::harness::{ServerHarness, TIMEOUT, run, seed};
 
 /// Bytes of events that the server retains if no group needs more. This is about 800 events.
 const FLAGS: [&str; 2] = ["--stream-retention-bytes", "64KiB"];

@@ -7,10 +7,6 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
-#[allow(dead_code, unused_imports, reason = "these tests use a part of it")]
-#[path = "../harness/mod.rs"]
-mod harness;
-
 mod bug_bank;
 mod crashes;
 mod event_retention;

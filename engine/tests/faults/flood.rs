@@ -13,6 +13,9 @@ mod well_behaved;
 use std::process::Command;
 
 use sluice_protocol::FaultCode;
+use sluice_testkit::process::{
+    FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit,
+};
 use sluice_testkit::raw_client::{RawClient, TERMS};
 use sluice_testkit::test_both_drivers;
 
@@ -23,7 +26,6 @@ use self::misbehaving::{
 };
 use self::observer::{ServerObserver, raise_descriptor_limit};
 use self::well_behaved::GoodClients;
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit};
 
 /// The product that the well-behaved clients buy.
 const PRODUCT: u64 = 1;

@@ -5,9 +5,8 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sluice_client::new_reservation_id;
 use sluice_server::http_client;
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use sluice_testkit::resp_client::RespClient;
-
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 
 const CONNECTIONS: usize = 10_000;
 

@@ -4,10 +4,12 @@ use std::path::Path;
 use std::process::Child;
 
 use sluice_server::http_client;
+use sluice_testkit::process::{
+    FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit,
+};
 use sluice_testkit::raw_client::TIMEOUT;
 
 use crate::injected_faults::strace_with_fault;
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit};
 use crate::thorough::failing_disk::stop_traced;
 
 /// Starts a server for which io_uring fails as it does under the default profile of Docker.

@@ -8,14 +8,7 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/checkout/mod.rs"]
-mod checkout;
-#[path = "../harness/frames.rs"]
-mod frames;
 mod power;
-#[path = "../process/mod.rs"]
-mod process;
 
 mod flood;
 mod idle_redis;

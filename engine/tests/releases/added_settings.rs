@@ -5,9 +5,9 @@ use std::process::Command;
 
 use sluice_client::{Client, Error};
 use sluice_protocol::drops::DropChange;
+use sluice_testkit::harness::run;
 
 use crate::backups::site::OperatorSite;
-use crate::harness::run;
 
 const FILE: &str = "drop = 'first'
 products.SHOE = { stock = 9, limit = 1 }

@@ -8,10 +8,10 @@ pub mod site;
 use std::fs;
 
 use serde_json::json;
+use sluice_testkit::harness::run;
 
 use self::site::OperatorSite;
 use crate::first_data_files::contents;
-use crate::harness::run;
 use crate::recorded::{assert_subset, json_lines, path, read, unpack};
 
 #[test]

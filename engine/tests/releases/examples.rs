@@ -15,10 +15,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{Client, ProductTerms, Reserve};
 use sluice_postgres::PostgresTarget;
+use sluice_testkit::harness::{TIMEOUT, run};
 use sluice_testkit::{PostgresServer, TestServer, until};
 use tempfile::NamedTempFile;
 
-use crate::harness::{TIMEOUT, run};
 use crate::recorded::read;
 use crate::wire::serving_server;
 

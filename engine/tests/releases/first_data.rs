@@ -16,11 +16,11 @@ use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_protocol::ReservationId;
 use sluice_storage::data_dir::with_checksum;
 use sluice_storage::wal::Backend;
+use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::harness::{TIMEOUT, run};
 use sluice_testkit::until;
 
 use crate::first_data_files::{RELEASE, contents};
-use crate::harness::command::run_sluice_text;
-use crate::harness::{TIMEOUT, run};
 use crate::recorded::{assert_subset, correct_unlimited_stock, json_lines, unpack};
 
 /// An id of random bits that looks like a UUID from the year 9000. It is confirmed.

@@ -6,9 +6,9 @@ use std::fs;
 use serde_json::json;
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_storage::data_dir::with_checksum;
+use sluice_testkit::harness::TIMEOUT;
 
 use crate::destinations::{RecordedSink, assert_relay_continues};
-use crate::harness::TIMEOUT;
 use crate::recorded::assert_subset;
 
 const RELEASE: &str = "cfa2960";

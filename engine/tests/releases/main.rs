@@ -6,12 +6,8 @@
 #![allow(
     clippy::unwrap_used,
     unreachable_pub,
-    dead_code,
-    reason = "a failing helper fails the test, and this program uses only a part of the harness"
+    reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
-
-#[path = "../harness/mod.rs"]
-mod harness;
 
 mod aborted_node;
 mod added_settings;

@@ -8,11 +8,11 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use sluice_server::http_client;
+use sluice_testkit::command::{run_sluice, run_sluice_text};
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, TestServer};
 
-use crate::harness::command::{run_sluice, run_sluice_text};
-use crate::harness::command_process::CommandProcess;
-use crate::harness::run;
 use crate::surface::recorded;
 
 /// Each setting of the first release: its key, its flag, and a value that is not the default. If

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use sluice_client::Client;
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_storage::data_dir::with_checksum;
+use sluice_testkit::harness::TIMEOUT;
 use tempfile::TempDir;
 
-use crate::harness::TIMEOUT;
 use crate::recorded::{json_lines, unpack};
 
 /// The flags of each node. With them, it keeps all events, and accepts data of any age.

@@ -9,10 +9,10 @@ use std::io::Read;
 
 use sluice_client::Client;
 use sluice_protocol::{FrameHeader, FrameKind, HEADER_LEN, Status};
+use sluice_testkit::harness::{TIMEOUT, run};
 use sluice_testkit::raw_client::RawClient;
 use sluice_testkit::{TestServer, until};
 
-use crate::harness::{TIMEOUT, run};
 use crate::recorded::read;
 
 const SESSION: &str = include_str!("data/71fa258f/session.txt");

@@ -10,10 +10,10 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 use sluice_access::token::AccessToken;
 use sluice_client::{Client, Start, TicketIssuer, UserKey, new_reservation_id};
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
-use crate::http_port::client::HttpClient;
 use crate::redis_port::{put_product, run_script};
 use crate::shared_frames::{connect_http, exchange, metric, post, start};
 

@@ -1,9 +1,9 @@
 //! Carts take the direct way of both ports, and keep their order in a pipeline and in a batch.
 
 use serde_json::{Value, json};
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::resp_client::{RespClient, resp_command};
 
-use crate::http_port::client::HttpClient;
 use crate::redis_port::put_product;
 use crate::scenarios::deals::{apply, last_hour_ms};
 use crate::scenarios::shop::{PortKind, Shop};

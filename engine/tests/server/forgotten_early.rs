@@ -4,10 +4,10 @@
 use std::process::Command;
 
 use serde_json::Value;
+use sluice_testkit::ports::call::*;
+use sluice_testkit::ports::{HttpPort, NativePort, Port, RedisPort, repeat_until};
 use sluice_testkit::resp_client::RespClient;
 
-use crate::ports::call::*;
-use crate::ports::{HttpPort, NativePort, Port, RedisPort, repeat_until};
 use crate::scenarios::shop::{PortKind, Shop, new_id};
 
 #[test]

@@ -26,8 +26,6 @@ mod native_port;
 mod ops_access;
 mod ops_port;
 mod ops_reports;
-#[path = "../harness/ports/mod.rs"]
-mod ports;
 mod random_bytes;
 mod recovery;
 mod redis_limits;

@@ -4,9 +4,9 @@
 use serde_json::Value;
 use sluice_client::new_reservation_id;
 use sluice_testkit::TestServer;
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 
-use crate::http_port::client::HttpClient;
 use crate::redis_port::{answered, run_script, start_with_stock};
 
 /// Encodes a command whose words can have any bytes.

@@ -84,9 +84,12 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-core",
             "sluice-storage",
             "sluice-client",
+            "sluice-json",
             "sluice-access",
+            "sluice-drop",
             "sluice-server",
             "sluice-launcher",
+            "sluice-audit",
         ],
     ),
     (

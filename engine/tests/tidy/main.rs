@@ -60,12 +60,8 @@ const TOP_LEVEL: &[&str] = &[
 /// Directories that builds and servers create. They are never in the repository.
 const LEFTOVERS: &[&str] = &["target", "sluice-data"];
 
-/// Files outside of `tests/` that only tests use. Like a test, they may unwrap.
-const TEST_HELPERS: &[&str] = &[
-    "engine/checks/testkit/src/event_reader.rs",
-    "engine/checks/testkit/src/raw_client.rs",
-    "engine/checks/testkit/src/sample_events.rs",
-];
+/// The folder outside of `tests/` that only tests and benchmarks use. Like a test, it may unwrap.
+const TEST_KIT: &str = "engine/checks/testkit/";
 
 /// Words that must not appear in any file, and the reason. `concat!` splits each word, so that this
 /// file does not contain it.
@@ -217,7 +213,7 @@ fn functions_are_short() {
 fn unwrap_is_used_only_in_tests() {
     let mut complaints = Vec::new();
     let sources = files(&["rs"]).into_iter();
-    let is_for_tests = |path: &str| is_test(path) || TEST_HELPERS.contains(&path);
+    let is_for_tests = |path: &str| is_test(path) || path.starts_with(TEST_KIT);
     for (path, text) in sources.filter(|(path, _)| !is_for_tests(path)) {
         for (at, line) in without_test_modules(&code_only(&text)).lines().enumerate() {
             if line.contains(".unwrap()") {

@@ -1,8 +1,6 @@
 //! Reads event files as docs/internals/storage.md specifies them, independently of the code that
 //! writes them.
 
-#![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -2,6 +2,10 @@
 //! several packages share.
 //!
 //! - [`TestServer`]: a Sluice server inside the test process
+//! - [`harness`]: nodes as processes, with a sale, its callers and its audit
+//! - [`command`], [`command_process`], [`process`]: run the binary `sluice`
+//! - [`ports`]: the three ports of a node behind one trait; [`http_client`]: a client for one
+//! - [`isolation`]: runs a test in its own Linux namespaces
 //! - [`cluster_security`]: certificates and accounts for a cluster
 //! - [`PostgresServer`], [`MysqlServer`], [`NatsServer`], [`RabbitmqServer`], [`KafkaCluster`],
 //!   [`RocketmqCluster`], [`ForeignProcess`]: other servers as processes. They end when they are
@@ -18,27 +22,41 @@
 //! - [`copy_dir()`]: copies a data directory
 //! - [`memory_dir()`]: a temporary directory in which syncs are fast
 //!
-//! Deliberately not here: assertions, helpers that only one package needs, and nodes as processes
-//! (`sluice-launcher`). No binary for users may depend on this package.
+//! Deliberately not here: helpers that only one test program needs, and the checkers, which most
+//! tests need not build. No binary for users may depend on this package.
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
+
+#![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
 
 mod acceptor;
 mod background_task;
 pub mod cluster_security;
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod command;
+pub mod command_process;
 mod copy_dir;
 mod drivers;
 pub mod event_reader;
 mod fixed_port;
 mod foreign_process;
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod harness;
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod http_client;
 pub mod http_request;
+pub mod isolation;
 mod java;
 mod kafka;
 mod memory_dir;
 mod mysql;
 mod nats;
 mod pgbouncer;
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod ports;
 mod postgres;
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod process;
 pub mod proxy;
 mod rabbitmq;
 pub mod raw_client;
@@ -46,6 +64,7 @@ pub mod resp_client;
 mod rocketmq;
 pub mod sample_checkout;
 pub mod sample_events;
+pub mod saved_forms;
 mod test_server;
 mod until;
 mod webhook;

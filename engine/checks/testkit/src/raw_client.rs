@@ -1,8 +1,6 @@
 //! A test client that does not use the client crate. It can send arbitrary bytes. Tests use it to
 //! violate the protocol or to check single frames.
 
-#![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
-
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Makes events to write, and opens event stores with small segments.
 
-#![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
-
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -5,10 +5,10 @@ use std::fs;
 use sluice_access::role::Role;
 use sluice_launcher::{ServerProcess, free_address};
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, until};
 
 use super::{FIRST_SALE, OperatorSite, gap_of, metric, number};
-use crate::harness::run;
 
 fn start(
     site: &OperatorSite,

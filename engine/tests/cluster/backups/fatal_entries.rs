@@ -6,12 +6,12 @@ use std::fs;
 use serde_json::json;
 use sluice_core::replica::disk::{EntryKind, LogEntry, LogStep};
 use sluice_storage::wal::{Backend, LogOptions};
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::{PostgresServer, psql, until};
 
 use super::doomed_shop::{DoomedShop, RETURN, marks_in, named_entry};
 use super::{gap_of, metric, number};
-use crate::harness::command_process::CommandProcess;
-use crate::harness::run;
 
 /// Sells `paid` pairs, of which `buyer0` has bought one already, and then needs three more.
 async fn die_and_come_back(shop: &mut DoomedShop, paid: usize, old: &str, new: &str) -> u64 {

@@ -7,10 +7,10 @@ use std::process::Stdio;
 
 use sluice_launcher::ServerProcess;
 use sluice_storage::rescue::backup_file::{BackupFileError, BackupReader};
+use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, until};
 
 use super::{FIRST_SALE, OperatorSite, metric};
-use crate::harness::run;
 
 fn has_backup(node: &ServerProcess) -> bool {
     metric(node, "sluice_backup_age_seconds").unwrap() < 1_000_000_000

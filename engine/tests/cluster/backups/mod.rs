@@ -18,11 +18,11 @@ use sluice_client::pool::{Pool, PoolError};
 use sluice_client::{Client, ConsumerMessage};
 use sluice_launcher::ServerProcess;
 use sluice_server::http_client;
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::{NatsServer, TIMEOUT, until};
 
 use self::site::OperatorSite;
-use crate::harness::command_process::CommandProcess;
-use crate::harness::run;
 
 /// Its events have the sequences 1 to 4.
 const FIRST_SALE: &str = "group create orders; product put SHOE --stock 9; \

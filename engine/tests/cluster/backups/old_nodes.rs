@@ -10,11 +10,11 @@ use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_protocol::restore::ResumeItem;
 use sluice_server::http_client;
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, until};
 
 use super::partitions::{RESUME, SiteHosts, await_problem, refused};
 use super::{OperatorSite, metric};
-use crate::harness::run;
 
 /// Starts a directory at the client address of an earlier node.
 async fn serve_at(site: &mut OperatorSite, earlier: &ServerLaunch, data: &str) -> ServerProcess {

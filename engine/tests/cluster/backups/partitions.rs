@@ -8,12 +8,12 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use sluice_launcher::{ServerLaunch, ServerProcess};
+use sluice_testkit::harness::run;
+use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 use sluice_testkit::{TIMEOUT, until};
 
 use super::{OperatorSite, metric};
-use crate::harness::isolation::{IsolatedResource, run_isolated};
-use crate::harness::netns::NetnsNetwork;
-use crate::harness::run;
+use crate::network::netns::NetnsNetwork;
 
 pub const RESUME: &str = "resume --skip-catch-up --accept-risk";
 

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use sluice_client::{Client, ProductId, Reserve, ReserveOutcome, UserId};
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::harness::run;
 
 use super::{OperatorSite, number};
-use crate::harness::run;
 
 const RESERVATIONS: u64 = 1_000_000;
 

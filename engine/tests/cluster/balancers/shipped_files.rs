@@ -4,11 +4,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use sluice_access::role::Role;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use super::site::BalancerKind::{self, Haproxy, Nginx};
 use super::site::{BalancedSite, BalancerProcess};
-use crate::harness::run;
 use crate::redis_failover::exchange;
 
 const RESERVE: &str = r#"POST /v1/reservations {"product":"a/b c","user":"1","quantity":1}"#;

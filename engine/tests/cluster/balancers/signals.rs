@@ -7,12 +7,11 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use sluice_launcher::{FrontLaunch, FrontProcess};
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
+use sluice_testkit::http_client::{HttpClient, connect};
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{http_request, until};
 use tokio::task::spawn_blocking;
-
-use crate::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
-use crate::http_port::client::{HttpClient, connect};
 
 /// With these flags, a node that waits for its balancer does not end during a test.
 const LONG_DRAIN: [&str; 4] = ["--drain-delay", "10m", "--adapter-deadline", "30s"];

@@ -9,10 +9,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use sluice_access::role::Role;
 use sluice_launcher::{FrontLaunch, FrontProcess, free_address};
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::harness::{ClusterHarness, TIMEOUT, seed};
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::{http_request, until};
-
-use crate::harness::{ClusterHarness, TIMEOUT, seed};
-use crate::http_port::client::HttpClient;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BalancerKind {

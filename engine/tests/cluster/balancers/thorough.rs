@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant};
 
+use sluice_testkit::harness::{TIMEOUT, run};
 use sluice_testkit::until;
 
 use super::buyers::BalancedBuyers;
 use super::site::{BalancedSite, BalancerKind};
-use crate::harness::{TIMEOUT, run};
 
 /// After this time, the other members try to reach a stopped one at their longest interval.
 const DOWN_TIME: Duration = Duration::from_millis(1500);

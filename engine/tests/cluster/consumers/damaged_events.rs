@@ -11,11 +11,10 @@ use std::path::Path;
 
 use sluice_audit::InitialTerms;
 use sluice_server::http_client;
-
-use crate::harness::consumer::{
+use sluice_testkit::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, read_event_files,
 };
-use crate::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 
 /// Number of answers in the sale. It creates enough events for several reads of the files.
 const ANSWERS: usize = 3_000;

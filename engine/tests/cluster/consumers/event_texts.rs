@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use sluice_client::{Client, NamedReserve, ProductTerms, Start};
 use sluice_testkit::event_reader::{events_dir, read_without_gaps, segments};
-
-use crate::harness::{ClusterHarness, run, seed};
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 
 const SKU: &str = "01234/\"%..\n\u{1b}=1+1<script>👟";
 

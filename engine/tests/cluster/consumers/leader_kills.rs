@@ -6,9 +6,10 @@
 //! timing.
 
 use sluice_audit::InitialTerms;
-
-use crate::harness::consumer::{RecordingConsumer, assert_events_match_stock, read_event_files};
-use crate::harness::{ClusterHarness, random_answers, run, scaled, seed, snapshots_in};
+use sluice_testkit::harness::consumer::{
+    RecordingConsumer, assert_events_match_stock, read_event_files,
+};
+use sluice_testkit::harness::{ClusterHarness, random_answers, run, scaled, seed, snapshots_in};
 
 /// Number of leaders that are killed.
 const CYCLES: u64 = 4;

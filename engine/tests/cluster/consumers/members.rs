@@ -13,10 +13,9 @@ use sluice_audit::InitialTerms;
 use sluice_client::{
     Client, ConsumerMessage, GroupSettings, ProductId, Reserve, ReserveOutcome, UserId,
 };
+use sluice_testkit::harness::consumer::{RecordingConsumer, last_sequence};
+use sluice_testkit::harness::{ServerHarness, TIMEOUT, run, seed};
 use tokio::sync::oneshot;
-
-use crate::harness::consumer::{RecordingConsumer, last_sequence};
-use crate::harness::{ServerHarness, TIMEOUT, run, seed};
 
 /// How often a member joins, leaves or crashes.
 const CHANGES: u64 = 14;

@@ -5,11 +5,10 @@
 //! timing.
 
 use sluice_audit::InitialTerms;
-
-use crate::harness::consumer::{
+use sluice_testkit::harness::consumer::{
     assert_events_match_stock, consume_with_new_group, read_event_files,
 };
-use crate::harness::{ClusterHarness, SaleHarness, run, seed, snapshots_in};
+use sluice_testkit::harness::{ClusterHarness, SaleHarness, run, seed, snapshots_in};
 
 /// While the node is down, the test checks after this many answers whether the leader's log still
 /// contains the entries that the node needs.

@@ -8,10 +8,9 @@ use std::time::Duration;
 use sluice_audit::InitialTerms;
 use sluice_client::pool::{Claim, Pool, PoolError, PoolEvent};
 use sluice_client::{Client, ConsumeError, GroupSettings, Start};
+use sluice_testkit::command::run_sluice;
+use sluice_testkit::harness::{ClusterHarness, random_answers, run, seed};
 use sluice_testkit::{TIMEOUT, TestServer, until};
-
-use crate::harness::command::run_sluice;
-use crate::harness::{ClusterHarness, random_answers, run, seed};
 
 const PRODUCT: InitialTerms =
     InitialTerms { stock: 1_000_000, per_user_limit: 0, hold_ms: 600_000 };

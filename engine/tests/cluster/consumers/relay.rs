@@ -1,10 +1,9 @@
 //! `sluice relay` without a broker. The test program `connectors` has the faults with one.
 
+use sluice_testkit::command::run_sluice;
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::{ServerHarness, run, seed};
 use sluice_testkit::until;
-
-use crate::harness::command::run_sluice;
-use crate::harness::command_process::CommandProcess;
-use crate::harness::{ServerHarness, run, seed};
 
 const GROUP: &str = "relay-nats";
 

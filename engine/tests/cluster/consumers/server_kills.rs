@@ -6,12 +6,11 @@
 //! timing.
 
 use sluice_audit::InitialTerms;
-
-use crate::harness::consumer::{
+use sluice_testkit::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, last_sequence,
     read_event_files,
 };
-use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, scaled, seed};
+use sluice_testkit::harness::{ServerHarness, TIMEOUT, random_answers, run, scaled, seed};
 
 /// Minimum number of kills. The test continues until it has killed a server that had a snapshot.
 const CYCLES: u64 = 8;

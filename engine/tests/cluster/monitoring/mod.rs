@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 use sluice_client::Client;
 use sluice_server::http_client::{self, OpsCredentials};
 use sluice_server::metrics::services::{ServiceKind, ServiceReport, ServiceState};
+use sluice_testkit::harness::{ClusterHarness, TIMEOUT, run, seed};
 
 use self::files::{MetricQuery, alerts, between, panel_queries, read};
-use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
 use crate::sales::expect;
 use crate::statements::ops_address;
 

@@ -6,10 +6,10 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 use sluice_server::http_client;
+use sluice_testkit::harness::{TIMEOUT, run};
 
 use super::files::{JOB, MetricQuery, alerts, panel_queries, path_of};
 use super::{start_shop, wait_until_empty};
-use crate::harness::{TIMEOUT, run};
 
 fn promtool(command: &str, file: &Path) {
     let output = Command::new("promtool").args([command, "rules"]).arg(file).output().unwrap();

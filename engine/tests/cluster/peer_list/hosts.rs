@@ -15,9 +15,8 @@ use sluice_access::test_certificates::TestCertificates;
 use sluice_client::{ClientTls, new_reservation_id};
 use sluice_server::peers::operator::{ClusterStatus, OperatorRequest, OperatorResponse};
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::harness::TIMEOUT;
 use sluice_testkit::{http_request, memory_dir};
-
-use crate::harness::TIMEOUT;
 
 pub const SECRET: &str = "any-text-with-32-characters-or-more";
 pub const ALL: [u8; 3] = [1, 2, 3];

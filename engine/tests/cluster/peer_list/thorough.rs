@@ -1,13 +1,13 @@
 //! Kills during the formation, and names that do not resolve yet.
 
-use std::fs;
 use std::process::Command;
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
+
+use sluice_testkit::harness::{SeededRng, seed};
+use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 
 use super::hosts::{ALL, ListedHosts, PEER_PORT, wait};
-use crate::harness::isolation::{IsolatedResource, run_isolated};
-use crate::harness::{SeededRng, seed};
 
 /// Kills a node before its `nth` rename, which is how it completes each of its files. Returns
 /// `false` if it starts with fewer.

@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use fastrand::Rng;
 use sluice_launcher::free_address;
 use sluice_testkit::ForeignProcess;
+use sluice_testkit::harness::seed;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::resp_client::RespValue::{self, Array, Integer, Map, Null};
 
 use super::{StreamClient, ids, start};
-use crate::harness::seed;
 
 /// Idle times are compared in whole hours. `XCLAIM` sets them.
 const HOUR_MS: i64 = 3_600_000;

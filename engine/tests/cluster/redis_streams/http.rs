@@ -1,10 +1,10 @@
 //! Workers of the HTTP port and of the Redis port share a pool.
 
 use serde_json::Value;
+use sluice_testkit::http_client::{HttpClient, sequences};
 use sluice_testkit::resp_client::RespValue::Integer;
 
 use super::start;
-use crate::http_port::client::{HttpClient, sequences};
 
 #[test]
 fn both_ports_deliver_the_same_events_of_one_pool() {

@@ -9,11 +9,11 @@ use std::process::{Child, ChildStdout, Stdio};
 
 use sluice_access::role::Role;
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::until;
 
 use super::library::LibraryProgram;
 use crate::display_reads::port;
-use crate::harness::{ClusterHarness, run, seed};
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/sentinel/programs");
 
@@ -106,8 +106,8 @@ fn spring_data_redis_on_lettuce_buys_after_a_pause_and_a_kill() {
 
 mod thorough {
     use super::*;
-    use crate::harness::network_faults::PeerNetwork;
-    use crate::harness::proxies::PeerProxies;
+    use crate::network::PeerNetwork;
+    use crate::network::proxies::PeerProxies;
 
     const OTHERS: [&str; 4] = ["node-redis.cjs", "predis.php", "phpredis.php", "redis-rb.rb"];
 

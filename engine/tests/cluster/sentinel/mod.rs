@@ -5,14 +5,14 @@ mod libraries;
 #[path = "../../command_line/redis_libraries/library.rs"]
 mod library;
 
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::until;
 
 use crate::display_reads::{outcome, port};
 use crate::front_nodes;
-use crate::harness::network_faults::PeerNetwork;
-use crate::harness::proxies::PeerProxies;
-use crate::harness::{ClusterHarness, ServerHarness, run, seed};
+use crate::network::PeerNetwork;
+use crate::network::proxies::PeerProxies;
 
 const ASK_MASTER: &str = "SENTINEL get-master-addr-by-name mymaster";
 

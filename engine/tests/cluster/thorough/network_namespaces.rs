@@ -10,11 +10,11 @@ use std::time::Duration;
 use sluice_client::{ProductId, ProductTerms};
 use sluice_launcher::cluster::NodeEndpoints;
 use sluice_server::peers::operator::ClusterStatus;
+use sluice_testkit::harness::ClusterHarness;
+use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 
-use crate::harness::ClusterHarness;
-use crate::harness::isolation::{IsolatedResource, run_isolated};
-use crate::harness::netns::{HUB, NetnsNetwork};
-use crate::harness::network_faults::{NetworkFaultScenario, PeerNetwork, client_of_node};
+use crate::network::netns::{HUB, NetnsNetwork};
+use crate::network::{NetworkFaultScenario, PeerNetwork, client_of_node};
 
 /// Entries that the leader must commit while clients do not receive its answers.
 const COMMITS_MIN: u64 = 2;

@@ -5,11 +5,11 @@ use std::process::Command;
 
 use sluice_access::role::Role;
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
+use sluice_testkit::command::run_sluice;
+use sluice_testkit::harness::{ClusterHarness, TIMEOUT, run, seed};
 use sluice_testkit::until;
 
 use super::{OnCall, process, set_flag};
-use crate::harness::command::run_sluice;
-use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
 
 /// The first answer of the ops port of a node that waits for its disk.
 async fn status_during_recovery(launch: &ServerLaunch, caller: &OnCall) -> u16 {

@@ -6,9 +6,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use sluice_access::role::Role;
 use sluice_client::ClientTls;
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 
 use super::{OnCall, process, set_flag};
-use crate::harness::{ClusterHarness, run, seed};
 
 const DAY_SECONDS: u64 = 86_400;
 

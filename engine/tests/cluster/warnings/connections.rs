@@ -4,11 +4,11 @@ use std::net::TcpStream;
 
 use sluice_access::role::Role;
 use sluice_protocol::FrameKind;
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::raw_client::{RawClient, hello};
 use sluice_testkit::until;
 
 use super::{OnCall, process};
-use crate::harness::{ClusterHarness, ServerHarness, run, seed};
 
 const FLAGS: [&str; 4] = ["--connections-max", "8", "--handshake-timeout", "1m"];
 

@@ -4,11 +4,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use sluice_client::UserId;
+use sluice_testkit::harness::{ClusterHarness, seed};
+use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 
 use super::{OnCall, process, set_flag};
 use crate::full_disk::{BELOW_MIN_KIB, DISK_FREE_MIN, ENOUGH_KIB, MemoryFileSystem};
-use crate::harness::isolation::{IsolatedResource, run_isolated};
-use crate::harness::{ClusterHarness, seed};
 use crate::sales::expect;
 
 async fn move_to_own_disk(harness: &mut ClusterHarness, id: u64) -> MemoryFileSystem {

@@ -13,13 +13,13 @@ use sluice_launcher::ServerProcess;
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms};
 use sluice_protocol::request::ReservationIdItem;
 use sluice_protocol::{FrameKind, Status};
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
+use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 use sluice_testkit::raw_client::{RawClient, TERMS, frame, reserve_frame, reserve_item};
 use sluice_testkit::until;
 use zerocopy::IntoBytes;
 
 use super::{OnCall, process, set_flag};
-use crate::harness::isolation::{IsolatedResource, run_isolated};
-use crate::harness::{ClusterHarness, ServerHarness, run, seed};
 
 const FRAME_ITEMS: u64 = 1_000;
 

@@ -13,10 +13,9 @@ use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_server::http_client::OpsCredentials;
 use sluice_server::peers::operator::OperatorRequest;
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::command::run_sluice;
+use sluice_testkit::harness::{TIMEOUT, run};
 use sluice_testkit::until;
-
-use crate::harness::command::run_sluice;
-use crate::harness::{TIMEOUT, run};
 
 /// An operator who reads the ops ports. The default has neither a token nor TLS.
 #[derive(Default)]

@@ -1,9 +1,9 @@
 //! Each key is obeyed or explained, and an export says the same.
 
 use serde_json::{Value, json};
+use sluice_testkit::saved_forms::saved_forms;
 
 use super::{LIVE, apply, assert_says, buy, free, terms};
-use crate::saved_forms::saved_forms;
 use crate::shop::TestShop;
 use crate::terminal::{QUESTION, SLUICE, in_terminal};
 

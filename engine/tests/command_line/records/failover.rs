@@ -8,10 +8,10 @@ use sluice_client::{Basket, Client, ReserveOutcome};
 use sluice_launcher::free_address;
 use sluice_server::http_client;
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 
 use super::shop::{LostShop, wait_for};
-use crate::command_process::CommandProcess;
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::run;
 
 /// The whole lines of all files of events.

@@ -6,9 +6,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
+use sluice_testkit::command_process::CommandProcess;
 
 use super::shop::{LostShop, wait_for};
-use crate::command_process::CommandProcess;
 
 /// Starts the command, and waits for its first backup.
 pub(super) fn follow(shop: &LostShop, flags: &str) -> CommandProcess {

@@ -5,10 +5,10 @@ use std::fs;
 use serde_json::{Value, json};
 use sluice_client::Client;
 use sluice_testkit::sample_checkout;
+use sluice_testkit::saved_forms::saved_forms;
 
 use super::shop::LostShop;
 use crate::run;
-use crate::saved_forms::saved_forms;
 
 const PRODUCTS: [&str; 6] = ["SHOE-42", "SHOE-43", "SET", "9", "33", "PHONE"];
 

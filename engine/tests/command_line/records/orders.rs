@@ -2,11 +2,11 @@
 
 use serde_json::json;
 use sluice_client::{Client, Utc};
+use sluice_testkit::saved_forms::saved_forms;
 
 use super::shop::{LostShop, wait_for};
 use crate::order_store::OrderStore;
 use crate::run;
-use crate::saved_forms::saved_forms;
 
 const HEADER: &str = "order,user,product,quantity";
 

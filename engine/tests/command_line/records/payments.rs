@@ -2,11 +2,11 @@
 
 use serde_json::json;
 use sluice_testkit::NatsServer;
+use sluice_testkit::saved_forms::saved_forms;
 
 use super::follow::{follow, sell};
 use super::relays::stream_contents;
 use super::shop::{LostShop, wait_for};
-use crate::saved_forms::saved_forms;
 
 const HEADER: &str = "order,user,product,quantity,state,reference,payment";
 

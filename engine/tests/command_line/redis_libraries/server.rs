@@ -7,11 +7,11 @@ use std::time::SystemTime;
 use serde_json::Value;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::token::AccessToken;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
 use sluice_testkit::resp_client::RespValue;
 use tempfile::TempDir;
 
 use super::resp::ReplayConnection;
-use crate::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
 
 /// The name of the account with the role `buy`.
 pub const SHOP_ACCOUNT: &str = "webshop";

@@ -5,11 +5,11 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use std::{fs, thread};
 
+use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{PostgresServer, TIMEOUT, until};
 
 use super::fixture::{KEYS, MovingShop, blocks, buy, expect_end};
-use crate::command_process::CommandProcess;
 use crate::run;
 
 const PRODUCTS: [&str; 2] = ["SNK-42", "7"];

@@ -11,9 +11,9 @@ use sluice_protocol::drops::{
     DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, SlotSeries, SteerAction,
 };
 use sluice_protocol::key_limit::Renewal;
+use sluice_testkit::command::run_sluice_text;
 
 use super::site::SinkSite;
-use crate::command::run_sluice_text;
 use crate::order_store::{OrderStore, with_each_store};
 use crate::run;
 

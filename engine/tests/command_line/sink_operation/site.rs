@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use sluice_client::Client;
+use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use sluice_testkit::{PASSWORD, TIMEOUT};
 use tempfile::TempDir;
 
-use crate::command::run_sluice_text;
-use crate::command_process::CommandProcess;
 use crate::order_store::OrderStore;
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::run;
 
 pub(super) const GROUP: &str = "shop.orders";

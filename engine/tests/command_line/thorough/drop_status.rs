@@ -1,9 +1,9 @@
 //! `sluice status --drop` with a real sink, door and backup, which then die.
 
 use sluice_launcher::free_address;
+use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::{NatsServer, PostgresServer, until};
 
-use crate::command_process::CommandProcess;
 use crate::drop_status::{apply, expect_status, only};
 use crate::run;
 use crate::services::{expect_services, start, start_door, write_certificate};

@@ -11,11 +11,11 @@ use sluice_postgres::reconcile::{
 };
 use sluice_postgres::{GROUP_DEFAULT, PostgresTarget, SinkTables, TableName};
 use sluice_server::http_client::get_streaming;
+use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
+use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::{PgBouncer, PostgresServer, TIMEOUT, TestServer, until};
 use tempfile::TempDir;
 
-use crate::command::{CommandResult, run_sluice, run_sluice_text};
-use crate::command_process::CommandProcess;
 use crate::run;
 
 /// A server with one product, and a primary database.

@@ -10,9 +10,9 @@ use sluice_server::http_client;
 use sluice_server::metrics::stats::{EventStats, Stats};
 use sluice_storage::failpoint::{PLAN_VARIABLE, PointPhase};
 use sluice_testkit::event_reader::{Events, read_complete};
+use sluice_testkit::harness::{RunningSale, SaleLog, ServerHarness, TIMEOUT};
 
 use super::{ANSWERS, PRODUCTS, max_hit, points_in};
-use crate::harness::{RunningSale, SaleLog, ServerHarness, TIMEOUT};
 
 /// In `crash_late_at`, the process ends this many milliseconds after it has hit the fail point. In
 /// this time, an answer that was sent too early can reach a client, and the audit finds it.

@@ -8,12 +8,12 @@ use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::response::{ProductReply, ProductView, parse_items};
 use sluice_protocol::{FaultCode, FrameKind, ProductId};
 use sluice_server::http_client;
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::raw_client::{RawClient, TIMEOUT, frame};
 use zerocopy::IntoBytes;
 
 use super::PRODUCT;
 use super::well_behaved::BoughtUnits;
-use crate::process::ServingProcess;
 
 /// Reads the state of a running server process. Create one with [`at`](Self::at) when the server is
 /// ready.

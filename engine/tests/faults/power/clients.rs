@@ -12,11 +12,10 @@ use fastrand::Rng;
 use sluice_client::{
     Client, ProductTerms, ReservationId, ReservationState, Reserve, StockChange, TermsChange,
 };
+use sluice_testkit::harness::checkout::customer::Customer;
+use sluice_testkit::harness::checkout::log::{CheckoutLog, StepCounts};
+use sluice_testkit::harness::checkout::offers::create_drop;
 use tokio::task::JoinSet;
-
-use crate::checkout::customer::Customer;
-use crate::checkout::log::{CheckoutLog, StepCounts};
-use crate::checkout::offers::create_drop;
 
 /// The products: id and stock. The last one has few units, so that it sells out.
 pub const PRODUCTS: [(u64, u64); 3] = [(1, 1_000_000), (2, 50_000), (3, 12)];

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use sluice_protocol::request::PutProductItem;
 use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status};
+use sluice_testkit::harness::checkout::log::{CheckoutLog, StepResult};
 
 use super::traffic::{CompletedFrame, RequestItem};
-use crate::checkout::log::{CheckoutLog, StepResult};
 
 /// The first request that used an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

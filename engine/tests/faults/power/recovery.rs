@@ -4,14 +4,13 @@
 //! these states. It must repeat the earlier outcome to a client that retries, and must continue to
 //! sell. Deliberately not here: how the images are made.
 
-use std::env;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -27,12 +26,12 @@ use sluice_protocol::{
     Status, UserId,
 };
 use sluice_storage::wal::Backend;
+use sluice_testkit::harness::checkout::audit::audit;
+use sluice_testkit::harness::checkout::log::CheckoutLog;
 
 use super::clients::DROP;
 use super::oracle::{FirstUse, Oracle, RecoveredState};
 use super::traffic::take_frame;
-use crate::checkout::audit::audit;
-use crate::checkout::log::CheckoutLog;
 
 /// Timeout for a server that hangs. It is far longer than any start or answer takes.
 const TIMEOUT: Duration = Duration::from_secs(60);

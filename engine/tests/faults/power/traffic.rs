@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use sluice_checker::recorded_run::frames::{FrameCall, calls_in, replies_in};
 use sluice_model::cart_request::CartRequest;
 use sluice_model::checkout_request::RunItems;
 use sluice_model::history::RecordedRequest;
@@ -13,9 +14,7 @@ use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem};
 use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX};
-
-use crate::checkout::order::{OrderContents, OrderStep};
-use crate::frames::{FrameCall, calls_in, replies_in};
+use sluice_testkit::harness::checkout::order::{OrderContents, OrderStep};
 
 /// One item of a request, or a whole cart, basket or return.
 #[derive(Clone, Debug)]

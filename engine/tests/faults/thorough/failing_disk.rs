@@ -17,11 +17,11 @@ use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTe
 use sluice_server::http_client;
 use sluice_storage::wal::Backend;
 use sluice_testkit::children;
-
-use crate::injected_faults::{calls_after_fault, failed_call, strace_with_fault};
-use crate::process::{
+use sluice_testkit::process::{
     FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server, spawn_server_with,
 };
+
+use crate::injected_faults::{calls_after_fault, failed_call, strace_with_fault};
 
 const PRODUCT: u64 = 7;
 const STOCK: u64 = 100_000_000;

@@ -9,9 +9,8 @@ use rustix::process::Signal;
 use sluice_protocol::Status;
 use sluice_protocol::request::ReserveItem;
 use sluice_server::http_client;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server_with};
 use sluice_testkit::raw_client::{RawClient, reserve_frame, reserve_item};
-
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server_with};
 
 const PRODUCT: u64 = 7;
 

@@ -11,6 +11,7 @@
 //! never change. From the third release on, a folder has only what its release has added. The
 //! folder `unreleased` has what was added since. For a new command, add steps there.
 
+#[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../../door/shop.rs"]
 pub mod echo_shop;
 mod help;

@@ -10,12 +10,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 use sluice_client::{Product, ProductTerms, Start, new_reservation_id};
-use sluice_testkit::http_request;
-
-use crate::harness::consumer::{
+use sluice_testkit::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group,
 };
-use crate::harness::{ClusterHarness, RunningCallers, run, seed, snapshots_in};
+use sluice_testkit::harness::{ClusterHarness, RunningCallers, run, seed, snapshots_in};
+use sluice_testkit::http_request;
 
 #[path = "upgrade_consumers.rs"]
 mod consumers;
@@ -96,7 +95,7 @@ fn a_new_leader_stops_reservations_for_the_disks_of_old_followers() {
         harness.transfer_leadership(1).await;
         let ops = harness.cluster.node(1).process().unwrap().ops_address();
         let is_stopped = || {
-            let status = crate::harness::command::run_sluice(&["status", "--ops", ops]);
+            let status = sluice_testkit::command::run_sluice(&["status", "--ops", ops]);
             let problems = status.json["problems"].to_string();
             let texts = ["reservations are stopped", "disk of node 2", "disk of node 3"];
             texts.iter().all(|text| problems.contains(text)).then_some(())

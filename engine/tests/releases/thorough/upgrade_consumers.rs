@@ -7,11 +7,11 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use sluice_client::{Client, EventKind, GroupSettings, ProductTerms, ReservationId, Start};
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::{NatsServer, PostgresServer, TestServer, sample_checkout, until};
 
 use super::{TRACE, answer, binaries};
 use crate::destinations::ConsumerProcess;
-use crate::harness::{ClusterHarness, run, seed};
 use crate::recorded::assert_subset;
 
 const PRODUCT: u64 = 7;

@@ -8,11 +8,11 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::{PostgresServer, until};
 
 use super::{answer, binaries};
 use crate::destinations::ConsumerProcess;
-use crate::harness::{ClusterHarness, run, seed};
 use crate::recorded::assert_subset;
 
 const PAID: &str = "basket SHOE CAP=2 --user ann --id A-1 --confirm";

@@ -6,9 +6,9 @@ use serde_json::json;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::token::AccessToken;
 use sluice_client::ClientTls;
+use sluice_testkit::http_client::{HttpClient, ack_request, sequences};
 use sluice_testkit::{TestServer, until};
 
-use super::client::{HttpClient, ack_request, sequences};
 use super::{start_with, with_new_key};
 
 pub const ROLES: [&str; 7] = ["buy", "consume", "issue", "observe", "operate", "returns", "stock"];

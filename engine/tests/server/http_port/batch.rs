@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use sluice_testkit::TestServer;
+use sluice_testkit::http_client::HttpClient;
 
 use super::access::{start_with_accounts, token_of, with_role};
-use super::client::HttpClient;
 use super::start;
 use crate::shared_frames::{connect_http, exchange, metric, post};
 

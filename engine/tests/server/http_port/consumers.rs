@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_client::{Client, NamedReserve, ProductTerms, Start, TailBatch};
+use sluice_testkit::http_client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
 use sluice_testkit::{TestServer, sample_checkout};
 
-use super::client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
 use super::{reserve, start, with_new_key};
 
 const POLL: &str = "POST /v1/groups/orders/members/1/poll?wait_ms=0";

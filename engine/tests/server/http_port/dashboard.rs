@@ -3,10 +3,10 @@
 
 use serde_json::{Value, json};
 use sluice_server::config::ConfigArgs;
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::{TestServer, http_request, until};
 
 use super::access::{ROLES, with_role, write_accounts};
-use super::client::HttpClient;
 use super::{reserve, start_with, with_new_key};
 use crate::ops_port::OpsFixture;
 

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 use sluice_client::{BanTerms, Client, Count, NamedReserve, ProductPut, TermsChange, UserKey};
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
-use super::client::HttpClient;
 use super::dashboard::{start, succeed};
 
 async fn connect(server: &TestServer) -> Client {

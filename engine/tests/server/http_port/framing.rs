@@ -4,7 +4,8 @@
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr};
 
-use super::client::connect;
+use sluice_testkit::http_client::connect;
+
 use super::start;
 
 const HOST: &str = "Host: localhost\r\n";

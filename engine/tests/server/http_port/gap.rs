@@ -5,8 +5,7 @@ use std::time::Instant;
 use sluice_client::{Client, Reserve};
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_server::node::Node;
-
-use super::client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
+use sluice_testkit::http_client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
 
 /// Reserves units until retention has deleted events.
 async fn outgrow_retention(url: &str) {

@@ -5,7 +5,8 @@ use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::client::{READ_TIMEOUT, connect};
+use sluice_testkit::http_client::{READ_TIMEOUT, connect};
+
 use super::{start, start_with};
 
 const HEAD: &str =

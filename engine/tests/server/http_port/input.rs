@@ -8,9 +8,9 @@ use sluice_client::{
     LineOutcome, ProductTerms, PutProductOutcome, SaleChange, SaleOutcome, TierOutcome, TierTerms,
     UserId,
 };
+use sluice_testkit::http_client::connect;
 use sluice_testkit::resp_client::RespClient;
 
-use super::client::connect;
 use super::{start, with_new_key};
 use crate::redis_port::answered;
 

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 use sluice_client::BuyerKey;
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
-use crate::ports::Port;
-use crate::ports::call::*;
 use crate::scenarios::shop::{PortKind, SALE, Shop};
 
 #[test]

@@ -5,11 +5,11 @@ use std::time::Instant;
 use serde_json::{Value, json};
 use sluice_client::{Client, GroupSettings, Place, Start};
 use sluice_server::http_client;
+use sluice_testkit::ports::call::{claim, join, put_line, reserve, show_line};
+use sluice_testkit::ports::{Port, RedisPort, repeat_until};
 use sluice_testkit::resp_client::{RespClient, resp_command};
 use sluice_testkit::{TIMEOUT, TestServer};
 
-use crate::ports::call::{claim, join, put_line, reserve, show_line};
-use crate::ports::{Port, RedisPort, repeat_until};
 use crate::scenarios::shop::{PortKind, SALE, Shop, new_id, put_quick_line};
 
 const ISSUE: &str = r#"POST /v1/sales/drop/tickets {"user":"1","valid_ms":3600000}"#;

@@ -1,9 +1,9 @@
 //! The reservations of a user and of a product on the HTTP port, as JSON and as CSV.
 
 use serde_json::Value;
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::http_request;
 
-use super::client::HttpClient;
 use super::names::{order, with_id};
 use super::start;
 

@@ -3,8 +3,6 @@
 
 mod access;
 mod batch;
-#[path = "../../harness/http_client.rs"]
-pub mod client;
 mod consumers;
 mod dashboard;
 mod dashboard_search;
@@ -25,8 +23,7 @@ mod true_answers;
 use sluice_client::new_reservation_id;
 use sluice_server::config::ConfigArgs;
 use sluice_testkit::TestServer;
-
-use self::client::HttpClient;
+use sluice_testkit::http_client::HttpClient;
 
 fn start() -> (TestServer, HttpClient) {
     start_with(|config| config)

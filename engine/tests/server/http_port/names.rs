@@ -1,8 +1,8 @@
 //! Texts as products, users and ids on the HTTP port: in bodies, paths, queries and the header.
 
 use serde_json::{Value, json};
+use sluice_testkit::http_client::HttpClient;
 
-use super::client::HttpClient;
 use super::{start, with_new_key};
 use crate::scenarios::names::hostile_texts;
 

@@ -3,10 +3,10 @@
 
 use serde_json::{Value, json};
 use sluice_client::{Client, ProductPut, TermsChange};
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
-use super::client::HttpClient;
 use super::{reserve, start, start_with, with_new_key};
 use crate::redis_port::{answered, run_script};
 

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use sluice_client::{ReservationId, Ticket, TicketIssuer, new_key_secret};
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::shop::{HOUR_MS, SALE, Shop, new_id, now_ms};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     nobody_buys_before_the_opening_or_after_the_closing,

@@ -1,10 +1,10 @@
 //! Baskets, their changes, and products that draw on others.
 
 use serde_json::json;
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::shop::Shop;
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_refusal_names_each_item_that_fails,

@@ -1,10 +1,10 @@
 //! One request makes the hold of a cart equal to its items.
 
 use serde_json::json;
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::shop::{HOUR_MS, SALE, Shop, now_ms, put_quick_line};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_cart_is_held_changed_emptied_and_filled_again,

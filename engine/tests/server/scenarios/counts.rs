@@ -1,8 +1,9 @@
 //! A warehouse counts fewer units than the buyers hold.
 
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
+
 use super::shop::Shop;
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     the_first_confirms_win_and_the_last_one_learns_the_cause,

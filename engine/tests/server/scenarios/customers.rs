@@ -2,10 +2,10 @@
 
 use serde_json::json;
 use sluice_client::BuyerKey;
+use sluice_testkit::ports::call::*;
+use sluice_testkit::ports::{Port, repeat_until};
 
 use super::shop::{SALE, Shop, new_id, put_quick_line};
-use crate::ports::call::*;
-use crate::ports::{Port, repeat_until};
 
 on_each_port! {
     a_second_account_does_not_beat_the_limit_of_a_card,

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 use sluice_client::Utc;
 use sluice_drop::{DropPlan, PlanOptions, read_drop_text};
+use sluice_testkit::ports::call::*;
+use sluice_testkit::ports::{Port, Reply, repeat_until};
 
 use super::drops::with_client;
 use super::shop::{HOUR_MS, Shop, now_ms};
-use crate::ports::call::*;
-use crate::ports::{Port, Reply, repeat_until};
 
 on_each_port! {
     each_item_says_whether_it_has_the_deal,

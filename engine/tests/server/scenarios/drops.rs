@@ -6,11 +6,11 @@ use serde_json::json;
 use sluice_client::{Client, KeyLimit, Renewal};
 use sluice_protocol::drops::*;
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::ports::call::*;
+use sluice_testkit::ports::{Port, repeat_until};
 use sluice_testkit::resp_client::RespClient;
 
 use super::shop::{HOUR_MS, PortKind, SALE, Shop, now_ms};
-use crate::ports::call::*;
-use crate::ports::{Port, repeat_until};
 
 on_each_port! {
     each_refusal_of_a_pause_has_its_message,

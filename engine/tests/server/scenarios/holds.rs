@@ -1,8 +1,9 @@
 //! The deadline of a hold: its own hold time, extensions, the expiry and late confirms.
 
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
+
 use super::shop::{HOUR_MS, Shop, new_id};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_hold_is_extended_up_to_its_maximum_age,

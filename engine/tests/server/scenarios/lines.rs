@@ -6,10 +6,10 @@
 use serde_json::json;
 use sluice_client::{Bytes32, Draw, UserId};
 use sluice_protocol::line::order::{EARLY_END, commitment};
+use sluice_testkit::ports::call::*;
+use sluice_testkit::ports::{Port, Reply, repeat_until};
 
 use super::shop::{HOUR_MS, SALE, Shop, new_id, now_ms, put_quick_line};
-use crate::ports::call::*;
-use crate::ports::{Port, Reply, repeat_until};
 
 on_each_port! {
     users_wait_and_buy,

@@ -1,8 +1,9 @@
 //! Texts as products, users, ids and notes.
 
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
+
 use super::shop::Shop;
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     each_text_comes_back_as_it_was_sent,

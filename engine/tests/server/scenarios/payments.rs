@@ -1,10 +1,10 @@
 //! A cart is one purchase, and one request settles each of its payments.
 
 use serde_json::json;
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::shop::{SALE, Shop};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_cart_sells_once_and_comes_back_once,

@@ -1,10 +1,10 @@
 //! Orders that get another owner or other items.
 
 use serde_json::json;
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::shop::{SALE, Shop};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_cart_moves_to_an_account_that_may_have_it,

@@ -1,10 +1,10 @@
 //! Single reservations with numbers and UUIDs, and their repeats.
 
 use sluice_client::ReservationId;
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::shop::{PortKind, Shop, new_id};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_product_is_sold_from_its_first_hold_to_its_retirement,

@@ -1,10 +1,10 @@
 //! Sold units that come back.
 
 use serde_json::json;
+use sluice_testkit::ports::call::*;
+use sluice_testkit::ports::{Port, repeat_until};
 
 use super::shop::Shop;
-use crate::ports::call::*;
-use crate::ports::{Port, repeat_until};
 
 on_each_port! {
     a_return_frees_the_units_their_draws_and_the_limit,

@@ -3,11 +3,10 @@
 use serde_json::{Value, json};
 use sluice_client::new_reservation_id;
 use sluice_testkit::TestServer;
+use sluice_testkit::http_client::HttpClient;
+use sluice_testkit::ports::call::{Call, put_line, put_product};
+use sluice_testkit::ports::{HttpPort, NativePort, Port, RedisPort, Reply};
 use sluice_testkit::resp_client::{RespClient, RespValue};
-
-use crate::http_port::client::HttpClient;
-use crate::ports::call::{Call, put_line, put_product};
-use crate::ports::{HttpPort, NativePort, Port, RedisPort, Reply};
 
 pub const HOUR_MS: u64 = 3_600_000;
 

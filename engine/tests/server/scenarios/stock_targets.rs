@@ -1,8 +1,9 @@
 //! A shop says which stock a product has in all.
 
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
+
 use super::shop::Shop;
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_late_copy_cannot_undo_a_newer_stock,

@@ -6,11 +6,11 @@ use sluice_client::{Cart, KeySecret, Ticket, TicketClaims};
 use sluice_protocol::drops::*;
 use sluice_protocol::line::LINE_KEY_ID;
 use sluice_protocol::ticket::TicketKey;
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::drops::with_client;
 use super::shop::{HOUR_MS, PortKind, Shop, now_ms};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     each_item_gets_its_ticket_and_socks_need_none,

@@ -4,11 +4,11 @@ use serde_json::json;
 use sluice_protocol::drops::{
     DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms, RoomTerms,
 };
+use sluice_testkit::ports::Port;
+use sluice_testkit::ports::call::*;
 
 use super::drops::with_client;
 use super::shop::{HOUR_MS, SALE, Shop, now_ms};
-use crate::ports::Port;
-use crate::ports::call::*;
 
 on_each_port! {
     a_declined_offer_goes_to_the_next_cart,

@@ -6,6 +6,7 @@
 //! shows which answers the clients had received before a request was sent. The time at which a node
 //! applied an entry is not needed. After a violation, the other checkers continue.
 //!
+//! - [`frames`]: converts recorded frames to calls and replies
 //! - `merge_logs`: creates the committed log from the logs of the nodes
 //!
 //! Deliberately not here: invariants that cannot be checked from outside a process. These are the
@@ -13,6 +14,7 @@
 //! (`gate`), and messages of nodes that must not send any (`exclusion`). `liveness` is not checked
 //! either: a client can stop waiting for an answer, so a call without an answer is no violation.
 
+pub mod frames;
 mod merge_logs;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, HashMap};
 
 use serde_json::Value;
-use sluice_testkit::resp_client::{RespClient, RespValue};
 
 use super::call::{Call, Verb};
 use super::reply::as_text;
 use super::{Port, Reply};
+use crate::resp_client::{RespClient, RespValue};
 
 /// The statuses of a success, unless the reply has the field `ok`.
 const SUCCESSES: [&str; 13] = [

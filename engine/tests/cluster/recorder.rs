@@ -8,7 +8,7 @@
 //! answer. The proxies do not delay, change or create messages.
 //!
 //! No request passes unchecked: one that the checkers cannot judge fails the test.
-//! Deliberately not here: traffic between nodes ([`super::proxies`]).
+//! Deliberately not here: traffic between nodes ([`crate::network::proxies`]).
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
@@ -16,14 +16,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
 use sluice_checker::recorded_run::ClientEvent;
+use sluice_checker::recorded_run::frames::{FrameCall, calls_in, replies_in};
 use sluice_model::history::{CallId, RecordedCall, RecordedRequest};
 use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::{FrameType, PROTOCOL_VERSION_MAX};
 use sluice_testkit::fixed_address;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, frame_len};
-
-use super::frames::{FrameCall, calls_in, replies_in};
 
 /// The proxies and their record. Dropping them ends all connections.
 pub struct TrafficRecorder {

@@ -6,29 +6,67 @@
 //! readings may overlap. Only a copy of the log is opened, because opening a log can repair it, and
 //! the node must recover from the original files. Deliberately not here: the checkers.
 
+use std::any::Any;
 use std::collections::HashMap;
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
 
 use bytes::Bytes;
-use sluice_checker::recorded_run::{RunEvidence, RunVerdict, SnapshotImage, StoppedNodeLog};
-use sluice_client::{Cart, Client, ProductTerms};
+use sluice_checker::recorded_run::{
+    ClientEvent, RunEvidence, RunVerdict, SnapshotImage, StoppedNodeLog,
+};
 use sluice_launcher::cluster::{LocalCluster, NodeEndpoints};
 use sluice_launcher::free_address;
 use sluice_storage::snapshot::Snapshot;
 use sluice_storage::wal::{Backend, LogOptions};
+use sluice_testkit::command::sluice_binary;
 use sluice_testkit::copy_dir;
+use sluice_testkit::harness::cluster::RunRecorder;
+use sluice_testkit::harness::{ClusterHarness, snapshots_in};
 
-use super::recorder::TrafficRecorder;
-use super::snapshots_in;
+use crate::recorder::TrafficRecorder;
 
 /// Files and folders in a data directory that do not belong to the log.
 const NOT_THE_LOG: [&str; 2] = ["snapshots", "LOCK"];
 
-/// The recorder and the logs that were read so far. Call [`collect_log`](Self::collect_log) for
-/// each stopped node, and [`into_evidence`](Self::into_evidence) at the end.
-pub struct EvidenceCollector {
-    pub recorder: TrafficRecorder,
+/// Starts a cluster and records its run, so that the checkers can examine it at the end. The first
+/// nodes use the addresses in `endpoints`, and the others use free addresses. Each node gets the
+/// environment variables.
+pub async fn start_checked_with(
+    seed: u64,
+    flags: &[&str],
+    endpoints: &[NodeEndpoints],
+    variables: &[(&str, &str)],
+) -> ClusterHarness {
+    let collector = EvidenceCollector::start(3);
+    let endpoints = collector.endpoints(endpoints);
+    let collector = Box::new(collector);
+    ClusterHarness::start_for(sluice_binary(), seed, flags, &endpoints, Some(collector), variables)
+        .await
+}
+
+/// Like [`start_checked_with`], with free addresses and without variables.
+pub async fn start_checked(seed: u64, flags: &[&str]) -> ClusterHarness {
+    start_checked_with(seed, flags, &[], &[]).await
+}
+
+/// The traffic of a checked cluster so far.
+pub fn recorded_events(harness: &ClusterHarness) -> Vec<ClientEvent> {
+    let collector: &dyn Any = harness.evidence.as_deref().unwrap();
+    collector.downcast_ref::<EvidenceCollector>().unwrap().recorder.events()
+}
+
+/// Stops all nodes of a checked cluster at once, and returns the evidence for the checkers.
+pub async fn stop_for_evidence(harness: &mut ClusterHarness) -> RunEvidence {
+    harness.stop_all().await;
+    let collector: Box<dyn Any> = harness.evidence.take().unwrap();
+    collector.downcast::<EvidenceCollector>().unwrap().into_evidence(&harness.cluster)
+}
+
+/// The recorder and the logs that were read so far.
+struct EvidenceCollector {
+    recorder: TrafficRecorder,
     logs: Vec<StoppedNodeLog>,
     /// Contents of the entries that were read, by index and term. Equal contents are stored once.
     entry_data: HashMap<(u64, u64), Bytes>,
@@ -36,13 +74,13 @@ pub struct EvidenceCollector {
 
 impl EvidenceCollector {
     /// Creates the collector for a cluster of `nodes` nodes that is started later.
-    pub fn start(nodes: u64) -> Self {
+    fn start(nodes: u64) -> Self {
         Self { recorder: TrafficRecorder::new(nodes), logs: Vec::new(), entry_data: HashMap::new() }
     }
 
     /// The addresses of the nodes, changed so that the nodes direct their clients to the recorder.
     /// If `endpoints` has no address for a node, a free one is used.
-    pub fn endpoints(&self, endpoints: &[NodeEndpoints]) -> Vec<NodeEndpoints> {
+    fn endpoints(&self, endpoints: &[NodeEndpoints]) -> Vec<NodeEndpoints> {
         let endpoint = |(nth, proxy)| match endpoints.get(nth) {
             Some(endpoint) => NodeEndpoints { client_address: Some(proxy), ..*endpoint },
             None => {
@@ -55,7 +93,7 @@ impl EvidenceCollector {
 
     /// Reads the log of a stopped node. `last` means that it stopped cleanly and is not started
     /// again.
-    pub fn collect_log(&mut self, node: u64, data: &Path, last: bool) {
+    fn read_log(&mut self, node: u64, data: &Path, last: bool) {
         let copies = sluice_testkit::memory_dir();
         for item in fs::read_dir(data).unwrap() {
             let item = item.unwrap();
@@ -106,14 +144,34 @@ impl EvidenceCollector {
     }
 
     /// Returns the whole evidence after all nodes have stopped.
-    pub fn into_evidence(mut self, cluster: &LocalCluster) -> RunEvidence {
+    fn into_evidence(mut self, cluster: &LocalCluster) -> RunEvidence {
         let mut images = Vec::new();
         for node in cluster.ids() {
             let data = &cluster.node(node).launch().data;
-            self.collect_log(node, data, true);
+            self.read_log(node, data, true);
             images.extend(snapshots_in(data).into_iter().map(|index| image(node, data, index)));
         }
         RunEvidence { events: self.recorder.events(), logs: self.logs, images }
+    }
+}
+
+impl RunRecorder for EvidenceCollector {
+    fn start_proxies(&mut self, nodes: &[SocketAddr]) {
+        self.recorder.start_proxies(nodes);
+    }
+
+    fn addresses(&self) -> &[SocketAddr] {
+        &self.recorder.addresses
+    }
+
+    fn collect_log(&mut self, node: u64, data: &Path) {
+        self.read_log(node, data, false);
+    }
+
+    fn check(self: Box<Self>, harness: &ClusterHarness) {
+        let verdict =
+            check_all_used(&self.into_evidence(&harness.cluster), || harness.log_output());
+        eprintln!("checked: {:?}", verdict.check_counts);
     }
 }
 
@@ -142,17 +200,4 @@ pub fn check_all_used(evidence: &RunEvidence, log_output: impl Fn() -> String) -
     let unused = verdict.unused_checkers();
     assert!(unused.is_empty(), "{unused:?} had no evidence: {:?}", verdict.check_counts);
     verdict
-}
-
-/// Pays one cart twice, so that the checkers have a sale and a refund that no fault may undo.
-pub async fn pay_twice(client: &Client) {
-    let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
-    assert!(client.put_product("PAID-TWICE", 1, terms).await.unwrap().is_done());
-    let cart = Cart::new("cart-4000000000", "payer").items([("PAID-TWICE", 1)]).one_purchase(true);
-    // An earlier sale of the same test has paid it already.
-    let Some(reference) = client.hold_cart(&cart).await.unwrap().reference else { return };
-    for (payment, buys) in [("first", true), ("second", false)] {
-        let result = client.settle_payment(reference, payment, &[], false).await.unwrap();
-        assert_eq!(result.order.is_some(), buys, "{result:?}");
-    }
 }

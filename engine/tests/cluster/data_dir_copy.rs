@@ -5,8 +5,7 @@ use std::fs;
 
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_testkit::copy_dir;
-
-use super::{ClusterHarness, TIMEOUT};
+use sluice_testkit::harness::{ClusterHarness, TIMEOUT};
 
 /// A copy of a node's data directory, with the settings to run a second process on it.
 pub struct DataDirCopy {

@@ -10,7 +10,7 @@ use std::any::type_name;
 use std::env;
 use std::process::{Command, Output};
 
-use super::run;
+use crate::harness::run;
 
 /// This variable is set in the process that runs the test in its namespaces.
 const ISOLATED: &str = "SLUICE_TEST_ISOLATED";
@@ -18,7 +18,9 @@ const ISOLATED: &str = "SLUICE_TEST_ISOLATED";
 /// The resource that is isolated. `unshare` has a flag for each.
 #[derive(Clone, Copy)]
 pub enum IsolatedResource {
+    /// Links, addresses and routes.
     Network,
+    /// Mounted file systems.
     Mounts,
 }
 

@@ -9,8 +9,9 @@ use std::sync::OnceLock;
 use serde_json::Value;
 use sluice_client::ClientTls;
 use sluice_server::http_client::OpsBody;
-pub use sluice_testkit::http_request::READ_TIMEOUT;
-use sluice_testkit::http_request::{self, OpenResponse};
+
+pub use crate::http_request::READ_TIMEOUT;
+use crate::http_request::{self, OpenResponse};
 
 /// The address of the port, and the headers of each request.
 #[derive(Clone, Debug)]

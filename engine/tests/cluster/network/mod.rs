@@ -5,7 +5,10 @@
 //! node. A *stale* refusal is one that an old leader gives from outdated state. The audit cannot
 //! detect it, because it does not know when a call was made. So the scenarios test for stale
 //! refusals separately. Deliberately not here: the implementations of the network
-//! ([`super::proxies`], [`super::netns`]).
+//! ([`proxies`], [`netns`]).
+
+pub mod netns;
+pub mod proxies;
 
 use std::time::Duration;
 
@@ -13,9 +16,8 @@ use sluice_audit::InitialTerms;
 use sluice_client::{Client, ProductId, ProductTerms, ReservationId, ReserveOutcome, UserId};
 use sluice_launcher::ServerProcess;
 use sluice_launcher::cluster::NodeEndpoints;
+use sluice_testkit::harness::{ClusterHarness, RunningSale, seed};
 use tokio::task::spawn_local;
-
-use super::{ClusterHarness, RunningSale, seed};
 
 /// Number of answers that a scenario waits for before, during and after each fault.
 pub const ANSWERS: usize = 500;

@@ -21,11 +21,11 @@ use sluice_json::views::{
 };
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{self, Report, ReportStatus, refusal, success};
-use sluice_testkit::TIMEOUT;
 use tokio::runtime::{Builder, Runtime};
 
 use super::call::{Call, Verb};
 use super::{Port, Reply};
+use crate::TIMEOUT;
 
 pub struct NativePort {
     client: Client,

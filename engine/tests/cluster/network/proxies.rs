@@ -15,10 +15,11 @@ use std::time::Duration;
 use serde_json::Value;
 use sluice_launcher::cluster::NodeEndpoints;
 use sluice_launcher::free_address;
+use sluice_testkit::harness::ClusterHarness;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 
-use super::ClusterHarness;
-use super::network_faults::PeerNetwork;
+use super::PeerNetwork;
+use crate::evidence::start_checked_with;
 
 /// Length of a frame header in bytes.
 const HEADER_LEN: usize = 16;
@@ -63,7 +64,7 @@ impl PeerProxies {
     /// Like [`PeerNetwork::cluster`], with more flags for each node.
     pub async fn cluster_with(&self, seed: u64, flags: &[&str]) -> ClusterHarness {
         let flags = [&["--snapshot-every-bytes", "1GiB"], flags].concat();
-        ClusterHarness::start_checked(seed, &flags, &self.endpoints).await
+        start_checked_with(seed, &flags, &self.endpoints, &[]).await
     }
 
     /// Starts a proxy for each of `nodes` nodes. All directions are open.

@@ -27,7 +27,9 @@ use zerocopy::{FromBytes, Immutable, KnownLayout, Unaligned};
 /// One item of a frame, or the items of one basket or return.
 #[derive(Clone, Debug)]
 pub struct FrameCall {
+    /// The request, in the terms of the model.
     pub request: RecordedRequest,
+    /// The texts that were sent with it.
     pub texts: Texts,
 }
 
@@ -329,7 +331,10 @@ fn returns(items: &[ReturnItem], texts: &TextList) -> Vec<FrameCall> {
 fn replacements(all: &[ReplaceItem], texts: &TextList) -> Vec<FrameCall> {
     let to_line = |it: &ReplaceItem| (it.line.product(), it.line.quantity(), it.line.lines);
     runs(all, texts, to_line, |first, items| {
-        let run = &all[all.iter().position(|it| std::ptr::eq(it, first)).unwrap()..];
+        let run = &all[all
+            .iter()
+            .position(|it| std::ptr::eq(it, first))
+            .expect("`runs` passes one of the items")..];
         let run = run.iter().take(items.iter().count());
         let old_items = run.take_while(|item| !item.is_new_line()).count() as u8;
         RecordedRequest::Replace(ReplaceRequest { shared: *first, items, old_items })
@@ -366,8 +371,8 @@ fn runs<T>(
 /// A recorded request is `Copy`, so its names must live for ever. Each is allocated once.
 fn intern(name: &[u8]) -> &'static str {
     static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let name = str::from_utf8(name).unwrap();
-    let mut names = NAMES.lock().unwrap();
+    let name = str::from_utf8(name).expect("tests name products in UTF-8");
+    let mut names = NAMES.lock().expect("nothing panics with this lock");
     if let Some(known) = names.get(name) {
         return known;
     }

@@ -2,31 +2,24 @@
 //!
 //! Callers put load on the servers, and an audit checks the answers. A *caller* is a task that
 //! sends requests through the client crate.
+//!
+//! The code of an `async fn` is generated in each test program that calls it. So the large
+//! functions return a boxed future, whose code is generated once, in this library.
 
 pub mod checkout;
 pub mod cluster;
-pub mod command;
-pub mod command_process;
 pub mod consumer;
-pub mod data_dir_copy;
-pub mod evidence;
-pub mod frames;
-pub mod isolation;
-pub mod netns;
-pub mod network_faults;
-pub mod proxies;
 pub mod random_callers;
-pub mod recorder;
 pub mod sale;
 pub mod steady_callers;
 
-use std::env;
-use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Deref;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
+use std::{env, fs};
 
+use futures_util::future::LocalBoxFuture;
 use sluice_launcher::{ServerLaunch, ServerProcess};
 use sluice_storage::wal::Backend;
 use tokio::task::LocalSet;
@@ -35,6 +28,7 @@ pub use self::cluster::ClusterHarness;
 pub use self::random_callers::{RandomCallers, SeededRng};
 pub use self::sale::{RunningSale, SaleHarness, SaleLog};
 pub use self::steady_callers::RunningCallers;
+use crate::command::sluice_binary;
 
 /// Timeout for anything that hangs. It is longer than any step needs.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
@@ -102,7 +96,7 @@ impl ServerHarness {
     pub fn new(seed: u64, flags: &[&str]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let launch = ServerLaunch {
-            binary: PathBuf::from(env!("CARGO_BIN_EXE_sluice")),
+            binary: sluice_binary(),
             data: dir.path().join("data"),
             log: dir.path().join("log"),
             listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
@@ -114,11 +108,13 @@ impl ServerHarness {
     }
 
     /// Starts the server on a free port. Later starts use the same port.
-    pub async fn serve(&mut self) {
-        let server = ServerProcess::start_on_free_port(&self.launch, TIMEOUT).await;
-        let server = server.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
-        (self.launch, self.sale.url) = (server.launch().clone(), server.url());
-        self.server = Some(server);
+    pub fn serve(&mut self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            let server = ServerProcess::start_on_free_port(&self.launch, TIMEOUT).await;
+            let server = server.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
+            (self.launch, self.sale.url) = (server.launch().clone(), server.url());
+            self.server = Some(server);
+        })
     }
 
     pub fn kill(&mut self) {
@@ -154,9 +150,11 @@ impl ServerHarness {
     }
 }
 
-pub fn run(test: impl Future<Output = ()>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    LocalSet::new().block_on(&runtime, test);
+/// Runs an asynchronous test on this thread. The test may call `spawn_local`.
+pub fn run<T>(test: impl Future<Output = T>) -> T {
+    let mut output = None;
+    run_boxed(Box::pin(async { output = Some(test.await) }));
+    output.expect("the test has ended")
 }
 
 /// The indexes of the snapshots in a data directory.
@@ -166,4 +164,10 @@ pub fn snapshots_in(data: &Path) -> Vec<u64> {
         u64::from_str_radix(name.strip_prefix("snapshot-")?.strip_suffix(".sluice")?, 16).ok()
     };
     names.filter_map(|entry| index(entry.unwrap().file_name().into_string().unwrap())).collect()
+}
+
+/// It is not generic, so that the runtime is compiled once, and not for each test.
+fn run_boxed(test: LocalBoxFuture<'_, ()>) {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    LocalSet::new().block_on(&runtime, test);
 }

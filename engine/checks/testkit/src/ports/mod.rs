@@ -2,8 +2,6 @@
 //!
 //! - `call`: a request, in words that belong to no port; `reply`: its reply
 //! - `native`, `redis`, `http`: each translates them, and checks what all its replies must have
-//!
-//! The test program must have the HTTP client as `crate::http_port::client`.
 
 pub mod call;
 mod http;
@@ -13,13 +11,12 @@ mod reply;
 
 use std::time::{Duration, Instant};
 
-use sluice_testkit::TIMEOUT;
-
 use self::call::Call;
 pub use self::http::HttpPort;
 pub use self::native::NativePort;
 pub use self::redis::RedisPort;
 pub use self::reply::Reply;
+use crate::TIMEOUT;
 
 /// A connection to one port. `expected` is always the argument of [`Reply::assert_has`].
 pub trait Port {

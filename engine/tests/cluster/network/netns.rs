@@ -5,7 +5,7 @@
 //! To block one direction between two nodes, the test sets a wrong hardware address in the sender's
 //! neighbour table. Packets leave the node, but no other node accepts them. The sender gets no
 //! error. Connections stall in both directions, because acknowledgements are missing, and TCP
-//! retransmits the data. These functions work only inside [`super::isolation`]. Deliberately not
+//! retransmits the data. These functions work only inside `run_isolated`. Deliberately not
 //! here: delays, which need more than namespaces.
 
 use std::fs;

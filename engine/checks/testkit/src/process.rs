@@ -8,6 +8,8 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
+use crate::command::sluice_binary;
+
 /// Flags for free ports. The server prints its addresses as JSON.
 pub const FREE_PORTS: &[&str] =
     &["--listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0", "--json"];
@@ -17,7 +19,6 @@ pub struct ServingProcess {
     pub child: Child,
     pub url: String,
     pub ops: String,
-    #[allow(dead_code, reason = "only some test programs use the Redis port")]
     pub redis: String,
 }
 
@@ -54,7 +55,7 @@ impl ServingProcess {
     }
 
     fn run_once(&self, line: &str) -> (i32, Value) {
-        let output = Command::new(env!("CARGO_BIN_EXE_sluice"))
+        let output = Command::new(sluice_binary())
             .args(line.split_whitespace())
             .arg("--json")
             .env("SLUICE_SERVER", &self.url)
@@ -90,7 +91,7 @@ impl Drop for ServingProcess {
 
 /// Starts the server.
 pub fn spawn_server(data: &Path, flags: &[&str]) -> Child {
-    spawn_server_with(Command::new(env!("CARGO_BIN_EXE_sluice")), data, flags)
+    spawn_server_with(Command::new(sluice_binary()), data, flags)
 }
 
 /// Appends the server's arguments to `command` and starts it. `command` is the `sluice` binary, or

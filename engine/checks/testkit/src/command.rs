@@ -1,5 +1,7 @@
 //! Runs the command line of `sluice`, as an operator or a script does.
 
+use std::env;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
@@ -24,9 +26,19 @@ impl CommandResult {
     }
 }
 
+/// The binary `sluice` that was built for the running test.
+///
+/// # Panics
+/// Unless cargo or nextest has started the test, as a test of the package `sluice-engine`.
+pub fn sluice_binary() -> PathBuf {
+    let path = ["CARGO_BIN_EXE_sluice", "NEXTEST_BIN_EXE_sluice"].into_iter().find_map(env::var_os);
+    path.expect("run this test with cargo, or set CARGO_BIN_EXE_sluice to the binary `sluice`")
+        .into()
+}
+
 /// Runs `sluice … --json`.
 pub fn run_sluice(args: &[&str]) -> CommandResult {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = Command::new(sluice_binary());
     let output = command.args(args).arg("--json").stdin(Stdio::null()).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let json = serde_json::from_str(&text);
@@ -39,7 +51,7 @@ pub fn run_sluice(args: &[&str]) -> CommandResult {
 
 /// Runs `sluice …`. Returns its exit code and everything that it printed.
 pub fn run_sluice_text(args: &[&str]) -> (i32, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = Command::new(sluice_binary());
     let output = command.args(args).stdin(Stdio::null()).output().unwrap();
     let text = [output.stdout, output.stderr].concat();
     (output.status.code().unwrap(), String::from_utf8(text).unwrap())

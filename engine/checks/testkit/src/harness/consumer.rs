@@ -155,7 +155,7 @@ pub async fn last_sequence(client: &Client) -> u64 {
 /// Reads the events in the files of a stopped node. The result may have gaps.
 pub fn read_event_files(data: &Path) -> EventsBySequence {
     let copy = tempfile::tempdir().unwrap();
-    sluice_testkit::copy_dir(&data.join("events"), &copy.path().join("events"));
+    crate::copy_dir(&data.join("events"), &copy.path().join("events"));
     let options = EventRetention { max_age: std::time::Duration::MAX, max_bytes: u64::MAX };
     let store = EventStore::open(copy.path(), cluster_of(data), u64::MAX / 2, options).unwrap();
     let mut reader = store.reader();

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::call::{Call, Verb};
 use super::reply::as_text;
 use super::{Port, Reply};
-use crate::http_port::client::{HttpAnswer, HttpClient};
+use crate::http_client::{HttpAnswer, HttpClient};
 
 /// Its client compares each response with the OpenAPI document.
 pub struct HttpPort(HttpClient);

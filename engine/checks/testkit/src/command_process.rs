@@ -10,6 +10,8 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::command::sluice_binary;
+
 /// A running `sluice` command. [`kill`](Self::kill) or [`stop`](Self::stop) ends it, and
 /// [`restart`](Self::restart) runs it again with the same arguments.
 pub struct CommandProcess {
@@ -27,16 +29,16 @@ impl CommandProcess {
         process
     }
 
+    /// Starts the command again, after it was killed or stopped.
     pub fn restart(&mut self) {
         let log_file = || OpenOptions::new().create(true).append(true).open(&self.log).unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        let mut command = Command::new(sluice_binary());
         sluice_os::system().kill_with_parent(&mut command);
         command.args(&self.arguments).stdin(Stdio::null()).stdout(log_file()).stderr(log_file());
         self.process = Some(command.spawn().unwrap());
     }
 
     /// Kills the process. Panics if it has already ended.
-    #[allow(dead_code, reason = "only some test programs kill a command")]
     pub fn kill(&mut self) {
         let mut process = self.process.take().unwrap();
         let ended = process.try_wait().unwrap();
