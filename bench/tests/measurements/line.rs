@@ -1,10 +1,8 @@
 //! Runs both commands of `sluice-bench line` with small settings.
 
-use std::process::Command;
-
 use serde_json::Value;
 
-use crate::report::report;
+use crate::report::{read_report, report};
 
 fn passed_checks(report: &Value) -> usize {
     report["checks"].as_array().unwrap().iter().filter(|check| check["passed"] == true).count()
@@ -12,12 +10,9 @@ fn passed_checks(report: &Value) -> usize {
 
 #[test]
 fn a_simulated_line_is_fair_and_sells_all_units() {
-    let output = Command::new(env!("CARGO_BIN_EXE_sluice-bench"))
-        .args("line simulate --users 5000 --units 200 --tries 100 --json".split(' '))
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let report = read_report(&Vec::from_iter(
+        "line simulate --users 5000 --units 200 --tries 100 --json".split(' '),
+    ));
     assert_eq!(passed_checks(&report), 14, "{report}");
     assert_eq!(report["joins"], 5000 + 20 * 999, "{report}");
     assert_eq!(report["memory"]["event_bytes"], 80 * (5000 + 20 * 999), "{report}");

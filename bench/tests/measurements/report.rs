@@ -4,6 +4,7 @@ use std::fs::File;
 use std::process::Command;
 
 use serde_json::Value;
+use sluice_testkit::command::succeed;
 
 /// Lets one measurement have the machine to itself: it locks this file exclusively, and all others
 /// share the lock. Tests can run in separate processes, so a lock in memory would not be enough.
@@ -43,10 +44,7 @@ fn run(arguments: &[&str]) -> Value {
     read_report(&all)
 }
 
-fn read_report(arguments: &[&str]) -> Value {
-    let output = Command::new(env!("CARGO_BIN_EXE_sluice-bench")).args(arguments).output().unwrap();
-    let (out, err) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "sluice-bench {arguments:?}\n{out}\n{err}");
+pub(crate) fn read_report(arguments: &[&str]) -> Value {
+    let out = succeed(Command::new(env!("CARGO_BIN_EXE_sluice-bench")).args(arguments));
     serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out:?}"))
 }

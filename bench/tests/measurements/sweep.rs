@@ -7,6 +7,8 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use sluice_protocol::operation::Operation;
 
+use crate::report::read_report;
+
 fn sweep_of_usual_size(arguments: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-bench"));
     command.args(["sweep", "--rounds", "1"]).args(arguments.split(' '));
@@ -44,11 +46,8 @@ fn each_request_has_a_row_or_a_reason_after_each_order_of_set_up() {
 
 #[test]
 fn an_aged_ledger_gets_the_largest_commands_and_the_scripts() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-bench"));
-    let output =
-        command.args("sweep --aged --orders 99 --products 9 --json".split(' ')).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let report = serde_json::from_slice(&output.stdout).unwrap();
+    let report =
+        read_report(&Vec::from_iter("sweep --aged --orders 99 --products 9 --json".split(' ')));
     assert!(values(&report, "request").is_superset(&["fold the orders", "hold_cart"].into()));
 }
 

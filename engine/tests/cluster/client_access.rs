@@ -1,7 +1,6 @@
 //! Tests of the client port that need real processes: the log of changes, the errors of the command
 //! line, a broken certificate file, and thousands of TLS handshakes on the leader of a cluster.
 
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use sluice_client::{Builder, Client, ClientTls, KeySecret, SaleChange, ServerAdd
 use sluice_protocol::FrameKind;
 use sluice_protocol::handshake::Hello;
 use sluice_protocol::header::{FrameHeader, HEADER_LEN, write_header};
+use sluice_testkit::command::{expect_exit, sluice_command};
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 use sluice_testkit::raw_client::TERMS;
 use sluice_testkit::until;
@@ -40,11 +40,9 @@ fn tls_flags(files: &TestCertificates) -> Vec<&str> {
 
 /// Runs a command that must fail with exit code 2. Returns the code of its error.
 fn error_of_command(url: &str, token: &str, line: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = sluice_command();
     command.args(line.split_whitespace()).args(["--json", "--deadline", "30s", "--server", url]);
-    let output = command.env("SLUICE_TOKEN", token).output().unwrap();
-    let error: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(output.status.code(), Some(2), "{error}");
+    let error: Value = expect_exit(command.env("SLUICE_TOKEN", token), 2).parse().unwrap();
     error["error"].as_str().unwrap().to_owned()
 }
 

@@ -7,12 +7,14 @@
 //! join tokens are replaced. Deliberately not here: all other operations, see `membership`.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::io::BufRead;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use sluice_testkit::command::{shell_command, text_of};
+use sluice_testkit::ports::repeat_until;
+use sluice_testkit::process::TestProcess;
 
 const PAGE: &str = include_str!("../../../docs/reference/node.md");
 const DIGESTS_PAGE: &str = include_str!("../../../docs/internals/statements.md");
@@ -20,19 +22,13 @@ const DIGESTS_PAGE: &str = include_str!("../../../docs/internals/statements.md")
 /// Number of hosts on the page.
 const HOSTS: usize = 3;
 
-/// Maximum time until all followers have caught up with the leader.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Interval between two checks of the members.
-const POLL: Duration = Duration::from_millis(20);
-
 /// The hosts. Each has a directory and a loopback address.
 struct Hosts {
+    serving: [Option<TestProcess>; HOSTS],
     dir: tempfile::TempDir,
     /// The first three bytes of the loopback addresses. They replace `10.0.0.` on the page. They
     /// are random, so that tests can run at the same time.
     network: String,
-    serving: [Option<Child>; HOSTS],
 }
 
 impl Hosts {
@@ -66,21 +62,18 @@ impl Hosts {
 
     /// Runs a command line until it ends, and returns its output.
     fn run(&self, host: usize, line: &str) -> String {
-        let output = self.shell(host, line).output().unwrap();
-        let output_text = [output.stdout, output.stderr].concat();
-        let output_text = String::from_utf8(output_text).unwrap();
-        assert!(output.status.success(), "{line}: {:?}\n{output_text}", output.status.code());
-        output_text
+        let (code, text) = text_of(&mut self.shell(host, line));
+        assert_eq!(code, 0, "{line}\n{text}");
+        text
     }
 
     /// Starts a server, and waits until it is ready.
     fn serve(&mut self, host: usize, line: &str) {
         let log = self.path(host, "log");
         let mut command = self.shell(host, line);
-        let mut child =
-            command.stdout(Stdio::piped()).stderr(File::create(&log).unwrap()).spawn().unwrap();
-        let mut ready_line = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut ready_line).unwrap();
+        command.stdout(Stdio::piped()).stderr(File::create(&log).unwrap());
+        let mut child = TestProcess::spawn(&mut command);
+        let ready_line = child.ready_line();
         self.serving[host - 1] = Some(child);
         assert!(
             ready_line.contains(" serves "),
@@ -92,41 +85,20 @@ impl Hosts {
     /// Waits until all followers have caught up with the leader, and returns the output of `sluice
     /// node list`.
     fn wait_until_caught_up(&self) -> String {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            let list = self.run(1, "sluice node list --cluster 10.0.0.1:7401");
-            if list.matches(" replicate").count() == HOSTS - 1 {
-                return list;
-            }
-            assert!(Instant::now() < deadline, "{list}");
-            std::thread::sleep(POLL);
-        }
+        let list = || self.run(1, "sluice node list --cluster 10.0.0.1:7401");
+        repeat_until(list, |list| list.matches(" replicate").count() == HOSTS - 1)
     }
 
     fn shell(&self, host: usize, line: &str) -> Command {
-        let mut command = Command::new("sh");
-        // `sluice` must be in the search path, as on the host of an operator.
-        let binaries = Path::new(env!("CARGO_BIN_EXE_sluice")).parent().unwrap();
-        let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
-        command.env("PATH", path).stdin(Stdio::null());
+        let mut command = shell_command();
         command.args(["-c", &format!("exec {}", self.localize(host, line))]);
         command
     }
 
     fn stop(&mut self, host: usize, signal: Signal) {
         let mut child = self.serving[host - 1].take().unwrap();
-        kill_process(Pid::from_child(&child), signal).unwrap();
+        child.signal(signal);
         child.wait().unwrap();
-    }
-}
-
-impl Drop for Hosts {
-    fn drop(&mut self) {
-        for child in self.serving.iter_mut().flatten() {
-            // Both calls fail if the process has already ended.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }
 
@@ -151,8 +123,9 @@ fn the_documented_file_forms_a_cluster() {
     fs::write(hosts.path(1, "secret"), "5e".repeat(32)).unwrap();
     (1..=HOSTS).for_each(|host| hosts.write_config(host, &lines.join("\n")));
     for host in 2..=HOSTS {
-        let child = hosts.shell(host, serve).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        hosts.serving[host - 1] = Some(child.unwrap());
+        let mut command = hosts.shell(host, serve);
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        hosts.serving[host - 1] = Some(TestProcess::spawn(&mut command));
     }
     hosts.serve(1, serve);
     assert_eq!(hosts.wait_until_caught_up().matches(" voter ").count(), HOSTS - 1);

@@ -10,10 +10,11 @@ use std::time::Duration;
 
 use sluice_access::role::Role;
 use sluice_client::new_reservation_id;
-use sluice_launcher::{FrontLaunch, FrontProcess, LaunchError, free_address};
+use sluice_launcher::{FrontProcess, LaunchError, free_address};
 use sluice_testkit::cluster_security::ClusterSecurity;
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 use sluice_testkit::http_client::HttpClient;
+use sluice_testkit::launch::start_front;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{http_request, until};
 use tokio::task::spawn_blocking;
@@ -21,13 +22,7 @@ use tokio::task::spawn_blocking;
 use crate::redis_failover::{RedisSale, RepeatingClient, exchange};
 
 pub async fn start(dir: &Path, server: &str, flags: &str) -> Result<FrontProcess, LaunchError> {
-    let launch = FrontLaunch {
-        binary: env!("CARGO_BIN_EXE_sluice").into(),
-        server: server.to_owned(),
-        log: dir.join("front.log"),
-        flags: flags.split_whitespace().map(str::to_owned).collect(),
-    };
-    FrontProcess::start(&launch, TIMEOUT).await
+    start_front(dir, server, &Vec::from_iter(flags.split_whitespace())).await
 }
 
 fn front_log(dir: &Path) -> String {

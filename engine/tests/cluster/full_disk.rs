@@ -13,6 +13,7 @@ use std::time::Duration;
 use sluice_audit::InitialTerms;
 use sluice_client::{Client, UserId};
 use sluice_launcher::ServerProcess;
+use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{ClusterHarness, RunningSale, TIMEOUT, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 
@@ -106,9 +107,7 @@ impl FullDiskScenario {
         let disk = MemoryFileSystem::at(harness.dir.path().join("disk"));
         let launch = harness.cluster.node_mut(node).launch_mut();
         let data = disk.0.join("data");
-        let copied =
-            Command::new("cp").arg("--archive").args([&launch.data, &data]).status().unwrap();
-        assert!(copied.success());
+        succeed(Command::new("cp").arg("--archive").args([&launch.data, &data]));
         launch.data = data;
         let at = launch.flags.iter().position(|flag| flag == "--disk-free-min").unwrap();
         disk_free_min.clone_into(&mut launch.flags[at + 1]);

@@ -2,7 +2,7 @@
 //! remove and replace nodes, and read the errors of impossible commands.
 
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,7 @@ use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 use sluice_testkit::event_reader;
 use sluice_testkit::harness::cluster::EXIT_REFUSED;
 use sluice_testkit::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed, snapshots_in};
+use sluice_testkit::launch::server_launch;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 
 use crate::network::proxies::peer_frame_len;
@@ -41,18 +42,9 @@ struct ManualNode {
 
 impl ManualCluster {
     fn node(&self, name: &str) -> ManualNode {
-        let path = |suffix: &str| self.dir.path().join(format!("{name}{suffix}"));
-        let (listen, peers) = (free_address().unwrap(), free_address().unwrap());
-        let flags =
-            ["--disk-free-min", "0", "--peer-listen", &peers.to_string()].map(str::to_owned);
-        let launch = ServerLaunch {
-            binary: PathBuf::from(env!("CARGO_BIN_EXE_sluice")),
-            data: path(""),
-            log: path(".log"),
-            listen,
-            flags: flags.to_vec(),
-            variables: Vec::new(),
-        };
+        let peers = free_address().unwrap();
+        let flags = ["--disk-free-min", "0", "--peer-listen", &peers.to_string()];
+        let launch = server_launch(self.dir.path(), name, &flags);
         ManualNode { launch, peers }
     }
 

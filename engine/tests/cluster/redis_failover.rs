@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 use sluice_access::role::Role;
 use sluice_client::connector::{Connector, TcpConnector};
 use sluice_client::{ClientTls, new_reservation_id};
-use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_launcher::cluster::LocalCluster;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, http_request, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -128,14 +129,7 @@ fn a_fail_over_is_invisible_to_redis_clients_that_retry() {
 async fn a_refusal_stays_final_when_the_leader_stops_in_order() {
     let dir = tempfile::tempdir().unwrap();
     let flags = ["--disk-free-min", "0", "--clock-sync-wait", "0s", "--id-age-max", "1h"];
-    let launch = ClusterLaunch {
-        binary: env!("CARGO_BIN_EXE_sluice").into(),
-        dir: dir.path().to_owned(),
-        nodes: 1,
-        flags: flags.map(str::to_owned).to_vec(),
-        variables: Vec::new(),
-        step_timeout: TIMEOUT,
-    };
+    let launch = cluster_launch(dir.path(), 1, &flags);
     let mut cluster = LocalCluster::start(&launch).await.unwrap();
     let call = |cluster: &LocalCluster, line: &str| {
         let address = cluster.node(1).process().unwrap().port_address("redis").to_owned();

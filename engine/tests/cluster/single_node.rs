@@ -5,11 +5,12 @@
 //! run, but not its timing.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 use sluice_audit::InitialTerms;
 use sluice_launcher::{ServerLaunch, ServerProcess};
+use sluice_testkit::command::sluice_command;
 use sluice_testkit::harness::{ServerHarness, TIMEOUT, random_answers, run, scaled, seed};
 
 /// Minimum number of kills. The test continues until it has killed a server that had a snapshot.
@@ -111,7 +112,7 @@ fn a_second_process_on_the_same_data_is_refused_and_does_no_harm() {
 fn two_demos_at_the_same_time_sell_exactly_their_stock() {
     let sizes = [["--stock", "1", "--buyers", "10"], ["--stock", "300", "--buyers", "5000"]];
     let demo = |size: [&str; 4]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        let mut command = sluice_command();
         command
             .arg("demo")
             .args(size)

@@ -4,10 +4,9 @@
 //! Each run uses a new seed. SLUICE_TEST_SEED repeats the random choices of a run, but not its
 //! timing.
 
-use std::process::Command;
-
 use serde_json::Value;
 use sluice_audit::InitialTerms;
+use sluice_testkit::command::sluice_command;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 
 /// Number of comparisons. A leader is killed between two of them.
@@ -39,7 +38,7 @@ async fn run_digest(harness: &ClusterHarness) -> Value {
     let mut ids: Vec<u64> = harness.cluster.ids().collect();
     ids.sort_by_key(|id| *id != leader);
     let ports = ids.into_iter().flat_map(|id| ["--ops".to_owned(), ops_address(harness, id)]);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = sluice_command();
     command.args(["digest", "--json", "--wait", "30s"]).args(ports).env_remove("SLUICE_OPS");
     let output = tokio::task::spawn_blocking(move || command.output().unwrap());
     serde_json::from_slice(&harness.wait("the digest", output).await.unwrap().stdout).unwrap()

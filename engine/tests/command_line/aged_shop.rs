@@ -1,9 +1,9 @@
 //! A server that has run longer than its retention time.
 
 use sluice_client::Client;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
-use crate::run;
 use crate::shop::TestShop;
 
 /// Starts a server that has forgotten a paid and an unpaid order, and folds each further one after
@@ -22,7 +22,7 @@ pub fn aged_shop(flags: &[&str]) -> TestShop {
 /// Waits until this paid order and all earlier ones are folded or forgotten.
 pub fn wait_for_folding(shop: &TestShop, order: &str) {
     run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+        let client = Client::connect(&shop.node.url).await.unwrap();
         let is_folded = async || match client.order(order).await {
             Ok(found) => found.unwrap().is_folded,
             Err(error) => matches!(error, sluice_client::Error::MaybeForgotten { .. }),

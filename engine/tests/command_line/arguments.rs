@@ -1,14 +1,15 @@
 //! Tests of the command line without a server: which arguments are valid, and which exit codes
 //! scripts get.
 
-use std::process::{Command, Output};
+use std::process::Output;
 
 use clap::{CommandFactory, Parser};
 use serde_json::Value;
 use sluice_engine::command::SluiceCli;
+use sluice_testkit::command::sluice_command;
 
 fn sluice(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sluice"))
+    sluice_command()
         .args(args)
         .env_remove("SLUICE_SERVER")
         .env_remove("SLUICE_OPS")

@@ -1,7 +1,7 @@
 //! Tests `sluice ban` against a real server.
 
 use serde_json::{Value, json};
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::site::Site;
 
 use crate::shop::TestShop;
 
@@ -60,10 +60,7 @@ fn a_wrong_input_bans_no_user() {
 
 #[test]
 fn an_import_into_a_full_ledger_says_how_many_users_are_banned() {
-    let dir = tempfile::tempdir().unwrap();
-    let child =
-        spawn_server(&dir.path().join("data"), &[FREE_PORTS, &["--records-max", "1000"]].concat());
-    let shop = TestShop { server: ServingProcess::wait_until_ready(child), dir };
+    let shop = Site::start(&["--records-max", "1000"]);
     let import = "seq 1001 | sluice ban add --file -";
     // The error is usually `full`. It is another one if the deadline passes during an attempt.
     let output = shop.shell(&format!("{import} --json"));

@@ -4,14 +4,14 @@
 use rustix::process::Signal;
 use sluice_client::{BanTerms, Client, Reserve, UserId};
 use sluice_server::http_client;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::{TIMEOUT, until};
 
 #[tokio::test]
 async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
     let dir = tempfile::tempdir().unwrap();
-    let flags = [FREE_PORTS, &["--records-max", "1000"]].concat();
-    let start = || ServingProcess::wait_until_ready(spawn_server(dir.path(), &flags));
+    let flags = ["--records-max", "1000"];
+    let start = || ServingProcess::start_with(dir.path(), &flags);
     let server = start();
     assert_eq!(server.outcome("product put 1 --stock 2000").0, 0);
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&server.url).await.unwrap();
@@ -42,8 +42,8 @@ async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
 #[tokio::test]
 async fn bans_appear_in_the_metrics_and_start_the_warning() {
     let dir = tempfile::tempdir().unwrap();
-    let flags = [FREE_PORTS, &["--records-max", "1000"]].concat();
-    let server = ServingProcess::wait_until_ready(spawn_server(dir.path(), &flags));
+    let flags = ["--records-max", "1000"];
+    let server = ServingProcess::start_with(dir.path(), &flags);
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&server.url).await.unwrap();
     let page = |path| http_client::get(&server.ops["http://".len()..], path, TIMEOUT).unwrap().1;
     let bans: Vec<_> = (1..=800).map(|user| (UserId(user), BanTerms::default())).collect();
@@ -61,8 +61,8 @@ async fn a_sale_is_folded_and_retired_only_after_its_events_were_acknowledged() 
     // This id is not a UUID of version 7, so it contains no time of creation.
     const UNTIMED: &str = "0000000000000000000000000000001f";
     let dir = tempfile::tempdir().unwrap();
-    let flags = [FREE_PORTS, &["--outcome-retention", "2s"]].concat();
-    let server = ServingProcess::wait_until_ready(spawn_server(dir.path(), &flags));
+    let flags = ["--outcome-retention", "2s"];
+    let server = ServingProcess::start_with(dir.path(), &flags);
     assert_eq!(server.outcome("group create orders").0, 0);
     assert_eq!(server.outcome("product put 1 --stock 5").0, 0);
     // So its sale is forgotten when it is folded.

@@ -7,12 +7,13 @@ use serde_json::json;
 use sluice_client::Client;
 use sluice_testkit::MysqlFlavour::Mariadb;
 use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::harness::run;
 use sluice_testkit::process::ServingProcess;
-use sluice_testkit::sample_checkout;
+use sluice_testkit::site::Site;
+use sluice_testkit::{sample_checkout, wait_for};
 
-use crate::disaster::{DisasterDrill, destroy_and_restore, restart_after, wait_for};
+use crate::disaster::DisasterDrill;
 use crate::order_store::{OrderStore, with_each_store};
-use crate::run;
 
 with_each_store! {
     a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup,
@@ -33,32 +34,31 @@ const SOLD: &str =
 
 #[test]
 fn a_shop_without_an_order_table_sells_only_after_a_count() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = ServingProcess::start(&folder.path().join("data"));
-    assert_eq!(node.run_command("resume").1["error"], "not_restored");
-    let backup = format!("backup {}", folder.path().join("backup").display());
+    let mut site = Site::start(&[]);
+    assert_eq!(site.node.run_command("resume").1["error"], "not_restored");
+    let backup = format!("backup {}", site.path("backup").display());
     for line in ["product put 1 --stock 1", "reserve 1 --user 1 --id A", &backup] {
-        assert_eq!(node.run_command(line).0, 0, "{line}");
+        assert_eq!(site.node.run_command(line).0, 0, "{line}");
     }
-    destroy_and_restore(&mut node, &folder, &[]);
+    site.lose_and_restore("backup", &[]);
     for line in ["reserve 1 --user 2 --id B", "confirm A", "cancel B", "show A"] {
         // The client gives up at once, because the server asks for a longer wait than this.
         wait_for(|| {
-            let (exit, output) = node.run_command(&format!("{line} --deadline 500ms"));
+            let (exit, output) = site.node.run_command(&format!("{line} --deadline 500ms"));
             assert_eq!(exit, 3, "{output}");
             output["message"].as_str().unwrap().contains("sluice resume")
         });
     }
     let status = |node: &ServingProcess| run_sluice_text(&["status", "--ops", &node.ops]);
-    wait_for(|| matches!(status(&node), (3, text) if text.contains("--catch-up")));
-    assert_eq!(node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
-    assert_eq!(node.run_command("resume --skip-catch-up").1["products"][0]["product"], 1);
+    wait_for(|| matches!(status(&site.node), (3, text) if text.contains("--catch-up")));
+    assert_eq!(site.node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
+    assert_eq!(site.node.run_command("resume --skip-catch-up").1["products"][0]["product"], 1);
     for line in
         ["product count 1 2", "resume --skip-catch-up", "confirm A", "reserve 1 --user 2 --id B"]
     {
-        assert_eq!(node.run_command(line).0, 0, "{line}");
+        assert_eq!(site.node.run_command(line).0, 0, "{line}");
     }
-    wait_for(|| status(&node).0 == 0);
+    wait_for(|| status(&site.node).0 == 0);
 }
 
 fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock(store: &OrderStore) {
@@ -76,7 +76,7 @@ fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock(store:
     }
     let report = drill.catch_up();
     assert!(report["taken_over"] == 33 && report["catalogue"] == "restored", "{report}");
-    restart_after(&mut drill.node, &drill.folder, |_| ());
+    drill.restart_after(|_| ());
     assert_eq!(drill.catch_up()["taken_over"], 0);
     assert_eq!(drill.node.outcome("resume"), (1, "not_counted".into()));
     drill.start_sink();
@@ -219,7 +219,7 @@ fn a_cart_keeps_its_turn_and_its_deal(store: &OrderStore) {
     drill.ok(&hold(&format!("A PHONE --ticket {ticket}")));
     drill.ok("cart hold B PHONE --user bob --one-purchase");
     drill.drain_and_stop_sink();
-    destroy_and_restore(&mut drill.node, &drill.folder, &with_key);
+    drill.lose_and_restore("backup", &with_key);
 
     let report = drill.catch_up();
     assert!(report["taken_over"] == 2 && report["catalogue"] == "restored", "{report}");
@@ -327,7 +327,7 @@ mod thorough {
             let mut catch_up = drill.spawn("reconcile --catch-up");
             wait_for(|| catch_up.log_output().contains(progress));
             catch_up.kill();
-            restart_after(&mut drill.node, &drill.folder, |_| ());
+            drill.restart_after(|_| ());
             assert_eq!(drill.node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
         }
         let start = Instant::now();

@@ -6,12 +6,12 @@ use std::thread;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use sluice_client::{Client, Opening, ProductPut, TermsChange};
+use sluice_testkit::harness::run;
 use sluice_testkit::saved_forms::saved_forms;
 use sluice_testkit::{http_request, until};
 
 use crate::accounts::{account, new_token};
 use crate::aged_shop::{aged_shop, wait_for_folding};
-use crate::run;
 use crate::shop::TestShop;
 
 type Headers<'a> = &'a [(&'a str, &'a str)];
@@ -24,14 +24,14 @@ pub fn call_with(ops: &str, headers: Headers<'_>, name: &str, body: &Value) -> (
 }
 
 pub fn call(shop: &TestShop, name: &str, body: &Value) -> Value {
-    let (status, answer) = call_with(&shop.server.ops, &[], name, body);
+    let (status, answer) = call_with(&shop.node.ops, &[], name, body);
     assert_eq!(status, 200, "{name}: {answer}");
     answer
 }
 
 /// Plans a form, and returns the body that saves it.
 pub fn planned(shop: &TestShop, headers: Headers<'_>, mut edited: Value) -> Value {
-    let (status, plan) = call_with(&shop.server.ops, headers, "plan", &edited);
+    let (status, plan) = call_with(&shop.node.ops, headers, "plan", &edited);
     assert_eq!(status, 200, "{plan}");
     edited["planned"] = plan["planned"].clone();
     edited
@@ -54,7 +54,7 @@ pub fn found(shop: &TestShop, text: &str, kind: &str) -> Value {
 #[test]
 fn the_page_and_each_file_that_it_names_are_served() {
     let shop = aged_shop(&[]);
-    let address = shop.server.ops.trim_start_matches("http://");
+    let address = shop.node.ops.trim_start_matches("http://");
     let mut paths = vec!["/console".to_owned()];
     let mut next = 0;
     while let Some(path) = paths.get(next) {
@@ -81,7 +81,7 @@ fn roles_separate_the_two_jobs_and_each_change_has_a_name() {
     let [mia, sam, other] = [&mia, &sam, &other].map(|token| [("Authorization", token.as_str())]);
     let shop = aged_shop(&["--accounts", file.to_str().unwrap()]);
     let status =
-        |who: Headers<'_>, name, body: &Value| call_with(&shop.server.ops, who, name, body).0;
+        |who: Headers<'_>, name, body: &Value| call_with(&shop.node.ops, who, name, body).0;
 
     let of_merchandise = "drops steer drop-form drop-file upload plan save results winners slots \
         edits rehearse rehearsal check shelves";
@@ -104,7 +104,7 @@ fn roles_separate_the_two_jobs_and_each_change_has_a_name() {
     assert_eq!(status(&mia, "steer", &json!({ "sale": "drop", "action": "pause" })), 200);
     let ban = json!({ "action": "ban", "customer": "eve\naccount=mia", "reason": 1, "until_ms": 0, "cancels_holds": false });
     assert_eq!(status(&sam, "help", &ban), 200);
-    let story = |who: Headers<'_>| call_with(&shop.server.ops, who, "customer", &ban).1;
+    let story = |who: Headers<'_>| call_with(&shop.node.ops, who, "customer", &ban).1;
     assert!(story(&sam)["ban"].is_string());
     assert_eq!(story(&other).get("ban"), Some(&Value::Null));
     let log = shop.read("server.log");
@@ -127,7 +127,7 @@ fn only_the_proxy_can_name_a_person() {
         aged_shop(&[&accounts[..], &["--console-proxy-teams-header", "X-Teams"]].concat())
     };
     let session = |shop: &TestShop, headers: Headers<'_>| {
-        let (status, it) = call_with(&shop.server.ops, headers, "session", &json!({}));
+        let (status, it) = call_with(&shop.node.ops, headers, "session", &json!({}));
         (status, it["may_merchandise"] == true, it["may_support"] == true)
     };
     let mia = ("X-Forwarded-Email", "Mia@example.com");
@@ -141,7 +141,7 @@ fn only_the_proxy_can_name_a_person() {
     assert_eq!(session(&shop, &[mia, sam]), (403, false, false));
     assert_eq!(session(&shop, &[teams]), (401, false, false));
     assert_eq!(
-        call_with(&shop.server.ops, &[mia], "save", &planned(&shop, &[mia], new_drop())).0,
+        call_with(&shop.node.ops, &[mia], "save", &planned(&shop, &[mia], new_drop())).0,
         200
     );
     let log = shop.read("server.log");
@@ -169,7 +169,7 @@ fn save_at_once(kind: &str) {
     let saves = [1, 2, 3, 4].map(|limit| planned(&shop, &[], edit(limit)));
     // A sale is no edit.
     shop.run("sluice reserve SHOE --user ann --id A-1; sluice confirm A-1");
-    let ops = &shop.server.ops;
+    let ops = &shop.node.ops;
     let statuses = thread::scope(|scope| {
         let threads = saves.each_ref().map(|it| scope.spawn(|| call_with(ops, &[], "save", it).0));
         threads.map(|thread| thread.join().unwrap())
@@ -186,7 +186,7 @@ fn a_product_with_incomplete_terms_stays_closed_when_its_drop_is_saved() {
     let shop = aged_shop(&[]);
     call(&shop, "save", &planned(&shop, &[], new_form("sale")));
     run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+        let client = Client::connect(&shop.node.url).await.unwrap();
         let opens_ms = Some(Opening::Unfinished.to_field());
         let terms = TermsChange { opens_ms, ..TermsChange::default() };
         assert!(client.put_products(&[ProductPut::existing("SHOE").terms(terms)]).await[0].is_ok());

@@ -2,11 +2,11 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::aged_shop::{aged_shop, wait_for_folding};
 use crate::console::{call, call_with, planned};
-use crate::run;
 use crate::shop::TestShop;
 
 pub const PAST: &str = "2026-01-01 00:00";
@@ -118,7 +118,7 @@ fn each_slot_has_its_results_and_a_page_moves_only_the_slot_that_it_shows() {
     );
     let slots = [10, 34].map(|hours| FUTURE_MS + hours * HOUR_MS);
     let outdated = json!({ "sale": "d", "action": "start", "slot_ms": slots[1] });
-    assert_eq!(call_with(&shop.server.ops, &[], "steer", &outdated).0, 409);
+    assert_eq!(call_with(&shop.node.ops, &[], "steer", &outdated).0, 409);
     steer(&shop, "d", "start");
     shop.run("sluice basket SHOE=5 --user ann --id A-1 --confirm");
     start_later_slot(&shop, "d");
@@ -157,7 +157,7 @@ fn the_unchanged_file_undoes_nothing_and_a_save_does_not_add_to_its_stock() {
     let reviewed = planned(&shop, &[], more);
     shop.write("drop.toml", file(120));
     shop.run("sluice apply drop.toml --change-stock");
-    assert_eq!(call_with(&shop.server.ops, &[], "save", &reviewed).0, 409);
+    assert_eq!(call_with(&shop.node.ops, &[], "save", &reviewed).0, 409);
     assert_eq!(free(&shop, "SHOE"), 120);
 }
 
@@ -260,7 +260,7 @@ fn a_step_that_cannot_be_made_names_the_cause() {
         (json!({ "action": "postpone", "start": FUTURE, "revision": 9 }), "has changed"),
     ] {
         step["sale"] = "d".into();
-        let (_, answer) = call_with(&shop.server.ops, &[], "steer", &step);
+        let (_, answer) = call_with(&shop.node.ops, &[], "steer", &step);
         assert!(answer["error"].to_string().contains(cause), "{step}: {answer}");
     }
     assert_eq!(summary(&shop, "d")["state"], "open");
@@ -276,7 +276,7 @@ fn a_delivery_is_saved_once() {
         let reviewed = planned(&shop, &[], more);
         assert_eq!(call(&shop, "save", &reviewed)["matches"], true);
         for repeat in [planned(&shop, &[], reviewed.clone()), reviewed] {
-            assert_eq!(call_with(&shop.server.ops, &[], "save", &repeat).0, 409, "{kind}");
+            assert_eq!(call_with(&shop.node.ops, &[], "save", &repeat).0, 409, "{kind}");
         }
         assert_eq!(free(&shop, kind), 120);
     }

@@ -1,11 +1,11 @@
 //! What support learns about a customer of a drop.
 
 use serde_json::{Value, json};
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::console::call;
 use crate::console_drops::{FUTURE, PAST, begin_trial, create, start_later_slot, steer};
-use crate::run;
 use crate::shop::TestShop;
 
 /// Checks the words of an explanation, and returns its orders.

@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 use sluice_client::Client;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::accounts::new_token;
 use crate::console::{call, call_with, planned};
 use crate::console_drops::{FUTURE, PAST, begin_trial, create, edited, start_later_slot, steer};
-use crate::run;
 use crate::shop::TestShop;
 
 fn column(rows: &Value, key: &str) -> Value {
@@ -38,7 +38,7 @@ fn the_history_says_who_has_changed_what_and_outlasts_a_restart() {
     let flags = ["--accounts", file.to_str().unwrap()];
     let shop = TestShop::start_with(&flags);
     let as_mia = |shop: &TestShop, name: &str, body: Value| {
-        let (status, reply) = call_with(&shop.server.ops, &[("Authorization", &mia)], name, &body);
+        let (status, reply) = call_with(&shop.node.ops, &[("Authorization", &mia)], name, &body);
         assert_eq!(status, 200, "{reply}");
         reply
     };
@@ -111,7 +111,7 @@ fn each_slot_lists_its_own_orders_and_counts_its_refused_buyers() {
     steer(&shop, "d", "start");
     assert_eq!((eras(), slots(true).len()), ([1, 0, 0], 30));
     run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+        let client = Client::connect(&shop.node.url).await.unwrap();
         for user in (1..=65_u64).chain(61..=65) {
             let _ = client.reserve("SHOE", user, 1).await.unwrap();
         }
@@ -153,7 +153,7 @@ fn a_rehearsal_sells_what_earlier_drops_have_left_and_touches_nothing() {
     create(&shop, json!({ "drop": "b", "products": { "SHOE": {} } }));
     let crowd =
         |customers: u32| json!({ "sale": "b", "customers": customers, "paying_percent": 100 });
-    assert_eq!(call_with(&shop.server.ops, &[], "rehearse", &crowd(30_001)).0, 400);
+    assert_eq!(call_with(&shop.node.ops, &[], "rehearse", &crowd(30_001)).0, 400);
     call(&shop, "rehearse", &crowd(20));
     let progress = || call(&shop, "rehearsal", &json!({ "sale": "b" }))["run"]["progress"].take();
     run(until("the rehearsal", async || progress()["state"] != "running"));
@@ -166,6 +166,6 @@ fn a_rehearsal_sells_what_earlier_drops_have_left_and_touches_nothing() {
     assert_eq!(is_outdated(), true);
 
     let shop = shop.restart_with(&["--memory-max", "380MiB"]);
-    let (_, refusal) = call_with(&shop.server.ops, &[], "rehearse", &crowd(20));
+    let (_, refusal) = call_with(&shop.node.ops, &[], "rehearse", &crowd(20));
     assert!(refusal.to_string().contains("too little memory"), "{refusal}");
 }

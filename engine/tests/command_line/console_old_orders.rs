@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 use sluice_client::UserKey;
 use sluice_launcher::free_address;
+use sluice_testkit::harness::run;
 use sluice_testkit::{http_request, until};
 
 use crate::aged_shop::{aged_shop, wait_for_folding};
 use crate::console::{call, call_with, found};
-use crate::run;
 use crate::shop::TestShop;
 
 const CARD: &str = "card:0000000a-000000000000000b";
@@ -82,7 +82,7 @@ fn a_notice_names_only_what_can_be_missing() {
     let gaps = page_of_ann(&shop)["gaps"].to_string();
     assert!(gaps.contains("Paid orders from before") && !gaps.contains("space"), "{gaps}");
     for (order, words) in [("Old-1", "Nothing is held or sold"), ("Old-2", "may be forgotten")] {
-        let (_, answer) = call_with(&shop.server.ops, &[], "order", &json!({ "order": order }));
+        let (_, answer) = call_with(&shop.node.ops, &[], "order", &json!({ "order": order }));
         assert!(answer["error"].as_str().unwrap().contains(words), "{answer}");
     }
     let winners = || call(&shop, "winners", &json!({ "sale": "drop" }));

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::accounts::new_token;
 use crate::aged_shop::aged_shop;
 use crate::console::{call, call_with, planned};
-use crate::run;
 use crate::shop::TestShop;
 
 /// A running drop with 5 units of each of `P-0`, `P-1` and so on.
@@ -82,7 +82,7 @@ fn a_change_of_rates_creates_neither_a_drop_nor_a_waiting_room() {
         (json!({ "sale": "drop", "sale_rate": "9/s" }), 200),
         (json!({ "sale": "drop", "sale_rate": "8/s", "user_rate": "fast" }), 400),
     ] {
-        assert_eq!(call_with(&shop.server.ops, &[], "change-rates", &edit).0, status, "{edit}");
+        assert_eq!(call_with(&shop.node.ops, &[], "change-rates", &edit).0, status, "{edit}");
     }
     let drops = call(&shop, "rates", &json!({}))["drops"].take();
     assert_eq!(drops[0]["sale_rate"], "9/s, burst 9");
@@ -110,7 +110,7 @@ fn several_roles_read_products_and_only_an_operator_changes_them() {
     let shop = aged_shop(&["--accounts", file.to_str().unwrap()]);
     for (token, expected) in people {
         let headers = [("Authorization", token.as_str())];
-        let status = |name: &str| call_with(&shop.server.ops, &headers, name, &json!({})).0;
+        let status = |name: &str| call_with(&shop.node.ops, &headers, name, &json!({})).0;
         let allowed: Vec<_> = all.split(' ').filter(|name| status(name) != 403).collect();
         assert_eq!(allowed.join(" "), expected);
     }

@@ -1,11 +1,11 @@
 //! Support reads what has really happened: exchanges, transfers, refused cards and waiting rooms.
 
 use serde_json::{Value, json};
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::aged_shop::wait_for_folding;
 use crate::console::{call, found};
-use crate::run;
 use crate::shop::TestShop;
 
 const DROP: &str = "

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use sluice_client::{Basket, Client, Count, Error};
+use sluice_testkit::harness::run;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::until;
 
-use crate::run;
 use crate::shop::TestShop;
 
 /// Product A has 10 units on its shelf. 4 of them are sold.
@@ -78,7 +78,7 @@ fn a_count_with_a_moment_is_exact_while_units_are_sold() {
     let shop = TestShop::start();
     shop.run("sluice product put A --stock 100; sluice basket A=4 --user 1 --confirm");
     run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+        let client = Client::connect(&shop.node.url).await.unwrap();
         let count = Count::new("A", 100).unshipped(4).taken_at(next_moment(&client).await);
         let sell = async {
             for user in 0..30_u64 {
@@ -106,7 +106,7 @@ fn a_count_with_a_moment_is_exact_while_units_are_sold() {
 fn the_redis_port_previews_a_count_and_takes_unshipped_units() {
     let shop = TestShop::start();
     shop.run(SOLD_FOUR);
-    let mut redis = RespClient::connect(shop.server.redis.trim_start_matches("redis://")).unwrap();
+    let mut redis = RespClient::connect(shop.node.redis.trim_start_matches("redis://")).unwrap();
     let mut call = |words: &str, names: &[&str]| {
         let reply = redis.call(&format!("SLUICE.PRODUCT A {words}")).unwrap();
         Vec::from_iter(names.iter().map(|name| reply.field(name).text().to_owned())).join(" ")
@@ -123,7 +123,7 @@ fn a_file_that_is_imported_again_warns_before_sold_units_come_back() {
     shop.run("printf 'sku,stock\\nA,10\\n' > stock.csv");
     shop.expect(import, 0, "done");
     let exported_ms =
-        run(async { next_moment(&Client::connect(&shop.server.url).await.unwrap()).await });
+        run(async { next_moment(&Client::connect(&shop.node.url).await.unwrap()).await });
     shop.run("sluice basket A=4 --user 1 --confirm");
     let text = one_line(&shop.run(&format!("{import} --dry-run")));
     assert!(

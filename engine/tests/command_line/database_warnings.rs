@@ -1,12 +1,13 @@
 //! The commands warn if a database on another machine needs no TLS.
 
 use std::net::TcpListener;
-use std::process::Command;
+
+use sluice_testkit::command::sluice_command;
 
 /// The command ends before it connects to the database, because its server never answers.
 fn is_warned(command: &str, url: &str) -> bool {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_sluice"))
+    let output = sluice_command()
         .args(command.split(' '))
         .args([url, "--deadline=10ms", "--server", &silent.local_addr().unwrap().to_string()])
         .output()

@@ -7,9 +7,8 @@ use sluice_access::test_certificates::TestCertificates;
 use sluice_client::{Client, ProductTerms, ReserveOutcome};
 use sluice_testkit::command::run_sluice;
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::{PostgresServer, TestServer, until};
-
-use crate::run;
 
 const ORDERS: u64 = 5;
 

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use sluice_client::{Client, Count, NamedReserve, ProductTerms};
+use sluice_testkit::harness::run;
 
-use crate::run;
 use crate::shop::TestShop;
 
 const SKU: &str = "A&B +%\u{1b}[31m";
@@ -12,7 +12,7 @@ const SKU: &str = "A&B +%\u{1b}[31m";
 fn a_digest_shows_names_shortfalls_and_counts() {
     let shop = TestShop::start();
     run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+        let client = Client::connect(&shop.node.url).await.unwrap();
         for product in [SKU, "7"] {
             let put = client.put_product(product, 10, ProductTerms::default()).await;
             assert!(put.unwrap().is_done());

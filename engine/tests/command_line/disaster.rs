@@ -1,25 +1,36 @@
 //! A shop with a node and an order table, which can lose the node and restore it from a backup.
 
-use std::path::PathBuf;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use sluice_client::{Basket, Client, ReserveOutcome};
-use sluice_testkit::TIMEOUT;
 use sluice_testkit::command::run_sluice_text;
 use sluice_testkit::command_process::CommandProcess;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
-use tempfile::TempDir;
+use sluice_testkit::harness::run;
+use sluice_testkit::site::Site;
+use sluice_testkit::wait_for;
 
 use crate::order_store::OrderStore;
-use crate::run;
 
 pub struct DisasterDrill<'a> {
     pub sink: Option<CommandProcess>,
-    pub node: ServingProcess,
+    site: Site,
     pub store: &'a OrderStore,
-    pub folder: TempDir,
+}
+
+impl Deref for DisasterDrill<'_> {
+    type Target = Site;
+
+    fn deref(&self) -> &Site {
+        &self.site
+    }
+}
+
+impl DerefMut for DisasterDrill<'_> {
+    fn deref_mut(&mut self) -> &mut Site {
+        &mut self.site
+    }
 }
 
 impl<'a> DisasterDrill<'a> {
@@ -29,32 +40,13 @@ impl<'a> DisasterDrill<'a> {
 
     /// Only the first node gets these flags.
     pub fn start_with(store: &'a OrderStore, phones: u64, flags: &[&str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let server = spawn_server(&folder.path().join("data"), &[FREE_PORTS, flags].concat());
-        let node = ServingProcess::wait_until_ready(server);
-        let mut drill = Self { sink: None, node, store, folder };
+        let mut drill = Self { sink: None, site: Site::start(flags), store };
         drill.ok(&format!("product put PHONE --stock {phones} --per-user-limit 1"));
         drill.start_sink();
         // A sink asks for the changes of the catalogue before it stores its first position.
         drill.assert_equal();
         wait_for(|| store.sum("SELECT count(*) FROM sluice_changes") > 0);
         drill
-    }
-
-    pub fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
-    }
-
-    /// Runs commands, which `;` separates. Returns the output of the last.
-    #[track_caller]
-    pub fn ok(&self, lines: &str) -> Value {
-        let mut last = Value::Null;
-        for line in lines.split(';') {
-            let (exit, output) = self.node.run_command(line);
-            assert_eq!(exit, 0, "{line}: {output}");
-            last = output;
-        }
-        last
     }
 
     /// Runs a command for the database. Returns its exit code and its text.
@@ -64,9 +56,7 @@ impl<'a> DisasterDrill<'a> {
     }
 
     pub fn spawn(&self, line: &str) -> CommandProcess {
-        let line = format!("{line} {} --server {}", self.store.flags().join(" "), self.node.url);
-        let words: Vec<_> = line.split(' ').collect();
-        CommandProcess::start(&words, &self.path(words[0]))
+        self.site.spawn(&format!("{line} {}", self.store.flags().join(" ")))
     }
 
     pub fn start_sink(&mut self) {
@@ -103,7 +93,7 @@ impl<'a> DisasterDrill<'a> {
 
     pub fn destroy_and_restore(&mut self) {
         self.sink = None;
-        destroy_and_restore(&mut self.node, &self.folder, &[]);
+        self.lose_and_restore("backup", &[]);
     }
 
     pub fn catch_up(&self) -> Value {
@@ -128,35 +118,4 @@ impl<'a> DisasterDrill<'a> {
             sold
         })
     }
-
-    pub fn units(&self, product: &str) -> Value {
-        let shown = self.ok(&format!("product show {product}"));
-        json!([shown["free"], shown["held"], shown["sold"]])
-    }
-}
-
-pub fn wait_for(mut is_true: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_true() {
-        assert!(start.elapsed() < TIMEOUT);
-        sleep(Duration::from_millis(20));
-    }
-}
-
-pub fn restart_after(node: &mut ServingProcess, folder: &TempDir, step: impl FnOnce(&str)) {
-    let data = folder.path().join("data");
-    node.child.kill().unwrap();
-    node.child.wait().unwrap();
-    step(data.to_str().unwrap());
-    *node = ServingProcess::start(&data);
-}
-
-pub fn destroy_and_restore(node: &mut ServingProcess, folder: &TempDir, flags: &[&str]) {
-    restart_after(node, folder, |data| {
-        std::fs::remove_dir_all(data).unwrap();
-        let backup = folder.path().join("backup");
-        let restore = ["restore", backup.to_str().unwrap(), "--data", data];
-        let (exit, text) = run_sluice_text(&[&restore, flags].concat());
-        assert_eq!(exit, 0, "{text}");
-    });
 }

@@ -3,30 +3,35 @@
 use std::fs;
 use std::io::Write;
 use std::net::TcpListener;
+use std::ops::Deref;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-use sluice_testkit::process::ServingProcess;
-use sluice_testkit::{MysqlFlavour, children, until};
-use tempfile::TempDir;
+use sluice_testkit::command::{expect_exit, sluice_command};
+use sluice_testkit::harness::run;
+use sluice_testkit::site::Site;
+use sluice_testkit::{MysqlFlavour, children, until, wait_for_value};
 
-use crate::disaster::wait_for;
 use crate::order_store::OrderStore;
-use crate::run;
 
 /// A live node that has sold one of three consoles before its backup.
-struct LiveShop {
-    node: ServingProcess,
-    folder: TempDir,
+struct LiveShop(Site);
+
+impl Deref for LiveShop {
+    type Target = Site;
+
+    fn deref(&self) -> &Site {
+        &self.0
+    }
 }
 
 impl LiveShop {
     fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("tmp")).unwrap();
-        Self { node: ServingProcess::start(&folder.path().join("data")), folder }
+        let site = Site::start(&[]);
+        fs::create_dir(site.path("tmp")).unwrap();
+        Self(site)
     }
 
     fn sell_and_back_up(&self) {
@@ -35,20 +40,10 @@ impl LiveShop {
         self.ok(&format!("backup {}", self.path("backup").display()));
     }
 
-    fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
-    }
-
-    #[track_caller]
-    fn ok(&self, line: &str) {
-        let (exit, output) = self.node.run_command(line);
-        assert_eq!(exit, 0, "{line}: {output}");
-    }
-
     /// A drill in the shell of an operator, whose variables name the live node.
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
-        command.args(["drill", "--json"]).args(line.split(' ')).current_dir(&self.folder);
+        let mut command = sluice_command();
+        command.args(["drill", "--json"]).args(line.split(' ')).current_dir(&self.dir);
         command
             .env("TMPDIR", self.path("tmp"))
             .env("SLUICE_NODE_DATA", self.path("data"))
@@ -63,10 +58,9 @@ impl LiveShop {
 
     #[track_caller]
     fn drill(&self, line: &str, exit: i32) -> Value {
-        let output = self.command(line).output().unwrap();
-        assert_eq!(output.status.code(), Some(exit), "{output:?}");
+        let output = expect_exit(&mut self.command(line), exit);
         assert_eq!(self.leftovers(), 0);
-        serde_json::from_slice(&output.stdout).unwrap()
+        output.parse().unwrap()
     }
 
     fn leftovers(&self) -> usize {
@@ -76,7 +70,7 @@ impl LiveShop {
 
 #[test]
 fn a_drill_reports_what_comes_back_and_contacts_no_old_node() {
-    let shop = LiveShop::start();
+    let mut shop = LiveShop::start();
     shop.sell_and_back_up();
     let address = shop.node.url.trim_start_matches("sluice://").to_owned();
     let report = shop.drill("backup", 0);
@@ -85,17 +79,11 @@ fn a_drill_reports_what_comes_back_and_contacts_no_old_node() {
     assert!(report["restore_took_ms"].is_u64() && report["start_took_ms"].is_u64(), "{report}");
     shop.ok("basket CONSOLE --user bob --id B-1 --confirm");
 
-    let LiveShop { node, folder } = shop;
-    drop(node);
+    shop.0.node.child.end();
     // The kernel closes the sockets of io_uring some time after their process has ended.
-    let mut bound = None;
-    wait_for(|| {
-        bound = TcpListener::bind(&address).ok();
-        bound.is_some()
-    });
-    let old_port = bound.unwrap();
+    let old_port = wait_for_value("the old port", || TcpListener::bind(&address).ok());
     old_port.set_nonblocking(true).unwrap();
-    let shop = LiveShop { node: ServingProcess::start(&folder.path().join("data")), folder };
+    shop.0.serve("data", &[]);
     let orders =
         "order,user,product,quantity,state\nA-1,ann,CONSOLE,1,paid\nB-1,bob,CONSOLE,1,paid\n";
     fs::write(shop.path("orders.csv"), orders).unwrap();

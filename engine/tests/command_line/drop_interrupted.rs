@@ -1,7 +1,7 @@
 //! Kills `sluice apply` before each of its writes, and tries to buy what no file allows.
 
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -9,9 +9,9 @@ use std::time::Duration;
 use sluice_client::{Client, NamedReserve};
 use sluice_protocol::PROTOCOL_VERSION_MAX;
 use sluice_protocol::header::Header;
+use sluice_testkit::harness::run;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, frame_len};
 
-use crate::run;
 use crate::shop::TestShop;
 
 /// A change from one file to another. `#` stands for the number of the round.
@@ -55,20 +55,13 @@ impl ProxyHooks for WriteLimit {
 fn apply_until(shop: &TestShop, flags: &str, allowed: usize) -> bool {
     let (reached, limit) = mpsc::channel();
     let seen = Arc::default();
-    let node: SocketAddr = shop.server.url.rsplit('/').next().unwrap().parse().unwrap();
+    let node: SocketAddr = shop.node.url.rsplit('/').next().unwrap().parse().unwrap();
     let hooks = move || WriteLimit { seen: Arc::clone(&seen), allowed, reached: reached.clone() };
     let proxy = Proxy::with_hooks(node, hooks);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
-    command.args([
-        "apply",
-        "after.toml",
-        "--deadline",
-        "60s",
-        "--server",
-        &proxy.address().to_string(),
-    ]);
+    let line = format!("apply after.toml --deadline 60s --server {}", proxy.address());
+    let mut command = shop.sluice(&line);
     command.args(flags.split_whitespace());
-    let mut child = command.current_dir(&shop.dir).stdout(Stdio::null()).spawn().unwrap();
+    let mut child = command.stdout(Stdio::null()).spawn().unwrap();
     while limit.recv_timeout(Duration::from_millis(10)).is_err() {
         if let Some(status) = child.try_wait().unwrap() {
             assert!(status.success());
@@ -90,7 +83,7 @@ fn kill_before_each_write(change: &FileChange) {
         shop.expect("sluice apply before.toml", 0, "applied");
         let was_killed = apply_until(&shop, change.flags, round);
         run(async {
-            let client = Client::connect(&shop.server.url).await.unwrap();
+            let client = Client::connect(&shop.node.url).await.unwrap();
             for (product, units) in change.forbidden {
                 let order = NamedReserve::new(format!("{product}{round}").as_str(), "ada", *units);
                 let outcome = client.reserve_order(&order).await.unwrap();

@@ -8,9 +8,9 @@ use serde_json::Value;
 use sluice_launcher::free_address;
 use sluice_server::http_client;
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
-use crate::run;
 use crate::shop::TestShop;
 
 const CHECKS: [&str; 7] = ["drop", "nodes", "accounts", "ledger", "sink", "door", "backup"];
@@ -55,7 +55,7 @@ fn a_group_counts_only_if_it_gets_the_orders_and_is_read() {
     shop.run("sluice group remove some --yes; sluice group create mails --pool");
     expect_status(&shop, &of_sink, 1, &["sink_stopped"]);
     run(async {
-        let client = sluice_client::Client::connect(&shop.server.url).await.unwrap();
+        let client = sluice_client::Client::connect(&shop.node.url).await.unwrap();
         client.pool("mails").unwrap().add_worker("first").await.unwrap();
     });
     expect_status(&shop, &of_sink, 0, &[]);
@@ -68,7 +68,7 @@ fn a_raffle_is_ready_only_while_a_consumer_reads_its_offers() {
     apply(&shop, "caps", "products.B.stock = 5\nwaiting_list.answer_time = '1h'");
     let add_worker = |pool: &str| {
         run(async {
-            let client = sluice_client::Client::connect(&shop.server.url).await.unwrap();
+            let client = sluice_client::Client::connect(&shop.node.url).await.unwrap();
             client.pool(pool).unwrap().add_worker("first").await.unwrap();
         });
     };
@@ -162,10 +162,10 @@ fn a_following_backup_gets_each_new_secret_before_the_drop_is_ready() {
     shop.write("key", "ab".repeat(32));
     let shop = shop.restart_with(&["--backup-key-file", "key"]);
     shop.run("mkdir backups");
-    let folder = shop.dir.path().join("backups");
-    let ports = ["--server", &shop.server.url, "--ops", &shop.server.ops];
+    let folder = shop.path("backups");
+    let ports = ["--server", &shop.node.url, "--ops", &shop.node.ops];
     let words = [&["backup", folder.to_str().unwrap(), "--follow", "--json"], &ports[..]].concat();
-    let follower = CommandProcess::start(&words, &shop.dir.path().join("backup.log"));
+    let follower = CommandProcess::start(&words, &shop.path("backup.log"));
     let expect_backups = |count: usize| {
         expect_status(&shop, &only("backup", "hats"), 0, &[]);
         let files = shop.run("ls backups");
@@ -187,16 +187,16 @@ fn the_ports_of_two_clusters_are_refused() {
     let shop = TestShop::start();
     let other = TestShop::start();
     let status = "sluice status --deadline 60s";
-    shop.expect(&format!("{status} --ops $SLUICE_OPS,{}", other.server.ops), 2, "clusters");
-    shop.expect(&format!("{status} --drop a --server {}", other.server.url), 2, "clusters");
-    shop.expect(&format!("{status} --server {}", other.server.url), 2, "usage");
+    shop.expect(&format!("{status} --ops $SLUICE_OPS,{}", other.node.ops), 2, "clusters");
+    shop.expect(&format!("{status} --drop a --server {}", other.node.url), 2, "clusters");
+    shop.expect(&format!("{status} --server {}", other.node.url), 2, "usage");
 }
 
 /// Passes on `/stats`, and has no other path.
 fn older_ops_port(shop: &TestShop) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let node = shop.server.ops.trim_start_matches("http://").to_owned();
+    let node = shop.node.ops.trim_start_matches("http://").to_owned();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let lines = BufReader::new(&stream).lines().map_while(Result::ok);

@@ -6,11 +6,10 @@ use std::time::Duration;
 use fastrand::Rng;
 use serde_json::{Value, json};
 use sluice_client::{Basket, Client, Count, Product, ProductPut, SaleChange, TermsChange};
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::counts::next_moment;
-use crate::run;
 use crate::shop::TestShop;
 
 const IMPORT: &str = "XDG_STATE_HOME=$PWD/state sluice product import stock.csv";
@@ -140,7 +139,7 @@ impl RandomRound {
 }
 
 async fn connect(shop: &TestShop) -> Client {
-    Client::builder().deadline(Duration::from_secs(60)).connect(&shop.server.url).await.unwrap()
+    Client::builder().deadline(Duration::from_secs(60)).connect(&shop.node.url).await.unwrap()
 }
 
 async fn sell(client: &Client, name: &str, units: u32, is_paid: bool) {
@@ -176,7 +175,7 @@ async fn restrict(client: &Client, name: &str, random: &mut Rng) {
 }
 
 fn write_rows(shop: &TestShop, rows: &str) {
-    fs::write(shop.dir.path().join("stock.csv"), format!("sku,stock\n{rows}")).unwrap();
+    fs::write(shop.path("stock.csv"), format!("sku,stock\n{rows}")).unwrap();
 }
 
 #[test]
@@ -248,10 +247,7 @@ fn a_product_with_forgotten_buyers_gets_no_limit_and_nothing_else_changes() {
 
 #[test]
 fn an_import_that_does_not_fit_changes_nothing_and_names_the_limit_that_it_needs() {
-    let dir = tempfile::tempdir().unwrap();
-    let flags = [FREE_PORTS, &["--records-max", "1000"]].concat();
-    let server = ServingProcess::wait_until_ready(spawn_server(&dir.path().join("data"), &flags));
-    let shop = TestShop { server, dir };
+    let shop = TestShop::start_with(&["--records-max", "1000"]);
     write_rows(&shop, &String::from_iter((1..=1001).map(|nth| format!("{nth},1\n"))));
     for dry_run in ["--dry-run", ""] {
         let error = shop.expect(&format!("{IMPORT} {dry_run}"), 2, "usage");

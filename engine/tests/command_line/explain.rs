@@ -31,12 +31,12 @@ fn json_of(shop: &TestShop, command: &str) -> Value {
 }
 
 fn redis_client(shop: &TestShop) -> RespClient {
-    RespClient::connect(shop.server.redis.trim_start_matches("redis://")).unwrap()
+    RespClient::connect(shop.node.redis.trim_start_matches("redis://")).unwrap()
 }
 
 fn log_index(shop: &TestShop) -> u64 {
     let stats =
-        http_request::send(shop.server.ops.trim_start_matches("http://"), None, "GET /stats", []);
+        http_request::send(shop.node.ops.trim_start_matches("http://"), None, "GET /stats", []);
     stats.text().parse::<Value>().unwrap()["ledger"]["index"].as_u64().unwrap()
 }
 

@@ -10,7 +10,7 @@ use crate::shop::TestShop;
 
 /// Imports a list. Returns the bans as `[user, until_ms, reason]`, and removes them.
 fn import(shop: &TestShop, list: impl AsRef<[u8]>) -> Value {
-    fs::write(shop.dir.path().join("bans"), list).unwrap();
+    fs::write(shop.path("bans"), list).unwrap();
     let text = shop.run(
         "sluice ban add --file bans >&2; sluice ban list --json; sluice ban remove --file bans >&2",
     );
@@ -21,7 +21,7 @@ fn import(shop: &TestShop, list: impl AsRef<[u8]>) -> Value {
 #[test]
 fn the_encoding_of_a_list_of_bans_can_be_named() {
     let shop = TestShop::start();
-    fs::write(shop.dir.path().join("bans"), b"user\r\nj\xfcrgen\r\n").unwrap();
+    fs::write(shop.path("bans"), b"user\r\nj\xfcrgen\r\n").unwrap();
     let error = shop.expect("sluice ban add --file bans", 2, "usage");
     assert!(error["message"].as_str().unwrap().contains("--encoding, such as windows-1252"));
     shop.run("sluice ban add --file bans --encoding windows-1252; sluice ban show jürgen");
@@ -47,7 +47,7 @@ fn a_list_of_bans_is_read_as_the_clean_one() {
         assert_eq!(import(&shop, &list), expected, "{}", list.escape_ascii());
     }
     for flag in ["", "--json"] {
-        fs::write(shop.dir.path().join("clean"), clean).unwrap();
+        fs::write(shop.path("clean"), clean).unwrap();
         let printed = shop.run(&format!(
             "sluice ban add --file clean >&2; sluice ban list {flag}; sluice ban remove --file clean >&2"
         ));
@@ -75,7 +75,7 @@ fn a_damaged_list_is_refused_with_the_text_and_the_cause() {
         ("7,01/02/2097 20:00Z", "year-month-day"),
         ("PK\u{3}\u{4}", "save it as CSV"),
     ] {
-        fs::write(shop.dir.path().join("bans"), list).unwrap();
+        fs::write(shop.path("bans"), list).unwrap();
         let error = shop.expect("sluice ban add --file bans", 2, "usage");
         assert!(error["message"].as_str().unwrap().contains(cause), "{list}: {error}");
     }
@@ -89,7 +89,7 @@ fn a_key_may_be_saved_in_any_form() {
     let key = shop.read("1.key");
     let commented = format!("# key 1\n\"{}\"\n", key.trim()).into_bytes();
     for form in saved_forms(&key).into_iter().chain([commented]) {
-        fs::write(shop.dir.path().join("saved.key"), form).unwrap();
+        fs::write(shop.path("saved.key"), form).unwrap();
         shop.expect("sluice sale key add drop 1 --key-file saved.key", 0, "unchanged");
     }
 }
@@ -98,7 +98,7 @@ fn a_key_may_be_saved_in_any_form() {
 fn a_tilde_is_the_home_folder_unless_data_is_stored_under_this_name() {
     let shop = TestShop::start();
     shop.run("mkdir home; echo 7 > home/bans; HOME=$PWD/home sluice ban add --file=~/bans");
-    fs::write(shop.dir.path().join("sluice.toml"), "[node]\ndata = \"~/sluice\"\n").unwrap();
+    fs::write(shop.path("sluice.toml"), "[node]\ndata = \"~/sluice\"\n").unwrap();
     let settings = || shop.run("HOME=/home/ann sluice check-config --config sluice.toml");
     assert!(settings().contains("\"/home/ann/sluice\""), "{}", settings());
     shop.run("mkdir -p './~/sluice'");

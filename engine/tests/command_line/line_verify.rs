@@ -38,14 +38,14 @@ impl DrawnLine {
         // A stalled server publishes its root too late. Such a line is not the input of this test.
         let closed = [1000, 4000, 16_000].into_iter().find_map(|ms| close_list(&shop, ms));
         let (places, saved) = closed.expect("the server has stalled in each attempt");
-        fs::write(shop.dir.path().join("saved"), saved.to_string()).unwrap();
+        fs::write(shop.path("saved"), saved.to_string()).unwrap();
         wait_for_state(&shop, |state| state["time_ms"].as_u64() >= saved["beacon_ms"].as_u64());
         assert_problems(&shop, "!beacon_value_missing");
         shop.expect(&format!("sluice line value drop {VALUE}"), 0, "done");
         assert_problems(&shop, "");
         shop.run("sluice sale open drop");
         let state = wait_for_state(&shop, |state| state["ordering_key"].is_string());
-        fs::write(shop.dir.path().join("drawn"), state.to_string()).unwrap();
+        fs::write(shop.path("drawn"), state.to_string()).unwrap();
         shop.expect("sluice line export drop --file list", 0, "exported");
         Self { shop, places, state }
     }
@@ -74,7 +74,7 @@ impl DrawnLine {
     }
 
     fn write_changed(&self, text: &str) {
-        fs::write(self.shop.dir.path().join("changed"), text).unwrap();
+        fs::write(self.shop.path("changed"), text).unwrap();
     }
 }
 
@@ -102,7 +102,7 @@ fn close_list(shop: &TestShop, margin_ms: u64) -> Option<(Vec<String>, Value)> {
 fn an_honest_draw_is_proven_and_each_change_is_found() {
     let line = DrawnLine::new();
     for form in saved_forms(&line.shop.read("list")) {
-        fs::write(line.shop.dir.path().join("changed"), form).unwrap();
+        fs::write(line.shop.path("changed"), form).unwrap();
         line.verify(&format!("--file changed --user 11 {}", knowledge()), "");
     }
     check_exact_places(&line);
@@ -210,9 +210,9 @@ fn check_changed_states(line: &DrawnLine) {
         let is_drand = members["beacon_source"].is_string();
         saved["time_ms"] = json!(0);
         line.change_state("saved", &saved);
-        fs::write(line.shop.dir.path().join("agreeing"), line.shop.read("changed")).unwrap();
+        fs::write(line.shop.path("agreeing"), line.shop.read("changed")).unwrap();
         line.change_state("drawn", &members);
-        fs::write(line.shop.dir.path().join("agreeing-later"), line.shop.read("changed")).unwrap();
+        fs::write(line.shop.path("agreeing-later"), line.shop.read("changed")).unwrap();
         line.change_state("list", &members);
         let trust = if is_drand { "" } else { "--trust-source" };
         let known = format!("--value {VALUE} --saved agreeing --saved agreeing-later {trust}");

@@ -1,11 +1,11 @@
 //! Tests of `sluice line`: the settings of a line, and the way of a buyer from the join to the
 //! reservation.
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_server::http_client;
+use sluice_testkit::ports::repeat_until;
 
 use crate::sale_check::assert_problems;
 use crate::shop::TestShop;
@@ -22,15 +22,7 @@ pub const PLANNED_SALE: &str = "\
 
 /// Returns the first state of the line of `drop` that meets the condition.
 pub fn wait_for_state(shop: &TestShop, condition: impl Fn(&Value) -> bool) -> Value {
-    let started = Instant::now();
-    loop {
-        let state = shop.expect("sluice line show drop --deadline 60s", 0, "line");
-        if condition(&state) {
-            return state;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{state}");
-        sleep(Duration::from_millis(50));
-    }
+    repeat_until(|| shop.expect("sluice line show drop --deadline 60s", 0, "line"), condition)
 }
 
 /// Adds a user to the line of `drop`, and returns the place.
@@ -47,15 +39,9 @@ pub fn text_of(shop: &TestShop, command: &str) -> String {
 
 /// Returns the metrics when they contain this line. They show a join after the next step of a line.
 fn wait_for_metric(shop: &TestShop, line: &str) -> String {
-    let (address, started) = (shop.server.ops.trim_start_matches("http://"), Instant::now());
-    loop {
-        let (_, metrics) = http_client::get(address, "/metrics", TIMEOUT).unwrap();
-        if metrics.lines().any(|found| found == line) {
-            return metrics;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{line} is not in\n{metrics}");
-        sleep(Duration::from_millis(50));
-    }
+    let address = shop.node.ops.trim_start_matches("http://");
+    let read = || http_client::get(address, "/metrics", TIMEOUT).unwrap().1;
+    repeat_until(read, |metrics| metrics.lines().any(|found| found == line))
 }
 
 #[test]

@@ -2,8 +2,9 @@
 //! Each change comes back, or nothing is sold until the operator has decided.
 
 use serde_json::{Value, json};
+use sluice_testkit::wait_for;
 
-use crate::disaster::{DisasterDrill, wait_for};
+use crate::disaster::DisasterDrill;
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {

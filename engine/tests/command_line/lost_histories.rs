@@ -8,9 +8,10 @@
 use fastrand::Rng;
 use serde_json::{Value, json};
 use sluice_testkit::command::run_sluice_text;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::process::ServingProcess;
+use sluice_testkit::wait_for;
 
-use crate::disaster::{DisasterDrill, restart_after, wait_for};
+use crate::disaster::DisasterDrill;
 use crate::order_store::{OrderStore, StoreServer};
 
 const PRODUCTS: [&str; 5] = ["PHONE", "CASE", "KIT", "CAP", "7"];
@@ -187,9 +188,18 @@ fn live_and_lose(drill: &mut DisasterDrill<'_>, shop: &mut RandomShop, points: C
 
     drill.sink = None;
     let (backup, twin) = (drill.path("backup"), drill.path("twin"));
-    restart_after(&mut drill.node, &drill.folder, |data| {
+    drill.restart_after(|data| {
         std::fs::rename(data, twin).unwrap();
-        assert_eq!(run_sluice_text(&["restore", backup.to_str().unwrap(), "--data", data]).0, 0);
+        assert_eq!(
+            run_sluice_text(&[
+                "restore",
+                backup.to_str().unwrap(),
+                "--data",
+                data.to_str().unwrap()
+            ])
+            .0,
+            0
+        );
     });
     administer(drill.store, "DROP DATABASE shop1 WITH (FORCE)");
     administer(drill.store, "ALTER DATABASE dump RENAME TO shop1");
@@ -246,8 +256,8 @@ fn run_history(store: &OrderStore, seed: u64) {
     recover(&mut drill, points, seed % 4 == 2);
 
     // If the recovery was slow, the twin has had an outage, after which no hold would expire.
-    let flags = [FREE_PORTS, &["--outage-grace", "1ms"]].concat();
-    let twin = ServingProcess::wait_until_ready(spawn_server(&drill.path("twin"), &flags));
+    let flags = ["--outage-grace", "1ms"];
+    let twin = ServingProcess::start_with(&drill.path("twin"), &flags);
     assert_eq!(stock_of(&drill.node), stock_of(&twin));
     shop.orders.iter().for_each(|order| compare_hold(&drill.node, &twin, &order.id));
     for line in shop.done.clone() {

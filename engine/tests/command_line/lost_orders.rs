@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 use sluice_client::Client;
 use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
-use crate::disaster::{DisasterDrill, destroy_and_restore};
+use crate::disaster::DisasterDrill;
 use crate::order_store::{OrderStore, with_each_store};
-use crate::run;
 
 with_each_store! {
     used_tickets_stay_used_and_members_keep_their_units,
@@ -74,7 +74,7 @@ fn used_tickets_stay_used_and_members_keep_their_units(store: &OrderStore) {
     drill.drain_and_stop_sink();
 
     for record in both_records(&drill) {
-        destroy_and_restore(&mut drill.node, &drill.folder, &["--backup-key-file", &secret]);
+        drill.lose_and_restore("backup", &["--backup-key-file", &secret]);
         catch_up_and_resume(&drill, &record);
         for ticket in [&bound, &lent, &unused] {
             assert_eq!(drill.node.outcome(&bind(ticket, "eve")).1, "bad_ticket");

@@ -80,8 +80,3 @@ mod thorough;
 mod true_answers;
 mod upkeep;
 mod year;
-
-/// Runs asynchronous code to its end.
-fn run<T>(test: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test)
-}

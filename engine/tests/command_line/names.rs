@@ -7,6 +7,8 @@ use serde_json::{Value, json};
 use sluice_client::{Client, NamedReserve, UserKey};
 use sluice_input::spreadsheet::unprotect;
 use sluice_input::{ListReader, TextReader, is_unprintable};
+use sluice_testkit::command::json_lines;
+use sluice_testkit::harness::run;
 
 use crate::lines::PLANNED_SALE;
 use crate::shop::TestShop;
@@ -20,10 +22,6 @@ fn hostile_texts() -> Vec<String> {
 
 fn word(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
-}
-
-fn json_lines(text: &str) -> Vec<Value> {
-    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 fn assert_printable(text: &str) {
@@ -153,8 +151,8 @@ fn the_name_of_a_retired_product_is_reused_only_on_request() {
 fn a_lookup_lists_each_reservation_of_several_pages_once() {
     let shop = TestShop::start();
     shop.run("sluice product put SNK --stock 2000");
-    crate::run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+    run(async {
+        let client = Client::connect(&shop.node.url).await.unwrap();
         let orders: Vec<_> =
             (0..1100).map(|n| NamedReserve::new("SNK", format!("u{n}"), 1)).collect();
         assert!(client.reserve_orders(&orders).await.iter().all(Result::is_ok));
@@ -229,7 +227,7 @@ fn sales_tiers_tickets_and_lines_take_names() {
 fn the_printed_list_of_bans_names_the_same_users() {
     let (shop, mut names) = (TestShop::start(), hostile_texts());
     let lines: String = names.iter().map(|name| format!("{}\n", json!({ "user": name }))).collect();
-    fs::write(shop.dir.path().join("bans"), lines).unwrap();
+    fs::write(shop.path("bans"), lines).unwrap();
     names.extend((1..30).map(|number| number.to_string()));
     shop.run("seq 29 >> bans; sluice ban add --file bans");
     let listed = json_lines(&shop.run("sluice ban list --json"));
@@ -248,7 +246,7 @@ fn the_printed_list_of_bans_names_the_same_users() {
 #[test]
 fn a_mistake_in_a_list_does_not_become_a_name() {
     let shop = TestShop::start();
-    let write = |list: &[u8]| fs::write(shop.dir.path().join("bans"), list).unwrap();
+    let write = |list: &[u8]| fs::write(shop.path("bans"), list).unwrap();
     for (list, cause) in [
         (&b"email\nann@example.com"[..], "line 1: \"email\" is no number"),
         (b"007", "needs the first line `user`"),
@@ -302,7 +300,7 @@ fn spaces_signs_zeros_and_case_mean_the_same_as_on_the_ports() {
     assert_eq!(hold["id"], id);
     shop.expect("sluice ban add '7\r'", 2, "usage");
 
-    let write = |list: &str| fs::write(shop.dir.path().join("bans"), list).unwrap();
+    let write = |list: &str| fs::write(shop.path("bans"), list).unwrap();
     write("user\n\" 7\"");
     let error = shop.expect("sluice ban remove --file bans", 2, "usage");
     let advice = r#"{"user":" 7"}"#;

@@ -3,7 +3,8 @@
 use sluice_client::{Client, GroupSettings, ReservationId, Start};
 use sluice_sink::Shard;
 use sluice_testkit::command_process::CommandProcess;
-use sluice_testkit::{MysqlFlavour, MysqlServer, PostgresServer, TIMEOUT, psql};
+use sluice_testkit::ports::repeat_until;
+use sluice_testkit::{MysqlFlavour, MysqlServer, PostgresServer, psql};
 use tempfile::TempDir;
 
 /// Runs each of these functions with all stores. The gate runs it with PostgreSQL, and also with
@@ -12,7 +13,8 @@ macro_rules! with_each_store {
     (thorough: $($scenario:ident $($gate:ident)?,)+) => {
         mod slow {
             mod thorough {
-                use crate::order_store::{OrderStore, with_each_store};
+                use crate::order_store::OrderStore;
+                use crate::order_store::with_each_store;
 
                 $(use super::super::$scenario;)+
 
@@ -22,9 +24,12 @@ macro_rules! with_each_store {
     };
     ($($scenario:ident $($gate:ident)?,)+) => {$(
         mod $scenario {
-            use sluice_testkit::MysqlFlavour::{Mariadb, Mysql};
+            use sluice_testkit::MysqlFlavour::Mariadb;
+            use sluice_testkit::MysqlFlavour::Mysql;
 
-            use super::{$scenario as scenario, OrderStore, with_each_store};
+            use super::$scenario as scenario;
+            use super::OrderStore;
+            use super::with_each_store;
 
             with_each_store!(@postgres, OrderStore::postgres(1));
             $(with_each_store!(@$gate, OrderStore::mysql(Mariadb, 2));)?
@@ -147,11 +152,9 @@ impl OrderStore {
         let log = self.logs.path().join("sink");
         std::fs::write(&log, "").unwrap();
         let words = [vec![self.sink_name(), "--json", "--server", server], self.flags()].concat();
-        let (sink, start) = (CommandProcess::start(&words, &log), std::time::Instant::now());
-        while sink.log_output().matches(r#""state":"connected""#).count() < self.urls.len() {
-            assert!(start.elapsed() < TIMEOUT, "{}", sink.log_output());
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
+        let sink = CommandProcess::start(&words, &log);
+        let connected = |text: &str| text.matches(r#""state":"connected""#).count();
+        repeat_until(|| sink.log_output(), |text| connected(text) >= self.urls.len());
         sink
     }
 }

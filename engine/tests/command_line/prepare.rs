@@ -8,7 +8,9 @@ use std::process::Command;
 
 use sluice_access::accounts_file::AccountsFile;
 use sluice_access::role::Role;
-use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
+use sluice_testkit::command::{
+    CommandResult, run_sluice, run_sluice_text, sluice_command, succeed, text_of,
+};
 
 use crate::accounts::account;
 
@@ -42,8 +44,7 @@ impl PreparedFolder {
 
     fn copy(&self) -> Self {
         let copy = Self(tempfile::tempdir().unwrap());
-        let status = Command::new("cp").arg("-a").args([self.path(""), copy.path("")]).status();
-        assert!(status.unwrap().success());
+        succeed(Command::new("cp").arg("-a").args([self.path(""), copy.path("")]));
         copy
     }
 
@@ -170,11 +171,10 @@ fn the_check_of_a_service_reads_its_flags_and_files_without_a_cluster() {
         ("postgres-sink --postgres postgres://a@127.0.0.1:1/a?sslrootcert=lost.pem", 2, "lost.pem"),
         ("status", 2, "the services are"),
     ] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        let mut command = sluice_command();
         command.current_dir(folder.path("hosts/db1/etc/sluice/door"));
-        let output = command.args(["check-config", "--"]).args(line.split(' ')).output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(output.status.code() == Some(code) && text.contains(words), "{line}: {text}");
+        let (exit, text) = text_of(command.args(["check-config", "--"]).args(line.split(' ')));
+        assert!(exit == code && text.contains(words), "{line}: {text}");
     }
 }
 

@@ -8,6 +8,7 @@
 use std::process::Command;
 
 use serde_json::{Value, json};
+use sluice_testkit::command::{json_lines, succeed};
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python_client.py");
 const RELEASED_CLIENT: &str =
@@ -17,12 +18,7 @@ const PAGE: &str =
 
 /// Runs a client and parses the lines that it prints.
 fn run(client: &str, arguments: &[&str]) -> Vec<Value> {
-    let output = Command::new("python3").arg(client).args(arguments).output();
-    let output = output.expect("python3 is not installed: apt-get install python3");
-    let (out, err) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "the client failed\n{out}\n{err}");
-    out.lines().map(|line| serde_json::from_str(line).expect("the client prints JSON")).collect()
+    json_lines(&succeed(Command::new("python3").arg(client).args(arguments)))
 }
 
 /// Returns the lines that the client printed for the step with this name.

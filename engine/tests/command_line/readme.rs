@@ -1,18 +1,13 @@
 //! Compares the README's sample of the demo's funnel with a real one. `engine/tests/manual/` runs
 //! its other commands.
 
-use std::process::Command;
+use sluice_testkit::command::{sluice_command, succeed};
 
 const README: &str = include_str!("../../../README.md");
 
 #[test]
 fn the_demo_prints_the_funnel_that_the_readme_shows() {
-    let output = Command::new(env!("CARGO_BIN_EXE_sluice"))
-        .args(["demo", "--nodes", "1", "--stock", "5", "--buyers", "200"])
-        .output()
-        .expect("the binary has been built");
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+    let text = succeed(sluice_command().args("demo --nodes 1 --stock 5 --buyers 200".split(' ')));
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     let sample = funnel_names(README);
     assert_eq!(sample.last(), Some(&"      paid"));

@@ -3,7 +3,7 @@
 //! manipulated order. Only `--repair` may change the table.
 
 use std::collections::BTreeSet;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -13,9 +13,10 @@ use sluice_client::{
     Client, Count, NamedReserve, ProductTerms, ReservationId, ReservationKey, UserKey,
 };
 use sluice_testkit::TestServer;
+use sluice_testkit::command::sluice_command;
+use sluice_testkit::harness::run;
 
 use crate::order_store::{OrderStore, with_each_store};
-use crate::run;
 
 with_each_store! {
     each_manipulated_order_is_listed_and_only_a_repair_changes_the_table two_of_mariadb,
@@ -50,7 +51,7 @@ pub const DROP_TEXT_COLUMNS: &str = "ALTER TABLE sluice_orders DROP product_text
     DROP basket_version, DROP basket_item, DROP basket_item_count, DROP basket_drawn";
 
 pub fn reconcile(server: &TestServer, store: &OrderStore, flags: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sluice"))
+    sluice_command()
         .args(["reconcile", "--server", &server.url()])
         .args(store.flags())
         .args(["--ops", &server.ops_address().to_string()])

@@ -1,14 +1,13 @@
 //! Tests `sluice reconcile` and `sluice tail` with baskets and returns.
 
-use std::process::Command;
-
 use serde_json::{Value, json};
 use sluice_client::{Client, RetireOutcome};
+use sluice_testkit::command::sluice_command;
+use sluice_testkit::harness::run;
 use sluice_testkit::{TestServer, sample_checkout, until};
 
 use crate::order_store::{OrderStore, with_each_store};
 use crate::reconcile::{DROP_TEXT_COLUMNS, lines, reconcile};
-use crate::run;
 
 with_each_store! {
     missing_changed_and_invented_returns_are_found_and_repaired two_of_mariadb,
@@ -150,7 +149,7 @@ fn tail_names_the_order_of_each_item() {
     run(async {
         sample_checkout::sell_and_return(&Client::connect(&server.url()).await.unwrap()).await;
     });
-    let mut tail = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut tail = sluice_command();
     tail.args("tail --from beginning --no-follow --kind cancelled,returned --server".split(' '));
     let parts = [
         "id A-1  reason changed",

@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 use sluice_client::{Client, ReservationId};
 use sluice_testkit::command::run_sluice;
+use sluice_testkit::harness::run;
 use sluice_testkit::{MysqlFlavour, MysqlServer, PASSWORD, TestServer};
 
 use crate::order_store::{OrderStore, StoreServer};
 use crate::reconcile::{lines, reconcile, sell};
-use crate::run;
 
 #[test]
 #[ignore = "needs MariaDB: .ci/run only connector_servers"]

@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 use sluice_client::Client;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::order_store::{OrderStore, with_each_store};
-use crate::run;
 use crate::shop::TestShop;
 
 with_each_store! {
@@ -38,9 +38,9 @@ fn a_late_sink_is_compared_before_and_after_the_return_period(store: &OrderStore
     sell(&shop, "CAP", &["a", "b"]);
     sell(&shop, "CAKE", &["c"]);
     run(async {
-        store.start_groups_at_end(&Client::connect(&shop.server.url).await.unwrap()).await;
+        store.start_groups_at_end(&Client::connect(&shop.node.url).await.unwrap()).await;
     });
-    let _sink = store.start_sink(&shop.server.url);
+    let _sink = store.start_sink(&shop.node.url);
     sell(&shop, "CAP", &["d", "e"]);
     wait_until_folded();
     expect("", 0, "NOT COMPARED: 3 orders");

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 use std::{env, fs};
 
 use serde_json::{Value, json};
@@ -14,12 +13,13 @@ use sluice_adapter::http::HttpProblem;
 use sluice_protocol::report::ReportStatus;
 use sluice_server::http_client::{self, OpsCredentials};
 use sluice_server::metrics::services::{ServiceKind, ServiceReport};
+use sluice_testkit::command::{sluice_command, succeed};
+use sluice_testkit::harness::run;
 use sluice_testkit::process::ServingProcess;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
 use crate::reference_commands::commands_page;
-use crate::run;
 
 const RECORD_COMMAND: &str =
     "SLUICE_RECORD=1 cargo test --workspace --test command_line reference::";
@@ -119,10 +119,7 @@ fn check_page(title: &str, text: &str) {
 }
 
 fn output_of(arguments: &[&str]) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
-    let output = command.args(arguments).env_clear().output().unwrap();
-    assert!(output.status.success(), "{arguments:?}: {output:?}");
-    String::from_utf8(output.stdout).unwrap()
+    succeed(sluice_command().args(arguments).env_clear())
 }
 
 /// The lines of one metric in a scrape.

@@ -2,19 +2,18 @@
 //! with all other roles. Also tests that a join token ends with the role of its inviter.
 
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 use sluice_access::accounts_file::{AccountEntry, AccountsFile};
 use sluice_access::role::Role;
 use sluice_access::token::AccessToken;
 use sluice_launcher::free_address;
-use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::command::{run_sluice_text, sluice_command};
 use sluice_testkit::command_process::CommandProcess;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::harness::run;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess};
 use sluice_testkit::{MysqlFlavour, MysqlServer, NatsServer, PostgresServer, until};
-
-use crate::run;
 
 /// What an account can have, in the words of the table, with the role and the group.
 const GRANTS: [(&str, Role, Option<&str>); 9] = [
@@ -220,13 +219,13 @@ impl NodeWithAccounts {
         let flags = [FREE_PORTS, &flags].concat();
         let init = [&["init", "--data", data.to_str().unwrap()][..], &flags].concat();
         assert_eq!(run_sluice_text(&init).0, 0);
-        let server = ServingProcess::wait_until_ready(spawn_server(&data, &flags));
+        let server = ServingProcess::start_with(&data, &flags);
         Self { server, peer, accounts, directory }
     }
 
     /// Returns the exit code of a command, and the last JSON object that it has printed.
     fn run_as(&self, grants: u16, line: &str) -> (i32, Value) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        let mut command = sluice_command();
         command.args(line.split(' ')).args(["--json", "--deadline", "60s"]).stdin(Stdio::null());
         command.env("SLUICE_SERVER", &self.server.url).env("SLUICE_OPS", &self.server.ops);
         command.env("SLUICE_CLUSTER", &self.peer).env("SLUICE_TOKEN", token(grants).reveal());

@@ -170,7 +170,7 @@ fn a_ticket_is_valid_until_its_key_is_removed() {
 fn a_key_file_is_private_and_never_overwritten() {
     let shop = TestShop::start();
     shop.run(OPEN_SALE);
-    let mode = std::fs::metadata(shop.dir.path().join("1.key")).unwrap().permissions().mode();
+    let mode = std::fs::metadata(shop.path("1.key")).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     let secret = shop.read("1.key");
     shop.expect("sluice sale key add drop 2 --key-file 1.key --generate", 2, "usage");
@@ -212,7 +212,7 @@ fn no_output_contains_a_secret() {
         output.extend([printed.stdout, printed.stderr].concat());
     }
     for path in ["/metrics", "/stats", "/readyz", "/digest", "/statement"] {
-        let address = &shop.server.ops["http://".len()..];
+        let address = &shop.node.ops["http://".len()..];
         let (status, mut body) =
             http_client::get_streaming(address, path, TIMEOUT, TIMEOUT).unwrap();
         assert!(status == 200 && body.read_to_end(&mut output).unwrap() > 0, "{path}: {status}");

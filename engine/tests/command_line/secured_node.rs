@@ -10,14 +10,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_launcher::free_address;
-use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
+use sluice_testkit::command::{
+    CommandResult, run_sluice, run_sluice_text, sluice_command, succeed,
+};
 use sluice_testkit::command_process::CommandProcess;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
+use sluice_testkit::harness::run;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess};
 use sluice_testkit::saved_forms::saved_forms;
 use sluice_testkit::{NatsServer, PostgresServer, until};
 
 use crate::accounts::{account, new_token};
-use crate::run;
 
 /// Certificates, and an accounts file with the account `monitor`.
 struct SecurityFiles {
@@ -48,7 +50,7 @@ impl SecurityFiles {
 
     fn serve(&self) -> ServingProcess {
         let data = self.directory.path().join("data");
-        ServingProcess::wait_until_ready(spawn_server(&data, &self.flags(FREE_PORTS)))
+        ServingProcess::start_with(&data, &self.flags(FREE_PORTS))
     }
 
     /// Starts a node with a peer port. It has only these flags.
@@ -57,7 +59,7 @@ impl SecurityFiles {
         let (code, text) =
             run_sluice_text(&[&["init", "--data", data.to_str().unwrap()], flags].concat());
         assert_eq!(code, 0, "{text}");
-        ServingProcess::wait_until_ready(spawn_server(&data, flags))
+        ServingProcess::start_with(&data, flags)
     }
 
     /// Runs a command with this token. The command trusts the certificate of the node.
@@ -131,10 +133,9 @@ fn status_says_which_credential_is_missing() {
         assert!(result.message().contains(advice), "{result:?}");
     }
     // With `https://` alone, the command trusts the authorities of the operating system.
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = sluice_command();
     command.args(["digest", "--ops", &server.ops]);
-    let output = command.env("SSL_CERT_FILE", &files.ca).env("SLUICE_TOKEN", &files.token).output();
-    assert!(output.as_ref().unwrap().status.success(), "{output:?}");
+    succeed(command.env("SSL_CERT_FILE", &files.ca).env("SLUICE_TOKEN", &files.token));
 }
 
 #[test]
@@ -232,7 +233,7 @@ fn status_warns_until_a_broken_file_is_valid_again() {
     }));
     fs::write(&files.accounts, accounts).unwrap();
     run(until("the end of the warning", async || status().code == 0));
-    let log = kill_and_read_stderr(&mut server.child);
+    let log = server.child.kill_and_read_stderr();
     assert!(log.contains("the accounts file is valid again"), "{log}");
 }
 
@@ -258,7 +259,7 @@ fn a_certificate_for_other_hosts_fails_check_config_but_the_node_only_warns() {
     }
     let status = || other.run_as(&files.token, &["status", "--ops", &server.ops]);
     run(until("the new certificate", async || status().code == 0));
-    let log = kill_and_read_stderr(&mut server.child);
+    let log = server.child.kill_and_read_stderr();
     assert!(log.contains("no authority in tls.ca has signed it"), "{log}");
     assert!(log.contains("does not name the advertised host 127.0.0.2"), "{log}");
 }
@@ -297,7 +298,7 @@ fn the_redis_port_and_the_http_port_say_that_they_require_tls() {
     let (files, http) = (SecurityFiles::create(), free_address().unwrap().to_string());
     let flags = files.flags(&[FREE_PORTS, &["--http-listen", &http]].concat());
     let data = files.directory.path().join("data");
-    let server = ServingProcess::wait_until_ready(spawn_server(&data, &flags));
+    let server = ServingProcess::start_with(&data, &flags);
     let reply = exchange(server.redis.strip_prefix("rediss://").unwrap(), "*1\r\n$4\r\nPING\r\n");
     assert!(reply.starts_with("-ERR this port requires TLS") && reply.ends_with("\r\n"), "{reply}");
     let reply = exchange(&http, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
@@ -309,7 +310,7 @@ fn the_redis_port_treats_an_empty_name_as_default() {
     let files = SecurityFiles::create();
     let flags = [FREE_PORTS, &["--accounts", files.accounts.to_str().unwrap()]].concat();
     let data = files.directory.path().join("data");
-    let server = ServingProcess::wait_until_ready(spawn_server(&data, &flags));
+    let server = ServingProcess::start_with(&data, &flags);
     let log_in = |token: &str| {
         let auth = format!("*3\r\n$4\r\nAUTH\r\n$0\r\n\r\n${}\r\n{token}\r\n", token.len());
         exchange(server.redis.strip_prefix("redis://").unwrap(), &(auth + "*1\r\n$4\r\nQUIT\r\n"))

@@ -10,9 +10,8 @@ use std::time::Duration;
 use rustix::process::Signal;
 use sluice_launcher::free_address;
 use sluice_storage::wal::Backend;
-use sluice_testkit::process::{
-    FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit,
-};
+use sluice_testkit::command::{expect_exit, sluice_binary, sluice_command};
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with};
 
 #[test]
 fn each_command_of_a_sale_has_the_expected_outcome() {
@@ -131,20 +130,21 @@ fn a_data_directory_in_use_exits_with_4_and_a_port_in_use_with_2() {
     let data = tempfile::tempdir().unwrap();
     let server = ServingProcess::start(&data.path().join("one"));
     let free = ["--listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0"];
-    let (code, stderr) = wait_for_exit(spawn_server(&data.path().join("one"), &free));
+    let (code, stderr) = spawn_server(&data.path().join("one"), &free).wait_for_exit();
     assert_eq!(code, 4, "{stderr}");
     assert!(stderr.contains("in use"), "{stderr}");
 
     let used_address = server.url.strip_prefix("sluice://").unwrap();
-    let (code, stderr) = wait_for_exit(spawn_server(
+    let (code, stderr) = spawn_server(
         &data.path().join("two"),
         &["--listen", used_address, "--ops-listen", "127.0.0.1:0"],
-    ));
+    )
+    .wait_for_exit();
     assert_eq!(code, 2, "{stderr}");
     assert!(stderr.contains("--listen"), "{stderr}");
 
     let (code, stderr) =
-        wait_for_exit(spawn_server(&data.path().join("two"), &["--listen", "0.0.0.0:0"]));
+        spawn_server(&data.path().join("two"), &["--listen", "0.0.0.0:0"]).wait_for_exit();
     assert_eq!(code, 2, "{stderr}");
     assert!(stderr.contains("--insecure-plaintext"), "{stderr}");
     assert!(stderr.contains("--insecure-no-accounts"), "{stderr}");
@@ -160,12 +160,11 @@ fn serve_prints_the_address_of_each_open_port() {
         let flags = [&free[..], &["--redis-listen", redis]].concat();
         let mut child = spawn_server(&data.path().join(redis), &flags);
         let mut stdout = BufReader::new(child.stdout.take().unwrap());
-        let server =
-            ServingProcess { redis: String::new(), child, url: String::new(), ops: String::new() };
         let mut first = String::new();
         stdout.read_line(&mut first).unwrap();
         assert!(first.contains(" serves clients at sluice://127.0.0.1:"), "{first}");
-        assert_eq!(server.stop(Signal::TERM), 0);
+        child.signal(Signal::TERM);
+        assert_eq!(child.wait_for_code(), 0);
         let mut lines: Vec<String> = stdout.lines().map(Result::unwrap).collect();
         let last = lines.pop().unwrap();
         let ops = lines.iter().find_map(|line| line.strip_prefix("  ops   ")).unwrap();
@@ -200,10 +199,8 @@ fn digest_exits_with_3_if_a_node_no_longer_has_the_events() {
         let body = r#"{"error": "too long ago", "code": "not_retained"}"#;
         write!(stream, "HTTP/1.0 410 Gone\r\n\r\n{body}").unwrap();
     });
-    let mut digest = Command::new(env!("CARGO_BIN_EXE_sluice"));
-    let output = digest.args(["digest", "--json", "--ops", &address]).output().unwrap();
-    assert!(String::from_utf8_lossy(&output.stdout).contains("not_retained"), "{output:?}");
-    assert_eq!(output.status.code(), Some(3), "{output:?}");
+    let output = expect_exit(sluice_command().args(["digest", "--json", "--ops", &address]), 3);
+    assert!(output.contains("not_retained"), "{output}");
 }
 
 /// A build without the feature `failpoints` must ignore the environment variables for fail points
@@ -220,11 +217,11 @@ fn a_build_for_users_has_no_fail_points() {
         "token_not_returned",
     ] {
         // grep exits with 0 if it finds the text, and with 1 if it does not.
-        let grep = Command::new("grep").args(["-qaF", name, env!("CARGO_BIN_EXE_sluice")]).status();
+        let grep = Command::new("grep").args(["-qaF", name]).arg(sluice_binary()).status();
         assert_eq!(grep.unwrap().code(), Some(i32::from(!is_for_tests)), "{name}");
     }
     let directory = tempfile::tempdir().unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = sluice_command();
     command
         .env("SLUICE_FAILPOINTS", "create.done=kill")
         .env("SLUICE_MUTANTS", "token_not_returned");
@@ -244,10 +241,7 @@ fn a_damaged_newest_snapshot_is_replaced_by_the_older_one_and_the_log() {
     for backend in Backend::ALL {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().join("data");
-        let server = ServingProcess::wait_until_ready(spawn_server(
-            &data,
-            &[FREE_PORTS, &["--log-backend", backend.name()]].concat(),
-        ));
+        let server = ServingProcess::start_with(&data, &["--log-backend", backend.name()]);
         assert_eq!(server.outcome("product put 7 --stock 3").0, 0);
         assert_eq!(server.outcome("reserve 7 --user 1 --id 0000000000000000000000000000001f").0, 0);
         assert_eq!(server.stop(Signal::TERM), 0);
@@ -280,9 +274,8 @@ fn only_its_owner_can_enter_the_data_directory() {
     // The second start finds a directory as earlier releases have left it.
     for _ in 0..2 {
         let mut with_umask = Command::new("sh");
-        with_umask.args(["-c", r#"umask 022 && exec "$0" "$@""#, env!("CARGO_BIN_EXE_sluice")]);
-        let server = spawn_server_with(with_umask, &data, FREE_PORTS);
-        assert_eq!(ServingProcess::wait_until_ready(server).stop(Signal::TERM), 0);
+        with_umask.args(["-c", r#"umask 022 && exec "$0" "$@""#]).arg(sluice_binary());
+        assert_eq!(ServingProcess::start_through(with_umask, &data, &[]).stop(Signal::TERM), 0);
         assert_eq!([mode("."), mode("IDENTITY")], [0o700, 0o600]);
         std::fs::set_permissions(&data, std::fs::Permissions::from_mode(0o755)).unwrap();
     }

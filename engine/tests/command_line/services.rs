@@ -8,10 +8,10 @@ use serde_json::Value;
 use sluice_launcher::free_address;
 use sluice_server::http_client;
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::drop_status::{apply, expect_status, only};
-use crate::run;
 use crate::shop::TestShop;
 
 const ROOM: &str = "waiting_room.rate = '5/s'\nproducts.A.stock = 5";
@@ -19,8 +19,8 @@ const ROOM: &str = "waiting_room.rate = '5/s'\nproducts.A.stock = 5";
 /// `DIR` in the line stands for the folder of the shop.
 pub fn start(shop: &TestShop, line: &str) -> CommandProcess {
     let line = line.replace("DIR", shop.dir.path().to_str().unwrap());
-    let words: Vec<_> = line.split(' ').chain(["--server", &shop.server.url]).collect();
-    CommandProcess::start(&words, &shop.dir.path().join("programs.log"))
+    let words: Vec<_> = line.split(' ').chain(["--server", &shop.node.url]).collect();
+    CommandProcess::start(&words, &shop.path("programs.log"))
 }
 
 /// Waits until the services have these states, each with the codes of its findings, sorted.
@@ -39,7 +39,7 @@ pub fn expect_services(shop: &TestShop, expected: &[&str]) {
         let message = problem["message"].as_str().unwrap();
         assert!(list(&status["problems"]).any(|it| it == message), "{status}");
         assert_eq!(shop.shell("sluice status").status.code(), Some(1));
-        let ops = shop.server.ops.trim_start_matches("http://");
+        let ops = shop.node.ops.trim_start_matches("http://");
         let (_, metrics) = http_client::get(ops, "/metrics", Duration::from_mins(1)).unwrap();
         assert!(metrics.contains(&format!("message=\"{message}\"}} ")), "{metrics}");
         let of_drop = shop.shell("sluice status --json --drop shoes --deadline 2s").stdout;
@@ -137,8 +137,7 @@ fn a_certificate_that_is_due_stops_only_a_drop_that_outlasts_it() {
 fn a_stopped_backup_is_named_until_an_operator_forgets_it() {
     let shop = TestShop::start();
     shop.run("mkdir backups");
-    let mut backup =
-        start(&shop, &format!("backup DIR/backups --follow --ops {}", shop.server.ops));
+    let mut backup = start(&shop, &format!("backup DIR/backups --follow --ops {}", shop.node.ops));
     expect_services(&shop, &["running"]);
     assert_eq!(shop.expect("sluice status --forget backup", 0, "forgotten")["services"], 0);
     backup.stop();

@@ -84,7 +84,7 @@ fn only_operators_make_exceptions_and_the_audit_log_has_each_reason() {
                 "items": [["CAP", 1]], "new_items": [["CAP", 2]], "writes_off": false,
                 "is_after_closing": false, "reason": "by-form", "staff_reason": "by-exchange",
             });
-            assert_eq!(call_with(&shop.server.ops, &[who], "help", &form).0, status);
+            assert_eq!(call_with(&shop.node.ops, &[who], "help", &form).0, status);
         }
     }
     let log = shop.read("server.log");

@@ -4,10 +4,12 @@
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::net::UnixStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 use sluice_client::{Client, ProductPut};
+use sluice_testkit::command::sluice_command;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::shop::TestShop;
@@ -17,7 +19,7 @@ const IMPORT: &str = "XDG_STATE_HOME=$PWD/state sluice product import";
 const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/staff/stock-file/tests/files/data");
 
 fn write(shop: &TestShop, name: &str, text: &str) {
-    fs::write(shop.dir.path().join(name), text).unwrap();
+    fs::write(shop.path(name), text).unwrap();
 }
 
 /// Imports these rows from `stock.csv`.
@@ -39,8 +41,8 @@ fn sell(shop: &TestShop, product: &str, order: &str) {
 }
 
 fn last_sequence(shop: &TestShop) -> u64 {
-    crate::run(async {
-        Client::connect(&shop.server.url).await.unwrap().stream_bounds().await.unwrap().last
+    run(async {
+        Client::connect(&shop.node.url).await.unwrap().stream_bounds().await.unwrap().last
     })
 }
 
@@ -70,7 +72,7 @@ fn an_import_creates_products_and_gives_existing_ones_the_count() {
         json!(["count", 48, 14])
     );
     assert_eq!((&plan["actions"][2]["action"], last_sequence(&shop)), (&json!("create"), before));
-    assert!(!shop.dir.path().join("state").exists());
+    assert!(!shop.path("state").exists());
 
     let text = shop.run(&command);
     assert!(text.contains("20 units") && text.contains("row 4: the count is negative"), "{text}");
@@ -140,7 +142,7 @@ fn the_flag_that_a_refusal_names_imports_the_file() {
     assert_eq!(units(&shop, "tin-robot/Red"), json!([1, 0, 0]));
 
     let file = b"sku,location,stock,reserved,limit\n\xA3\xF3d\x9F,N,10,4,1\nX,Total,10,4,1";
-    fs::write(shop.dir.path().join("polish.csv"), file).unwrap();
+    fs::write(shop.path("polish.csv"), file).unwrap();
     let command = format!("{IMPORT} polish.csv --encoding windows-1250");
     let text = shop.run(&command);
     for words in ["\"reserved\" is subtracted", "\"limit\" is ignored", "row 3 is left out"] {
@@ -190,16 +192,16 @@ fn a_repeat_after_a_kill_brings_nothing_back_that_was_sold() {
     output.set_nonblocking(true).unwrap();
     while output.write(&[0; 4096]).map_err(|it| it.kind()) != Err(io::ErrorKind::WouldBlock) {}
     output.set_nonblocking(false).unwrap();
-    let mut process = Command::new(env!("CARGO_BIN_EXE_sluice"))
-        .args(["product", "import", "stock.csv", "--server", &shop.server.url, "--deadline", "60s"])
-        .env("XDG_STATE_HOME", shop.dir.path().join("state"))
+    let mut process = sluice_command()
+        .args(["product", "import", "stock.csv", "--server", &shop.node.url, "--deadline", "60s"])
+        .env("XDG_STATE_HOME", shop.path("state"))
         .current_dir(&shop.dir)
         .stdout(std::os::fd::OwnedFd::from(output))
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    crate::run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+    run(async {
+        let client = Client::connect(&shop.node.url).await.unwrap();
         let has_units = async || client.product("P-0").await.unwrap().is_some_and(|it| it.free > 0);
         until("the first product has its units", has_units).await;
     });
@@ -224,8 +226,8 @@ fn an_import_with_an_id_and_a_moment_subtracts_later_sales_once() {
     let first = import(&shop, "A,10", "", 0, "done");
     let flags = format!("--id {} --at {}", first["id"].as_str().unwrap(), first["taken_ms"]);
     // The moment is the next millisecond of the ledger.
-    crate::run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+    run(async {
+        let client = Client::connect(&shop.node.url).await.unwrap();
         let is_later = async || {
             let now_ms = client.stream_bounds().await.unwrap().at.time_ms;
             now_ms > first["taken_ms"].as_u64().unwrap()
@@ -251,8 +253,8 @@ fn an_import_reads_back_what_the_export_has_written() {
     let (shop, other) = (TestShop::start(), TestShop::start());
     let names =
         ["42", "5901234123457", "01234", "=1+1", "-a", " a\n\"b\";", "Total", "😀", "MAR-1"];
-    crate::run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap();
+    run(async {
+        let client = Client::connect(&shop.node.url).await.unwrap();
         for result in client.put_products(&names.map(|name| ProductPut::new(name, 9))).await {
             assert!(matches!(result, Ok(sluice_client::PutProductOutcome::Done { .. })));
         }

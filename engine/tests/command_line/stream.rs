@@ -1,19 +1,15 @@
 //! Tests the stream commands of the command line with a real server: tail, groups, dead letters and
 //! queue positions.
 
-use std::process::{Command, Stdio};
-use std::thread;
-use std::time::Duration;
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 use sluice_client::{Client, ConsumerMessage, Count, NamedReserve, ProductTerms};
 use sluice_testkit::TestServer;
-use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
-
-use crate::run;
-
-/// Interval between status requests.
-const POLL: Duration = Duration::from_millis(20);
+use sluice_testkit::command::{
+    CommandResult, json_lines, run_sluice, run_sluice_text, sluice_command,
+};
+use sluice_testkit::harness::run;
 
 /// A server, and the command line that connects to it.
 struct CliFixture(TestServer);
@@ -37,7 +33,7 @@ impl CliFixture {
     fn lines(&self, line: &str) -> (i32, Vec<Value>) {
         let url = self.0.url();
         let (code, text) = run_sluice_text(&[&self.args(line, &url)[..], &["--json"]].concat());
-        (code, text.lines().map(|line| serde_json::from_str(line).unwrap()).collect())
+        (code, json_lines(&text))
     }
 
     /// Runs a command, and returns its text output.
@@ -94,7 +90,7 @@ fn tail_prints_later_events_when_they_happen() {
     let cli = CliFixture::new();
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
     let url = cli.0.url();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = sluice_command();
     command
         .args(["tail", "--from", "3", "--limit", "1", "--json", "--server", &url])
         .stdout(Stdio::piped());
@@ -270,9 +266,7 @@ fn the_status_reports_a_lagging_group_until_it_has_caught_up() {
         (groups[0]["group"].clone(), groups[0]["lag"].clone(), groups[0]["is_late"].clone())
     };
     let wait_for = |expected: (Value, Value, Value)| {
-        while lag_status() != expected {
-            thread::sleep(POLL);
-        }
+        sluice_testkit::wait_for(|| lag_status() == expected);
     };
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
     assert_eq!(cli.run("group create orders").code, 0);

@@ -22,7 +22,7 @@ pub fn in_terminal(shop: &TestShop, words: &[&str], keys: &str) -> (i32, String)
     let mut child = Command::new("setsid")
         .args(["--ctty", "--wait"])
         .args(words)
-        .env("SLUICE_SERVER", &shop.server.url)
+        .env("SLUICE_SERVER", &shop.node.url)
         .stdin(terminal.try_clone().unwrap())
         .stdout(terminal.try_clone().unwrap())
         .stderr(terminal)
@@ -66,7 +66,7 @@ fn seal_and_retire_ask_in_a_terminal() {
 fn a_count_and_an_import_ask_before_they_free_sold_units() {
     let shop = TestShop::start();
     shop.run(&format!("{SOLD_FOUR}; printf 'sku,stock\\nA,10\\n' > stock.csv"));
-    let file = shop.dir.path().join("stock.csv");
+    let file = shop.path("stock.csv");
     let count = [SLUICE, "product", "count", "A", "10"];
     let free = || shop.expect("sluice product show A", 0, "product")["free"].clone();
     for words in [&count[..], &[SLUICE, "product", "import", file.to_str().unwrap()]] {

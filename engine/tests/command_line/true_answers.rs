@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 use sluice_client::new_reservation_id;
+use sluice_testkit::harness::run;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 use sluice_testkit::{http_request, until};
 
-use crate::run;
 use crate::shop::TestShop;
 
 /// JavaScript reads this id as 8202450611648206000.
@@ -129,7 +129,7 @@ fn ids_are_strings_too_and_a_large_one_causes_one_warning() {
         let stderr = String::from_utf8(output.stderr).unwrap();
         assert_eq!(stderr.matches("JavaScript").count(), 1, "{command}: {stderr}");
     }
-    let ops = shop.server.ops.trim_start_matches("http://");
+    let ops = shop.node.ops.trim_start_matches("http://");
     let digest = http_request::send(ops, None, "GET /digest", []).text();
     assert!(digest.contains(&format!(r#""product_str":"{LARGE_ID}""#)), "{digest}");
 }
@@ -151,7 +151,7 @@ impl ProxyHooks for RequestDropper {
 fn an_unanswered_confirm_must_be_repeated_and_not_resolved() {
     let shop = TestShop::start();
     shop.run("sluice product put 7 --stock 1 --deadline 60s");
-    let server: SocketAddr = shop.server.url.trim_start_matches("sluice://").parse().unwrap();
+    let server: SocketAddr = shop.node.url.trim_start_matches("sluice://").parse().unwrap();
     let proxy = Proxy::with_hooks(server, RequestDropper::default);
     let dropper = proxy.address();
     let id = "4b".repeat(16);

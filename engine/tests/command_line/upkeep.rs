@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde_json::Value;
 use sluice_client::{Client, Reserve};
+use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, until};
 
-use crate::run;
 use crate::shop::TestShop;
 
 fn limits(shop: &TestShop) -> Value {
-    shop.server.run_command("limits").1
+    shop.node.run_command("limits").1
 }
 
 #[test]
@@ -33,8 +33,7 @@ fn an_abandoned_group_is_limited_only_when_space_is_short_and_until_it_is_read()
     shop.run("sluice group create old; sluice group create mails --pool");
     shop.run("sluice product put 1 --stock 1000");
     run(async {
-        let client =
-            Client::builder().deadline(TIMEOUT / 2).connect(&shop.server.url).await.unwrap();
+        let client = Client::builder().deadline(TIMEOUT / 2).connect(&shop.node.url).await.unwrap();
         let backlogs = async || -> Vec<u64> {
             client.groups().await.unwrap().iter().map(|it| it.settings.backlog_max).collect()
         };

@@ -5,10 +5,12 @@ use std::process::Command;
 
 use serde_json::Value;
 use sluice_testkit::proxy::Proxy;
-use sluice_testkit::{NatsServer, PASSWORD, PostgresServer, WebhookAnswer, WebhookReceiver, psql};
+use sluice_testkit::{
+    NatsServer, PASSWORD, PostgresServer, WebhookAnswer, WebhookReceiver, psql, wait_until,
+};
 use tempfile::NamedTempFile;
 
-use crate::connector::{ConnectorProcess, wait_until};
+use crate::connector::ConnectorProcess;
 use crate::push_trial::{
     catch_up, follow_advice, restore, sell, shop_with_events, start_relay, start_webhook,
     wait_for_text,
@@ -101,7 +103,7 @@ fn of_relays_that_start_at_the_same_moment_only_one_gets_events() {
     let paths = ["", "", "/2", "?shop=2"];
     let urls = receivers.iter().zip(paths).map(|(receiver, path)| receiver.url() + path);
     let mut relays: Vec<_> = urls.map(|url| start_webhook(&shop, &url)).collect();
-    wait_until("all relays but one to end", &mut || {
+    wait_until("all relays but one to end", || {
         relays.retain_mut(|relay| relay.process.exit_code() != Some(2));
         relays.len() <= 1
     });
@@ -167,7 +169,7 @@ fn sinks_share_a_group_only_if_they_reach_the_same_database() {
         ConnectorProcess::start(&words, &shop.cluster.url(), "60s")
     };
     let mut sinks = Vec::from(["dbname=postgres", "dbname=other"].map(|name| start(&shop, name)));
-    wait_until("one sink to end", &mut || {
+    wait_until("one sink to end", || {
         sinks.retain_mut(|sink| sink.process.exit_code() != Some(2));
         sinks.len() <= 1
     });

@@ -1,18 +1,18 @@
 //! The process of a connector, and what it prints.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use serde_json::Value;
-use sluice_testkit::{ForeignProcess, PASSWORD, TIMEOUT, WEBHOOK_SECRET, http_request};
+use sluice_testkit::command::sluice_binary;
+use sluice_testkit::{ForeignProcess, PASSWORD, WEBHOOK_SECRET, http_request, wait_until};
 use tempfile::NamedTempFile;
 
 /// The consumer group of each connector.
 pub(crate) const GROUP: &str = "orders";
 
 pub(crate) fn binary() -> PathBuf {
-    env::var_os("SLUICE_TEST_BINARY").map_or(env!("CARGO_BIN_EXE_sluice").into(), PathBuf::from)
+    env::var_os("SLUICE_TEST_BINARY").map_or_else(sluice_binary, PathBuf::from)
 }
 
 /// Dropping it kills the process. If the test fails, it also prints the end of the output.
@@ -77,7 +77,7 @@ impl ConnectorProcess {
     }
 
     pub(crate) fn wait_until(&mut self, what: &str, is_true: &dyn Fn(&Self) -> bool) {
-        wait_until(what, &mut || {
+        wait_until(what, || {
             self.assert_runs();
             is_true(self)
         });
@@ -85,7 +85,7 @@ impl ConnectorProcess {
 
     /// Waits until the process ends, which must be with this code. Returns its last notice.
     pub(crate) fn expect_exit(mut self, code: i32) -> Value {
-        wait_until("the connector to end", &mut || self.process.exit_code().is_some());
+        wait_until("the connector to end", || self.process.exit_code().is_some());
         assert_eq!(self.process.exit_code(), Some(code));
         self.notices().pop().unwrap()
     }
@@ -109,20 +109,4 @@ impl Drop for ConnectorProcess {
             );
         }
     }
-}
-
-/// Whether the condition becomes true within this time.
-pub(crate) fn becomes_true(limit: Duration, is_true: &mut dyn FnMut() -> bool) -> bool {
-    let deadline = Instant::now() + limit;
-    while !is_true() {
-        if Instant::now() > deadline {
-            return false;
-        }
-        thread::sleep(Duration::from_millis(20));
-    }
-    true
-}
-
-pub(crate) fn wait_until(what: &str, is_true: &mut dyn FnMut() -> bool) {
-    assert!(becomes_true(TIMEOUT, is_true), "timed out waiting for {what}");
 }

@@ -2,15 +2,13 @@
 
 use std::path::Path;
 
-use async_nats::ConnectOptions;
-use async_nats::jetstream;
 use async_nats::jetstream::stream::Stream;
+use async_nats::{ConnectOptions, jetstream};
 use futures_util::stream::{StreamExt, iter};
 use serde_json::{Value, json};
 use sluice_access::test_certificates::TestCertificates;
-use sluice_testkit::{NatsServer, PASSWORD, TIMEOUT};
+use sluice_testkit::{NatsServer, PASSWORD, TIMEOUT, wait_until};
 
-use crate::connector::wait_until;
 use crate::questions::QuestionSubject;
 use crate::shop::block_on;
 use crate::subject::{
@@ -94,7 +92,7 @@ impl NatsSubject {
 /// NATS does not answer while it elects a leader.
 fn patiently<T>(request: impl Fn() -> Result<T, async_nats::Error>) -> T {
     let mut answer = None;
-    wait_until("an answer of NATS", &mut || {
+    wait_until("an answer of NATS", || {
         answer = request().inspect_err(|error| eprintln!("{error}")).ok();
         answer.is_some()
     });

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use sluice_client::Client;
+use sluice_testkit::command::succeed;
 use sluice_testkit::{TIMEOUT, WEBHOOK_SECRET};
 
 use crate::connector::{ConnectorProcess, binary};
@@ -32,8 +33,7 @@ pub(crate) fn restore(shop: &mut BusyShop) {
     let restore = format!("restore b --data new --peer-listen {}", node.peer_address());
     for line in [format!("backup b --ops {ops}"), restore] {
         let mut command = Command::new(binary());
-        let output = command.args(line.split(' ')).current_dir(data.parent().unwrap()).output();
-        assert!(output.as_ref().unwrap().status.success(), "{output:?}");
+        succeed(command.args(line.split(' ')).current_dir(data.parent().unwrap()));
     }
     shop.cluster.kill(1).unwrap();
     shop.cluster.node_mut(1).launch_mut().data = data.with_file_name("new");

@@ -3,10 +3,9 @@
 use std::process::Command;
 
 use serde_json::json;
-use sluice_testkit::RabbitmqServer;
 use sluice_testkit::proxy::Proxy;
+use sluice_testkit::{RabbitmqServer, wait_until};
 
-use crate::connector::wait_until;
 use crate::push_trial::{
     assert_refused, catch_up, sell, shop_with_events, start_relay, wait_for_text,
 };
@@ -97,7 +96,7 @@ fn unbound_gap(server: &RabbitmqServer) {
     let mut relay = start_relay(&shop, &flags);
     sell(&mut shop);
     wait_for_text(&mut relay, "Bind a queue to the routing key gap", 1);
-    wait_until("an event after the gap", &mut || {
+    wait_until("an event after the gap", || {
         take_sequences(server, "sold").iter().any(|sequence| *sequence > before_gap)
     });
     assert!(shop.cursor() <= before_gap);

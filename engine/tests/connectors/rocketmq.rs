@@ -171,10 +171,11 @@ fn fewer_read_queues_are_reported_as_a_loss_that_the_advice_repairs() {
 
 mod thorough {
     use sluice_client::binding::{DestinationRecord, StoredBinding};
+    use sluice_testkit::{becomes_true, wait_until};
 
     use super::*;
     use crate::comparison::compare;
-    use crate::connector::{ConnectorProcess, GROUP, becomes_true, wait_until};
+    use crate::connector::{ConnectorProcess, GROUP};
     use crate::push_trial::assert_refused;
     use crate::shop::{BusyShop, block_on};
 
@@ -198,7 +199,7 @@ mod thorough {
         let mut relay = start_relay(&shop, &format!("--rocketmq {}", cluster.address()));
         catch_up(&shop, &mut relay);
         cluster.set_queues(8, 1);
-        wait_until("the relay to follow during a sale", &mut || {
+        wait_until("the relay to follow during a sale", || {
             sell(&mut shop);
             let mut has_followed = || relay.process.log_text().contains("now uses 1 queues");
             becomes_true(std::time::Duration::from_secs(1), &mut has_followed)

@@ -5,11 +5,11 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use sluice_access::test_certificates::TestCertificates;
-use sluice_testkit::fixed_address;
+use sluice_testkit::{becomes_true, fixed_address, wait_until};
 
 use crate::bindings::second_destination;
 use crate::comparison::{assert_finds_damage, compare};
-use crate::connector::{ConnectorProcess, GROUP, becomes_true, wait_until};
+use crate::connector::{ConnectorProcess, GROUP};
 use crate::push_trial::follow_advice;
 use crate::shop::{HABITS, SESSION_MS, block_on};
 use crate::subject::{AfterFailover, AfterRefusal, POISON_USER, Setup, StartSubject};
@@ -280,6 +280,6 @@ fn redrive(trial: &mut Trial, poison: u64) {
         trial.shop.command(&format!("dead redrive {GROUP} {poison}"));
     }
     trial.late.push(poison);
-    wait_until("the redrive", &mut || trial.shop.dead_letters().is_empty());
+    wait_until("the redrive", || trial.shop.dead_letters().is_empty());
     trial.check("a poison event and its redrive");
 }

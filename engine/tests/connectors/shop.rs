@@ -12,12 +12,14 @@ use sluice_client::{
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
-use sluice_testkit::{TIMEOUT, http_request, memory_dir};
+use sluice_testkit::command::{json_lines, succeed};
+use sluice_testkit::launch::cluster_launch;
+use sluice_testkit::{TIMEOUT, http_request, memory_dir, wait_until};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
-use crate::connector::{GROUP, binary, wait_until};
+use crate::connector::{GROUP, binary};
 
 /// After this time, the group removes a connector that is dead or paused.
 pub(crate) const SESSION_MS: u32 = 1_000;
@@ -57,14 +59,8 @@ pub(crate) struct BusyShop {
 impl BusyShop {
     pub(crate) async fn open(nodes: usize) -> Self {
         let folder = memory_dir();
-        let launch = ClusterLaunch {
-            binary: binary(),
-            dir: folder.path().into(),
-            nodes,
-            flags: ["--disk-free-min", "0"].map(String::from).into(),
-            variables: Vec::new(),
-            step_timeout: TIMEOUT,
-        };
+        let launch = cluster_launch(folder.path(), nodes, &["--disk-free-min", "0"]);
+        let launch = ClusterLaunch { binary: binary(), ..launch };
         let cluster = LocalCluster::start(&launch).await.unwrap();
         let builder = Client::builder().deadline(TIMEOUT / 2).connect_deadline(TIMEOUT / 2);
         let client = builder.connect(&cluster.url()).await.unwrap();
@@ -124,7 +120,7 @@ impl BusyShop {
             result.unwrap();
         }
         let held = || block_on(self.client.product(ABANDONED_SKU)).unwrap().unwrap().held;
-        wait_until("the abandoned holds to expire", &mut || held() == 0);
+        wait_until("the abandoned holds to expire", || held() == 0);
         self.last_sequence()
     }
 
@@ -162,10 +158,7 @@ impl BusyShop {
         let mut command = Command::new(binary());
         command.args(line.split_whitespace());
         command.args(["--server", &self.cluster.url(), "--deadline", "60s", "--json"]);
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{line}: {output:?}");
-        let text = String::from_utf8(output.stdout).unwrap();
-        text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        json_lines(&succeed(&mut command))
     }
 
     /// All events. They must have each order that a customer was promised.

@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use sluice_testkit::TIMEOUT;
+use sluice_testkit::{TIMEOUT, wait_until};
 
 use crate::comparison::compare;
-use crate::connector::{ConnectorProcess, wait_until};
+use crate::connector::ConnectorProcess;
 use crate::shop::{BusyShop, HABITS, block_on};
 use crate::subject::{Setup, StartSubject, Subject};
 
@@ -91,7 +91,7 @@ impl Trial {
 
     pub(crate) fn catch_up(&mut self) {
         let last = self.shop.settle();
-        wait_until("all events to be acknowledged", &mut || {
+        wait_until("all events to be acknowledged", || {
             self.connectors.iter_mut().for_each(ConnectorProcess::assert_runs);
             self.shop.cursor() >= last
         });

@@ -10,11 +10,11 @@ use std::process::Command;
 use serde_json::Value;
 use sluice_testkit::{
     ForeignProcess, PASSWORD, WEBHOOK_SECRET, WebhookAnswer, WebhookReceiver, WebhookRequest,
-    fixed_address, installed_program,
+    fixed_address, installed_program, wait_until,
 };
 use tempfile::NamedTempFile;
 
-use crate::connector::{ConnectorProcess, wait_until};
+use crate::connector::ConnectorProcess;
 use crate::push_trial::{
     assert_refused, catch_up, restore, sell, sequences_of, shop_with_events, start_relay,
     wait_for_text,
@@ -193,7 +193,7 @@ fn only_the_refused_events_become_dead_letters_and_can_be_sent_again() {
     trial.answer(|batch| if batch.contains(&2) { 422 } else { 204 });
     trial.shop.command("dead redrive orders --all");
     wait_for_text(&mut relay, r#""attempts":2"#, 1);
-    wait_until("the redrive", &mut || trial.shop.dead_letters() == [2]);
+    wait_until("the redrive", || trial.shop.dead_letters() == [2]);
     assert_eq!(trial.accepted(), [poison[0], poison[2]]);
 }
 

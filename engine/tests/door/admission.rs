@@ -2,13 +2,13 @@
 
 use serde_json::json;
 use sluice_server::http_client;
-use sluice_testkit::TIMEOUT;
+use sluice_testkit::door::visitor::PAGE;
+use sluice_testkit::{TIMEOUT, wait_until};
 
-use crate::site::{Site, wait_until};
-use crate::visitor::PAGE;
+use crate::guarded_shop::GuardedShop;
 
 /// How many joins and claims the node has answered. Only these cause log entries for a door.
-fn writes(site: &Site) -> u64 {
+fn writes(site: &GuardedShop) -> u64 {
     let ops = site.node.ops.trim_start_matches("http://");
     let (_, metrics) = http_client::get(ops, "/metrics", TIMEOUT).unwrap();
     let is_write = |line: &&str| line.contains("kind=\"join_") || line.contains("kind=\"claim");
@@ -20,7 +20,7 @@ fn writes(site: &Site) -> u64 {
 
 #[test]
 fn a_visitor_waits_and_then_reaches_the_shop_with_a_ticket() {
-    let site = Site::before_the_sale(5);
+    let site = GuardedShop::before_the_sale(5);
     let door = site.door(&[]);
     let mut ada = door.visitor("192.0.2.1");
     assert_eq!(ada.open("/checkout?size=42").header("location"), "/_sluice/wait#/checkout?size=42");
@@ -31,30 +31,30 @@ fn a_visitor_waits_and_then_reaches_the_shop_with_a_ticket() {
     assert_eq!(ada.get("/checkout").status, 403, "a place is no badge");
     assert_eq!(site.shop.heads().len(), 1);
 
-    site.done("sale open drop");
+    site.ok("sale open drop");
     ada.wait_for("admitted");
     let seen = ada.get("/checkout");
     let visitor = seen.seen_by_shop("sluice-visitor").unwrap();
     let ticket = seen.seen_by_shop("sluice-ticket").unwrap();
     assert_eq!(site.node.outcome(&format!("reserve SHOE --user {visitor}")).1, "bad_ticket");
-    site.done(&format!("reserve SHOE --user {visitor} --ticket {ticket}"));
+    site.ok(&format!("reserve SHOE --user {visitor} --ticket {ticket}"));
     assert_eq!(ada.get("/about").seen_by_shop("sluice-turn"), seen.seen_by_shop("sluice-turn"));
     assert_eq!(ada.call("me?again", &json!({})).json()["state"], "over");
 }
 
 #[test]
 fn all_copies_of_a_badge_buy_once_and_new_cookies_do_not_beat_the_account() {
-    let site = Site::selling(5);
+    let site = GuardedShop::selling(5);
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
     let mut copy = ada.clone();
     assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
     assert_eq!(site.buy(&mut copy, "bo", "B-1"), "bad_ticket");
     // A double click has no ticket any more, and still gets its order.
-    assert_eq!(site.done("reserve SHOE --user ada --id A-1")["repeated"], true);
+    assert_eq!(site.ok("reserve SHOE --user ada --id A-1")["repeated"], true);
 
     let mut again = door.admitted("192.0.2.2");
-    site.done("ban add mallory");
+    site.ok("ban add mallory");
     assert_eq!(site.buy(&mut again, "mallory", "M-1"), "banned");
     assert_eq!(site.buy(&mut again, "ada", "A-2"), "limit_reached");
     assert_eq!(site.buy(&mut again, "bo", "B-2"), "bad_ticket", "the ticket is Ada's");
@@ -62,7 +62,7 @@ fn all_copies_of_a_badge_buy_once_and_new_cookies_do_not_beat_the_account() {
 
 #[test]
 fn a_waiting_visitor_keeps_the_place_while_the_units_are_in_carts() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
     assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
@@ -70,20 +70,20 @@ fn a_waiting_visitor_keeps_the_place_while_the_units_are_in_carts() {
     bo.join();
     door.wait_for_phase("in_carts");
     assert_eq!(bo.me()["state"], "waiting");
-    site.done("cancel A-1");
+    site.ok("cancel A-1");
     bo.wait_for("admitted");
     assert_eq!(site.buy(&mut bo, "bo", "B-1"), "reserved");
-    site.done("confirm B-1");
+    site.ok("confirm B-1");
     door.wait_for_phase("sold_out");
-    site.done("sale close drop");
+    site.ok("sale close drop");
     door.wait_for_phase("closed");
     assert_eq!(bo.get("/checkout/thanks").status, 200, "a buyer is never sent back");
 }
 
 #[test]
 fn a_visitor_who_is_away_for_too_long_is_told_so_and_can_join_again() {
-    let site = Site::selling(5);
-    site.done("line put drop --absence 0s");
+    let site = GuardedShop::selling(5);
+    site.ok("line put drop --absence 0s");
     let door = site.door(&[]);
     let mut sleeper = door.visitor("192.0.2.1");
     sleeper.join();
@@ -99,10 +99,10 @@ fn a_visitor_who_is_away_for_too_long_is_told_so_and_can_join_again() {
 
 #[test]
 fn a_visitor_can_wait_for_one_product() {
-    let site = Site::before_the_sale(0);
-    site.done("product put 鞋/2 --stock 1");
-    site.done("sale product add drop 鞋/2");
-    site.done("sale open drop");
+    let site = GuardedShop::before_the_sale(0);
+    site.ok("product put 鞋/2 --stock 1");
+    site.ok("sale product add drop 鞋/2");
+    site.ok("sale open drop");
     let door = site.door(&["--offer-products"]);
     let mut ada = door.visitor("192.0.2.1");
     let products =
@@ -119,7 +119,7 @@ fn a_visitor_can_wait_for_one_product() {
 
 #[test]
 fn no_refusal_reaches_the_shop_or_the_log() {
-    let site = Site::before_the_sale(1);
+    let site = GuardedShop::before_the_sale(1);
     let door = site.door(&["--bypass", "/checkout/callback"]);
     let mut script = door.visitor("192.0.2.1");
     script.join();
@@ -141,7 +141,7 @@ fn no_refusal_reaches_the_shop_or_the_log() {
 
 #[test]
 fn only_what_all_visitors_share_may_be_cached() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
     let mut stranger = door.visitor("192.0.2.2");
@@ -161,7 +161,7 @@ fn only_what_all_visitors_share_may_be_cached() {
 
 #[test]
 fn a_form_without_a_badge_gets_a_page_that_leads_back_to_it() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let headers =
         format!("{PAGE}Accept-Language: zh-CN\r\nReferer: https://shop.example/cart?a=\"b\r\n");
@@ -172,10 +172,10 @@ fn a_form_without_a_badge_gets_a_page_that_leads_back_to_it() {
 
 #[test]
 fn the_front_of_a_line_asks_within_each_wave_whatever_a_cache_says() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     door.admitted("192.0.2.1");
-    site.done("line put drop --wave 3s");
+    site.ok("line put drop --wave 3s");
     let mut bo = door.visitor("192.0.2.2");
     bo.join();
     wait_until("a third of the wave", || {

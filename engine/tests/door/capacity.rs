@@ -1,17 +1,17 @@
 //! A shop that keeps its stock elsewhere, and admits by a number of visitors and a rate.
 
-use std::process::Command;
-
 use serde_json::json;
 use sluice_protocol::door::SEAT_NOTE;
+use sluice_testkit::command::sluice_command;
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::wait_until;
 
-use crate::site::{Site, wait_until};
-use crate::visitor::Visitor;
+use crate::guarded_shop::GuardedShop;
 
-fn room(limits: &str) -> Site {
-    let site = Site::without_sale();
-    site.done(&format!("door capacity drop {limits}"));
-    site.done("line put drop --wave 500ms");
+fn room(limits: &str) -> GuardedShop {
+    let site = GuardedShop::without_sale();
+    site.ok(&format!("door capacity drop {limits}"));
+    site.ok("line put drop --wave 500ms");
     site
 }
 
@@ -42,15 +42,15 @@ fn nobody_waits_below_the_limits_and_all_doors_count_together() {
     assert!(is_sent_to_wait(&mut visitors[3]));
     assert_eq!(visitors[3].join()["state"], "waiting");
     doors[1].wait_for_phase("full");
-    let shown = site.done("door show drop");
+    let shown = site.ok("door show drop");
     assert_eq!([&shown["visitors"], &shown["visitors_max"]], [3, 3]);
 
-    site.done("door capacity drop --visitors 4 --rate 100/s");
+    site.ok("door capacity drop --visitors 4 --rate 100/s");
     let before_the_badge = visitors[3].clone();
     visitors[3].wait_for("admitted");
     assert_eq!(visitors[3].get("/checkout").status, 200);
     before_the_badge.at(doors[0].address).wait_for("admitted");
-    assert_eq!(site.done("door show drop")["visitors"], 4, "a lost answer takes no second seat");
+    assert_eq!(site.ok("door show drop")["visitors"], 4, "a lost answer takes no second seat");
 }
 
 #[test]
@@ -59,21 +59,21 @@ fn seats_are_marked_and_staff_learn_which_groups_get_their_events() {
     let door = site.door(&[]);
     enter_freely(&mut door.visitor("192.0.2.1"));
     let words = ["reservations", "--product", "drop.seats", "--json", "--server", &site.node.url];
-    let listed = Command::new(env!("CARGO_BIN_EXE_sluice")).args(words).output().unwrap();
+    let listed = sluice_command().args(words).output().unwrap();
     assert!(String::from_utf8_lossy(&listed.stdout).contains(SEAT_NOTE), "{listed:?}");
-    site.done("group create mails --kind confirmed");
-    site.done("group create carts");
-    let changed = site.done("door capacity drop --visitors 4 --rate 100/s");
+    site.ok("group create mails --kind confirmed");
+    site.ok("group create carts");
+    let changed = site.ok("door capacity drop --visitors 4 --rate 100/s");
     assert_eq!(changed["groups_with_visitors"], json!(["carts"]));
 }
 
 #[test]
 fn the_idle_time_outlasts_off_and_on_and_a_new_capacity() {
     let site = room("--visitors 3 --rate 100/s --idle 20m");
-    site.done("door off drop");
-    site.done("door on drop");
-    site.done("door capacity drop --visitors 4 --rate 100/s");
-    assert_eq!(site.done("product show drop.seats")["hold_ms"], 20 * 60_000);
+    site.ok("door off drop");
+    site.ok("door on drop");
+    site.ok("door capacity drop --visitors 4 --rate 100/s");
+    assert_eq!(site.ok("product show drop.seats")["hold_ms"], 20 * 60_000);
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_visitor_without_cookies_takes_no_seat_and_ends_at_the_page() {
     for _ in 0..3 {
         target = door
             .visitor("192.0.2.1")
-            .send(&format!("GET {target}"), crate::visitor::PAGE, "")
+            .send(&format!("GET {target}"), sluice_testkit::door::visitor::PAGE, "")
             .header("location")
             .to_owned();
     }
@@ -104,7 +104,7 @@ fn a_visitor_without_cookies_takes_no_seat_and_ends_at_the_page() {
         let second_step = visitor.get(&format!("/_sluice/enter?{outside}"));
         assert_eq!(second_step.header("location"), "/_sluice/enter?2/");
     }
-    assert_eq!(site.done("door show drop")["visitors"], 0);
+    assert_eq!(site.ok("door show drop")["visitors"], 0);
 }
 
 #[test]
@@ -115,8 +115,8 @@ fn an_idle_visitor_frees_the_seat_and_can_still_come_back_from_paying() {
     door.wait_for_phase("admitting");
     let mut payer = door.visitor("192.0.2.1");
     assert!(!is_sent_to_wait(&mut payer));
-    wait_until("the end of the seat", || site.done("product show drop.seats")["free"] == 1);
-    site.done("door capacity drop --visitors 1 --rate 100/s --idle 1h");
+    wait_until("the end of the seat", || site.ok("product show drop.seats")["free"] == 1);
+    site.ok("door capacity drop --visitors 1 --rate 100/s --idle 1h");
     door.admitted("192.0.2.2");
     // This comes first, because a return gives the payer an extra seat.
     let mut late = payer.at(strict.address);
@@ -159,7 +159,7 @@ fn leaving_frees_the_seat_and_ends_all_copies_of_the_badge() {
     for door in [&doors[0], &doors[1], &later] {
         copy.at(door.address).wait_for("new");
     }
-    assert_eq!(site.done("product show drop.seats")["held"], 0);
+    assert_eq!(site.ok("product show drop.seats")["held"], 0);
 }
 
 #[test]
@@ -167,10 +167,10 @@ fn visitors_who_return_to_a_full_shop_are_counted() {
     let site = room("--visitors 8 --rate 100/s --idle 1s");
     let door = site.door(&[]);
     let visitors: Vec<_> = (1..=8).map(|nth| door.admitted(&format!("192.0.2.{nth}"))).collect();
-    let held = |name: &str| site.done(&format!("product show drop.{name}"))["held"].clone();
+    let held = |name: &str| site.ok(&format!("product show drop.{name}"))["held"].clone();
     wait_until("the end of the seats", || held("seats") == 0 && held("extra") == 0);
     for limit in [2, 5] {
-        site.done(&format!("door capacity drop --visitors {limit} --rate 100/s --idle 1h"));
+        site.ok(&format!("door capacity drop --visitors {limit} --rate 100/s --idle 1h"));
         // A new door looks after each seat at once.
         wait_until("the seats", || {
             let door = site.door(&[]);
@@ -180,7 +180,7 @@ fn visitors_who_return_to_a_full_shop_are_counted() {
             held("seats") == limit && held("extra") == 8 - limit
         });
     }
-    let shown = site.done("door show drop");
+    let shown = site.ok("door show drop");
     assert_eq!([&shown["visitors"], &shown["visitors_max"]], [8, 5]);
 }
 
@@ -191,8 +191,8 @@ fn requests_keep_a_seat() {
     door.wait_for_phase("admitting");
     let mut ada = door.visitor("192.0.2.1");
     let turn = ada.open("/checkout").seen_by_shop("sluice-turn").unwrap().to_owned();
-    let opened_ms = site.done("line show drop")["start_ms"].as_u64().unwrap();
-    let deadline_ms = || site.done(&format!("show {turn}"))["deadline_ms"].as_u64().unwrap();
+    let opened_ms = site.ok("line show drop")["start_ms"].as_u64().unwrap();
+    let deadline_ms = || site.ok(&format!("show {turn}"))["deadline_ms"].as_u64().unwrap();
     wait_until("the extension", || deadline_ms() >= opened_ms + 75 * 60_000);
 }
 
@@ -204,17 +204,17 @@ fn admitted_visitors_keep_their_badges_over_off_and_on() {
     let mut inside = door.visitor("192.0.2.1");
     let mut outside = door.visitor("192.0.2.2");
     assert_eq!([&mut inside, &mut outside].map(is_sent_to_wait), [false, true]);
-    site.done("door off drop");
+    site.ok("door off drop");
     door.wait_for_phase("off");
     assert_eq!([&mut inside, &mut outside].map(is_sent_to_wait), [false, false]);
-    site.done("door on drop");
+    site.ok("door on drop");
     door.wait_for_phase("full");
     assert_eq!([&mut inside, &mut outside].map(is_sent_to_wait), [false, true]);
 }
 
 #[test]
 fn a_sale_with_stock_gets_no_seats() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let (exit, refusal) = site.node.run_command("door capacity drop --visitors 1 --rate 1/s");
     assert!(
         exit == 1 && refusal["message"].as_str().unwrap().contains("has products"),

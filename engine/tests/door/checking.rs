@@ -5,10 +5,12 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 
 use serde_json::Value;
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::shop::{header_in, read_head};
+use sluice_testkit::wait_until;
 
-use crate::rules_site::OTHERWISE_OPEN;
-use crate::shop::{header_in, read_head};
-use crate::site::{DoorProcess, Site, wait_until};
+use crate::guarded_shop::GuardedShop;
+use crate::ruled_doors::OTHERWISE_OPEN;
 
 /// Answers the head of each request with a whole response. Its thread ends with the test program.
 fn start_server(mut answer: impl FnMut(&str) -> String + Send + 'static) -> SocketAddr {
@@ -30,13 +32,13 @@ fn pass_on(head: &str, upstream: SocketAddr) -> String {
     read_to_string(socket).unwrap()
 }
 
-fn door_before(site: &Site, shop: SocketAddr, flags: &[&str]) -> DoorProcess {
+fn door_before(site: &GuardedShop, shop: SocketAddr, flags: &[&str]) -> DoorProcess {
     let door = site.bare_door(&[&["--upstream", &format!("http://{shop}")], flags].concat());
     wait_until("a ready door", || door.visitor("").get("/_sluice/health").status == 200);
     door
 }
 
-fn check(site: &Site, address: SocketAddr, arguments: &str) -> Value {
+fn check(site: &GuardedShop, address: SocketAddr, arguments: &str) -> Value {
     let (exit, output) =
         site.node.run_command(&format!("door check --site http://{address} {arguments}"));
     assert_eq!(exit, i32::from(output.to_string().contains(r#""result":"problem""#)), "{output}");
@@ -60,7 +62,7 @@ fn advice_in(output: &Value) -> Vec<&str> {
 
 #[test]
 fn the_check_recognises_a_protected_page_among_the_answers_of_a_shop() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let mut nonce = 0;
     let shop = start_server(move |head| {
         nonce += 1;
@@ -85,7 +87,7 @@ fn the_check_recognises_a_protected_page_among_the_answers_of_a_shop() {
 
 #[test]
 fn the_check_names_a_cache_that_keeps_the_state_and_hides_its_age() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = door_before(&site, site.shop.address, &[]);
     let upstream = door.address;
     let mut state = None;
@@ -99,9 +101,9 @@ fn the_check_names_a_cache_that_keeps_the_state_and_hides_its_age() {
 
 #[test]
 fn advice_is_no_failure_and_ends_when_it_is_followed() {
-    let site = Site::without_sale();
-    site.done("door capacity drop --visitors 10 --rate 10/s");
-    let secret = site.file("secret", "s".repeat(32));
+    let site = GuardedShop::without_sale();
+    site.ok("door capacity drop --visitors 10 --rate 10/s");
+    let secret = site.write("secret", "s".repeat(32));
     let strict =
         format!("--protect / --login-page /login --login-secret-file {}", secret.display());
     let all = ["protect_all", "logins", "shop_health"];
@@ -115,7 +117,7 @@ fn advice_is_no_failure_and_ends_when_it_is_followed() {
 
 #[test]
 fn the_check_follows_the_rules_of_its_room() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     site.plan_drop("later", "later");
     let rules = format!(
         "[[rule]]\npath = '/air'\nroom = 'air'
@@ -135,7 +137,7 @@ fn the_check_follows_the_rules_of_its_room() {
 
 #[test]
 fn long_before_a_drop_the_check_finds_a_gateway_that_goes_around_the_door() {
-    let site = Site::without_sale();
+    let site = GuardedShop::without_sale();
     site.plan_drop("air", "SHOE");
     let rules = format!(
         "[[rule]]\nquery = 'drop=air'\nturn = 'air'
@@ -162,8 +164,8 @@ fn long_before_a_drop_the_check_finds_a_gateway_that_goes_around_the_door() {
 
 #[test]
 fn the_check_names_the_rules_that_stop_payers_and_the_buyers_of_other_goods() {
-    let site = Site::with_running_drops(&["air", "old"]);
-    site.done("drop end old --yes");
+    let site = GuardedShop::with_running_drops(&["air", "old"]);
+    site.ok("drop end old --yes");
     site.plan_drop("dunk", "dunk");
     let rules = format!(
         "[[rule]]\npath = '/cart'\nturn = ['air', 'dunk']
@@ -184,12 +186,12 @@ fn the_check_names_the_rules_that_stop_payers_and_the_buyers_of_other_goods() {
 
 #[test]
 fn the_check_names_a_login_page_and_a_health_probe_that_do_not_work() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let shop = start_server(|head| match head.split(' ').nth(1).unwrap() {
         "/login" => "HTTP/1.0 302 Found\r\nLocation: /checkout/login\r\n\r\n".to_owned(),
         _ => "HTTP/1.0 400 Bad Request\r\n\r\n".to_owned(),
     });
-    let secret = format!("--login-secret-file={}", site.file("secret", "s".repeat(32)).display());
+    let secret = format!("--login-secret-file={}", site.write("secret", "s".repeat(32)).display());
     for (page, words) in [("/login", "/checkout/login leads back"), ("/in", "page /in gives")] {
         let door = door_before(&site, shop, &[&secret, "--login-page", page]);
         let probe = || door.visitor("").get("/_sluice/probe").json();
@@ -202,11 +204,11 @@ fn the_check_names_a_login_page_and_a_health_probe_that_do_not_work() {
 
 #[test]
 fn both_checks_name_what_the_file_needs_and_a_door_lacks() {
-    let site = Site::without_sale();
+    let site = GuardedShop::without_sale();
     let file = "drop = 'drop'\nopens = '2037-01-15T10:00Z'\nproducts.A.stock = 9
         waiting_room = { login = true, captcha = true, lots_per_address = 3 }";
-    site.done(&format!("apply {}", site.file("drop.toml", file).display()));
-    let secret = format!("--login-secret-file={}", site.file("secret", "s".repeat(32)).display());
+    site.ok(&format!("apply {}", site.write("drop.toml", file).display()));
+    let secret = format!("--login-secret-file={}", site.write("secret", "s".repeat(32)).display());
     for flags in [&[secret.as_str(), "--login-page=/login", "--login-if-needed"][..], &[]] {
         let door = door_before(&site, site.shop.address, flags);
         let output = check(&site, door.address, "drop --protect /checkout");
@@ -222,7 +224,7 @@ fn both_checks_name_what_the_file_needs_and_a_door_lacks() {
 
 #[test]
 fn the_check_says_what_a_storefront_lacks() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let shop = start_server(|head| {
         let origin = header_in(head, "origin").filter(|it| it.ends_with(":1")).unwrap_or("*");
         format!(
@@ -258,7 +260,7 @@ mod thorough {
             let head = head.replace(header_in(head, "host").unwrap(), "shop.example");
             pass_on(&head.replace("GET /en/", "GET /"), upstream)
         });
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let door = door_before(&site, shop, &["--shop-health", "off"]);
         let output = check(&site, door.address, "drop --protect /checkout");
         assert_found(&output, "problem", "/checkout without a badge: /en/checkout/");

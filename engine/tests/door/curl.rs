@@ -6,8 +6,9 @@ use std::process::Command;
 
 use sluice_access::test_certificates::TestCertificates;
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::door::DoorProcess;
 
-use crate::site::{DoorProcess, Site};
+use crate::guarded_shop::GuardedShop;
 
 /// Whatever a URL names, it connects only to its address.
 #[derive(Clone)]
@@ -39,8 +40,8 @@ impl Curl {
     }
 
     /// Starts a door with TLS and these flags, to which curl offers both versions.
-    pub fn with_secure_door(site: &Site, flags: &[&str]) -> (Self, DoorProcess) {
-        let folder = site.folder.path().join("certificates");
+    pub fn with_secure_door(site: &GuardedShop, flags: &[&str]) -> (Self, DoorProcess) {
+        let folder = site.path("certificates");
         let files = TestCertificates::create(&folder, &["shop.example".to_owned()]).unwrap();
         let [certificate, key] = [&files.certificate, &files.key].map(|it| it.to_str().unwrap());
         let tls = ["--tls-certificate", certificate, "--tls-key", key];

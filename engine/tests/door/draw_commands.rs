@@ -1,31 +1,22 @@
 //! The draws of a drop without a door: `sluice line`, and the HTTP port.
 
-use std::io::{BufRead, BufReader};
-
 use serde_json::{Value, json};
 use sluice_protocol::drops::SteerAction;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
-use sluice_testkit::{http_request, memory_dir};
+use sluice_testkit::{http_request, wait_until};
 
-use crate::drop_site::{PRESALE, SLOTS};
-use crate::shop::EchoShop;
-use crate::site::{Site, wait_until};
+use crate::drop_times::{PRESALE, SLOTS};
+use crate::guarded_shop::GuardedShop;
 
 /// Returns the place, and the id of its line.
-fn join(site: &Site, user: &str) -> (String, Value) {
-    let mut joined = site.done(&format!("line join drop --user {user}"));
+fn join(site: &GuardedShop, user: &str) -> (String, Value) {
+    let mut joined = site.ok(&format!("line join drop --user {user}"));
     (joined["place"].as_str().unwrap().to_owned(), joined["line_id"].take())
 }
 
-/// Also returns the address of the port.
-fn site_with_http() -> (Site, String) {
-    let folder = memory_dir();
-    let flags = [FREE_PORTS, &["--http-listen", "127.0.0.1:0"]].concat();
-    let mut child = spawn_server(&folder.path().join("data"), &flags);
-    let ready = BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-    let node = ServingProcess::from_ready_line(&ready, child);
-    let http = ready.parse::<Value>().unwrap()["http"].as_str().unwrap().replace("http://", "");
-    (Site { node, shop: EchoShop::start(), folder }, http)
+fn site_with_http() -> (GuardedShop, String) {
+    let site = GuardedShop::with_node_flags(&["--http-listen", "127.0.0.1:0"]);
+    let http = site.node.http.replace("http://", "");
+    (site, http)
 }
 
 fn send(address: &str, request: &str) -> Value {
@@ -37,9 +28,9 @@ fn send(address: &str, request: &str) -> Value {
 fn buyers_can_save_the_state_of_a_raffle() {
     let (site, http) = site_with_http();
     let site = site.with_drop("waiting_list = { answer_time = '1h', raffle_opens = '1d' }");
-    let draws = site.done("room list drop")["lines"].take();
+    let draws = site.ok("room list drop")["lines"].take();
     let id = &draws.as_array().unwrap().iter().find(|it| it["raffle"] == true).unwrap()["line_id"];
-    let shown = site.done(&format!("room show drop --draw {id}"));
+    let shown = site.ok(&format!("room show drop --draw {id}"));
     let saved = send(&http, &format!("GET /v1/sales/drop/lines/{id}"));
     assert_eq!(saved["commitment"], shown["commitment"].as_str().unwrap());
 }
@@ -50,7 +41,7 @@ fn a_place_for_a_later_draw_has_its_own_state_and_estimate_and_can_move() {
     let site = site.with_drop(PRESALE);
     let opens_ms = site.open_in(2);
     let (place, id) = join(&site, "guest");
-    let shown = site.done(&format!("line show drop --line {id}"));
+    let shown = site.ok(&format!("line show drop --line {id}"));
     assert_eq!((&shown["phase"], &shown["start_ms"]), (&json!("gathering"), &json!(opens_ms)));
     let saved = send(&http, &format!("GET /v1/sales/drop/lines/{id}"));
     assert_eq!(saved["commitment"], shown["commitment"]);
@@ -65,35 +56,35 @@ fn a_place_for_a_later_draw_has_its_own_state_and_estimate_and_can_move() {
         assert_eq!(claim["stage"], "before_draw", "{claim}");
         assert!(claim["wait_ms_min"].as_u64() > Some(3_600_000), "{claim}");
     }
-    assert_eq!(site.done(&format!("line leave {own}"))["changed"], false);
-    let moved = site.done(&format!("line move {own} --to-user ada"))["place"].take();
+    assert_eq!(site.ok(&format!("line leave {own}"))["changed"], false);
+    let moved = site.ok(&format!("line move {own} --to-user ada"))["place"].take();
     site.open_in(0);
     assert_eq!(site.node.outcome(&format!("line claim {own} --wait")).1, "bad_place");
-    site.done(&format!("line claim drop --user ada --wait --place {}", moved.as_str().unwrap()));
+    site.ok(&format!("line claim drop --user ada --wait --place {}", moved.as_str().unwrap()));
 }
 
 #[test]
 fn a_member_who_waits_gets_the_early_place_in_the_public_draw() {
-    let site = Site::before_the_drop(PRESALE);
+    let site = GuardedShop::before_the_drop(PRESALE);
     let (place, _) = join(&site, "ada --tier 1");
     let claim = format!("line claim drop --user ada --place {place}");
     site.open_in(1);
-    let presale = site.done(&format!("{claim} --wait"))["ticket"].take();
+    let presale = site.ok(&format!("{claim} --wait"))["ticket"].take();
     site.open_in(0);
     assert_eq!(site.node.outcome(&claim).1, "bad_place");
-    let public = site.done(&format!("{claim} --wait"))["ticket"].take();
+    let public = site.ok(&format!("{claim} --wait"))["ticket"].take();
     let reserve = |ticket: Value| {
         site.node
             .outcome(&format!("reserve SHOE --user ada --ticket {}", ticket.as_str().unwrap()))
             .1
     };
     assert_eq!([presale, public].map(reserve), ["bad_ticket", "reserved"]);
-    assert_eq!(site.done("line show drop")["late_joins"], 0);
+    assert_eq!(site.ok("line show drop")["late_joins"], 0);
 }
 
 #[test]
 fn each_past_draw_can_be_exported_and_checked() {
-    let site = Site::before_the_drop(SLOTS);
+    let site = GuardedShop::before_the_drop(SLOTS);
     site.begin_trial(&[]);
     let mut places = vec![join(&site, "ada")];
     site.steer(&SteerAction::EndTrial);
@@ -102,13 +93,13 @@ fn each_past_draw_can_be_exported_and_checked() {
         site.open_in(0);
         site.end_round();
     }
-    let lines = site.done("line list drop")["lines"].take();
-    let file = site.folder.path().join("list").display().to_string();
+    let lines = site.ok("line list drop")["lines"].take();
+    let file = site.path("list").display().to_string();
     for (nth, (place, id)) in places.iter().enumerate() {
         assert_eq!((&lines[nth]["line_id"], &lines[nth]["trial"]), (id, &json!(nth == 0)));
         let claim = format!("line claim drop --user ada --place {place} --wait");
         assert_eq!(site.node.outcome(&claim).1, "bad_place");
-        site.done(&format!("line export drop --line {id} --file {file}"));
+        site.ok(&format!("line export drop --line {id} --file {file}"));
         for source in ["drop".to_owned(), format!("--file {file}")] {
             let (_, audit) =
                 site.node.run_command(&format!("line verify {source} --place {place}"));
@@ -122,21 +113,21 @@ fn each_past_draw_can_be_exported_and_checked() {
 
 #[test]
 fn the_value_of_one_draw_does_not_replace_that_of_another() {
-    let site = Site::before_the_drop(&format!(
+    let site = GuardedShop::before_the_drop(&format!(
         "{PRESALE}\nwaiting_room.list_closes = '2d'
         waiting_room.beacon = 'drand-quicknet'\nwaiting_room.wait_for_beacon = true"
     ));
     let [presale, public] = ["ada --tier 1", "bo"].map(|user| join(&site, user).1);
     let [first, second] = ["1", "2"].map(|digit| digit.repeat(64));
-    let show = |id: &Value| site.done(&format!("line show drop --line {id}"));
+    let show = |id: &Value| site.ok(&format!("line show drop --line {id}"));
     site.open_in(1);
     assert_eq!(show(&presale)["phase"], "awaiting_draw");
     assert_eq!(site.node.run_command(&format!("line value drop {first}")).0, 2);
     let for_public = format!("line value drop --line {public} {second}");
     assert_eq!(site.node.run_command(&for_public).0, 1);
-    site.done(&format!("line value drop --line {presale} {first}"));
+    site.ok(&format!("line value drop --line {presale} {first}"));
     wait_until("the draw", || show(&presale)["ordering_key"].is_string());
-    assert_eq!(site.done(&for_public)["line_id"], public);
+    assert_eq!(site.ok(&for_public)["line_id"], public);
     site.open_in(0);
     assert_eq!([presale, public].map(|id| show(&id)["beacon_value"].take()), [first, second]);
 }

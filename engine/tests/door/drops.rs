@@ -2,10 +2,12 @@
 
 use serde_json::{Value, json};
 use sluice_protocol::drops::SteerAction;
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::wait_until;
 
-use crate::drop_site::{PRESALE, SLOTS};
+use crate::drop_times::{PRESALE, SLOTS};
+use crate::guarded_shop::GuardedShop;
 use crate::proofs::{SECRET, log_in};
-use crate::site::{DoorProcess, Site, wait_until};
 
 fn public_state(door: &DoorProcess) -> Value {
     door.visitor("").get("/_sluice/state").json()
@@ -17,14 +19,14 @@ fn wait_for_draws(door: &DoorProcess, count: usize) {
     });
 }
 
-fn door_with_logins(site: &Site) -> DoorProcess {
-    let secret = site.file("login.secret", SECRET);
+fn door_with_logins(site: &GuardedShop) -> DoorProcess {
+    let secret = site.write("login.secret", SECRET);
     site.door(&["--login-secret-file", secret.to_str().unwrap(), "--offer-products"])
 }
 
 #[test]
 fn a_badge_of_the_last_slot_can_pay_but_must_wait_for_a_new_order() {
-    let site = Site::before_the_drop(SLOTS);
+    let site = GuardedShop::before_the_drop(SLOTS);
     let door = site.door(&["--offer-products"]);
     site.open_in(0);
     door.wait_for_phase("admitting");
@@ -38,7 +40,7 @@ fn a_badge_of_the_last_slot_can_pay_but_must_wait_for_a_new_order() {
     door.wait_for_phase("countdown");
     let new_door = site.door(&[]);
     wait_until("the new door", || ada.at(new_door.address).get("/checkout/pay").status == 200);
-    site.done("confirm A-1");
+    site.ok("confirm A-1");
     ada.wait_for("new");
     assert_eq!(ada.join()["position"], json!(null));
 
@@ -60,7 +62,7 @@ fn a_badge_of_the_last_slot_can_pay_but_must_wait_for_a_new_order() {
 
 #[test]
 fn members_and_the_public_keep_their_early_places_through_a_presale() {
-    let site = Site::before_the_drop(PRESALE);
+    let site = GuardedShop::before_the_drop(PRESALE);
     let door = door_with_logins(&site);
     let [mut ada, mut bo, mut guest] = [(); 3].map(|()| door.visitor("192.0.2.1"));
     log_in(&mut ada, "ada", 1, SECRET);
@@ -69,7 +71,7 @@ fn members_and_the_public_keep_their_early_places_through_a_presale() {
     let opens_ms = site.open_in(1);
     ada.wait_for("admitted");
     assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
-    site.done("confirm A-1");
+    site.ok("confirm A-1");
     assert_eq!(bo.join()["line_id"].to_string(), presale);
     let waiting = guest.join();
     assert_eq!((&waiting["position"], &waiting["called"]), (&json!(null), &json!(false)));
@@ -96,7 +98,7 @@ fn members_and_the_public_keep_their_early_places_through_a_presale() {
 
 #[test]
 fn only_testers_pass_in_a_trial_and_the_others_keep_their_places() {
-    let site = Site::before_the_drop("");
+    let site = GuardedShop::before_the_drop("");
     let door = door_with_logins(&site);
     let [mut early, mut later, mut tess, mut tom] = [(); 4].map(|()| door.visitor("192.0.2.1"));
     log_in(&mut tess, "tess", 0, SECRET);
@@ -108,7 +110,7 @@ fn only_testers_pass_in_a_trial_and_the_others_keep_their_places() {
     site.begin_trial(&["tess", "tom"]);
     tess.wait_for("admitted");
     assert_eq!(site.node.run_command("door try drop --user eve").1["error"], "refused");
-    let link = site.done("door try drop --user tom")["path"].as_str().unwrap().to_owned();
+    let link = site.ok("door try drop --user tom")["path"].as_str().unwrap().to_owned();
     assert_eq!(tom.open(&link).header("location"), "/_sluice/wait#/");
     assert_eq!(early.get(&format!("/_sluice/try?{}", tom.cookies["sluice_place"])).status, 404);
     tom.wait_for("admitted");
@@ -122,12 +124,12 @@ fn only_testers_pass_in_a_trial_and_the_others_keep_their_places() {
     assert_eq!(early.get(&link).status, 404);
     site.open_in(0);
     later.wait_for("admitted");
-    assert_eq!(site.done("line show drop")["late_joins"], 0);
+    assert_eq!(site.ok("line show drop")["late_joins"], 0);
 }
 
 #[test]
 fn a_visitor_is_in_the_real_draw_after_a_trial_for_everybody_and_after_a_false_start() {
-    let site = Site::before_the_drop("");
+    let site = GuardedShop::before_the_drop("");
     let door = site.door(&[]);
     let mut early = door.visitor("192.0.2.1");
     let real = early.join()["line_id"].take();
@@ -141,7 +143,7 @@ fn a_visitor_is_in_the_real_draw_after_a_trial_for_everybody_and_after_a_false_s
 
     site.open_in(0);
     site.open_in(1);
-    let repeated = site.done("line show drop")["line_id"].take();
+    let repeated = site.ok("line show drop")["line_id"].take();
     assert_ne!(repeated, real);
     wait_until("the new draw", || early.me()["line_id"] == repeated);
     site.open_in(0);
@@ -150,9 +152,9 @@ fn a_visitor_is_in_the_real_draw_after_a_trial_for_everybody_and_after_a_false_s
 
 #[test]
 fn a_pause_has_its_message_and_keeps_badges_and_places() {
-    let drop = Site::before_the_drop("");
+    let drop = GuardedShop::before_the_drop("");
     drop.open_in(0);
-    for site in [drop, Site::selling(2)] {
+    for site in [drop, GuardedShop::selling(2)] {
         let door = site.door(&[]);
         let mut ada = door.admitted("192.0.2.1");
         site.steer(&SteerAction::Pause { message: "Back at <b>8</b>".to_owned() });
@@ -171,22 +173,22 @@ fn a_pause_has_its_message_and_keeps_badges_and_places() {
 
 #[test]
 fn staff_check_the_door_of_a_drop_and_switch_it_off_and_on() {
-    let site = Site::before_the_drop(PRESALE);
+    let site = GuardedShop::before_the_drop(PRESALE);
     let door = site.bare_door(&["--upstream", &format!("http://{}", site.shop.address)]);
     let mut ada = door.visitor("");
     ada.join();
-    site.done(&format!(
+    site.ok(&format!(
         "door check drop --site http://{} --protect /checkout --echo /echo",
         door.address
     ));
     site.open_in(0);
-    site.done("door off drop --yes");
+    site.ok("door off drop --yes");
     door.wait_for_phase("off");
     assert_eq!(ada.get("/checkout").status, 200);
-    site.done("reserve SHOE --user bo");
+    site.ok("reserve SHOE --user bo");
 
-    site.done("door on drop");
-    site.done(&format!("apply {}", site.folder.path().join("drop.toml").display()));
+    site.ok("door on drop");
+    site.ok(&format!("apply {}", site.path("drop.toml").display()));
     assert_eq!(site.node.outcome("reserve SHOE --user ada").1, "bad_ticket");
     door.wait_for_phase("admitting");
     ada.wait_for("admitted");

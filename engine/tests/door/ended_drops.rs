@@ -1,27 +1,25 @@
 //! Rules that outlast their drop, rules whose drop is unknown, and a file without rooms.
 
 use rustix::process::Signal;
-use sluice_testkit::memory_dir;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::process::ServingProcess;
+use sluice_testkit::wait_until;
 
-use crate::rules_site::{OTHERWISE_OPEN, own_paths};
-use crate::shop::EchoShop;
-use crate::site::{DoorProcess, Site, wait_until};
+use crate::guarded_shop::GuardedShop;
+use crate::ruled_doors::{OTHERWISE_OPEN, own_paths};
 
 /// The drop `drop` runs. The ledger removes it two seconds after its end, instead of 90 days.
-fn forgetful_site() -> Site {
-    let folder = memory_dir();
-    let flags = [FREE_PORTS, &["--outcome-retention", "2s"]].concat();
-    let node = ServingProcess::wait_until_ready(spawn_server(&folder.path().join("data"), &flags));
-    let site = Site { node, shop: EchoShop::start(), folder }.with_drop("keep_results = '1s'");
-    site.done("product returns SHOE --period 1s");
-    site.done("drop start drop --yes");
+fn forgetful_site() -> GuardedShop {
+    let site = GuardedShop::with_node_flags(&["--outcome-retention", "2s"])
+        .with_drop("keep_results = '1s'");
+    site.ok("product returns SHOE --period 1s");
+    site.ok("drop start drop --yes");
     site
 }
 
-fn prepared_rules(site: &Site) -> String {
-    let folder = site.folder.path().join("production");
-    site.done(&format!(
+fn prepared_rules(site: &GuardedShop) -> String {
+    let folder = site.path("production");
+    site.ok(&format!(
         "prepare {} --host db1,db2,db3 --upstream http://shop:8000 --sale drop --protect /checkout",
         folder.display()
     ));
@@ -37,7 +35,7 @@ fn checkout_status(door: &DoorProcess) -> u16 {
     status
 }
 
-fn problems(site: &Site) -> String {
+fn problems(site: &GuardedShop) -> String {
     site.node.run_command("status").1["problems"].to_string()
 }
 
@@ -47,21 +45,21 @@ fn a_room_that_was_off_stays_open_after_its_drop_and_after_a_restore() {
     let rules = prepared_rules(&site);
     let door = site.door_with_rules(&rules, &[]);
     assert_eq!(checkout_status(&door), 403);
-    site.done("door off drop --yes");
-    site.done("drop end drop --yes");
+    site.ok("door off drop --yes");
+    site.ok("drop end drop --yes");
     site.wait_for_log("the drop drop is over");
     let later_door = site.ready_door(&["--sale=drop", "--protect=/checkout"]);
     assert_eq!([&door, &later_door].map(checkout_status), [200, 200]);
     later_door.wait_for_metric("sluice_door_doors 2");
-    assert_eq!(site.done("door show drop")["phase"], "off");
+    assert_eq!(site.ok("door show drop")["phase"], "off");
     assert!(!problems(&site).contains("door"));
     drop((door, later_door));
 
-    let backup = site.folder.path().join("last.backup");
-    let restored = site.folder.path().join("restored");
-    site.done(&format!("backup {}", backup.display()));
-    site.signal_node(Signal::KILL);
-    site.done(&format!("restore {} --data {}", backup.display(), restored.display()));
+    let backup = site.path("last.backup");
+    let restored = site.path("restored");
+    site.ok(&format!("backup {}", backup.display()));
+    site.node.child.signal(Signal::KILL);
+    site.ok(&format!("restore {} --data {}", backup.display(), restored.display()));
     site.node = ServingProcess::start(&restored);
     assert_eq!(checkout_status(&site.door_with_rules(&rules, &[])), 200);
 }
@@ -70,7 +68,7 @@ fn a_room_that_was_off_stays_open_after_its_drop_and_after_a_restore() {
 fn a_room_that_was_on_stays_as_after_its_end_until_a_new_drop_takes_the_name() {
     let site = forgetful_site();
     let door = site.door_with_rules(&prepared_rules(&site), &[]);
-    site.done("drop call-off drop --yes");
+    site.ok("drop call-off drop --yes");
     site.wait_for_log("the drop drop is over");
     let always_guarding = site.ready_door(&["--sale=drop", "--protect=/checkout"]);
     assert_eq!([&door, &always_guarding].map(checkout_status), [200, 403]);
@@ -82,7 +80,7 @@ fn a_room_that_was_on_stays_as_after_its_end_until_a_new_drop_takes_the_name() {
     }
 
     site.plan_drop("drop", "BOOT");
-    site.done("drop start drop --yes");
+    site.ok("drop start drop --yes");
     let mut ada = door.visitor("192.0.2.3");
     ada.wait_until_sent_to("drop", "/checkout");
     ada.wait_for("new");
@@ -92,25 +90,25 @@ fn a_room_that_was_on_stays_as_after_its_end_until_a_new_drop_takes_the_name() {
 
 #[test]
 fn status_names_an_unknown_room_until_the_last_rule_is_removed() {
-    let site = Site::without_sale();
+    let site = GuardedShop::without_sale();
     site.plan_drop("air", "AIR");
-    site.done("sale remove air --yes");
+    site.ok("sale remove air --yes");
     let door = site.door_with_rules(&own_paths(&["air", "iar"]), &[]);
     let mut ada = door.visitor("192.0.2.2");
     ada.assert_sent_to("shop", "/air");
     ada.assert_sent_to("iar", "/iar");
     wait_until("the warning", || problems(&site).contains("rooms that do not exist: iar."));
 
-    site.file("rules.toml", OTHERWISE_OPEN);
+    site.write("rules.toml", OTHERWISE_OPEN);
     ada.wait_until_sent_to("shop", "/iar");
     wait_until("the end of the warning", || !problems(&site).contains("door"));
-    site.file("rules.toml", own_paths(&["air"]));
+    site.write("rules.toml", own_paths(&["air"]));
     site.wait_for_log("loaded new rules, with the rooms air");
 }
 
 #[test]
 fn a_door_without_rooms_keeps_its_limits_and_takes_up_its_first_drop() {
-    let site = Site::with_running_drops(&["air"]);
+    let site = GuardedShop::with_running_drops(&["air"]);
     let door = site.door_with_rules(OTHERWISE_OPEN, &["--address-rate=1/h, burst 2"]);
     assert_eq!(checkout_status(&door), 200);
     assert_eq!(checkout_status(&door), 429);
@@ -118,7 +116,7 @@ fn a_door_without_rooms_keeps_its_limits_and_takes_up_its_first_drop() {
     assert_eq!(ada.get("/_sluice/wait").status, 200);
     assert_eq!(ada.me()["state"], "admitted");
 
-    site.file("rules.toml", own_paths(&["air"]));
+    site.write("rules.toml", own_paths(&["air"]));
     door.wait_for_phase("admitting");
     ada.assert_sent_to("air", "/air");
 }

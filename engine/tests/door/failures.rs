@@ -3,14 +3,15 @@
 use std::io::{BufReader, Read, Write};
 use std::net::TcpStream;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use sluice_testkit::door::shop::read_head;
+use sluice_testkit::wait_until;
 
-use crate::shop::read_head;
-use crate::site::{Site, wait_until};
+use crate::guarded_shop::GuardedShop;
 
 #[test]
 fn a_new_door_accepts_the_places_and_the_badges_of_a_killed_one() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let first = site.door(&[]);
     let ada = first.admitted("192.0.2.1");
     let mut bo = first.visitor("192.0.2.2");
@@ -27,12 +28,12 @@ fn a_new_door_accepts_the_places_and_the_badges_of_a_killed_one() {
 
 #[test]
 fn while_the_cluster_is_away_admitted_visitors_pass_and_the_others_keep_their_places() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
     let mut bo = door.visitor("192.0.2.2");
     let position = bo.join()["position"].clone();
-    site.signal_node(Signal::STOP);
+    site.node.child.signal(Signal::STOP);
     door.wait_for_phase("paused");
     door.wait_for_metric("sluice_door_cluster_away 1");
     assert_eq!(ada.get("/checkout").status, 200);
@@ -49,23 +50,23 @@ fn while_the_cluster_is_away_admitted_visitors_pass_and_the_others_keep_their_pl
     assert_eq!((refusal.status, &refusal.json()["error"]), (503, &"not_ready".into()));
     assert_eq!(ada_at_new.me()["state"], "not_ready");
 
-    site.signal_node(Signal::CONT);
+    site.node.child.signal(Signal::CONT);
     ada_at_new.wait_for("admitted");
-    site.done("product restock SHOE 1 --deadline 60s");
+    site.ok("product restock SHOE 1 --deadline 60s");
     bo.wait_for("admitted");
 }
 
 #[test]
 fn a_door_stays_closed_without_its_sale_and_after_its_line_is_removed() {
-    let site = Site::without_sale();
+    let site = GuardedShop::without_sale();
     let door = site.door(&[]);
     let mut ada = door.visitor("192.0.2.1");
     wait_until("the first news", || ada.get("/_sluice/health").status == 200);
     assert_eq!((ada.get("/checkout").status, ada.me()["state"].as_str()), (403, Some("not_ready")));
-    site.done("door capacity drop --visitors 1 --rate 1/s");
+    site.ok("door capacity drop --visitors 1 --rate 1/s");
     door.wait_for_phase("admitting");
     assert_eq!(ada.open("/checkout").status, 200);
-    site.done("line remove drop --yes");
+    site.ok("line remove drop --yes");
     door.wait_for_phase("not_ready");
     assert_eq!(door.visitor("192.0.2.2").get("/checkout").status, 403);
     assert_eq!(ada.get("/checkout").status, 200);
@@ -73,12 +74,12 @@ fn a_door_stays_closed_without_its_sale_and_after_its_line_is_removed() {
 
 #[test]
 fn doors_stay_healthy_while_their_room_is_created() {
-    let site = Site::without_sale();
+    let site = GuardedShop::without_sale();
     let doors = [(); 4].map(|()| site.door(&[]));
     let get = |path: &str| doors.each_ref().map(|door| door.visitor("").get(path));
     let are_healthy = || get("/_sluice/health").iter().all(|it| it.status == 200);
     wait_until("the first news", are_healthy);
-    site.done("door capacity drop --visitors 1 --rate 1/s");
+    site.ok("door capacity drop --visitors 1 --rate 1/s");
     wait_until("the room", || {
         let is_known = get("/_sluice/state").iter().all(|it| it.json()["phase"] == "admitting");
         assert!(are_healthy());
@@ -88,13 +89,13 @@ fn doors_stay_healthy_while_their_room_is_created() {
 
 #[test]
 fn a_stopping_door_finishes_its_requests() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let mut door = site.door(&["--stop-timeout", "1h"]);
     let mut socket = TcpStream::connect(door.address).unwrap();
     let head = "POST /siteverify HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n";
     write!(socket, "{head}Expect: 100-continue\r\n\r\n").unwrap();
     assert!(read_head(&mut BufReader::new(&socket)).unwrap().starts_with("HTTP/1.1 100"));
-    kill_process(Pid::from_child(&door.child), Signal::TERM).unwrap();
+    door.child.signal(Signal::TERM);
     wait_until("the closed port", || TcpStream::connect(door.address).is_err());
     socket.write_all(b"b").unwrap();
     let mut reader = BufReader::new(socket);

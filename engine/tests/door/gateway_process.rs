@@ -5,10 +5,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
+use sluice_testkit::door::visitor::Visitor;
 use sluice_testkit::{ForeignProcess, fixed_address, installed_program, memory_dir};
 use tempfile::TempDir;
-
-use crate::visitor::Visitor;
 
 /// The addresses in the files.
 const DOOR: &str = "127.0.0.1:7280";

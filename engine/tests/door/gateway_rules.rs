@@ -3,12 +3,12 @@
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
-use sluice_testkit::fixed_address;
+use rustix::process::Signal;
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::{fixed_address, wait_until};
 
 use crate::gateway_process::GatewayKind;
-use crate::site::{Site, wait_until};
-use crate::visitor::Visitor;
+use crate::guarded_shop::GuardedShop;
 
 const TRUST: [&str; 2] = ["--trusted-proxy", "127.0.0.1"];
 
@@ -18,7 +18,7 @@ mod thorough {
     #[test]
     #[ignore = "needs the gateways"]
     fn another_door_answers_for_one_that_is_stopped_or_has_no_keys() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let ready = site.bare_door(&TRUST);
         let away = fixed_address().to_string();
         let keyless = site.bare_door(&[TRUST, ["--server", &away]].concat());
@@ -50,10 +50,10 @@ mod thorough {
     #[test]
     #[ignore = "needs the gateways"]
     fn another_door_answers_for_one_that_is_frozen() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let [frozen, ready] = [(); 2].map(|()| site.bare_door(&TRUST));
         let buyer = ready.admitted("");
-        let signal = |signal| kill_process(Pid::from_child(&frozen.child), signal).unwrap();
+        let signal = |signal| frozen.child.signal(signal);
         for kind in [GatewayKind::Nginx, GatewayKind::Caddy, GatewayKind::DebianCaddy] {
             let gateway = kind.shipped().start(&[frozen.address, ready.address], site.shop.address);
             signal(Signal::STOP);
@@ -81,7 +81,7 @@ mod thorough {
     #[test]
     #[ignore = "needs the gateways"]
     fn a_load_balancer_can_name_only_the_scheme_and_the_address() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let door = site.bare_door(&[TRUST, ["--address-rate", "1/h, burst 5"]].concat());
         let headers = "X-Forwarded-Proto: https\r\nX-Forwarded-Host: forged\r\n\
             X-Forwarded-Uri: /forged\r\n";
@@ -104,7 +104,7 @@ mod thorough {
     #[test]
     #[ignore = "needs the gateways"]
     fn a_rule_sees_the_host_that_the_shop_gets() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let rules = "hosts = ['blog.example', 'shop.example']\n\
             [[rule]]\nhost = 'blog.example'\naccess = 'open'\n[otherwise]\nroom = 'drop'";
         let door = site.door_with_rules(rules, &[]);

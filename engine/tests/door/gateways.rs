@@ -4,25 +4,26 @@ use std::io::Write;
 use std::net::SocketAddr;
 
 use serde_json::Value;
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::shop::header_in;
+use sluice_testkit::door::visitor::{PAGE, Visitor};
 use sluice_testkit::fixed_address;
 
 use crate::curl::Curl;
 use crate::gateway_process::{Gateway, GatewayConfig, GatewayKind, shipped};
+use crate::guarded_shop::GuardedShop;
 use crate::proxying::{FORGED, assert_large_messages, assert_websocket, connect};
-use crate::shop::header_in;
-use crate::site::{DoorProcess, Site};
-use crate::visitor::{PAGE, Visitor};
 
 const STOREFRONT: &str = "https://www.shop.example";
 const BEHIND_GATEWAY: [&str; 6] =
     ["--trusted-proxy", "127.0.0.1", "--visitor-rate", "1/h, burst 30", "--storefront", STOREFRONT];
 
-fn start_nginx(site: &Site, door: &DoorProcess, changes: &[(&str, &str)]) -> Gateway {
+fn start_nginx(site: &GuardedShop, door: &DoorProcess, changes: &[(&str, &str)]) -> Gateway {
     GatewayKind::Nginx.shipped().with(changes).start(&[door.address], site.shop.address)
 }
 
 /// The codes of the problems that `sluice door check` finds.
-fn problems(site: &Site, gateway: SocketAddr, more: &str) -> Vec<String> {
+fn problems(site: &GuardedShop, gateway: SocketAddr, more: &str) -> Vec<String> {
     let line =
         format!("door check drop --site http://{gateway} --protect /checkout --echo /echo {more}");
     let (exit, output) = site.node.run_command(&line);
@@ -35,8 +36,8 @@ fn problems(site: &Site, gateway: SocketAddr, more: &str) -> Vec<String> {
 }
 
 /// `check_more` gets the admitted buyer.
-fn sell_through(config: &GatewayConfig, check_more: fn(&Site, &mut Visitor)) {
-    let site = Site::selling(5);
+fn sell_through(config: &GatewayConfig, check_more: fn(&GuardedShop, &mut Visitor)) {
+    let site = GuardedShop::selling(5);
     let door = site.bare_door(&BEHIND_GATEWAY);
     let gateway = config.start(&[door.address], site.shop.address);
     assert_eq!(problems(&site, gateway.address, ""), [""; 0]);
@@ -61,7 +62,7 @@ fn sell_through(config: &GatewayConfig, check_more: fn(&Site, &mut Visitor)) {
     assert!(refusal.status == 429 && !refusal.header("retry-after").is_empty(), "{refusal:?}");
 }
 
-fn assert_preflights(site: &Site, gateway: SocketAddr) {
+fn assert_preflights(site: &GuardedShop, gateway: SocketAddr) {
     let preflight = |path: &str, origin: &str, more: &[&str]| {
         let origin = format!("-HOrigin: {origin}");
         let own = ["-XOPTIONS", &origin, "-HAccess-Control-Request-Method: PUT"];
@@ -105,7 +106,7 @@ fn a_visitor_buys_through_nginx() {
 #[test]
 #[ignore = "needs nginx"]
 fn nginx_names_the_host_of_a_request_without_that_header() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.bare_door(&BEHIND_GATEWAY);
     let gateway = start_nginx(&site, &door, &[]);
     for (path, wanted) in [("/about", "\nHost: shop.example"), ("/_sluice/state", "phase")] {
@@ -132,7 +133,7 @@ fn a_visitor_buys_through_traefik() {
 /// does, and passes on only the headers that the shipped file names.
 #[test]
 fn the_door_answers_the_questions_of_apisix() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.bare_door(&BEHIND_GATEWAY);
     let config: Value = shipped("apisix.json").parse().unwrap();
     let plugin = &config["routes"][1]["plugins"]["forward-auth"];
@@ -181,7 +182,7 @@ fn the_door_answers_the_questions_of_apisix() {
 
 #[test]
 fn the_check_names_a_way_around_the_door() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.bare_door(&["--upstream", &format!("http://{}", site.shop.address)]);
     let closed = format!("--origin http://{}", fixed_address());
     assert_eq!(problems(&site, door.address, &closed), [""; 0]);
@@ -199,12 +200,10 @@ fn the_check_names_a_way_around_the_door() {
 #[test]
 #[ignore = "needs nginx"]
 fn the_check_names_each_mistake_in_a_gateway() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.bare_door(&["--trusted-proxy", "127.0.0.1"]);
-    let cache = format!(
-        "proxy_cache_path {}/cache keys_zone=all:1m; server {{",
-        site.folder.path().display()
-    );
+    let cache =
+        format!("proxy_cache_path {}/cache keys_zone=all:1m; server {{", site.dir.path().display());
     let cached = "location ^~ /_sluice/ { proxy_cache all; proxy_cache_valid 1h; \
         proxy_ignore_headers Cache-Control Set-Cookie;";
     let unguarded = "location ~ json$ { proxy_pass http://shop; } location / {";

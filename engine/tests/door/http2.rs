@@ -3,12 +3,12 @@
 use std::io::{BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use sluice_testkit::door::shop::header_in;
 
 use crate::curl::Curl;
+use crate::guarded_shop::GuardedShop;
 use crate::proxying::connect;
-use crate::shop::header_in;
-use crate::site::Site;
 
 /// Kinds and flags of frames (RFC 9113, section 6).
 const DATA: u8 = 0;
@@ -79,7 +79,7 @@ impl FrameClient {
 #[test]
 #[ignore = "needs curl"]
 fn a_buyer_uses_http_2_with_and_without_tls() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let upstream = format!("http://{}", site.shop.address);
     let (secure, _door) = Curl::with_secure_door(&site, &["--upstream", &upstream]);
@@ -106,7 +106,7 @@ fn a_buyer_uses_http_2_with_and_without_tls() {
 
 #[test]
 fn the_shop_gets_one_host_and_one_length() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut client = FrameClient::connect(door.address);
     client.post(1, END_STREAM, "a", &[("content-length", "0"), ("content-length", "9")]);
@@ -123,7 +123,7 @@ fn the_shop_gets_one_host_and_one_length() {
 
 #[test]
 fn a_connection_has_at_most_a_hundred_streams() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut client = FrameClient::connect(door.address);
     for nth in 0..=100 {
@@ -135,11 +135,11 @@ fn a_connection_has_at_most_a_hundred_streams() {
 
 #[test]
 fn a_stopping_door_announces_it_and_finishes_its_streams() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let mut door = site.door(&["--stop-timeout", "1h"]);
     let mut client = FrameClient::connect(door.address);
     client.post(1, 0, "a", &[]);
-    kill_process(Pid::from_child(&door.child), Signal::TERM).unwrap();
+    door.child.signal(Signal::TERM);
     client.receive(GO_AWAY);
     let (_, ping) = client.receive(PING);
     client.send(PING, ACKNOWLEDGED, 0, &ping);

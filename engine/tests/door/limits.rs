@@ -1,9 +1,10 @@
 //! The limits and bans of several doors. The rates are so low that no bucket refills in a test.
 
 use serde_json::json;
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::wait_until;
 
-use crate::site::{Site, wait_until};
-use crate::visitor::Visitor;
+use crate::guarded_shop::GuardedShop;
 
 const FEW: [&str; 2] = ["--address-rate", "1/h, burst 4"];
 
@@ -17,7 +18,7 @@ fn errors(visitor: &mut Visitor, path: &str, count: usize) -> Vec<String> {
 
 #[test]
 fn a_flood_is_banned_at_all_doors_until_staff_lift_the_ban() {
-    let site = Site::selling(5);
+    let site = GuardedShop::selling(5);
     let first = site.door(&FEW);
     let mut colleague = first.admitted("2001:db8::7");
     let mut flood = first.visitor("2001:db8::1");
@@ -26,12 +27,12 @@ fn a_flood_is_banned_at_all_doors_until_staff_lift_the_ban() {
     assert_eq!(errors(&mut flood, "/", 14), expected);
 
     // The ban survives its door.
-    site.done("door show drop");
+    site.ok("door show drop");
     drop(first);
     let second = site.door(&FEW);
     second.wait_for_metric("sluice_door_banned_addresses 1");
     assert_eq!(errors(&mut flood.at(second.address), "/", 1), ["address_banned"]);
-    let banned = &site.done("door show drop")["banned_addresses"];
+    let banned = &site.ok("door show drop")["banned_addresses"];
     assert_eq!(banned[0]["address"], "2001:db8::/64", "{banned}");
 
     colleague.door = second.address;
@@ -43,14 +44,14 @@ fn a_flood_is_banned_at_all_doors_until_staff_lift_the_ban() {
     newcomer.wait_for("admitted");
     assert_eq!(newcomer.get("/checkout").status, 200, "a shared address can still buy");
 
-    assert_eq!(site.done("door unban drop 2001:db8::/64")["changed"], true);
+    assert_eq!(site.ok("door unban drop 2001:db8::/64")["changed"], true);
     second.wait_for_metric("sluice_door_banned_addresses 0");
-    assert_eq!(site.done("door unban drop 2001:db8::1")["changed"], false);
+    assert_eq!(site.ok("door unban drop 2001:db8::1")["changed"], false);
 }
 
 #[test]
 fn stale_and_forged_cookies_are_limited_and_never_banned() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&FEW);
     for (name, address) in [("sluice_badge", "192.0.2.1"), ("sluice_place", "192.0.2.2")] {
         let mut visitor = door.visitor(address);
@@ -63,7 +64,7 @@ fn stale_and_forged_cookies_are_limited_and_never_banned() {
 
 #[test]
 fn an_admitted_buyer_loads_pages_with_200_pictures() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
     for path in ["/shoe.jpg", "/checkout/shoe.jpg"] {
@@ -73,7 +74,7 @@ fn an_admitted_buyer_loads_pages_with_200_pictures() {
 
 #[test]
 fn copies_of_a_badge_share_one_limit_at_all_doors() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let doors = [(); 2].map(|()| site.door(&["--visitor-rate", "1/h, burst 1000"]));
     doors[1].wait_for_metric("sluice_door_doors 2");
     let mut ada = doors[0].admitted("192.0.2.1");
@@ -90,7 +91,7 @@ fn copies_of_a_badge_share_one_limit_at_all_doors() {
 
 #[test]
 fn the_joins_of_an_address_have_a_limit_and_make_the_puzzle_harder() {
-    let site = Site::before_the_sale(1);
+    let site = GuardedShop::before_the_sale(1);
     let door = site.door(&["--join-rate", "1/h, burst 200"]);
     let easy = json!(door.visitor("192.0.2.9").solve());
     let mut joins = 0;
@@ -115,7 +116,7 @@ fn the_joins_of_an_address_have_a_limit_and_make_the_puzzle_harder() {
 
 #[test]
 fn the_doors_share_the_rate_of_the_shop_and_callbacks_bypass_it() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let flags = ["--shop-rate", "1/h", "--bypass", "/callback"];
     let doors = [site.door(&flags), site.door(&flags)];
     doors[0].wait_for_metric("sluice_door_doors 2");

@@ -2,14 +2,17 @@
 
 use serde_json::{Value, json};
 use sluice_door::LoginClaims;
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::wait_until;
 
-use crate::drop_site::PRESALE;
+use crate::drop_times::PRESALE;
+use crate::guarded_shop::GuardedShop;
 use crate::proofs::{SECRET, log_in};
-use crate::site::{DoorProcess, Site, wait_until};
-use crate::visitor::Visitor;
+use crate::turn_calls::ada_in;
 
-pub fn door_with_optional_logins(site: &Site) -> DoorProcess {
-    site.door(&["--login-secret-file", site.file("login.secret", SECRET).to_str().unwrap()])
+pub fn door_with_optional_logins(site: &GuardedShop) -> DoorProcess {
+    site.door(&["--login-secret-file", site.write("login.secret", SECRET).to_str().unwrap()])
 }
 
 /// The first answer that has this value in a field.
@@ -28,7 +31,7 @@ fn position(visitor: &mut Visitor) -> u64 {
 
 #[test]
 fn guests_who_log_in_before_the_draw_get_the_one_lot_of_the_account() {
-    let site = Site::before_the_sale(0);
+    let site = GuardedShop::before_the_sale(0);
     let door = door_with_optional_logins(&site);
     let [mut phone, mut laptop] = [(); 2].map(|()| door.visitor("192.0.2.1"));
     phone.join();
@@ -40,14 +43,14 @@ fn guests_who_log_in_before_the_draw_get_the_one_lot_of_the_account() {
     }
     log_in(&mut copy, "bo", 2, SECRET);
     copy.wait_for("new");
-    site.done("sale open drop");
+    site.ok("sale open drop");
     door.wait_for_phase("sold_out");
     assert_eq!([&mut laptop, &mut after_lost_answer].map(position), [position(&mut phone); 2]);
 }
 
 #[test]
 fn a_member_who_logs_in_on_the_countdown_enters_the_presale() {
-    let site = Site::before_the_drop(PRESALE);
+    let site = GuardedShop::before_the_drop(PRESALE);
     let door = door_with_optional_logins(&site);
     let mut ada = door.visitor("192.0.2.1");
     ada.join();
@@ -59,11 +62,11 @@ fn a_member_who_logs_in_on_the_countdown_enters_the_presale() {
 
 #[test]
 fn a_member_who_logs_in_after_the_draw_gets_the_tier_and_keeps_the_turn() {
-    let site = Site::before_the_sale(0);
+    let site = GuardedShop::before_the_sale(0);
     let door = door_with_optional_logins(&site);
     let [mut early, mut late] = [(); 2].map(|()| door.visitor("192.0.2.1"));
     early.join();
-    site.done("sale open drop");
+    site.ok("sale open drop");
     door.wait_for_phase("sold_out");
     late.join();
     let before = position(&mut late);
@@ -72,7 +75,7 @@ fn a_member_who_logs_in_after_the_draw_gets_the_tier_and_keeps_the_turn() {
     log_in(&mut early, "ada", 2, SECRET);
     answer_with(&mut early, "tier", &json!(2));
 
-    site.done("product restock SHOE 1");
+    site.ok("product restock SHOE 1");
     early.wait_for("admitted");
     door.wait_for_phase("in_carts");
     // The line has not passed this place, so her ticket is for the earlier one.
@@ -82,7 +85,7 @@ fn a_member_who_logs_in_after_the_draw_gets_the_tier_and_keeps_the_turn() {
 
 #[test]
 fn the_place_of_an_account_waits_while_others_use_its_browser() {
-    let site = Site::selling(0);
+    let site = GuardedShop::selling(0);
     let door = door_with_optional_logins(&site);
     door.wait_for_phase("sold_out");
     let mut browser = door.visitor("192.0.2.1");
@@ -101,7 +104,7 @@ fn the_place_of_an_account_waits_while_others_use_its_browser() {
     let of_bo = position(&mut browser);
     log_in(&mut browser, "ada", 0, SECRET);
     assert_eq!(position(&mut browser), of_ada);
-    site.done("product restock SHOE 1");
+    site.ok("product restock SHOE 1");
     browser.wait_for("admitted");
     assert_eq!(site.buy(&mut browser, "ada", "A-1"), "reserved");
     log_in(&mut browser, "bo", 0, SECRET);
@@ -110,9 +113,9 @@ fn the_place_of_an_account_waits_while_others_use_its_browser() {
 
 #[test]
 fn the_shop_is_never_told_that_bob_is_ada() {
-    let site = Site::selling(2);
+    let site = GuardedShop::selling(2);
     let door = door_with_optional_logins(&site);
-    let mut browser = door.ada_in("drop");
+    let mut browser = ada_in(&door, "drop");
     for account in ["bob", "adam"] {
         log_in(&mut browser, account, 0, SECRET);
         assert_eq!(browser.get("/about").seen_by_shop("sluice-visitor"), None);
@@ -125,8 +128,8 @@ fn the_shop_is_never_told_that_bob_is_ada() {
 
 #[test]
 fn the_login_page_needs_no_badge() {
-    let site = Site::selling(1);
-    let secret = site.file("login.secret", SECRET);
+    let site = GuardedShop::selling(1);
+    let secret = site.write("login.secret", SECRET);
     for (page, open, closed) in [
         ("/login", "/login /login/?next=%2Fa", "/ /login/a /login?add=7 /login?next=a;add=7"),
         ("http://shop.example/?r=my/login", "/?r=my%2Flogin&next=a", "/ /?r=my/login&r=cart"),
@@ -147,7 +150,7 @@ fn the_login_page_needs_no_badge() {
 
 #[test]
 fn an_account_has_its_early_place_on_a_device_that_comes_after_the_draw() {
-    let site = Site::before_the_drop("");
+    let site = GuardedShop::before_the_drop("");
     let door = door_with_optional_logins(&site);
     let [mut phone, mut laptop, mut tablet, mut watch] =
         [(); 4].map(|()| door.visitor("192.0.2.1"));
@@ -155,7 +158,7 @@ fn an_account_has_its_early_place_on_a_device_that_comes_after_the_draw() {
         log_in(device, "ada", 0, SECRET);
     }
     phone.join();
-    site.done("drop pause drop");
+    site.ok("drop pause drop");
     site.open_in(0);
     wait_until("the draw", || phone.me()["position"].is_u64());
     let early = json!(position(&mut phone));
@@ -164,7 +167,7 @@ fn an_account_has_its_early_place_on_a_device_that_comes_after_the_draw() {
     log_in(&mut tablet, "ada", 0, SECRET);
     assert_eq!(position(&mut tablet), early);
 
-    site.done("drop resume drop");
+    site.ok("drop resume drop");
     phone.wait_for("admitted");
     assert_eq!(watch.join()["position"], early, "also while her ticket is unused");
     watch.wait_for("admitted");

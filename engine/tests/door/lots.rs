@@ -8,26 +8,28 @@ use sluice_protocol::line::{JoinLineItem, SignedReply};
 use sluice_protocol::response::parse_items;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{FrameKind, Status, UserId};
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::visitor::Visitor;
 use sluice_testkit::raw_client::{RawClient, frame};
+use sluice_testkit::wait_until;
 use zerocopy::IntoBytes;
 
-use crate::drop_site::{PRESALE, SLOTS};
+use crate::drop_times::{PRESALE, SLOTS};
+use crate::guarded_shop::GuardedShop;
 use crate::proofs::{SECRET, log_in};
-use crate::site::{DoorProcess, Site, wait_until};
-use crate::visitor::Visitor;
 
 const TWO_LOTS: &str = "waiting_room.lots_per_address = 2";
 const IF_NEEDED: &str = "--captcha-if-needed --login-if-needed";
 const OFFICE: &str = "192.0.2.1";
 
 /// A door with a captcha and a login page.
-fn equipped_door(site: &Site, flags: &str) -> DoorProcess {
+fn equipped_door(site: &GuardedShop, flags: &str) -> DoorProcess {
     let flags = format!(
         "--captcha turnstile --captcha-site-key public --captcha-url http://{} \
          --captcha-secret-file {} --login-secret-file {} --login-page /login {flags}",
         site.shop.address,
-        site.file("captcha.secret", "s3cret").display(),
-        site.file("login.secret", SECRET).display()
+        site.write("captcha.secret", "s3cret").display(),
+        site.write("login.secret", SECRET).display()
     );
     site.door(&Vec::from_iter(flags.split_whitespace()))
 }
@@ -54,7 +56,7 @@ fn assert_state(answer: &Value, state: &str, reason: &str) {
 
 #[test]
 fn further_visitors_of_an_address_pass_the_captcha_or_log_in_at_any_door() {
-    let site = Site::before_the_drop(TWO_LOTS);
+    let site = GuardedShop::before_the_drop(TWO_LOTS);
     let bare = site.door(&[]);
     let door = equipped_door(&site, IF_NEEDED);
     let solved = json!(door.visitor(OFFICE).solve());
@@ -86,12 +88,12 @@ fn further_visitors_of_an_address_pass_the_captcha_or_log_in_at_any_door() {
         { "address": OFFICE, "lots": 3, "banned_by_staff": false },
         { "address": "2001:db8::/64", "lots": 2, "banned_by_staff": false },
     ]);
-    assert_eq!(site.done("door show drop")["addresses"], expected);
+    assert_eq!(site.ok("door show drop")["addresses"], expected);
 }
 
 #[test]
 fn lots_count_for_late_joins_and_after_a_postponement_but_not_in_the_next_slot() {
-    let site = Site::before_the_drop(&format!("{SLOTS}\n{TWO_LOTS}"));
+    let site = GuardedShop::before_the_drop(&format!("{SLOTS}\n{TWO_LOTS}"));
     let door = site.door(&[]);
     let mut early = door.visitor(OFFICE);
     let first_line = early.join()["line_id"].take();
@@ -115,31 +117,32 @@ fn lots_count_for_late_joins_and_after_a_postponement_but_not_in_the_next_slot()
 
 #[test]
 fn a_ban_outlasts_the_doors_and_makes_the_lots_of_guests_worthless() {
-    let site = Site::before_the_drop("");
+    let site = GuardedShop::before_the_drop("");
     let door = site.door(&[]);
     let mut guests = [(); 5].map(|()| door.visitor(OFFICE));
     guests.iter_mut().for_each(|guest| assert_eq!(guest.join()["state"], "waiting"));
-    assert_eq!(site.done(&format!("door ban drop {OFFICE}"))["changed"], true);
+    assert_eq!(site.ok(&format!("door ban drop {OFFICE}"))["changed"], true);
     drop(door);
     let door = equipped_door(&site, IF_NEEDED);
     assert_state(&insist(&mut door.visitor(OFFICE), Some("person")), "login", "address_banned");
     assert_eq!(door.visitor("192.0.2.2").join()["state"], "waiting");
     let expected = json!({ "address": OFFICE, "lots": 5, "banned_by_staff": true });
-    assert_eq!(site.done("door show drop")["addresses"][0], expected);
+    assert_eq!(site.ok("door show drop")["addresses"][0], expected);
 
     site.open_in(0);
     let [mut script, mut ada, ..] = guests.map(|guest| guest.at(door.address));
     script.wait_for("banned");
     log_in(&mut ada, "ada", 0, SECRET);
     ada.wait_for("admitted");
-    assert_eq!(site.done(&format!("door unban drop {OFFICE}"))["changed"], true);
+    assert_eq!(site.ok(&format!("door unban drop {OFFICE}"))["changed"], true);
     script.wait_for("admitted");
     assert_eq!(insist(&mut door.visitor(OFFICE), None)["state"], "waiting");
 }
 
 #[test]
 fn a_file_adds_to_the_flags_of_a_door_and_never_weakens_them() {
-    let site = Site::before_the_drop("waiting_room.login = false\nwaiting_room.captcha = false");
+    let site =
+        GuardedShop::before_the_drop("waiting_room.login = false\nwaiting_room.captcha = false");
     let [strict, door] = ["", IF_NEEDED].map(|flags| equipped_door(&site, flags));
     let bare = site.door(&[]);
     let solved = json!(door.visitor(OFFICE).solve());
@@ -159,12 +162,12 @@ fn a_file_adds_to_the_flags_of_a_door_and_never_weakens_them() {
     assert_state(&join_with(&mut bare.visitor(OFFICE), &solved), "blocked", "no_captcha");
     let site = site.with_drop("waiting_room.login = true");
     wait_until("the change", || bare.visitor(OFFICE).me()["reason"] == "no_login");
-    assert_eq!(site.done("line join drop --user bo")["outcome"], "joined", "a shop vouches itself");
+    assert_eq!(site.ok("line join drop --user bo")["outcome"], "joined", "a shop vouches itself");
 }
 
 #[test]
 fn each_list_opens_before_its_own_draw_and_a_postponement_takes_no_place() {
-    let site = Site::before_the_drop(&format!("{PRESALE}\nwaiting_room.list_opens = '2h'"));
+    let site = GuardedShop::before_the_drop(&format!("{PRESALE}\nwaiting_room.list_opens = '2h'"));
     let start_ms = site.open_in(25);
     let door = equipped_door(&site, IF_NEEDED);
     let mut guest = door.visitor(OFFICE);
@@ -185,7 +188,7 @@ fn each_list_opens_before_its_own_draw_and_a_postponement_takes_no_place() {
 
 #[test]
 fn a_plain_join_is_refused_only_in_the_version_of_the_first_doors() {
-    let join = |site: &Site, version| {
+    let join = |site: &GuardedShop, version| {
         let mut raw =
             RawClient::connect(site.node.url.rsplit('/').next().unwrap().parse().unwrap());
         let mut hello = Vec::new();
@@ -199,7 +202,7 @@ fn a_plain_join_is_refused_only_in_the_version_of_the_first_doors() {
         raw.send(&bytes);
         parse_items::<SignedReply>(&raw.receive().1).unwrap()[0].answer.status().unwrap()
     };
-    let site = Site::before_the_drop("");
+    let site = GuardedShop::before_the_drop("");
     assert_eq!(join(&site, 3), Status::Done);
     let site = site.with_drop(TWO_LOTS);
     assert_eq!([2, 3, 4].map(|it| join(&site, it)), [Status::Done, Status::Invalid, Status::Done]);

@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use sluice_testkit::fixed_address;
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::shop::{header_in, is_probe, read_head};
+use sluice_testkit::{fixed_address, wait_until};
 
-use crate::shop::{header_in, is_probe, read_head};
-use crate::site::{DoorProcess, Site, wait_until};
+use crate::guarded_shop::GuardedShop;
 
 /// A shop in which one page fails.
 struct FailingShop {
@@ -54,7 +55,7 @@ fn shows_outage(door: &DoorProcess) -> bool {
 
 #[test]
 fn nobody_is_admitted_until_the_shop_is_back() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let address = fixed_address();
     let door = site.bare_door(&["--upstream", &format!("http://{address}")]);
     wait_until("the outage", || shows_outage(&door));
@@ -71,7 +72,7 @@ fn nobody_is_admitted_until_the_shop_is_back() {
 
 #[test]
 fn only_errors_of_a_home_page_that_has_worked_pause_the_room() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let shop = FailingShop::start(fixed_address(), "/");
     let door = site.bare_door(&["--upstream", &shop.url]);
     shop.wait_for_probes(4, || assert_eq!(door.visitor("").get("/").status, 503));
@@ -102,7 +103,7 @@ fn start_shop_of_one_host(status: Arc<AtomicUsize>) -> u16 {
 #[test]
 fn a_probe_has_the_host_of_the_site_and_a_useless_one_is_reported() {
     for host in ["127.0.0.1", "localhost"] {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let status = Arc::new(AtomicUsize::new(200));
         let url = format!("http://{host}:{}/", start_shop_of_one_host(Arc::clone(&status)));
         let flags = ["--shop-health", &url];
@@ -119,7 +120,7 @@ fn a_probe_has_the_host_of_the_site_and_a_useless_one_is_reported() {
 
 #[test]
 fn a_bad_address_for_the_probe_is_refused() {
-    let site = Site::without_sale();
+    let site = GuardedShop::without_sale();
     for value in ["health", "ftp://127.0.0.1/", "http://a:b@127.0.0.1/", "*", "", "/health"] {
         let flags = ["--trusted-proxy", "127.0.0.1", "--shop-health", value];
         let output = site.door_command(&flags).output().unwrap();
@@ -134,7 +135,7 @@ mod thorough {
     #[test]
     #[ignore = "waits until the word of a door runs out"]
     fn a_door_with_a_broken_link_pauses_the_room_only_when_it_is_alone() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let good = site.door(&[]);
         let cut_off = site.bare_door(&["--upstream", &format!("http://{}", fixed_address())]);
         let health = || cut_off.visitor("").get("/_sluice/health");
@@ -147,7 +148,7 @@ mod thorough {
     #[test]
     #[ignore = "waits until a lease runs out"]
     fn a_chosen_address_counts_at_once_and_the_pause_ends_without_its_door() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let shop = FailingShop::start(fixed_address(), "/health?deep");
         let other = site.door(&["--shop-health", "off"]);
         let url = format!("{}/health?deep", shop.url);
@@ -165,7 +166,7 @@ mod thorough {
     #[test]
     #[ignore = "waits until three probes have timed out"]
     fn a_shop_that_hangs_is_down() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let shop = FailingShop::start(fixed_address(), "");
         let door = site.bare_door(&["--upstream", &shop.url]);
         shop.wait_for_probes(1, || ());

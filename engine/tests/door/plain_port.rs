@@ -4,13 +4,15 @@ use std::io::{BufReader, Write};
 use std::net::TcpListener;
 use std::thread;
 
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::shop::{header_in, read_head};
+
 use crate::curl::Curl;
-use crate::shop::{header_in, read_head};
-use crate::site::{DoorProcess, Site};
+use crate::guarded_shop::GuardedShop;
 
 const CHALLENGE: &str = "/.well-known/acme-challenge/To-k_3n";
 
-fn plain_door(site: &Site, acme_clients: &str) -> (Curl, DoorProcess) {
+fn plain_door(site: &GuardedShop, acme_clients: &str) -> (Curl, DoorProcess) {
     let shop = format!("http://{}", site.shop.address);
     let flags =
         ["--upstream", &shop, "--http-listen", "127.0.0.1:0", "--acme-client", acme_clients];
@@ -20,7 +22,7 @@ fn plain_door(site: &Site, acme_clients: &str) -> (Curl, DoorProcess) {
 
 #[test]
 fn plain_requests_are_redirected_and_show_no_page_of_another_server() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let (curl, door) = plain_door(&site, &format!("http://{}", site.shop.address));
     let own_port = format!("[::1]:{}", door.address.port());
     for (host, target, secure_host) in [
@@ -46,7 +48,7 @@ fn plain_requests_are_redirected_and_show_no_page_of_another_server() {
 
 #[test]
 fn a_challenge_finds_its_client_beside_a_silent_and_a_wrong_one() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let [silent, asking] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let clients = [silent.local_addr().unwrap(), site.shop.address, asking.local_addr().unwrap()];
     let (curl, _door) = plain_door(&site, &clients.map(|it| format!("http://{it}")).join(","));

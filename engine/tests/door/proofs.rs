@@ -2,9 +2,10 @@
 
 use serde_json::json;
 use sluice_door::{LoginClaims, SolvedPuzzle};
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::wait_until;
 
-use crate::site::{Site, wait_until};
-use crate::visitor::Visitor;
+use crate::guarded_shop::GuardedShop;
 
 pub const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
@@ -15,13 +16,13 @@ pub fn log_in(visitor: &mut Visitor, account: &str, tier: u8, secret: &str) {
 
 #[test]
 fn one_proof_buys_one_id() {
-    let site = Site::before_the_sale(5);
+    let site = GuardedShop::before_the_sale(5);
     let door = site.door(&[]);
     let solved = door.visitor("192.0.2.1").solve();
     let mut copies = [(); 4].map(|()| door.visitor("192.0.2.1"));
     let statuses = copies.each_mut().map(|copy| copy.call("join", &json!(solved)).status);
     assert_eq!(statuses, [200, 200, 200, 403]);
-    site.done("sale open drop");
+    site.ok("sale open drop");
     let [first, second, ..] = &mut copies;
     first.wait_for("admitted");
     second.wait_for("admitted");
@@ -31,7 +32,7 @@ fn one_proof_buys_one_id() {
 
 #[test]
 fn the_replays_of_a_proof_leave_the_joins_of_the_address_to_others() {
-    let site = Site::before_the_sale(5);
+    let site = GuardedShop::before_the_sale(5);
     let door = site.door(&["--join-rate", "1/h, burst 5"]);
     let mut script = door.visitor("192.0.2.1");
     let solved = json!(script.solve());
@@ -41,8 +42,8 @@ fn the_replays_of_a_proof_leave_the_joins_of_the_address_to_others() {
 
 #[test]
 fn a_person_behind_a_banned_address_can_log_in() {
-    let site = Site::selling(1);
-    let secret = site.file("login.secret", SECRET);
+    let site = GuardedShop::selling(1);
+    let secret = site.write("login.secret", SECRET);
     let login = ["--login-secret-file", secret.to_str().unwrap(), "--login-page", "/login?a=1"];
     let door = site.door(&[&login[..], &["--address-rate", "1/h"]].concat());
     let mut visitor = door.visitor("192.0.2.1");
@@ -52,7 +53,7 @@ fn a_person_behind_a_banned_address_can_log_in() {
 
 #[test]
 fn a_wrong_answer_and_a_form_of_another_site_get_no_place() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut visitor = door.visitor("192.0.2.1");
     // The solver returns the lowest answer.
@@ -65,14 +66,14 @@ fn a_wrong_answer_and_a_form_of_another_site_get_no_place() {
         &json!(solved).to_string(),
     );
     assert_eq!((form.status, visitor.call("join", &json!([7])).status), (400, 400));
-    assert_eq!(site.done("line show drop")["late_joins"], 0);
+    assert_eq!(site.ok("line show drop")["late_joins"], 0);
 }
 
 #[test]
 fn a_login_gives_an_account_one_position_and_its_tier() {
-    let site = Site::before_the_sale(1);
-    site.done("product tier set SHOE 2 --set-aside 1 --set-aside-until +1d");
-    let secret = site.file("login.secret", format!("\u{feff}{SECRET}\r\n"));
+    let site = GuardedShop::before_the_sale(1);
+    site.ok("product tier set SHOE 2 --set-aside 1 --set-aside-until +1d");
+    let secret = site.write("login.secret", format!("\u{feff}{SECRET}\r\n"));
     let door =
         site.door(&["--login-secret-file", secret.to_str().unwrap(), "--login-page", "/login"]);
     let mut visitors = [(); 3].map(|()| door.visitor("192.0.2.1"));
@@ -87,7 +88,7 @@ fn a_login_gives_an_account_one_position_and_its_tier() {
     let solved_by_phone = json!(phone.solve());
     assert_eq!(other.call("join", &solved_by_phone).status, 403);
     visitors.iter_mut().for_each(|visitor| _ = visitor.join());
-    site.done("sale open drop");
+    site.ok("sale open drop");
     let [phone, laptop, other] = &mut visitors;
     phone.wait_for("admitted");
     laptop.wait_for("admitted");
@@ -100,7 +101,7 @@ fn a_login_gives_an_account_one_position_and_its_tier() {
 
 #[test]
 fn each_captcha_service_is_asked_at_its_own_path() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let service_url = format!("http://{}", site.shop.address);
     for (service, path, secret, statuses) in [
         ("turnstile", "/turnstile/v0/siteverify", "s3cret", [403, 403, 200]),
@@ -109,7 +110,7 @@ fn each_captcha_service_is_asked_at_its_own_path() {
         // This is no fault of the visitor.
         ("hcaptcha", "/siteverify", "mistyped", [403, 503, 503]),
     ] {
-        let file = site.file("captcha.secret", secret);
+        let file = site.write("captcha.secret", secret);
         let door = site.door(&[
             "--captcha",
             service,

@@ -4,16 +4,16 @@ use std::io::{BufReader, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use rustls::{ClientConnection, StreamOwned};
 use sluice_access::test_certificates::TestCertificates;
 use sluice_client::ClientTls;
-use sluice_testkit::{TIMEOUT, fixed_address};
+use sluice_testkit::door::shop::{header_in, read_head};
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::{TIMEOUT, fixed_address, wait_until};
 
 use crate::curl::Curl;
-use crate::shop::{header_in, read_head};
-use crate::site::{Site, wait_until};
-use crate::visitor::Visitor;
+use crate::guarded_shop::GuardedShop;
 
 pub const FORGED: &str = "Sluice-Visitor: forged\r\nsluice_ticket: forged\r\nSLUICE-TURN: forged\r\n\
     Sluice.Visitor: forged\r\nX-Original-URL: /forged\r\n";
@@ -76,7 +76,7 @@ fn get_over_tls(door: SocketAddr, ca: &Path, path: &str) -> std::io::Result<Stri
 
 #[test]
 fn the_headers_of_a_connection_pass_in_neither_direction() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     for (headers, body) in [("", ""), ("", "upload"), ("Keep-Alive: timeout=5\r\n", "")] {
         let reply = door.visitor("192.0.2.1").send("POST /a%20b?c=//d", headers, body);
@@ -88,7 +88,7 @@ fn the_headers_of_a_connection_pass_in_neither_direction() {
 
 #[test]
 fn the_shop_gets_via_and_no_header_that_connection_names() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let headers = "Connection: X-Own, host\r\nConnection: content-length,via\r\nX-Own: 1\r\n";
     let reply = door.visitor("").send("POST /", headers, "size=42");
@@ -102,7 +102,7 @@ fn the_shop_gets_via_and_no_header_that_connection_names() {
 
 #[test]
 fn only_the_oldest_http_needs_no_host() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     for (line, status) in
         [("/ HTTP/1.1", "400"), ("http://a/ HTTP/1.1", "400"), ("/ HTTP/1.0", "200")]
@@ -115,7 +115,7 @@ fn only_the_oldest_http_needs_no_host() {
 
 #[test]
 fn the_chunks_of_a_response_overrule_its_length() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let shop = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", shop.local_addr().unwrap());
     std::thread::spawn(move || {
@@ -137,7 +137,7 @@ fn the_chunks_of_a_response_overrule_its_length() {
 
 #[test]
 fn the_shop_gets_no_header_that_a_visitor_has_invented() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let upstream = format!("http://{}", site.shop.address);
     let door = site.bare_door(&["--upstream", &upstream, "--bypass", "/callback"]);
     let mut ada = door.admitted("192.0.2.1");
@@ -161,7 +161,7 @@ fn the_shop_gets_no_header_that_a_visitor_has_invented() {
 
 #[test]
 fn bodies_and_websockets_stream_in_both_directions() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut stream = begin_upload(door.address, 9_999_999_999);
     for byte in 0..3 {
@@ -174,7 +174,7 @@ fn bodies_and_websockets_stream_in_both_directions() {
 
 #[test]
 fn a_body_that_stalls_does_not_occupy_the_shop() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let begin = |path: &str, framing: &str, status: &str| {
         let mut stream = connect(door.address);
@@ -208,14 +208,14 @@ fn a_body_that_stalls_does_not_occupy_the_shop() {
 
 #[test]
 fn a_stopping_door_closes_idle_connections_and_lets_a_response_end() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let mut door = site.door(&["--stop-timeout", "1h"]);
     let unused = connect(door.address);
     let mut used = connect(door.address);
     used.get_mut().write_all(b"HEAD /_sluice/state HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
     read_head(&mut used).unwrap();
     let mut busy = begin_upload(door.address, 7);
-    kill_process(Pid::from_child(&door.child), Signal::TERM).unwrap();
+    door.child.signal(Signal::TERM);
     for mut idle in [unused, used] {
         assert_eq!(idle.read(&mut [0]).unwrap(), 0);
     }
@@ -225,7 +225,7 @@ fn a_stopping_door_closes_idle_connections_and_lets_a_response_end() {
 
 #[test]
 fn a_shop_that_is_down_gets_a_page() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.bare_door(&["--upstream", &format!("http://{}", fixed_address())]);
     let page = door.visitor("").open("/");
     assert!(page.status == 502 && page.body.contains("The shop does not answer"), "{page:?}");
@@ -233,10 +233,9 @@ fn a_shop_that_is_down_gets_a_page() {
 
 #[test]
 fn the_door_speaks_tls_on_both_sides_and_notices_a_new_certificate() {
-    let site = Site::selling(1);
-    let create = |name| {
-        TestCertificates::create(&site.folder.path().join(name), &["127.0.0.1".to_owned()]).unwrap()
-    };
+    let site = GuardedShop::selling(1);
+    let create =
+        |name| TestCertificates::create(&site.path(name), &["127.0.0.1".to_owned()]).unwrap();
     let (old, new) = (create("old"), create("new"));
     let [certificate, key, ca] =
         [&old.certificate, &old.key, &old.ca].map(|it| it.to_str().unwrap());
@@ -258,7 +257,7 @@ fn the_door_speaks_tls_on_both_sides_and_notices_a_new_certificate() {
 /// A gateway sends the head and the body of a call apart, and then uses the connection again.
 #[test]
 fn a_call_whose_body_comes_late_keeps_its_connection() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     for name in ["me", "leave", "join", "nothing"] {
         let mut stream = connect(door.address);
@@ -282,7 +281,7 @@ mod thorough {
     #[test]
     #[ignore = "waits until the door closes an idle connection"]
     fn an_idle_connection_of_a_proxy_outlasts_that_of_a_visitor() {
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let doors = ["127.0.0.1", "192.0.2.1"].map(|it| site.bare_door(&["--trusted-proxy", it]));
         let [mut proxy, mut visitor] = doors.each_ref().map(|door| connect(door.address));
         let ask = |stream: &mut BufReader<TcpStream>| {

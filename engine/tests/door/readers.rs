@@ -3,9 +3,12 @@
 use std::io::{BufReader, Write, read_to_string};
 use std::net::TcpStream;
 
-use crate::shop::read_head;
-use crate::site::{DoorProcess, Site, wait_until};
-use crate::visitor::DoorReply;
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::shop::read_head;
+use sluice_testkit::door::visitor::DoorReply;
+use sluice_testkit::wait_until;
+
+use crate::guarded_shop::GuardedShop;
 
 const CRAWLER: &str = "Accept: text/html\r\nUser-Agent: Googlebot/2.1\r\n";
 const PREVIEW: &str = "Accept: */*\r\nUser-Agent: facebookexternalhit/1.1\r\n";
@@ -31,8 +34,8 @@ fn fetch(door: &DoorProcess, method: &str, target: &str, headers: &str) -> DoorR
 
 #[test]
 fn a_reader_gets_the_page_of_a_nearly_empty_shop_and_otherwise_503() {
-    let site = Site::without_sale();
-    site.done("door capacity drop --visitors 3 --rate 100/s --idle 1h");
+    let site = GuardedShop::without_sale();
+    site.ok("door capacity drop --visitors 3 --rate 100/s --idle 1h");
     let door = site.door(&["--protect", "/"]);
     door.wait_for_phase("admitting");
     let requests = [("/shoe?a=1", CRAWLER), ("/shoe", PREVIEW), ("/robots.txt", "")];
@@ -40,7 +43,7 @@ fn a_reader_gets_the_page_of_a_nearly_empty_shop_and_otherwise_503() {
         let start = format!("GET {target} ");
         wait_until(target, || fetch(&door, "GET", target, headers).body.starts_with(&start));
     }
-    assert_eq!(site.done("product show drop.seats")["held"], 0);
+    assert_eq!(site.ok("product show drop.seats")["held"], 0);
 
     for address in ["192.0.2.1", "192.0.2.2"] {
         door.admitted(address);
@@ -56,8 +59,8 @@ fn a_reader_gets_the_page_of_a_nearly_empty_shop_and_otherwise_503() {
 
 #[test]
 fn dropping_cookies_is_no_way_around_the_door() {
-    let site = Site::without_sale();
-    site.done("door capacity drop --visitors 3 --rate 100/s");
+    let site = GuardedShop::without_sale();
+    site.ok("door capacity drop --visitors 3 --rate 100/s");
     let door = site.door(&["--visitor-rate", "1/h, burst 2"]);
     door.wait_for_phase("admitting");
     let writers =
@@ -73,7 +76,7 @@ fn dropping_cookies_is_no_way_around_the_door() {
     }
     assert_eq!(status_for(3), 503, "all readers share one limit");
 
-    let with_stock = Site::selling(9);
+    let with_stock = GuardedShop::selling(9);
     let door = with_stock.door(&[]);
     door.wait_for_phase("admitting");
     assert_eq!(fetch(&door, "GET", MARKED, PREVIEW).status, 403);

@@ -2,17 +2,17 @@
 
 use rustix::process::Signal;
 
-use crate::rules_site::own_paths;
-use crate::site::Site;
-use crate::turn_site::{BRIEF_TICKETS, LONG_TICKETS, turn_rules};
+use crate::guarded_shop::GuardedShop;
+use crate::ruled_doors::own_paths;
+use crate::turn_calls::{BRIEF_TICKETS, LONG_TICKETS, ada_in, turn_rules};
 
 const ADD: &str = "POST /cart?drop=air";
 
 #[test]
 fn a_slow_buyer_gets_a_new_ticket_at_any_door_and_behind_a_gateway() {
-    let site = Site::without_sale().with_room("air", BRIEF_TICKETS);
+    let site = GuardedShop::without_sale().with_room("air", BRIEF_TICKETS);
     let doors = [(); 3].map(|()| site.door_for_accounts(&turn_rules(&["air"])));
-    let mut ada = doors[0].ada_in("air");
+    let mut ada = ada_in(&doors[0], "air");
     site.await_expiry("air");
     site.put_room("air", LONG_TICKETS);
     let stale = ada.tickets("POST /cart?socks");
@@ -24,7 +24,7 @@ fn a_slow_buyer_gets_a_new_ticket_at_any_door_and_behind_a_gateway() {
     assert!(site.holds("air", 2, answer.header("sluice-tickets")), "{answer:?}");
     assert!(site.holds("air", 3, &ada.at(doors[2].address).tickets(ADD)), "her turn runs");
 
-    site.signal_node(Signal::STOP);
+    site.node.child.signal(Signal::STOP);
     assert_eq!(ada.tickets(ADD), renewed, "the door remembers it");
     doors[2].wait_for_metric("sluice_door_cluster_away 1");
     assert_eq!(ada.at(doors[2].address).tickets(ADD), stale, "the ledger will judge");
@@ -33,10 +33,11 @@ fn a_slow_buyer_gets_a_new_ticket_at_any_door_and_behind_a_gateway() {
 
 #[test]
 fn a_place_has_three_tickets_and_its_visitor_can_then_join_again() {
-    let site =
-        Site::without_sale().with_room("air", BRIEF_TICKETS).with_room("dunk", BRIEF_TICKETS);
+    let site = GuardedShop::without_sale()
+        .with_room("air", BRIEF_TICKETS)
+        .with_room("dunk", BRIEF_TICKETS);
     let door = site.door_for_accounts(&turn_rules(&["dunk", "air"]));
-    let mut ada = door.ada_in("dunk");
+    let mut ada = ada_in(&door, "dunk");
     site.put_room("dunk", LONG_TICKETS);
     ada.get_badge_of("air");
     for _ in 0..2 {
@@ -45,7 +46,7 @@ fn a_place_has_three_tickets_and_its_visitor_can_then_join_again() {
     }
     site.await_expiry("air");
     assert_eq!(ada.destination(ADD, ""), "air");
-    assert_eq!(site.done("line show air")["issued"], 3);
+    assert_eq!(site.ok("line show air")["issued"], 3);
 
     // Both badges are stale, so the second request of nginx must be told which room lacks.
     let both = "/cart?drop=dunk&drop=air";
@@ -61,9 +62,9 @@ fn a_place_has_three_tickets_and_its_visitor_can_then_join_again() {
 
 #[test]
 fn a_rule_with_a_room_renews_for_a_form_but_not_for_a_page() {
-    let site = Site::without_sale().with_room("air", "ticket_time = '2s'");
+    let site = GuardedShop::without_sale().with_room("air", "ticket_time = '2s'");
     let door = site.door_for_accounts(&own_paths(&["air"]));
-    let mut ada = door.ada_in("air");
+    let mut ada = ada_in(&door, "air");
     site.await_expiry("air");
     site.put_room("air", "ticket_time = '10m'");
     assert!(!site.holds("air", 1, &ada.tickets("GET /air")));

@@ -1,21 +1,16 @@
 //! One door serves several drops, and several doors serve one browser.
 
-use std::path::Path;
-
-use rustix::process::Signal;
 use serde_json::json;
 use sluice_door::LoginClaims;
-use sluice_testkit::memory_dir;
-use sluice_testkit::process::{ServingProcess, spawn_server};
+use sluice_testkit::door::visitor::PAGE;
+use sluice_testkit::wait_until;
 
-use crate::rules_site::{OTHERWISE_OPEN, own_paths};
-use crate::shop::EchoShop;
-use crate::site::{Site, wait_until};
-use crate::visitor::PAGE;
+use crate::guarded_shop::GuardedShop;
+use crate::ruled_doors::{OTHERWISE_OPEN, own_paths};
 
 #[test]
 fn a_badge_opens_only_its_room_and_a_shared_checkout_gets_each_ticket() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     let rules = "rule = [
         { path = '/air', room = 'air' },
         { query = 'add=8', room = 'dunk' },
@@ -52,9 +47,9 @@ fn a_badge_opens_only_its_room_and_a_shared_checkout_gets_each_ticket() {
     assert_eq!(checkout.seen_by_shop("sluice-ticket"), Some(&*dunk));
     assert_eq!(checkout.seen_by_shop("sluice-tickets"), Some(&*format!("air={air}&dunk={dunk}")));
     for (order, ticket) in [("air", air), ("dunk --quantity 2", dunk)] {
-        let bound = site.done(&format!("line bind --ticket {ticket} --user ada"));
+        let bound = site.ok(&format!("line bind --ticket {ticket} --user ada"));
         let ticket = bound["ticket"].as_str().unwrap();
-        site.done(&format!("reserve {order} --user ada --ticket {ticket}"));
+        site.ok(&format!("reserve {order} --user ada --ticket {ticket}"));
     }
     assert_eq!(ada.get("/_sluice/wait?again").header("location"), "/_sluice/rooms/dunk/wait?again");
     wait_until("the leaving", || ada.call("leave", &json!({})).status == 200);
@@ -63,7 +58,7 @@ fn a_badge_opens_only_its_room_and_a_shared_checkout_gets_each_ticket() {
 
 #[test]
 fn weekly_drops_take_turns_on_one_path_which_is_open_between_them() {
-    let site = Site::with_running_drops(&["first"]);
+    let site = GuardedShop::with_running_drops(&["first"]);
     let first = "[[rule]]\npath = '/shoe'\nroom = 'first'\n";
     let door = site.door_with_rules(&format!("{first}{OTHERWISE_OPEN}"), &[]);
     let mut ada = door.visitor("192.0.2.1");
@@ -71,7 +66,7 @@ fn weekly_drops_take_turns_on_one_path_which_is_open_between_them() {
     ada.get_badge_of("first");
 
     let both = format!("{first}[[rule]]\npath = '/shoe'\nroom = 'second'\n");
-    site.file("rules.toml", format!("{both}{OTHERWISE_OPEN}"));
+    site.write("rules.toml", format!("{both}{OTHERWISE_OPEN}"));
     site.wait_for_log("the drop second does not exist");
     ada.assert_sent_to("shop", "/shoe");
     site.plan_drop("second", "boot");
@@ -79,15 +74,15 @@ fn weekly_drops_take_turns_on_one_path_which_is_open_between_them() {
     assert!(ada.get("/shoe").seen_by_shop("sluice-ticket").is_some());
     bo.assert_sent_to("first", "/shoe");
 
-    site.done("drop call-off first --yes");
+    site.ok("drop call-off first --yes");
     bo.wait_until_sent_to("shop", "/shoe");
     assert_eq!(ada.get("/shoe").seen_by_shop("sluice-ticket"), None);
 
-    site.done("drop postpone second --until +25m --yes");
+    site.ok("drop postpone second --until +25m --yes");
     ada.wait_until_sent_to("second", "/shoe");
-    site.file("rules.toml", format!("{both}[rooms.second]\nlead = '1m'\n{OTHERWISE_OPEN}"));
+    site.write("rules.toml", format!("{both}[rooms.second]\nlead = '1m'\n{OTHERWISE_OPEN}"));
     ada.wait_until_sent_to("shop", "/shoe");
-    site.done("drop start second --yes");
+    site.ok("drop start second --yes");
     ada.wait_until_sent_to("second", "/shoe");
     ada.get_badge_of("second");
     assert_eq!(ada.get("/shoe").seen_by_shop("sluice-room"), Some("second"));
@@ -95,7 +90,7 @@ fn weekly_drops_take_turns_on_one_path_which_is_open_between_them() {
 
 #[test]
 fn two_doors_on_one_host_keep_each_others_cookies_and_a_file_of_rules_takes_them_over() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     let [air, dunk] =
         ["air", "dunk"].map(|sale| site.ready_door(&["--sale", sale, "--protect", "/"]));
     let mut ada = air.admitted("192.0.2.1").at(dunk.address);
@@ -117,7 +112,7 @@ fn two_doors_on_one_host_keep_each_others_cookies_and_a_file_of_rules_takes_them
 
 #[test]
 fn the_cookies_of_past_drops_make_way_and_those_of_running_ones_stay() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     let door = site.door_with_rules(&own_paths(&["air", "dunk"]), &[]);
     let mut ada = door.visitor("192.0.2.1");
     ada.get_badge_of("air");
@@ -135,10 +130,10 @@ fn the_cookies_of_past_drops_make_way_and_those_of_running_ones_stay() {
 
 #[test]
 fn a_pass_lets_staff_into_one_room_on_all_hosts_and_brings_no_ticket() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     let door =
         site.door_with_rules(&own_paths(&["air", "dunk"]), &["--cookie-domain", ".Shop.example"]);
-    let path = site.done("door pass air")["path"].as_str().unwrap().to_owned();
+    let path = site.ok("door pass air")["path"].as_str().unwrap().to_owned();
     let mut sam = door.visitor("192.0.2.1");
     for (host, is_shared) in [("www.shop.example:8443", true), ("othershop.example", false)] {
         sam.host = host;
@@ -151,7 +146,7 @@ fn a_pass_lets_staff_into_one_room_on_all_hosts_and_brings_no_ticket() {
     assert_eq!(sam.get(&path[..path.len() - 2]).status, 404);
     sam.assert_sent_to("dunk", "/dunk");
 
-    let short = site.done("door pass air --length 1s");
+    let short = site.ok("door pass air --length 1s");
     let (name, value) = short["cookie"].as_str().unwrap().split_once('=').unwrap();
     assert!(sam.cookies.insert(name.to_owned(), value.to_owned()).is_some());
     sam.wait_until_sent_to("air", "/air");
@@ -160,9 +155,9 @@ fn a_pass_lets_staff_into_one_room_on_all_hosts_and_brings_no_ticket() {
 
 #[test]
 fn a_login_serves_the_rooms_that_it_names_or_all() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     let secret = "s".repeat(32);
-    site.file("secret", &secret);
+    site.write("secret", &secret);
     let flags = ["--login-secret-file=secret", "--login-page=/login", "--login-audience=shop"];
     let door = site.door_with_rules(&own_paths(&["air", "dunk"]), &flags);
     let claims = LoginClaims { account: "ada".to_owned(), tier: 0, expires_seconds: 1 << 33 };
@@ -178,7 +173,7 @@ fn a_login_serves_the_rooms_that_it_names_or_all() {
 
 #[test]
 fn doors_that_share_two_rooms_count_each_other_and_each_request_once() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     let flags = ["--address-rate", "1/h, burst 4"];
     let [first, second] =
         [(); 2].map(|()| site.door_with_rules(&own_paths(&["air", "dunk"]), &flags));
@@ -195,26 +190,17 @@ fn doors_that_share_two_rooms_count_each_other_and_each_request_once() {
 
 #[test]
 fn after_a_restore_a_door_names_the_step_and_is_not_ready() {
-    let folder = memory_dir();
-    let start_node = |data: &Path, address: &str| {
-        let flags = ["--listen", address, "--ops-listen", "127.0.0.1:0", "--json"];
-        ServingProcess::wait_until_ready(spawn_server(data, &flags))
-    };
-    let node =
-        start_node(&folder.path().join("data"), &sluice_testkit::fixed_address().to_string());
-    let mut site = Site { node, shop: EchoShop::start(), folder };
+    let address = sluice_testkit::fixed_address().to_string();
+    let mut site = GuardedShop::with_node_flags(&["--listen", &address]);
     site.plan_drop("air", "air");
-    site.done("drop start air --yes");
+    site.ok("drop start air --yes");
     let flags = ["--sale", "air", "--protect", "/air"];
     let door = site.ready_door(&flags);
     let mut ada = door.admitted("192.0.2.1");
-    let [backup, data] = ["backup", "restored"].map(|name| site.folder.path().join(name));
-    site.done(&format!("backup {}", backup.display()));
-    site.done(&format!("restore {} --data {} --disk-free-min 0", backup.display(), data.display()));
-    site.signal_node(Signal::KILL);
-    site.node.child.wait().unwrap();
-    let address = site.node.url.rsplit('/').next().unwrap();
-    site.node = start_node(&data, address);
+    let [backup, data] = ["backup", "restored"].map(|name| site.path(name));
+    site.ok(&format!("backup {}", backup.display()));
+    site.ok(&format!("restore {} --data {} --disk-free-min 0", backup.display(), data.display()));
+    site.serve("restored", &["--listen", &address]);
 
     site.wait_for_log("restart this door");
     let health = ada.get("/_sluice/health");

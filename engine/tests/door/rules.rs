@@ -4,12 +4,12 @@ use std::os::unix::fs::symlink;
 
 use sluice_testkit::saved_forms::saved_forms;
 
-use crate::rules_site::{OTHERWISE_OPEN, own_paths};
-use crate::site::Site;
+use crate::guarded_shop::GuardedShop;
+use crate::ruled_doors::{OTHERWISE_OPEN, own_paths};
 
 #[test]
 fn a_rule_with_a_room_matches_each_spelling_of_its_query_its_method_and_its_host() {
-    let site = Site::with_running_drops(&["air"]);
+    let site = GuardedShop::with_running_drops(&["air"]);
     let rules = "hosts = ['shop.example', 'Drop.shop.example']\nrule = [
         { query = ['product_id=7', 'route=checkout/cart&sku=AIR-4', 'items[][id]=7'], room = 'air' },
         { path = '/cart', method = 'put', room = 'air' },
@@ -56,7 +56,7 @@ fn a_rule_with_a_room_matches_each_spelling_of_its_query_its_method_and_its_host
 
 #[test]
 fn all_but_the_listed_requests_are_protected_and_the_open_ones_have_limits() {
-    let site = Site::with_running_drops(&["air"]);
+    let site = GuardedShop::with_running_drops(&["air"]);
     let rules = "rule = [
         { query = 'add=7', room = 'air' },
         { path = '/static', access = 'bypass' },
@@ -90,7 +90,7 @@ fn all_but_the_listed_requests_are_protected_and_the_open_ones_have_limits() {
 
 #[test]
 fn a_wrong_file_is_refused_with_its_line() {
-    let site = Site::without_sale();
+    let site = GuardedShop::without_sale();
     let rule = |lines: &str| format!("[[rule]]\nroom = 'air'\n{lines}\n{OTHERWISE_OPEN}");
     for (text, advice) in [
         (String::new(), "line 1: the file must end with [otherwise]"),
@@ -112,7 +112,7 @@ fn a_wrong_file_is_refused_with_its_line() {
         (rule("path = '/a'\n[rooms.air]\nlead = '30'"), "line 5: \"30\": expected a time"),
         (rule("path = '/a'") + "[[rule]]", "line 6: move this above"),
     ] {
-        site.file("rules.toml", &text);
+        site.write("rules.toml", &text);
         let output = site.roomless_door_command().arg("--rules=rules.toml").output().unwrap();
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -122,9 +122,9 @@ fn a_wrong_file_is_refused_with_its_line() {
 
 #[test]
 fn rules_are_read_as_people_save_them() {
-    let site = Site::with_running_drops(&["air"]);
+    let site = GuardedShop::with_running_drops(&["air"]);
     for bytes in saved_forms(&own_paths(&["air"]).replace("/air", "/größe")) {
-        site.file("rules.toml", bytes);
+        site.write("rules.toml", bytes);
         let door = site.ready_door(&["--rules=rules.toml"]);
         door.visitor("192.0.2.1").assert_sent_to("air", "/gr%C3%B6%C3%9Fe");
     }
@@ -132,12 +132,12 @@ fn rules_are_read_as_people_save_them() {
 
 #[test]
 fn the_last_good_rules_outlast_a_damaged_file_and_a_swapped_link_brings_new_ones() {
-    let site = Site::with_running_drops(&["air", "dunk"]);
-    let path = |name: &str| site.folder.path().join(name);
+    let site = GuardedShop::with_running_drops(&["air", "dunk"]);
+    let path = |name: &str| site.path(name);
     // Kubernetes writes a new folder, and then replaces one link.
     let publish = |folder: &str, text: &str| {
         std::fs::create_dir(path(folder)).unwrap();
-        site.file(&format!("{folder}/rules.toml"), text);
+        site.write(&format!("{folder}/rules.toml"), text);
         symlink(folder, path("..data_tmp")).unwrap();
         std::fs::rename(path("..data_tmp"), path("..data")).unwrap();
     };
@@ -147,7 +147,7 @@ fn the_last_good_rules_outlast_a_damaged_file_and_a_swapped_link_brings_new_ones
     let door = site.ready_door(&["--rules=rules.toml"]);
     let mut ada = door.visitor("192.0.2.1");
     for (text, words) in [("", "line 1"), (&whole[..whole.rfind("[[rule]]").unwrap()], "line 3")] {
-        site.file("rules.toml", text);
+        site.write("rules.toml", text);
         site.wait_for_log(&format!("keeping the last good rules: rules.toml: {words}"));
         ada.assert_sent_to("dunk", "/dunk");
     }

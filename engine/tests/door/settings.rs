@@ -2,19 +2,19 @@
 
 use sluice_testkit::saved_forms::saved_forms;
 
-use crate::site::Site;
+use crate::guarded_shop::GuardedShop;
 
 #[test]
 fn the_page_takes_a_template_a_logo_a_colour_and_languages_as_people_save_them() {
-    let site = Site::selling(1);
-    let logo = site.file("logo.svg", "<?xml version='1.0'?><svg/>");
+    let site = GuardedShop::selling(1);
+    let logo = site.write("logo.svg", "<?xml version='1.0'?><svg/>");
     let template =
         "<html lang={{language}}>\n<h2>{{ title }} für Sie</h2>{{logo}}{{room}}{{other}}\n";
     let texts =
         "{\n\"sold_out.title\": \"Ausverkauft</script>\",\n\"product.SHOE\": \"Größe 42\"\n}\n";
     for (template, texts) in saved_forms(template).iter().zip(saved_forms(texts)) {
         let files =
-            [site.file("page.html", template), site.file("de_AT.json", texts), logo.clone()];
+            [site.write("page.html", template), site.write("de_AT.json", texts), logo.clone()];
         let [template, texts, logo] = files.each_ref().map(|it| it.to_str().unwrap());
         let door = site.door(&[
             "--template",
@@ -44,8 +44,8 @@ fn the_page_takes_a_template_a_logo_a_colour_and_languages_as_people_save_them()
 
 #[test]
 fn a_wrong_setting_is_named_before_the_door_listens() {
-    let site = Site::without_sale();
-    let file = |name, text: &str| site.file(name, text).to_str().unwrap().to_owned();
+    let site = GuardedShop::without_sale();
+    let file = |name, text: &str| site.write(name, text).to_str().unwrap().to_owned();
     for (flag, value, advice) in [
         ("--protect", "checkout".to_owned(), "begins with a slash"),
         ("--trusted-proxy", "0.0.0.0/0".to_owned(), "name your proxies"),

@@ -1,7 +1,9 @@
 //! Requests from another origin, and other requests that pass a protected path without a badge.
 
-use crate::rules_site::OTHERWISE_OPEN;
-use crate::site::{Site, wait_until};
+use sluice_testkit::wait_until;
+
+use crate::guarded_shop::GuardedShop;
+use crate::ruled_doors::OTHERWISE_OPEN;
 
 const STOREFRONT: &str = "https://www.shop.example";
 const ALLOWED: &str = "access-control-allow-origin";
@@ -22,7 +24,7 @@ fn preflight_of(origin: &str) -> String {
 
 #[test]
 fn a_preflight_passes_but_brings_no_order_and_gets_no_page() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let rules = "[[rule]]\npath = '/api'\nroom = 'drop'\n[[rule]]\nquery = 'buy'\nroom = 'drop'\n";
     let door = site.door_with_rules(&format!("{rules}{OTHERWISE_OPEN}"), &[]);
     let mut browser = door.visitor("192.0.2.1").without_cookies();
@@ -46,7 +48,7 @@ fn a_preflight_passes_but_brings_no_order_and_gets_no_page() {
 
 #[test]
 fn preflights_keep_the_limits_and_a_neighbours_flood_stops_no_buyer() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let rate = "1/h, burst 5";
     let door =
         site.door(&["--storefront", STOREFRONT, "--address-rate", rate, "--join-rate", rate]);
@@ -67,7 +69,7 @@ fn preflights_keep_the_limits_and_a_neighbours_flood_stops_no_buyer() {
 
 #[test]
 fn only_a_named_storefront_reads_the_answers_of_the_door() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&["--storefront", "HTTPS://WWW.Shop.example:443/"]);
     let mut browser = door.visitor("192.0.2.1").without_cookies();
     for origin in [STOREFRONT, "http://www.shop.example", "https://www.shop.example.test", "null"] {
@@ -88,7 +90,7 @@ fn only_a_named_storefront_reads_the_answers_of_the_door() {
 
 #[test]
 fn a_storefront_can_read_that_the_shop_is_down() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let closed = format!("http://{}", sluice_testkit::fixed_address());
     let door = site.bare_door(&["--upstream", &closed, "--storefront", STOREFRONT]);
     let mut browser = door.visitor("").without_cookies();
@@ -100,8 +102,8 @@ fn a_storefront_can_read_that_the_shop_is_down() {
 
 #[test]
 fn a_reader_brings_no_session_and_no_other_method() {
-    let site = Site::without_sale();
-    site.done("door capacity drop --visitors 10 --rate 10/s");
+    let site = GuardedShop::without_sale();
+    site.ok("door capacity drop --visitors 10 --rate 10/s");
     let door = site.door(&[]);
     let mut reader = door.visitor("192.0.2.1").without_cookies();
     wait_until("a page", || reader.get("/checkout?sluice_cookies=no").status == 200);
@@ -116,7 +118,7 @@ fn a_reader_brings_no_session_and_no_other_method() {
 
 #[test]
 fn the_spellings_of_wordpress_wait_and_an_open_path_in_gbk_passes() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.ready_door(&["--sale", "drop", "--protect", "/checkout"]);
     let mut visitor = door.visitor("192.0.2.1");
     visitor.assert_sent_to("drop", "/checkout-/ /-checkout/ /check~out/ /index.php/-checkout");

@@ -1,19 +1,21 @@
 //! Staff switch a room off and on.
 
-use crate::site::{Site, wait_until};
+use sluice_testkit::wait_until;
+
+use crate::guarded_shop::GuardedShop;
 
 #[test]
 fn places_tickets_and_settings_outlast_off_and_on() {
-    let drop = Site::before_the_drop("");
+    let drop = GuardedShop::before_the_drop("");
     drop.open_in(0);
-    for site in [drop, Site::selling(2)] {
+    for site in [drop, GuardedShop::selling(2)] {
         let first = site.door(&[]);
         let [ada, bo] = ["192.0.2.1", "192.0.2.2"].map(|address| first.admitted(address));
         let mut cy = first.visitor("192.0.2.3");
         let position = cy.join()["position"].clone();
         assert_eq!(site.node.outcome("door off drop"), (1, "confirmation_required".to_owned()));
-        site.done("door off drop --yes");
-        site.done("door off drop");
+        site.ok("door off drop --yes");
+        site.ok("door off drop");
 
         let door = site.door(&[]);
         door.wait_for_phase("off");
@@ -23,13 +25,13 @@ fn places_tickets_and_settings_outlast_off_and_on() {
         assert_eq!(cy.get("/checkout").seen_by_shop("sluice-ticket"), None);
         assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
 
-        site.done("door on drop");
+        site.ok("door on drop");
         door.wait_for_phase("in_carts");
-        assert_eq!(site.done("line show drop")["wave_ms"], 500);
+        assert_eq!(site.ok("line show drop")["wave_ms"], 500);
         assert_eq!(cy.get("/checkout").status, 403);
         assert_eq!(cy.me()["position"], position);
         assert_eq!(site.buy(&mut bo, "bo", "B-1"), "reserved");
-        site.done("cancel A-1");
+        site.ok("cancel A-1");
         assert_eq!(site.buy(&mut ada, "eve", "E-1"), "bad_ticket", "a place buys once");
         cy.wait_for("admitted");
         assert_eq!(site.buy(&mut cy, "cy", "C-1"), "reserved");
@@ -38,8 +40,8 @@ fn places_tickets_and_settings_outlast_off_and_on() {
 
 #[test]
 fn the_neighbour_of_a_flood_passes_while_the_room_is_off() {
-    let site = Site::selling(1);
-    site.done("door off drop --yes");
+    let site = GuardedShop::selling(1);
+    site.ok("door off drop --yes");
     let door = site.door(&["--address-rate", "1/h, burst 4"]);
     door.wait_for_phase("off");
     // A stale cookie keeps the second address from a ban, and its limit stays used up.
@@ -58,17 +60,17 @@ fn the_neighbour_of_a_flood_passes_while_the_room_is_off() {
     }
     let mut buyer = door.visitor("192.0.2.1");
     buyer.join();
-    site.done("door on drop");
+    site.ok("door on drop");
     door.wait_for_phase("admitting");
     assert_eq!(buyer.get("/checkout").status, 403, "a permit is no badge");
 }
 
 #[test]
 fn a_sale_whose_line_was_removed_is_switched_off_and_gets_a_new_one() {
-    let site = Site::selling(2);
-    site.done("line remove drop --yes");
-    site.done("door off drop");
-    site.done("reserve SHOE --user ada");
-    site.done("door on drop");
+    let site = GuardedShop::selling(2);
+    site.ok("line remove drop --yes");
+    site.ok("door off drop");
+    site.ok("reserve SHOE --user ada");
+    site.ok("door on drop");
     assert_eq!(site.node.outcome("reserve SHOE --user bo").1, "bad_ticket");
 }

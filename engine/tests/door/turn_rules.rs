@@ -3,22 +3,24 @@
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use serde_json::json;
 use sluice_protocol::drops::SteerAction;
+use sluice_testkit::wait_until;
 
-use crate::drop_site::PRESALE;
+use crate::drop_times::PRESALE;
+use crate::guarded_shop::GuardedShop;
 use crate::proofs::{SECRET, log_in};
-use crate::site::{Site, wait_until};
-use crate::turn_site::{BRIEF_TICKETS, LONG_TICKETS, turn_rules};
+use crate::turn_calls::{BRIEF_TICKETS, LONG_TICKETS, ada_in, turn_rules};
 
 #[test]
 fn past_running_and_coming_drops_share_a_path() {
     let running = ["drop", "air", "air-max"];
-    let site =
-        running.iter().fold(Site::without_sale(), |it, name| it.with_room(name, LONG_TICKETS));
+    let site = running
+        .iter()
+        .fold(GuardedShop::without_sale(), |it, name| it.with_room(name, LONG_TICKETS));
     site.put_room("next", LONG_TICKETS);
-    site.done("drop postpone next --until +20m --yes");
+    site.ok("drop postpone next --until +20m --yes");
     let shared = "[[rule]]\npath = '/buy'\nturn = ['drop', 'next', 'air']\n".to_owned();
     let door = site.door_for_accounts(&(shared + &turn_rules(&["drop", "air", "air-max", "next"])));
-    let mut ada = door.ada_in("drop");
+    let mut ada = ada_in(&door, "drop");
     ada.assert_sent_to("shop", "/buy");
     site.end_round();
     ada.wait_until_sent_to("air", "/buy");
@@ -38,13 +40,13 @@ fn past_running_and_coming_drops_share_a_path() {
 
 #[test]
 fn who_holds_while_the_room_is_off_can_pay_after_it_is_on() {
-    let site = Site::without_sale().with_room("air", LONG_TICKETS);
-    site.done("door off air --yes");
+    let site = GuardedShop::without_sale().with_room("air", LONG_TICKETS);
+    site.ok("door off air --yes");
     let door = site.door_with_rules(&turn_rules(&["air"]), &[]);
     let mut ada = door.visitor("192.0.2.1");
     ada.assert_sent_to("shop", "/cart?drop=air");
     assert!(site.holds("air", 1, ""));
-    site.done("door on air");
+    site.ok("door on air");
     ada.wait_until_sent_to("air", "/cart?drop=air");
     ada.assert_sent_to("shop", "/pay");
     assert!(!site.holds("air", 2, ""));
@@ -53,9 +55,9 @@ fn who_holds_while_the_room_is_off_can_pay_after_it_is_on() {
 
 #[test]
 fn the_page_and_the_rule_follow_a_turn_to_its_payment() {
-    let site = Site::without_sale().with_room("air", BRIEF_TICKETS);
+    let site = GuardedShop::without_sale().with_room("air", BRIEF_TICKETS);
     let door = site.door_for_accounts(&turn_rules(&["air"]));
-    let mut ada = door.ada_in("air");
+    let mut ada = ada_in(&door, "air");
     site.await_expiry("air");
     site.put_room("air", "turn = '1s', ticket_time = '1h'");
     // She keeps the stale badge, so the rule asks the cluster.
@@ -73,7 +75,7 @@ fn the_page_and_the_rule_follow_a_turn_to_its_payment() {
 
 #[test]
 fn without_turns_the_page_learns_why_a_return_is_in_vain() {
-    let site = Site::without_sale().with_room("drop", "ticket_time = '1h'");
+    let site = GuardedShop::without_sale().with_room("drop", "ticket_time = '1h'");
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
     let tickets = ada.tickets("GET /checkout");
@@ -87,7 +89,7 @@ fn without_turns_the_page_learns_why_a_return_is_in_vain() {
 
 #[test]
 fn the_winner_of_a_presale_keeps_her_turn_through_a_pause_past_the_public_start() {
-    let site = Site::before_the_drop(&format!("{PRESALE}\nwaiting_room.turn = '1h'"));
+    let site = GuardedShop::before_the_drop(&format!("{PRESALE}\nwaiting_room.turn = '1h'"));
     let door = site.door_for_accounts(&turn_rules(&["drop"]));
     let [mut ada, mut guest] = [(); 2].map(|()| door.visitor("192.0.2.1"));
     log_in(&mut ada, "ada", 1, SECRET);
@@ -107,7 +109,7 @@ fn the_winner_of_a_presale_keeps_her_turn_through_a_pause_past_the_public_start(
 
 #[test]
 fn the_shop_learns_the_chosen_product() {
-    let site = Site::without_sale().with_room("air", LONG_TICKETS);
+    let site = GuardedShop::without_sale().with_room("air", LONG_TICKETS);
     let door = site.door_with_rules(&turn_rules(&["air"]), &["--offer-products"]);
     let mut ada = door.visitor("192.0.2.1");
     ada.cookies.insert("sluice_item".to_owned(), "air".to_owned());
@@ -125,7 +127,7 @@ fn the_shop_learns_the_chosen_product() {
 fn a_badge_outlasts_the_turn_the_hold_and_the_payment() {
     // The ticket and the hold have an hour each.
     for (key, hours) in [("", 12), ("waiting_room.turn = '2h'", 14)] {
-        let site = Site::before_the_drop(&format!("payment_hold = '10h'\n{key}"));
+        let site = GuardedShop::before_the_drop(&format!("payment_hold = '10h'\n{key}"));
         let start_ms = site.open_in(0);
         let ada = site.door(&["--stay", "1ms"]).admitted("192.0.2.1");
         let sealed = BASE64_URL_SAFE_NO_PAD.decode(&ada.cookies["sluice_badge"]).unwrap();

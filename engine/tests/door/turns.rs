@@ -2,11 +2,12 @@
 
 use serde_json::json;
 use sluice_door::VisitorState;
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::wait_until;
 
+use crate::guarded_shop::GuardedShop;
 use crate::logins::door_with_optional_logins;
 use crate::proofs::{SECRET, log_in};
-use crate::site::{Site, wait_until};
-use crate::visitor::Visitor;
 
 fn state_after_refusal(visitor: &mut Visitor) -> VisitorState {
     serde_json::from_value(visitor.call("me?again", &json!({})).json()).unwrap()
@@ -14,9 +15,9 @@ fn state_after_refusal(visitor: &mut Visitor) -> VisitorState {
 
 #[test]
 fn a_lone_visitor_waits_for_no_wave() {
-    let site = Site::before_the_sale(5);
-    site.done("line put drop --wave 10m");
-    site.done("sale open drop");
+    let site = GuardedShop::before_the_sale(5);
+    site.ok("line put drop --wave 10m");
+    site.ok("sale open drop");
     let door = site.door(&[]);
     door.wait_for_phase("admitting");
     door.admitted("192.0.2.1");
@@ -24,20 +25,20 @@ fn a_lone_visitor_waits_for_no_wave() {
 
 #[test]
 fn a_locked_phone_keeps_its_place_also_if_its_ticket_runs_out() {
-    let site = Site::selling(5);
+    let site = GuardedShop::selling(5);
     let door = site.door(&[]);
     let mut ada = door.visitor("192.0.2.1");
     ada.join();
     assert_eq!(site.buy(&mut door.admitted("192.0.2.2"), "bo", "B-1"), "reserved");
-    site.done("line put drop --ticket-time 1s");
+    site.ok("line put drop --ticket-time 1s");
     wait_until("a ticket", || {
-        ada.me()["state"] == "admitted" || site.done("line show drop")["issued"] != 1
+        ada.me()["state"] == "admitted" || site.ok("line show drop")["issued"] != 1
     });
     wait_until("its end", || {
-        let line = site.done("line show drop");
+        let line = site.ok("line show drop");
         line["issued"] != 1 && line["tickets"] == 0
     });
-    site.done("line put drop --ticket-time 1h");
+    site.ok("line put drop --ticket-time 1h");
     wait_until("a new ticket", || ada.me()["is_new"] == true);
     assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
     wait_until("the end", || matches!(state_after_refusal(&mut ada), VisitorState::Over(_)));
@@ -46,19 +47,19 @@ fn a_locked_phone_keeps_its_place_also_if_its_ticket_runs_out() {
 
 #[test]
 fn an_admitted_visitor_is_told_to_stay_during_a_pause() {
-    let site = Site::selling(1);
+    let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
-    site.done("drop pause drop");
+    site.ok("drop pause drop");
     wait_until("the pause", || ada.me()["paused"] == true);
-    site.done("drop resume drop");
+    site.ok("drop resume drop");
     wait_until("its end", || ada.me()["paused"].is_null());
     assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
 }
 
 #[test]
 fn one_answer_gives_one_turn_at_all_doors() {
-    let site = Site::selling(9);
+    let site = GuardedShop::selling(9);
     let doors = [(); 2].map(|()| door_with_optional_logins(&site));
     doors.iter().for_each(|door| door.wait_for_phase("admitting"));
     for (account, has_login) in [("ada", false), ("bo", true)] {
@@ -73,7 +74,7 @@ fn one_answer_gives_one_turn_at_all_doors() {
         }
         first.wait_for("admitted");
         assert_eq!(site.buy(&mut first, account, account), "reserved");
-        site.done(&format!("cancel {account}"));
+        site.ok(&format!("cancel {account}"));
         repeat.wait_for("missed");
         wait_until("the refusal", || {
             let status = replay.call("join", &solved).status;
@@ -90,7 +91,7 @@ fn one_answer_gives_one_turn_at_all_doors() {
 
 #[test]
 fn a_browser_is_sent_to_wait_without_a_fragment() {
-    let site = Site::before_the_sale(1);
+    let site = GuardedShop::before_the_sale(1);
     let door = site.door(&[]);
     door.wait_for_phase("countdown");
     let accept = "Accept: text/html, application/xhtml+xml\r\n";

@@ -13,9 +13,8 @@ mod well_behaved;
 use std::process::Command;
 
 use sluice_protocol::FaultCode;
-use sluice_testkit::process::{
-    FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit,
-};
+use sluice_testkit::command::sluice_binary;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server_with};
 use sluice_testkit::raw_client::{RawClient, TERMS};
 use sluice_testkit::test_both_drivers;
 
@@ -60,10 +59,10 @@ const SHORT_TIMEOUTS: &[&str] = &["--handshake-timeout", "3s", "--frame-timeout"
 
 fn start(io: &str, flags: &[&str]) -> (ServingProcess, tempfile::TempDir) {
     let data = tempfile::tempdir().unwrap();
-    let server = ServingProcess::wait_until_ready(spawn_server(
+    let server = ServingProcess::start_with(
         &data.path().join("data"),
-        &[FREE_PORTS, FLAGS, &["--io", io], flags].concat(),
-    ));
+        &[FLAGS, &["--io", io], flags].concat(),
+    );
     (server, data)
 }
 
@@ -214,14 +213,10 @@ fn snapshots_and_the_ops_port_work_with_few_descriptors(io: &str) {
     raise_descriptor_limit(1_000);
     let data = tempfile::tempdir().unwrap();
     let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -n 240 && exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_sluice")]);
+    command.args(["-c", "ulimit -n 240 && exec \"$0\" \"$@\""]).arg(sluice_binary());
     let flags = ["--io", io, "--net-threads", "1", "--snapshot-every-bytes", "1MiB"];
-    let child = spawn_server_with(
-        command,
-        &data.path().join("data"),
-        &[FREE_PORTS, FLAGS, &flags].concat(),
-    );
-    let server = ServingProcess::wait_until_ready(child);
+    let flags = [FLAGS, &flags].concat();
+    let server = ServingProcess::start_through(command, &data.path().join("data"), &flags);
     let observer = ServerObserver::at(&server);
     let connections_max = observer.metrics().get("sluice_connections_max");
     assert!(
@@ -253,9 +248,9 @@ fn snapshots_and_the_ops_port_work_with_few_descriptors(io: &str) {
 fn a_too_low_descriptor_limit_is_reported() {
     let data = tempfile::tempdir().unwrap();
     let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -n 100 && exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_sluice")]);
+    command.args(["-c", "ulimit -n 100 && exec \"$0\" \"$@\""]).arg(sluice_binary());
     let (code, stderr) =
-        wait_for_exit(spawn_server_with(command, &data.path().join("data"), FREE_PORTS));
+        spawn_server_with(command, &data.path().join("data"), FREE_PORTS).wait_for_exit();
     assert_eq!(code, 2, "{stderr}");
     assert!(stderr.contains("may open 100 files") && stderr.contains("ulimit -n"), "{stderr}");
 }

@@ -5,7 +5,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sluice_client::new_reservation_id;
 use sluice_server::http_client;
 use sluice_testkit::TIMEOUT;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::resp_client::RespClient;
 
 const CONNECTIONS: usize = 10_000;
@@ -26,9 +26,8 @@ mod thorough {
         );
         setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
         let directory = tempfile::tempdir().unwrap();
-        let flags = [FREE_PORTS, &["--adapter-deadline", "60s"]].concat();
-        let server =
-            ServingProcess::wait_until_ready(spawn_server(&directory.path().join("data"), &flags));
+        let flags = ["--adapter-deadline", "60s"];
+        let server = ServingProcess::start_with(&directory.path().join("data"), &flags);
         let connect =
             || RespClient::connect(server.redis.strip_prefix("redis://").unwrap()).unwrap();
         let resident_bytes = || {

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use sluice_testkit::command::sluice_binary;
+
 /// Returns a command that runs the server under strace, which records the system calls `calls` on
 /// `files` in the file `trace`. `fault` says which call fails, in the syntax of strace. For
 /// example, `fsync:error=EIO:when=3` makes the third `fsync` fail.
@@ -31,7 +33,7 @@ pub(crate) fn strace_with_fault(
         &format!("inject={fault}"),
         "-o",
     ]);
-    command.arg(trace).arg(env!("CARGO_BIN_EXE_sluice"));
+    command.arg(trace).arg(sluice_binary());
     command
 }
 

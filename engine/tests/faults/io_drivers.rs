@@ -1,19 +1,16 @@
 //! Tests which driver a server uses for its client sockets, also on a system that forbids io_uring.
 
 use std::path::Path;
-use std::process::Child;
 
 use sluice_server::http_client;
-use sluice_testkit::process::{
-    FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit,
-};
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, TestProcess, spawn_server_with};
 use sluice_testkit::raw_client::TIMEOUT;
 
 use crate::injected_faults::strace_with_fault;
 use crate::thorough::failing_disk::stop_traced;
 
 /// Starts a server for which io_uring fails as it does under the default profile of Docker.
-fn spawn_without_io_uring(directory: &Path, flags: &[&str]) -> Child {
+fn spawn_without_io_uring(directory: &Path, flags: &[&str]) -> TestProcess {
     let (trace, fault) = (directory.join("trace"), "io_uring_setup:error=EPERM");
     let command = strace_with_fault(&trace, &[], "io_uring_setup", fault);
     spawn_server_with(command, &directory.join("data"), &[FREE_PORTS, flags].concat())
@@ -50,7 +47,7 @@ fn without_io_uring_the_server_says_so_and_uses_epoll() {
 fn a_server_that_must_use_io_uring_does_not_start_without_it() {
     let directory = tempfile::tempdir().unwrap();
     let (code, log) =
-        wait_for_exit(spawn_without_io_uring(directory.path(), &["--io", "io_uring"]));
+        spawn_without_io_uring(directory.path(), &["--io", "io_uring"]).wait_for_exit();
     assert!(code == 2 && log.contains("set node.io to auto or epoll"), "{code}: {log}");
     assert!(!directory.path().join("data").exists());
 }
@@ -66,9 +63,8 @@ fn a_killed_server_can_start_again_at_once_on_its_port() {
     // 127.0.0.1, so nothing else can take the port in that time.
     let mut address = "127.0.0.77:0".to_owned();
     for _ in 0..10 {
-        let flags =
-            ["--listen", &address, "--ops-listen", "127.0.0.1:0", "--json", "--io", "io_uring"];
-        let server = ServingProcess::wait_until_ready(spawn_server(&data, &flags));
+        let flags = ["--listen", &address, "--io", "io_uring"];
+        let server = ServingProcess::start_with(&data, &flags);
         check_driver(&server, "io_uring");
         address = server.url.strip_prefix("sluice://").unwrap().to_owned();
     }

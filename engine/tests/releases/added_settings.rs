@@ -6,8 +6,7 @@ use std::process::Command;
 use sluice_client::{Client, Error};
 use sluice_protocol::drops::DropChange;
 use sluice_testkit::harness::run;
-
-use crate::backups::site::OperatorSite;
+use sluice_testkit::site::OperatorSite;
 
 const FILE: &str = "drop = 'first'
 products.SHOE = { stock = 9, limit = 1 }

@@ -2,15 +2,12 @@
 //!
 //! `recorder/record_backup.sh` and `recorder/record.sh` show what the backups contain.
 
-#[path = "../cluster/backups/site.rs"]
-pub mod site;
-
 use std::fs;
 
 use serde_json::json;
 use sluice_testkit::harness::run;
+use sluice_testkit::site::OperatorSite;
 
-use self::site::OperatorSite;
 use crate::first_data_files::contents;
 use crate::recorded::{assert_subset, json_lines, path, read, unpack};
 

@@ -14,6 +14,7 @@ use sluice_protocol::header::{FrameHeader, HEADER_LEN};
 use sluice_protocol::limits::ITEMS_MAX;
 use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::{FaultCode, FrameKind, ProductId};
+use sluice_testkit::harness::run;
 use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, hello};
 use sluice_testkit::{TestServer, test_both_drivers, until};
 use tokio::time::timeout;
@@ -120,8 +121,7 @@ fn wait_until_closed(mut stream: TcpStream) {
 
 fn full_frames_pass_in_both_directions(io: &str) {
     let server = ServerWithTls::start(io, &[]);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
+    run(async {
         let client = server.connect(&server.tls).await.unwrap();
         let _ = client.put_product(1, 8_000, TERMS).await.unwrap();
         let orders: Vec<_> = (1..=10_000_u64).map(|user| Reserve::new(1, user, 1)).collect();

@@ -4,9 +4,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use sluice_client::{Client, LineChange, ProductId, ProductPut, Reserve, SaleChange};
-use sluice_server::config::{Config, ConfigArgs};
+use sluice_server::config::Config;
 use sluice_server::node::Node;
-use sluice_testkit::memory_dir;
+use sluice_testkit::harness::run;
+use sluice_testkit::{local_config, memory_dir};
 
 const LONG: Duration = Duration::from_secs(86_400);
 const SHORT: Duration = Duration::from_millis(1);
@@ -39,19 +40,14 @@ fn with_node<T>(
     draw_retention: Duration,
     work: impl AsyncFnOnce(&Client) -> T,
 ) -> T {
-    let args = ConfigArgs::default()
-        .with("node.data", data.display())
-        .with("node.listen", "127.0.0.1:0")
-        .with("ops.listen", "127.0.0.1:0")
-        .with("log.disk_free_min", "0");
+    let args = local_config(data);
     let mut config = Config::load(&args).unwrap();
     config.stream.retention = retention;
     config.stream.draw_retention = draw_retention;
     config.stream.retention_bytes = 1 << 20;
     let node = Node::start(&config).unwrap();
     let url = format!("sluice://{}", node.address());
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let result = runtime.block_on(async {
+    let result = run(async {
         work(&Client::builder().deadline(Duration::from_secs(60)).connect(&url).await.unwrap())
             .await
     });

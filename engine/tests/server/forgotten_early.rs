@@ -1,9 +1,8 @@
 //! When paid orders have given way within their return period, each port and the command line say
 //! so.
 
-use std::process::Command;
-
 use serde_json::Value;
+use sluice_testkit::command::{json_of, sluice_command};
 use sluice_testkit::ports::call::*;
 use sluice_testkit::ports::{HttpPort, NativePort, Port, RedisPort, repeat_until};
 use sluice_testkit::resp_client::RespClient;
@@ -61,8 +60,7 @@ fn the_answers_about_an_order_that_has_given_way_say_so() {
 }
 
 fn run(shop: &Shop, arguments: &str) -> Value {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = sluice_command();
     command.args(arguments.split(' ')).args(["--json", "--deadline", "50s"]);
-    let output = command.env("SLUICE_SERVER", shop.server.url()).output().unwrap();
-    serde_json::from_slice(&output.stdout).unwrap()
+    json_of(command.env("SLUICE_SERVER", shop.server.url())).json
 }

@@ -10,6 +10,7 @@ use sluice_client::{
     ReserveOutcome, SaleChange, Start, StockChange, StockChangeOutcome, TailBatch, TicketIssuer,
     new_key_secret, new_reservation_id,
 };
+use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, TestServer};
 
 use crate::scenarios::shop::HOUR_MS;
@@ -18,7 +19,7 @@ const SKU: &str = "SNK-AIR-42-BLK";
 
 fn with_product(stock: u64, test: impl AsyncFnOnce(Client)) {
     let server = TestServer::start();
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+    run(async {
         let client =
             Client::connect(&server.url()).await.unwrap().with_deadline(Duration::from_secs(60));
         assert!(client.put_product(SKU, stock, ProductTerms::default()).await.unwrap().is_done());

@@ -13,10 +13,11 @@ use sluice_client::{
 };
 use sluice_server::node::Node;
 use sluice_server::statement::digest::product_parameter;
+use sluice_testkit::harness::run;
 use sluice_testkit::sample_checkout;
 
 use crate::statements::{
-    all_events, check_statements, events_in, get, get_json, ops_address, run, start,
+    all_events, check_statements, events_in, get, get_json, ops_address, start,
 };
 
 const SKU: &str = "-a b+&/%..\"\n\u{1b}=1+1<script>👟";

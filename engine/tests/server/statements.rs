@@ -13,9 +13,11 @@ use sluice_client::{
     Client, ConfirmOutcome, Event, EventKind, EventType, EventView, ProductId, ProductTerms,
     ReservationId, ReservationState, Start, TailBatch, TermsChange, new_reservation_id,
 };
-use sluice_server::config::{Config, ConfigArgs};
+use sluice_server::config::Config;
 use sluice_server::http_client;
 use sluice_server::node::Node;
+use sluice_testkit::harness::run;
+use sluice_testkit::local_config;
 
 /// Longer than any of these tests needs. It only ends tests that hang.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -29,17 +31,9 @@ const TERMS: ProductTerms = ProductTerms {
 };
 
 pub fn start(dir: &Path, settings: &[(&str, &str)]) -> Node {
-    let args = ConfigArgs::default()
-        .with("node.data", dir.join("data").display())
-        .with("node.listen", "127.0.0.1:0")
-        .with("ops.listen", "127.0.0.1:0")
-        .with("log.disk_free_min", "0");
+    let args = local_config(&dir.join("data"));
     let args = settings.iter().fold(args, |args, (key, value)| args.with(key, value));
     Node::start(&Config::load(&args).unwrap()).unwrap()
-}
-
-pub fn run<T>(test: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test)
 }
 
 pub fn ops_address(node: &Node) -> String {

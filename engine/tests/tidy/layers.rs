@@ -86,6 +86,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-client",
             "sluice-json",
             "sluice-access",
+            "sluice-door",
             "sluice-drop",
             "sluice-server",
             "sluice-launcher",

@@ -4,20 +4,21 @@
 //! Dropping the handle kills the process. Linux also kills it when the thread that started it
 //! ends. Deliberately not here: commands that end by themselves ([`super::command`]).
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
-use crate::command::sluice_binary;
+use crate::command::sluice_command;
+use crate::process::TestProcess;
 
 /// A running `sluice` command. [`kill`](Self::kill) or [`stop`](Self::stop) ends it, and
 /// [`restart`](Self::restart) runs it again with the same arguments.
 pub struct CommandProcess {
     arguments: Vec<String>,
     log: PathBuf,
-    process: Option<Child>,
+    process: Option<TestProcess>,
 }
 
 impl CommandProcess {
@@ -31,11 +32,10 @@ impl CommandProcess {
 
     /// Starts the command again, after it was killed or stopped.
     pub fn restart(&mut self) {
-        let log_file = || OpenOptions::new().create(true).append(true).open(&self.log).unwrap();
-        let mut command = Command::new(sluice_binary());
+        let mut command = sluice_command();
         sluice_os::system().kill_with_parent(&mut command);
-        command.args(&self.arguments).stdin(Stdio::null()).stdout(log_file()).stderr(log_file());
-        self.process = Some(command.spawn().unwrap());
+        command.args(&self.arguments).stdin(Stdio::null());
+        self.process = Some(TestProcess::spawn_with_log(&mut command, &self.log));
     }
 
     /// Kills the process. Panics if it has already ended.
@@ -43,14 +43,13 @@ impl CommandProcess {
         let mut process = self.process.take().unwrap();
         let ended = process.try_wait().unwrap();
         assert_eq!(ended, None, "{:?} ended unexpectedly:\n{}", self.arguments, self.log_output());
-        process.kill().unwrap();
-        process.wait().unwrap();
+        process.end();
     }
 
     /// Sends SIGTERM and waits until the process has ended.
     pub fn stop(&mut self) {
         let mut process = self.process.take().unwrap();
-        kill_process(Pid::from_child(&process), Signal::TERM).unwrap();
+        process.signal(Signal::TERM);
         let status = process.wait().unwrap();
         assert!(
             status.success(),
@@ -63,14 +62,5 @@ impl CommandProcess {
     /// Everything that the command has printed.
     pub fn log_output(&self) -> String {
         fs::read_to_string(&self.log).unwrap()
-    }
-}
-
-impl Drop for CommandProcess {
-    fn drop(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
     }
 }

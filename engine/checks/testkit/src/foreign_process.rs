@@ -1,14 +1,15 @@
 //! Finds and runs the programs of other projects, so that no process outlives its test.
 
 use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::fs::{self};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 
+use crate::process::TestProcess;
 use crate::until::TIMEOUT;
 
 /// Interval between two checks whether the server answers, or whether its processes have ended.
@@ -21,12 +22,12 @@ pub const PASSWORD: &str = "s3cret-of-the-shop";
 /// started it ends. Each method panics if it fails.
 #[derive(Debug)]
 pub struct ForeignProcess {
-    child: Child,
+    child: TestProcess,
     log: PathBuf,
 }
 
 impl ForeignProcess {
-    /// Builds the command for [`Self::spawn`].
+    /// Builds the command for [`Self::spawn`]. It needs `setpriv`, of the package util-linux.
     pub fn command(program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]).arg(program).stdin(Stdio::null());
@@ -35,9 +36,7 @@ impl ForeignProcess {
 
     /// Starts the command, and appends its output to `log`.
     pub fn spawn(command: &mut Command, log: &Path) -> Self {
-        let open = || File::options().create(true).append(true).open(log).expect("the log opens");
-        let child = command.stdout(open()).stderr(open()).spawn();
-        Self { child: child.expect("setpriv is installed (package util-linux)"), log: log.into() }
+        Self { child: TestProcess::spawn_with_log(command, log), log: log.into() }
     }
 
     /// Waits until the condition is true. Panics with the log if the process ends before.
@@ -59,36 +58,24 @@ impl ForeignProcess {
 
     /// Sends SIGSTOP, and waits until all threads have stopped.
     pub fn pause(&self) {
-        self.signal(Signal::STOP);
+        self.child.signal(Signal::STOP);
         let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
         waitid(WaitId::Pid(Pid::from_child(&self.child)), options).expect("the process is a child");
     }
 
     /// Continues a paused process.
     pub fn resume(&self) {
-        self.signal(Signal::CONT);
+        self.child.signal(Signal::CONT);
     }
 
     /// Sends SIGTERM.
     pub fn terminate(&self) {
-        self.signal(Signal::TERM);
+        self.child.signal(Signal::TERM);
     }
 
     /// Everything in the log.
     pub fn log_text(&self) -> String {
         String::from_utf8_lossy(&fs::read(&self.log).unwrap_or_default()).into_owned()
-    }
-
-    fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.child), signal).expect("the process exists");
-    }
-}
-
-impl Drop for ForeignProcess {
-    fn drop(&mut self) {
-        // Both calls fail only if the process has already ended.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -2,8 +2,11 @@
 //! several packages share.
 //!
 //! - [`TestServer`]: a Sluice server inside the test process
+//! - [`site`]: a folder with a node, in which a test runs commands and further processes
+//! - `door`, with the feature of this name: a door as a process, its visitors, and a shop
 //! - [`harness`]: nodes as processes, with a sale, its callers and its audit
-//! - [`command`], [`command_process`], [`process`]: run the binary `sluice`
+//! - [`command`], [`command_process`], [`process`]: run `sluice` and other programs
+//! - [`launch`]: the settings of nodes that keep their ports over a restart
 //! - [`ports`]: the three ports of a node behind one trait; [`http_client`]: a client for one
 //! - [`isolation`]: runs a test in its own Linux namespaces
 //! - [`cluster_security`]: certificates and accounts for a cluster
@@ -13,7 +16,9 @@
 //! - [`WebhookReceiver`]: records webhooks
 //! - [`proxy`]: watches or disturbs connections; [`Acceptor`]: the port of a stand-in for a server
 //! - [`PgBouncer`], [`psql`]: a pooler, and the reference client of PostgreSQL
-//! - [`BackgroundTask`], [`until`]: run a program in the background, and wait for its effects
+//! - [`BackgroundTask`]: runs a program in the background
+//! - [`until`], [`wait_until`]: wait for a condition, in a task or in a thread
+//! - [`redis_library`]: builds and runs programs that use a Redis library
 //! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
 //! - [`http_request`]: sends one HTTP request
 //! - [`sample_checkout`]: sells baskets, and takes returns
@@ -32,10 +37,12 @@
 mod acceptor;
 mod background_task;
 pub mod cluster_security;
-#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
 pub mod command;
 pub mod command_process;
 mod copy_dir;
+#[cfg(feature = "door")]
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod door;
 mod drivers;
 pub mod event_reader;
 mod fixed_port;
@@ -48,6 +55,7 @@ pub mod http_request;
 pub mod isolation;
 mod java;
 mod kafka;
+pub mod launch;
 mod memory_dir;
 mod mysql;
 mod nats;
@@ -55,16 +63,17 @@ mod pgbouncer;
 #[allow(missing_docs, reason = "the names of most fields and steps say everything")]
 pub mod ports;
 mod postgres;
-#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
 pub mod process;
 pub mod proxy;
 mod rabbitmq;
 pub mod raw_client;
+pub mod redis_library;
 pub mod resp_client;
 mod rocketmq;
 pub mod sample_checkout;
 pub mod sample_events;
 pub mod saved_forms;
+pub mod site;
 mod test_server;
 mod until;
 mod webhook;
@@ -84,6 +93,6 @@ pub use pgbouncer::PgBouncer;
 pub use postgres::{PostgresServer, psql};
 pub use rabbitmq::RabbitmqServer;
 pub use rocketmq::RocketmqCluster;
-pub use test_server::TestServer;
-pub use until::{TIMEOUT, until};
+pub use test_server::{TestServer, local_config};
+pub use until::{TIMEOUT, becomes_true, until, wait_for, wait_for_value, wait_until};
 pub use webhook::{WEBHOOK_SECRET, WebhookAnswer, WebhookReceiver, WebhookRequest};

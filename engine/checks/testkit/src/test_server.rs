@@ -8,6 +8,7 @@
 //! (`sluice-launcher`).
 
 use std::net::SocketAddr;
+use std::path::Path;
 
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_server::node::Node;
@@ -34,11 +35,7 @@ impl TestServer {
     /// If the server cannot be started or the settings are invalid.
     pub fn start_with_config(change: impl FnOnce(ConfigArgs) -> ConfigArgs) -> Self {
         let data = tempfile::tempdir().expect("a temporary directory can be created");
-        let args = ConfigArgs::default()
-            .with("node.data", data.path().join("data").display())
-            .with("node.listen", "127.0.0.1:0")
-            .with("ops.listen", "127.0.0.1:0")
-            .with("log.disk_free_min", "0");
+        let args = local_config(&data.path().join("data"));
         let config = Config::load(&change(args)).expect("the settings of the test are valid");
         let node =
             Node::start(&config).expect("a server starts on an empty directory and free ports");
@@ -82,4 +79,13 @@ impl Drop for TestServer {
             node.stop();
         }
     }
+}
+
+/// The settings of a [`TestServer`], for a test that starts a [`Node`] on this data directory.
+pub fn local_config(data: &Path) -> ConfigArgs {
+    ConfigArgs::default()
+        .with("node.data", data.display())
+        .with("node.listen", "127.0.0.1:0")
+        .with("ops.listen", "127.0.0.1:0")
+        .with("log.disk_free_min", "0")
 }

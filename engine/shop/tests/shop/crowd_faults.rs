@@ -5,15 +5,16 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{ClaimOutcome, Client, NamedReserve, ReservationId, TermsChange};
 use sluice_shop::http_client::JsonClient;
 use sluice_shop::settings::{SALE, ShopSettings};
-use sluice_testkit::{PostgresServer, TIMEOUT, memory_dir, until};
+use sluice_testkit::process::TestProcess;
+use sluice_testkit::{PostgresServer, TIMEOUT, becomes_true, memory_dir, until};
 
 /// The units at the start. They suffice for each behaviour of a buyer.
 const STOCK: u64 = 16;
@@ -27,14 +28,15 @@ const RESTOCK: u32 = 4;
 const BUYERS: u64 = 50;
 
 /// A process of `sluice-shop`, whose output goes to files. Dropping it ends the process.
-struct ShopProcess(Child);
+struct ShopProcess(TestProcess);
 
 impl ShopProcess {
     fn start(folder: &Path, name: &str, arguments: &str, more: &[&str]) -> Self {
         let file = |ending| fs::File::create(folder.join(format!("{name}.{ending}"))).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-shop"));
         command.args(arguments.split(' ')).args(more).arg("--data").arg(folder.join("data"));
-        Self(command.stdin(Stdio::null()).stdout(file("out")).stderr(file("err")).spawn().unwrap())
+        command.stdin(Stdio::null()).stdout(file("out")).stderr(file("err"));
+        Self(TestProcess::spawn(&mut command))
     }
 
     fn is_running(&mut self) -> bool {
@@ -48,12 +50,7 @@ impl Drop for ShopProcess {
             // After SIGTERM, the supervisor ends its children.
             _ = kill_process(Pid::from_child(&self.0), Signal::TERM);
         }
-        let deadline = Instant::now() + TIMEOUT;
-        while self.is_running() && Instant::now() < deadline {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        _ = self.0.kill();
-        _ = self.0.wait();
+        becomes_true(TIMEOUT, &mut || !self.is_running());
     }
 }
 

@@ -8,7 +8,6 @@ mod fatal_entries;
 mod files;
 mod old_nodes;
 mod partitions;
-mod site;
 mod thorough;
 
 use std::fs;
@@ -20,9 +19,8 @@ use sluice_launcher::ServerProcess;
 use sluice_server::http_client;
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
+use sluice_testkit::site::OperatorSite;
 use sluice_testkit::{NatsServer, TIMEOUT, until};
-
-use self::site::OperatorSite;
 
 /// Its events have the sequences 1 to 4.
 const FIRST_SALE: &str = "group create orders; product put SHOE --stock 9; \

@@ -4,10 +4,10 @@
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::process::Command;
 
 use serde_json::{Value, json};
 use sluice_launcher::{ServerLaunch, ServerProcess};
+use sluice_testkit::command::sluice_binary;
 use sluice_testkit::harness::run;
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 use sluice_testkit::{TIMEOUT, until};
@@ -29,7 +29,7 @@ pub struct SiteHosts {
 impl SiteHosts {
     pub fn on_loopback() -> Self {
         let [second, third, ..] = getrandom::u32().unwrap().to_le_bytes();
-        Self::new(env!("CARGO_BIN_EXE_sluice").into(), [127, second.max(1), third])
+        Self::new(sluice_binary(), [127, second.max(1), third])
     }
 
     fn new(binary: PathBuf, network: [u8; 3]) -> Self {
@@ -99,9 +99,7 @@ pub async fn await_problem(site: &OperatorSite, text: &str) -> String {
 /// Waits until the selected node refuses buyers for this reason. A confirm changes no stock.
 pub async fn await_stop(site: &OperatorSite, reason: &str) {
     until(reason, async || {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
-        command.args(["confirm", "no-such-order", "--deadline", "1s", "--json"]);
-        let output = command.envs(site.variables.clone()).output().unwrap();
+        let output = site.sluice("confirm no-such-order --deadline 1s --json").output().unwrap();
         String::from_utf8_lossy(&output.stdout).contains(reason)
     })
     .await;
@@ -118,9 +116,8 @@ async fn partition_heals(mut hosts: SiteHosts, set_cut: impl Fn(&[ServerProcess]
     let declared = format!("{RESUME} --gone {},{}", hosts.peer(2), hosts.peer(3));
     assert_eq!(refused(site, RESUME, "old_nodes_answer"), others);
 
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
-    command.args(["resume", "--deadline", "60s"]).envs(site.variables.clone());
-    let text = String::from_utf8(command.output().unwrap().stdout).unwrap();
+    let output = site.sluice("resume --deadline 60s").output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.starts_with("old nodes answer") && text.contains("Nothing was changed"), "{text}");
 
     set_cut(&old, true);

@@ -15,7 +15,7 @@ use sluice_client::{ClientTls, new_reservation_id};
 use sluice_testkit::http_request::agent;
 use sluice_testkit::{TIMEOUT, until};
 
-use super::site::{BalancedSite, BalancerProcess};
+use super::balancer::{BalancedCluster, BalancerProcess};
 
 const HTTP_BUYERS: usize = 16;
 const REDIS_BUYERS: usize = 6;
@@ -35,7 +35,7 @@ struct BalancedBuyer {
 }
 
 impl BalancedBuyers {
-    pub async fn start(site: &BalancedSite, balancer: &BalancerProcess) -> Self {
+    pub async fn start(site: &BalancedCluster, balancer: &BalancerProcess) -> Self {
         site.client(balancer.http).done(r#"PUT /v1/products/7 {"stock":"100000000"}"#);
         let start = |is_http: bool| {
             let buyer = Arc::new(BalancedBuyer {
@@ -70,7 +70,7 @@ impl BalancedBuyers {
     }
 
     /// Ends the buyers, and compares their purchases with the stock.
-    pub fn finish(mut self, site: &BalancedSite, balancer: &BalancerProcess) {
+    pub fn finish(mut self, site: &BalancedCluster, balancer: &BalancerProcess) {
         let mut sold = 0;
         while let Some((buyer, thread)) = self.0.pop() {
             buyer.is_over.store(true, Relaxed);

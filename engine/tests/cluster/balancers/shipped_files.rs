@@ -7,22 +7,23 @@ use sluice_access::role::Role;
 use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
-use super::site::BalancerKind::{self, Haproxy, Nginx};
-use super::site::{BalancedSite, BalancerProcess};
+use super::balancer::BalancerKind::{self, Haproxy, Nginx};
+use super::balancer::{BalancedCluster, BalancerProcess};
 use crate::redis_failover::exchange;
 
 const RESERVE: &str = r#"POST /v1/reservations {"product":"a/b c","user":"1","quantity":1}"#;
 const PUT: &str = r#"PUT /v1/products/a%2Fb%20c {"stock":"100","hold_ms":3600000}"#;
 
-async fn start_site() -> BalancedSite {
-    let mut site = BalancedSite::start(&["--adapter-deadline", "30s", "--drain-delay", "0s"]).await;
+async fn start_site() -> BalancedCluster {
+    let mut site =
+        BalancedCluster::start(&["--adapter-deadline", "30s", "--drain-delay", "0s"]).await;
     site.expose_members().await;
     site
 }
 
 /// Starts a balancer with timeouts that a busy machine does not reach.
 async fn start_patient(
-    site: &BalancedSite,
+    site: &BalancedCluster,
     kind: BalancerKind,
     changes: &[(&str, &str)],
 ) -> BalancerProcess {

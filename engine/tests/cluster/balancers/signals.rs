@@ -3,14 +3,16 @@
 use std::fs;
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
-use sluice_launcher::{FrontLaunch, FrontProcess};
-use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
+use sluice_testkit::command::sluice_binary;
+use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::http_client::{HttpClient, connect};
+use sluice_testkit::launch::start_front;
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::resp_client::RespClient;
-use sluice_testkit::{http_request, until};
+use sluice_testkit::{ForeignProcess, http_request, until};
 use tokio::task::spawn_blocking;
 
 /// With these flags, a node that waits for its balancer does not end during a test.
@@ -39,16 +41,6 @@ fn signal(process: u32, signal: Signal) {
     kill_process(Pid::from_raw(process as i32).unwrap(), signal).unwrap();
 }
 
-async fn start_front(dir: &tempfile::TempDir, server: &str, flags: &[&str]) -> FrontProcess {
-    let launch = FrontLaunch {
-        binary: env!("CARGO_BIN_EXE_sluice").into(),
-        server: server.to_owned(),
-        log: dir.path().join("front.log"),
-        flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
-    };
-    FrontProcess::start(&launch, TIMEOUT).await.unwrap()
-}
-
 fn expect_last_response(mut socket: TcpStream, request: &str) {
     socket.write_all(request.as_bytes()).unwrap();
     let text = io::read_to_string(socket).unwrap();
@@ -61,7 +53,9 @@ fn each_node_passes_the_probe_until_it_has_lost_the_leader() {
     run(async {
         let mut harness = ClusterHarness::start(seed(), &[]).await;
         let learner = harness.cluster.add_node(&harness.launch).await.unwrap();
-        let front = start_front(&harness.dir, &harness.url, &["--adapter-deadline", "1s"]).await;
+        let front = start_front(harness.dir.path(), &harness.url, &["--adapter-deadline", "1s"])
+            .await
+            .unwrap();
         let ops_of = |id| harness.cluster.node(id).process().unwrap().ops_address().to_owned();
         let all =
             [ops_of(1), ops_of(2), ops_of(3), ops_of(learner), front.port_address("ops").into()];
@@ -93,7 +87,7 @@ fn each_node_passes_the_probe_until_it_has_lost_the_leader() {
 fn a_probed_node_fails_the_probe_at_sigterm_and_hands_over_but_serves_on() {
     run(async {
         let harness = ClusterHarness::start(seed(), &LONG_DRAIN).await;
-        let front = start_front(&harness.dir, &harness.url, &LONG_DRAIN).await;
+        let front = start_front(harness.dir.path(), &harness.url, &LONG_DRAIN).await.unwrap();
         let leader = harness.leader().await;
         let (member, ports) =
             (harness.cluster.node(leader).process().unwrap(), ["ops", "http", "redis"]);
@@ -132,7 +126,7 @@ fn a_node_without_probes_refuses_connections_and_completes_requests_polls_and_st
     run(async {
         let flags = [&LONG_DRAIN[..], &["--frame-timeout", "2m"]].concat();
         let harness = ServerHarness::start(seed(), &flags).await;
-        let front = start_front(&harness.dir, &harness.url, &flags).await;
+        let front = start_front(harness.dir.path(), &harness.url, &flags).await.unwrap();
         let (member, ports) = (harness.server.as_ref().unwrap(), ["ops", "http", "redis"]);
         for (process, [ops, http, redis], log) in [
             (front.id(), ports.map(|port| front.port_address(port)), "front.log"),
@@ -188,15 +182,14 @@ fn a_node_that_starts_with_a_nearly_full_disk_survives_sighup() {
 fn a_front_node_survives_sighup_and_the_end_of_its_terminal() {
     run(async {
         let harness = ServerHarness::start(seed(), &[]).await;
-        let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL", env!("CARGO_BIN_EXE_sluice")]);
+        let mut command = ForeignProcess::command(sluice_binary());
         command.args(["front", "--json", "--server", &harness.url, "--redis-listen", "off"]);
         command.args(["--http-listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0"]);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let mut child = TestProcess::spawn(command.stdout(Stdio::piped()).stderr(Stdio::piped()));
+        assert_ne!(child.ready_line(), "");
         drop(child.stderr.take());
-        signal(child.id(), Signal::HUP);
-        signal(child.id(), Signal::TERM);
+        child.signal(Signal::HUP);
+        child.signal(Signal::TERM);
         assert_eq!(child.wait().unwrap().code(), Some(0));
     });
 }

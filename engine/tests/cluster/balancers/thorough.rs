@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 use sluice_testkit::harness::{TIMEOUT, run};
 use sluice_testkit::until;
 
+use super::balancer::{BalancedCluster, BalancerKind};
 use super::buyers::BalancedBuyers;
-use super::site::{BalancedSite, BalancerKind};
 
 /// After this time, the other members try to reach a stopped one at their longest interval.
 const DOWN_TIME: Duration = Duration::from_millis(1500);
 
 /// HAProxy needs a probe before it uses a node again. nginx gets no time, so it avoids all nodes.
-async fn wait_until_usable(site: &BalancedSite, kind: BalancerKind, index: usize) {
+async fn wait_until_usable(site: &BalancedCluster, kind: BalancerKind, index: usize) {
     let is_usable = async || kind == BalancerKind::Nginx || site.http_requests(index) > 0;
     until("requests on the restarted node", is_usable).await;
 }
 
 async fn restart_and_kill_members(kind: BalancerKind) {
-    let mut site = BalancedSite::start(&[]).await;
+    let mut site = BalancedCluster::start(&[]).await;
     site.expose_members().await;
     let balancer = site.balancer(kind, &[]).await;
     println!("{kind:?} with members");
@@ -42,7 +42,7 @@ async fn restart_and_kill_members(kind: BalancerKind) {
 }
 
 async fn restart_and_kill_front_nodes(kind: BalancerKind) {
-    let mut site = BalancedSite::start(&[]).await;
+    let mut site = BalancedCluster::start(&[]).await;
     let mut fronts = Vec::new();
     for index in 0..3 {
         fronts.push(site.start_front(index).await);
@@ -98,7 +98,7 @@ fn nginx_hides_restarts_and_kills_of_front_nodes() {
 #[ignore = "needs haproxy and nginx, and is slow"]
 fn polls_and_streams_may_wait_but_a_frozen_node_is_avoided() {
     run(async {
-        let mut site = BalancedSite::start(&[]).await;
+        let mut site = BalancedCluster::start(&[]).await;
         site.expose_members().await;
         for kind in [BalancerKind::Haproxy, BalancerKind::Nginx] {
             let balancer = site.balancer(kind, &[]).await;

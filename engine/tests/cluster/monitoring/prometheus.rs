@@ -2,19 +2,20 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use sluice_server::http_client;
+use sluice_testkit::command::text_of;
 use sluice_testkit::harness::{TIMEOUT, run};
+use sluice_testkit::process::TestProcess;
 
 use super::files::{JOB, MetricQuery, alerts, panel_queries, path_of};
 use super::{start_shop, wait_until_empty};
 
 fn promtool(command: &str, file: &Path) {
-    let output = Command::new("promtool").args([command, "rules"]).arg(file).output().unwrap();
-    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(output.status.success() && text.contains("SUCCESS"), "{text}");
+    let (code, text) = text_of(Command::new("promtool").args([command, "rules"]).arg(file));
+    assert!(code == 0 && text.contains("SUCCESS"), "{text}");
 }
 
 #[test]
@@ -31,32 +32,19 @@ fn promtool_accepts_the_rules_their_unit_tests_and_the_queries_of_the_dashboard(
     promtool("check", file.path());
 }
 
-/// A Prometheus server. Dropping it kills the process.
-struct PrometheusProcess(Child);
-
-impl PrometheusProcess {
-    /// Starts a server that scrapes the nodes and evaluates the rules. It logs to `dir/log`.
-    fn start(dir: &Path, nodes: &[String]) -> Self {
-        let config = json!({
-            "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
-            "rule_files": [path_of("docs/monitoring/alerts.yml")],
-            "scrape_configs": [{ "job_name": JOB, "static_configs": [{ "targets": nodes }] }],
-        });
-        fs::write(dir.join("config.yml"), config.to_string()).unwrap();
-        let mut command = Command::new("prometheus");
-        command.args(["--config.file=config.yml", "--storage.tsdb.path=data"]);
-        command.arg("--web.listen-address=127.0.0.1:0").current_dir(dir);
-        command.stdout(Stdio::null()).stderr(File::create(dir.join("log")).unwrap());
-        Self(command.spawn().unwrap())
-    }
-}
-
-impl Drop for PrometheusProcess {
-    fn drop(&mut self) {
-        // The process may have ended by itself.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts a server that scrapes the nodes and evaluates the rules. It logs to `dir/log`.
+fn start_prometheus(dir: &Path, nodes: &[String]) -> TestProcess {
+    let config = json!({
+        "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
+        "rule_files": [path_of("docs/monitoring/alerts.yml")],
+        "scrape_configs": [{ "job_name": JOB, "static_configs": [{ "targets": nodes }] }],
+    });
+    fs::write(dir.join("config.yml"), config.to_string()).unwrap();
+    let mut command = Command::new("prometheus");
+    command.args(["--config.file=config.yml", "--storage.tsdb.path=data"]);
+    command.arg("--web.listen-address=127.0.0.1:0").current_dir(dir);
+    command.stdout(Stdio::null()).stderr(File::create(dir.join("log")).unwrap());
+    TestProcess::spawn(&mut command)
 }
 
 /// The address of a server, if its log says that it is ready.
@@ -87,7 +75,7 @@ fn a_real_prometheus_has_data_for_each_panel_and_raises_an_alert() {
     run(async {
         let (harness, nodes) = start_shop().await;
         let dir = tempfile::tempdir().unwrap();
-        let _prometheus = PrometheusProcess::start(dir.path(), &nodes);
+        let _prometheus = start_prometheus(dir.path(), &nodes);
         let address = harness.wait_until("Prometheus", || address_when_ready(dir.path())).await;
         let queries = panel_queries();
         wait_until_empty("panels without the expected data", || {

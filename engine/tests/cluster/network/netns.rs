@@ -9,13 +9,15 @@
 //! here: delays, which need more than namespaces.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
+use std::io::BufRead;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use sluice_launcher::cluster::NodeEndpoints;
+use sluice_testkit::command::{sluice_binary, succeed};
+use sluice_testkit::process::TestProcess;
 
 /// The number that stands for the hub in place of a node id. It is also the last byte of the hub's
 /// IP address.
@@ -35,7 +37,7 @@ pub struct NetnsNetwork {
 
 /// A network namespace. It exists as long as its `cat` process runs. `cat` reads from a pipe of the
 /// test, so it ends with the test, even if the test is killed.
-struct Namespace(Child);
+struct Namespace(TestProcess);
 
 impl Namespace {
     fn new() -> Self {
@@ -45,8 +47,8 @@ impl Namespace {
             .args(["-n", "sh", "-c", "echo; exec cat"])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped());
-        let mut process = command.spawn().unwrap();
-        BufReader::new(process.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
+        let mut process = TestProcess::spawn(&mut command);
+        process.ready_line();
         Self(process)
     }
 
@@ -58,14 +60,6 @@ impl Namespace {
     /// Runs `ip` in the namespace.
     fn ip(&self, line: &str) {
         run_command(&format!("{} ip {line}", self.command()));
-    }
-}
-
-impl Drop for Namespace {
-    fn drop(&mut self) {
-        // Both calls fail if the process has already ended.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 
@@ -161,7 +155,7 @@ fn write_start_script(
     endpoints: &[NodeEndpoints],
     namespaces: &[Namespace],
 ) -> PathBuf {
-    let server = env!("CARGO_BIN_EXE_sluice");
+    let server = sluice_binary().display().to_string();
     let mut script = "#!/bin/sh\ncase \"$*\" in\n".to_owned();
     for (endpoint, namespace) in endpoints.iter().zip(namespaces) {
         let host = endpoint.listen.ip();
@@ -177,6 +171,5 @@ fn write_start_script(
 /// Runs a command whose arguments contain no spaces.
 fn run_command(command: &str) {
     let mut arguments = command.split(' ');
-    let output = Command::new(arguments.next().unwrap()).args(arguments).output().unwrap();
-    assert!(output.status.success(), "`{command}`: {}", String::from_utf8_lossy(&output.stderr));
+    succeed(Command::new(arguments.next().unwrap()).args(arguments));
 }

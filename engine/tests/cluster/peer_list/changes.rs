@@ -1,11 +1,11 @@
 //! A cluster with a list repairs itself, moves, grows, and gets a new secret.
 
-use std::fs;
-use std::thread;
+use std::{fs, thread};
 
 use sluice_server::peers::operator::{OperatorRequest, OperatorResponse};
+use sluice_testkit::wait_until;
 
-use super::hosts::{ALL, ListedHosts, PEER_PORT, SECRET, wait};
+use super::hosts::{ALL, ListedHosts, PEER_PORT, SECRET};
 
 #[test]
 fn all_addresses_change_at_once_while_one_disk_is_lost() {
@@ -73,7 +73,7 @@ fn with_tls_and_accounts_a_new_secret_fails_no_request_and_locks_the_old_one_out
             let is_loaded = |host: &u8| hosts.log(*host).matches("reloaded the cl").count() > step;
             for group in [&ALL[..1], &ALL[1..]] {
                 group.iter().for_each(|host| hosts.write_secret(*host, text));
-                wait("a reload", || group.iter().all(is_loaded).then_some(()));
+                wait_until("a reload", || group.iter().all(is_loaded));
             }
             if step == 0 {
                 hosts.wait_for_report(1, "the cluster secret is being replaced");

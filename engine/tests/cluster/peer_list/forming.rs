@@ -4,8 +4,9 @@ use std::fs;
 
 use rustix::process::Signal;
 use sluice_server::metrics::stats::Stats;
+use sluice_testkit::wait_for_value;
 
-use super::hosts::{ALL, ListedHosts, OPS_PORT, PEER_PORT, SECRET, wait};
+use super::hosts::{ALL, ListedHosts, OPS_PORT, PEER_PORT, SECRET};
 
 /// Starts all nodes. The `failing` ones end just before they would store their identity.
 fn found_without(failing: &[u8]) -> ListedHosts {
@@ -15,7 +16,7 @@ fn found_without(failing: &[u8]) -> ListedHosts {
     obstacles.iter().for_each(|path| fs::create_dir_all(path).unwrap());
     hosts.start(&ALL);
     for host in failing {
-        assert_eq!(wait("a failure", || hosts.exit_status(*host)).code(), Some(4));
+        assert_eq!(wait_for_value("a failure", || hosts.exit_status(*host)).code(), Some(4));
     }
     obstacles.iter().for_each(|path| fs::remove_dir(path).unwrap());
     hosts
@@ -51,7 +52,7 @@ fn nodes_wait_for_a_missing_peer_an_equal_list_and_the_right_secret() {
 #[test]
 fn a_cluster_that_only_its_founder_has_stored_never_gets_a_leader() {
     let mut hosts = found_without(&[2, 3]);
-    let first = wait("the founder", || hosts.status(1)).cluster;
+    let first = wait_for_value("the founder", || hosts.status(1)).cluster;
     hosts.kill(&[1]);
     hosts.move_disk(1, 9);
     hosts.start(&ALL);
@@ -64,7 +65,7 @@ fn a_cluster_that_only_its_founder_has_stored_never_gets_a_leader() {
     hosts.start(&[1, 3]);
     hosts.wait_for_report(2, &format!("belongs to cluster {first}"));
     hosts.wait_for_report(3, "belong to different clusters");
-    let status = wait("the founder", || hosts.status(1));
+    let status = wait_for_value("the founder", || hosts.status(1));
     assert_eq!((status.leader, status.commit, hosts.is_member(3)), (0, 0, false));
 }
 
@@ -124,7 +125,7 @@ fn a_copy_of_a_directory_from_before_it_joined_gets_a_new_id() {
 fn no_node_reports_a_lag_of_ledger_time_while_its_cluster_forms() {
     let mut hosts = ListedHosts::new();
     hosts.start(&ALL);
-    wait("a leader and its followers", || {
+    wait_for_value("a leader and its followers", || {
         let conditions = ALL.map(|host| {
             let stats: Stats =
                 serde_json::from_str(&hosts.http(host, OPS_PORT, "GET /stats").1).unwrap();

@@ -1,22 +1,24 @@
 //! Hosts with their own loopback addresses, whose nodes get all settings from the environment.
 
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
+use std::fs::{self};
 use std::net::TcpStream;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::Instant;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::Value;
 use sluice_access::role::Role;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_client::{ClientTls, new_reservation_id};
 use sluice_server::peers::operator::{ClusterStatus, OperatorRequest, OperatorResponse};
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::command::sluice_binary;
 use sluice_testkit::harness::TIMEOUT;
-use sluice_testkit::{http_request, memory_dir};
+use sluice_testkit::process::{TestProcess, append_to};
+use sluice_testkit::{http_request, memory_dir, wait_for_value, wait_until};
 
 pub const SECRET: &str = "any-text-with-32-characters-or-more";
 pub const ALL: [u8; 3] = [1, 2, 3];
@@ -29,7 +31,7 @@ pub struct ListedHosts {
     dir: tempfile::TempDir,
     network: String,
     security: Option<ClusterSecurity>,
-    running: BTreeMap<u8, Child>,
+    running: BTreeMap<u8, TestProcess>,
     /// The hosts in the list of a node that starts now.
     pub list: Vec<u8>,
 }
@@ -75,7 +77,7 @@ impl ListedHosts {
     /// `sluice`, with the environment of a host. `wrapper` is a program that runs it.
     pub fn command(&self, host: u8, wrapper: &[&str]) -> Command {
         let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL"]).args(wrapper).arg(env!("CARGO_BIN_EXE_sluice"));
+        command.args(["--pdeathsig", "KILL"]).args(wrapper).arg(sluice_binary());
         let list: Vec<_> = self.list.iter().map(|host| self.address(*host, PEER_PORT)).collect();
         command
             .env("SLUICE_PEERS_LIST", list.join(","))
@@ -100,10 +102,10 @@ impl ListedHosts {
 
     pub fn start_with(&mut self, host: u8, wrapper: &[&str], flags: &[&str]) {
         fs::create_dir_all(self.path(host, "data/lost+found")).unwrap();
-        let log = OpenOptions::new().create(true).append(true).open(self.path(host, "log"));
+        let log = append_to(&self.path(host, "log"));
         let mut command = self.command(host, wrapper);
         command.arg("serve").args(flags).args(self.security.iter().flat_map(|it| it.flags()));
-        let child = command.stdout(Stdio::null()).stderr(log.unwrap()).spawn().unwrap();
+        let child = TestProcess::spawn(command.stdout(Stdio::null()).stderr(log));
         assert!(self.running.insert(host, child).is_none());
     }
 
@@ -115,12 +117,12 @@ impl ListedHosts {
     }
 
     pub fn stop(&mut self, host: u8, signal: Signal) -> ExitStatus {
-        kill_process(Pid::from_child(&self.running[&host]), signal).unwrap();
-        let status = wait("the end of a node", || self.exit_status(host));
+        self.running[&host].signal(signal);
+        let status = wait_for_value("the end of a node", || self.exit_status(host));
         // The kernel closes the sockets of io_uring after the process. Until then, it accepts
         // connections that are meant for the next process, and resets them.
         let is_closed = |port| TcpStream::connect(self.address(host, port)).is_err();
-        wait("closed ports", || (is_closed(CLIENT_PORT) && is_closed(HTTP_PORT)).then_some(()));
+        wait_until("closed ports", || is_closed(CLIENT_PORT) && is_closed(HTTP_PORT));
         status
     }
 
@@ -168,13 +170,13 @@ impl ListedHosts {
 
     #[track_caller]
     pub fn wait_until_formed(&self) -> ClusterStatus {
-        wait("a cluster of voters", || self.formed())
+        wait_for_value("a cluster of voters", || self.formed())
     }
 
     /// Sends an HTTP request when the port is open. Returns the status and the body.
     pub fn http(&self, host: u8, port: u16, request: &str) -> (u16, String) {
         let (address, id) = (self.address(host, port), new_reservation_id().to_string());
-        wait("an open port", || TcpStream::connect(&address).ok());
+        wait_for_value("an open port", || TcpStream::connect(&address).ok());
         let security = self.security.as_ref();
         let token = security.map(|it| format!("Bearer {}", it.token(Role::Operate)));
         let headers = token.as_deref().map(|token| ("Authorization", token)).into_iter();
@@ -189,7 +191,7 @@ impl ListedHosts {
     /// Waits until the status of a node, with its reason and its warnings, contains the text.
     #[track_caller]
     pub fn wait_for_report(&self, host: u8, text: &str) {
-        wait(text, || self.http(host, OPS_PORT, "GET /stats").1.contains(text).then_some(()));
+        wait_until(text, || self.http(host, OPS_PORT, "GET /stats").1.contains(text));
     }
 
     /// Creates a product, and reserves one unit.
@@ -221,23 +223,9 @@ impl ListedHosts {
 
 impl Drop for ListedHosts {
     fn drop(&mut self) {
-        for child in self.running.values_mut() {
-            let _ = (child.kill(), child.wait());
-        }
+        self.running.clear();
         for host in (1..=9).filter(|_| std::thread::panicking()) {
             self.log(host).lines().for_each(|line| eprintln!("{host}: {line}"));
         }
-    }
-}
-
-#[track_caller]
-pub fn wait<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + 4 * TIMEOUT;
-    loop {
-        if let Some(value) = poll() {
-            return value;
-        }
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::sleep(Duration::from_millis(40));
     }
 }

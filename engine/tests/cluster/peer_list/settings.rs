@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use sluice_server::config::{ConfigArgs, resolve_config};
+use sluice_testkit::command::sluice_command;
 
 use super::hosts::ListedHosts;
 
@@ -17,7 +18,7 @@ fn check_config(command: &mut Command, flags: &[&str]) -> (Value, String) {
 fn every_setting_can_come_from_the_environment() {
     let defaults = resolve_config(&ConfigArgs::default()).unwrap();
     let variable = |key: &str| format!("SLUICE_{}", key.replace('.', "_").to_uppercase());
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut command = sluice_command();
     command.envs(defaults.settings().iter().map(|it| (variable(it.key), it.value.to_string())));
     let (json, warnings) = check_config(&mut command, &[]);
     assert_eq!(warnings, "");

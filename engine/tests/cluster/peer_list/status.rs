@@ -3,8 +3,9 @@
 use std::fs;
 
 use sluice_access::token::TokenHash;
+use sluice_testkit::wait_for_value;
 
-use super::hosts::{ALL, ListedHosts, OPS_PORT, wait};
+use super::hosts::{ALL, ListedHosts, OPS_PORT};
 
 const OF_ACCOUNTS: &str = "status --drop a --skip drop,nodes,ledger,sink,door,backup";
 
@@ -18,7 +19,7 @@ fn write_accounts(hosts: &ListedHosts, host: u8, admin_token: &str, shop_roles: 
 /// Waits until a command that gets these hosts has this exit code and these words.
 fn expect(hosts: &ListedHosts, asked: &[u8], line: &str, exit: i32, words: &str) {
     let ports: Vec<_> = asked.iter().map(|host| hosts.address(*host, OPS_PORT)).collect();
-    wait(words, || {
+    wait_for_value(words, || {
         let mut command = hosts.command(1, &[]);
         command.env("SLUICE_OPS", ports.join(",")).env("SLUICE_TOKEN", "first");
         let output = command.args(line.split(' ')).output().unwrap();

@@ -4,10 +4,12 @@ use std::process::Command;
 use std::time::Duration;
 use std::{fs, thread};
 
+use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{SeededRng, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
+use sluice_testkit::wait_for_value;
 
-use super::hosts::{ALL, ListedHosts, PEER_PORT, wait};
+use super::hosts::{ALL, ListedHosts, PEER_PORT};
 
 /// Kills a node before its `nth` rename, which is how it completes each of its files. Returns
 /// `false` if it starts with fewer.
@@ -18,7 +20,7 @@ fn kill_at_rename(victim: u8, nth: u32, is_wiped: bool) -> bool {
     for host in ALL {
         hosts.start_with(host, if host == victim { &strace } else { &[] }, &[]);
     }
-    let was_killed = wait("a kill or a cluster", || {
+    let was_killed = wait_for_value("a kill or a cluster", || {
         hosts.exit_status(victim).map(|_| true).or_else(|| hosts.formed().map(|_| false))
     });
     if was_killed {
@@ -80,8 +82,7 @@ fn names_may_resolve_late_and_get_new_addresses() {
         for (name, text) in [("hosts", ""), ("nsswitch.conf", "hosts: files\n")] {
             fs::write(hosts.path(0, name), text).unwrap();
             let mut mount = Command::new("mount");
-            mount.arg("--bind").arg(hosts.path(0, name)).arg(format!("/etc/{name}"));
-            assert!(mount.status().unwrap().success());
+            succeed(mount.arg("--bind").arg(hosts.path(0, name)).arg(format!("/etc/{name}")));
         }
         let list = ["a", "b", "c"].map(|name| format!("{name}.test:{PEER_PORT}")).join(",");
         for group in [ALL, [4, 5, 6]] {

@@ -5,8 +5,9 @@ use std::process::Output;
 
 use serde_json::Value;
 use sluice_server::peers::operator::{OperatorRequest, OperatorResponse};
+use sluice_testkit::{wait_for_value, wait_until};
 
-use super::hosts::{ALL, CLIENT_PORT, ListedHosts, OPS_PORT, PEER_PORT, SECRET, wait};
+use super::hosts::{ALL, CLIENT_PORT, ListedHosts, OPS_PORT, PEER_PORT, SECRET};
 
 /// The default, which the other tests switch off.
 const WAIT: [&str; 2] = ["--peer-founding-wait", "2s"];
@@ -25,12 +26,12 @@ fn run_on(hosts: &ListedHosts, host: u8, line: &str) -> (i32, String) {
 /// The shop repeats its set-up, and tries to sell. Returns the first problem of the status.
 fn assert_no_sale(hosts: &ListedHosts, host: u8) -> String {
     assert_eq!(run_on(hosts, host, "product put 7 --stock 2 --deadline 60s").0, 0);
-    wait("the refusal", || {
+    wait_for_value("the refusal", || {
         let (exit, text) = run_on(hosts, host, "reserve 7 --user 1 --deadline 1s");
         assert_eq!(exit, 3, "{text}");
         text.contains("another one has the same stock").then_some(())
     });
-    wait("the problem", || {
+    wait_for_value("the problem", || {
         let (exit, text) = run_on(hosts, host, "status");
         let status: Value = serde_json::from_str(&text).unwrap();
         let mut problems = status["problems"].as_array()?.iter().filter_map(Value::as_str);
@@ -101,7 +102,7 @@ fn a_late_call_to_a_follower_stops_the_cluster_that_a_shorter_list_has_formed() 
     hosts.list = vec![1, 2];
     hosts.start(&[1, 2]);
     let node = hosts.wait_until_formed().node;
-    wait("another leader than the called node", || {
+    wait_for_value("another leader than the called node", || {
         hosts.ask(2, OperatorRequest::Transfer { to: node });
         hosts.formed().filter(|status| status.leader == node)
     });
@@ -129,7 +130,7 @@ fn a_node_without_a_list_that_was_initialised_again_sells_nothing_and_can_join()
         OperatorResponse::Invited { token, .. } => Some(token),
         _ => None,
     };
-    let token = wait("a join token", || [2, 3].into_iter().find_map(invite));
+    let token = wait_for_value("a join token", || [2, 3].into_iter().find_map(invite));
     let (cluster, flags) = (hosts.address(2, PEER_PORT), NO_LIST.join(" "));
     let join = format!("join --cluster {cluster} --join-token {token} {flags}");
     assert_eq!(run_on(&hosts, 1, &join).0, 0);
@@ -160,5 +161,5 @@ fn a_caller_without_the_secret_causes_a_warning_and_stops_nothing() {
     hosts.reserve(1);
     assert!(!fs::exists(hosts.path(1, "data/FENCED")).unwrap());
     hosts.kill(&[2]);
-    wait("the end of the warning", || (run_on(&hosts, 1, "status").0 == 0).then_some(()));
+    wait_until("the end of the warning", || run_on(&hosts, 1, "status").0 == 0);
 }

@@ -4,8 +4,9 @@ use std::net::Shutdown;
 
 use sluice_testkit::resp_client::RespValue::{Array, Integer, NullArray};
 use sluice_testkit::resp_client::resp_command;
+use sluice_testkit::wait_for;
 
-use super::{StreamClient, ids, read_ids, start, wait_for};
+use super::{StreamClient, ids, read_ids, start};
 
 const READ: &str = "XREADGROUP GROUP g ada STREAMS s >";
 

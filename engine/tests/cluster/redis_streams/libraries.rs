@@ -6,9 +6,9 @@ use std::path::Path;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::resp_client::RespValue::Integer;
 use sluice_testkit::resp_client::{RespClient, resp_command};
-use sluice_testkit::{ForeignProcess, installed_program};
+use sluice_testkit::{ForeignProcess, installed_program, wait_for};
 
-use super::{read_ids, wait_for};
+use super::read_ids;
 use crate::redis_failover::{RedisSale, RepeatingClient};
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/redis_streams");

@@ -11,11 +11,9 @@ mod habits;
 mod http;
 mod libraries;
 
-use std::time::{Duration, Instant};
-
 use sluice_client::new_reservation_id;
 use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
-use sluice_testkit::{TIMEOUT, TestServer};
+use sluice_testkit::{TestServer, wait_for};
 
 /// A connection whose calls cannot fail.
 struct StreamClient(RespClient);
@@ -72,15 +70,6 @@ fn start(settings: &[(&str, &str)]) -> (TestServer, StreamClient) {
     });
     let client = StreamClient::to(&server);
     (server, client)
-}
-
-#[track_caller]
-fn wait_for(mut is_true: impl FnMut() -> bool) {
-    let started = Instant::now();
-    while !is_true() {
-        assert!(started.elapsed() < TIMEOUT, "the condition stays false");
-        std::thread::sleep(Duration::from_millis(10));
-    }
 }
 
 /// The ids of entries, or of pending rows.

@@ -10,9 +10,9 @@ use std::process::{Child, ChildStdout, Stdio};
 use sluice_access::role::Role;
 use sluice_testkit::cluster_security::ClusterSecurity;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::redis_library::LibraryProgram;
 use sluice_testkit::until;
 
-use super::library::LibraryProgram;
 use crate::display_reads::port;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/sentinel/programs");

@@ -1,9 +1,6 @@
 //! The replies and the events of Sentinel. `libraries` runs real libraries through faults.
 
 mod libraries;
-#[allow(dead_code, reason = "the program command_line uses the rest")]
-#[path = "../../command_line/redis_libraries/library.rs"]
-mod library;
 
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::resp_client::{RespClient, RespValue};

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use sluice_access::role::Role;
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
-use sluice_testkit::command::run_sluice;
+use sluice_testkit::command::{run_sluice, succeed};
 use sluice_testkit::harness::{ClusterHarness, TIMEOUT, run, seed};
 use sluice_testkit::until;
 
@@ -16,7 +16,7 @@ async fn status_during_recovery(launch: &ServerLaunch, caller: &OnCall) -> u16 {
     let identity = launch.data.join("IDENTITY");
     let bytes = fs::read(&identity).unwrap();
     fs::remove_file(&identity).unwrap();
-    assert!(Command::new("mkfifo").arg(&identity).status().unwrap().success());
+    succeed(Command::new("mkfifo").arg(&identity));
     let (mut launch, ops) = (launch.clone(), free_address().unwrap().to_string());
     launch.flags.extend(["--ops-listen".to_owned(), ops.clone()]);
     let node = ServerProcess::start(&launch).unwrap();

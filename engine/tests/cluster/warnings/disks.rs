@@ -4,6 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use sluice_client::UserId;
+use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{ClusterHarness, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 
@@ -16,7 +17,7 @@ async fn move_to_own_disk(harness: &mut ClusterHarness, id: u64) -> MemoryFileSy
     let dir = harness.dir.path().join(format!("disk{id}"));
     let (data, disk) = (dir.join("data"), MemoryFileSystem::at(dir));
     let launch = harness.cluster.node_mut(id).launch_mut();
-    assert!(Command::new("cp").arg("-a").args([&launch.data, &data]).status().unwrap().success());
+    succeed(Command::new("cp").arg("-a").args([&launch.data, &data]));
     launch.data = data;
     set_flag(&mut harness.cluster, id, "--disk-free-min", DISK_FREE_MIN);
     harness.restart(id).await;

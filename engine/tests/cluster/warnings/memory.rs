@@ -13,6 +13,7 @@ use sluice_launcher::ServerProcess;
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms};
 use sluice_protocol::request::ReservationIdItem;
 use sluice_protocol::{FrameKind, Status};
+use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
 use sluice_testkit::raw_client::{RawClient, TERMS, frame, reserve_frame, reserve_item};
@@ -159,7 +160,7 @@ fn a_node_stays_and_starts_within_the_limit_of_its_cgroup() {
     run_isolated(IsolatedResource::Mounts, name, async {
         // Only this test and its server see these files, which imitate both versions.
         let mount = ["-t", "tmpfs", "tmpfs", "/sys/fs/cgroup"];
-        assert!(std::process::Command::new("mount").args(mount).status().unwrap().success());
+        succeed(std::process::Command::new("mount").args(mount));
         fs::create_dir("/sys/fs/cgroup/memory").unwrap();
         for file in ["memory.max", "memory/memory.limit_in_bytes"] {
             fs::write(format!("/sys/fs/cgroup/{file}"), format!("{}\n", 64 << 20)).unwrap();

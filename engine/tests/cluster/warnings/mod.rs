@@ -9,12 +9,13 @@ mod memory;
 
 use sluice_access::role::Role;
 use sluice_launcher::ServerProcess;
-use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_launcher::cluster::LocalCluster;
 use sluice_server::http_client::OpsCredentials;
 use sluice_server::peers::operator::OperatorRequest;
 use sluice_testkit::cluster_security::ClusterSecurity;
 use sluice_testkit::command::run_sluice;
 use sluice_testkit::harness::{TIMEOUT, run};
+use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::until;
 
 /// An operator who reads the ops ports. The default has neither a token nor TLS.
@@ -85,14 +86,7 @@ fn set_flag(cluster: &mut LocalCluster, id: u64, name: &str, value: &str) {
 fn a_forgotten_promotion_is_reported_until_three_nodes_vote() {
     run(async {
         let (dir, operator) = (tempfile::tempdir().unwrap(), OnCall::default());
-        let launch = ClusterLaunch {
-            binary: env!("CARGO_BIN_EXE_sluice").into(),
-            dir: dir.path().to_owned(),
-            nodes: 1,
-            flags: Vec::new(),
-            variables: Vec::new(),
-            step_timeout: TIMEOUT,
-        };
+        let launch = cluster_launch(dir.path(), 1, &[]);
         let mut cluster = LocalCluster::start(&launch).await.unwrap();
         operator.expect_all_well(&cluster).await;
         for _ in 0..2 {

@@ -27,8 +27,8 @@ use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, SaleName};
 use sluice_protocol::drops::DropTerms;
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::harness::run;
 
-use crate::run;
 use crate::shop::TestShop;
 
 const LIVE: &str = "drop = 'drop'\nopens = '2020-01-01T00:00Z'\nproducts.A.stock = 100\n";
@@ -59,7 +59,7 @@ fn free(shop: &TestShop, product: &str) -> u64 {
 
 fn with_drop<T>(shop: &TestShop, name: &str, act: impl AsyncFnOnce(DropCalls<'_>) -> T) -> T {
     run(async {
-        let client = Client::connect(&shop.server.url).await.unwrap().with_deadline(TIMEOUT);
+        let client = Client::connect(&shop.node.url).await.unwrap().with_deadline(TIMEOUT);
         act(DropCalls { client: &client, name: SaleName::new(name).unwrap() }).await
     })
 }

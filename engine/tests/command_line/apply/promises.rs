@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use sluice_client::{Basket, Client, ProductTerms, SaleName, Utc};
 use sluice_drop::{DropCatalogue, DropPlan, PlanOptions, read_drop_text};
 use sluice_rehearsal::MemoryNode;
-
-use crate::run;
+use sluice_testkit::harness::run;
 
 const START_MS: u64 = 4_000_000_000_000;
 const DAY_MS: u64 = 86_400_000;

@@ -188,7 +188,7 @@ fn a_limit_renews_by_the_clocks_of_its_zone_or_says_that_it_does_not() {
 fn a_drop_whose_start_has_passed_asks_in_a_terminal() {
     let shop = TestShop::start();
     shop.write("drop.toml", LIVE);
-    let path = shop.dir.path().join("drop.toml");
+    let path = shop.path("drop.toml");
     let words = [SLUICE, "apply", path.to_str().unwrap()];
     let (exit, screen) = in_terminal(&shop, &words, "n\n");
     assert!(exit == 1 && screen.contains(QUESTION) && screen.contains("sells at once"), "{screen}");

@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 use sluice_client::BeaconSource;
 use sluice_protocol::drops::BeaconTerms;
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use super::staff::edit;
 use super::{apply, assert_says, terms, with_drop};
 use crate::console::{call, found};
 use crate::lines::wait_for_state;
-use crate::run;
 use crate::shop::TestShop;
 
 const DROP: &str = "drop = 'drop'\nopens = '2097-01-01T00:00Z'\nproducts.A.stock = 1\n";

@@ -1,6 +1,6 @@
 //! Stops `sluice apply` between its plan and its commit.
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
@@ -49,18 +49,11 @@ fn apply_around(
     let passes = Arc::new(Mutex::new(false));
     let mut decision = passes.lock().unwrap();
     let gate = CommitGate { commits: Arc::default(), reached, passes: Arc::clone(&passes) };
-    let node: std::net::SocketAddr = shop.server.url.rsplit('/').next().unwrap().parse().unwrap();
+    let node: std::net::SocketAddr = shop.node.url.rsplit('/').next().unwrap().parse().unwrap();
     let proxy = Proxy::with_hooks(node, move || gate.clone());
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
-    command.args([
-        "apply",
-        "drop.toml",
-        "--deadline",
-        "60s",
-        "--server",
-        &proxy.address().to_string(),
-    ]);
-    let mut child = command.current_dir(&shop.dir).stdout(Stdio::null()).spawn().unwrap();
+    let line = format!("apply drop.toml --deadline 60s --server {}", proxy.address());
+    let mut command = shop.sluice(&line);
+    let mut child = command.stdout(Stdio::null()).spawn().unwrap();
     while commit.recv_timeout(Duration::from_millis(10)).is_err() {
         assert_eq!(child.try_wait().unwrap(), None);
     }

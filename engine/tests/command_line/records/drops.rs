@@ -67,7 +67,7 @@ fn a_drop_that_is_newer_than_the_backup_comes_back_with_its_quota_its_pause_and_
     let drill = shop.ok("drill shop.backup --messages events.jsonl");
     assert_eq!(drill["drops_without_secrets"], json!(["raffle"]));
 
-    shop.lose_and_restore("shop.backup");
+    shop.lose_and_restore("shop.backup", &[]);
     let report = shop.ok("reconcile --catch-up --messages events.jsonl");
     assert_eq!(findings(&report), json!([["needs_apply", "raffle"]]));
     assert_eq!(
@@ -92,7 +92,7 @@ fn a_drop_of_which_a_piece_is_lost_is_named_and_its_file_finds_its_orders() {
     let last_piece = shop.tail().lines().last().unwrap().to_owned();
     start_and_sell_two(&shop);
     shop.write("events.jsonl", shop.tail().replace(&last_piece, ""));
-    shop.lose_and_restore("shop.backup");
+    shop.lose_and_restore("shop.backup", &[]);
     let report = shop.ok("reconcile --catch-up --messages events.jsonl");
     assert_eq!(findings(&report), json!([["drop_outdated", "friday"]]));
     assert_eq!(report["catalogue"], "unknown");
@@ -118,7 +118,7 @@ fn a_list_of_orders_counts_in_the_round_and_older_backup_programs_get_no_rounds(
     });
     for (format, backup) in (2..).zip(backups) {
         shop.write("shop.backup", backup);
-        shop.lose_and_restore("shop.backup");
+        shop.lose_and_restore("shop.backup", &[]);
         let (_, events) = shop.shell("sluice tail --from beginning --no-follow --json");
         assert!(events.contains("bob"), "{events}");
         assert_eq!(events.contains(r#""drop":"friday""#), format >= 3);

@@ -7,12 +7,12 @@ use serde_json::Value;
 use sluice_client::{Basket, Client, ReserveOutcome};
 use sluice_launcher::free_address;
 use sluice_server::http_client;
-use sluice_testkit::TIMEOUT;
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
+use sluice_testkit::{TIMEOUT, wait_for};
 
-use super::shop::{LostShop, wait_for};
-use crate::run;
+use super::shop::LostShop;
 
 /// The whole lines of all files of events.
 fn stored_events(folder: &str) -> Vec<Value> {
@@ -90,11 +90,8 @@ fn the_command_ends_when_a_restored_cluster_takes_its_address() {
         shop.node.ops
     ));
     wait_for(|| follower.log_output().contains("backed_up"));
-    shop.lose_and_restore("");
-    shop.node.child.kill().unwrap();
-    shop.node.child.wait().unwrap();
-    let flags = ["--listen", &address, "--ops-listen", "127.0.0.1:0", "--json"];
-    let _node = ServingProcess::wait_until_ready(spawn_server(shop.path("data").as_ref(), &flags));
+    shop.lose_and_restore("", &[]);
+    shop.serve("data", &["--listen", &address]);
     wait_for(|| follower.log_output().contains("start this command again"));
 }
 

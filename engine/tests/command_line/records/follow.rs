@@ -7,8 +7,9 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::wait_for;
 
-use super::shop::{LostShop, wait_for};
+use super::shop::LostShop;
 
 /// Starts the command, and waits for its first backup.
 pub(super) fn follow(shop: &LostShop, flags: &str) -> CommandProcess {
@@ -63,7 +64,7 @@ fn the_oldest_backup_and_the_files_have_each_sale_despite_a_kill() {
 
     let oldest = files(&shop, "backup").remove(0);
     for backup in ["backups", oldest.to_str().unwrap()] {
-        let restored = shop.lose_and_restore(backup);
+        let restored = shop.lose_and_restore(backup, &[]);
         let (exit, text) =
             shop.shell(&format!("{} --json", restored["catch_up_command"].as_str().unwrap()));
         let report: Value = serde_json::from_str(&text).unwrap();
@@ -89,7 +90,7 @@ fn old_events_are_deleted_with_their_backups() {
     follower.stop();
     assert!(!first.exists() && !first.with_extension("backup").exists());
 
-    shop.lose_and_restore("backups");
+    shop.lose_and_restore("backups", &[]);
     assert_eq!(shop.ok("reconcile --catch-up --messages backups")["new_events"], 0);
     assert_eq!(shop.units("PHONE"), json!([8, 0, 1]));
 }

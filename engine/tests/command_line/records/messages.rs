@@ -4,11 +4,11 @@ use std::fs;
 
 use serde_json::{Value, json};
 use sluice_client::Client;
+use sluice_testkit::harness::run;
 use sluice_testkit::sample_checkout;
 use sluice_testkit::saved_forms::saved_forms;
 
 use super::shop::LostShop;
-use crate::run;
 
 const PRODUCTS: [&str; 6] = ["SHOE-42", "SHOE-43", "SET", "9", "33", "PHONE"];
 
@@ -27,7 +27,7 @@ fn shuffled_and_repeated_messages_give_back_the_products_and_the_orders() {
     });
     let (before, tail) = (PRODUCTS.map(|it| shop.units(it)), shop.tail());
     let last_ms = objects(&tail).pop().unwrap()["time_ms"].take();
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     let mut lines: Vec<&str> = tail.lines().chain(tail.lines().step_by(3)).collect();
     fastrand::Rng::with_seed(1).shuffle(&mut lines);
@@ -65,7 +65,7 @@ fn the_first_hole_decides_what_is_missing_and_later_sales_still_count() {
     let tail = shop.tail();
     let (lost, kept): (Vec<_>, Vec<_>) = objects(&tail).into_iter().partition(|it| it["id"] == "B");
     shop.write("kept", json!(kept).to_string());
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     let report = shop.ok("reconcile --catch-up --messages kept");
     let hole = json!([lost[0]["sequence"], lost[1]["sequence"]]);
@@ -87,7 +87,7 @@ fn messages_of_another_cluster_and_other_files_change_nothing() {
     running.ok(sales);
     later.ok(&format!("product put PHONE --stock 5; {sales}"));
     let own = shop.tail();
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     let named = json!({ "source": "7".repeat(32), "data": objects(&own) }).to_string();
     let mixed = own.clone() + earlier.tail().lines().last().unwrap();

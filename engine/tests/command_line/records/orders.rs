@@ -2,11 +2,12 @@
 
 use serde_json::json;
 use sluice_client::{Client, Utc};
+use sluice_testkit::harness::run;
 use sluice_testkit::saved_forms::saved_forms;
+use sluice_testkit::wait_for;
 
-use super::shop::{LostShop, wait_for};
+use super::shop::LostShop;
 use crate::order_store::OrderStore;
-use crate::run;
 
 const HEADER: &str = "order,user,product,quantity";
 
@@ -15,7 +16,7 @@ fn an_order_of_the_file_gets_its_old_answer_and_counts_towards_the_limit() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 3 --per-user-limit 1; backup backup");
     shop.ok("reserve PHONE --user bob --id B-1; confirm B-1");
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     for (nth, form) in saved_forms(&format!("{HEADER}\nB-1,bob,PHONE,1\n")).into_iter().enumerate()
     {
@@ -43,7 +44,7 @@ fn holds_baskets_draws_and_changes_get_the_state_in_the_file() {
     shop.ok(
         "reserve CASE --user 3 --id dropped; reserve CASE --user 4 --id changed; backup backup",
     );
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     let rows = "Orders of the shop\n\nOrder No;Customer;SKU;Qty;Status\n\
         sold;1;CASE;1;paid\nrefunded;1;CASE;1;refunded\npaid;2;CASE;1;Paid\npaid;;KIT;1;\n\
@@ -73,7 +74,7 @@ fn an_order_that_the_backup_has_folded_or_forgotten_never_counts_twice() {
     wait_for(|| shop.run("show forgotten").0 != 0);
     shop.ok("backup backup");
     let new_ms = shop.ok("basket GONE --user 2 --id lost --confirm")["ledger_time_ms"].take();
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     let rows = "folded,1,KEPT,1,\nforgotten,1,GONE,1,OLD\nlost,2,GONE,1,NEW\n";
     let write = |old: &str, new: &str| {
@@ -107,7 +108,7 @@ fn an_order_that_the_backup_has_folded_or_forgotten_never_counts_twice() {
 fn a_hold_that_has_moved_after_the_backup_is_sold_to_its_new_owner() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 9; reserve PHONE --user guest --id A-1; backup backup");
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
     shop.write("orders.csv", format!("{HEADER},state\nA-1,ann,PHONE,1,paid\n"));
     assert_eq!(shop.ok("reconcile --catch-up --orders orders.csv")["taken_over"], 1);
     assert_eq!(shop.units("PHONE"), json!([8, 0, 1]));
@@ -119,7 +120,7 @@ fn a_file_with_one_unclear_row_names_it_and_changes_nothing() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 9; reserve PHONE --user ann --id A-1; confirm A-1");
     shop.ok("reserve PHONE --user cy --id C-1; cancel C-1; backup backup");
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     for (row, error, cause) in [
         ("B-2,bob,PHONE,0,paid", "bad_rows", "no quantity"),
@@ -173,7 +174,7 @@ fn a_file_adds_what_the_messages_lack_in_either_order() {
     let [messages, orders] = ["--messages messages", "--orders orders.csv"];
     for runs in [vec![format!("{orders} {messages}")], [orders, messages].map(String::from).into()]
     {
-        shop.lose_and_restore("backup");
+        shop.lose_and_restore("backup", &[]);
         for flags in runs {
             shop.ok(&format!("reconcile --catch-up {flags}"));
         }
@@ -198,7 +199,7 @@ fn a_file_adds_the_orders_that_the_sink_had_not_written_and_a_repair_stores_them
     shop.ok(
         "basket PHONE --user bob --id B-1 --confirm; basket PHONE --user cy --id C-1 --confirm",
     );
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     shop.write("orders.csv", format!("{HEADER}\nA-1,ann,PHONE,1\nB-1,bob,PHONE,1\nC-1,cy,PHONE,1"));
     shop.ok(&format!("reconcile --catch-up --orders orders.csv {database}"));
@@ -216,7 +217,7 @@ fn a_repair_keeps_the_folded_orders_of_a_list_apart() {
     let store = OrderStore::postgres(1);
     let database = format!("'{}'", store.flags().join("' '"));
     shop.ok("product put PHONE --stock 9; product put CASE --stock 9; backup backup");
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
     let rows = "A,ann,PHONE,1\nA,ann,CASE,1\nB,bob,PHONE,2\nB,bob,CASE,2\nC,cy,PHONE,3";
     shop.write("orders.csv", format!("{HEADER}\n{rows}"));
     shop.ok(&format!("reconcile --catch-up --new-table --orders orders.csv {database}"));

@@ -1,12 +1,12 @@
 //! Messages and lists bring back references, payments and refunds.
 
 use serde_json::json;
-use sluice_testkit::NatsServer;
 use sluice_testkit::saved_forms::saved_forms;
+use sluice_testkit::{NatsServer, wait_for};
 
 use super::follow::{follow, sell};
 use super::relays::stream_contents;
-use super::shop::{LostShop, wait_for};
+use super::shop::LostShop;
 
 const HEADER: &str = "order,user,product,quantity,state,reference,payment";
 
@@ -53,7 +53,7 @@ fn a_following_backup_has_the_answers_to_payments() {
     let references = pay_twice(&shop);
     sell(&shop, "last");
     follower.stop();
-    shop.lose_and_restore("backups");
+    shop.lose_and_restore("backups", &[]);
     assert_eq!(shop.ok("reconcile --catch-up --messages backups")["refunds"], 1);
     assert_answers(&shop, &references);
 }
@@ -77,7 +77,7 @@ fn a_relay_has_the_answers_to_payments_or_names_the_refund_that_it_leaves_out() 
     assert!(shop.shell("sluice group create parcels --kind confirmed").1.contains("no refunds"));
     relay.stop();
 
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
     assert_eq!(shop.ok(&format!("reconcile --catch-up --nats {}", nats.url()))["refunds"], 1);
     assert_answers(&shop, &references);
 }
@@ -90,7 +90,7 @@ fn a_list_has_payments_and_refunds() {
     shop.ok(&format!("payment settle {back} b1; payment settle {other} o1"));
     shop.ok("confirm 'plain#1'; backup backup");
     let [new, void] = ["new", "void"].map(|cart| hold(&shop, cart));
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     let rows = format!(
         "{HEADER}\nheld#1,held,PHONE,1,paid,{held},h1\nplain#1,plain,PHONE,1,paid,{plain},p1\n\
@@ -127,7 +127,7 @@ fn a_list_with_unclear_payments_changes_nothing() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 9; backup backup");
     let [a, b] = ["a", "b"].map(|cart| hold(&shop, cart));
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
     for (row, cause) in [
         (format!("b#1,b,PHONE,1,paid,{a},p2"), "not from the cart"),
         (format!("b,,,,voided,{a},p2"), "not from the cart"),

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use sluice_client::{Basket, Client};
-use sluice_testkit::{NatsServer, WEBHOOK_SECRET, WebhookReceiver};
+use sluice_testkit::harness::run;
+use sluice_testkit::{NatsServer, WEBHOOK_SECRET, WebhookReceiver, wait_for};
 
-use super::shop::{LostShop, wait_for};
-use crate::run;
+use super::shop::LostShop;
 
 /// More than one page of a stream, or one batch of a webhook.
 const HOLDS: u64 = 270;
@@ -59,7 +59,7 @@ fn the_bodies_that_a_webhook_has_received_are_enough() {
     sell_around_backup(&shop);
     wait_for(|| received().len() == 3);
     relay.stop();
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     std::fs::create_dir(shop.path("bodies")).unwrap();
     for (nth, request) in receiver.requests().iter().enumerate() {
@@ -100,7 +100,7 @@ fn the_stream_in_nats_is_read_and_stays_as_it_is() {
         sell_around_backup(&shop);
         wait_for(|| stored().len() == 3);
         relay.stop();
-        shop.lose_and_restore("backup");
+        shop.lose_and_restore("backup", &[]);
 
         let (before, flags) = (stream_contents(&nats), format!("--nats {}", nats.url()));
         assert!(shop.refuses(&format!("{flags} --stream OTHER"), "bad_messages").contains("OTHER"));

@@ -10,7 +10,7 @@ fn a_resume_without_a_record_says_in_numbers_what_can_go_wrong() {
     shop.ok("product put PHONE --stock 10 --per-user-limit 1; product put CASE --stock 5");
     shop.ok("product put GIFT --unlimited; sale put drop; sale open drop; sale product add drop CASE; sale limit drop 2");
     shop.ok("reserve CASE --user ann --quantity 2; backup backup");
-    shop.lose_and_restore("backup");
+    shop.lose_and_restore("backup", &[]);
 
     let names =
         ["units_at_risk", "repeatable_orders", "held_units", "limited_products", "limited_sales"];

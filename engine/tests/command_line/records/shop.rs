@@ -1,23 +1,27 @@
 //! A node in a folder, which is lost and restored.
 
-use std::fs;
-use std::process::Command;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::ops::{Deref, DerefMut};
 
 use serde_json::{Value, json};
 use sluice_client::Client;
-use sluice_testkit::TIMEOUT;
-use sluice_testkit::command::run_sluice_text;
-use sluice_testkit::command_process::CommandProcess;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
-use tempfile::TempDir;
+use sluice_testkit::command::text_of;
+use sluice_testkit::harness::run;
+use sluice_testkit::site::Site;
 
-use crate::run;
+pub struct LostShop(Site);
 
-pub struct LostShop {
-    pub node: ServingProcess,
-    folder: TempDir,
+impl Deref for LostShop {
+    type Target = Site;
+
+    fn deref(&self) -> &Site {
+        &self.0
+    }
+}
+
+impl DerefMut for LostShop {
+    fn deref_mut(&mut self) -> &mut Site {
+        &mut self.0
+    }
 }
 
 impl LostShop {
@@ -26,28 +30,17 @@ impl LostShop {
     }
 
     pub fn start_with(flags: &[&str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let server = spawn_server(&folder.path().join("data"), &[FREE_PORTS, flags].concat());
-        Self { node: ServingProcess::wait_until_ready(server), folder }
+        Self(Site::start(flags))
     }
 
+    /// The path as a word of a command line.
     pub fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).display().to_string()
-    }
-
-    pub fn write(&self, name: &str, contents: impl AsRef<[u8]>) {
-        fs::write(self.path(name), contents).unwrap();
+        self.0.path(name).display().to_string()
     }
 
     /// Runs a line in a shell in the folder. Returns its exit code and all that it has printed.
     pub fn shell(&self, line: &str) -> (i32, String) {
-        let script = format!("sluice() {{ '{}' \"$@\"; }}; {line}", env!("CARGO_BIN_EXE_sluice"));
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &script]).current_dir(&self.folder);
-        shell.envs([("SLUICE_SERVER", &self.node.url), ("SLUICE_OPS", &self.node.ops)]);
-        let output = shell.output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        (output.status.code().unwrap(), text)
+        text_of(&mut self.script(&format!("set +e; {line}")))
     }
 
     /// Runs a command of `sluice`, and returns its exit code and its JSON.
@@ -79,13 +72,6 @@ impl LostShop {
         output["message"].as_str().unwrap().to_owned()
     }
 
-    /// Starts a command that runs until it is stopped.
-    pub fn spawn(&self, line: &str) -> CommandProcess {
-        let line = format!("{line} --server {}", self.node.url);
-        let words: Vec<_> = line.split(' ').collect();
-        CommandProcess::start(&words, self.path(&format!("{}.log", words[0])).as_ref())
-    }
-
     /// Lets the events describe the catalogue, as a relay does when it starts.
     pub fn record_catalogue(&self) {
         run(async { Client::connect(&self.node.url).await.unwrap().record_catalogue().await })
@@ -99,18 +85,6 @@ impl LostShop {
         text
     }
 
-    /// Destroys the node, and restores this file or folder. Returns the output of the restore.
-    pub fn lose_and_restore(&mut self, backup: &str) -> Value {
-        self.node.child.kill().unwrap();
-        self.node.child.wait().unwrap();
-        let (data, backup) = (self.path("data"), self.path(backup));
-        fs::remove_dir_all(&data).unwrap();
-        let (exit, text) = run_sluice_text(&["restore", &backup, "--data", &data, "--json"]);
-        assert_eq!(exit, 0, "{text}");
-        self.node = ServingProcess::start(data.as_ref());
-        serde_json::from_str(text.lines().next().unwrap()).unwrap()
-    }
-
     /// Pastes the command that declares the old node gone, if the cluster asks for it.
     pub fn resume(&self, flags: &str) -> Value {
         let (_, output) = self.run(&format!("resume {flags}"));
@@ -122,20 +96,5 @@ impl LostShop {
     pub fn sell_again(&self, flags: &str) {
         let output = self.resume(&format!("--accept-risk {flags}"));
         assert_eq!(output["outcome"], "selling", "{output}");
-    }
-
-    /// The free, held and sold units.
-    pub fn units(&self, product: &str) -> Value {
-        let shown = self.ok(&format!("product show {product}"));
-        json!([shown["free"], shown["held"], shown["sold"]])
-    }
-}
-
-#[track_caller]
-pub fn wait_for(mut is_true: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_true() {
-        assert!(start.elapsed() < TIMEOUT);
-        sleep(Duration::from_millis(20));
     }
 }

@@ -4,10 +4,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::library::{EXAMPLES, LibraryProgram, fail, succeed};
+use sluice_testkit::command::{fail, succeed};
+use sluice_testkit::redis_library::LibraryProgram;
+
 use super::proxy::{ReplyFault, ReplyProxy};
 use super::resp::ReplayConnection;
 use super::server::{RedisPortServer, new_id, now_ms};
+use crate::redis_libraries::EXAMPLES;
 
 /// The server has executed each command whose reply is lost or replaced.
 const FAULTS: [ReplyFault; 3] = [

@@ -1,13 +1,12 @@
 //! A server process with a Redis port, with or without accounts.
 
-use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::time::SystemTime;
 
 use serde_json::Value;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::token::AccessToken;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::resp_client::RespValue;
 use tempfile::TempDir;
 
@@ -68,13 +67,13 @@ impl RedisPortServer {
 
     /// Kills the server, and returns its log.
     pub fn into_log(mut self) -> String {
-        kill_and_read_stderr(&mut self.process.child)
+        self.process.child.kill_and_read_stderr()
     }
 
     fn start(dir: TempDir, has_accounts: bool, flags: &[&str]) -> Self {
         let (shop, operator) = (AccessToken::generate(), AccessToken::generate());
         let accounts = dir.path().join("accounts.toml");
-        let mut flags = [FREE_PORTS, flags].concat();
+        let mut flags = flags.to_vec();
         // On a busy machine, a sync or a login may take longer than the defaults allow.
         flags.extend(["--adapter-deadline", "30s", "--handshake-timeout", "60s"]);
         if has_accounts {
@@ -87,16 +86,12 @@ impl RedisPortServer {
             std::fs::write(&accounts, text).unwrap();
             flags.extend(["--accounts", accounts.to_str().unwrap()]);
         }
-        let mut child = spawn_server(&dir.path().join("data"), &flags);
-        let mut line = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let process = ServingProcess::from_ready_line(&line, child);
-        let addresses: Value = serde_json::from_str(&line).unwrap();
-        let (_, port) = addresses["redis"].as_str().unwrap().rsplit_once(':').unwrap();
+        let process = ServingProcess::start_with(&dir.path().join("data"), &flags);
+        let (_, port) = process.redis.rsplit_once(':').unwrap();
         Self {
+            port: port.parse().unwrap(),
             process,
             dir,
-            port: port.parse().unwrap(),
             token: shop.reveal().to_owned(),
             operator_token: operator.reveal().to_owned(),
         }

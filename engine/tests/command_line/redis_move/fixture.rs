@@ -7,11 +7,12 @@ use std::sync::mpsc;
 
 use serde_json::Value;
 use sluice_client::new_reservation_id;
+use sluice_testkit::command::sluice_binary;
+use sluice_testkit::harness::run;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{ForeignProcess, TIMEOUT, fixed_address, until};
 
-use crate::run;
 use crate::shop::TestShop;
 
 pub const GUIDE: &str = include_str!("../../../../docs/reference/move-from-redis.md");
@@ -79,8 +80,8 @@ impl MovingShop {
     /// Starts the usual import. Its output replaces that of the last one.
     pub fn spawn_import(&self, redis: SocketAddr) -> ForeignProcess {
         let line = import_line(&format!("{redis} {KEYS} --per-user-limit 1 --json"));
-        let mut command = ForeignProcess::command(env!("CARGO_BIN_EXE_sluice"));
-        command.args(line.split(' ')).args(["--server", &self.sluice.server.url]);
+        let mut command = ForeignProcess::command(sluice_binary());
+        command.args(line.split(' ')).args(["--server", &self.sluice.node.url]);
         let log = self.sluice.dir.path().join("import.log");
         std::fs::write(&log, "").unwrap();
         ForeignProcess::spawn(&mut command, &log)
@@ -101,7 +102,7 @@ impl MovingShop {
     }
 
     pub fn checkout(&self) -> RespClient {
-        RespClient::connect(self.sluice.server.redis.trim_start_matches("redis://")).unwrap()
+        RespClient::connect(self.sluice.node.redis.trim_start_matches("redis://")).unwrap()
     }
 
     /// Each purchase is a product and a user. It must get this status.
@@ -113,9 +114,7 @@ impl MovingShop {
     }
 
     pub fn free(&self, product: &str) -> u64 {
-        self.sluice.server.run_command(&format!("product show {product}")).1["free"]
-            .as_u64()
-            .unwrap()
+        self.sluice.node.run_command(&format!("product show {product}")).1["free"].as_u64().unwrap()
     }
 }
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{PostgresServer, TIMEOUT, until};
 
 use super::fixture::{KEYS, MovingShop, blocks, buy, expect_end};
-use crate::run;
 
 const PRODUCTS: [&str; 2] = ["SNK-42", "7"];
 const STOCK: usize = 1_000_000;
@@ -111,9 +111,9 @@ fn imported_buyers_have_no_orders_and_survive_restarts_and_a_restore() {
     shop.expect("reserved", &["A bob"]);
 
     let (dir, url) = (shop.sluice.dir.path().to_owned(), postgres.url());
-    let arguments = ["postgres-sink", "--postgres", &url, "--server", &shop.sluice.server.url];
+    let arguments = ["postgres-sink", "--postgres", &url, "--server", &shop.sluice.node.url];
     let sink = CommandProcess::start(&arguments, &dir.join("sink.log"));
-    let group = || shop.sluice.server.run_command("group show postgres-sink").1;
+    let group = || shop.sluice.node.run_command("group show postgres-sink").1;
     run(until("the orders", async || group()["lag"] == 0));
     assert_eq!(postgres.sql("SELECT count(*) FROM sluice_orders").trim(), "1");
     shop.sluice.run(&format!(
@@ -121,13 +121,12 @@ fn imported_buyers_have_no_orders_and_survive_restarts_and_a_restore() {
         sluice restore shop.backup --data restored --disk-free-min 0"
     ));
     drop(sink);
-    shop.sluice.server.child.kill().unwrap();
-    shop.sluice.server.child.wait().unwrap();
+    shop.sluice.node.child.end();
     fs::remove_dir_all(dir.join("data")).unwrap();
     fs::rename(dir.join("restored"), dir.join("data")).unwrap();
     shop.sluice = shop.sluice.kill_and_restart();
     shop.sluice.run("sluice product count A 4");
-    assert_eq!(shop.sluice.server.run_command("resume --skip-catch-up").0, 0);
+    assert_eq!(shop.sluice.node.run_command("resume --skip-catch-up").0, 0);
     assert_eq!(shop.import(KEYS, 0, "done")["imported_earlier"], 1);
     shop.expect("limit_reached", &["A ada", "A 7", "A bob"]);
     assert_eq!(shop.free("A"), 4);

@@ -1,9 +1,9 @@
 //! Keys that change during an import, kills, and repeats.
 
+use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use super::fixture::{KEYS, MovingShop, ShopRedis, expect_end};
-use crate::run;
 
 #[test]
 #[ignore = "needs Redis"]

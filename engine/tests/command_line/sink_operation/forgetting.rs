@@ -1,6 +1,8 @@
 //! The sink, a comparison, a repair and a catch-up agree on who is forgotten.
 
-use super::site::{SinkSite, wait_for};
+use sluice_testkit::wait_for;
+
+use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -18,7 +20,7 @@ const VISA: &str = "card:0000000a-000000000000000b";
 const AMEX: &str = "card:0000000a-000000000000000c";
 
 /// The order, the name, the length of the note, the keys and the reason of some rows.
-fn persons(site: &SinkSite<'_>, condition: &str) -> Vec<String> {
+fn persons(site: &SinkShop<'_>, condition: &str) -> Vec<String> {
     site.rows(&format!(
         "SELECT concat_ws(' ', coalesce(basket_text, reservation_text), user_text, \
          length(note_bytes), buyer_keys, reason) FROM {} WHERE {condition}",
@@ -27,7 +29,7 @@ fn persons(site: &SinkSite<'_>, condition: &str) -> Vec<String> {
 }
 
 /// The users 0 and 1 are in different databases, so one cart moves between them.
-fn sell_and_forget(site: &SinkSite<'_>) {
+fn sell_and_forget(site: &SinkShop<'_>) {
     site.for_groups("group accept-exchanges GROUP");
     site.ok("product put CAP --stock 99; product put PIN --stock 99");
     for guest in [0, 1] {
@@ -48,7 +50,7 @@ fn sell_and_forget(site: &SinkSite<'_>) {
 }
 
 #[track_caller]
-fn assert_sales(site: &SinkSite<'_>) {
+fn assert_sales(site: &SinkShop<'_>) {
     let paid_later = format!("A-2 {VISA}");
     let of_bob = format!("B-1 bob 4 {AMEX}");
     let expected = [
@@ -67,7 +69,7 @@ fn assert_sales(site: &SinkSite<'_>) {
     assert_eq!(site.store.sum(&named), 0);
 }
 
-fn check_repairs(site: &SinkSite<'_>) {
+fn check_repairs(site: &SinkShop<'_>) {
     let [orders, returns, changes] = ["", "_returns", "_changes"].map(|it| site.table(it));
     site.assert_equal();
     assert_sales(site);
@@ -89,7 +91,7 @@ fn check_repairs(site: &SinkSite<'_>) {
     }
 }
 
-fn check_repair_without_events(lost: &SinkSite<'_>) {
+fn check_repair_without_events(lost: &SinkShop<'_>) {
     lost.back_up("");
     let site = lost.restored();
     assert_eq!(site.reconcile("--catch-up").0, 0);
@@ -100,7 +102,7 @@ fn check_repair_without_events(lost: &SinkSite<'_>) {
 
 /// The sink gets all events at once.
 fn the_rows_are_the_same_after_a_repair(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     site.start_sink().stop();
     sell_and_forget(&site);
     let mut sink = site.start_sink();
@@ -117,7 +119,7 @@ fn the_rows_are_the_same_after_a_repair(store: &OrderStore) {
 }
 
 fn the_rows_of_folded_orders_are_the_same_after_a_repair(store: &OrderStore) {
-    let site = SinkSite::start(store, &["--outcome-retention", "1s"]);
+    let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     let mut sink = site.start_sink();
     sell_and_forget(&site);
     site.wait_for_folding("A-3");
@@ -127,7 +129,7 @@ fn the_rows_of_folded_orders_are_the_same_after_a_repair(store: &OrderStore) {
 }
 
 fn a_dead_letter_brings_no_name_back(store: &OrderStore) {
-    let site = SinkSite::start(store, &["--outcome-retention", "1s"]);
+    let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     site.for_groups("group create GROUP --max-attempts 1");
     site.start_sink().stop();
     let orders = site.table("");
@@ -151,7 +153,7 @@ fn a_dead_letter_brings_no_name_back(store: &OrderStore) {
 }
 
 fn a_kept_count_survives_a_catch_up(store: &OrderStore) {
-    let lost = SinkSite::start(store, &[]);
+    let lost = SinkShop::start(store, &[]);
     let mut sink = lost.start_sink();
     lost.ok("product put CAP --stock 99; sale put drop; sale product add drop CAP; sale open drop");
     lost.ok("sale key-limit drop card 7 --keep-count");

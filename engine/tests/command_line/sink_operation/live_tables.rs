@@ -1,10 +1,10 @@
 //! A restored cluster tries to catch up from the tables of a cluster that still sells.
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::json;
-use sluice_testkit::{MysqlFlavour, PgBouncer};
+use sluice_testkit::{MysqlFlavour, PgBouncer, wait_for};
 
-use super::site::{GROUP, SinkSite, wait_for};
+use super::sink_shop::{GROUP, SinkShop};
 use crate::order_store::{OrderStore, StoreServer, with_each_store};
 
 with_each_store! {
@@ -12,7 +12,7 @@ with_each_store! {
 }
 
 #[track_caller]
-fn assert_refused(drill: &SinkSite<'_>) {
+fn assert_refused(drill: &SinkShop<'_>) {
     let groups = || drill.rows("SELECT group_name, noted_at FROM sluice_groups");
     let before = groups();
     let (exit, output) = drill.reconcile("--catch-up");
@@ -22,7 +22,7 @@ fn assert_refused(drill: &SinkSite<'_>) {
 }
 
 fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore) {
-    let live = SinkSite::start(store, &[]);
+    let live = SinkShop::start(store, &[]);
     let mut sink = live.start_sink();
     live.ok("product put CAP --stock 9; reserve CAP --user 1 --id held");
     live.back_up("");
@@ -37,7 +37,7 @@ fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore)
     // The operator even declares the live node gone, while it is cut off.
     let resume = "resume --accept-risk --accept-catalogue";
     let old_node = drill.node.run_command(resume).1["old_nodes"][0]["address"].clone();
-    let signal = |signal| kill_process(Pid::from_child(&live.node.child), signal).unwrap();
+    let signal = |signal| live.node.child.signal(signal);
     signal(Signal::STOP);
     drill.ok(&format!("{resume} --gone {}", old_node.as_str().unwrap()));
     signal(Signal::CONT);
@@ -65,7 +65,7 @@ fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore)
 fn an_idle_sink_is_found_through_a_pooler_also_if_its_cluster_is_lost() {
     let store = OrderStore::postgres(1);
     let StoreServer::Postgres(server) = &store.server else { unreachable!() };
-    let (pooler, mut live) = (PgBouncer::start(server), SinkSite::start(&store, &[]));
+    let (pooler, mut live) = (PgBouncer::start(server), SinkShop::start(&store, &[]));
     live.urls = vec![pooler.url()];
     let mut sink = live.start_sink();
     live.ok("product put CAP --stock 9");
@@ -87,7 +87,7 @@ fn an_idle_sink_is_found_through_a_pooler_also_if_its_cluster_is_lost() {
 #[ignore = "needs a database: .ci/run only connector_servers"]
 fn the_restarts_of_the_restored_clusters_own_sink_do_not_stop_a_catch_up() {
     let store = OrderStore::postgres(1);
-    let lost = SinkSite::start(&store, &[]);
+    let lost = SinkShop::start(&store, &[]);
     let mut sink = lost.start_sink();
     lost.ok("product put CAP --stock 9");
     lost.back_up("");
@@ -111,7 +111,7 @@ fn the_restarts_of_the_restored_clusters_own_sink_do_not_stop_a_catch_up() {
 fn the_reads_of_an_earlier_release_are_found_in_mariadb() {
     let store = OrderStore::mysql(MysqlFlavour::Mariadb, 1);
     let StoreServer::Mysql(server) = &store.server else { unreachable!() };
-    let live = SinkSite::start(&store, &[]);
+    let live = SinkShop::start(&store, &[]);
     live.ok("product put CAP --stock 9");
     live.start_sink().stop();
     live.back_up("");

@@ -1,6 +1,8 @@
 //! Each error with which a sink ends or stalls names its cause, and its advice works.
 
-use super::site::{SinkSite, error_of, message_with, wait_for};
+use sluice_testkit::wait_for;
+
+use super::sink_shop::{SinkShop, error_of, message_with};
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -11,7 +13,7 @@ with_each_store! {
 
 /// The sink ends at the first database with the error, so each needs its own command.
 #[track_caller]
-fn follow_advice(site: &SinkSite<'_>, code: &str) {
+fn follow_advice(site: &SinkShop<'_>, code: &str) {
     for _ in &site.urls {
         let (exit, output) = site.paste(&site.sink_error(code), "");
         assert_eq!(exit, 0, "{output}");
@@ -20,7 +22,7 @@ fn follow_advice(site: &SinkSite<'_>, code: &str) {
 
 /// Each database gets an order. Returns when the sink has stored all.
 #[track_caller]
-fn sell_and_store(site: &SinkSite<'_>) {
+fn sell_and_store(site: &SinkShop<'_>) {
     let mut sink = site.start_sink();
     site.ok("basket CAP --user 1 --confirm; basket CAP --user 2 --confirm");
     site.assert_equal();
@@ -28,7 +30,7 @@ fn sell_and_store(site: &SinkSite<'_>) {
 }
 
 fn each_printed_seek_lets_the_sink_continue(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     site.ok("product put CAP --stock 99; basket CAP --user 1 --confirm");
     let unknown = site.reconcile("").1;
     assert_eq!(site.paste(unknown["message"].as_str().unwrap(), "").0, 0);
@@ -66,7 +68,7 @@ fn each_printed_seek_lets_the_sink_continue(store: &OrderStore) {
 }
 
 fn a_dropped_table_is_reported_and_the_printed_repair_fills_it(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     site.ok("product put CAP --stock 9");
     sell_and_store(&site);
     let sink = site.start_sink();
@@ -80,7 +82,7 @@ fn a_dropped_table_is_reported_and_the_printed_repair_fills_it(store: &OrderStor
 }
 
 fn the_printed_sql_is_enough_for_a_login_that_may_not_create_tables(store: &OrderStore) {
-    let mut site = SinkSite::start(store, &[]);
+    let mut site = SinkShop::start(store, &[]);
     site.ok("product put CAP --stock 99");
     let password = sluice_testkit::PASSWORD;
     let mysql = format!(

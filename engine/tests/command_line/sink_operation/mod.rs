@@ -1,7 +1,7 @@
 //! What an operator does with a sink when something has gone wrong. Each test follows the messages,
 //! and runs their commands in a shell.
 //!
-//! - `site`: a node, a sink and its databases
+//! - `sink_shop`: a node, a sink and its databases
 //! - `older_tables`: tables that are older than the backup, or lost
 //! - `live_tables`: a catch-up with tables that another cluster uses
 //! - `messages`: the errors and stalls of a sink
@@ -18,5 +18,5 @@ mod payments;
 mod reused_ids;
 mod rounds;
 mod seats;
-mod site;
+mod sink_shop;
 mod triggers;

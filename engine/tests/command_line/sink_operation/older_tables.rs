@@ -2,11 +2,11 @@
 
 use serde_json::json;
 use sluice_client::Client;
-use sluice_testkit::sample_checkout;
+use sluice_testkit::harness::run;
+use sluice_testkit::{sample_checkout, wait_for};
 
-use super::site::{SinkSite, wait_for};
+use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
-use crate::run;
 
 with_each_store! {
     an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger two_of_mariadb,
@@ -22,7 +22,7 @@ const OF_PURCHASES: &str = "reservation, product, product_text, user_id, user_te
     state, reason, sequence, basket_uuid, basket_version, basket_item, basket_item_count, basket_drawn";
 
 /// All but the times of holds, which only their events have.
-fn contents(site: &SinkSite<'_>) -> [Vec<String>; 3] {
+fn contents(site: &SinkShop<'_>) -> [Vec<String>; 3] {
     let (orders, returns) = (site.table(""), site.table("_returns"));
     let hex = |columns: &str| {
         let ids = ["reservation", "basket_uuid"].iter().filter(|_| site.store.dialect(false, true));
@@ -39,14 +39,14 @@ fn contents(site: &SinkSite<'_>) -> [Vec<String>; 3] {
     .map(|select| site.rows(&select))
 }
 
-fn sell_and_return(site: &SinkSite<'_>) {
+fn sell_and_return(site: &SinkShop<'_>) {
     run(async {
         sample_checkout::sell_and_return(&Client::connect(&site.node.url).await.unwrap()).await;
     });
 }
 
 fn an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger(store: &OrderStore) {
-    let lost = SinkSite::start(store, &[]);
+    let lost = SinkShop::start(store, &[]);
     let mut sink = lost.start_sink();
     lost.use_all_tables();
     lost.ok(
@@ -59,7 +59,7 @@ fn an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger(sto
     lost.assert_equal();
     sink.stop();
     let complete = contents(&lost);
-    let recover = |site: &SinkSite<'_>, flags: &str| {
+    let recover = |site: &SinkShop<'_>, flags: &str| {
         let (exit, output) = site.reconcile(&format!("--catch-up {flags}"));
         assert_eq!(exit, 0, "{output}");
         let _sink = site.start_sink();
@@ -87,7 +87,7 @@ fn an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger(sto
 }
 
 fn folded_orders_come_from_their_purchase_records_and_the_rest_is_counted(store: &OrderStore) {
-    let lost = SinkSite::start(store, &["--outcome-retention", "4s"]);
+    let lost = SinkShop::start(store, &["--outcome-retention", "4s"]);
     let mut sink = lost.start_sink();
     lost.use_all_tables();
     lost.ok("product put CAP --stock 9; product put PIN --stock 9; product put CAKE --stock 9");
@@ -101,7 +101,7 @@ fn folded_orders_come_from_their_purchase_records_and_the_rest_is_counted(store:
     wait_for(|| lost.node.run_command("show cake").0 != 0);
     lost.assert_equal();
     sink.stop();
-    let sales = |site: &SinkSite<'_>| {
+    let sales = |site: &SinkShop<'_>| {
         let columns = "sequence, product_text, user_text, quantity, basket_version, basket_item";
         let sold = "state = 'sold' AND product_text <> 'CAKE'";
         site.rows(&format!("SELECT {columns}, updated_at FROM {} WHERE {sold}", site.table("")))

@@ -4,8 +4,9 @@ use std::process::Command;
 
 use serde_json::json;
 use sluice_client::statement::encoding::read_detailed_statement;
+use sluice_testkit::wait_for;
 
-use super::site::{SinkSite, message_with, wait_for};
+use super::sink_shop::{SinkShop, message_with};
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -21,22 +22,22 @@ with_each_store! {
 }
 
 /// Leaves the tables as an earlier release has them.
-fn older_tables_sql(site: &SinkSite<'_>) -> String {
+fn older_tables_sql(site: &SinkShop<'_>) -> String {
     let alter = |suffix| format!("ALTER TABLE {} DROP reference, DROP payment", site.table(suffix));
     format!("{}; {}; DROP TABLE {}", alter(""), alter("_returns"), site.table("_refunds"))
 }
 
-fn hold(site: &SinkSite<'_>, cart_and_items: &str, user: u64) -> String {
+fn hold(site: &SinkShop<'_>, cart_and_items: &str, user: u64) -> String {
     let held = site.ok(&format!("cart hold {cart_and_items} --user {user} --one-purchase"));
     held["reference"].as_str().unwrap().to_owned()
 }
 
-fn settle(site: &SinkSite<'_>, reference: &str, payment: &str) -> String {
+fn settle(site: &SinkShop<'_>, reference: &str, payment: &str) -> String {
     site.node.outcome(&format!("payment settle {reference} {payment}")).1
 }
 
 /// A buyer pays in an old tab, and then twice more. Returns the reference that has sold.
-fn sell(site: &SinkSite<'_>) -> String {
+fn sell(site: &SinkShop<'_>) -> String {
     site.ok("product put CAP --stock 9; product put PIN --stock 9");
     let [paid, ..] = ["A CAP PIN", "A CAP", "A CAP PIN"].map(|cart| hold(site, cart, 1));
     let answers = ["pay", "Pay", "PAY", "PAY"].map(|payment| settle(site, &paid, payment));
@@ -46,7 +47,7 @@ fn sell(site: &SinkSite<'_>) -> String {
 }
 
 #[track_caller]
-fn assert_rows(site: &SinkSite<'_>, paid: &str) {
+fn assert_rows(site: &SinkShop<'_>, paid: &str) {
     let rows = |column: &str, suffix| {
         let table = site.table(suffix);
         site.rows(&format!(
@@ -59,7 +60,7 @@ fn assert_rows(site: &SinkSite<'_>, paid: &str) {
 }
 
 /// The number of references and of refunds in a statement.
-fn in_statement(site: &SinkSite<'_>, query: &str) -> (usize, usize) {
+fn in_statement(site: &SinkShop<'_>, query: &str) -> (usize, usize) {
     let url = format!("{}/statement?{query}", site.node.ops);
     let body = Command::new("curl").args(["-sf", "--noproxy", "*", &url]).output().unwrap().stdout;
     let mut all = Vec::new();
@@ -69,7 +70,7 @@ fn in_statement(site: &SinkSite<'_>, query: &str) -> (usize, usize) {
 }
 
 fn older_tables_get_the_payments_and_a_catch_up_reads_them(store: &OrderStore) {
-    let lost = SinkSite::start(store, &[]);
+    let lost = SinkShop::start(store, &[]);
     let mut sink = lost.start_sink();
     lost.use_all_tables();
     lost.assert_equal();
@@ -113,7 +114,7 @@ fn older_tables_get_the_payments_and_a_catch_up_reads_them(store: &OrderStore) {
 }
 
 fn returns_that_end_with_their_orders_stay_equal(store: &OrderStore) {
-    let site = SinkSite::start(store, &["--outcome-retention", "1s"]);
+    let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     // No order is folded until the sink has got it.
     site.for_groups("group create GROUP");
     site.use_all_tables();
@@ -135,7 +136,7 @@ fn returns_that_end_with_their_orders_stay_equal(store: &OrderStore) {
 }
 
 fn a_repair_gives_a_late_sink_only_the_returns_that_have_ended(store: &OrderStore) {
-    let site = SinkSite::start(store, &["--outcome-retention", "1s"]);
+    let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     site.ok("product put CAP --stock 9; product returns CAP --period 0s");
     for cart in ["a", "b"] {
         // The order and its return stay as long as this group.
@@ -153,7 +154,7 @@ fn a_repair_gives_a_late_sink_only_the_returns_that_have_ended(store: &OrderStor
 }
 
 fn a_group_without_refunds_is_reported_and_repaired(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     site.for_groups("group create GROUP --kind reserved,confirmed,cancelled,returned");
     let sink = site.start_sink();
     site.use_all_tables();
@@ -168,7 +169,7 @@ fn a_group_without_refunds_is_reported_and_repaired(store: &OrderStore) {
 }
 
 fn the_columns_of_a_shop_are_not_overwritten(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     let mut sink = site.start_sink();
     site.use_all_tables();
     site.assert_equal();

@@ -1,6 +1,6 @@
 //! A shop uses the id of a folded order for another purchase.
 
-use super::site::SinkSite;
+use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -12,7 +12,7 @@ const UUID: &str = "00000000000040008000000000000001";
 
 /// The order, the buyer, the product, the units and the returned units of each sold item.
 #[track_caller]
-fn assert_items(site: &SinkSite<'_>) {
+fn assert_items(site: &SinkShop<'_>) {
     let items = site.rows(&format!(
         "SELECT concat_ws(' ', order_text, user_text, product_text, quantity, returned) FROM {} \
          WHERE complete AND state = 'sold' AND product_text <> 'WARM-UP'",
@@ -33,7 +33,7 @@ fn assert_items(site: &SinkSite<'_>) {
 }
 
 fn both_purchases_stay_with_their_returns(store: &OrderStore) {
-    let lost = SinkSite::start(store, &["--outcome-retention", "1s"]);
+    let lost = SinkShop::start(store, &["--outcome-retention", "1s"]);
     let mut sink = lost.start_sink();
     lost.use_all_tables();
     lost.ok("product put CAP --stock 99; product put PIN --stock 99");

@@ -12,10 +12,10 @@ use sluice_protocol::drops::{
 };
 use sluice_protocol::key_limit::Renewal;
 use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::harness::run;
 
-use super::site::SinkSite;
+use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
-use crate::run;
 
 with_each_store! {
     older_tables_get_the_rounds two_of_mariadb,
@@ -31,13 +31,13 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 const DROP_COLUMNS: &str = "ALTER TABLE @ DROP round_drop, DROP round_slot, DROP round_trial";
 
 /// Repeats a statement for the orders and for the returns, whose table replaces `@`.
-fn for_both(site: &SinkSite<'_>, statement: &str) -> String {
+fn for_both(site: &SinkShop<'_>, statement: &str) -> String {
     ["", "_returns"].map(|suffix| statement.replace('@', &site.table(suffix))).join(";")
 }
 
 /// `once` sells CAP, a slot of `weekly` sells PIN, and a trial of `later` sells HAT. Returns the
 /// start of the slot.
-fn start_drops(site: &SinkSite<'_>) -> u64 {
+fn start_drops(site: &SinkShop<'_>) -> u64 {
     for sku in ["CAP", "PIN", "HAT", "BAG"] {
         site.ok(&format!("product put {sku} --stock 99"));
     }
@@ -62,13 +62,13 @@ fn start_drops(site: &SinkSite<'_>) -> u64 {
     })
 }
 
-fn sell(site: &SinkSite<'_>) {
+fn sell(site: &SinkShop<'_>) {
     site.ok("basket CAP PIN BAG --user 0 --id A --confirm; reserve PIN --user 1 --id B;
         basket HAT --user ada --id T --confirm; return A PIN --user 0; forget ada");
 }
 
 #[track_caller]
-fn assert_rounds(site: &SinkSite<'_>) {
+fn assert_rounds(site: &SinkShop<'_>) {
     let rows = |suffix| {
         site.rows(&format!(
             "SELECT concat_ws(' ', product_text, round_drop, CASE WHEN round_trial THEN 'trial' \
@@ -82,7 +82,7 @@ fn assert_rounds(site: &SinkSite<'_>) {
 }
 
 /// The first damage leaves the tables as an earlier release writes them.
-fn check_repairs(site: &SinkSite<'_>) {
+fn check_repairs(site: &SinkShop<'_>) {
     for damage in [
         DROP_COLUMNS,
         "UPDATE @ SET round_drop = 'weekly', round_slot = NULL, round_trial = FALSE",
@@ -94,7 +94,7 @@ fn check_repairs(site: &SinkSite<'_>) {
 }
 
 /// A released program reads version 2, and would take a round for damage.
-fn check_statements(site: &SinkSite<'_>) {
+fn check_statements(site: &SinkShop<'_>) {
     for (version, expected) in [(2, 0), (3, 5)] {
         let url = format!("{}/statement?version={version}&purchases=true", site.node.ops);
         let body =
@@ -107,7 +107,7 @@ fn check_statements(site: &SinkSite<'_>) {
     }
 }
 
-fn check_events(site: &SinkSite<'_>, slot_ms: u64) {
+fn check_events(site: &SinkShop<'_>, slot_ms: u64) {
     let tail = |flags: &str| {
         let line = format!("tail --from beginning --no-follow --server {} {flags}", site.node.url);
         run_sluice_text(&Vec::from_iter(line.split(' '))).1
@@ -125,7 +125,7 @@ fn check_events(site: &SinkSite<'_>, slot_ms: u64) {
 }
 
 fn older_tables_get_the_rounds(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     let mut sink = site.start_sink();
     site.use_all_tables();
     site.assert_equal();
@@ -147,7 +147,7 @@ fn older_tables_get_the_rounds(store: &OrderStore) {
 }
 
 fn folded_orders_keep_their_rounds(store: &OrderStore) {
-    let site = SinkSite::start(store, &["--outcome-retention", "1s"]);
+    let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     let mut sink = site.start_sink();
     site.use_all_tables();
     start_drops(&site);
@@ -161,7 +161,7 @@ fn folded_orders_keep_their_rounds(store: &OrderStore) {
 
 /// The restored cluster has no events, so a repair shows what its ledger has got.
 fn the_rounds_survive_a_catch_up(store: &OrderStore) {
-    let lost = SinkSite::start(store, &[]);
+    let lost = SinkShop::start(store, &[]);
     let mut sink = lost.start_sink();
     lost.use_all_tables();
     start_drops(&lost);

@@ -2,7 +2,7 @@
 
 use sluice_protocol::door::SEAT_NOTE;
 
-use super::site::SinkSite;
+use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -10,7 +10,7 @@ with_each_store! {
 }
 
 fn a_seat_gets_no_row_and_is_not_missed(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     let _sink = site.start_sink();
     site.ok("product put hall.seats --stock 9; reserve hall.seats --user ada");
     site.assert_equal();

@@ -1,6 +1,8 @@
 //! A trigger can refuse an order with any code. A passing fault and a broken trigger refuse none.
 
-use super::site::{GROUP, SinkSite, error_of, message_with, wait_for};
+use sluice_testkit::wait_for;
+
+use super::sink_shop::{GROUP, SinkShop, error_of, message_with};
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -18,7 +20,7 @@ const RAISED: [(&str, u16); 7] = [
     ("XX000", 3001),
 ];
 
-fn create_trigger(site: &SinkSite<'_>, body: &str) {
+fn create_trigger(site: &SinkShop<'_>, body: &str) {
     let orders = site.table("");
     let of_postgres = format!(
         "CREATE OR REPLACE FUNCTION rule() RETURNS trigger LANGUAGE plpgsql \
@@ -34,7 +36,7 @@ fn create_trigger(site: &SinkSite<'_>, body: &str) {
 }
 
 fn what_a_trigger_raises_becomes_a_dead_letter(store: &OrderStore) {
-    let site = SinkSite::start(store, &[]);
+    let site = SinkShop::start(store, &[]);
     site.ok("product put CAP --stock 99");
     site.for_groups("group create GROUP --max-attempts 1");
     let group = sluice_sink::Shard::new(0, store.urls.len() as u32).unwrap().group_name(GROUP);

@@ -2,10 +2,10 @@
 
 use sluice_launcher::free_address;
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::{NatsServer, PostgresServer, until};
 
 use crate::drop_status::{apply, expect_status, only};
-use crate::run;
 use crate::services::{expect_services, start, start_door, write_certificate};
 use crate::shop::TestShop;
 
@@ -21,13 +21,13 @@ fn each_missing_or_dead_program_is_named() {
     let of_backup = only("backup", "shoes --deadline 2s");
     expect_status(&shop, &of_backup, 1, &["backup_not_following"]);
 
-    let folder = shop.dir.path().join("backups");
+    let folder = shop.path("backups");
     let nobody = free_address().unwrap();
     let door_flags = "--listen 127.0.0.1:0 --protect /a --shop-health off";
     let mut programs = [
         format!("postgres-sink --postgres {}", postgres.url()),
         format!("door --sale shoes --upstream http://{nobody} {door_flags}"),
-        format!("backup {} --follow --ops {nobody},{}", folder.display(), shop.server.ops),
+        format!("backup {} --follow --ops {nobody},{}", folder.display(), shop.node.ops),
     ]
     .map(|line| start(&shop, &line));
     expect_status(&shop, "shoes", 0, &[]);

@@ -13,10 +13,9 @@ use sluice_postgres::{GROUP_DEFAULT, PostgresTarget, SinkTables, TableName};
 use sluice_server::http_client::get_streaming;
 use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
 use sluice_testkit::{PgBouncer, PostgresServer, TIMEOUT, TestServer, until};
 use tempfile::TempDir;
-
-use crate::run;
 
 /// A server with one product, and a primary database.
 struct DatabaseShop {

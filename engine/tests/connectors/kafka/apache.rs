@@ -5,10 +5,10 @@ use std::path::Path;
 use std::rc::Rc;
 
 use serde_json::Value;
-use sluice_testkit::{JavaUse, KafkaCluster, PASSWORD};
+use sluice_testkit::{JavaUse, KafkaCluster, PASSWORD, wait_until};
 
 use crate::comparison::compare;
-use crate::connector::{GROUP, wait_until};
+use crate::connector::GROUP;
 use crate::questions::QuestionSubject;
 use crate::scenarios;
 use crate::shop::HABITS;
@@ -187,7 +187,7 @@ fn three_brokers_lose_the_leader_the_coordinator_and_relays() {
         trial.check(victim);
         let is_in_sync = |topic| kafka.run(&format!("in-sync {topic}")).lines().all(|it| it == "3");
         let topics = ["sluice", "sluice.position", "__transaction_state"];
-        wait_until("all replicas", &mut || topics.into_iter().all(is_in_sync));
+        wait_until("all replicas", || topics.into_iter().all(is_in_sync));
     }
     scenarios::kill_the_connector(&mut trial, 3);
     scenarios::two_at_once(&mut trial, scenarios::Depth::Thorough);
@@ -219,7 +219,7 @@ fn retention_causes_no_copies() {
     trial.begin();
     trial.take_connector().stop();
     kafka.run("configure sluice retention.ms=1");
-    wait_until("the retention", &mut || kafka.cluster.borrow().read("sluice").is_empty());
+    wait_until("the retention", || kafka.cluster.borrow().read("sluice").is_empty());
     kafka.run("configure sluice retention.ms=3600000");
     let deleted = trial.shop.last_sequence() as usize;
     trial.shop.command(&format!("group seek {GROUP} --to 0 --yes"));

@@ -12,9 +12,8 @@ use sluice_relay::kafka::rdkafka::error::KafkaError;
 use sluice_relay::kafka::rdkafka::message::{Headers, OwnedMessage};
 use sluice_relay::kafka::rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use sluice_relay::kafka::rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
-use sluice_testkit::TIMEOUT;
+use sluice_testkit::{TIMEOUT, wait_until};
 
-use crate::connector::wait_until;
 use crate::shop::block_on;
 use crate::subject::Arrival;
 
@@ -39,7 +38,7 @@ impl TopicClient {
         let mut list = TopicPartitionList::new();
         for &partition in &unread {
             let mut bounds = None;
-            wait_until("open transactions to end", &mut || {
+            wait_until("open transactions to end", || {
                 bounds = dirty.fetch_watermarks(topic, partition, TIMEOUT).ok();
                 bounds.is_some()
                     && bounds == reader.fetch_watermarks(topic, partition, TIMEOUT).ok()
@@ -81,7 +80,7 @@ impl TopicClient {
         let policy = if topic.ends_with(".position") { "compact" } else { "delete" };
         let new = NewTopic::new(topic, partitions, TopicReplication::Fixed(1))
             .set("cleanup.policy", policy);
-        wait_until("a new topic", &mut || {
+        wait_until("a new topic", || {
             block_on(admin.create_topics([&new], &options)).unwrap()[0].is_ok()
         });
     }

@@ -1,10 +1,11 @@
 //! A relay with `--kinds`.
 
 use serde_json::Value;
+use sluice_testkit::wait_until;
 
 use super::subject::model_trial;
 use crate::comparison::compare;
-use crate::connector::{GROUP, wait_until};
+use crate::connector::GROUP;
 use crate::trial::Trial;
 
 fn start_with(trial: &mut Trial, kinds: &str) {
@@ -57,5 +58,5 @@ fn selected_events_arrive_once_despite_a_kill_and_an_unclean_election() {
     compare_selected(&mut trial, is_selected, 0).unwrap();
 
     kafka.model().state().topics.insert("sluice".to_owned(), replica);
-    wait_until("the lost events", &mut || compare_selected(&mut trial, is_selected, 0).is_ok());
+    wait_until("the lost events", || compare_selected(&mut trial, is_selected, 0).is_ok());
 }

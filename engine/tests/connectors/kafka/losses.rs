@@ -2,11 +2,13 @@
 
 use sluice_relay::kafka::rdkafka::Message;
 use sluice_relay::kafka::rdkafka::message::{Headers, OwnedHeaders, OwnedMessage, Timestamp};
+use sluice_testkit::command::succeed;
+use sluice_testkit::wait_until;
 
 use super::client::header;
 use super::subject::model_trial;
 use crate::comparison::compare;
-use crate::connector::{GROUP, wait_until};
+use crate::connector::GROUP;
 use crate::trial::Trial;
 
 fn foreign(key: u8) -> OwnedMessage {
@@ -17,7 +19,7 @@ fn foreign(key: u8) -> OwnedMessage {
 fn wait_until_complete(trial: &mut Trial) {
     trial.catch_up();
     let events = trial.shop.events();
-    wait_until("each event to be in the topic once", &mut || {
+    wait_until("each event to be in the topic once", || {
         trial.connectors[0].assert_runs();
         compare(&trial.subject.arrivals(), &events, &[]).is_ok()
     });
@@ -124,7 +126,7 @@ mod thorough {
             wait_until_complete(&mut trial);
         }
         kafka.model().state().topics.clear();
-        wait_until("new topics", &mut || kafka.model().state().topics.len() == 2);
+        wait_until("new topics", || kafka.model().state().topics.len() == 2);
         wait_until_complete(&mut trial);
     }
 
@@ -134,8 +136,7 @@ mod thorough {
         let ((mut trial, kafka), folder) = (model_trial(), sluice_testkit::memory_dir());
         let run = |line: String| {
             let mut command = std::process::Command::new(crate::connector::binary());
-            let output = command.args(line.split(' ')).current_dir(folder.path()).output().unwrap();
-            assert!(output.status.success(), "{output:?}");
+            succeed(command.args(line.split(' ')).current_dir(folder.path()));
         };
         trial.begin();
         let node = trial.shop.cluster.node(1);
@@ -151,7 +152,7 @@ mod thorough {
         trial.start_connector();
         trial.shop.command("product put NEW --stock 1");
         let mut messages = Vec::new();
-        wait_until("the event of the new cluster", &mut || {
+        wait_until("the event of the new cluster", || {
             trial.connectors[0].assert_runs();
             messages = kafka.client().read("sluice");
             messages.iter().any(|message| message.key() == Some(b"NEW"))

@@ -3,11 +3,11 @@
 use sluice_relay::kafka::rdkafka::Message;
 use sluice_relay::kafka::rdkafka::mocking::MockCoordinator;
 use sluice_relay::kafka::rdkafka::types::{RDKafkaApiKey as Api, RDKafkaRespErr as Answer};
+use sluice_testkit::wait_until;
 
 use super::client::header;
 use super::model::{ADD_PARTITIONS, END_TRANSACTION, PRODUCE};
 use super::subject::{KafkaBroker, KafkaServers, mock_brokers, model_trial, open_trial};
-use crate::connector::wait_until;
 use crate::shop::HABITS;
 use crate::trial::Trial;
 
@@ -16,7 +16,7 @@ fn wake_a_zombie(trial: &mut Trial, kafka: &KafkaServers, (key, is_response): (i
     let gateway = kafka.gateway.borrow();
     gateway.rules().trap = Some((key, is_response));
     trial.shop.let_in(HABITS);
-    wait_until("the relay to reach the step", &mut || gateway.rules().is_holding);
+    wait_until("the relay to reach the step", || gateway.rules().is_holding);
     trial.connectors[0].process.pause();
     trial.start_connector();
     trial.sell();
@@ -24,7 +24,7 @@ fn wake_a_zombie(trial: &mut Trial, kafka: &KafkaServers, (key, is_response): (i
     gateway.rules().is_holding = false;
     trial.connectors[0].process.resume();
     if !is_response {
-        wait_until("the late request to be fenced", &mut || kafka.model().state().fenced > fenced);
+        wait_until("the late request to be fenced", || kafka.model().state().fenced > fenced);
     }
     trial.sell();
     trial.take_connector().stop();

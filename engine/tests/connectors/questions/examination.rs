@@ -5,10 +5,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
+use sluice_testkit::command::expect_exit;
+use sluice_testkit::{becomes_true, wait_until};
 
 use super::cell::{ChangeMoment, Question, QuestionSubject, Reaction, TableCell};
 use crate::comparison::compare;
-use crate::connector::{ConnectorProcess, GROUP, becomes_true, binary, wait_until};
+use crate::connector::{ConnectorProcess, GROUP, binary};
 use crate::push_trial::{assert_refused, catch_up, sell, shop_with_events, wait_for_text};
 use crate::shop::BusyShop;
 use crate::subject::Arrivals;
@@ -124,7 +126,7 @@ impl<S: QuestionSubject> Examination<S> {
     }
 
     fn sell_until(&mut self, cell: &TableCell<S>, has_reacted: &mut dyn FnMut() -> bool) {
-        wait_until("the reaction", &mut || {
+        wait_until("the reaction", || {
             if cell.moment != ChangeMoment::Idle {
                 sell(&mut self.shop);
             }
@@ -216,8 +218,7 @@ impl<S: QuestionSubject> Examination<S> {
             shell.envs(word.strip_prefix("--postgres=").map(|url| ("SLUICE_POSTGRES", url)));
             shell.envs(word.strip_prefix("--mysql=").map(|url| ("SLUICE_MYSQL", url)));
         }
-        let output = shell.output().unwrap();
-        assert_eq!(output.status.code(), Some(exit_code), "{command}: {output:?}");
+        expect_exit(&mut shell, exit_code);
     }
 
     fn start_for(&self, cell: &TableCell<S>) -> ConnectorProcess {

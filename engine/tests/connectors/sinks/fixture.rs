@@ -4,9 +4,8 @@ use std::sync::mpsc::{Receiver, channel};
 
 use sluice_client::{ConsumerBuilder, GroupSettings};
 use sluice_mysql::{MysqlHandler, MysqlOrders, MysqlSink, SinkCounts, SinkError, SinkNotice};
-use sluice_testkit::{BackgroundTask, MysqlFlavour, MysqlServer, TIMEOUT};
+use sluice_testkit::{BackgroundTask, MysqlFlavour, MysqlServer, TIMEOUT, wait_until};
 
-use crate::connector::wait_until;
 use crate::shop::{BusyShop, HABITS, block_on};
 
 const CARELESS_DEFAULTS: &[&str] = &[
@@ -89,8 +88,6 @@ impl ObservedSink {
     }
 
     pub(super) fn wait_for(&self, words: &str) {
-        wait_until(words, &mut || {
-            self.notices.try_iter().any(|it| format!("{it:?}").contains(words))
-        });
+        wait_until(words, || self.notices.try_iter().any(|it| format!("{it:?}").contains(words)));
     }
 }

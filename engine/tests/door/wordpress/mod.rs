@@ -11,14 +11,15 @@ mod spellings;
 mod ways;
 
 mod thorough {
-    use std::process::Command;
+    use sluice_testkit::command::sluice_command;
+    use sluice_testkit::door::DoorProcess;
 
     use super::requests::{CHECKOUT, OPEN};
     use super::server::WordPress;
     use super::spellings::spellings;
     use super::ways::WaysToShop;
     use crate::curl::Curl;
-    use crate::site::{DoorProcess, Site};
+    use crate::guarded_shop::GuardedShop;
 
     #[test]
     #[ignore = "needs WordPress and the gateways"]
@@ -52,7 +53,7 @@ mod thorough {
     #[ignore = "needs WordPress"]
     fn no_parameter_turns_a_page_that_a_rule_opens_into_the_checkout() {
         let shop = WordPress::start();
-        let site = Site::selling(1);
+        let site = GuardedShop::selling(1);
         let rules = "[[rule]]
             exact_path = '/'
             path = '/contact'
@@ -61,10 +62,10 @@ mod thorough {
             access = 'open'
             [otherwise]
             room = 'drop'";
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        let mut command = sluice_command();
         command.args(["door", "--json", "--listen=127.0.0.1:0", "--metrics-listen=127.0.0.1:0"]);
         command.args(["--server", &site.node.url, &format!("--upstream=http://{}", shop.address)]);
-        let door = DoorProcess::start(command.arg("--rules").arg(site.file("rules.toml", rules)));
+        let door = DoorProcess::start(command.arg("--rules").arg(site.write("rules.toml", rules)));
         door.wait_for_phase("admitting");
         let [direct, guarded] = [shop.address, door.address].map(Curl::http1);
         assert_eq!(guarded.send("/contact/?utm_source=a", &[]).status, 200);

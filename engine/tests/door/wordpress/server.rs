@@ -5,10 +5,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 
 use rustix::process::geteuid;
-use sluice_testkit::{ForeignProcess, MysqlFlavour, MysqlServer, fixed_address};
+use sluice_testkit::command::succeed;
+use sluice_testkit::{ForeignProcess, MysqlFlavour, MysqlServer, fixed_address, wait_until};
 use tempfile::TempDir;
-
-use crate::site::wait_until;
 
 const FILES: [(&str, &str); 6] = [
     ("apache.conf", include_str!("apache.conf")),
@@ -31,16 +30,16 @@ impl WordPress {
         let database = MysqlServer::start(MysqlFlavour::Mariadb);
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path();
-        run(Command::new("cp").args(["-RL", "/usr/share/wordpress"]).arg(root.join("site")));
+        succeed(Command::new("cp").args(["-RL", "/usr/share/wordpress"]).arg(root.join("site")));
         for (name, text) in FILES {
             fs::create_dir_all(root.join(name).parent().unwrap()).unwrap();
             fs::write(root.join(name), text).unwrap();
         }
-        run(Command::new("php").arg(root.join("install.php")).env("DATABASE", database.url()));
+        succeed(Command::new("php").arg(root.join("install.php")).env("DATABASE", database.url()));
 
         let mut command = Command::new("setpriv");
         if geteuid().is_root() {
-            run(Command::new("chown").args(["-R", "www-data"]).arg(root));
+            succeed(Command::new("chown").args(["-R", "www-data"]).arg(root));
             command.args(["--reuid=www-data", "--regid=www-data", "--clear-groups"]);
         }
         // Apache ends its workers by a signal to its process group, so it must have its own.
@@ -59,9 +58,4 @@ impl Drop for WordPress {
         self.apache.terminate();
         wait_until("the end of Apache", || self.apache.exit_code().is_some());
     }
-}
-
-fn run(command: &mut Command) {
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "`.ci/run only wordpress` installs WordPress: {output:?}");
 }

@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::shop::header_in;
+use sluice_testkit::wait_until;
+
 use super::comparison::differences;
 use super::requests::TwinRequest;
 use super::server::WordPress;
 use crate::curl::{Curl, CurlReply, reply_of};
 use crate::gateway_process::{Gateway, GatewayKind};
-use crate::shop::header_in;
-use crate::site::{DoorProcess, Site, wait_until};
+use crate::guarded_shop::GuardedShop;
 
 type CookieJar = BTreeMap<String, String>;
 
@@ -18,15 +21,15 @@ pub struct WaysToShop {
     _gateways: [Gateway; 4],
     pub door: DoorProcess,
     _further_doors: [DoorProcess; 2],
-    site: Site,
+    site: GuardedShop,
     _shop: WordPress,
 }
 
 impl WaysToShop {
     pub fn start() -> Self {
         let shop = WordPress::start();
-        let site = Site::selling(1);
-        site.file("upload.bin", (0..600_000).flat_map(u32::to_le_bytes).collect::<Vec<_>>());
+        let site = GuardedShop::selling(1);
+        site.write("upload.bin", (0..600_000).flat_map(u32::to_le_bytes).collect::<Vec<_>>());
         // All ways together send more than one visitor may.
         let flags = |own| [own, "--visitor-rate=10000/s", "--address-rate=10000/s"];
         let upstream = format!("--upstream=http://{}", shop.address);
@@ -58,7 +61,7 @@ impl WaysToShop {
     }
 
     pub fn switch_room_off(&self) {
-        self.site.done("door off drop --yes");
+        self.site.ok("door off drop --yes");
         for (name, curl) in &self.others {
             wait_until(name, || curl.send("/_sluice/state", &[]).text().contains(r#""off""#));
         }
@@ -115,7 +118,7 @@ impl WaysToShop {
         let cookies: Vec<_> = jar.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let mut command = curl.command(target);
         command.args(*flags).arg(format!("-HCookie:{}", cookies.join("; ")));
-        let reply = reply_of(command.current_dir(self.site.folder.path()))?;
+        let reply = reply_of(command.current_dir(self.site.dir.path()))?;
         for cookie in reply.head.lines().filter_map(|line| header_in(line, "set-cookie")) {
             let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
             jar.insert(name.to_owned(), value.to_owned());

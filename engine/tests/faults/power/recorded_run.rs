@@ -4,15 +4,15 @@
 //! that a simulated power loss has left, which allows several power losses in a row. Deliberately
 //! not here: the choice of the moment of the power loss (see `plan`).
 
-use std::env;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Child;
+use std::{env, fs};
 
 use fastrand::Rng;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use sluice_client::{ReservationId, ReservationState};
 use sluice_testkit::children;
+use sluice_testkit::command::sluice_binary;
 use tempfile::TempDir;
 use tokio::task::LocalSet;
 
@@ -227,7 +227,7 @@ fn run_server(
 ) {
     base.store(root);
     let mut command = trace::recorder(trace);
-    command.arg(env!("CARGO_BIN_EXE_sluice"));
+    command.arg(sluice_binary());
     let mut traced =
         TracedServer(serve(command, root).spawn().expect("this test needs strace: install it"));
     let url = match wait_for_address(&mut traced.0) {

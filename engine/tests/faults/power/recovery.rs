@@ -26,8 +26,10 @@ use sluice_protocol::{
     Status, UserId,
 };
 use sluice_storage::wal::Backend;
+use sluice_testkit::command::sluice_command;
 use sluice_testkit::harness::checkout::audit::audit;
 use sluice_testkit::harness::checkout::log::CheckoutLog;
+use sluice_testkit::harness::run;
 
 use super::clients::DROP;
 use super::oracle::{FirstUse, Oracle, RecoveredState};
@@ -113,13 +115,9 @@ pub fn serve(mut command: Command, tree: &Path) -> Command {
     command
 }
 
-pub fn binary() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_sluice"))
-}
-
 /// Starts the server on the tree below `path` and compares its state with the oracle.
 pub fn check_recovery(path: &Path, oracle: &Oracle, more_flags: &[&str]) -> RecoveryResult {
-    let mut server = serve(binary(), path).args(more_flags).spawn().unwrap();
+    let mut server = serve(sluice_command(), path).args(more_flags).spawn().unwrap();
     let timeout = ProcessTimeout::start(&server);
     let result = match wait_for_address(&mut server) {
         Some(address) => match compare(&address, oracle) {
@@ -155,8 +153,7 @@ fn compare(address: &str, oracle: &Oracle) -> Result<(), String> {
         return Ok(());
     }
     let log = CheckoutLog { drop: DROP.to_owned(), ..oracle.checkouts.clone() };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
+    run(async {
         let client = Client::builder().connections(1).deadline(TIMEOUT).connect(address).await;
         audit(&client.map_err(|error| error.to_string())?, &log).await.map(drop)
     })

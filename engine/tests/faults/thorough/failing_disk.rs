@@ -4,7 +4,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -17,9 +17,9 @@ use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTe
 use sluice_server::http_client;
 use sluice_storage::wal::Backend;
 use sluice_testkit::children;
-use sluice_testkit::process::{
-    FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server, spawn_server_with,
-};
+use sluice_testkit::command::{sluice_binary, sluice_command};
+use sluice_testkit::harness::run;
+use sluice_testkit::process::{FREE_PORTS, ServingProcess, TestProcess, spawn_server_with};
 
 use crate::injected_faults::{calls_after_fault, failed_call, strace_with_fault};
 
@@ -139,19 +139,18 @@ async fn count_existing(client: &Client, ids: &[ReservationId]) -> usize {
     found
 }
 
-fn expect_failure(child: Child, data: &Path, expected_log: &[&str]) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+fn expect_failure(child: TestProcess, data: &Path, expected_log: &[&str]) {
     let mut server = ServingProcess::wait_until_ready(child);
     let has_ended = || server.child.try_wait().unwrap().is_some();
-    let calls = runtime.block_on(sell_until_it_fails(&server.url, has_ended));
+    let calls = run(sell_until_it_fails(&server.url, has_ended));
     assert!(!calls.reserved.is_empty(), "the disk failed too early");
     let code = server.child.wait().unwrap().code();
-    let stderr = kill_and_read_stderr(&mut server.child);
+    let stderr = server.child.kill_and_read_stderr();
     assert_eq!(code, Some(70), "{stderr}");
     for text in expected_log {
         assert!(stderr.contains(text), "{text:?} is not in {stderr}");
     }
-    runtime.block_on(check(data, &calls));
+    run(check(data, &calls));
 }
 
 #[test]
@@ -163,9 +162,7 @@ fn a_log_that_cannot_grow_ends_the_process_without_a_loss() {
     // Limits the size of files to 6 MiB, so only the first log segment fits. Writes beyond the
     // limit fail as on a full disk.
     let mut limited = Command::new("bash");
-    limited
-        .args(["-c", "trap '' XFSZ; ulimit -f 6144; exec \"$0\" \"$@\""])
-        .arg(env!("CARGO_BIN_EXE_sluice"));
+    limited.args(["-c", "trap '' XFSZ; ulimit -f 6144; exec \"$0\" \"$@\""]).arg(sluice_binary());
     expect_failure(spawn_server_with(limited, &data, FREE_PORTS), &data, &["stops serving"]);
 }
 
@@ -178,10 +175,7 @@ const LOGS: [(Backend, &str); 2] =
 fn check_log_fault(backend: Backend, file: &str, fault: &str) {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
-    let created = ServingProcess::wait_until_ready(spawn_server(
-        &data,
-        &[FREE_PORTS, &["--log-backend", backend.name()]].concat(),
-    ));
+    let created = ServingProcess::start_with(&data, &["--log-backend", backend.name()]);
     assert_eq!(created.stop(Signal::TERM), 0);
     let trace = directory.path().join("trace");
     let calls = "pwrite64,fdatasync,fsync,sync_file_range";
@@ -251,7 +245,7 @@ pub(crate) fn stop_traced(mut server: ServingProcess) -> String {
     };
     kill_process(server_pid, Signal::TERM).unwrap();
     assert_eq!(server.child.wait().unwrap().code(), Some(0));
-    kill_and_read_stderr(&mut server.child)
+    server.child.kill_and_read_stderr()
 }
 
 /// If a snapshot cannot be written, the only effect is that the log grows. The node continues to
@@ -273,11 +267,10 @@ fn the_server_continues_if_a_snapshot_cannot_be_saved() {
         let files: Vec<_> = (3..3000).map(file).collect();
         let command =
             strace_with_fault(&trace, &files, "fsync,fdatasync,pwrite64,rename,openat", fault);
-        let flags = [FREE_PORTS, &["--snapshot-every-bytes", "1MiB"]].concat();
-        let server = ServingProcess::wait_until_ready(spawn_server_with(command, &data, &flags));
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let flags = ["--snapshot-every-bytes", "1MiB"];
+        let server = ServingProcess::start_through(command, &data, &flags);
         let mut calls = ReserveCalls::default();
-        runtime.block_on(async {
+        run(async {
             let client = prepare_sale(&server.url).await.with_deadline(PATIENCE);
             sell(&client, 60, &mut calls).await;
         });
@@ -288,7 +281,7 @@ fn the_server_continues_if_a_snapshot_cannot_be_saved() {
         let retries = calls_after_fault(&trace);
         let retries: Vec<_> = retries.iter().filter(|line| line.contains(&name)).collect();
         assert!(retries.is_empty(), "{fault}: the same file is used again: {retries:?}");
-        runtime.block_on(check(&data, &calls));
+        run(check(&data, &calls));
     }
 }
 
@@ -305,7 +298,7 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
     // This server never becomes ready and does not print its ports, so the test chooses them.
     let port = || sluice_launcher::free_address().unwrap().to_string();
     let (listen, ops) = (port(), port());
-    let mut full_server = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let mut full_server = sluice_command();
     full_server
         .args([
             "serve",
@@ -319,10 +312,11 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
         ])
         .arg(&data);
     let full_server = ServingProcess {
-        child: full_server.spawn().unwrap(),
+        child: TestProcess::spawn(&mut full_server),
         url: format!("sluice://{listen}"),
         ops: format!("http://{ops}"),
         redis: String::new(),
+        http: String::new(),
     };
     let (_, product) = full_server.run_command("product show 7 --deadline 20s");
     assert_eq!(product["free"], 1, "{product}");
@@ -346,7 +340,7 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
 
 /// Runs a script in a namespace with a small file system at `directory`. `"$@"` is the command of
 /// the server, which stores its data there. Deleting the file `ballast` frees disk space.
-fn start_on_small_disk(directory: &Path, script: &str, flags: &[&str]) -> Child {
+fn start_on_small_disk(directory: &Path, script: &str, flags: &[&str]) -> TestProcess {
     let probe = Command::new("unshare").args(["-rm", "true"]).status();
     assert!(
         probe.is_ok_and(|status| status.success()),
@@ -360,12 +354,12 @@ fn start_on_small_disk(directory: &Path, script: &str, flags: &[&str]) -> Child 
         .args(["-rm", "bash", "-c", &format!("{mount} && {script}"), "bash"])
         .env("DIR", directory);
     command
-        .arg(env!("CARGO_BIN_EXE_sluice"))
+        .arg(sluice_binary())
         .arg("serve")
         .arg("--data")
         .arg(directory.join("data"))
         .args(FREE_PORTS);
-    command.args(flags).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    TestProcess::spawn(command.args(flags).stdout(Stdio::piped()).stderr(Stdio::piped()))
 }
 
 #[test]
@@ -378,18 +372,14 @@ fn reservations_stop_before_the_disk_is_full_and_continue_when_space_is_free() {
         "exec \"$@\"",
         &flags,
     ));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
+    run(async {
         let ops = server.ops.strip_prefix("http://").unwrap();
         let is_not_ready =
             || !http_client::get(ops, "/readyz", PATIENCE).is_ok_and(|(code, _)| code == 200);
         let mut calls = sell_until_it_fails(&server.url, is_not_ready).await;
         assert!(!calls.reserved.is_empty(), "the disk was full too early");
         if let Some(status) = server.child.try_wait().unwrap() {
-            panic!(
-                "the server has stopped with {status}: {}",
-                kill_and_read_stderr(&mut server.child)
-            );
+            panic!("the server has stopped with {status}: {}", server.child.kill_and_read_stderr());
         }
         // Reservations are not admitted, but everything can be read.
         let client =
@@ -424,16 +414,15 @@ fn a_full_disk_ends_the_process_without_a_loss() {
     let mut child = start_on_small_disk(directory.path(), script, &["--disk-free-min", "0"]);
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
     let mut server = ServingProcess::from_ready_line(&lines.next().unwrap(), child);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     // After the failure, the script frees the disk space.
     let ballast = format!("/proc/{}/root{}/ballast", server.child.id(), directory.path().display());
     let has_ended = || !Path::new(&ballast).exists();
-    let calls = runtime.block_on(sell_until_it_fails(&server.url, has_ended));
+    let calls = run(sell_until_it_fails(&server.url, has_ended));
     assert!(!calls.reserved.is_empty(), "the disk was full too early");
     assert_eq!(lines.next().unwrap(), "ended with 70");
     // The script has started the server again with `exec`: same process id, but other ports.
     let ready_line: Value = serde_json::from_str(&lines.next().unwrap()).unwrap();
     ready_line["url"].as_str().unwrap().clone_into(&mut server.url);
-    runtime.block_on(async { compare(&Client::connect(&server.url).await.unwrap(), &calls).await });
+    run(async { compare(&Client::connect(&server.url).await.unwrap(), &calls).await });
     assert_eq!(server.stop(Signal::TERM), 0);
 }

@@ -9,7 +9,8 @@ use rustix::process::Signal;
 use sluice_protocol::Status;
 use sluice_protocol::request::ReserveItem;
 use sluice_server::http_client;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server_with};
+use sluice_testkit::command::sluice_binary;
+use sluice_testkit::process::ServingProcess;
 use sluice_testkit::raw_client::{RawClient, reserve_frame, reserve_item};
 
 const PRODUCT: u64 = 7;
@@ -40,12 +41,8 @@ fn start_with_disk_delays(
         ])
         .arg(directory.join("trace"));
     // A killed strace would leave the server running.
-    command.args(["setpriv", "--pdeathsig", "KILL", env!("CARGO_BIN_EXE_sluice")]);
-    let server = ServingProcess::wait_until_ready(spawn_server_with(
-        command,
-        &data,
-        &[FREE_PORTS, flags].concat(),
-    ));
+    command.args(["setpriv", "--pdeathsig", "KILL"]).arg(sluice_binary());
+    let server = ServingProcess::start_through(command, &data, flags);
     let raw =
         RawClient::with_handshake(server.url.strip_prefix("sluice://").unwrap().parse().unwrap());
     (server, raw)

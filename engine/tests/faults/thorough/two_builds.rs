@@ -6,9 +6,11 @@ use std::path::Path;
 
 use sluice_client::{Client, ProductTerms};
 use sluice_core::formats::Formats;
-use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_launcher::cluster::LocalCluster;
 use sluice_server::http_client;
 use sluice_server::peers::operator::OperatorRequest;
+use sluice_testkit::command::sluice_binary;
+use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::{TIMEOUT, until};
 
 /// Stops a node, so that it saves a snapshot, and starts it with another binary.
@@ -36,16 +38,9 @@ async fn wait_for_page(cluster: &LocalCluster, node: u64, path: &str, text: &str
 #[ignore = "needs a second build: run `.ci/run thorough`"]
 async fn the_leader_writes_only_what_all_members_read() {
     let newer = std::env::var("SLUICE_NEXT_BINARY").expect("`.ci/run thorough` sets this variable");
-    let (older, newer) = (Path::new(env!("CARGO_BIN_EXE_sluice")), Path::new(&newer));
+    let (older, newer) = (&*sluice_binary(), Path::new(&newer));
     let dir = tempfile::tempdir().unwrap();
-    let launch = ClusterLaunch {
-        binary: older.to_owned(),
-        dir: dir.path().to_owned(),
-        nodes: 3,
-        flags: ["--disk-free-min", "0"].map(str::to_owned).to_vec(),
-        variables: Vec::new(),
-        step_timeout: TIMEOUT,
-    };
+    let launch = cluster_launch(dir.path(), 3, &["--disk-free-min", "0"]);
     let mut cluster = LocalCluster::start(&launch).await.unwrap();
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
     assert!(client.put_product(1, 9, ProductTerms::default()).await.unwrap().is_done());

@@ -9,6 +9,7 @@ use sluice_client::{
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_server::peers::operator::OperatorRequest;
+use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, http_request, until};
 
@@ -17,14 +18,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// Starts a cluster with two products. The only unit of product 1 is held for five minutes, and the
 /// sale of product 2 opens in nine minutes. A clock that is ten minutes ahead is past both times.
 async fn start_sale(dir: &Path, nodes: usize) -> (LocalCluster, Client, ReservationId) {
-    let launch = ClusterLaunch {
-        binary: env!("CARGO_BIN_EXE_sluice").into(),
-        dir: dir.to_owned(),
-        nodes,
-        flags: ["--disk-free-min", "0"].map(str::to_owned).to_vec(),
-        variables: Vec::new(),
-        step_timeout: TIMEOUT,
-    };
+    let launch = cluster_launch(dir, nodes, &["--disk-free-min", "0"]);
     let cluster = LocalCluster::start(&launch).await.unwrap();
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
     let terms = ProductTerms { hold_ms: 300_000, ..ProductTerms::default() };
@@ -49,14 +43,9 @@ fn clock_variables(offset: &str) -> Vec<(String, String)> {
 /// Starts a single node whose clock has this offset. It has 100 units of product 1.
 async fn start_with_clock(dir: &Path, offset: &str) -> (LocalCluster, Client) {
     let flags = ["--disk-free-min", "0", "--clock-sync-wait", "0s", "--id-age-max", "10m"];
-    let launch = ClusterLaunch {
-        binary: env!("CARGO_BIN_EXE_sluice").into(),
-        dir: dir.to_owned(),
-        nodes: 1,
-        flags: flags.iter().chain(&["--adapter-deadline", "50s"]).map(|&it| it.into()).collect(),
-        variables: clock_variables(offset),
-        step_timeout: TIMEOUT,
-    };
+    let flags = [&flags[..], &["--adapter-deadline", "50s"]].concat();
+    let launch =
+        ClusterLaunch { variables: clock_variables(offset), ..cluster_launch(dir, 1, &flags) };
     let cluster = LocalCluster::start(&launch).await.unwrap();
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
     assert!(client.put_product(1, 100, ProductTerms::default()).await.unwrap().is_done());

@@ -3,7 +3,7 @@
 //!
 //! - `help`: the items in the help of the command line, and the settings
 //! - `steps`: runs a file of steps against real processes; `ports`: the steps that use a socket
-//! - `visitor`: sends requests to a door; `echo_shop`: the shop of this door
+//! - `visitor`: sends requests to a door
 //! - `items`: converts JSON, metrics and the OpenAPI document to items
 //!
 //! Each release has a folder in `data/surface/`. Its `*.steps` say what a user of this release
@@ -11,9 +11,6 @@
 //! never change. From the third release on, a folder has only what its release has added. The
 //! folder `unreleased` has what was added since. For a new command, add steps there.
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../../door/shop.rs"]
-pub mod echo_shop;
 mod help;
 mod items;
 mod ports;

@@ -34,12 +34,12 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{Consumer, new_reservation_id};
+use sluice_testkit::door::shop::{EchoShop, header_in};
 use sluice_testkit::{NatsServer, PostgresServer, TIMEOUT, memory_dir};
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 use tokio::runtime::{self, Runtime};
 
-use super::echo_shop::{EchoShop, header_in};
 use super::visitor::ReleasedVisitor;
 use super::{Items, items, ports, read_lines};
 

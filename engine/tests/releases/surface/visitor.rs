@@ -7,8 +7,8 @@ use std::net::TcpStream;
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::door::shop::read_head;
 
-use super::echo_shop::read_head;
 use super::{Items, items};
 
 /// The headers of the door on whose values a cache or an app relies.

@@ -1,10 +1,6 @@
 //! Upgrades a cluster of a release in the middle of a drop that its own file has made. Its released
 //! door and sink run all the time, and then serve the next drop.
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../../door/visitor.rs"]
-mod visitor;
-
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,14 +8,14 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 use sluice_client::Error;
+use sluice_testkit::door::shop::EchoShop;
+use sluice_testkit::door::visitor::Visitor;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
-use sluice_testkit::{PostgresServer, until};
-use visitor::{Visitor, wait_until};
+use sluice_testkit::{PostgresServer, until, wait_until};
 
 use super::{UpgradedShop, binaries};
 use crate::added_settings::{assert_samples, change_and_catch_up, set_samples};
 use crate::destinations::ConsumerProcess;
-use crate::surface::echo_shop::{self as shop, EchoShop};
 
 const RELEASED_FILE: &str = "sale = 'first'
 products.SHOE = { stock = 9, limit = 1, hold = '1h' }

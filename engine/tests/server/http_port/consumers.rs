@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_client::{Client, NamedReserve, ProductTerms, Start, TailBatch};
+use sluice_testkit::harness::run;
 use sluice_testkit::http_client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
 use sluice_testkit::{TestServer, sample_checkout};
 
@@ -28,8 +29,7 @@ fn create_event(http: &HttpClient, product: u64) {
 }
 
 fn with_native_client<T>(server: &TestServer, calls: impl AsyncFnOnce(Client) -> T) -> T {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
+    run(async {
         calls(Client::builder().deadline(READ_TIMEOUT).connect(&server.url()).await.unwrap()).await
     })
 }

@@ -3,9 +3,11 @@
 use std::time::Instant;
 
 use sluice_client::{Client, Reserve};
-use sluice_server::config::{Config, ConfigArgs};
+use sluice_server::config::Config;
 use sluice_server::node::Node;
+use sluice_testkit::harness::run;
 use sluice_testkit::http_client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
+use sluice_testkit::local_config;
 
 /// Reserves units until retention has deleted events.
 async fn outgrow_retention(url: &str) {
@@ -21,20 +23,14 @@ async fn outgrow_retention(url: &str) {
 #[test]
 fn deleted_events_are_reported_until_the_gap_is_acknowledged() {
     let directory = tempfile::tempdir().unwrap();
-    let args = ConfigArgs::default()
-        .with("node.data", directory.path().join("data").display())
-        .with("node.listen", "127.0.0.1:0")
-        .with("ops.listen", "127.0.0.1:0")
-        .with("log.disk_free_min", "0")
-        .with("adapters.deadline", "30s");
+    let args = local_config(&directory.path().join("data")).with("adapters.deadline", "30s");
     let mut config = Config::load(&args).unwrap();
     // The smallest value of the setting would need a million events.
     config.stream.retention_bytes = 64 << 10;
     let node = Node::start(&config).unwrap();
     let http = HttpClient::new(node.http_address().unwrap());
     http.done(r#"PUT /v1/products/1 {"stock":"unlimited"}"#);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(outgrow_retention(&format!("sluice://{}", node.address())));
+    run(outgrow_retention(&format!("sluice://{}", node.address())));
 
     http.done(r#"PUT /v1/groups/orders {"start_after":"5","session_timeout_ms":600000}"#);
     let poll = "POST /v1/groups/orders/members/1/poll?limit=1";

@@ -6,6 +6,7 @@ use serde_json::json;
 use sluice_client::{Client, KeyLimit, Renewal};
 use sluice_protocol::drops::*;
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::harness::run;
 use sluice_testkit::ports::call::*;
 use sluice_testkit::ports::{Port, repeat_until};
 use sluice_testkit::resp_client::RespClient;
@@ -20,11 +21,8 @@ on_each_port! {
 }
 
 pub(super) fn with_client<T>(shop: &Shop, call: impl AsyncFnOnce(Client) -> T) -> T {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let url = shop.server.url();
-    runtime.block_on(async {
-        call(Client::builder().deadline(TIMEOUT / 2).connect(&url).await.unwrap()).await
-    })
+    run(async { call(Client::builder().deadline(TIMEOUT / 2).connect(&url).await.unwrap()).await })
 }
 
 /// Offers 5 of the 20 units of SEAT, each of which takes a place in HALL. Tier 1 has 2 of them.

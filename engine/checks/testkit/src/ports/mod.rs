@@ -9,14 +9,12 @@ mod native;
 mod redis;
 mod reply;
 
-use std::time::{Duration, Instant};
-
 use self::call::Call;
 pub use self::http::HttpPort;
 pub use self::native::NativePort;
 pub use self::redis::RedisPort;
 pub use self::reply::Reply;
-use crate::TIMEOUT;
+use crate::{TIMEOUT, becomes_true};
 
 /// A connection to one port. `expected` is always the argument of [`Reply::assert_has`].
 pub trait Port {
@@ -60,13 +58,8 @@ pub fn repeat_until<T: std::fmt::Debug>(
     mut send: impl FnMut() -> T,
     is_wanted: impl Fn(&T) -> bool,
 ) -> T {
-    let started = Instant::now();
-    loop {
-        let result = send();
-        if is_wanted(&result) {
-            return result;
-        }
-        assert!(started.elapsed() < TIMEOUT, "the last result was {result:?}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let mut result = None;
+    let is_found = becomes_true(TIMEOUT, &mut || is_wanted(result.insert(send())));
+    assert!(is_found, "the last result was {result:?}");
+    result.unwrap()
 }

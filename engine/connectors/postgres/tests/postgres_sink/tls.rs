@@ -9,6 +9,7 @@ use sluice_postgres::{
     PostgresSink, PostgresSinkError, PostgresTarget, PostgresTargetError, PostgresTlsError,
     SinkNotice,
 };
+use sluice_testkit::command::succeed;
 use sluice_testkit::{PostgresServer, TIMEOUT, until};
 use tempfile::TempDir;
 
@@ -160,8 +161,7 @@ async fn the_default_certificates_of_openssl_are_accepted_without_a_check_of_the
         sign='-in db.csr -CA ca.pem -CAkey ca.key -out db.pem'; \
         openssl req -x509v1 -config /dev/null $sign || openssl x509 -req $sign; \
         openssl x509 -text -in db.pem | grep 'Version: 1'";
-    let made = Command::new("sh").args(["-ec", script]).current_dir(&folder).output().unwrap();
-    assert!(made.status.success(), "{made:?}");
+    succeed(Command::new("sh").args(["-ec", script]).current_dir(&folder));
     let files = |ca: &str, own: &str| TestCertificates {
         ca: folder.path().join(format!("{ca}.pem")),
         certificate: folder.path().join(format!("{own}.pem")),

@@ -9,10 +9,12 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+use sluice_testkit::command::{fail, succeed};
+use sluice_testkit::redis_library::{LibraryProgram, limited};
 
-use crate::redis_libraries::library::{EXAMPLES, LibraryProgram, PROBES, fail, limited, succeed};
 use crate::redis_libraries::proxy::ReplyProxy;
 use crate::redis_libraries::server::{RedisPortServer, SHOP_ACCOUNT, new_id};
+use crate::redis_libraries::{EXAMPLES, PROBES};
 
 /// The versions of RESP that the installed release of a library speaks.
 const BOTH: &[u8] = &[2, 3];

@@ -1,13 +1,15 @@
 //! A site whose drops give turns, and the calls of its shop.
 
-use serde_json::Value;
 use sluice_client::shop::{HoldResult, Settlement};
 use sluice_client::{Cart, Shop};
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::door::visitor::Visitor;
+use sluice_testkit::harness::run;
+use sluice_testkit::wait_until;
 
+use crate::guarded_shop::GuardedShop;
 use crate::proofs::{SECRET, log_in};
-use crate::rules_site::OTHERWISE_OPEN;
-use crate::site::{DoorProcess, Site, wait_until};
-use crate::visitor::{DoorReply, Visitor};
+use crate::ruled_doors::OTHERWISE_OPEN;
 
 /// Tickets of one room that run out soon, and that outlast a test.
 pub const BRIEF_TICKETS: &str = "turn = '1h', ticket_time = '2s'";
@@ -19,7 +21,7 @@ pub fn turn_rules(rooms: &[&str]) -> String {
     rooms.iter().map(rule).collect::<String>() + OTHERWISE_OPEN
 }
 
-impl Site {
+impl GuardedShop {
     /// Creates or changes a drop, whose product has its name.
     pub fn put_room(&self, name: &str, keys: &str) {
         let text = format!(
@@ -27,19 +29,19 @@ impl Site {
             products.{name} = {{ stock = 9, limit = 3, hold = '1h' }}
             waiting_room = {{ wave = '500ms', {keys} }}"
         );
-        self.done(&format!("apply {} --yes", self.file("drop.toml", text).display()));
+        self.ok(&format!("apply {} --yes", self.write("drop.toml", text).display()));
     }
 
     pub fn with_room(self, name: &str, keys: &str) -> Self {
         self.put_room(name, keys);
-        self.done(&format!("drop start {name} --yes"));
+        self.ok(&format!("drop start {name} --yes"));
         self
     }
 
     /// Waits until Ada's ticket has run out.
     pub fn await_expiry(&self, name: &str) {
         wait_until("the end of the ticket", || {
-            self.done(&format!("line turn {name} --user ada"))["stage"] != "ticket"
+            self.ok(&format!("line turn {name} --user ada"))["stage"] != "ticket"
         });
     }
 
@@ -63,7 +65,7 @@ impl Site {
 
     /// A door with optional logins, whose tokens count in all rooms.
     pub fn door_for_accounts(&self, rules: &str) -> DoorProcess {
-        self.file("login.secret", SECRET);
+        self.write("login.secret", SECRET);
         self.door_with_rules(
             rules,
             &["--login-secret-file", "login.secret", "--login-audience", "drop"],
@@ -71,41 +73,17 @@ impl Site {
     }
 
     fn call_shop<T>(&self, call: impl AsyncFnOnce(Shop) -> T) -> T {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(async {
+        run(async {
             let shop = Shop::connect(&self.node.url).await.unwrap();
             call(shop.with_deadline(sluice_testkit::TIMEOUT)).await
         })
     }
 }
 
-impl DoorProcess {
-    /// The account `ada`, with the badge of a room.
-    pub fn ada_in(&self, room: &str) -> Visitor {
-        let mut ada = self.visitor("192.0.2.1");
-        log_in(&mut ada, "ada", 0, SECRET);
-        ada.get_badge_of(room);
-        ada
-    }
-}
-
-impl Visitor {
-    /// What the shop gets as `Sluice-Tickets` with a request.
-    pub fn tickets(&mut self, request: &str) -> String {
-        self.send(request, "", "").seen_by_shop("sluice-tickets").unwrap().to_owned()
-    }
-
-    pub fn await_stage(&mut self, stage: &str) -> Value {
-        let mut me = Value::Null;
-        wait_until(stage, || {
-            me = self.me();
-            me["turn"]["stage"] == stage
-        });
-        me
-    }
-
-    pub fn ask_as_gateway(&mut self, path: &str, target: &str, headers: &str) -> DoorReply {
-        let headers = format!("X-Forwarded-Method: POST\r\nX-Forwarded-Uri: {target}\r\n{headers}");
-        self.send(&format!("GET {path}"), &headers, "")
-    }
+/// The account `ada`, with the badge of a room.
+pub fn ada_in(door: &DoorProcess, room: &str) -> Visitor {
+    let mut ada = door.visitor("192.0.2.1");
+    log_in(&mut ada, "ada", 0, SECRET);
+    ada.get_badge_of(room);
+    ada
 }

@@ -7,14 +7,8 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use sluice_testkit::TIMEOUT;
-
-/// The folder of the examples.
-pub const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../client/examples");
-
-/// The folder of the programs that only tests use.
-pub const PROBES: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command_line/redis_libraries/probes");
+use crate::TIMEOUT;
+use crate::command::{sluice_binary, succeed};
 
 /// A program that is ready to run: the words of its command line.
 pub struct LibraryProgram(Vec<OsString>);
@@ -56,6 +50,7 @@ impl LibraryProgram {
         Self(vec![interpreter.into(), source.into()])
     }
 
+    /// The command that runs the program, for at most [`TIMEOUT`].
     pub fn command(&self) -> Command {
         let mut command = limited(&self.0[0]);
         command.args(&self.0[1..]).env("NODE_PATH", libraries().join("node/node_modules"));
@@ -71,29 +66,6 @@ pub fn limited(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Runs a command that must succeed. Returns its standard output.
-pub fn succeed(command: &mut Command) -> String {
-    let output = command.output().unwrap();
-    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-    assert!(
-        output.status.success(),
-        "{command:?} ended with {}. If a program or a library is missing, run .ci/run, which \
-         installs it.\n{out}\n{err}",
-        output.status
-    );
-    out.into_owned()
-}
-
-/// Runs a command that must fail, and must print `reason`.
-pub fn fail(command: &mut Command, reason: &str) {
-    let output = command.output().unwrap();
-    let text = [output.stdout, output.stderr].concat();
-    let text = String::from_utf8_lossy(&text);
-    // A command that was killed has no exit code.
-    let has_failed = output.status.code().is_some_and(|code| code != 0);
-    assert!(has_failed && text.contains(reason), "{command:?}: {}\n{text}", output.status);
-}
-
 fn libraries() -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("libraries")
+    sluice_binary().parent().unwrap().with_file_name("libraries")
 }

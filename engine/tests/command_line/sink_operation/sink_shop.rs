@@ -1,59 +1,56 @@
 //! A node and a sink whose group and table have no default names.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::ops::{Deref, DerefMut};
 
 use serde_json::Value;
 use sluice_client::Client;
-use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::command::{run_sluice_text, shell_command, sluice_command, succeed, text_of};
 use sluice_testkit::command_process::CommandProcess;
-use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
-use sluice_testkit::{PASSWORD, TIMEOUT};
-use tempfile::TempDir;
+use sluice_testkit::harness::run;
+use sluice_testkit::ports::repeat_until;
+use sluice_testkit::site::Site;
+use sluice_testkit::{PASSWORD, wait_for};
 
 use crate::order_store::OrderStore;
-use crate::run;
 
 pub(super) const GROUP: &str = "shop.orders";
 
-pub(super) struct SinkSite<'a> {
-    pub(super) node: ServingProcess,
+pub(super) struct SinkShop<'a> {
+    site: Site,
     pub(super) store: &'a OrderStore,
     pub(super) urls: Vec<String>,
-    folder: TempDir,
 }
 
-impl<'a> SinkSite<'a> {
+impl Deref for SinkShop<'_> {
+    type Target = Site;
+
+    fn deref(&self) -> &Site {
+        &self.site
+    }
+}
+
+impl DerefMut for SinkShop<'_> {
+    fn deref_mut(&mut self) -> &mut Site {
+        &mut self.site
+    }
+}
+
+impl<'a> SinkShop<'a> {
     pub(super) fn start(store: &'a OrderStore, flags: &[&str]) -> Self {
-        Self::serve(store, tempfile::tempdir().unwrap(), flags)
+        Self { site: Site::start(flags), store, urls: store.urls.clone() }
     }
 
     /// Starts another cluster from the last backup of this one.
     pub(super) fn restored(&self) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let [backup, data] = [self.backup_path(), folder.path().join("data")];
-        let words = ["restore", backup.to_str().unwrap(), "--data", data.to_str().unwrap()];
-        let (exit, text) = run_sluice_text(&words);
-        assert_eq!(exit, 0, "{text}");
-        Self { urls: self.urls.clone(), ..Self::serve(self.store, folder, &[]) }
+        let [backup, data] = [self.path("backup"), folder.path().join("data")];
+        succeed(sluice_command().arg("restore").arg(backup).arg("--data").arg(data));
+        Self { site: Site::start_in(folder, &[]), store: self.store, urls: self.urls.clone() }
     }
 
     pub(super) fn back_up(&self, flags: &str) {
-        let _ = std::fs::remove_file(self.backup_path());
-        self.ok(&format!("backup {} {flags}", self.backup_path().display()));
-    }
-
-    /// Runs commands, which `;` separates. Returns the output of the last.
-    #[track_caller]
-    pub(super) fn ok(&self, lines: &str) -> Value {
-        let mut last = Value::Null;
-        for line in lines.split(';') {
-            let (exit, output) = self.node.run_command(line);
-            assert_eq!(exit, 0, "{line}: {output}");
-            last = output;
-        }
-        last
+        let _ = std::fs::remove_file(self.path("backup"));
+        self.ok(&format!("backup {} {flags}", self.path("backup").display()));
     }
 
     /// Runs a command for the group of each database, whose name replaces `GROUP`.
@@ -71,7 +68,7 @@ impl<'a> SinkSite<'a> {
     }
 
     pub(super) fn spawn_sink(&self) -> CommandProcess {
-        let log = tempfile::NamedTempFile::new_in(&self.folder).unwrap().keep().unwrap().1;
+        let log = tempfile::NamedTempFile::new_in(&self.dir).unwrap().keep().unwrap().1;
         let words = self.words(self.store.sink_name(), "");
         CommandProcess::start(&words.iter().map(String::as_str).collect::<Vec<_>>(), &log)
     }
@@ -126,9 +123,8 @@ impl<'a> SinkSite<'a> {
         assert!(!message.contains(PASSWORD), "{message}");
         let line = message.split('`').find(|part| part.starts_with("sluice "));
         let line = format!("{} --json {more}", line.unwrap_or_else(|| panic!("{message}")));
-        let mut shell = Command::new("/bin/sh");
-        let programs = Path::new(env!("CARGO_BIN_EXE_sluice")).parent().unwrap();
-        shell.args(["-c", &line]).env("PATH", programs);
+        let mut shell = shell_command();
+        shell.args(["-c", &line]);
         let urls = self.urls.iter().enumerate();
         let mut variables: Vec<_> = urls.map(|(nth, url)| (format!("MYSQL_{nth}"), url)).collect();
         variables.extend([("MYSQL".to_owned(), &self.urls[0]), ("OPS".to_owned(), &self.node.ops)]);
@@ -137,9 +133,7 @@ impl<'a> SinkSite<'a> {
                 shell.env(format!("SLUICE_{name}"), value);
             }
         }
-        let output = shell.output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        last_line((output.status.code().unwrap(), text))
+        last_line(text_of(&mut shell))
     }
 
     /// Copies the tables of the sink, as a dump does.
@@ -201,18 +195,8 @@ impl<'a> SinkSite<'a> {
         self.store.sql_in(nth, &names.lines().map(of_table).collect::<Vec<_>>().join(";"));
     }
 
-    fn serve(store: &'a OrderStore, folder: TempDir, flags: &[&str]) -> Self {
-        let child = spawn_server(&folder.path().join("data"), &[FREE_PORTS, flags].concat());
-        let node = ServingProcess::wait_until_ready(child);
-        Self { node, store, urls: store.urls.clone(), folder }
-    }
-
     fn table_name(&self) -> &'static str {
         self.store.dialect("Shop's orders", "shop-orders")
-    }
-
-    fn backup_path(&self) -> PathBuf {
-        self.folder.path().join("backup")
     }
 
     fn words(&self, command: &str, flags: &str) -> Vec<String> {
@@ -239,26 +223,12 @@ pub(super) fn error_of(sink: &CommandProcess, code: &str) -> String {
 }
 
 #[track_caller]
-pub(super) fn wait_for(mut is_true: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_true() {
-        assert!(start.elapsed() < TIMEOUT);
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
-#[track_caller]
 fn wait_for_output(sink: &CommandProcess, is_expected: impl Fn(&str) -> bool) -> String {
-    let start = Instant::now();
-    loop {
-        let text = sink.log_output();
-        if text.ends_with('\n') && is_expected(&text) {
-            return text;
-        }
-        let has_ended = text.ends_with('\n') && text.contains(r#""exit":"#);
-        assert!(start.elapsed() < TIMEOUT && !has_ended, "{text}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let is_last =
+        |text: &String| text.ends_with('\n') && (is_expected(text) || text.contains(r#""exit":"#));
+    let text = repeat_until(|| sink.log_output(), is_last);
+    assert!(is_expected(&text), "{text}");
+    text
 }
 
 #[track_caller]

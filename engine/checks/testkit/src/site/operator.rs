@@ -1,49 +1,43 @@
-//! A folder in which an operator runs commands and nodes.
+//! A folder in which an operator backs up, restores and starts nodes.
 
 use std::fs;
-use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::ops::{Deref, DerefMut};
+use std::process::Command;
 
 use serde_json::Value;
-use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
-use sluice_testkit::TIMEOUT;
+use sluice_launcher::{ServerLaunch, ServerProcess};
 use tempfile::TempDir;
 
-pub struct OperatorSite {
-    pub dir: TempDir,
-    /// The variables that name the node of the commands.
-    pub variables: Vec<(&'static str, String)>,
-}
+use super::SiteFolder;
+use crate::TIMEOUT;
+use crate::command::{expect_exit, json_lines, json_of};
+use crate::launch::server_launch;
+
+/// A folder with the keys `backup.key`, `other.key` and `drop.key`. The test owns its nodes, and
+/// selects the one to which the commands go.
+pub struct OperatorSite(SiteFolder);
 
 impl OperatorSite {
+    /// Creates a temporary folder.
+    #[expect(clippy::new_without_default, reason = "it creates files")]
     pub fn new() -> Self {
         Self::within(tempfile::tempdir().unwrap())
     }
 
-    /// Adds three key files.
+    /// Adds the keys to a folder.
     pub fn within(dir: TempDir) -> Self {
         for (name, digits) in [("backup.key", "b1"), ("other.key", "c2"), ("drop.key", "5a")] {
             fs::write(dir.path().join(name), digits.repeat(32) + "\n").unwrap();
         }
-        Self { dir, variables: Vec::new() }
+        Self(SiteFolder::new(dir))
     }
 
-    pub fn path(&self, name: &str) -> PathBuf {
-        self.dir.path().join(name)
-    }
-
-    /// `./` in a flag is the folder.
+    /// How to start a node on this data directory. `./` in a flag is the folder.
     pub fn launch(&self, data: &str, flags: &str) -> ServerLaunch {
         let flags = format!("--disk-free-min 0 --records-expected 1000 {flags}");
         let folder = self.path("").display().to_string();
-        ServerLaunch {
-            binary: env!("CARGO_BIN_EXE_sluice").into(),
-            data: self.path(data),
-            log: self.path(&format!("{data}.log")),
-            listen: free_address().unwrap(),
-            flags: flags.split_whitespace().map(|flag| flag.replace("./", &folder)).collect(),
-            variables: Vec::new(),
-        }
+        let flags = flags.split_whitespace().map(|flag| flag.replace("./", &folder)).collect();
+        ServerLaunch { flags, ..server_launch(self.dir.path(), data, &[]) }
     }
 
     /// Starts a node, and sends the next commands to it.
@@ -56,18 +50,14 @@ impl OperatorSite {
         node
     }
 
+    /// Sends the next commands to this node.
     pub fn select(&mut self, node: &ServerProcess) {
-        self.variables
-            .extend([("SLUICE_SERVER", node.url()), ("SLUICE_OPS", node.ops_address().to_owned())]);
+        self.direct_to(&node.url(), node.ops_address());
     }
 
+    /// A command that prints JSON, and waits for a busy node.
     pub fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
-        command
-            .args(line.split(' '))
-            .arg("--json")
-            .current_dir(&self.dir)
-            .envs(self.variables.clone());
+        let mut command = self.sluice(&format!("{line} --json"));
         if !["restore", "recover", "sale ticket"].iter().any(|offline| line.starts_with(offline)) {
             command.args(["--deadline", "60s"]);
         }
@@ -77,10 +67,7 @@ impl OperatorSite {
     /// Checks the exit code of a command, and returns its lines.
     #[track_caller]
     pub fn lines(&self, code: i32, line: &str) -> Vec<Value> {
-        let Output { status, stdout, stderr } = self.command(line).output().unwrap();
-        let (text, errors) = (String::from_utf8(stdout).unwrap(), String::from_utf8_lossy(&stderr));
-        assert_eq!(status.code(), Some(code), "{line}: {text} {errors}");
-        text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        json_lines(&expect_exit(&mut self.command(line), code))
     }
 
     /// Runs commands that `; ` separates, and returns the output of the last.
@@ -89,6 +76,7 @@ impl OperatorSite {
         lines.split("; ").flat_map(|line| self.lines(0, line)).last().unwrap()
     }
 
+    /// Runs a command that must exit with this code, and name the cause in its first line.
     #[track_caller]
     pub fn fails(&self, line: &str, code: i32, cause: &str) {
         let output = self.lines(code, line)[0].to_string();
@@ -98,15 +86,14 @@ impl OperatorSite {
     /// Pastes the command that declares the old nodes gone, if the cluster asks for it.
     #[track_caller]
     pub fn resume(&self) {
-        let mut output = self.command("resume --skip-catch-up --accept-risk").output().unwrap();
-        let first: Value = serde_json::from_slice(&output.stdout).unwrap();
-        if let Some(next) = first["next_command"].as_str() {
-            let mut shell = Command::new("sh");
-            output = shell.args(["-c", next]).envs(self.variables.clone()).output().unwrap();
+        let first = json_of(&mut self.command("resume --skip-catch-up --accept-risk"));
+        match first.json["next_command"].as_str() {
+            Some(next) => drop(self.run(next)),
+            None => assert_eq!(first.code, 0, "{first:?}"),
         }
-        assert!(output.status.success(), "{output:?}");
     }
 
+    /// All events of the node.
     pub fn events(&self) -> Vec<Value> {
         self.lines(0, "tail --from beginning --no-follow")
     }
@@ -115,5 +102,19 @@ impl OperatorSite {
     pub fn reserve_with_ticket(&self, key_file: &str) -> String {
         let issued = self.ok(&format!("sale ticket drop --key 1 --key-file {key_file} --user 9"));
         format!("reserve 2 --user 9 --ticket {}", issued["ticket"].as_str().unwrap())
+    }
+}
+
+impl Deref for OperatorSite {
+    type Target = SiteFolder;
+
+    fn deref(&self) -> &SiteFolder {
+        &self.0
+    }
+}
+
+impl DerefMut for OperatorSite {
+    fn deref_mut(&mut self) -> &mut SiteFolder {
+        &mut self.0
     }
 }

@@ -3,8 +3,11 @@
 use std::fs::File;
 use std::process::Command;
 
-use crate::site::{DoorProcess, Site, wait_until};
-use crate::visitor::Visitor;
+use sluice_testkit::command::sluice_command;
+use sluice_testkit::door::DoorProcess;
+use sluice_testkit::wait_until;
+
+use crate::guarded_shop::GuardedShop;
 
 pub const OTHERWISE_OPEN: &str = "[otherwise]\naccess = 'open'\n";
 
@@ -14,12 +17,12 @@ pub fn own_paths(rooms: &[&str]) -> String {
     rooms.iter().map(rule).collect::<String>() + OTHERWISE_OPEN
 }
 
-impl Site {
+impl GuardedShop {
     pub fn with_running_drops(names: &[&str]) -> Self {
         let site = Self::without_sale();
         for name in names {
             site.plan_drop(name, name);
-            site.done(&format!("drop start {name} --yes"));
+            site.ok(&format!("drop start {name} --yes"));
         }
         site
     }
@@ -31,66 +34,34 @@ impl Site {
             products.{product} = {{ stock = 9, limit = 2, hold = '1h' }}
             waiting_room = {{ wave = '500ms', ticket_time = '1h' }}"
         );
-        self.done(&format!("apply {}", self.file("drop.toml", text).display()));
+        self.ok(&format!("apply {}", self.write("drop.toml", text).display()));
     }
 
     pub fn door_with_rules(&self, rules: &str, flags: &[&str]) -> DoorProcess {
-        self.file("rules.toml", rules);
+        self.write("rules.toml", rules);
         self.ready_door(&[&["--rules", "rules.toml"], flags].concat())
     }
 
     /// The flags name its rooms.
     pub fn ready_door(&self, flags: &[&str]) -> DoorProcess {
-        let log = File::create(self.folder.path().join("door.log")).unwrap();
+        let log = File::create(self.path("door.log")).unwrap();
         let door = DoorProcess::start(self.roomless_door_command().args(flags).stderr(log));
         wait_until("a ready door", || door.visitor("").get("/_sluice/health").status == 200);
         door
     }
 
     pub fn roomless_door_command(&self) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        let mut command = sluice_command();
         command.args("door --json --work 20 --threads 1 --trusted-proxy 127.0.0.1".split(' '));
         command.args(["--listen", "127.0.0.1:0", "--metrics-listen", "127.0.0.1:0"]);
         command.args(["--upstream", &format!("http://{}", self.shop.address)]);
-        command.env("SLUICE_SERVER", &self.node.url).current_dir(self.folder.path());
+        command.env("SLUICE_SERVER", &self.node.url).current_dir(self.dir.path());
         command
     }
 
     /// Waits for these words of the newest door.
     pub fn wait_for_log(&self, words: &str) {
-        let log = self.folder.path().join("door.log");
+        let log = self.path("door.log");
         wait_until(words, || std::fs::read_to_string(&log).unwrap().contains(words));
-    }
-}
-
-impl Visitor {
-    pub fn choose_room(&mut self, room: &str) {
-        self.base = format!("/_sluice/rooms/{room}/");
-    }
-
-    pub fn get_badge_of(&mut self, room: &str) {
-        self.choose_room(room);
-        self.join();
-        self.wait_for("admitted");
-    }
-
-    /// The room to which the door sends a request, or `shop`.
-    pub fn destination(&mut self, request: &str, headers: &str) -> String {
-        let reply = self.send(request, headers, "");
-        if reply.status == 200 {
-            return "shop".to_owned();
-        }
-        reply.json()["room"].as_str().unwrap_or_else(|| panic!("{request}: {reply:?}")).to_owned()
-    }
-
-    #[track_caller]
-    pub fn assert_sent_to(&mut self, destination: &str, targets: &str) {
-        for target in targets.split_whitespace() {
-            assert_eq!(self.destination(&format!("GET {target}"), ""), destination, "{target}");
-        }
-    }
-
-    pub fn wait_until_sent_to(&mut self, destination: &str, target: &str) {
-        wait_until(destination, || self.destination(&format!("GET {target}"), "") == destination);
     }
 }

@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use sluice_door::SolvedPuzzle;
-use sluice_testkit::TIMEOUT;
 
 use super::shop::header_in;
+use crate::{TIMEOUT, wait_for_value, wait_until};
 
 /// The header with which a browser asks for a page.
 pub const PAGE: &str = "Accept: text/html\r\n";
@@ -91,12 +89,9 @@ impl Visitor {
     }
 
     pub fn solve(&mut self) -> SolvedPuzzle {
-        let mut solved = None;
-        wait_until("a puzzle", || {
-            solved = SolvedPuzzle::solve(&self.call("me?again", &json!({})).json());
-            solved.is_some()
-        });
-        solved.unwrap()
+        wait_for_value("a puzzle", || {
+            SolvedPuzzle::solve(&self.call("me?again", &json!({})).json())
+        })
     }
 
     /// Like the page, it repeats a join that a stalled machine has made fail.
@@ -149,12 +144,48 @@ impl Visitor {
         let pairs = self.cookies.iter().map(|(name, value)| format!("; {name}={value}"));
         format!("session=of-the-shop{}", pairs.collect::<String>())
     }
-}
 
-pub fn wait_until(what: &str, mut is_true: impl FnMut() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !is_true() {
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
-        sleep(Duration::from_millis(50));
+    pub fn choose_room(&mut self, room: &str) {
+        self.base = format!("/_sluice/rooms/{room}/");
+    }
+
+    pub fn get_badge_of(&mut self, room: &str) {
+        self.choose_room(room);
+        self.join();
+        self.wait_for("admitted");
+    }
+
+    /// The room to which the door sends a request, or `shop`.
+    pub fn destination(&mut self, request: &str, headers: &str) -> String {
+        let reply = self.send(request, headers, "");
+        if reply.status == 200 {
+            return "shop".to_owned();
+        }
+        reply.json()["room"].as_str().unwrap_or_else(|| panic!("{request}: {reply:?}")).to_owned()
+    }
+
+    #[track_caller]
+    pub fn assert_sent_to(&mut self, destination: &str, targets: &str) {
+        for target in targets.split_whitespace() {
+            assert_eq!(self.destination(&format!("GET {target}"), ""), destination, "{target}");
+        }
+    }
+
+    pub fn wait_until_sent_to(&mut self, destination: &str, target: &str) {
+        wait_until(destination, || self.destination(&format!("GET {target}"), "") == destination);
+    }
+
+    /// What the shop gets as `Sluice-Tickets` with a request.
+    pub fn tickets(&mut self, request: &str) -> String {
+        self.send(request, "", "").seen_by_shop("sluice-tickets").unwrap().to_owned()
+    }
+
+    pub fn await_stage(&mut self, stage: &str) -> Value {
+        wait_for_value(stage, || Some(self.me()).filter(|me| me["turn"]["stage"] == stage))
+    }
+
+    pub fn ask_as_gateway(&mut self, path: &str, target: &str, headers: &str) -> DoorReply {
+        let headers = format!("X-Forwarded-Method: POST\r\nX-Forwarded-Uri: {target}\r\n{headers}");
+        self.send(&format!("GET {path}"), &headers, "")
     }
 }

@@ -3,14 +3,16 @@
 
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpStream};
-use std::process::{Child, Command};
+use std::process::Command;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use sluice_access::role::Role;
 use sluice_launcher::{FrontLaunch, FrontProcess, free_address};
 use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::command::sluice_binary;
 use sluice_testkit::harness::{ClusterHarness, TIMEOUT, seed};
 use sluice_testkit::http_client::HttpClient;
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::{http_request, until};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +29,7 @@ pub struct BalancedPorts {
     pub ops: SocketAddr,
 }
 
-pub struct BalancedSite {
+pub struct BalancedCluster {
     pub harness: ClusterHarness,
     pub security: ClusterSecurity,
     /// The nodes behind the balancer: the members, or else the front nodes.
@@ -36,7 +38,7 @@ pub struct BalancedSite {
 
 /// Dropping it ends the balancer.
 pub struct BalancerProcess {
-    child: Child,
+    child: TestProcess,
     pub http: SocketAddr,
     pub redis: SocketAddr,
     pub public: SocketAddr,
@@ -54,7 +56,7 @@ impl BalancedPorts {
     }
 }
 
-impl BalancedSite {
+impl BalancedCluster {
     /// Starts the cluster. Call `expose_members` or `start_front` next.
     pub async fn start(flags: &[&str]) -> Self {
         let (harness, security) = ClusterHarness::start_secured(seed(), flags).await;
@@ -81,7 +83,7 @@ impl BalancedSite {
         ];
         let files = files.map(|(flag, path)| [flag.to_owned(), path.display().to_string()]);
         let launch = FrontLaunch {
-            binary: env!("CARGO_BIN_EXE_sluice").into(),
+            binary: sluice_binary(),
             server: self.harness.url.clone(),
             log: self.harness.dir.path().join(format!("front{index}.log")),
             flags: [files.concat(), self.nodes[index].flags()].concat(),
@@ -138,7 +140,7 @@ impl BalancedSite {
         fs::write(&file, text).unwrap();
         let mut program = Command::new("setpriv");
         program.args(["--pdeathsig", "TERM"]).args(command).arg(file);
-        let child = program.stderr(File::create(&log).unwrap()).spawn().unwrap();
+        let child = TestProcess::spawn(program.stderr(File::create(&log).unwrap()));
         let mut balancer = BalancerProcess { child, http, redis, public };
         let before = [0, 1, 2].map(|index| self.http_requests(index));
         until("requests on all nodes", async || {
@@ -186,7 +188,7 @@ impl BalancedSite {
 impl Drop for BalancerProcess {
     fn drop(&mut self) {
         if self.child.try_wait().unwrap().is_none() {
-            kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
+            self.child.signal(Signal::TERM);
             self.child.wait().unwrap();
         }
     }

@@ -4,8 +4,9 @@ use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, SaleName, UserKey};
 use sluice_protocol::Status;
 use sluice_protocol::drops::{RoundTimes, SteerAction};
+use sluice_testkit::harness::run;
 
-use crate::site::Site;
+use crate::guarded_shop::GuardedShop;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -13,7 +14,7 @@ const HOUR_MS: u64 = 3_600_000;
 pub const PRESALE: &str = "products.SHOE.presale = 1\nproducts.SHOE.tiers.1.early = '1d'";
 pub const SLOTS: &str = "slots = ['10:00-12:00']";
 
-impl Site {
+impl GuardedShop {
     /// Each round of the drop `drop` offers 2 of the 9 units of `SHOE`, one for each user.
     pub fn before_the_drop(more_lines: &str) -> Self {
         Self::without_sale().with_drop(more_lines)
@@ -26,7 +27,7 @@ impl Site {
             products.SHOE.limit = 1\nproducts.SHOE.hold = '1h'
             waiting_room.wave = '500ms'\nwaiting_room.ticket_time = '1h'"
         );
-        self.done(&format!("apply {}", self.file("drop.toml", text).display()));
+        self.ok(&format!("apply {}", self.write("drop.toml", text).display()));
         self
     }
 
@@ -72,8 +73,7 @@ impl Site {
     }
 
     fn call_drop<T>(&self, call: impl AsyncFnOnce(DropCalls<'_>) -> T) -> T {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(async {
+        run(async {
             let client = Client::connect(&self.node.url)
                 .await
                 .unwrap()
