@@ -12,7 +12,7 @@ use sluice_protocol::basket::{OrderLink, ReturnedUnits, line_id};
 use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::{ProductId, ReservationId, ReservationState};
 
-#[path = "../../engine/node/ledger/tests/ledger_support/recorded_effects.rs"]
+#[path = "../../engine/node/ledger/tests/ledger/ledger_support/recorded_effects.rs"]
 mod recorded_effects;
 
 pub use recorded_effects::RecordedEffects;

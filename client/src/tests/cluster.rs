@@ -12,15 +12,15 @@ use std::time::Duration;
 
 use sluice_protocol::response::{ProductReply, ProductView};
 use sluice_protocol::{Answer, FrameKind, ProductId};
+use sluice_testkit::fake::groups::FakeGroup;
+use sluice_testkit::fake::{
+    AT, FakeLedger, FakeServerState, ReceivedRequest, ServerAction, WelcomeSettings, group_replies,
+    reservation,
+};
 use tokio::io::{duplex, split};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
-use super::fake::groups::FakeGroup;
-use super::fake::{
-    AT, FakeLedger, FakeServerState, ReceivedRequest, ServerAction, WelcomeSettings, group_replies,
-    reservation,
-};
 use crate::connector::{ConnectFuture, Connector, Transport};
 use crate::url::ServerAddress;
 use crate::{Builder, Client, Error, ProductTerms, ReserveOutcome};
@@ -79,12 +79,6 @@ pub(super) struct FakeNode {
     connections: Mutex<Vec<AbortHandle>>,
     /// The time of each connection attempt.
     attempt_times: Mutex<Vec<Instant>>,
-}
-
-impl std::fmt::Debug for FakeServerState {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("FakeServerState")
-    }
 }
 
 /// The simulated network and its nodes.

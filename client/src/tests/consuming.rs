@@ -8,10 +8,10 @@ use futures_core::Stream;
 use sluice_protocol::FrameKind;
 use sluice_protocol::consumer_request::{AckItem, FetchItem};
 use sluice_protocol::request::parse_items;
+use sluice_testkit::fake::groups::FakeGroup;
 use tokio::time::{sleep, timeout};
 
 use super::cluster::{FakeCluster, NodeBehavior};
-use super::fake::groups::FakeGroup;
 use crate::{
     Client, ConsumeError, Consumer, ConsumerBuilder, ConsumerMessage, Delivery, Error,
     GroupSettings, RevokedDelivery, Start,
@@ -447,7 +447,7 @@ async fn administration_calls_show_groups_members_and_the_stream() {
     assert!(client.seek_group("orders", 0).await.unwrap().is_done());
     assert!(
         client.drop_dead_letter("orders", 1).await.unwrap()
-            != crate::DeadLetterOutcome::Done { at: super::fake::AT }
+            != crate::DeadLetterOutcome::Done { at: sluice_testkit::fake::AT }
     );
     assert!(!client.remove_group("others").await.unwrap().is_done());
 }

@@ -14,8 +14,6 @@ mod cluster;
 mod consuming;
 mod deadlines;
 mod failing_over;
-#[path = "../../tests/fake/mod.rs"]
-pub(crate) mod fake;
 mod later_kinds;
 mod leader_discovery;
 mod reading;

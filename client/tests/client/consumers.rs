@@ -10,10 +10,12 @@ use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::request::parse_items;
 use sluice_protocol::response::{ReservationReply, ReservationView};
 use sluice_protocol::{Answer, FrameKind};
+use sluice_testkit::fake::groups::FakeGroup;
+use sluice_testkit::fake::{
+    self, FakeServer, ReceivedRequest, ServerAction, group_replies, reservation,
+};
 
 use crate::deadlines::LONG;
-use crate::fake::groups::FakeGroup;
-use crate::fake::{self, FakeServer, ReceivedRequest, ServerAction, group_replies, reservation};
 
 type SharedGroup = Arc<Mutex<FakeGroup>>;
 

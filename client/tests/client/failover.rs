@@ -8,9 +8,11 @@ use std::sync::{Arc, Mutex};
 
 use sluice_client::{Error, ReadFrom, ReserveOutcome};
 use sluice_protocol::{Answer, FrameKind, ReservationState};
+use sluice_testkit::fake::{
+    self, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings,
+};
 
 use crate::deadlines::long_deadlines;
-use crate::fake::{self, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings};
 
 /// Asserts that the call reserved units. Returns whether an earlier attempt had already done so.
 fn reserved_by_earlier_attempt(outcome: Result<ReserveOutcome, Error>) -> bool {

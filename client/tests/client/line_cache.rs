@@ -6,11 +6,11 @@ use std::time::Duration;
 use sluice_client::{ClaimOutcome, LineCache, Place, WaitStage};
 use sluice_protocol::line::{LineReply, SignedReply};
 use sluice_protocol::{Answer, FrameKind, Status};
+use sluice_testkit::fake::{AT, FakeServer, ServerAction};
 use tokio::task::JoinSet;
 use zerocopy::FromZeros;
 
 use crate::deadlines::long_deadlines;
-use crate::fake::{AT, FakeServer, ServerAction};
 
 async fn start_cache(age_max: Duration) -> (FakeServer, Arc<LineCache>) {
     let reply = LineReply::new(Answer::status_only(AT, Status::UnknownLine), None);

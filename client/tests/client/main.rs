@@ -6,8 +6,6 @@
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
 mod deadlines;
-#[path = "../fake/mod.rs"]
-mod fake;
 
 mod checkout;
 mod consumers;

@@ -7,10 +7,10 @@ use sluice_client::{Client, Error, Product, Reserve, ReserveOutcome, new_reserva
 use sluice_protocol::request::ListProductsItem;
 use sluice_protocol::response::{ProductReply, ProductView, ReservationReply, ReservationView};
 use sluice_protocol::{Answer, FrameKind, ProductId, ReservationState, Status, UserId};
+use sluice_testkit::fake::{self, AT, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings};
 use tokio::task::JoinSet;
 
 use crate::deadlines::{LONG, long_deadlines};
-use crate::fake::{self, AT, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings};
 
 /// Accepts every reservation and returns the user id as the sequence.
 fn user_as_sequence(request: &ReceivedRequest) -> ServerAction {

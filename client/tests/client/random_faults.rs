@@ -7,9 +7,8 @@ use std::time::Duration;
 use fastrand::Rng;
 use sluice_client::{Client, Error, Reserve, ReserveOutcome};
 use sluice_protocol::{Answer, FaultCode, FrameKind, ReservationState};
+use sluice_testkit::fake::{AT, FakeLedger, FakeServer, ReceivedRequest, ServerAction};
 use tokio::task::JoinSet;
-
-use crate::fake::{AT, FakeLedger, FakeServer, ReceivedRequest, ServerAction};
 
 /// The number of runs, each with another seed.
 const SEEDS: u64 = 3;

@@ -11,9 +11,11 @@ use sluice_client::{
     StockChangeOutcome, UrlError, new_reservation_id,
 };
 use sluice_protocol::{Answer, FaultCode, FrameKind, ReservationState, Status};
+use sluice_testkit::fake::{
+    AT, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings,
+};
 
 use crate::deadlines::{LONG, long_deadlines};
-use crate::fake::{AT, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings};
 
 const TERMS: ProductTerms =
     ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 1_000, unlimited: false };

@@ -9,10 +9,10 @@ use sluice_client::{
 use sluice_protocol::request::{ReserveItem, parse_items};
 use sluice_protocol::ticket::TicketReserveItem;
 use sluice_protocol::{Answer, FrameKind, ReservationState, Status};
+use sluice_testkit::fake::{AT, FakeServer, ReceivedRequest, ServerAction};
 use tokio::task::JoinSet;
 
 use crate::deadlines::long_deadlines;
-use crate::fake::{AT, FakeServer, ReceivedRequest, ServerAction};
 
 /// A pause in milliseconds that is longer than the deadline of a call.
 const BEYOND_DEADLINE_MS: u32 = 600_000;

@@ -4,9 +4,9 @@
 use sluice_client::{Error, ProductId, Reserve, ReserveOutcome, UserId, new_reservation_id};
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::{Answer, FrameKind};
+use sluice_testkit::fake::{AT, FakeServer, ServerAction};
 
 use crate::deadlines::long_deadlines;
-use crate::fake::{AT, FakeServer, ServerAction};
 
 fn unmarked() -> Reserve {
     Reserve::unmarked(new_reservation_id(), ProductId(7), UserId(1), 2)

@@ -7,7 +7,6 @@
 //! join tokens are replaced. Deliberately not here: all other operations, see `membership`.
 
 use std::fs::{self, File};
-use std::io::BufRead;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 

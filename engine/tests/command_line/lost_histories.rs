@@ -7,7 +7,7 @@
 
 use fastrand::Rng;
 use serde_json::{Value, json};
-use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::command::{run_sluice_text, sluice_command, succeed};
 use sluice_testkit::process::ServingProcess;
 use sluice_testkit::wait_for;
 
@@ -190,16 +190,7 @@ fn live_and_lose(drill: &mut DisasterDrill<'_>, shop: &mut RandomShop, points: C
     let (backup, twin) = (drill.path("backup"), drill.path("twin"));
     drill.restart_after(|data| {
         std::fs::rename(data, twin).unwrap();
-        assert_eq!(
-            run_sluice_text(&[
-                "restore",
-                backup.to_str().unwrap(),
-                "--data",
-                data.to_str().unwrap()
-            ])
-            .0,
-            0
-        );
+        succeed(sluice_command().arg("restore").arg(backup).arg("--data").arg(data));
     });
     administer(drill.store, "DROP DATABASE shop1 WITH (FORCE)");
     administer(drill.store, "ALTER DATABASE dump RENAME TO shop1");

@@ -1,6 +1,5 @@
 //! A node, a shop, and doors between them and the visitors.
 
-use std::io::BufRead;
 use std::ops::{Deref, DerefMut};
 use std::process::Command;
 

@@ -21,6 +21,9 @@
 //! - [`redis_library`]: builds and runs programs that use a Redis library
 //! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
 //! - [`http_request`]: sends one HTTP request
+//! - [`fake`]: a simulated server, for the tests of the client
+//! - [`sample_log`]: entries and stores, for the tests of the log
+//! - [`saved_forms`]: a text in each form that editors save
 //! - [`sample_checkout`]: sells baskets, and takes returns
 //! - [`sample_events`], [`event_reader`]: write event files, and read them independently
 //! - [`test_both_drivers!`]: runs tests with [`basic_driver`] and with io_uring
@@ -45,6 +48,8 @@ mod copy_dir;
 pub mod door;
 mod drivers;
 pub mod event_reader;
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod fake;
 mod fixed_port;
 mod foreign_process;
 #[allow(missing_docs, reason = "the names of most fields and steps say everything")]
@@ -72,6 +77,7 @@ pub mod resp_client;
 mod rocketmq;
 pub mod sample_checkout;
 pub mod sample_events;
+pub mod sample_log;
 pub mod saved_forms;
 pub mod site;
 mod test_server;

@@ -9,7 +9,6 @@
 //! here: delays, which need more than namespaces.
 
 use std::fs;
-use std::io::BufRead;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

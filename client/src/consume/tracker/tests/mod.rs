@@ -3,11 +3,11 @@
 
 use sluice_protocol::consumer_request::NakItem;
 use sluice_protocol::event::EventRecord;
+use sluice_testkit::fake::groups::{FakeGroup, GROUP};
 
 use super::fetches::FetchAction;
 use super::*;
 use crate::consume::delivery_states::{CAUSE_TIMED_OUT, DeliveryFailure};
-use crate::tests::fake::groups::{FakeGroup, GROUP};
 
 mod dead_letters;
 mod model;

@@ -5,7 +5,7 @@
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
-#[path = "../../../ledger/tests/mutants/mod.rs"]
+#[path = "../../../ledger/tests/ledger/mutants.rs"]
 mod mutants;
 mod support;
 

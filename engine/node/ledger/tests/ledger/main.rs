@@ -4,9 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
-#[path = "../ledger_support/mod.rs"]
 mod ledger_support;
-#[path = "../mutants/mod.rs"]
 mod mutants;
 
 mod access_limits;

@@ -11,9 +11,8 @@ use std::time::Duration;
 
 use sluice_storage::wal::{Backend, LogOptions, RecoveredLog, SledStore, StoreError};
 use sluice_testkit::copy_dir;
+use sluice_testkit::sample_log::{close, create_store, entries, log_step, open};
 use tempfile::TempDir;
-
-use crate::log_support::{close, create_store, entries, log_step, open};
 
 /// Timeout for opening a log. It is sufficient for these small logs, and ends a test that hangs.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(20);

@@ -8,8 +8,7 @@ use sluice_protocol::ids::{ClusterId, NodeId};
 use sluice_storage::data_dir::{DataDir, DataDirError, DataDirIdentity};
 use sluice_storage::file_system::DiskPath;
 use sluice_storage::wal::{SledStore, StoreError};
-
-use crate::log_support::{close, entries, log_step, open};
+use sluice_testkit::sample_log::{close, entries, log_step, open};
 
 const IDENTITY: DataDirIdentity = DataDirIdentity {
     cluster: ClusterId(0x0123_4567_89ab_cdef_0123_4567_89ab_cdef),

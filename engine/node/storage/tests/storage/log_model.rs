@@ -5,8 +5,7 @@ use proptest::prelude::*;
 use sluice_core::replica::disk::{HardState, LogEntry, LogStep};
 use sluice_storage::wal::{Backend, LogStore, MemoryDisk};
 use sluice_testkit::copy_dir;
-
-use crate::log_support::{close, create_store, entry, open};
+use sluice_testkit::sample_log::{close, create_store, entry, open};
 
 #[derive(Clone, Debug)]
 enum Op {

@@ -19,9 +19,8 @@ use sluice_storage::wal::{
     SYNC_MARK_LAG_MAX, SledStore, StoreError,
 };
 use sluice_testkit::copy_dir;
+use sluice_testkit::sample_log::{close, create_store, entries, entry, log_step, open};
 use tempfile::TempDir;
-
-use crate::log_support::{close, create_store, entries, entry, log_step, open};
 
 fn temp() -> TempDir {
     tempfile::tempdir().unwrap()

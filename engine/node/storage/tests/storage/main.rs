@@ -12,8 +12,6 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
-mod log_support;
-
 mod damaged_log;
 mod data_dir;
 mod event_files;

@@ -15,11 +15,10 @@ use sluice_storage::wal::{
     Backend, ENTRY_DATA_MAX, LogOptions, LogStore, RecoveredLog, SegmentStore, StoreError,
 };
 use sluice_testkit::copy_dir;
-use tempfile::TempDir;
-
-use crate::log_support::{
+use sluice_testkit::sample_log::{
     close, create_store, entries, entry, is_same_log, log_after, log_step, open, workload_step,
 };
+use tempfile::TempDir;
 
 /// Length of the first segment.
 const FIRST_LEN: usize = 4 << 20;

@@ -11,8 +11,8 @@ use std::time::Duration;
 use sluice_storage::data_dir::{DataDir, DataDirError};
 use sluice_storage::wal::guard::{self, GuardError};
 use sluice_storage::wal::{Backend, StoreError};
+use sluice_testkit::sample_log::{close, is_same_log, log_after, open, workload_step};
 
-use crate::log_support::{close, is_same_log, log_after, open, workload_step};
 use crate::{DIR_VARIABLE, child_command, child_dir};
 
 /// A child process prints this text and the append's number after each successful append.

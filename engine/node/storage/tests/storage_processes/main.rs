@@ -6,10 +6,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../storage/log_support.rs"]
-mod log_support;
-
 mod crashes;
 mod step_size;
 

@@ -7,8 +7,8 @@ use std::fs;
 use std::process::Command;
 
 use sluice_storage::wal::{Backend, ENTRY_DATA_MAX, STEP_BYTES_MAX, STEP_RECORDS_MAX};
+use sluice_testkit::sample_log::{close, create_store, entry, log_step};
 
-use crate::log_support::{close, create_store, entry, log_step};
 use crate::{DIR_VARIABLE, child_command, child_dir};
 
 const SEGMENT_LEN: u64 = 8 << 20;

@@ -8,7 +8,6 @@ use sluice_ledger::groups::ConsumerGroups;
 use sluice_ledger::settings::LedgerSettings;
 use sluice_ledger::{Image, Ledger};
 use sluice_model::model::{PageChecker, Timeline};
-
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::{ProductId, ReservationState, UserId};
 use zerocopy::IntoBytes;

@@ -10,29 +10,29 @@ use sluice_storage::wal::{Backend, LogOptions, LogStore, MemoryDisk, RecoveredLo
 
 /// Makes an entry whose data depends on its index and term, so that a wrong entry is always
 /// detected.
-pub(crate) fn entry(index: u64, term: u64, len: usize) -> LogEntry {
+pub fn entry(index: u64, term: u64, len: usize) -> LogEntry {
     let mut data = vec![0; len];
     fastrand::Rng::with_seed(index ^ term.rotate_left(32)).fill(&mut data);
     LogEntry { index, term, kind: EntryKind::Normal, data: Bytes::from(data) }
 }
 
 /// Makes the entries `first..=last` with one term and one length.
-pub(crate) fn entries(first: u64, last: u64, term: u64, len: usize) -> Vec<LogEntry> {
+pub fn entries(first: u64, last: u64, term: u64, len: usize) -> Vec<LogEntry> {
     (first..=last).map(|index| entry(index, term, len)).collect()
 }
 
 /// An append with entries and a hard state.
-pub(crate) fn log_step(entries: Vec<LogEntry>, term: u64, commit: u64) -> LogStep {
+pub fn log_step(entries: Vec<LogEntry>, term: u64, commit: u64) -> LogStep {
     LogStep { hard_state: Some(HardState { term, vote: 1, commit }), entries, ..LogStep::default() }
 }
 
 /// Opens the existing log with the default options.
-pub(crate) fn open(data_dir: &Path) -> Result<(Box<dyn LogStore>, RecoveredLog), StoreError> {
+pub fn open(data_dir: &Path) -> Result<(Box<dyn LogStore>, RecoveredLog), StoreError> {
     Backend::open(data_dir, LogOptions::default())
 }
 
 /// Creates an empty store and opens it.
-pub(crate) fn create_store(data_dir: &Path, backend: Backend) -> Box<dyn LogStore> {
+pub fn create_store(data_dir: &Path, backend: Backend) -> Box<dyn LogStore> {
     backend.create(data_dir).unwrap();
     let (store, recovered) = open(data_dir).unwrap();
     assert_eq!(recovered, RecoveredLog { first_index: 1, ..RecoveredLog::default() });
@@ -40,14 +40,14 @@ pub(crate) fn create_store(data_dir: &Path, backend: Backend) -> Box<dyn LogStor
 }
 
 /// Closes a store of any kind.
-pub(crate) fn close(store: Box<dyn LogStore>) {
+pub fn close(store: Box<dyn LogStore>) {
     store.close().unwrap();
 }
 
 /// Returns one append of a fixed workload that adds, replaces and compacts entries. `number` counts
 /// the appends from 0. The data of each entry is shorter than `len_max` bytes. Each append is one
 /// atomic step.
-pub(crate) fn workload_step(number: u64, len_max: u64) -> LogStep {
+pub fn workload_step(number: u64, len_max: u64) -> LogStep {
     // Each append adds three entries. Each seventh append starts a new term and first replaces two
     // old entries.
     let terms = number / 7;
@@ -60,7 +60,7 @@ pub(crate) fn workload_step(number: u64, len_max: u64) -> LogStep {
 }
 
 /// The log after the first `count` appends.
-pub(crate) fn log_after(count: u64, len_max: u64) -> RecoveredLog {
+pub fn log_after(count: u64, len_max: u64) -> RecoveredLog {
     let disk = MemoryDisk::default();
     let (mut store, _) = disk.open();
     for number in 0..count {
@@ -70,7 +70,7 @@ pub(crate) fn log_after(count: u64, len_max: u64) -> RecoveredLog {
 }
 
 /// Whether two logs are equal. Compacted entries at the front may still exist in `found`.
-pub(crate) fn is_same_log(found: &RecoveredLog, model: &RecoveredLog) -> bool {
+pub fn is_same_log(found: &RecoveredLog, model: &RecoveredLog) -> bool {
     let front = usize::try_from(model.first_index.saturating_sub(found.first_index)).unwrap();
     found.hard_state == model.hard_state
         && found.compact_to == model.compact_to

@@ -5,12 +5,6 @@
 //! that need correct answers can use [`FakeLedger`], a ledger of one product. `groups` is a model
 //! of a consumer group, and `group_replies` answers requests about it. Deliberately not here:
 //! stock, time and the terms of sales.
-#![allow(
-    clippy::unwrap_used,
-    dead_code,
-    unreachable_pub,
-    reason = "helpers may panic; the unit tests of the client include this folder too, and use a part"
-)]
 
 pub mod group_replies;
 pub mod groups;
@@ -165,6 +159,12 @@ pub struct FakeServerState {
     seen: Mutex<Vec<ReceivedRequest>>,
     connections: AtomicUsize,
     handler: Mutex<Handler>,
+}
+
+impl std::fmt::Debug for FakeServerState {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("FakeServerState")
+    }
 }
 
 impl FakeServerState {

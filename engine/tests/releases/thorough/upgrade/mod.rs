@@ -16,9 +16,7 @@ use sluice_testkit::harness::consumer::{
 use sluice_testkit::harness::{ClusterHarness, RunningCallers, run, seed, snapshots_in};
 use sluice_testkit::http_request;
 
-#[path = "upgrade_consumers.rs"]
 mod consumers;
-#[path = "upgrade_orders.rs"]
 mod orders;
 
 /// Answers after each step.

@@ -1,7 +1,6 @@
 //! Upgrades a running cluster of the fourth release that has open carts and folded orders. Its
 //! released sink runs all the time.
 
-#[path = "upgrade_drops.rs"]
 mod drops;
 
 use std::path::Path;
