@@ -247,7 +247,7 @@ impl ClusterHarness {
                     if self.cluster.current_leader().await == Some(to) {
                         return;
                     }
-                    // Raft may ignore the request if the node lags or another election is in progress.
+                    // Raft may ignore the request if the node lags, or during another election.
                     let _ = self.cluster.send_to_leader(OperatorRequest::Transfer { to }).await;
                     tokio::time::sleep(POLL).await;
                 }

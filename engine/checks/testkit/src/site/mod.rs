@@ -68,8 +68,8 @@ impl Site {
         output.lines().next().unwrap().parse().unwrap()
     }
 
-    /// Runs commands that `;` separates, as [`ServingProcess::run_command`] does. Each must succeed.
-    /// Returns the output of the last.
+    /// Runs commands that `;` separates, as [`ServingProcess::run_command`] does. Each must
+    /// succeed. Returns the output of the last.
     #[track_caller]
     pub fn ok(&self, lines: &str) -> Value {
         let mut last = Value::Null;
