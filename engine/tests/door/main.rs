@@ -6,25 +6,19 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../process/mod.rs"]
-mod process;
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/saved_forms.rs"]
-mod saved_forms;
-
 mod admission;
 mod capacity;
 mod checking;
 mod curl;
 mod draw_commands;
-mod drop_site;
+mod drop_times;
 mod drops;
 mod ended_drops;
 mod failures;
 mod gateway_process;
 mod gateway_rules;
 mod gateways;
+mod guarded_shop;
 mod http2;
 mod limits;
 mod logins;
@@ -36,15 +30,12 @@ mod proxying;
 mod readers;
 mod renewals;
 mod rooms;
+mod ruled_doors;
 mod rules;
-mod rules_site;
 mod settings;
-mod shop;
-mod site;
 mod storefronts;
 mod switching;
+mod turn_calls;
 mod turn_rules;
-mod turn_site;
 mod turns;
-mod visitor;
 mod wordpress;

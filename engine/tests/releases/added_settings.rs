@@ -5,9 +5,8 @@ use std::process::Command;
 
 use sluice_client::{Client, Error};
 use sluice_protocol::drops::DropChange;
-
-use crate::backups::site::OperatorSite;
-use crate::harness::run;
+use sluice_testkit::harness::run;
+use sluice_testkit::site::OperatorSite;
 
 const FILE: &str = "drop = 'first'
 products.SHOE = { stock = 9, limit = 1 }

@@ -86,9 +86,13 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-core",
             "sluice-storage",
             "sluice-client",
+            "sluice-json",
             "sluice-access",
+            "sluice-door",
+            "sluice-drop",
             "sluice-server",
             "sluice-launcher",
+            "sluice-audit",
         ],
     ),
     (

@@ -4,14 +4,13 @@
 //! these states. It must repeat the earlier outcome to a client that retries, and must continue to
 //! sell. Deliberately not here: how the images are made.
 
-use std::env;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -27,12 +26,14 @@ use sluice_protocol::{
     Status, UserId,
 };
 use sluice_storage::wal::Backend;
+use sluice_testkit::command::sluice_command;
+use sluice_testkit::harness::checkout::audit::audit;
+use sluice_testkit::harness::checkout::log::CheckoutLog;
+use sluice_testkit::harness::run;
 
 use super::clients::DROP;
 use super::oracle::{FirstUse, Oracle, RecoveredState};
 use super::traffic::take_frame;
-use crate::checkout::audit::audit;
-use crate::checkout::log::CheckoutLog;
 
 /// Timeout for a server that hangs. It is far longer than any start or answer takes.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -114,13 +115,9 @@ pub fn serve(mut command: Command, tree: &Path) -> Command {
     command
 }
 
-pub fn binary() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_sluice"))
-}
-
 /// Starts the server on the tree below `path` and compares its state with the oracle.
 pub fn check_recovery(path: &Path, oracle: &Oracle, more_flags: &[&str]) -> RecoveryResult {
-    let mut server = serve(binary(), path).args(more_flags).spawn().unwrap();
+    let mut server = serve(sluice_command(), path).args(more_flags).spawn().unwrap();
     let timeout = ProcessTimeout::start(&server);
     let result = match wait_for_address(&mut server) {
         Some(address) => match compare(&address, oracle) {
@@ -156,8 +153,7 @@ fn compare(address: &str, oracle: &Oracle) -> Result<(), String> {
         return Ok(());
     }
     let log = CheckoutLog { drop: DROP.to_owned(), ..oracle.checkouts.clone() };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
+    run(async {
         let client = Client::builder().connections(1).deadline(TIMEOUT).connect(address).await;
         audit(&client.map_err(|error| error.to_string())?, &log).await.map(drop)
     })
