@@ -1,39 +1,22 @@
 # shellcheck shell=bash
 # The checks that must pass before a merge. `.ci/run` reads this file.
 #
-# The workspace is compiled once, for the README's test command. The other checks use these
-# binaries: `cargo run` would build many dependencies again, with other features.
+# The workspace is compiled once, with the features of the README's test command. The other checks
+# use these binaries: `cargo run` would build many dependencies again, with other features.
 : "${target:?}" "${libraries:?}" "${built:?}" "${logs:?}" "${clients_folder:?}"
 
-# A test that is too slow for the gate is ignored, and is in a module `thorough`.
+# The gate leaves out each test in a module `thorough`, and runs all others.
 is_thorough='test(/(^|::)thorough::/)'
-
-# These test programs have `test = false`, so that the README's test command leaves them out.
-long_programs=(--test={cluster,releases,simulator,measurements})
-
-# Subjects whose many tests are slow together. The part `operation` of the slow checks runs them.
-# Tests of crashes, overselling and compatibility stay in the gate.
-is_operation='(binary(measurements)
-    | binary(cluster) & test(/^(balancers|display_reads|monitoring|peer_access|warnings)::/)
-    | binary(cluster) & test(/^(peer_list::changes|redis_streams::(comparison|habits))::/)
-    | binary(command_line) & test(/^(http_tools|reconcile\w*|redis_libraries|roles)::/)
-    | binary(command_line) & test(/^(sink_operation::(messages|older_tables)|redis_move::dry_runs)::/)
-    | binary(command_line) & test(/^sink_operation::(live_tables|triggers)::/)
-    | binary(connectors) & test(/tls_metrics_exit_codes|fewer_read_queues|^webhook_answers::/)
-    | binary(postgres_sink) & test(/^(connection_strings|dead_letters|extensions|tls)::/)
-    | binary(server) & test(/^hostile_clients::io_uring::/))
-    - test(/kill|crash|release/)'
 
 # The arguments of one `side_by_side` run at the same time, so that a test that waits leaves its
 # core to another check. More lanes would save nothing, because both cores are busy, and starved
-# nodes would start elections.
+# nodes would start elections. The plug-ins and the starter are installed for their type checks.
 gate() {
     in_order compilers format workflow versions
     side_by_side build "tools scripts install_clients install_platforms spring_starter dependencies"
-    side_by_side tests "after_tests_have_begun lint"
+    side_by_side "tests doc_tests other_packages" "after_tests_have_begun lint lint_demo"
     side_by_side "long_tests tests_with_tools" instructions
-    side_by_side twins "door_twins lint_demo"
-    side_by_side "short_kafka released_spring demo" "client_scenarios spring" platforms
+    side_by_side "twins demo" "door_twins client_scenarios"
 }
 
 # For daily work. It needs only Rust.
@@ -54,10 +37,7 @@ workflow() {
 }
 
 # All packages and pages have the same version.
-versions() {
-    need python3 python3
-    engine/deploy/version
-}
+versions() { engine/deploy/version; }
 
 format() { cargo fmt --all --check; }
 
@@ -75,36 +55,48 @@ advisories() {
     deny advisories
 }
 
+# metadata FILTER: applies a filter of jq to what cargo knows about the workspace.
+metadata() { cargo metadata --no-deps --format-version 1 | jq --raw-output "$1"; }
+
+# Lists the test programs with `test = false`, which cargo builds only if they are named.
+long_programs() {
+    metadata '.packages[].targets[] | select(.kind == ["test"] and (.test | not)) | "--test=" + .name'
+}
+
 # Builds all tests, and keeps the binaries apart, because a build with other features replaces them.
 build() {
+    local programs
+    mapfile -t programs < <(long_programs)
     cargo test --workspace --no-run --timings
-    cargo test --workspace --no-run "${long_programs[@]}"
+    cargo test --workspace --no-run "${programs[@]}"
     mkdir -p "$built"/examples
     ln -f "$target"/debug/sluice{,-shop,-sim} "$built"
     ln -f "$target"/debug/examples/scenario_driver "$built"/examples
 }
 
 # The test command of the README.
-tests() { cargo test --workspace; }
+tests() { cargo test; }
+
+# Those of its tests that need more than Rust. Some of them fail if the system forbids io_uring.
+tests_with_tools() { cargo nextest run --run-ignored only --filterset "not $is_thorough"; }
+
+# The packages that the README's test command leaves out.
+other_packages() {
+    local tested
+    # shellcheck disable=SC2016 # This is a variable of jq.
+    tested=$(metadata '.workspace_default_members as $tested
+        | [.packages[] | select(.id | IN($tested[])) | "package(=\(.name))"] | join(" | ")')
+    cargo nextest run --workspace --run-ignored all --filterset "not ($is_thorough | $tested)"
+}
+
+# nextest does not run the examples in comments.
+doc_tests() { cargo test --workspace --doc; }
 
 long_tests() {
-    cargo nextest run --workspace "${long_programs[@]}" --run-ignored all \
-        --filterset "not ($is_thorough | $is_operation)"
+    local programs
+    mapfile -t programs < <(long_programs)
+    cargo nextest run --workspace "${programs[@]}" --run-ignored all --filterset "not $is_thorough"
 }
-
-# The other tests that need more than Rust. Some of them fail if the system forbids io_uring.
-tests_with_tools() {
-    cargo nextest run --workspace --run-ignored only --filterset "not ($is_thorough | $is_operation)"
-}
-
-# with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
-# The variable CFLAGS would also rebuild all other C code.
-with_kafka() {
-    GNUMAKEFLAGS='CFLAGS=-O0\ -g0' cargo "$1" --workspace --features sluice-engine/connectors "${@:2}"
-}
-
-# The README's test command builds no relay to Kafka. This build replaces its binary `sluice`.
-short_kafka() { with_kafka test --test connectors -- --ignored kafka::apache::each_event_arrives_despite_a_kill; }
 
 # The linter locks the target directory, so the tests would wait for it if it came first. From then
 # on, it gets only the time in which they wait for disks and clients.
@@ -114,18 +106,13 @@ after_tests_have_begun() {
 
 lint() {
     renice -n 19 -p "$BASHPID" >/dev/null
-    # The same as in .cargo/rustc, which clippy does not call.
-    export MALLOC_CONF=thp:always,metadata_thp:always
-    clippy --all-targets --features sluice-engine/failpoints
-    # `--all-targets` leaves out the long programs.
-    clippy "${long_programs[@]}" --features sluice-engine/failpoints
+    # `--all-targets` would leave out the programs with `test = false`.
+    clippy --tests --test '*' --bench '*' --lib --bins --examples \
+        --features sluice-engine/failpoints,sluice-bench/thorough
 }
 
 # No other check of the gate compiles the program of the README's first command.
-lint_demo() {
-    MALLOC_CONF=thp:always,metadata_thp:always \
-        nice -n 19 cargo clippy --package sluice-engine --no-default-features -- -D warnings
-}
+lint_demo() { nice -n 19 cargo clippy --package sluice-engine --no-default-features --no-deps -- -D warnings; }
 
 # clippy OPTION…: lints with all connectors. It links nothing, so the setting replaces the script
 # that would build librdkafka.
@@ -156,21 +143,7 @@ install_clients() {
 client_scenarios() { engine/tests/clients/check run "$clients_folder" "$built"; }
 
 # Installs django-oscar and Vendure with their plug-ins, outside the checkout.
-install_platforms() { engine/tests/platforms/check install "$clients_folder"; }
-
-platforms() { engine/tests/platforms/check run "$clients_folder" "$built"/sluice; }
-
-spring() { with_spring_boot 4.2.0; }
-
-# Compares the starter with the released ones, and runs their applications with it.
-released_spring() { engine/tests/clients/check_starter "$libraries"/maven "$built"/sluice; }
-
-# with_spring_boot VERSION [FLAG…]: tests an application that uses the installed starter.
-with_spring_boot() {
-    SLUICE_BINARY=$built/sluice maven --file "$libraries"/spring/spring/tests/pom.xml "-Dboot=$1" "${@:2}" test
-}
-
-# Runs a flash sale on a single node. The last line of the output is a JSON object that says whether
+install_# Runs a flash sale on a single node. The last line of the output is a JSON object that says whether
 # all checks have passed.
 demo() {
     local report

@@ -1,7 +1,6 @@
 # shellcheck shell=bash
 # The slow checks, which run each night and before a release. `.ci/run` reads this file.
 : "${target:?}" "${libraries:?}" "${built:?}" "${is_thorough:?}" "${clients_folder:?}" "${postgres_folder:?}"
-: "${is_operation:?}"
 
 # The checks of each part. A part builds what it needs. Split one that takes more than 45 minutes
 # from a clean clone. Each test in a module `thorough` belongs to one of them.
@@ -10,14 +9,15 @@ declare -A parts=(
     [disks]="build disk_tests power_with_sled"
     [first-run]="first_run"
     [macos]="build portable_parts apple_target"
-    [operation]="build operation_tests"
+    [measurements]="build valkey kafka_broker rocketmq_broker seckill_example measurements"
     [pages]="build browser install_clients manual site_tools site"
     [door]="build wordpress debian_caddy door_tests"
     [commands]="build schemathesis other_slow_tests benchmarks packed_client"
     [catch-ups]="build catch_up_tests"
-    [connectors]="build connector_tests newer_nats newest_postgres"
-    [java]="build go_redis rocketmq_proxy seckill_example java_tests with_spring_boot_3 spring_shop spring_payments kafka"
-    [platforms]="build install_platforms platform_upgrades platform_storefront platform_crowds"
+    [connectors]="build connector_tests newest_postgres"
+    [brokers]="build rocketmq_broker broker_tests newer_nats kafka_broker kafka"
+    [java]="build go_redis rocketmq_broker rocketmq_proxy spring_starter java_tests spring released_spring with_spring_boot_3 spring_shop spring_payments"
+    [platforms]="build install_platforms platforms platform_upgrades platform_storefront platform_crowds"
     [payments]="build install_platforms platform_histories"
     [turns]="build slow_door_twins install_platforms platform_door_twins spring_starter spring_shop spring_door_twins"
     [simulations]="build simulations new_simulations"
@@ -42,10 +42,11 @@ declare -A parts=(
     [install-git]="install_from_git"
 )
 
-of_java='test(/thorough::(\w+_follows_the_master|the_stream_listener|a_proxy_of_rocketmq|.*the_example_for_spring)/)'
+of_java='test(/thorough::(\w+_follows_the_master|the_stream_listener|a_proxy_of_rocketmq)/)'
 # These tests need another build or a server from outside, so their own checks run them.
 needs_set_up='test(/thorough::(two_builds::|gaps::|upgrade::|the_lists_of)/) | '$of_java
 of_connectors='binary(connectors) | binary(postgres_sink) | binary(nats_relay)'
+of_brokers='binary(nats_relay) | binary(connectors) & test(/nats|rabbitmq|rocketmq/)'
 of_catch_ups='binary(command_line) & test(/^(catch_up|lost_\w+|reconcile\w*|sink_operation)::/)'
 
 # thorough PART…: runs these parts, or all.
@@ -72,22 +73,22 @@ nightly_parts() {
 # unnamed one. So this names each that needs no feature.
 in_all_programs() {
     local names programs
-    names=$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[].targets[]
+    names=$(metadata '.packages[].targets[]
         | select(.kind == ["test"] and (has("required-features") | not)) | "--test=" + .name')
     mapfile -t programs <<<"$names"
     cargo nextest run --workspace --lib "${programs[@]}" "$@"
 }
 
-# ignored_tests FILTER OPTION…: runs the ignored tests that a filter of nextest selects. Each test
-# has its own process. It is an error if the filter selects nothing.
-ignored_tests() { in_all_programs --run-ignored only --filterset "$@"; }
+# selected_tests FILTER OPTION…: runs the tests that a filter of nextest selects, also ignored ones.
+# Each test has its own process. It is an error if the filter selects nothing.
+selected_tests() { in_all_programs --run-ignored all --filterset "$@"; }
 
 # slow_tests FILTER OPTION…: runs the thorough tests that a filter of nextest selects.
-slow_tests() { ignored_tests "$is_thorough & ($1) - ($needs_set_up)" "${@:2}"; }
+slow_tests() { selected_tests "$is_thorough & ($1) - ($needs_set_up)" "${@:2}"; }
 
 # Also repeats the other tests of clusters with more kills, and more requests between two kills.
 cluster_tests() {
-    SLUICE_KILL_CYCLES=50 SLUICE_TEST_LOAD=3 cargo nextest run --workspace --test cluster
+    SLUICE_KILL_CYCLES=50 SLUICE_TEST_LOAD=3 cargo nextest run --workspace --test cluster --filterset "not $is_thorough"
     slow_tests 'binary(cluster)'
 }
 
@@ -96,7 +97,9 @@ disk_tests() { slow_tests 'binary(faults)'; }
 
 power_with_sled() { SLUICE_TEST_BACKEND=sled slow_tests 'test(power_loss::) | test(bit_rot::)'; }
 
-connector_tests() { slow_tests "$of_connectors"; }
+connector_tests() { slow_tests "($of_connectors) - ($of_brokers)"; }
+
+broker_tests() { slow_tests "$of_brokers"; }
 
 door_tests() { slow_tests 'binary(door)'; }
 
@@ -106,8 +109,9 @@ other_slow_tests() {
     slow_tests "not (binary(cluster) | binary(door) | binary(faults) | $of_connectors | $of_catch_ups)"
 }
 
-operation_tests() {
-    in_all_programs --run-ignored all --filterset "($is_operation) - $is_thorough"
+# Runs each measurement of `sluice-bench` with small settings.
+measurements() {
+    cargo nextest run --workspace --features sluice-bench/thorough --test measurements --run-ignored all
 }
 
 # The README's first command, and its first sale with the program that this has built.
@@ -165,9 +169,26 @@ in_browser() {
         node --test --test-concurrency=1 --test-reporter=spec "$@"
 }
 
+# with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
+# The variable CFLAGS would also rebuild all other C code.
+with_kafka() {
+    GNUMAKEFLAGS='CFLAGS=-O0\ -g0' cargo "$1" --workspace --features sluice-engine/connectors "${@:2}"
+}
+
+# This build replaces the binary `sluice`.
 kafka() { with_kafka test --test connectors -- --include-ignored --test-threads 1 kafka::; }
 
-java_tests() { ignored_tests "$of_java"; }
+java_tests() { selected_tests "$of_java"; }
+
+spring() { with_spring_boot 4.2.0; }
+
+# Compares the starter with the released ones, and runs their applications with it.
+released_spring() { engine/tests/clients/check_starter "$libraries"/maven "$built"/sluice; }
+
+# with_spring_boot VERSION [FLAG…]: tests an application that uses the installed starter.
+with_spring_boot() {
+    SLUICE_BINARY=$built/sluice maven --file "$libraries"/spring/spring/tests/pom.xml "-Dboot=$1" "${@:2}" test
+}
 
 with_spring_boot_3() { with_spring_boot 3.5.16 -Dseeds=60 -Dthorough=true; }
 
@@ -189,6 +210,10 @@ drive_spring_shop() {
 spring_payments() { drive_spring_shop spring_payments.py; }
 
 spring_door_twins() { drive_spring_shop spring_door.py; }
+
+platforms() { engine/tests/platforms/check install "$clients_folder"; }
+
+platforms() { engine/tests/platforms/check run "$clients_folder" "$built"/sluice; }
 
 platform_door_twins() { engine/tests/platforms/check door "$clients_folder" "$built"/sluice; }
 
@@ -237,7 +262,7 @@ arm_files() {
 newest_postgres() {
     chmod 755 "$postgres_folder"
     micromamba create --quiet --yes --prefix "$postgres_folder"/18 --channel conda-forge postgresql=18.6
-    SLUICE_TEST_POSTGRES_BIN=$postgres_folder/18/bin ignored_tests \
+    SLUICE_TEST_POSTGRES_BIN=$postgres_folder/18/bin selected_tests \
         '(binary(postgres_sink) | binary(command_line)) & test(/(failovers|connection_strings|timeouts|postgres_standby)::/)'
 }
 
@@ -248,8 +273,8 @@ newer_nats() {
     for version in 2.15.1 2.10.26; do
         [ -x "$libraries/nats-$version"/bin/nats-server ] ||
             GOBIN=$libraries/nats-$version/bin go install "github.com/nats-io/nats-server/v2@v$version"
-        SLUICE_TEST_NATS_SERVER=$libraries/nats-$version/bin/nats-server ignored_tests \
-            "binary(nats_relay) | (binary(connectors) & test(nats::) - $is_thorough)"
+        SLUICE_TEST_NATS_SERVER=$libraries/nats-$version/bin/nats-server selected_tests \
+            "binary(nats_relay) | (binary(connectors) & test(nats::) - test(many_kills))"
     done
 }
 

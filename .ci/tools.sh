@@ -19,7 +19,7 @@ need() { command -v "$1" >/dev/null || install_packages "$2"; }
 debian_tools() {
     local entry missing=()
     # Each entry is COMMAND:PACKAGE, or one name for both. Debian's servers are outside the usual PATH.
-    for entry in python3 strace faketime ip:iproute2 valgrind groff:groff-base curl jq openssl sqlite3 \
+    for entry in strace faketime ip:iproute2 valgrind groff:groff-base curl openssl sqlite3 \
         javac:default-jdk-headless mvn:maven npm go:golang-go chromium promtool:prometheus redis-server \
         shellcheck buildah dpkg-shlibdeps:dpkg-dev systemd-analyze:systemd wrk nats-server \
         mariadb:mariadb-client-core /usr/sbin/mariadbd:mariadb-server-core \
@@ -127,6 +127,12 @@ connector_servers() {
     "$libraries"/python/bin/python -m pip install --quiet --disable-pip-version-check standardwebhooks==1.4.2
 }
 
+# The peer of the benchmarks.
+valkey() {
+    [ -x "$libraries"/valkey/bin/valkey-server ] || micromamba create --quiet --yes --prefix "$libraries"/valkey \
+        --channel conda-forge valkey-server=9.1.0
+}
+
 # With nginx as its web server, the package brings only the programs of Apache, and starts no service.
 wordpress() {
     if [ ! -d /usr/share/wordpress ] || ! compgen -G '/etc/apache2/mods-available/php*.load' >/dev/null; then
@@ -214,11 +220,13 @@ rust_for_arm() {
     rm -rf "$project"
 }
 
-# Installs what a build needs.
+# Installs what a build needs, and what reads its manifests.
 compilers() {
     need cc build-essential
     need g++ g++
     need make make
+    need jq jq
+    need python3 python3
     need pkg-config pkg-config
     pkg-config libssl || install_packages libssl-dev
     cargo --version
@@ -233,9 +241,6 @@ tools() {
     browser_library
     cargo_deny
     cargo_tool cargo-nextest 0.9.132
-    connector_servers
-    kafka_broker
-    rocketmq_broker
     redis_for_java
     [ -x "$libraries"/gateways/bin/caddy ] || micromamba create --quiet --yes --prefix "$libraries"/gateways \
         --channel conda-forge caddy=2.11.2 traefik=3.7.1
@@ -250,7 +255,9 @@ allow_namespaces() {
     fi
 }
 
+# Installs what most parts of the slow checks need.
 machine() {
     compilers
     tools
+    connector_servers
 }

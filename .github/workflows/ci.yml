@@ -26,17 +26,15 @@ jobs:
       matrix:
         include:
           - name: lint
-            checks: compilers format workflow versions tools scripts dependencies lint lint_demo
+            checks: compilers format workflow versions tools scripts dependencies lint lint_demo install_platforms spring_starter
           - name: tests
-            checks: compilers tests
+            checks: compilers tools tests doc_tests other_packages tests_with_tools
           - name: clusters
             checks: compilers tools build long_tests instructions demo
-          - name: connectors
-            checks: compilers tools build tests_with_tools twins door_twins short_kafka
+          - name: twins
+            checks: compilers tools build twins door_twins
           - name: clients
             checks: compilers tools build install_clients client_scenarios
-          - name: shops
-            checks: compilers tools build install_platforms platforms spring_starter spring released_spring
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/set-up
@@ -56,7 +54,7 @@ jobs:
         with:
           cache: macos
       - run: cargo demo
-      - run: cargo test --workspace --no-fail-fast
+      - run: cargo test --no-fail-fast
   thorough:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04
@@ -69,12 +67,13 @@ jobs:
           - disks
           - first-run
           - macos
-          - operation
+          - measurements
           - pages
           - door
           - commands
           - catch-ups
           - connectors
+          - brokers
           - java
           - platforms
           - payments

@@ -265,6 +265,11 @@ fn count_instructions(job: usize, requests: u64) -> u64 {
     count.and_then(|count| count.replace(',', "").parse().ok()).expect("valgrind prints a count")
 }
 
+/// With several units for each crate, the compiler inlines less.
+fn is_build_of_baseline() -> bool {
+    cfg!(target_arch = "x86_64") && option_env!("CARGO_PROFILE_DEV_CODEGEN_UNITS") == Some("1")
+}
+
 fn main() -> ExitCode {
     if let [_, command, job, requests] = &std::env::args().collect::<Vec<_>>()[..]
         && command == "run"
@@ -278,8 +283,8 @@ fn main() -> ExitCode {
         let [short, long] = [1, 2].map(|factor| count_instructions(job, factor * requests));
         let count = (long - short) / requests;
         println!("{name}: {count} instructions; baseline {baseline}");
-        if !cfg!(all(target_arch = "x86_64", debug_assertions)) {
-            println!("NOT CHECKED: the baseline is for x86-64 and `cargo test`");
+        if !is_build_of_baseline() {
+            println!("NOT CHECKED: the baseline is for `.ci/run only instructions` on x86-64");
         } else if count * 100 > baseline * (100 + GROWTH_PERCENT_MAX) {
             println!("FAILED: this is more than {GROWTH_PERCENT_MAX} % above the baseline");
             exit_code = ExitCode::FAILURE;

@@ -38,7 +38,6 @@ mod rejected_nodes;
 mod rolling_restarts;
 mod sales;
 mod sentinel;
-mod single_node;
 mod stale_answers;
 mod statements;
 mod thorough;

@@ -44,7 +44,7 @@ fn features_for_tests_are_on_only_if_a_build_names_them() {
 #[test]
 fn the_product_contains_nothing_that_only_checks_it() {
     let is_check = |package: &String| package.contains("/engine/checks/");
-    assert!(!packages(&[]).iter().any(is_check));
+    assert!(!packages(&["-p", "sluice-engine", "-p", "sluice-shop"]).iter().any(is_check));
     assert!(packages(&["--workspace"]).iter().any(is_check));
 }
 
@@ -65,10 +65,13 @@ fn no_connector_contains_a_part_of_a_node() {
     tidy(&found.into_iter().collect::<Vec<_>>());
 }
 
+/// With other features, the gate would build most of the workspace twice.
 #[test]
-fn the_whole_program_and_the_shop_are_built_with_the_same_features() {
-    let (whole, shop) = (packages(&[]), packages(&["--package", "sluice-shop"]));
-    tidy(&whole.symmetric_difference(&shop).cloned().collect::<Vec<_>>());
+fn a_plain_cargo_test_shares_its_build_with_the_workspace() {
+    let of_workspace = packages(&["--workspace", "--edges", "dev"]);
+    let plain = packages(&["--edges", "dev"]);
+    let complaint = |build| format!("{build}: add the workspace's features to engine/Cargo.toml");
+    tidy(&plain.difference(&of_workspace).map(complaint).collect::<Vec<_>>());
 }
 
 #[test]

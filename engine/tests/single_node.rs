@@ -4,6 +4,8 @@
 //! be true after it. Each run uses a new seed; SLUICE_TEST_SEED repeats the random choices of a
 //! run, but not its timing.
 
+#![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
+
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Stdio;
 
