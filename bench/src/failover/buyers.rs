@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use sluice_audit::{
-    AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, read_final_state_of,
+    AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, read_final_state,
 };
 use sluice_client::{Client, ProductId, ProductTerms};
 use tokio::task::{LocalSet, spawn_local};
@@ -169,8 +169,8 @@ fn run_buyers(
         let _ = ready_sender.send(());
         let unsent = make_calls(&context, rate).await;
         // The read adds an unused id to each cart.
-        let ids = audit_log.borrow().ids().len();
-        let final_state = read_final_state_of(&client, &audit_log).await?;
+        let ids = audit_log.borrow().id_count();
+        let final_state = read_final_state(&client, &audit_log).await?;
         let findings = audit_log.borrow_mut().check(&final_state);
         Ok(AuditSummary {
             ids,

@@ -7,7 +7,6 @@ use sluice_protocol::cart::CartStamp::Revision;
 use sluice_protocol::drops::{DropChange, DropTerms, OfferTerms};
 use sluice_testkit::TestServer;
 use sluice_testkit::harness::checkout::audit::audit;
-use sluice_testkit::harness::checkout::history::{CheckedCarts, check_history};
 use sluice_testkit::harness::checkout::log::{CheckoutLog, StepAnswer, StepResult};
 use sluice_testkit::harness::checkout::offers::{CheckoutOffer, HOLD_MS, LIMIT, create_drop};
 use sluice_testkit::harness::checkout::order::{OrderContents, OrderStep};
@@ -43,12 +42,12 @@ impl AuditedShop {
     async fn lose_then_send(&self, order: &str, step: OrderStep) -> StepAnswer {
         let mut with_loss = self.log.borrow().clone();
         with_loss.record_sent(order, &step);
-        audit(&self.client, &with_loss).await.expect("the step has no answer yet");
+        self.audit(&with_loss).await.expect("the step has no answer yet");
         with_loss.record_result(order, &step, StepResult::Done, None);
-        let error = audit(&self.client, &with_loss).await.unwrap_err();
+        let error = self.audit(&with_loss).await.unwrap_err();
         assert!(error.contains(&format!("the order {order} is")), "{step:?}: {error}");
         let answer = self.send(order, step).await;
-        audit(&self.client, &with_loss).await.unwrap();
+        self.audit(&with_loss).await.unwrap();
         answer
     }
 
@@ -62,9 +61,13 @@ impl AuditedShop {
         calls.change(status.revision, &change).await.unwrap().unwrap();
     }
 
+    async fn audit(&self, log: &CheckoutLog) -> Result<(), String> {
+        audit(&self.client, log).await.map(drop)
+    }
+
     async fn check(&self) -> Result<(), String> {
         let log = self.log.borrow().clone();
-        check_history(&log, &audit(&self.client, &log).await?, &mut CheckedCarts::default())
+        self.audit(&log).await
     }
 
     async fn assert_finds(&self, words: &str) {
@@ -115,10 +118,10 @@ fn each_lost_step_of_an_order_fails_the_audit() {
 
 #[test]
 fn units_beyond_the_quota_or_the_limit_fail_the_audit_even_after_they_are_gone() {
-    let quota = CheckoutOffer::of_product(SCARCE).quota;
-    for (item, at_the_end, earlier) in [
-        ((SCARCE, 5), "exceeds its quota", "had 21 units at event"),
-        ((SHOE, LIMIT + 1), "exceeds the limit", "had 9 units at event"),
+    let quota = CheckoutOffer::of_product(SCARCE).quota.unwrap();
+    for (item, rule, figures) in [
+        ((SCARCE, 5), "than the quota allows", "had 21 units at event"),
+        ((SHOE, LIMIT + 1), "more units than the limit", "had 9 units at event"),
     ] {
         AuditedShop::run(async |shop| {
             shop.set_terms(quota + 1, LIMIT + 1).await;
@@ -127,9 +130,12 @@ fn units_beyond_the_quota_or_the_limit_fail_the_audit_even_after_they_are_gone()
             shop.send("b#1", cart(1, "bob", &[(SCARCE, LIMIT)])).await;
             shop.send("c#1", cart(1, "cem", &[item])).await;
             shop.set_terms(quota, LIMIT).await;
-            shop.assert_finds(at_the_end).await;
+            shop.assert_finds(rule).await;
+            let mut without_answers = shop.log.borrow().clone();
+            without_answers.orders.values_mut().flatten().for_each(|sent| sent.answer = None);
+            assert!(shop.audit(&without_answers).await.unwrap_err().contains(rule));
             shop.send("c#1", empty(2, "cem")).await;
-            shop.assert_finds(earlier).await;
+            shop.assert_finds(figures).await;
         });
     }
 }
@@ -146,13 +152,39 @@ fn a_false_refusal_fails_the_audit() {
 
         let too_few = |index, free| StepAnswer::TooFewUnits { index, product: SCARCE.into(), free };
         for (falsified, words) in [
-            (too_few(index, 5), "had room for"),
-            (too_few(index, 3), "and not 17"),
-            (too_few(emptied + 1, 4), "and not 16"),
-            (StepAnswer::LimitReached { index, user_units: 4 }, "and not 4"),
+            (too_few(index, 5), "although enough units were free"),
+            (too_few(index, 3), "never true at that index"),
+            (too_few(emptied + 1, 4), "never true at that index"),
+            (StepAnswer::LimitReached { index, user_units: 4 }, "that its user never had"),
         ] {
             shop.log.borrow_mut().orders.get_mut("c#1").unwrap()[0].answer = Some(falsified);
             shop.assert_finds(words).await;
+        }
+    });
+}
+
+#[test]
+fn steps_whose_first_answers_were_lost_pass_the_audit() {
+    AuditedShop::run(async |shop| {
+        let basket = |version, units| OrderStep::Basket {
+            version,
+            contents: contents("bob", &[(SHOE, units), (LACES, 1)]),
+        };
+        let products = vec![SHOE.to_owned(), LACES.to_owned()];
+        for (order, step) in [
+            ("a#1", cart(1, "ann", &[(SHOE, 1)])),
+            ("a#1", empty(2, "ann")),
+            ("a#2", cart(3, "ann", &[(SHOE, 1)])),
+            ("a#2", cart(4, "ann", &[(SHOE, LIMIT - 1), (LACES, 1)])),
+            ("a#2", OrderStep::Confirm { version: 2 }),
+            ("a#2", OrderStep::Return { id: "R-1".to_owned(), products, writes_off: true }),
+            ("B-1", basket(1, 1)),
+            ("B-1", basket(2, 2)),
+            ("B-1", OrderStep::Confirm { version: 2 }),
+        ] {
+            send_step(&shop.client, &RefCell::default(), order, &step).await.unwrap();
+            assert_eq!(shop.send(order, step).await.event().unwrap().index, None);
+            assert_eq!(shop.check().await, Ok(()));
         }
     });
 }

@@ -127,6 +127,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-door",
             "sluice-adapter",
             "sluice-launcher",
+            "sluice-audit",
             "sluice-engine",
         ],
     ),

@@ -32,7 +32,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use sluice_audit::{AuditLog, FinalState, Findings, RecordingClient, read_final_state_of};
+use sluice_audit::{AuditLog, FinalState, Findings, RecordingClient, read_final_state};
 use sluice_client::{Client, Error, ReservationId};
 use sluice_drop::DropError;
 use sluice_launcher::LaunchError;
@@ -225,7 +225,7 @@ async fn run_sale(args: &DemoArgs, dir: &TempDir) -> Result<DemoReport, DemoErro
 
     phase("the audit reads every cart");
     let auditor = connect(&url, CONNECTIONS).await?;
-    let final_state = read_final_state_of(&auditor, &audit_log).await?;
+    let final_state = read_final_state(&auditor, &audit_log).await?;
     let mut findings = audit_log.borrow_mut().check(&final_state);
     check_drop_results(&auditor, &mut findings).await?;
     let units_of_bots = units_of_bots(&audit_log.borrow(), &final_state);
@@ -302,7 +302,7 @@ async fn connect_clients(
 
 /// Checks that the drop has counted each paid cart.
 async fn check_drop_results(client: &Client, findings: &mut Findings) -> Result<(), Error> {
-    let paid: u64 = findings.products.iter().map(|product| product.sold).sum();
+    let paid = findings.sold;
     let results = client.drop_results(DROP, None).await?;
     if results.as_ref().is_none_or(|results| results.units.sold != paid) {
         findings.add(ReservationId(0), "the drop's results are not the sum of its carts", || {

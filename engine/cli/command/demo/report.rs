@@ -55,7 +55,7 @@ struct AuditLine {
 
 impl DemoReport {
     fn sold(&self) -> u64 {
-        self.findings.products.iter().map(|product| product.final_product.sold).sum()
+        self.findings.sold
     }
 
     fn undersold(&self) -> u64 {
@@ -83,7 +83,7 @@ impl DemoReport {
                 remark: format!("of {}, {exactly}", grouped(self.units)),
                 is_ok: self.sold() == self.units,
             },
-            must_be_zero("oversold", findings.oversold(), "at any moment".to_owned()),
+            must_be_zero("oversold", findings.oversold, "at any moment".to_owned()),
             must_be_zero("undersold", self.undersold(), "although buyers were waiting".to_owned()),
             must_be_zero("units for bots", self.units_of_bots, "at any moment".to_owned()),
             must_be_zero(
@@ -168,7 +168,7 @@ impl DemoReport {
             "buyers": self.buyers,
             "seed": self.seed,
             "sold": self.sold(),
-            "oversold": self.findings.oversold(),
+            "oversold": self.findings.oversold,
             "undersold": self.undersold(),
             "units_of_bots": self.units_of_bots,
             "people_rejected": self.funnel.people_rejected,

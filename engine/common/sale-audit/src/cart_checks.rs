@@ -51,7 +51,7 @@ impl AuditLog {
 
     /// `None` if the order has never taken units.
     fn period_of(&self, order: RequestIndex, final_state: &FinalState) -> Option<HoldPeriod> {
-        let reservation = final_state.reservations[order.0 as usize].as_deref()?;
+        let reservation = final_state.of(order)?;
         let ended_ms = reservation.ended_ms;
         let answered_ms = hold_of(answers_of(&self.answers, order)).map(|(_, deadline)| deadline);
         let (deadline_ms, released_ms) = match reservation.state {

@@ -1,18 +1,15 @@
-//! Compares the answers about each id with the final state of the id, and the unit counts of each
-//! product with the sums over its ids.
+//! Compares the answers about each id with each other, and with the final state of the id.
 //!
 //! Each rule consists of a condition and a message. The message describes the contradiction if the
 //! condition is not met.
 //!
-//! Deliberately not here: what was true *during* the sale. That needs the order of all events
-//! (`history`).
+//! Deliberately not here: what must be true for all ids together (`rules`).
 
-use sluice_client::{ProductId, ReservationId, ReservationState, Status};
+use sluice_client::{ReservationState, Status};
 
 use super::answers::hold_of;
-use super::final_state::{FinalProduct, FinalReservation, FinalState};
-use super::findings::{Findings, ProductFinding};
-use super::history::EventHistory;
+use super::final_state::{FinalReservation, FinalState};
+use super::findings::Findings;
 use super::outcome_claim::OutcomeClaim;
 use super::{AuditLog, AuditedAnswer, AuditedRequest, InitialTerms, RequestIndex, RequestPurpose};
 
@@ -40,8 +37,8 @@ impl AuditLog {
             self.requests.iter().zip(&final_state.reservations).enumerate()
         {
             let index = RequestIndex(position as u32);
-            let (answers, later_answers) = remaining_answers
-                .split_at(remaining_answers.partition_point(|answer| answer.request <= index));
+            let count = remaining_answers.iter().take_while(|it| it.request == index).count();
+            let (answers, later_answers) = remaining_answers.split_at(count);
             remaining_answers = later_answers;
             let reservation = reservation.as_deref();
             let terms = self.products.get(&request.product);
@@ -54,82 +51,8 @@ impl AuditLog {
                 self.check_cart(index, split_by_subject(answers).1, final_state, &mut findings);
             }
         }
-        let history = EventHistory::new(self, final_state);
-        for final_product in &final_state.products {
-            let finding = self.check_product(*final_product, final_state, &history, &mut findings);
-            findings.products.push(finding);
-        }
-        history.check(self, &mut findings);
+        self.check_sale(final_state, &mut findings);
         findings
-    }
-
-    fn check_product(
-        &self,
-        final_product: FinalProduct,
-        final_state: &FinalState,
-        history: &EventHistory,
-        findings: &mut Findings,
-    ) -> ProductFinding {
-        let sum_units = |state: ReservationState, purpose: RequestPurpose| {
-            let requests = self.requests.iter().zip(&final_state.reservations);
-            let is_included = move |(request, reservation): &(
-                &AuditedRequest,
-                &Option<Box<FinalReservation>>,
-            )| {
-                request.product == final_product.product
-                    && request.purpose == purpose
-                    && reservation.as_ref().is_some_and(|reservation| reservation.state == state)
-            };
-            requests
-                .filter(is_included)
-                .map(|(request, _)| u64::from(request.quantity))
-                .sum::<u64>()
-        };
-        let sold = sum_units(ReservationState::Confirmed, RequestPurpose::Reserve);
-        let held = sum_units(ReservationState::Held, RequestPurpose::Reserve)
-            + self.overdue_held_units(final_product.product, final_state);
-        let initial_stock =
-            self.products.get(&final_product.product).map_or(0, |terms| terms.stock);
-        let stock = initial_stock + sum_units(ReservationState::Applied, RequestPurpose::Restock);
-        let stock =
-            stock.saturating_sub(sum_units(ReservationState::Applied, RequestPurpose::WriteOff));
-        let rules = [
-            (
-                final_product.stock == final_product.free + final_product.held + final_product.sold,
-                "stock is not free + held + sold",
-            ),
-            (
-                final_product.stock == stock,
-                "stock is not the initial stock + restocks - write-offs",
-            ),
-            (final_product.sold == sold, "sold is not the sum of the confirmed reservations"),
-            (final_product.held == held, "held is not the sum of the held reservations"),
-        ];
-        for (_, description) in rules.into_iter().filter(|(is_met, _)| !is_met) {
-            findings.add(ReservationId(0), description, || {
-                format!(
-                    "{final_product:?}; the ids add up to stock {stock}, held {held}, sold {sold}"
-                )
-            });
-        }
-        let oversold =
-            history.oversold(final_product.product).max(sold.saturating_sub(final_product.stock));
-        ProductFinding { final_product, sold, held, oversold }
-    }
-
-    /// Units of holds whose deadline has passed and whose expiry event is not yet written. The
-    /// engine reports such an id as expired with sequence 0, but the product still counts its units
-    /// as held.
-    fn overdue_held_units(&self, product: ProductId, final_state: &FinalState) -> u64 {
-        let requests =
-            self.requests.iter().zip(final_state.reservations.iter().map(Option::as_deref));
-        let unswept = requests.filter(|(request, reservation)| {
-            request.product == product
-                && reservation.is_some_and(|reservation| {
-                    reservation.state == ReservationState::Expired && reservation.sequence == 0
-                })
-        });
-        unswept.map(|(request, _)| u64::from(request.quantity)).sum()
     }
 }
 
@@ -155,9 +78,7 @@ fn first_contradiction(
     {
         return Some(description);
     }
-    if let Some(description) =
-        answers.iter().find_map(|answer| check_answer_alone(request, answer, terms))
-    {
+    if let Some(description) = answers.iter().find_map(|answer| check_answer_alone(answer, terms)) {
         return Some(description);
     }
     reservation.and_then(|reservation| check_state_against_request(request, answers, reservation))
@@ -260,32 +181,17 @@ fn check_answer_against_state(
     (!is_consistent).then_some(description)
 }
 
-/// Checks one answer against its request and the terms of the product. The final state does not
-/// matter here.
+/// Checks one answer against the terms of the product. The final state does not matter here.
 fn check_answer_alone(
-    request: &AuditedRequest,
     answer: &AuditedAnswer,
     terms: Option<&InitialTerms>,
 ) -> Option<&'static str> {
-    let quantity = u64::from(request.quantity);
     match answer.claim {
         OutcomeClaim::Held { deadline_ms, first: true, .. } => {
             let hold_ms = terms.map(|terms| u64::from(terms.hold_ms));
             let is_correct =
                 hold_ms.is_none_or(|hold_ms| deadline_ms == answer.at.time_ms + hold_ms);
             (!is_correct).then_some("its deadline is not the time of the answer + the hold time")
-        }
-        OutcomeClaim::Refused { status: Status::Insufficient, figures: Some((free, _)) } => {
-            (free >= quantity).then_some("it was refused although enough units were free")
-        }
-        OutcomeClaim::Refused {
-            status: Status::LimitReached,
-            figures: Some((limit, user_units)),
-        } => {
-            let is_correct = user_units <= limit
-                && user_units + quantity > limit
-                && terms.is_none_or(|terms| u64::from(terms.per_user_limit) == limit);
-            (!is_correct).then_some("it was refused for a limit that it did not reach")
         }
         OutcomeClaim::Refused {
             status: Status::Invalid | Status::IdConflict | Status::UnknownProduct,

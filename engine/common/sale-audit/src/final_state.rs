@@ -4,12 +4,13 @@
 //! Deliberately not here: the comparison with the answers that clients received (`checks`).
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 use sluice_client::{
-    Client, Error, LedgerPosition, Product, ProductId, Reservation, ReservationId,
-    ReservationState, UserId,
+    Client, Error, LedgerPosition, ProductId, Reservation, ReservationState, UserId,
 };
 
+use super::rules::BookedUnits;
 use super::{AuditLog, RequestIndex};
 
 /// Most ids are unknown, and need less memory after their conversion. So they are read in parts.
@@ -52,49 +53,34 @@ impl From<Reservation> for FinalReservation {
     }
 }
 
-/// The final unit counts of one product, as the engine reports them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FinalProduct {
-    /// The product.
-    pub product: ProductId,
-    /// All units: free, held and sold.
-    pub stock: u64,
-    /// Units that can be reserved.
-    pub free: u64,
-    /// Units of held reservations.
-    pub held: u64,
-    /// Units of confirmed reservations.
-    pub sold: u64,
-    /// The log index and ledger time at which these counts were read.
-    pub at: LedgerPosition,
-}
-
-impl From<Product> for FinalProduct {
-    fn from(product: Product) -> Self {
-        let Product { id, stock, free, held, sold, at, .. } = product;
-        Self { product: id, stock, free, held, sold, at }
-    }
-}
-
-impl FinalProduct {
-    /// The product and its unit counts. The read position is left out.
-    fn units(&self) -> (ProductId, u64, u64, u64, u64) {
-        (self.product, self.stock, self.free, self.held, self.sold)
+impl FinalReservation {
+    /// Whether the deadline has passed, but the engine has not yet written the expiry. The product
+    /// still counts the units as held.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.state == ReservationState::Expired && self.sequence == 0
     }
 }
 
 /// The final state of all ids and products of an audit.
 #[derive(Clone, Debug, Default)]
 pub struct FinalState {
-    /// The state of each id, in the order of the given ids. `None` if the engine does not know the
+    /// The state of each id, in the order of the audit log. `None` if the engine does not know the
     /// id.
     pub reservations: Vec<Option<Box<FinalReservation>>>,
-    /// Those of the given products that exist.
-    pub products: Vec<FinalProduct>,
+    /// Those products of the log that exist.
+    pub products: BTreeMap<ProductId, BookedUnits>,
 }
 
-/// Reads all ids and products, and repeats the read until the products are the same before and
-/// after it.
+impl FinalState {
+    /// The state of one id. `None` if the engine does not know it.
+    pub fn of(&self, request: RequestIndex) -> Option<&FinalReservation> {
+        self.reservations[request.0 as usize].as_deref()
+    }
+}
+
+/// Reads all ids and products of a log, and repeats the read until the products are the same before
+/// and after it. A cart can have holds that no answer has named. So the log gets the ids of each
+/// cart up to the first unused one.
 ///
 /// The caller must stop all changes first. Holds that expire during a read cause one more read.
 ///
@@ -106,59 +92,14 @@ pub struct FinalState {
 /// No answer came within the client's deadline.
 pub async fn read_final_state(
     client: &Client,
-    ids: &[ReservationId],
-    products: &[ProductId],
-) -> Result<FinalState, Error> {
-    read_until_unchanged(client, products, || read_reservations(client, ids)).await
-}
-
-/// Like [`read_final_state`], with its errors, for all ids and products of a log. A cart can have
-/// holds that no answer has named. So the log gets the ids of each cart up to the first unused one.
-pub async fn read_final_state_of(
-    client: &Client,
     log: &RefCell<AuditLog>,
 ) -> Result<FinalState, Error> {
     let products = log.borrow().products();
-    read_until_unchanged(client, &products, || read_orders(client, log)).await
-}
-
-async fn read_orders(
-    client: &Client,
-    log: &RefCell<AuditLog>,
-) -> Result<Vec<Option<Box<FinalReservation>>>, Error> {
-    let mut reservations = Vec::new();
+    let mut before = read_products(client, &products).await?;
     loop {
-        let ids: Vec<_> =
-            log.borrow().requests[reservations.len()..].iter().map(|it| it.id).collect();
-        if ids.is_empty() {
-            return Ok(reservations);
-        }
-        for found in read_reservations(client, &ids).await? {
-            let order = RequestIndex(reservations.len() as u32);
-            let mut log = log.borrow_mut();
-            if let Some(link) = log.request(order).cart.filter(|_| found.is_some()) {
-                log.order_of(order, link.number + 1);
-            }
-            reservations.push(found);
-        }
-    }
-}
-
-async fn read_until_unchanged<Read>(
-    client: &Client,
-    products: &[ProductId],
-    read_ids: impl Fn() -> Read,
-) -> Result<FinalState, Error>
-where
-    Read: Future<Output = Result<Vec<Option<Box<FinalReservation>>>, Error>>,
-{
-    let mut before = read_products(client, products).await?;
-    loop {
-        let reservations = read_ids().await?;
-        let after = read_products(client, products).await?;
-        let is_unchanged = before.len() == after.len()
-            && before.iter().zip(&after).all(|(old, new)| old.units() == new.units());
-        if is_unchanged {
+        let reservations = read_reservations(client, log).await?;
+        let after = read_products(client, &products).await?;
+        if before == after {
             return Ok(FinalState { reservations, products: after });
         }
         before = after;
@@ -168,22 +109,32 @@ where
 async fn read_products(
     client: &Client,
     products: &[ProductId],
-) -> Result<Vec<FinalProduct>, Error> {
-    let mut found = Vec::new();
+) -> Result<BTreeMap<ProductId, BookedUnits>, Error> {
+    let mut found = BTreeMap::new();
     for product in products {
-        found.extend(client.product(*product).await?.map(FinalProduct::from));
+        found.extend(client.product(*product).await?.map(|it| (*product, (&it).into())));
     }
     Ok(found)
 }
 
 async fn read_reservations(
     client: &Client,
-    ids: &[ReservationId],
+    log: &RefCell<AuditLog>,
 ) -> Result<Vec<Option<Box<FinalReservation>>>, Error> {
-    let mut reservations = Vec::with_capacity(ids.len());
-    for ids in ids.chunks(IDS_PER_READ) {
-        let found = client.reservations_by_id(ids).await?;
-        reservations.extend(found.into_iter().map(|found| Some(Box::new(found?.into()))));
+    let mut reservations = Vec::with_capacity(log.borrow().id_count());
+    while reservations.len() < log.borrow().id_count() {
+        let ids: Vec<_> = {
+            let unread = &log.borrow().requests[reservations.len()..];
+            unread.iter().take(IDS_PER_READ).map(|request| request.id).collect()
+        };
+        for found in client.reservations_by_id(&ids).await? {
+            let order = RequestIndex(reservations.len() as u32);
+            let mut log = log.borrow_mut();
+            if let Some(link) = log.request(order).cart.filter(|_| found.is_some()) {
+                log.order_of(order, link.number + 1);
+            }
+            reservations.push(found.map(|found| Box::new(found.into())));
+        }
     }
     Ok(reservations)
 }

@@ -2,9 +2,7 @@
 
 use std::fmt;
 
-use sluice_client::{ProductId, ReservationId};
-
-use super::final_state::FinalProduct;
+use sluice_client::ReservationId;
 
 /// The number of contradictions that are stored with their evidence. Further ones are only counted.
 const EVIDENCE_MAX: usize = 10;
@@ -26,20 +24,6 @@ impl fmt::Display for Contradiction {
     }
 }
 
-/// The unit counts of one product: the counts that the engine reports, and the sums over the ids.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProductFinding {
-    /// The counts that the engine reports.
-    pub final_product: FinalProduct,
-    /// Units of confirmed reservations, added up over the ids.
-    pub sold: u64,
-    /// Units of held reservations, added up over the ids.
-    pub held: u64,
-    /// The largest number of units by which the held and sold units exceeded the stock at any
-    /// moment.
-    pub oversold: u64,
-}
-
 /// The result of an audit. The audit passed if it contains no contradiction.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
@@ -54,8 +38,10 @@ pub struct Findings {
     pub contradiction_count: usize,
     /// The first `EVIDENCE_MAX` contradictions.
     pub contradictions: Vec<Contradiction>,
-    /// The unit counts of each product.
-    pub products: Vec<ProductFinding>,
+    /// The units that the engine reports as sold, over all products.
+    pub sold: u64,
+    /// The most units by which the taken units have exceeded the stock, over all products.
+    pub oversold: u64,
 }
 
 impl Findings {
@@ -72,13 +58,15 @@ impl Findings {
         }
     }
 
-    /// Units sold or held above the stock, over all products.
-    pub fn oversold(&self) -> u64 {
-        self.products.iter().map(|product| product.oversold).sum()
+    /// For a caller that stops at a failed audit.
+    ///
+    /// # Errors
+    /// The number of the contradictions, and the first ones with their evidence.
+    pub fn into_result(self) -> Result<Self, String> {
+        if self.contradiction_count == 0 {
+            return Ok(self);
+        }
+        let shown: Vec<_> = self.contradictions.iter().map(ToString::to_string).collect();
+        Err(format!("wrong: {} contradictions\n{}", self.contradiction_count, shown.join("\n")))
     }
-}
-
-/// The label of a product in the evidence.
-pub(super) fn product_label(product: ProductId) -> String {
-    format!("product {product}")
 }

@@ -1,21 +1,25 @@
-//! The audit: it compares every answer that clients received with the final state of the ids.
+//! The audit of a sale: it compares what clients were told with the state of the engine.
 //!
-//! An [`AuditLog`] records the requests and the answers while a sale runs and servers crash. After
-//! the sale, [`read_final_state_of`] reads the engine, and [`AuditLog::check`] looks for
-//! contradictions: a reservation that is missing, a refusal that took units, a confirmed sale that
-//! expired, or more units taken at one moment than were in stock. The audit uses only the answers
-//! and the final state. It shares no state with the engine, so a bug in the engine cannot corrupt
-//! the audit's own records.
+//! [`SaleAudit`] has the rules about units, which are the same for each sale: the counters add up,
+//! no stock, quota or limit is ever exceeded, and each refusal is true. Whoever has watched a sale
+//! describes it with [`SaleEvents`]. The audit shares no state with the engine, so a bug in the
+//! engine cannot corrupt the audit's own records.
+//!
+//! An [`AuditLog`] does this for reservations, changes of the stock, and carts with one item. It
+//! records the requests and the answers while a sale runs and servers crash. After the sale,
+//! [`read_final_state`] reads the engine. [`AuditLog::check`] then applies the rules, and also
+//! checks that each id has one outcome, and that no answered effect is lost.
 //!
 //! A client that is audited must follow one rule. After a definite refusal, or an error that says
 //! "nothing was done", it must use a new id for its next attempt. After a call without an answer,
 //! it may use the same id again. A cart may always be sent again.
 //!
+//! - `rules`: the rules about units; [`Findings`]: what the checks have found
 //! - [`AuditLog`]: the recorded requests and answers; [`outcome_claim`]: what an answer claims
 //! - [`RecordingClient`]: calls through the client crate, recorded in an audit log
-//! - `checks`: the answers about one id; `history`: all events in the order of their sequences
+//! - `checks`: the answers about one id; `reservation_events`: the events that they describe
 //! - `carts`: the orders of each cart; `cart_checks`: the answers about a whole cart
-//! - `answers`: finds the answers about an id; [`Findings`]: what the checks have found
+//! - `answers`: finds the answers about an id; `final_state`: reads the engine
 //!
 //! Deliberately not here: what the clients of a sale do. The demo and the crash test decide that.
 //!
@@ -27,9 +31,10 @@ mod carts;
 mod checks;
 mod final_state;
 mod findings;
-mod history;
 pub mod outcome_claim;
 mod recording_client;
+mod reservation_events;
+mod rules;
 #[cfg(test)]
 mod tests;
 
@@ -39,12 +44,14 @@ use sluice_client::{LedgerPosition, ProductId, ProductKey, Reference, Reservatio
 
 use carts::CartLink;
 pub use carts::buyer_name;
-pub use final_state::{
-    FinalProduct, FinalReservation, FinalState, read_final_state, read_final_state_of,
-};
-pub use findings::{Contradiction, Findings, ProductFinding};
+pub use final_state::{FinalReservation, FinalState, read_final_state};
+pub use findings::{Contradiction, Findings};
 pub use outcome_claim::OutcomeClaim;
 pub use recording_client::RecordingClient;
+pub use rules::{
+    BookedUnits, BoundBreach, ClaimedRefusal, RefusalFigures, SaleAudit, SaleEvents, UnitAccount,
+    UnitLevels,
+};
 
 /// The terms with which a product was created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,7 +115,7 @@ pub struct RequestIndex(u32);
 
 /// All requests and answers of a sale. Add the products first, then record each request before it
 /// is sent and each answer when it arrives.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct AuditLog {
     products: BTreeMap<ProductId, InitialTerms>,
     skus: BTreeMap<ProductId, ProductKey>,
@@ -195,9 +202,9 @@ impl AuditLog {
         self.requests[index.0 as usize].was_tombstone_sent = true;
     }
 
-    /// All ids, in the order of the requests.
-    pub fn ids(&self) -> Vec<ReservationId> {
-        self.requests.iter().map(|request| request.id).collect()
+    /// The number of ids so far.
+    pub fn id_count(&self) -> usize {
+        self.requests.len()
     }
 
     /// All products.

@@ -124,6 +124,11 @@ impl From<&ReserveOutcome> for OutcomeClaim {
     }
 }
 
+/// Returns the claim of an answer to a reservation, and the ledger position of the answer.
+pub(super) fn from_reserve(outcome: &ReserveOutcome) -> (OutcomeClaim, LedgerPosition) {
+    (OutcomeClaim::from(outcome), outcome.at())
+}
+
 /// Returns the claim of an answer to a cart with items, and the ledger position of the answer.
 pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition) {
     let refused_with = |status, figures| OutcomeClaim::Refused { status, figures: Some(figures) };

@@ -11,8 +11,7 @@ use std::rc::Rc;
 
 use sluice_client::{
     Cart, CartOutcome, CartResult, Client, Error, LedgerPosition, ProductId, ReservationId,
-    ReservationKey, Reserve, ReserveOutcome, Status, StockChange, Ticket, UserId,
-    new_reservation_id,
+    ReservationKey, Reserve, Status, StockChange, Ticket, UserId, new_reservation_id,
 };
 
 use super::outcome_claim::{self, OutcomeClaim};
@@ -103,57 +102,22 @@ impl RecordingClient {
     /// Sends a reservation for the first time. If the caller drops the future, it must send the id
     /// again or resolve it. The audit log allows both.
     pub async fn reserve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
-        self.reserve_with_ticket(index, None).await
-    }
-
-    /// Does the same as [`RecordingClient::reserve`], and presents the ticket if there is one.
-    pub async fn reserve_with_ticket(
-        &self,
-        index: RequestIndex,
-        ticket: Option<Ticket>,
-    ) -> Option<OutcomeClaim> {
-        let request = self.reserve_request(index, ticket);
-        let first_attempt = request.with_new_id(request.reservation_id());
-        let result = self.client.reserve_with(first_attempt).await;
-        self.record_first(
-            index,
-            &result.map(|outcome| (OutcomeClaim::from(&outcome), outcome.at())),
-        )
-    }
-
-    /// Sends a reservation again, under the same id.
-    pub async fn retry_reserve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
-        self.retry_with_ticket(index, None).await
-    }
-
-    /// Sends a reservation again, under the same id, and presents the ticket if there is one.
-    pub async fn retry_with_ticket(
-        &self,
-        index: RequestIndex,
-        ticket: Option<Ticket>,
-    ) -> Option<OutcomeClaim> {
-        let request = self.reserve_request(index, ticket);
-        let result = self.client.reserve_with(request.with_id(request.reservation_id())).await;
-        self.record_retry(
-            index,
-            &result.map(|outcome| (OutcomeClaim::from(&outcome), outcome.at())),
-        )
+        let request = self.reserve_request(index).with_new_id(self.reservation_id(index));
+        let result = self.client.reserve_with(request).await;
+        self.record_first(index, &result.map(|outcome| outcome_claim::from_reserve(&outcome)))
     }
 
     /// Sends many reservations for the first time, in one batch.
     pub async fn reserve_many(&self, indexes: &[RequestIndex]) -> Vec<Option<OutcomeClaim>> {
         let first_attempt = |index: &RequestIndex| {
-            let request = self.reserve_request(*index, None);
-            request.with_new_id(request.reservation_id())
+            self.reserve_request(*index).with_new_id(self.reservation_id(*index))
         };
         let requests: Vec<Reserve> = indexes.iter().map(first_attempt).collect();
         let results = self.client.reserve_many(&requests).await;
-        let claim = |outcome: ReserveOutcome| (OutcomeClaim::from(&outcome), outcome.at());
-        indexes
-            .iter()
-            .zip(results)
-            .map(|(index, result)| self.record_first(*index, &result.map(claim)))
-            .collect()
+        let record = |(index, result): (&RequestIndex, Result<_, Error>)| {
+            self.record_first(*index, &result.map(|outcome| outcome_claim::from_reserve(&outcome)))
+        };
+        indexes.iter().zip(results).map(record).collect()
     }
 
     /// Confirms a reservation.
@@ -202,37 +166,17 @@ impl RecordingClient {
     }
 
     /// Adds units under a new id.
-    pub async fn restock(
-        &self,
-        product: ProductId,
-        quantity: u32,
-    ) -> (RequestIndex, Option<OutcomeClaim>) {
+    pub async fn restock(&self, product: ProductId, quantity: u32) -> Option<OutcomeClaim> {
         let (index, change) = self.new_stock_change(product, quantity, RequestPurpose::Restock);
         let result = self.client.restock_with(change).await;
-        (
-            index,
-            self.record_first(
-                index,
-                &result.map(|outcome| outcome_claim::from_stock_change(&outcome)),
-            ),
-        )
+        self.record_first(index, &result.map(|outcome| outcome_claim::from_stock_change(&outcome)))
     }
 
     /// Removes free units under a new id.
-    pub async fn write_off(
-        &self,
-        product: ProductId,
-        quantity: u32,
-    ) -> (RequestIndex, Option<OutcomeClaim>) {
+    pub async fn write_off(&self, product: ProductId, quantity: u32) -> Option<OutcomeClaim> {
         let (index, change) = self.new_stock_change(product, quantity, RequestPurpose::WriteOff);
         let result = self.client.write_off_with(change).await;
-        (
-            index,
-            self.record_first(
-                index,
-                &result.map(|outcome| outcome_claim::from_stock_change(&outcome)),
-            ),
-        )
+        self.record_first(index, &result.map(|outcome| outcome_claim::from_stock_change(&outcome)))
     }
 
     /// Sends the cart, reservation or stock change again, under the same id.
@@ -241,7 +185,12 @@ impl RecordingClient {
         let change = StockChange::new(request.product, request.quantity).with_id(request.id);
         let result = match request.purpose {
             _ if request.cart.is_some() => return self.hold_cart(index, None).await,
-            RequestPurpose::Reserve => return self.retry_reserve(index).await,
+            RequestPurpose::Reserve => {
+                let reserve = self.reserve_request(index).with_id(request.id);
+                let result = self.client.reserve_with(reserve).await;
+                return self
+                    .record_retry(index, &result.map(|it| outcome_claim::from_reserve(&it)));
+            }
             RequestPurpose::Restock => self.client.restock_with(change).await,
             RequestPurpose::WriteOff => self.client.write_off_with(change).await,
         };
@@ -318,11 +267,9 @@ impl RecordingClient {
         self.log().request(index).id
     }
 
-    fn reserve_request(&self, index: RequestIndex, ticket: Option<Ticket>) -> Reserve {
+    fn reserve_request(&self, index: RequestIndex) -> Reserve {
         let request = self.log().request(index);
-        let reserve =
-            Reserve::new(request.product, request.user, request.quantity).with_id(request.id);
-        ticket.map_or(reserve, |ticket| reserve.with_ticket(ticket))
+        Reserve::new(request.product, request.user, request.quantity)
     }
 
     /// Records the result of the first call under an id. The errors `Aborted` and `Unresolved` mean

@@ -6,7 +6,7 @@ use sluice_client::{
 };
 
 use super::{
-    AuditLog, FinalProduct, FinalReservation, FinalState, InitialTerms, OutcomeClaim, RequestIndex,
+    AuditLog, BookedUnits, FinalReservation, FinalState, InitialTerms, OutcomeClaim, RequestIndex,
     RequestPurpose,
 };
 
@@ -95,8 +95,7 @@ impl SaleFixture {
         let expired = sale.add_request(8, &[]);
         sale.set_final(expired, ReservationState::Expired, 12, 2_900);
         sale.add_request(9, &[refused(Status::SoldOut, (0, 0), 50)]);
-        sale.final_state.products =
-            vec![FinalProduct { product: PRODUCT, stock: 3, free: 0, held: 0, sold: 3, at: END }];
+        *sale.counters() = BookedUnits { stock: 3, free: 0, held: 0, sold: 3 };
         sale
     }
 
@@ -144,6 +143,10 @@ impl SaleFixture {
         self.final_state.reservations[index].as_mut().unwrap()
     }
 
+    fn counters(&mut self) -> &mut BookedUnits {
+        self.final_state.products.entry(PRODUCT).or_default()
+    }
+
     /// What the answer with this index says.
     fn claim(&mut self, index: usize) -> &mut OutcomeClaim {
         &mut self.log.answers[index].claim
@@ -165,7 +168,7 @@ fn a_consistent_sale_has_no_contradictions() {
     let findings = sale.log.check(&sale.final_state);
     assert_eq!(findings.contradiction_count, 0, "{:?}", findings.contradictions);
     assert_eq!((findings.ids, findings.answers, findings.refusals), (10, 14, 3));
-    assert_eq!((findings.oversold(), findings.products[0].sold), (0, 3));
+    assert_eq!((findings.oversold, findings.sold), (0, 3));
 }
 
 /// The contradiction that the audit must report, and the change to the sale that causes it.
@@ -291,18 +294,22 @@ const FALSE_ANSWER_CASES: &[FalseAnswerCase] = &[
     ("it was refused at the limit with a unit count that its user never had", |sale| {
         sale.log.answers[10].at = at(5);
     }),
-    ("stock is not free + held + sold", |sale| sale.final_state.products[0].free = 1),
+    ("at one moment, more units came back than were taken", |sale| {
+        sale.final_reservation(1).sequence = 2;
+    }),
+    ("a product is lost", |sale| sale.final_state.products.clear()),
+    ("stock is not free + held + sold", |sale| sale.counters().free = 1),
     ("stock is not the initial stock + restocks - write-offs", |sale| {
-        sale.final_state.products[0].stock = 4;
-        sale.final_state.products[0].free = 1;
+        sale.counters().stock = 4;
+        sale.counters().free = 1;
     }),
     ("sold is not the sum of the confirmed reservations", |sale| {
-        sale.final_state.products[0].sold = 2;
-        sale.final_state.products[0].free = 1;
+        sale.counters().sold = 2;
+        sale.counters().free = 1;
     }),
     ("held is not the sum of the held reservations", |sale| {
-        sale.final_state.products[0].held = 1;
-        sale.final_state.products[0].sold = 2;
+        sale.counters().held = 1;
+        sale.counters().sold = 2;
     }),
 ];
 
@@ -326,7 +333,7 @@ fn oversold_units_are_counted() {
         let one_more = sale.add_request(user, &[held(5_000 + user, 70)]);
         sale.set_final(one_more, ReservationState::Held, 5_000 + user, 0);
     }
-    assert_eq!(sale.log.check(&sale.final_state).oversold(), 2);
+    assert_eq!(sale.log.check(&sale.final_state).oversold, 2);
 }
 
 impl SaleFixture {
@@ -358,8 +365,7 @@ impl SaleFixture {
         sale.final_state.reservations = vec![None; 4];
         sale.set_final(first, ReservationState::Expired, 4, 2_000);
         sale.set_final(second, ReservationState::Expired, 6, 4_000);
-        sale.final_state.products =
-            vec![FinalProduct { product: PRODUCT, stock: 3, free: 3, held: 0, sold: 0, at: END }];
+        *sale.counters() = BookedUnits { stock: 3, free: 3, held: 0, sold: 0 };
         sale
     }
 }

@@ -103,8 +103,9 @@ impl SaleHistory {
         let mut rule = AuditRule::new("\"sold out\" and \"closed\" are true");
         for log in logs {
             for exchange @ Exchange { request, answer, received_ms, .. } in &log.exchanges {
+                let until = books.sequence_at(*received_ms);
                 let was_sold_out =
-                    |shoe: &Article| self.was(shoe.id, *received_ms, |it| it.sold == it.stock);
+                    |shoe: &Article| self.was(shoe.id, until, |it| it.sold == it.stock);
                 let mut unavailable = answer["unavailable"].as_array().into_iter().flatten();
                 let socks =
                     books.catalogue.socks().filter(|it| unavailable.any(|sku| *sku == it.sku));
@@ -120,9 +121,9 @@ impl SaleHistory {
                         };
                         books.catalogue.shoes().filter(is_gone).all(was_sold_out)
                     }
-                    (.., Some(socks)) => self.was(socks.id, *received_ms, |it| {
-                        Some(it.free) < request["socks"].as_u64()
-                    }),
+                    (.., Some(socks)) => {
+                        self.was(socks.id, until, |it| Some(it.free) < request["socks"].as_u64())
+                    }
                     _ => continue,
                 };
                 rule.require(is_true, || false_answer(log, exchange));

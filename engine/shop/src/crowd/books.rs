@@ -7,7 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use rusqlite::{Connection, OpenFlags};
-use sluice_client::{Client, Event, Product, ProductId, ReservationId, Schedule, Start, UserId};
+use sluice_audit::BookedUnits;
+use sluice_client::{Client, Event, ProductId, ReservationId, Schedule, Start, UserId};
 
 use crate::catalogue::ShopCatalogue;
 use crate::database::{
@@ -15,19 +16,6 @@ use crate::database::{
 };
 use crate::settings::{SALE, ShopError, ShopSettings};
 use crate::workers::{GROUPS, RowComparison, order_of, reconcile_once};
-
-/// The counters of a product, in units.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BookedUnits {
-    /// All units.
-    pub stock: u64,
-    /// The units that can be reserved.
-    pub free: u64,
-    /// The units that are reserved and not paid.
-    pub held: u64,
-    /// The paid units.
-    pub sold: u64,
-}
 
 /// A row of the provider's books.
 #[derive(Clone, Debug)]
@@ -82,18 +70,26 @@ pub struct ShopBooks {
     pub inboxes: BTreeMap<UserId, Inbox>,
 }
 
-impl BookedUnits {
-    /// The sums over all sizes of the shoe.
-    pub(super) fn of_shoes(units: &BTreeMap<ProductId, Self>, catalogue: &ShopCatalogue) -> Self {
-        catalogue.shoes().filter_map(|shoe| units.get(&shoe.id)).fold(Self::default(), |sum, it| {
-            Self {
-                stock: sum.stock + it.stock,
-                free: sum.free + it.free,
-                held: sum.held + it.held,
-                sold: sum.sold + it.sold,
-            }
-        })
+impl ShopBooks {
+    /// The sequence of the last event up to this ledger time. 0 if there is none.
+    pub(super) fn sequence_at(&self, time_ms: u64) -> u64 {
+        let count = self.events.partition_point(|item| item.event.time_ms <= time_ms);
+        self.events[..count].last().map_or(0, |item| item.event.sequence)
     }
+}
+
+/// The sums over all sizes of the shoe.
+pub(super) fn add_up_pairs(
+    units: &BTreeMap<ProductId, BookedUnits>,
+    catalogue: &ShopCatalogue,
+) -> BookedUnits {
+    let sizes = catalogue.shoes().filter_map(|shoe| units.get(&shoe.id));
+    sizes.fold(BookedUnits::default(), |sum, it| BookedUnits {
+        stock: sum.stock + it.stock,
+        free: sum.free + it.free,
+        held: sum.held + it.held,
+        sold: sum.sold + it.sold,
+    })
 }
 
 /// Reads the counters of all sizes, and adds them up.
@@ -101,7 +97,7 @@ pub(super) async fn count_pairs(
     client: &Client,
     catalogue: &ShopCatalogue,
 ) -> Result<BookedUnits, ShopError> {
-    Ok(BookedUnits::of_shoes(&read_units(client, catalogue).await?, catalogue))
+    Ok(add_up_pairs(&read_units(client, catalogue).await?, catalogue))
 }
 
 /// Reads all books once.
@@ -167,9 +163,9 @@ async fn read_units(
 ) -> Result<BTreeMap<ProductId, BookedUnits>, ShopError> {
     let mut units = BTreeMap::new();
     for article in &catalogue.0 {
-        let Product { id, stock, free, held, sold, .. } =
+        let product =
             client.product(article.id).await?.ok_or("a product of the shop does not exist")?;
-        units.insert(id, BookedUnits { stock, free, held, sold });
+        units.insert(product.id, BookedUnits::from(&product));
     }
     Ok(units)
 }

@@ -1,12 +1,13 @@
-//! Replays the events of the engine, and applies the rules that must be true at each moment. This
-//! file does no I/O.
+//! Replays the events of the engine, and applies the rules that must be true at each moment. Those
+//! about units are the rules of each sale, from [`sluice_audit`]. This file does no I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use sluice_audit::{BookedUnits, SaleAudit, SaleEvents, UnitAccount, UnitLevels};
 use sluice_client::{Event, EventType, ProductId, REASON_CHANGED, ReservationId, UserId};
 
-use super::books::{BookedUnits, ItemEvent, ShopBooks};
+use super::books::{ItemEvent, ShopBooks};
 use crate::database::{OrderRow, OrderStage, PaymentId, ReturnRow};
 
 /// One rule of the audit, and its result.
@@ -84,20 +85,20 @@ impl ReplayedOrder {
 pub(super) struct SaleHistory {
     pub(super) orders: BTreeMap<ReservationId, ReplayedOrder>,
     pub(super) returns: Vec<ReturnRow>,
-    /// The counters of each product after each of its events, with the time.
-    pub(super) counters: BTreeMap<ProductId, Vec<(u64, BookedUnits)>>,
     pub(super) last_restock_ms: BTreeMap<ProductId, u64>,
-    /// The held and sold pairs of shoes.
-    pairs: BTreeMap<UserId, i64>,
+    units: SaleAudit,
+    /// The sequences of the returns and extensions whose order does not exist.
+    without_order: BTreeSet<u64>,
 }
 
 impl SaleHistory {
     pub(super) fn replay(books: &ShopBooks) -> (Self, [AuditRule; 4]) {
-        let mut balance = AuditRule::new("stock = free + held + sold, never oversold");
-        let mut limit = AuditRule::new("no user has two pairs, in any sizes");
         let mut whole = AuditRule::new("all items of a cart share their state");
         let mut kept = AuditRule::new("a change keeps the hold and its deadline");
         let mut history = Self::default();
+        let mut events = SaleEvents::default();
+        let shoes: Vec<_> = books.catalogue.shoes().map(|shoe| shoe.id).collect();
+        events.add_limit(&shoes, 1);
         for entry in books.events.chunk_by(|one, next| one.event.index == next.event.index) {
             for item @ ItemEvent { event, order: id, version, .. } in entry {
                 // The payment of an old tab holds its items anew, and buys them in the same entry.
@@ -114,12 +115,8 @@ impl SaleHistory {
                         format!("version {version} of order {id} has another deadline")
                     });
                 }
-                let is_covered = history.apply(item, books).is_some();
-                balance.require(is_covered, || format!("event {} lacks its units", event.sequence));
-                if matches!(event.kind, EventType::Reserved | EventType::Confirmed) {
-                    let user = event.user;
-                    let pairs = history.pairs.get(&event.user);
-                    limit.require(pairs <= Some(&1), || format!("user {user} has two pairs"));
+                if history.apply(item, &mut events).is_none() {
+                    history.without_order.insert(event.sequence);
                 }
             }
             // One log entry has the events of all items.
@@ -133,10 +130,8 @@ impl SaleHistory {
                 }
             }
         }
-        for (product, engine) in &books.units {
-            let units = history.units(*product);
-            balance.require(units == *engine, || format!("events: {units:?}, engine: {engine:?}"));
-        }
+        history.units = events.replay();
+        let [balance, limit] = history.check_units(books);
         (history, [balance, limit, whole, kept])
     }
 
@@ -147,36 +142,67 @@ impl SaleHistory {
         self.orders.iter().filter(move |(_, order)| Some(order.user) == user)
     }
 
-    /// Whether the counters of a product have met this condition at any time up to `until_ms`.
+    /// Whether the counters of a product have met this condition after any of its events, up to
+    /// the sequence `until`.
     pub(super) fn was(
         &self,
         product: ProductId,
-        until_ms: u64,
+        until: u64,
         is_met: impl Fn(&BookedUnits) -> bool,
     ) -> bool {
-        let Some(counters) = self.counters.get(&product) else {
+        let mut after_events = self.units.counters(product).skip(1).peekable();
+        if after_events.peek().is_none() {
             return is_met(&BookedUnits::default());
-        };
-        counters.iter().any(|(time_ms, units)| *time_ms <= until_ms && is_met(units))
+        }
+        after_events.any(|(sequence, units)| sequence <= until && is_met(&units))
     }
 
-    fn units(&self, product: ProductId) -> BookedUnits {
-        self.counters.get(&product).and_then(|all| all.last()).map(|it| it.1).unwrap_or_default()
+    fn check_units(&self, books: &ShopBooks) -> [AuditRule; 2] {
+        let mut balance = AuditRule::new("stock = free + held + sold, never oversold");
+        let mut limit = AuditRule::new("no user has two pairs, in any sizes");
+        let mut uncovered = self.without_order.clone();
+        let mut beyond_limit = BTreeSet::new();
+        for breach in self.units.breaches() {
+            match breach.account {
+                UnitAccount::Product(_) => uncovered.insert(breach.sequence),
+                UnitAccount::User(..) => beyond_limit.insert(breach.sequence),
+            };
+        }
+        for item in &books.events {
+            let Event { sequence, kind, user, .. } = item.event;
+            let is_covered = !uncovered.contains(&sequence);
+            balance.require(is_covered, || format!("event {sequence} lacks its units"));
+            if matches!(kind, EventType::Reserved | EventType::Confirmed) {
+                let is_within = !beyond_limit.contains(&sequence);
+                limit.require(is_within, || format!("user {user} has two pairs"));
+            }
+        }
+        for (product, engine) in &books.units {
+            let units = self.units.last_counters(*product);
+            balance.require(units == *engine, || format!("events: {units:?}, engine: {engine:?}"));
+        }
+        [balance, limit]
     }
 
-    /// Returns `None` if a counter becomes negative.
-    fn apply(&mut self, item: &ItemEvent, books: &ShopBooks) -> Option<()> {
+    /// Returns `None` if the event needs an order that does not exist.
+    fn apply(&mut self, item: &ItemEvent, events: &mut SaleEvents) -> Option<()> {
         let Event { kind, product, user, quantity, sequence, time_ms, .. } = item.event;
-        let [stock, held, sold] = match kind {
+        let units = quantity.cast_signed();
+        let taken_in = |stage| match stage {
+            Some(OrderStage::Held) => UnitLevels { held: units, ..UnitLevels::NONE },
+            Some(OrderStage::Paid) => UnitLevels { sold: units, ..UnitLevels::NONE },
+            _ => UnitLevels::NONE,
+        };
+        let change = match kind {
             EventType::Restocked => {
                 self.last_restock_ms.insert(product, time_ms);
-                [1, 0, 0]
+                UnitLevels::stocked(units)
             }
-            EventType::WrittenOff => [-1, 0, 0],
+            EventType::WrittenOff => UnitLevels::stocked(-units),
             EventType::Returned => {
                 self.returns.push(ReturnRow { sequence, order: item.order, product, quantity });
                 *self.orders.get_mut(&item.order)?.returned.entry(product).or_default() += quantity;
-                [-1, 0, -1]
+                UnitLevels::stocked(-units) - taken_in(Some(OrderStage::Paid))
             }
             EventType::Extended => {
                 self.orders.get_mut(&item.order)?.deadline_ms = item.event.detail;
@@ -185,23 +211,11 @@ impl SaleHistory {
             _ => {
                 let Some(state) = OrderStage::after(kind) else { return Some(()) };
                 let before = self.write_row(item, state);
-                let change = |of| i64::from(state == of) - i64::from(before == Some(of));
-                [0, change(OrderStage::Held), change(OrderStage::Paid)]
+                taken_in(Some(state)) - taken_in(before)
             }
         };
-        let old = self.units(product);
-        let quantity = quantity.cast_signed();
-        if books.catalogue.shoes().any(|shoe| shoe.id == product) {
-            *self.pairs.entry(user).or_default() += (held + sold) * quantity;
-        }
-        let add = |units: u64, sign: i64| units.checked_add_signed(sign * quantity);
-        let stock = add(old.stock, stock)?;
-        let held = add(old.held, held)?;
-        let sold = add(old.sold, sold)?;
-        let free = stock.checked_sub(held + sold);
-        let units = BookedUnits { stock, free: free.unwrap_or(0), held, sold };
-        self.counters.entry(product).or_default().push((time_ms, units));
-        free.map(drop)
+        events.add_change(sequence, product, user, change);
+        Some(())
     }
 
     /// Returns the state that the item had before.

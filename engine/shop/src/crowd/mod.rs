@@ -32,7 +32,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep, timeout_at};
 
 pub use audit::audit;
-pub use books::{BookedUnits, ItemEvent, ProviderCharge, ShopBooks};
+pub use books::{ItemEvent, ProviderCharge, ShopBooks};
 pub use history::AuditRule;
 pub use visitor::{Exchange, Trick, VisitorLog};
 

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use indicatif::HumanCount;
 use serde_json::{Map, Value, json};
+use sluice_audit::BookedUnits;
 use sluice_client::ReservationId;
 
-use super::books::{BookedUnits, ShopBooks};
+use super::books::{ShopBooks, add_up_pairs};
 use super::bots::TRICKS;
 use super::history::{AuditRule, ReplayedOrder, SaleHistory};
 use super::visitor::{DOOR_STATE, Exchange, VisitorLog};
@@ -33,10 +34,7 @@ impl CrowdReport {
         Self {
             funnel,
             audit: books.map(|books| {
-                (
-                    BookedUnits::of_shoes(&books.units, &books.catalogue),
-                    super::audit::audit(logs, &books),
-                )
+                (add_up_pairs(&books.units, &books.catalogue), super::audit::audit(logs, &books))
             }),
         }
     }

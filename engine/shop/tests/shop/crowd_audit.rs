@@ -2,13 +2,14 @@
 //! exactly the rules that this change violates.
 
 use serde_json::{Value, json};
+use sluice_audit::BookedUnits;
 use sluice_client::{
     Event, EventKind, EventType, EventView, ProductId, REASON_CHANGED, ReservationId, Schedule,
     UserId,
 };
 use sluice_shop::catalogue::Article;
 use sluice_shop::crowd::{
-    BookedUnits, Exchange, ItemEvent, ProviderCharge, ShopBooks, Trick, VisitorLog, audit,
+    Exchange, ItemEvent, ProviderCharge, ShopBooks, Trick, VisitorLog, audit,
 };
 use sluice_shop::database::{Inbox, OrderRow, OrderStage, PaymentId, PaymentOutcome, ReturnRow};
 use sluice_shop::settings::{PRICE_CENTS, SOCKS_CENTS};

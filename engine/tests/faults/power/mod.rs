@@ -5,7 +5,7 @@
 //! output of `strace`. `record` converts the calls to changes of a directory tree in memory
 //! (`tree`), and `traffic` decodes what was sent on the sockets. `recorded_run` is one complete
 //! run. `plan` selects the moments of failure. `disk` computes which data survives. `recovery`
-//! starts the real server on the result, and `oracle` defines the expected state.
+//! starts the real server on the result, and `oracle` compares it with the answers.
 
 pub mod clients;
 pub mod disk;

@@ -1,57 +1,51 @@
-//! The expected state of a recovered server, given the requests and the answers of a run.
+//! The expected state of a recovered server, given the traffic of all earlier runs.
 //!
-//! For each id, the oracle keeps the set of allowed states. An answer reduces the set to one state.
-//! A request without an answer adds the states to which it may lead. The counters of each product
-//! must match the reservations, restocks and write-offs that the server has. Orders in the drop
-//! have their own log, which follows the same rules. Deliberately not here: reading the state of
-//! the server (see `recovery`).
+//! The oracle records the traffic in the logs of the usual audit. It adds what only a power loss
+//! needs: a state that the server has shown must stay, although a lost request could have changed
+//! it, and a product must keep its last terms. No hold expires during the test.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
-use sluice_protocol::request::PutProductItem;
-use sluice_protocol::response::{ProductView, ReservationView};
-use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status};
+use sluice_audit::{
+    AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, RequestPurpose,
+    read_final_state,
+};
+use sluice_client::{Client, Error, Product, Reserve};
+use sluice_protocol::request::{PutProductItem, StockChangeItem};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
+use sluice_testkit::harness::checkout::audit::audit;
 use sluice_testkit::harness::checkout::log::{CheckoutLog, StepResult};
 
+use super::clients::{DROP, HOLD_MS};
 use super::traffic::{CompletedFrame, RequestItem};
 
-/// The first request that used an id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FirstUse {
-    Reserve { product: u64, user: u64, quantity: u32 },
-    Restock { product: u64, quantity: u32 },
-    WriteOff { product: u64, quantity: u32 },
+/// Number of earlier requests that are sent again.
+const RETRIES: usize = 24;
+
+/// These answers make no statement about their request.
+const SAY_NOTHING: [Status; 4] =
+    [Status::Busy, Status::NotLeader, Status::OutcomeUnknown, Status::Full];
+
+/// Pass it all requests and answers in their order, then call [`check`](Self::check) with a client
+/// of the recovered server.
+#[derive(Clone, Debug, Default)]
+pub struct Oracle {
+    reservations: AuditLog,
+    ids: BTreeMap<ReservationId, ExpectedId>,
+    products: BTreeMap<ProductId, ExpectedProduct>,
+    pub checkouts: CheckoutLog,
+    /// Number of answers so far.
+    pub answers: u64,
 }
 
-/// A set of states in which an id may be found, as a bit mask.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct PossibleStates(u16);
-
-impl PossibleStates {
-    /// The server does not know the id.
-    const ABSENT: Self = Self(1);
-
-    fn only(state: ReservationState) -> Self {
-        Self(1 << state as u16)
-    }
-
-    fn union(self, other: Self) -> Self {
-        Self(self.0 | other.0)
-    }
-
-    fn intersects(self, other: Self) -> bool {
-        self.0 & other.0 != 0
-    }
-
-    fn is_certain(self) -> bool {
-        self.0.count_ones() == 1
-    }
-}
-
-#[derive(Clone, Debug)]
-struct ExpectedOrder {
-    first_use: FirstUse,
-    possible: PossibleStates,
+#[derive(Clone, Copy, Debug)]
+struct ExpectedId {
+    request: RequestIndex,
+    /// The state that the last answer has shown, unless a later request may have changed it.
+    /// [`ReservationState::None`] means that the server does not know the id.
+    shown: Option<ReservationState>,
 }
 
 /// The expected state of a product. A *put* is a request that creates the product or changes its
@@ -64,24 +58,6 @@ struct ExpectedProduct {
     /// Hold times of puts without an answer.
     puts_open: Vec<u32>,
     hold_ms_max: u32,
-}
-
-/// Tracks the allowed states of all ids and products. Pass it all requests and answers in their
-/// order, then call [`check`](Self::check) with the state of the recovered server.
-#[derive(Clone, Debug, Default)]
-pub struct Oracle {
-    orders: BTreeMap<u128, ExpectedOrder>,
-    products: BTreeMap<u64, ExpectedProduct>,
-    pub checkouts: CheckoutLog,
-    /// Number of answers so far.
-    pub answers: u64,
-}
-
-/// The state that a recovered server reports.
-#[derive(Default)]
-pub struct RecoveredState {
-    pub reservations: BTreeMap<u128, (ReservationState, ReservationView)>,
-    pub products: BTreeMap<u64, ProductView>,
 }
 
 impl Oracle {
@@ -99,40 +75,114 @@ impl Oracle {
         }
     }
 
+    /// Whether this is the only allowed state of an id.
+    pub fn has_only_state(&self, id: ReservationId, state: ReservationState) -> bool {
+        self.ids.get(&id).is_some_and(|expected| expected.shown == Some(state))
+    }
+
+    /// The ids whose outcome is not known.
+    pub fn uncertain_ids(&self) -> impl Iterator<Item = ReservationId> {
+        self.ids.iter().filter(|(_, expected)| expected.shown.is_none()).map(|(id, _)| *id)
+    }
+
+    /// The highest hold time in any put.
+    pub fn hold_ms_max(&self) -> u32 {
+        self.products.values().map(|expected| expected.hold_ms_max).max().unwrap_or(0)
+    }
+
+    /// Compares a recovered server with the expected state. It must also repeat earlier outcomes,
+    /// and continue to sell. The error describes the first difference.
+    pub async fn check(&self, client: &Client) -> Result<(), String> {
+        let log = Rc::new(RefCell::new(self.reservations.clone()));
+        let mut on_sale = None;
+        for (&id, expected) in &self.products {
+            let found = client.product(id).await.map_err(no_answer)?;
+            expected.check(id, found.as_ref())?;
+            if let Some(product) = found {
+                let terms =
+                    InitialTerms { stock: expected.stock, per_user_limit: 0, hold_ms: HOLD_MS };
+                log.borrow_mut().add_product(id, terms);
+                on_sale = on_sale.or((product.free > 0).then_some(id));
+            }
+        }
+        self.check_ids(client, &log).await?;
+        self.check_retries(&RecordingClient::new(client.clone(), log)).await?;
+        if let Some(product) = on_sale {
+            let reserve = Reserve::new(product, u64::MAX, 1).with_new_id(ReservationId(u128::MAX));
+            let outcome = client.reserve_with(reserve).await.map_err(no_answer)?;
+            if !outcome.is_reserved() {
+                return Err(format!("the server does not continue to sell: {outcome:?}"));
+            }
+        }
+        if self.checkouts.orders.is_empty() {
+            return Ok(());
+        }
+        let checkouts = CheckoutLog { drop: DROP.to_owned(), ..self.checkouts.clone() };
+        audit(client, &checkouts).await.map(drop)
+    }
+
+    async fn check_ids(&self, client: &Client, log: &RefCell<AuditLog>) -> Result<(), String> {
+        let found = read_final_state(client, log).await.map_err(no_answer)?;
+        log.borrow_mut().check(&found).into_result()?;
+        for (id, ExpectedId { request, shown }) in &self.ids {
+            let state = found.of(*request).map_or(ReservationState::None, |it| it.state);
+            if shown.is_some_and(|shown| shown != state) || state == ReservationState::Expired {
+                return Err(format!(
+                    "wrong: {id} is {state:?}, and the server has shown {shown:?}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the requests with the highest ids again, if they are known to have had an effect.
+    async fn check_retries(&self, client: &RecordingClient) -> Result<(), String> {
+        use ReservationState::{Applied, Cancelled, Confirmed, Held};
+        let has_effect =
+            |it: &&ExpectedId| matches!(it.shown, Some(Held | Confirmed | Cancelled | Applied));
+        for ExpectedId { request, shown } in
+            self.ids.values().rev().filter(has_effect).take(RETRIES)
+        {
+            let claim = client.retry(*request).await;
+            let repeated = match claim {
+                Some(OutcomeClaim::Held { first: false, .. }) => Some(Held),
+                Some(OutcomeClaim::Confirmed { first: false, .. }) => Some(Confirmed),
+                Some(OutcomeClaim::Cancelled { first: false, .. }) => Some(Cancelled),
+                Some(OutcomeClaim::Applied { first: false, .. }) => Some(Applied),
+                _ => None,
+            };
+            if repeated != *shown {
+                return Err(format!("wrong: the state was {shown:?}, but a retry gets {claim:?}"));
+            }
+        }
+        Ok(())
+    }
+
     fn record_request(&mut self, request: &RequestItem) {
         match request {
             RequestItem::Reserve(item) => {
-                let (product, user) = (item.product().0, item.user().0);
-                let first_use = FirstUse::Reserve { product, user, quantity: item.quantity() };
-                self.allow_first_use(item.id(), first_use, ReservationState::Held);
+                let purpose = RequestPurpose::Reserve;
+                self.record_id(item.id(), item.product(), item.user(), item.quantity(), purpose);
             }
-            RequestItem::Restock(item) => {
-                let first_use =
-                    FirstUse::Restock { product: item.product().0, quantity: item.quantity() };
-                self.allow_first_use(item.id(), first_use, ReservationState::Applied);
+            RequestItem::Restock(item) => self.record_stock_change(item, RequestPurpose::Restock),
+            RequestItem::WriteOff(item) => self.record_stock_change(item, RequestPurpose::WriteOff),
+            RequestItem::Confirm(item) => {
+                let request = self.allow_change(item.id(), ReservationState::Held);
+                self.reservations.record_confirm_sent(request);
             }
-            RequestItem::WriteOff(item) => {
-                let first_use =
-                    FirstUse::WriteOff { product: item.product().0, quantity: item.quantity() };
-                self.allow_first_use(item.id(), first_use, ReservationState::Applied);
+            RequestItem::Cancel(item) => {
+                let request = self.allow_change(item.id(), ReservationState::Held);
+                self.reservations.record_cancel_sent(request);
             }
-            RequestItem::Confirm(item) => self.allow_state(item.id(), ReservationState::Confirmed),
-            RequestItem::Cancel(item) => self.allow_state(item.id(), ReservationState::Cancelled),
             RequestItem::Resolve(item) => {
-                let order = self
-                    .orders
-                    .get_mut(&item.id().0)
-                    .expect("each resolved id was requested before");
-                if order.possible.intersects(PossibleStates::ABSENT) {
-                    order.possible =
-                        order.possible.union(PossibleStates::only(ReservationState::Tombstone));
-                }
+                let request = self.allow_change(item.id(), ReservationState::None);
+                self.reservations.record_tombstone_sent(request);
             }
             RequestItem::Put(item) => {
-                let product_state = self.products.entry(item.product().0).or_default();
-                product_state.stock = item.stock().unwrap_or(product_state.stock);
-                product_state.hold_ms_max = product_state.hold_ms_max.max(item.terms().hold_ms);
-                product_state.puts_open.push(item.terms().hold_ms);
+                let expected = self.products.entry(item.product()).or_default();
+                expected.stock = item.stock().unwrap_or(expected.stock);
+                expected.hold_ms_max = expected.hold_ms_max.max(item.terms().hold_ms);
+                expected.puts_open.push(item.terms().hold_ms);
             }
             RequestItem::Checkout(order, step) => {
                 self.checkouts.record_sent(order, step);
@@ -141,229 +191,127 @@ impl Oracle {
         }
     }
 
-    fn allow_first_use(&mut self, id: ReservationId, first_use: FirstUse, to: ReservationState) {
-        let order = self
-            .orders
-            .entry(id.0)
-            .or_insert(ExpectedOrder { first_use, possible: PossibleStates::ABSENT });
-        assert_eq!(order.first_use, first_use, "an id is used for one request only");
-        if order.possible.intersects(PossibleStates::ABSENT) {
-            order.possible = order
-                .possible
-                .union(PossibleStates::only(to))
-                .union(PossibleStates::only(ReservationState::Refused));
-        }
+    fn record_stock_change(&mut self, item: &StockChangeItem, purpose: RequestPurpose) {
+        self.record_id(item.id(), item.product(), UserId(0), item.quantity(), purpose);
     }
 
-    fn allow_state(&mut self, id: ReservationId, to: ReservationState) {
-        let order =
-            self.orders.get_mut(&id.0).expect("each confirmed or cancelled id was reserved before");
-        if order.possible.intersects(PossibleStates::only(ReservationState::Held)) {
-            order.possible = order.possible.union(PossibleStates::only(to));
-        }
+    /// A request that is sent again stays one request.
+    fn record_id(
+        &mut self,
+        id: ReservationId,
+        product: ProductId,
+        user: UserId,
+        quantity: u32,
+        purpose: RequestPurpose,
+    ) {
+        self.ids.entry(id).or_insert_with(|| {
+            let request = self.reservations.add_request(id, product, user, quantity, purpose);
+            ExpectedId { request, shown: None }
+        });
+    }
+
+    /// Records a request that changes an id if this has the state `from`.
+    fn allow_change(&mut self, id: ReservationId, from: ReservationState) -> RequestIndex {
+        let expected = self.ids.get_mut(&id).expect("each id begins with its first request");
+        expected.shown.take_if(|shown| *shown == from);
+        expected.request
     }
 
     fn record_answer(&mut self, request: &RequestItem, answer: &Answer) {
         let status = answer.status().expect("the status is known in this version");
-        let (id, is_read) = match request {
-            RequestItem::Reserve(item) => (item.id(), false),
-            RequestItem::Restock(item) | RequestItem::WriteOff(item) => (item.id(), false),
-            RequestItem::Confirm(item) | RequestItem::Cancel(item) | RequestItem::Resolve(item) => {
-                (item.id(), false)
-            }
-            RequestItem::Query(item) => (item.id(), true),
+        let id = match request {
             RequestItem::Put(item) => return self.record_put_answer(item, answer),
+            _ if SAY_NOTHING.contains(&status) => return,
+            RequestItem::Reserve(item) => item.id(),
+            RequestItem::Restock(item) | RequestItem::WriteOff(item) => item.id(),
+            RequestItem::Confirm(item)
+            | RequestItem::Cancel(item)
+            | RequestItem::Resolve(item)
+            | RequestItem::Query(item) => item.id(),
             RequestItem::Checkout(order, step) => {
-                return self.checkouts.record_result(order, step, step_result(answer), None);
+                let is_done = status != Status::UnknownReservation
+                    && state_in(status, answer).is_some_and(|it| !it.took_nothing());
+                let result = if is_done { StepResult::Done } else { StepResult::Refused };
+                return self.checkouts.record_result(order, step, result, None);
             }
             RequestItem::Other => return,
         };
-        let order = self.orders.get_mut(&id.0).expect("each answer follows its request");
-        let allowed = match status {
-            Status::Reserved | Status::Confirmed | Status::Cancelled | Status::Already => {
-                PossibleStates::only(answer.state())
-            }
-            Status::Done if is_read => PossibleStates::only(answer.state()),
-            Status::Done => PossibleStates::only(ReservationState::Applied),
-            Status::UnknownReservation => PossibleStates::ABSENT,
-            // These answers make no statement about the id.
-            Status::Busy | Status::NotLeader | Status::OutcomeUnknown | Status::Full => {
-                order.possible
-            }
-            Status::Tombstone => PossibleStates::only(ReservationState::Tombstone),
-            _ => PossibleStates::ABSENT.union(PossibleStates::only(ReservationState::Refused)),
-        };
+        let expected = self.ids.get_mut(&id).expect("each answer follows its request");
+        let is_read = matches!(request, RequestItem::Query(_));
+        let shown = if is_read { Some(answer.state()) } else { state_in(status, answer) };
         assert!(
-            order.possible.intersects(allowed),
-            "{id:?}: the answer {answer:?} contradicts {order:?}"
+            expected.shown.is_none() || shown.is_none() || expected.shown == shown,
+            "{id}: the answer {answer:?} contradicts {expected:?}"
         );
-        order.possible = allowed;
+        expected.shown = shown;
+        if !is_read {
+            self.reservations.record_answer(
+                expected.request,
+                claim_in(status, answer),
+                answer.as_of(),
+            );
+        }
     }
 
     /// Answers can arrive in any order. Their sequences show which put was the last.
     fn record_put_answer(&mut self, item: &PutProductItem, answer: &Answer) {
-        let product_state =
-            self.products.get_mut(&item.product().0).expect("each answer follows its request");
+        let expected =
+            self.products.get_mut(&item.product()).expect("each answer follows its request");
         let hold_ms = item.terms().hold_ms;
-        if let Some(at) = product_state.puts_open.iter().position(|open| *open == hold_ms) {
-            product_state.puts_open.swap_remove(at);
+        if let Some(at) = expected.puts_open.iter().position(|open| *open == hold_ms) {
+            expected.puts_open.swap_remove(at);
         }
         if answer.status() == Some(Status::Done) {
-            product_state.answered = product_state.answered.max(Some((answer.sequence(), hold_ms)));
+            expected.answered = expected.answered.max(Some((answer.sequence(), hold_ms)));
         }
-    }
-
-    /// Whether this is the only allowed state of an id.
-    pub fn has_only_state(&self, id: ReservationId, state: ReservationState) -> bool {
-        self.orders.get(&id.0).is_some_and(|order| order.possible == PossibleStates::only(state))
-    }
-
-    /// All ids that were used in requests.
-    pub fn ids(&self) -> impl Iterator<Item = ReservationId> {
-        self.orders.keys().map(|id| ReservationId(*id))
-    }
-
-    /// The ids whose outcome is not known.
-    pub fn uncertain_ids(&self) -> impl Iterator<Item = ReservationId> {
-        self.orders
-            .iter()
-            .filter(|(_, order)| !order.possible.is_certain())
-            .map(|(id, _)| ReservationId(*id))
-    }
-
-    pub fn products(&self) -> impl Iterator<Item = ProductId> {
-        self.products.keys().map(|product| ProductId(*product))
-    }
-
-    /// The highest hold time in any put.
-    pub fn hold_ms_max(&self) -> u32 {
-        self.products.values().map(|product_state| product_state.hold_ms_max).max().unwrap_or(0)
-    }
-
-    /// Returns up to `limit` ids, the highest first, whose state is certain and is held, confirmed,
-    /// cancelled or applied. A retry with such an id must report this state.
-    pub fn final_outcomes(&self, limit: usize) -> Vec<(ReservationId, FirstUse, ReservationState)> {
-        let states = [
-            ReservationState::Held,
-            ReservationState::Confirmed,
-            ReservationState::Cancelled,
-            ReservationState::Applied,
-        ];
-        let outcomes = self.orders.iter().rev().filter_map(|(id, order)| {
-            let state =
-                states.into_iter().find(|state| order.possible == PossibleStates::only(*state))?;
-            Some((ReservationId(*id), order.first_use, state))
-        });
-        outcomes.take(limit).collect()
-    }
-
-    /// Compares the state of a recovered server with the expected one. The error describes the
-    /// first difference.
-    pub fn check(&self, found: &RecoveredState) -> Result<(), String> {
-        for (id, order) in &self.orders {
-            check_order(*id, order, found.reservations.get(id))?;
-        }
-        for (id, product_state) in &self.products {
-            match found.products.get(id) {
-                Some(view) => self.check_product(*id, product_state, view, found)?,
-                None if product_state.answered.is_some() => {
-                    return Err(format!("lost: product {id} was acknowledged"));
-                }
-                None => {}
-            }
-        }
-        Ok(())
-    }
-
-    fn check_product(
-        &self,
-        id: u64,
-        product_state: &ExpectedProduct,
-        view: &ProductView,
-        found: &RecoveredState,
-    ) -> Result<(), String> {
-        let (mut stock, mut held, mut sold) = (product_state.stock, 0, 0);
-        for (order, (state, _)) in &found.reservations {
-            match (self.orders[order].first_use, state) {
-                (FirstUse::Reserve { product, quantity, .. }, ReservationState::Held)
-                    if product == id =>
-                {
-                    held += u64::from(quantity);
-                }
-                (FirstUse::Reserve { product, quantity, .. }, ReservationState::Confirmed)
-                    if product == id =>
-                {
-                    sold += u64::from(quantity);
-                }
-                (FirstUse::Restock { product, quantity }, ReservationState::Applied)
-                    if product == id =>
-                {
-                    stock += u64::from(quantity);
-                }
-                (FirstUse::WriteOff { product, quantity }, ReservationState::Applied)
-                    if product == id =>
-                {
-                    stock = stock.wrapping_sub(u64::from(quantity));
-                }
-                _ => {}
-            }
-        }
-        if view.free + view.held + view.sold != view.stock {
-            return Err(format!("wrong: product {id}: {view:?} does not add up"));
-        }
-        if (view.stock, view.held, view.sold) != (stock, held, sold) {
-            return Err(format!(
-                "wrong: product {id}: the ids add up to stock {stock}, held {held}, sold {sold}, but the product is {view:?}"
-            ));
-        }
-        let hold_ms = view.terms.hold_ms;
-        if product_state.answered.is_none_or(|(_, last)| last != hold_ms)
-            && !product_state.puts_open.contains(&hold_ms)
-        {
-            let last = product_state.answered;
-            return Err(format!(
-                "lost: product {id} has a hold time of {hold_ms} ms; the last answered put was {last:?}"
-            ));
-        }
-        Ok(())
     }
 }
 
-fn step_result(answer: &Answer) -> StepResult {
-    match answer.status().expect("the status is known in this version") {
-        Status::Already if answer.state().took_nothing() => StepResult::Refused,
-        Status::Reserved
-        | Status::Confirmed
-        | Status::Cancelled
-        | Status::Done
-        | Status::Already => StepResult::Done,
-        Status::Busy | Status::NotLeader | Status::OutcomeUnknown | Status::Full => {
-            StepResult::Unknown
+impl ExpectedProduct {
+    fn check(&self, id: ProductId, found: Option<&Product>) -> Result<(), String> {
+        let hold_ms = found.map(|product| product.terms.hold_ms);
+        let answered_ms = self.answered.map(|(_, hold_ms)| hold_ms);
+        if hold_ms == answered_ms || hold_ms.is_some_and(|it| self.puts_open.contains(&it)) {
+            return Ok(());
         }
-        _ => StepResult::Refused,
+        Err(format!("lost: product {id} has the hold time {hold_ms:?}, and not {answered_ms:?}"))
     }
 }
 
-fn check_order(
-    id: u128,
-    order: &ExpectedOrder,
-    found: Option<&(ReservationState, ReservationView)>,
-) -> Result<(), String> {
-    let Some((state, view)) = found else {
-        let allowed = order.possible.intersects(PossibleStates::ABSENT);
-        return if allowed { Ok(()) } else { Err(format!("lost: {id:x} is unknown: {order:?}")) };
-    };
-    if !order.possible.intersects(PossibleStates::only(*state)) {
-        return Err(format!("wrong: {id:x} is {state:?}: {order:?}"));
+/// The state that the answer to a change shows. `None` for a refusal, which the server may forget.
+fn state_in(status: Status, answer: &Answer) -> Option<ReservationState> {
+    match status {
+        Status::Reserved => Some(ReservationState::Held),
+        Status::Confirmed => Some(ReservationState::Confirmed),
+        Status::Cancelled => Some(ReservationState::Cancelled),
+        Status::Done => Some(ReservationState::Applied),
+        Status::Tombstone => Some(ReservationState::Tombstone),
+        Status::UnknownReservation => Some(ReservationState::None),
+        Status::Already => Some(answer.state()),
+        _ => None,
     }
-    let requested = match order.first_use {
-        FirstUse::Reserve { product, user, quantity } => (product, user, quantity),
-        FirstUse::Restock { product, quantity } | FirstUse::WriteOff { product, quantity } => {
-            (product, 0, quantity)
+}
+
+fn claim_in(status: Status, answer: &Answer) -> OutcomeClaim {
+    let sequence = answer.sequence();
+    let first = status != Status::Already;
+    match state_in(status, answer) {
+        // For a first answer, the audit would compare the deadline with a fixed hold time.
+        Some(ReservationState::Held) => {
+            OutcomeClaim::Held { sequence, deadline_ms: answer.deadline_ms(), first: false }
         }
-    };
-    if (view.product.0, view.user.0, view.quantity) != requested {
-        return Err(format!("wrong: {id:x} is {view:?}: {order:?}"));
+        Some(ReservationState::Confirmed) => OutcomeClaim::Confirmed { sequence, first },
+        Some(ReservationState::Cancelled) => OutcomeClaim::Cancelled { sequence, first },
+        Some(ReservationState::Applied) => OutcomeClaim::Applied { sequence, first },
+        Some(ReservationState::Tombstone) => OutcomeClaim::Tombstoned,
+        _ => {
+            let figures = (status == Status::Insufficient).then(|| (answer.free(), answer.held()));
+            OutcomeClaim::Refused { status, figures }
+        }
     }
-    Ok(())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn no_answer(error: Error) -> String {
+    format!("no answer: {error}")
 }

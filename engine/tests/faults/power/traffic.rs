@@ -122,7 +122,7 @@ fn is_recorded(operation: Operation) -> bool {
 }
 
 /// Removes and returns the first complete frame.
-pub fn take_frame(bytes: &mut Vec<u8>) -> Option<(Header, Vec<u8>)> {
+fn take_frame(bytes: &mut Vec<u8>) -> Option<(Header, Vec<u8>)> {
     let header = Header::parse(bytes, PROTOCOL_VERSION_MAX).unwrap()?;
     let len = header.frame_len();
     if bytes.len() < len {

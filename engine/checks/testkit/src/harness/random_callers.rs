@@ -193,7 +193,7 @@ impl RandomCallers {
         }
         match self.rng.below(3) {
             0 => drop(self.client.resolve(request).await),
-            1 => drop(self.client.retry_reserve(request).await),
+            1 => drop(self.client.retry(request).await),
             _ => {}
         }
     }
@@ -207,7 +207,7 @@ impl RandomCallers {
         if self.rng.below(2) == 0 || was_refused {
             self.client.resolve(request).await;
         } else {
-            self.client.retry_reserve(request).await;
+            self.client.retry(request).await;
         }
     }
 
@@ -221,7 +221,7 @@ impl RandomCallers {
     async fn cancel_before_reserve(&self) {
         let request = self.new_request();
         self.client.cancel(request, REASON).await;
-        self.client.retry_reserve(request).await;
+        self.client.retry(request).await;
     }
 
     async fn confirm_or_cancel(&self, request: RequestIndex) {

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::checkout::audit;
 use super::checkout::customer::Customer;
-use super::checkout::history::{CheckedCarts, check_history};
+use super::checkout::history::CheckedCarts;
 use super::checkout::log::CheckoutLog;
 use super::checkout::offers::create_drop;
 use super::{RandomCallers, SeededRng, TIMEOUT};
@@ -83,7 +83,7 @@ pub struct SaleHarness {
     lines: usize,
     /// The id of the last product that was created.
     products: Cell<u64>,
-    checked_carts: RefCell<CheckedCarts>,
+    checked_carts: RefCell<Vec<CheckedCarts>>,
 }
 
 impl SaleHarness {
@@ -208,8 +208,7 @@ impl SaleHarness {
 
     /// Reads the current state of all ids and products in an audit log.
     pub async fn read_final_state(&self, audit_log: &SaleLog) -> FinalState {
-        let (ids, products) = (audit_log.reservations.borrow().ids(), audit_log.products());
-        let final_state = read_final_state(&self.client().await, &ids, &products).await;
+        let final_state = read_final_state(&self.client().await, &audit_log.reservations).await;
         final_state.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()))
     }
 
@@ -251,16 +250,8 @@ impl SaleHarness {
     pub async fn audit(&self, audit_log: &SaleLog) -> Findings {
         let final_state = self.read_final_state(audit_log).await;
         let findings = audit_log.reservations.borrow_mut().check(&final_state);
-        if findings.contradiction_count > 0 || findings.oversold() > 0 {
-            let shown: Vec<String> =
-                findings.contradictions.iter().map(ToString::to_string).collect();
-            panic!(
-                "{} answers were wrong\n{}\n{}",
-                findings.contradiction_count,
-                shown.join("\n"),
-                self.log_output()
-            );
-        }
+        let findings = findings.into_result();
+        let findings = findings.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
         self.audit_checkouts(&audit_log.checkouts).await;
         findings
     }
@@ -270,8 +261,9 @@ impl SaleHarness {
     pub fn assert_carts_were_checked(&self) {
         let checked = self.checked_carts.borrow();
         eprintln!("{checked:?}");
-        let CheckedCarts { expired, refused_by_quota, refused_by_limit } = *checked;
-        assert!(expired > 0 && refused_by_quota > 0 && refused_by_limit > 0, "{checked:?}");
+        assert!(checked.iter().any(|carts| carts.expired > 0));
+        assert!(checked.iter().any(|carts| carts.refused_by_quota > 0));
+        assert!(checked.iter().any(|carts| carts.refused_by_limit > 0));
     }
 
     async fn audit_checkouts(&self, log: &RefCell<CheckoutLog>) {
@@ -282,10 +274,11 @@ impl SaleHarness {
         let audited = async {
             audit::repeat_unanswered(&client, log).await?;
             let log = log.borrow().clone();
-            let orders = audit::audit(&client, &log).await?;
-            check_history(&log, &orders, &mut self.checked_carts.borrow_mut())
+            audit::audit(&client, &log).await
         };
-        audited.await.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
+        let checked =
+            audited.await.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
+        self.checked_carts.borrow_mut().push(checked);
     }
 
     /// Aborts all callers, as if their process had been killed. Then another client resolves half

@@ -143,8 +143,7 @@ impl SteadyCallers {
             }
         }
         if self.rng.below(16) == 0 {
-            let (_, outcome) = self.client.restock(product, 1).await;
-            self.check_outcome("restock", outcome);
+            self.check_outcome("restock", self.client.restock(product, 1).await);
         }
     }
 

@@ -1,18 +1,17 @@
 //! Compares a log of checkouts with the state of a server.
 //!
-//! Each order must be whole, in its drop, and in a state that its answers allow. The counters of
-//! each product and the results of the drop must be the sums of these orders, within the quota and
-//! the limit. A return that is sent again and the late copy of a cart must change nothing.
+//! Each order must be whole, in its drop, and in a state that its answers allow. A return that is
+//! sent again and the late copy of a cart must change nothing. The results of the drop must agree
+//! with its products. The rules about units are those of each sale (`history`).
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use sluice_client::{CartOutcome, Client, DropSales, Product, ReservationState, WholeOrder};
-use sluice_protocol::drops::NO_QUOTA;
 
+use super::history::{CheckedCarts, check_history};
 use super::log::{CheckoutLog, SentStep, StepAnswer, StepEvent, StepResult};
-use super::offers::{CheckoutOffer, LIMIT, OFFERS};
+use super::offers::{CheckoutOffer, OFFERS};
 use super::order::{OrderState, OrderStep, next_order};
 use super::request::{send_step, to_cart};
 
@@ -24,22 +23,13 @@ const REPEATS_MAX: usize = 24;
 
 /// An order that a server has, and that the log allows.
 #[derive(Clone, Debug)]
-pub struct AuditedOrder {
+pub(super) struct AuditedOrder {
     /// An expired hold counts as held until the server has freed its units.
-    pub order: OrderState,
+    pub(super) order: OrderState,
     /// The event that has led to its state.
-    pub sequence: u64,
+    pub(super) sequence: u64,
     /// Whether it is the hold of an abandoned cart that no answer has named.
-    pub is_unanswered: bool,
-}
-
-/// The counters of a product.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct ProductUnits {
-    stock: u64,
-    held: u64,
-    sold: u64,
-    returned: u64,
+    pub(super) is_unanswered: bool,
 }
 
 /// Sends all steps again whose result is unknown. Afterwards a delayed request changes nothing.
@@ -54,7 +44,7 @@ pub async fn repeat_unanswered(client: &Client, log: &RefCell<CheckoutLog>) -> R
 }
 
 /// No request of the log may still be on its way. The error describes the first difference.
-pub async fn audit(client: &Client, log: &CheckoutLog) -> Result<Vec<AuditedOrder>, String> {
+pub async fn audit(client: &Client, log: &CheckoutLog) -> Result<CheckedCarts, String> {
     if let Some(answer) = log.wrong_answers.first() {
         return Err(format!("wrong: {answer}"));
     }
@@ -75,14 +65,14 @@ pub async fn audit(client: &Client, log: &CheckoutLog) -> Result<Vec<AuditedOrde
             break (results, products);
         }
     };
+    let checked = check_history(log, &orders, &products)?;
     for (offer, product) in OFFERS.iter().zip(&products) {
-        check_product(&offer.product_in(&log.drop), &orders, product, &results)?;
+        check_results(&offer.product_in(&log.drop), &orders, product, &results)?;
     }
     if !results.rounds.iter().map(|round| round.units).eq([results.units]) {
         return Err(format!("wrong: the only round lacks the sums of its products: {results:?}"));
     }
-    check_limit(&orders)?;
-    Ok(orders)
+    Ok(checked)
 }
 
 /// The products of a drop, in the order of [`OFFERS`].
@@ -213,60 +203,25 @@ async fn send_late_copies(client: &Client, log: &CheckoutLog) -> Result<(), Stri
     join_all(edited.take(REPEATS_MAX).map(send)).await.into_iter().collect()
 }
 
-fn add_up(name: &str, orders: &[AuditedOrder]) -> ProductUnits {
-    let stock = CheckoutOffer::of_product(name).stock;
-    let mut units = ProductUnits { stock, ..ProductUnits::default() };
-    for AuditedOrder { order, .. } in orders {
-        for line in order.lines.iter().filter(|line| line.product == name) {
-            match order.state {
-                ReservationState::Held => units.held += u64::from(line.quantity),
-                ReservationState::Confirmed => {
-                    units.sold += u64::from(line.quantity - line.returned);
-                }
-                _ => {}
-            }
-            units.returned += u64::from(line.returned);
-            units.stock -= u64::from(line.written_off);
-        }
-    }
-    units
-}
-
-fn check_product(
+fn check_results(
     name: &str,
     orders: &[AuditedOrder],
     product: &Product,
     results: &DropSales,
 ) -> Result<(), String> {
-    let expected = add_up(name, orders);
-    let Product { stock, free, held, sold, returned, .. } = *product;
-    if (ProductUnits { stock, held, sold, returned }) != expected || free + held + sold != stock {
-        return Err(format!("wrong: the orders add up to {expected:?}, but {name} is {product:?}"));
-    }
-    let quota = CheckoutOffer::of_product(name).quota;
-    if held + sold > quota {
-        return Err(format!("wrong: {name} exceeds its quota of {quota}: {expected:?}"));
+    let lines = orders.iter().flat_map(|it| &it.order.lines).filter(|line| line.product == name);
+    let returned = lines.map(|line| u64::from(line.returned)).sum();
+    if product.returned != returned {
+        return Err(format!("wrong: {returned} units have come back, but {name} is {product:?}"));
     }
     let offer = results.products.iter().find(|offer| offer.product.text() == Some(name));
     let is_right = offer.is_some_and(|offer| {
-        offer.quota.unwrap_or(NO_QUOTA) == quota
-            && (offer.units.held, offer.units.sold, offer.units.returned) == (held, sold, returned)
+        let units = offer.units;
+        offer.quota == CheckoutOffer::of_product(name).quota
+            && (units.held, units.sold, units.returned) == (product.held, product.sold, returned)
     });
     if !is_right {
-        return Err(format!("wrong: {name} has {expected:?}, but its results are {offer:?}"));
+        return Err(format!("wrong: {name} is {product:?}, but its results are {offer:?}"));
     }
     Ok(())
-}
-
-fn check_limit(orders: &[AuditedOrder]) -> Result<(), String> {
-    let mut users: BTreeMap<&str, u32> = BTreeMap::new();
-    for AuditedOrder { order, .. } in orders {
-        if matches!(order.state, ReservationState::Held | ReservationState::Confirmed) {
-            *users.entry(&order.user).or_default() += order.units();
-        }
-    }
-    match users.iter().find(|(_, units)| **units > LIMIT) {
-        Some((user, units)) => Err(format!("wrong: {user} exceeds the limit with {units} units")),
-        None => Ok(()),
-    }
 }

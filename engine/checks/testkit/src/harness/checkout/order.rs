@@ -136,8 +136,12 @@ impl OrderStep {
 
 impl OrderState {
     /// The units of all lines that have not come back.
-    pub fn units(&self) -> u32 {
-        self.lines.iter().map(|line| line.quantity - line.returned).sum()
+    pub fn units(&self) -> i64 {
+        self.lines.iter().map(|line| i64::from(line.quantity - line.returned)).sum()
+    }
+
+    pub fn quantity_of(&self, product: &str) -> i64 {
+        self.lines.iter().find(|line| line.product == product).map_or(0, |it| it.quantity.into())
     }
 
     /// Whether a server shows exactly this state, with all its texts.
