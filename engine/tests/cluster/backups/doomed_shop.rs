@@ -115,7 +115,7 @@ impl DoomedShop {
     pub async fn await_outage(&mut self, cause: &str) -> u64 {
         let dirs: Vec<_> = self.nodes.iter().map(|node| node.launch().data.clone()).collect();
         let (mut logs, mut ended) = (Vec::new(), Vec::new());
-        until("the fail point, which needs `cargo test --workspace`", async || {
+        until("the fail point, which needs a build of `cargo test`", async || {
             for node in self.nodes.extract_if(.., |node| node.try_wait().unwrap().is_some()) {
                 logs.push(fs::read_to_string(&node.launch().log).unwrap());
                 ended.push(node);
