@@ -44,163 +44,176 @@ async fn start_with_front(flags: &str) -> (ClusterHarness, sluice_launcher::Fron
     (harness, front)
 }
 
-#[test]
-fn each_node_and_each_port_has_the_same_figures() {
-    run(async {
-        let (harness, front) =
-            start_with_front("--redis-stock-keys stock:{product},{{product}}:left,s*:{product}")
-                .await;
-        let changes = "7 PUT 5,007 PUT 3,GRÜN PUT 0,HALL PUT 9,PAIR PUT UNLIMITED,KID PUT 2,\
-            ANY PUT UNLIMITED,PAIR SETDRAWS ITEM HALL 2 ITEM ANY 3,KID SETDRAWS ITEM HALL 1,\
-            OLD PUT 4,OLD RETIRE,OLD REUSE 6";
-        for change in changes.split(',') {
-            let reply =
-                outcome(front.port_address("redis"), &format!("SLUICE.PRODUCT {change}")).await;
-            assert_eq!(reply.status(), "done", "{change}");
-        }
-        outcome(front.port_address("redis"), "SLUICE.RESERVE PAIR A-1 ada 1").await;
-        let long = "x".repeat(500);
-        let keys =
-            format!("7 stock:007 {{GRÜN}}:left s*:HALL PAIR KID ANY OLD 0 8 07 stock: a\0 {long}");
-        let known = [5, 3, 0, 7, 3, 2, 1_u64 << 40, 6].map(|it| RespValue::Bulk(it.to_string()));
-        let expected = [&known[..], &vec![RespValue::Null; 6]].concat();
-        let ports = ["redis", "http"];
-        let members = (1..=3).map(|node| ports.map(|name| port(&harness, node, name)));
-        for [redis, http] in members.chain([ports.map(|name| front.port_address(name).into())]) {
-            let mut client = RespClient::connect(redis).unwrap();
-            let gets = keys.split(' ').flat_map(|key| resp_command(&format!("get {key}")));
-            client.send(&Vec::from_iter(gets)).unwrap();
-            expected.iter().for_each(|figure| assert_eq!(&client.receive().unwrap(), figure));
-            assert_eq!(client.call(&format!("MGET {keys}")).unwrap().elements(), expected);
-            for line in ["GET", "GET 7 8", "MGET"] {
-                assert_eq!(client.call(line).unwrap().status(), "INVALID");
+mod thorough {
+    use super::*;
+
+    #[test]
+    fn each_node_and_each_port_has_the_same_figures() {
+        run(async {
+            let (harness, front) = start_with_front(
+                "--redis-stock-keys stock:{product},{{product}}:left,s*:{product}",
+            )
+            .await;
+            let changes = "7 PUT 5,007 PUT 3,GRÜN PUT 0,HALL PUT 9,PAIR PUT UNLIMITED,KID PUT 2,\
+                ANY PUT UNLIMITED,PAIR SETDRAWS ITEM HALL 2 ITEM ANY 3,KID SETDRAWS ITEM HALL 1,\
+                OLD PUT 4,OLD RETIRE,OLD REUSE 6";
+            for change in changes.split(',') {
+                let reply =
+                    outcome(front.port_address("redis"), &format!("SLUICE.PRODUCT {change}")).await;
+                assert_eq!(reply.status(), "done", "{change}");
             }
-            let get = |product| {
-                http_request::send(
-                    &http,
-                    None,
-                    &format!("GET /v1/products/{product}/available"),
-                    [],
-                )
+            outcome(front.port_address("redis"), "SLUICE.RESERVE PAIR A-1 ada 1").await;
+            let long = "x".repeat(500);
+            let keys = format!(
+                "7 stock:007 {{GRÜN}}:left s*:HALL PAIR KID ANY OLD 0 8 07 stock: a\0 {long}"
+            );
+            let known =
+                [5, 3, 0, 7, 3, 2, 1_u64 << 40, 6].map(|it| RespValue::Bulk(it.to_string()));
+            let expected = [&known[..], &vec![RespValue::Null; 6]].concat();
+            let ports = ["redis", "http"];
+            let members = (1..=3).map(|node| ports.map(|name| port(&harness, node, name)));
+            for [redis, http] in members.chain([ports.map(|name| front.port_address(name).into())])
+            {
+                let mut client = RespClient::connect(redis).unwrap();
+                let gets = keys.split(' ').flat_map(|key| resp_command(&format!("get {key}")));
+                client.send(&Vec::from_iter(gets)).unwrap();
+                expected.iter().for_each(|figure| assert_eq!(&client.receive().unwrap(), figure));
+                assert_eq!(client.call(&format!("MGET {keys}")).unwrap().elements(), expected);
+                for line in ["GET", "GET 7 8", "MGET"] {
+                    assert_eq!(client.call(line).unwrap().status(), "INVALID");
+                }
+                let get = |product| {
+                    http_request::send(
+                        &http,
+                        None,
+                        &format!("GET /v1/products/{product}/available"),
+                        [],
+                    )
+                };
+                assert!(get("PAIR").text().contains(r#""available":"3""#));
+                assert_eq!(get("8").status, 404);
+            }
+            let figures = harness.client().await.available(&["PAIR".into(), "8".into()]).await;
+            assert_eq!(figures.unwrap(), [Some(3), None]);
+        });
+    }
+
+    #[test]
+    fn the_work_of_the_cluster_does_not_grow_with_the_reads() {
+        run(async {
+            let (harness, front) = start_with_front("").await;
+            let follower = harness.leader().await % 3 + 1;
+            let ports = ["redis", "ops"];
+            // The sum is right even if a busy machine causes an election.
+            let work = || -> u64 {
+                let names = ["sluice_frames_total", "sluice_read_index_duration_seconds_count"];
+                (1..=3)
+                    .flat_map(|node| names.map(|it| metric(&port(&harness, node, "ops"), it)))
+                    .sum()
             };
-            assert!(get("PAIR").text().contains(r#""available":"3""#));
-            assert_eq!(get("8").status, 404);
-        }
-        let figures = harness.client().await.available(&["PAIR".into(), "8".into()]).await;
-        assert_eq!(figures.unwrap(), [Some(3), None]);
-    });
-}
-
-#[test]
-fn the_work_of_the_cluster_does_not_grow_with_the_reads() {
-    run(async {
-        let (harness, front) = start_with_front("").await;
-        let follower = harness.leader().await % 3 + 1;
-        let ports = ["redis", "ops"];
-        // The sum is right even if a busy machine causes an election.
-        let work = || -> u64 {
-            let names = ["sluice_frames_total", "sluice_read_index_duration_seconds_count"];
-            (1..=3).flat_map(|node| names.map(|it| metric(&port(&harness, node, "ops"), it))).sum()
-        };
-        for ([redis, ops], products) in [
-            (ports.map(|name| port(&harness, follower, name)), u64::MAX),
-            (ports.map(|name| front.port_address(name).into()), 2),
-        ] {
-            let mut client = RespClient::connect(redis).unwrap();
-            let (started, before) = (Instant::now(), work());
-            for read in 0..3000 {
-                assert_eq!(
-                    client.call(&format!("GET {}", read % products)).unwrap(),
-                    RespValue::Null
-                );
-            }
-            let (work, time) = (work() - before, started.elapsed());
-            println!("3000 reads in {time:?} have cost {work} frames and ReadIndexes");
-            assert!((1..100 * (time.as_secs() + 1)).contains(&work), "{work}");
-            assert_eq!(metric(&ops, r#"sluice_display_reads_total{result="unknown"}"#), 3000);
-        }
-    });
-}
-
-#[test]
-fn each_node_gives_the_message_of_a_pause_without_a_read_for_each_refusal() {
-    run(async {
-        let (harness, front) = start_with_front("").await;
-        let client = harness.client().await;
-        assert!(client.put_product(7, 5, Default::default()).await.unwrap().is_done());
-        assert!(client.put_sale("drop", Default::default()).await.unwrap().is_done());
-        assert!(client.add_sale_products("drop", &[7.into()]).await.remove(0).unwrap().is_done());
-        outcome(front.port_address("redis"), "SLUICE.DROP drop PAUSE MESSAGE Soon").await;
-        let items = || -> u64 {
-            (1..=3).map(|it| metric(&port(&harness, it, "ops"), "sluice_items_total")).sum()
-        };
-        let members = (1..=3).map(|node| port(&harness, node, "redis"));
-        for redis in members.chain([front.port_address("redis").to_owned()]) {
-            let (started, before) = (Instant::now(), items());
-            for _ in 0..40 {
-                // After an election, a read can fail.
-                until("the message", async || {
-                    let reserve = format!(
-                        "SLUICE.RESERVE 7 {} 1 1 JSON",
-                        sluice_client::new_reservation_id()
+            for ([redis, ops], products) in [
+                (ports.map(|name| port(&harness, follower, name)), u64::MAX),
+                (ports.map(|name| front.port_address(name).into()), 2),
+            ] {
+                let mut client = RespClient::connect(redis).unwrap();
+                let (started, before) = (Instant::now(), work());
+                for read in 0..3000 {
+                    assert_eq!(
+                        client.call(&format!("GET {}", read % products)).unwrap(),
+                        RespValue::Null
                     );
-                    outcome(&redis, &reserve).await.text().contains(r#""message":"Soon""#)
-                })
-                .await;
+                }
+                let (work, time) = (work() - before, started.elapsed());
+                println!("3000 reads in {time:?} have cost {work} frames and ReadIndexes");
+                assert!((1..100 * (time.as_secs() + 1)).contains(&work), "{work}");
+                assert_eq!(metric(&ops, r#"sluice_display_reads_total{result="unknown"}"#), 3000);
             }
-            let items = items() - before;
-            assert!(items < 100 + 50 * started.elapsed().as_secs(), "{items}");
-            let shown = outcome(&redis, "SLUICE.PRODUCT 7 AVAILABLE JSON").await;
-            for field in [r#""available":"5""#, r#""for_public":"0""#, r#""state":"paused""#] {
-                assert!(shown.text().contains(field), "{}", shown.text());
+        });
+    }
+
+    #[test]
+    fn each_node_gives_the_message_of_a_pause_without_a_read_for_each_refusal() {
+        run(async {
+            let (harness, front) = start_with_front("").await;
+            let client = harness.client().await;
+            assert!(client.put_product(7, 5, Default::default()).await.unwrap().is_done());
+            assert!(client.put_sale("drop", Default::default()).await.unwrap().is_done());
+            assert!(
+                client.add_sale_products("drop", &[7.into()]).await.remove(0).unwrap().is_done()
+            );
+            outcome(front.port_address("redis"), "SLUICE.DROP drop PAUSE MESSAGE Soon").await;
+            let items = || -> u64 {
+                (1..=3).map(|it| metric(&port(&harness, it, "ops"), "sluice_items_total")).sum()
+            };
+            let members = (1..=3).map(|node| port(&harness, node, "redis"));
+            for redis in members.chain([front.port_address("redis").to_owned()]) {
+                let (started, before) = (Instant::now(), items());
+                for _ in 0..40 {
+                    // After an election, a read can fail.
+                    until("the message", async || {
+                        let reserve = format!(
+                            "SLUICE.RESERVE 7 {} 1 1 JSON",
+                            sluice_client::new_reservation_id()
+                        );
+                        outcome(&redis, &reserve).await.text().contains(r#""message":"Soon""#)
+                    })
+                    .await;
+                }
+                let items = items() - before;
+                assert!(items < 100 + 50 * started.elapsed().as_secs(), "{items}");
+                let shown = outcome(&redis, "SLUICE.PRODUCT 7 AVAILABLE JSON").await;
+                for field in [r#""available":"5""#, r#""for_public":"0""#, r#""state":"paused""#] {
+                    assert!(shown.text().contains(field), "{}", shown.text());
+                }
             }
-        }
-    });
-}
+        });
+    }
 
-#[test]
-fn an_isolated_node_and_its_front_node_give_no_old_figure() {
-    run(async {
-        let proxies = PeerProxies::start(3);
-        let harness = proxies.cluster(seed()).await;
-        let old = harness.leader().await;
-        let [isolated, other] = [old, old % 3 + 1].map(|node| port(&harness, node, "redis"));
-        let front =
-            front_nodes::start(harness.dir.path(), &harness.node_url(old), "").await.unwrap();
-        let readers = [&isolated[..], front.port_address("redis")];
-        outcome(&other, "SLUICE.PRODUCT 7 PUT 5").await;
-        for reader in readers {
-            assert_eq!(outcome(reader, "GET stock:7").await.text(), "5");
-        }
-        proxies.isolate(old);
-        let reserve = format!("SLUICE.RESERVE 7 {} 1 1", sluice_client::new_reservation_id());
-        assert_eq!(outcome(&other, &reserve).await.status(), "reserved");
-        tokio::time::sleep(AGE_MAX).await;
-        let [mut member, mut front] = readers.map(|it| RespClient::connect(it).unwrap());
-        front.send(&resp_command("GET 7")).unwrap();
-        assert_eq!(member.call("GET 7").unwrap().status(), "UNAVAILABLE");
-        assert!(matches!(front.receive().unwrap().status(), "UNAVAILABLE" | "4"));
-        // This client has not used Sentinel, so its connection stays open.
-        assert_eq!(member.call("PING").unwrap().status(), "PONG");
-        proxies.heal(false);
-        for reader in readers {
-            assert_eq!(outcome(reader, "GET 7").await.text(), "4");
-        }
-    });
-}
+    #[test]
+    fn an_isolated_node_and_its_front_node_give_no_old_figure() {
+        run(async {
+            let proxies = PeerProxies::start(3);
+            let harness = proxies.cluster(seed()).await;
+            let old = harness.leader().await;
+            let [isolated, other] = [old, old % 3 + 1].map(|node| port(&harness, node, "redis"));
+            let front =
+                front_nodes::start(harness.dir.path(), &harness.node_url(old), "").await.unwrap();
+            let readers = [&isolated[..], front.port_address("redis")];
+            outcome(&other, "SLUICE.PRODUCT 7 PUT 5").await;
+            for reader in readers {
+                assert_eq!(outcome(reader, "GET stock:7").await.text(), "5");
+            }
+            proxies.isolate(old);
+            let reserve = format!("SLUICE.RESERVE 7 {} 1 1", sluice_client::new_reservation_id());
+            assert_eq!(outcome(&other, &reserve).await.status(), "reserved");
+            tokio::time::sleep(AGE_MAX).await;
+            let [mut member, mut front] = readers.map(|it| RespClient::connect(it).unwrap());
+            front.send(&resp_command("GET 7")).unwrap();
+            assert_eq!(member.call("GET 7").unwrap().status(), "UNAVAILABLE");
+            assert!(matches!(front.receive().unwrap().status(), "UNAVAILABLE" | "4"));
+            // This client has not used Sentinel, so its connection stays open.
+            assert_eq!(member.call("PING").unwrap().status(), "PONG");
+            proxies.heal(false);
+            for reader in readers {
+                assert_eq!(outcome(reader, "GET 7").await.text(), "4");
+            }
+        });
+    }
 
-#[test]
-fn figures_need_the_role_buy_and_sentinel_needs_a_token() {
-    run(async {
-        let flags = ["--adapter-deadline", "30s"];
-        let (harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
-        let [shop, observer] = [Role::Buy, Role::Observe].map(|role| security.token(role));
-        let commands = format!(
-            "GET 7\nSENTINEL MASTERS\nROLE\nPSUBSCRIBE *\nAUTH {shop}\nGET 7\nAUTH {observer}\n\
-             GET 7\nQUIT\n"
-        );
-        let replies = exchange(&security.client_tls, &port(&harness, 1, "redis"), &commands).await;
-        let codes: Vec<_> = replies.lines().filter_map(|line| line.split(' ').next()).collect();
-        assert_eq!(codes.join(" "), "-NOAUTH -NOAUTH -NOAUTH -NOAUTH +OK $-1 +OK -NOPERM +OK");
-    });
+    #[test]
+    fn figures_need_the_role_buy_and_sentinel_needs_a_token() {
+        run(async {
+            let flags = ["--adapter-deadline", "30s"];
+            let (harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
+            let [shop, observer] = [Role::Buy, Role::Observe].map(|role| security.token(role));
+            let commands = format!(
+                "GET 7\nSENTINEL MASTERS\nROLE\nPSUBSCRIBE *\nAUTH {shop}\nGET 7\nAUTH {observer}\n\
+                 GET 7\nQUIT\n"
+            );
+            let replies =
+                exchange(&security.client_tls, &port(&harness, 1, "redis"), &commands).await;
+            let codes: Vec<_> = replies.lines().filter_map(|line| line.split(' ').next()).collect();
+            assert_eq!(codes.join(" "), "-NOAUTH -NOAUTH -NOAUTH -NOAUTH +OK $-1 +OK -NOPERM +OK");
+        });
+    }
 }

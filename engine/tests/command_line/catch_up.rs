@@ -264,47 +264,54 @@ fn half_written_baskets_are_reported_and_a_foreign_table_is_refused(store: &Orde
     drill.assert_equal();
 }
 
-#[test]
-#[ignore = "needs MariaDB: .ci/run only connector_servers"]
-fn a_catch_up_needs_both_databases_and_the_one_that_lags_decides_what_is_missing() {
-    let store = &OrderStore::mysql(Mariadb, 2);
-    let mut drill = DisasterDrill::start(store, 100);
-    drill.back_up();
-    assert_eq!(drill.buy(0..20), 20);
-    drill.assert_equal();
-    // The second database stores nothing more, as if it waited for a lock.
-    let fail = "FOR EACH ROW SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213";
-    store.sql_in(1, &format!("CREATE TRIGGER stuck BEFORE UPDATE ON sluice_cursors {fail}"));
-    let lost = drill.ok("basket PHONE --user 21 --confirm")["ledger_time_ms"].as_u64();
-    drill.ok("product show PHONE; basket PHONE --user 22 --confirm");
-    wait_for(|| store.sum(SOLD) == 21);
-    drill.destroy_and_restore();
-    store.sql_in(1, "DROP TRIGGER stuck");
+mod thorough {
+    use super::*;
 
-    let [first, second] = [0, 1].map(|nth| format!("--mysql {}", store.urls[nth]));
-    let refuses = |flags: &str, error: &str| {
-        let (exit, output) = drill.node.run_command(&format!("reconcile --catch-up {flags}"));
-        assert!(exit != 0 && output["error"] == error, "{flags}: {output}");
-        assert_eq!(drill.node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
-    };
-    refuses(&first, "other_shard");
-    refuses(&format!("{first} --group mysql-sink-0-of-2"), "other_shard");
-    refuses(&format!("{second} {first}"), "other_shard");
-    refuses(&format!("{first} {}", second.replace("/shop1", "/shop")), "database_unavailable");
-    assert_eq!(drill.units("PHONE"), json!([100, 0, 0]));
-    // The second database fails after the first was given to the cluster.
-    store.sql_in(1, &format!("CREATE TRIGGER stuck BEFORE UPDATE ON sluice_groups {fail}"));
-    refuses(&format!("{first} {second}"), "database_unavailable");
-    store.sql_in(1, "DROP TRIGGER stuck");
+    #[test]
+    #[ignore = "needs MariaDB: .ci/run only connector_servers"]
+    fn a_catch_up_needs_both_databases_and_the_one_that_lags_decides_what_is_missing() {
+        let store = &OrderStore::mysql(Mariadb, 2);
+        let mut drill = DisasterDrill::start(store, 100);
+        drill.back_up();
+        assert_eq!(drill.buy(0..20), 20);
+        drill.assert_equal();
+        // The second database stores nothing more, as if it waited for a lock.
+        let fail = "FOR EACH ROW SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213";
+        store.sql_in(1, &format!("CREATE TRIGGER stuck BEFORE UPDATE ON sluice_cursors {fail}"));
+        let lost = drill.ok("basket PHONE --user 21 --confirm")["ledger_time_ms"].as_u64();
+        drill.ok("product show PHONE; basket PHONE --user 22 --confirm");
+        wait_for(|| store.sum(SOLD) == 21);
+        drill.destroy_and_restore();
+        store.sql_in(1, "DROP TRIGGER stuck");
 
-    let report = drill.catch_up();
-    assert!((Some(1)..=lost).contains(&report["missing_from_ms"].as_u64()), "{lost:?} {report}");
-    assert_eq!(drill.units("PHONE"), json!([79, 0, 21]));
-    drill.start_sink();
-    drill.ok("product count PHONE 78; resume --accept-catalogue");
-    assert_eq!(drill.buy(100..200), 78);
-    drill.assert_equal();
-    assert_eq!(store.sum(SOLD), 99);
+        let [first, second] = [0, 1].map(|nth| format!("--mysql {}", store.urls[nth]));
+        let refuses = |flags: &str, error: &str| {
+            let (exit, output) = drill.node.run_command(&format!("reconcile --catch-up {flags}"));
+            assert!(exit != 0 && output["error"] == error, "{flags}: {output}");
+            assert_eq!(drill.node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
+        };
+        refuses(&first, "other_shard");
+        refuses(&format!("{first} --group mysql-sink-0-of-2"), "other_shard");
+        refuses(&format!("{second} {first}"), "other_shard");
+        refuses(&format!("{first} {}", second.replace("/shop1", "/shop")), "database_unavailable");
+        assert_eq!(drill.units("PHONE"), json!([100, 0, 0]));
+        // The second database fails after the first was given to the cluster.
+        store.sql_in(1, &format!("CREATE TRIGGER stuck BEFORE UPDATE ON sluice_groups {fail}"));
+        refuses(&format!("{first} {second}"), "database_unavailable");
+        store.sql_in(1, "DROP TRIGGER stuck");
+
+        let report = drill.catch_up();
+        assert!(
+            (Some(1)..=lost).contains(&report["missing_from_ms"].as_u64()),
+            "{lost:?} {report}"
+        );
+        assert_eq!(drill.units("PHONE"), json!([79, 0, 21]));
+        drill.start_sink();
+        drill.ok("product count PHONE 78; resume --accept-catalogue");
+        assert_eq!(drill.buy(100..200), 78);
+        drill.assert_equal();
+        assert_eq!(store.sum(SOLD), 99);
+    }
 }
 
 mod thorough {

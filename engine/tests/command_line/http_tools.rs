@@ -52,26 +52,30 @@ impl ProxyHooks for ResponseCutter {
     }
 }
 
-#[test]
-#[ignore = "needs Java: apt-get install --no-install-recommends default-jdk-headless"]
-fn the_java_example_buys_once_although_a_response_is_lost() {
-    let directory = tempfile::tempdir().unwrap();
-    let (server, http, token) = start(directory.path());
-    let is_first = AtomicBool::new(true);
-    let proxy = Proxy::with_hooks(server.http_address(), move || ResponseCutter {
-        is_first_connection: is_first.swap(false, Ordering::Relaxed),
-    });
-    let output = output_of(
-        limited("java")
-            .arg(format!("{PACKAGE}/tests/releases/data/71fa258f/examples/Reserve.java"))
-            .args([&format!("http://{}", proxy.address()), "1", "42"])
-            .env("SLUICE_TOKEN", token.reveal()),
-    );
-    for expected in ["no response", r#""repeated":true"#, r#""status":"confirmed""#] {
-        assert!(output.contains(expected), "{output}");
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs Java: apt-get install --no-install-recommends default-jdk-headless"]
+    fn the_java_example_buys_once_although_a_response_is_lost() {
+        let directory = tempfile::tempdir().unwrap();
+        let (server, http, token) = start(directory.path());
+        let is_first = AtomicBool::new(true);
+        let proxy = Proxy::with_hooks(server.http_address(), move || ResponseCutter {
+            is_first_connection: is_first.swap(false, Ordering::Relaxed),
+        });
+        let output = output_of(
+            limited("java")
+                .arg(format!("{PACKAGE}/tests/releases/data/71fa258f/examples/Reserve.java"))
+                .args([&format!("http://{}", proxy.address()), "1", "42"])
+                .env("SLUICE_TOKEN", token.reveal()),
+        );
+        for expected in ["no response", r#""repeated":true"#, r#""status":"confirmed""#] {
+            assert!(output.contains(expected), "{output}");
+        }
+        let product = http.done("GET /v1/products/1");
+        assert_eq!([&product["free"], &product["held"], &product["sold"]], ["99", "0", "1"]);
     }
-    let product = http.done("GET /v1/products/1");
-    assert_eq!([&product["free"], &product["held"], &product["sold"]], ["99", "0", "1"]);
 }
 
 mod thorough {

@@ -7,10 +7,10 @@ use sluice_testkit::ports::repeat_until;
 use sluice_testkit::{MysqlFlavour, MysqlServer, PostgresServer, psql};
 use tempfile::TempDir;
 
-/// Runs each of these functions with all stores. The gate runs it with PostgreSQL, and also with
-/// two databases of MariaDB if a name for that test follows. After `thorough:`, the gate runs none.
+/// Runs each of these functions with all stores. The gate runs it only with PostgreSQL, and after
+/// `thorough:` not at all. If a name follows, a test of this name uses two databases of MariaDB.
 macro_rules! with_each_store {
-    (thorough: $($scenario:ident $($gate:ident)?,)+) => {
+    (thorough: $($scenario:ident $($name:ident)?,)+) => {
         mod slow {
             mod thorough {
                 use crate::order_store::OrderStore;
@@ -18,11 +18,11 @@ macro_rules! with_each_store {
 
                 $(use super::super::$scenario;)+
 
-                with_each_store! { $($scenario $($gate)?,)+ }
+                with_each_store! { $($scenario $($name)?,)+ }
             }
         }
     };
-    ($($scenario:ident $($gate:ident)?,)+) => {$(
+    ($($scenario:ident $($name:ident)?,)+) => {$(
         mod $scenario {
             use sluice_testkit::MysqlFlavour::Mariadb;
             use sluice_testkit::MysqlFlavour::Mysql;
@@ -32,13 +32,13 @@ macro_rules! with_each_store {
             use super::with_each_store;
 
             with_each_store!(@postgres, OrderStore::postgres(1));
-            $(with_each_store!(@$gate, OrderStore::mysql(Mariadb, 2));)?
 
             mod thorough {
                 use super::*;
 
                 with_each_store!(@two_of_postgres, OrderStore::postgres(2));
                 with_each_store!(@mariadb, OrderStore::mysql(Mariadb, 1));
+                $(with_each_store!(@$name, OrderStore::mysql(Mariadb, 2));)?
                 with_each_store!(@two_of_mysql, OrderStore::mysql(Mysql, 2));
             }
         }

@@ -19,16 +19,13 @@ use sluice_testkit::harness::run;
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
+    thorough:
     each_manipulated_order_is_listed_and_only_a_repair_changes_the_table two_of_mariadb,
     the_flag_report_sends_each_kind_of_result_to_the_node,
     orders_from_before_the_sink_was_created_are_reported_as_not_compared,
     a_lagging_sink_is_reported_and_earlier_sequences_can_be_compared,
     folded_orders_are_compared_by_their_sums_and_their_hash,
     the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts two_of_mariadb,
-}
-
-with_each_store! {
-    thorough:
     deleted_orders_are_listed_after_the_sink_has_restarted_or_reconnected,
     a_comparison_is_correct_during_a_sale two_of_mariadb,
 }

@@ -10,12 +10,9 @@ use crate::order_store::{OrderStore, with_each_store};
 use crate::reconcile::{DROP_TEXT_COLUMNS, lines, reconcile};
 
 with_each_store! {
+    thorough:
     missing_changed_and_invented_returns_are_found_and_repaired two_of_mariadb,
     a_late_sink_stores_the_return_of_an_order_that_it_has_never_seen,
-}
-
-with_each_store! {
-    thorough:
     returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_sum,
 }
 

@@ -10,10 +10,14 @@ use sluice_testkit::{MysqlFlavour, MysqlServer, PASSWORD, TestServer};
 use crate::order_store::{OrderStore, StoreServer};
 use crate::reconcile::{lines, reconcile, sell};
 
-#[test]
-#[ignore = "needs MariaDB: .ci/run only connector_servers"]
-fn only_all_databases_of_mariadb_in_their_order_are_equal() {
-    check(MysqlFlavour::Mariadb);
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs MariaDB: .ci/run only connector_servers"]
+    fn only_all_databases_of_mariadb_in_their_order_are_equal() {
+        check(MysqlFlavour::Mariadb);
+    }
 }
 
 mod thorough {

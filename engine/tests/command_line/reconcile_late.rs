@@ -9,6 +9,7 @@ use crate::order_store::{OrderStore, with_each_store};
 use crate::shop::TestShop;
 
 with_each_store! {
+    thorough:
     a_late_sink_is_compared_before_and_after_the_return_period,
 }
 

@@ -364,32 +364,39 @@ fn each_command_that_needs_an_account_has_an_example() {
     }
 }
 
-#[test]
-#[ignore = "needs PostgreSQL, MariaDB and NATS: .ci/run only tools"]
-fn the_sink_the_relay_and_reconcile_work_with_their_documented_roles() {
-    let (node, postgres, nats) =
-        (NodeWithAccounts::start(), PostgresServer::start(), NatsServer::start());
-    assert_eq!(node.run_as(OPERATE, "product put 1 --stock 9").0, 0);
-    let mariadb = MysqlServer::start(MysqlFlavour::Mariadb);
-    let [token_file, log] = ["token", "log"].map(|name| node.directory.path().join(name));
-    for (line, group) in [
-        (format!("relay --group orders --nats {}", nats.url()), "orders"),
-        (format!("postgres-sink --postgres {}", postgres.url()), "postgres-sink"),
-        (format!("mysql-sink --mysql {}", mariadb.url()), "mysql-sink"),
-    ] {
-        let grants = documented_grants(&line);
-        node.assert_needs(grants, &line);
-        fs::write(&token_file, token(grants).reveal()).unwrap();
-        let line =
-            format!("{line} --server {} --token-file {}", node.server.url, token_file.display());
-        let _process = CommandProcess::start(&line.split(' ').collect::<Vec<_>>(), &log);
-        let group = || node.run_as(OPERATE, &format!("group show {group}")).1;
-        run(until("the events to be stored", async || group()["lag"] == 0));
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs PostgreSQL, MariaDB and NATS: .ci/run only tools"]
+    fn the_sink_the_relay_and_reconcile_work_with_their_documented_roles() {
+        let (node, postgres, nats) =
+            (NodeWithAccounts::start(), PostgresServer::start(), NatsServer::start());
+        assert_eq!(node.run_as(OPERATE, "product put 1 --stock 9").0, 0);
+        let mariadb = MysqlServer::start(MysqlFlavour::Mariadb);
+        let [token_file, log] = ["token", "log"].map(|name| node.directory.path().join(name));
+        for (line, group) in [
+            (format!("relay --group orders --nats {}", nats.url()), "orders"),
+            (format!("postgres-sink --postgres {}", postgres.url()), "postgres-sink"),
+            (format!("mysql-sink --mysql {}", mariadb.url()), "mysql-sink"),
+        ] {
+            let grants = documented_grants(&line);
+            node.assert_needs(grants, &line);
+            fs::write(&token_file, token(grants).reveal()).unwrap();
+            let line = format!(
+                "{line} --server {} --token-file {}",
+                node.server.url,
+                token_file.display()
+            );
+            let _process = CommandProcess::start(&line.split(' ').collect::<Vec<_>>(), &log);
+            let group = || node.run_as(OPERATE, &format!("group show {group}")).1;
+            run(until("the events to be stored", async || group()["lag"] == 0));
+        }
+        let line = format!("reconcile --postgres {}", postgres.url());
+        node.assert_needs(documented_grants(&line), &line);
+        let (code, json) = node.run_as(documented_grants(&line), &line);
+        assert_eq!(code, 0, "{json}");
     }
-    let line = format!("reconcile --postgres {}", postgres.url());
-    node.assert_needs(documented_grants(&line), &line);
-    let (code, json) = node.run_as(documented_grants(&line), &line);
-    assert_eq!(code, 0, "{json}");
 }
 
 #[test]

@@ -356,9 +356,13 @@ fn the_sink_exits_with_2_when_its_token_is_revoked() {
     check_exit_after_revocation(&["postgres-sink", "--postgres", &postgres.url()], "connected");
 }
 
-#[test]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-fn the_relay_exits_with_2_when_its_token_is_revoked() {
-    let nats = NatsServer::start();
-    check_exit_after_revocation(&["relay", "--nats", &nats.url()], "started");
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+    fn the_relay_exits_with_2_when_its_token_is_revoked() {
+        let nats = NatsServer::start();
+        check_exit_after_revocation(&["relay", "--nats", &nats.url()], "started");
+    }
 }

@@ -135,27 +135,31 @@ fn a_binding_outlasts_a_restore_until_the_printed_command_frees_the_group() {
     second.wait_until("events", &|_| receiver.requests().iter().any(|it| it.target == "/events/2"));
 }
 
-#[test]
-#[ignore = "needs NATS: .ci/run only tools"]
-fn a_stream_of_the_same_name_on_another_broker_is_another_destination() {
-    let (mut shop, [ours, other]) = (shop_with_events(), [(); 2].map(|()| NatsServer::start()));
-    let mut first = start_relay(&shop, &format!("--nats {}", ours.url()));
-    catch_up(&shop, &mut first);
-    let new_host = Proxy::start(ours.address());
-    let mut second = start_relay(&shop, &format!("--nats {}", new_host.address()));
-    second.wait_until("the standby", &|relay| relay.notice("standby").is_some());
-    first.stop();
-    sell(&mut shop);
-    catch_up(&shop, &mut second);
-    second.stop();
+mod thorough {
+    use super::*;
 
-    let flags = format!("--nats {}", other.url());
-    let error = assert_other_destination(start_relay(&shop, &flags), "belongs to NATS stream");
-    follow_advice(&shop, &error);
-    sell(&mut shop);
-    let mut third = start_relay(&shop, &flags);
-    catch_up(&shop, &mut third);
-    assert_eq!(third.notice("lost"), None);
+    #[test]
+    #[ignore = "needs NATS: .ci/run only tools"]
+    fn a_stream_of_the_same_name_on_another_broker_is_another_destination() {
+        let (mut shop, [ours, other]) = (shop_with_events(), [(); 2].map(|()| NatsServer::start()));
+        let mut first = start_relay(&shop, &format!("--nats {}", ours.url()));
+        catch_up(&shop, &mut first);
+        let new_host = Proxy::start(ours.address());
+        let mut second = start_relay(&shop, &format!("--nats {}", new_host.address()));
+        second.wait_until("the standby", &|relay| relay.notice("standby").is_some());
+        first.stop();
+        sell(&mut shop);
+        catch_up(&shop, &mut second);
+        second.stop();
+
+        let flags = format!("--nats {}", other.url());
+        let error = assert_other_destination(start_relay(&shop, &flags), "belongs to NATS stream");
+        follow_advice(&shop, &error);
+        sell(&mut shop);
+        let mut third = start_relay(&shop, &flags);
+        catch_up(&shop, &mut third);
+        assert_eq!(third.notice("lost"), None);
+    }
 }
 
 #[test]

@@ -13,12 +13,9 @@
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
 /// Declares the tests of a subject. Each has several scenarios, because some servers start slowly.
-/// With `failover in thorough`, the gate leaves out the failover.
+/// To leave all of them to the slow checks, call this in a module `thorough`.
 macro_rules! connector_suite {
     ($start:expr, #[$ignore:meta]) => {
-        connector_suite!($start, #[$ignore], failover in gate);
-    };
-    ($start:expr, #[$ignore:meta], failover in $group:ident) => {
         const START: crate::subject::StartSubject = $start;
 
         #[test]
@@ -27,23 +24,19 @@ macro_rules! connector_suite {
             crate::scenarios::faults(START, crate::scenarios::Depth::Brief);
         }
 
-        mod failover {
-            mod $group {
-                #[test]
-                #[$ignore]
-                fn each_event_arrives_after_a_failover_to_a_replica_that_lags() {
-                    crate::scenarios::failover(super::super::START);
-                }
-            }
-        }
-
         #[test]
         #[$ignore]
-        fn tls_metrics_exit_codes_traces_and_poison_events_work_as_documented() {
-            crate::scenarios::operation(START);
+        fn each_event_arrives_after_a_failover_to_a_replica_that_lags() {
+            crate::scenarios::failover(START);
         }
 
         mod thorough {
+            #[test]
+            #[$ignore]
+            fn tls_metrics_exit_codes_traces_and_poison_events_work_as_documented() {
+                crate::scenarios::operation(super::START);
+            }
+
             #[test]
             #[$ignore]
             fn each_event_arrives_despite_many_kills_and_long_pauses() {

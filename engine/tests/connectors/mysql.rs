@@ -8,17 +8,20 @@ use crate::questions::QuestionSubject;
 use crate::subject::{AfterFailover, AfterRefusal, Arrivals, POISON_USER, Setup, Subject};
 use crate::tables::{CREATE_WRITES, queries};
 
-connector_suite!(
-    |setup| start(MysqlFlavour::Mysql, setup),
-    #[ignore = "needs MySQL: .ci/run only connector_servers"],
-    failover in thorough
-);
+mod thorough {
+    use super::*;
 
-mod mariadb {
     connector_suite!(
-        |setup| super::start(super::MysqlFlavour::Mariadb, setup),
-        #[ignore = "needs MariaDB: .ci/run only connector_servers"]
+        |setup| start(MysqlFlavour::Mysql, setup),
+        #[ignore = "needs MySQL: .ci/run only connector_servers"]
     );
+
+    mod mariadb {
+        connector_suite!(
+            |setup| super::start(super::MysqlFlavour::Mariadb, setup),
+            #[ignore = "needs MariaDB: .ci/run only connector_servers"]
+        );
+    }
 }
 
 /// The first server is the primary. Only the table of questions needs a type for each flavour.

@@ -15,7 +15,11 @@ use crate::subject::{
     AfterFailover, AfterRefusal, Arrival, Arrivals, HEALTHY_BYTES_MAX, Setup, Subject,
 };
 
-connector_suite!(start, #[ignore = "needs NATS: .ci/run only tools"]);
+mod thorough {
+    use super::*;
+
+    connector_suite!(start, #[ignore = "needs NATS: .ci/run only tools"]);
+}
 
 pub(crate) struct NatsSubject {
     servers: Vec<NatsServer>,

@@ -11,11 +11,14 @@ use crate::subject::{
 };
 
 // The three nodes of the failover start slowly.
-connector_suite!(
-    start,
-    #[ignore = "needs RabbitMQ: .ci/run only connector_servers"],
-    failover in thorough
-);
+mod thorough {
+    use super::*;
+
+    connector_suite!(
+        start,
+        #[ignore = "needs RabbitMQ: .ci/run only connector_servers"]
+    );
+}
 
 const QUEUE: &str = "orders";
 

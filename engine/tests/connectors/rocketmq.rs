@@ -136,13 +136,34 @@ impl Subject for RocketmqSubject {
     }
 }
 
-#[test]
-#[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]
-fn each_event_arrives_despite_a_kill_of_the_relay() {
-    let mut trial = Trial::new(start, Setup::Single, 1);
-    trial.start_connector();
-    trial.sell();
-    scenarios::kill_the_connector(&mut trial, 1);
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]
+    fn each_event_arrives_despite_a_kill_of_the_relay() {
+        let mut trial = Trial::new(start, Setup::Single, 1);
+        trial.start_connector();
+        trial.sell();
+        scenarios::kill_the_connector(&mut trial, 1);
+    }
+
+    #[test]
+    #[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]
+    fn fewer_read_queues_are_reported_as_a_loss_that_the_advice_repairs() {
+        let cluster = RocketmqCluster::start(1, None, JavaUse::Test);
+        let mut shop = shop_with_events();
+        let flags = format!("--rocketmq {}", cluster.address());
+        let mut relay = start_relay(&shop, &flags);
+        catch_up(&shop, &mut relay);
+        cluster.set_queues(1, 8);
+        sell(&mut shop);
+        relay.wait_until("the loss", &|it| it.notice("lost").is_some());
+        follow_advice(&shop, &relay.notice("lost").unwrap());
+        catch_up(&shop, &mut relay);
+        assert_eq!(count_events(&cluster), shop.last_sequence());
+        wait_for_text(&mut start_relay(&shop, &flags), "read only 1 of the 8 queues", 1);
+    }
 }
 
 /// The number of different events that a new consumer gets.
@@ -150,23 +171,6 @@ fn count_events(cluster: &RocketmqCluster) -> u64 {
     let messages = cluster.read("sluice");
     let sequences = messages.iter().map(|it| it["Sluice-Sequence"].to_string());
     sequences.collect::<HashSet<_>>().len() as u64
-}
-
-#[test]
-#[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]
-fn fewer_read_queues_are_reported_as_a_loss_that_the_advice_repairs() {
-    let cluster = RocketmqCluster::start(1, None, JavaUse::Test);
-    let mut shop = shop_with_events();
-    let flags = format!("--rocketmq {}", cluster.address());
-    let mut relay = start_relay(&shop, &flags);
-    catch_up(&shop, &mut relay);
-    cluster.set_queues(1, 8);
-    sell(&mut shop);
-    relay.wait_until("the loss", &|it| it.notice("lost").is_some());
-    follow_advice(&shop, &relay.notice("lost").unwrap());
-    catch_up(&shop, &mut relay);
-    assert_eq!(count_events(&cluster), shop.last_sequence());
-    wait_for_text(&mut start_relay(&shop, &flags), "read only 1 of the 8 queues", 1);
 }
 
 mod thorough {

@@ -49,22 +49,26 @@ fn flags(server: &Acceptor) -> String {
     format!("--rocketmq shop:{PASSWORD}@{} --rocketmq-namespace shop", server.address())
 }
 
-#[test]
-fn a_refused_login_ends_the_relay_and_an_outage_does_not() {
-    let shop = shop_with_events();
-    let wrong_password = "org.apache.rocketmq.acl.common.AclException: Check signature failed";
-    let server = start_server(1, wrong_password);
-    assert_refused(start_relay(&shop, &flags(&server)), "Check the login");
-    assert_refused(start_relay(&shop, &format!("{}%", flags(&server))), "namespace");
-    for (code, remark) in [
-        (16, "the broker[10.0.0.1] sending message is forbidden"),
-        (13, "TopicMessageType validate failed, the expected type is UNSPECIFIED"),
-    ] {
-        let server = start_server(code, remark);
-        let mut relay = start_relay(&shop, &flags(&server));
-        wait_for_text(&mut relay, remark, 3);
-        relay.stop();
-        assert_eq!(shop.cursor(), 0);
-        shop.command("group rebind orders --yes");
+mod thorough {
+    use super::*;
+
+    #[test]
+    fn a_refused_login_ends_the_relay_and_an_outage_does_not() {
+        let shop = shop_with_events();
+        let wrong_password = "org.apache.rocketmq.acl.common.AclException: Check signature failed";
+        let server = start_server(1, wrong_password);
+        assert_refused(start_relay(&shop, &flags(&server)), "Check the login");
+        assert_refused(start_relay(&shop, &format!("{}%", flags(&server))), "namespace");
+        for (code, remark) in [
+            (16, "the broker[10.0.0.1] sending message is forbidden"),
+            (13, "TopicMessageType validate failed, the expected type is UNSPECIFIED"),
+        ] {
+            let server = start_server(code, remark);
+            let mut relay = start_relay(&shop, &flags(&server));
+            wait_for_text(&mut relay, remark, 3);
+            relay.stop();
+            assert_eq!(shop.cursor(), 0);
+            shop.command("group rebind orders --yes");
+        }
     }
 }

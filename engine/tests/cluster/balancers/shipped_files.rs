@@ -60,98 +60,119 @@ fn both_ports_answer_each_request_after_the_leader_is_killed() {
     });
 }
 
-#[test]
-#[ignore = "needs haproxy and nginx"]
-fn buyers_pay_while_all_disks_are_nearly_full() {
-    run(async {
-        let mut site = start_site().await;
-        let direct = site.client(site.nodes[0].http);
-        direct.done(PUT);
-        for order in 0..6 {
-            direct.with("Idempotency-Key", &format!("o-{order}")).expect(RESERVE, 200, "reserved");
-        }
-        for id in 1..=3 {
-            site.harness.stop(id).await;
-            let flags = &mut site.harness.cluster.node_mut(id).launch_mut().flags;
-            let at = flags.iter().position(|flag| flag == "--disk-free-min").unwrap();
-            flags[at + 1] = "1TiB".to_owned();
-            site.harness.restart(id).await;
-        }
-        for node in site.nodes {
-            until("the probe", async || site.send(node.ops, "GET /servez").status == 200).await;
-            assert_eq!(site.send(node.ops, "GET /readyz").status, 503);
-        }
-        for (kind, orders) in [(Haproxy, 0..3), (Nginx, 3..6)] {
-            // HAProxy must rely on its probes. It uses each node until the first one fails.
-            let changes: &[_] = if kind == Haproxy { &[(" backup\n", " disabled\n")] } else { &[] };
-            let balancer = start_patient(&site, kind, changes).await;
-            if kind == Haproxy {
-                // A probe that succeeds shows nowhere, so wait for one interval of the probes.
-                tokio::time::sleep(Duration::from_secs(1)).await;
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs haproxy and nginx"]
+    fn buyers_pay_while_all_disks_are_nearly_full() {
+        run(async {
+            let mut site = start_site().await;
+            let direct = site.client(site.nodes[0].http);
+            direct.done(PUT);
+            for order in 0..6 {
+                direct
+                    .with("Idempotency-Key", &format!("o-{order}"))
+                    .expect(RESERVE, 200, "reserved");
             }
-            until("a node", async || site.send(balancer.http, "GET /v1/sales").status == 401).await;
+            for id in 1..=3 {
+                site.harness.stop(id).await;
+                let flags = &mut site.harness.cluster.node_mut(id).launch_mut().flags;
+                let at = flags.iter().position(|flag| flag == "--disk-free-min").unwrap();
+                flags[at + 1] = "1TiB".to_owned();
+                site.harness.restart(id).await;
+            }
+            for node in site.nodes {
+                until("the probe", async || site.send(node.ops, "GET /servez").status == 200).await;
+                assert_eq!(site.send(node.ops, "GET /readyz").status, 503);
+            }
+            for (kind, orders) in [(Haproxy, 0..3), (Nginx, 3..6)] {
+                // HAProxy must rely on its probes. It uses each node until the first one fails.
+                let changes: &[_] =
+                    if kind == Haproxy { &[(" backup\n", " disabled\n")] } else { &[] };
+                let balancer = start_patient(&site, kind, changes).await;
+                if kind == Haproxy {
+                    // A probe that succeeds shows nowhere, so wait for one interval of the probes.
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                }
+                until("a node", async || site.send(balancer.http, "GET /v1/sales").status == 401)
+                    .await;
+                let http = site.client(balancer.http);
+                for order in orders.clone() {
+                    http.expect(
+                        &format!("POST /v1/reservations/o-{order}/confirm"),
+                        200,
+                        "confirmed",
+                    );
+                }
+                assert_eq!(http.done("GET /v1/products/a%2Fb%20c")["sold"], orders.end.to_string());
+            }
+        });
+    }
+
+    #[test]
+    #[ignore = "needs nginx and curl"]
+    fn nginx_limits_each_address_and_caches_the_state_of_a_line() {
+        run(async {
+            let mut site = start_site().await;
+            let rates = [("=10000r/s", "=1r/m"), ("burst=10000", "burst=1"), ("=10r/s", "=1r/m")];
+            let balancer = start_patient(&site, Nginx, &rates).await;
             let http = site.client(balancer.http);
-            for order in orders.clone() {
-                http.expect(&format!("POST /v1/reservations/o-{order}/confirm"), 200, "confirmed");
+            http.done(PUT);
+            let order = |id| http.with("Idempotency-Key", id);
+            order("a").expect(RESERVE, 200, "reserved");
+            order("b").expect(RESERVE, 200, "reserved");
+            order("c").expect(RESERVE, 429, "limited");
+            let batch = r#"POST /v1/batch {"calls":[]}"#;
+            http.expect(batch, 429, "limited");
+            http.with("Sluice-Lane", "settle").done(batch);
+            http.expect("POST /v1/reservations/a/confirm", 200, "confirmed");
+            http.expect("POST /v1/reservations/b/cancel", 200, "cancelled");
+
+            let path = "/v1/sales/drop/line";
+            http.done("PUT /v1/sales/drop");
+            http.done(&format!("PUT {path} {{}}"));
+            for (port, request, status) in [
+                (balancer.public, format!("DELETE {path}"), 403),
+                (balancer.public, format!("POST {path}/join"), 404),
+                (balancer.public, "GET /v1/products".to_owned(), 404),
+                (balancer.public, format!("GET {path}"), 200),
+                (balancer.http, format!("GET {path}"), 401),
+            ] {
+                assert_eq!(site.send(port, &request).status, status, "{request}");
             }
-            assert_eq!(http.done("GET /v1/products/a%2Fb%20c")["sold"], orders.end.to_string());
-        }
-    });
-}
+            let received = || (0..3).map(|index| site.http_requests(index)).sum::<u64>();
+            let before = received();
+            let reads = (0..70).map(|n| site.send(balancer.public, &format!("GET {path}?n={n}")));
+            let (passed, limited): (Vec<_>, Vec<_>) = reads.partition(|read| read.status == 200);
+            assert!(!limited.is_empty() && limited.iter().all(|read| read.status == 429));
+            let hits = passed.iter().filter(|read| read.head.contains("x-cache: hit")).count();
+            assert!(hits > 0 && received() - before <= (passed.len() - hits) as u64, "{hits}");
 
-#[test]
-#[ignore = "needs nginx and curl"]
-fn nginx_limits_each_address_and_caches_the_state_of_a_line() {
-    run(async {
-        let mut site = start_site().await;
-        let rates = [("=10000r/s", "=1r/m"), ("burst=10000", "burst=1"), ("=10r/s", "=1r/m")];
-        let balancer = start_patient(&site, Nginx, &rates).await;
-        let http = site.client(balancer.http);
-        http.done(PUT);
-        let order = |id| http.with("Idempotency-Key", id);
-        order("a").expect(RESERVE, 200, "reserved");
-        order("b").expect(RESERVE, 200, "reserved");
-        order("c").expect(RESERVE, 429, "limited");
-        let batch = r#"POST /v1/batch {"calls":[]}"#;
-        http.expect(batch, 429, "limited");
-        http.with("Sluice-Lane", "settle").done(batch);
-        http.expect("POST /v1/reservations/a/confirm", 200, "confirmed");
-        http.expect("POST /v1/reservations/b/cancel", 200, "cancelled");
-
-        let path = "/v1/sales/drop/line";
-        http.done("PUT /v1/sales/drop");
-        http.done(&format!("PUT {path} {{}}"));
-        for (port, request, status) in [
-            (balancer.public, format!("DELETE {path}"), 403),
-            (balancer.public, format!("POST {path}/join"), 404),
-            (balancer.public, "GET /v1/products".to_owned(), 404),
-            (balancer.public, format!("GET {path}"), 200),
-            (balancer.http, format!("GET {path}"), 401),
-        ] {
-            assert_eq!(site.send(port, &request).status, status, "{request}");
-        }
-        let received = || (0..3).map(|index| site.http_requests(index)).sum::<u64>();
-        let before = received();
-        let reads = (0..70).map(|n| site.send(balancer.public, &format!("GET {path}?n={n}")));
-        let (passed, limited): (Vec<_>, Vec<_>) = reads.partition(|read| read.status == 200);
-        assert!(!limited.is_empty() && limited.iter().all(|read| read.status == 429));
-        let hits = passed.iter().filter(|read| read.head.contains("x-cache: hit")).count();
-        assert!(hits > 0 && received() - before <= (passed.len() - hits) as u64, "{hits}");
-
-        // Browsers at other addresses see each change, and the last state while no node runs.
-        let (ca, mut addresses) = (site.security.certificates.ca.clone(), (2..250).cycle());
-        let mut browse = || {
-            let mut curl = Command::new("curl");
-            curl.args(["-si", "--noproxy", "*", "-H", "Origin: https://shop.example", "--cacert"]);
-            curl.arg(&ca).args(["--interface", &format!("127.0.0.{}", addresses.next().unwrap())]);
-            let output = curl.arg(format!("https://{}{path}", balancer.public)).output().unwrap();
-            let text = String::from_utf8(output.stdout).unwrap();
-            assert!(text.starts_with("HTTP/1.1 200"), "{text}");
-            text
-        };
-        http.done(&format!(r#"PUT {path} {{"rate_per_minute":4321}}"#));
-        until("the new state", async || browse().contains(":4321")).await;
-        (1..=3).for_each(|id| site.harness.kill(id));
-        until("the last state", async || browse().contains("X-Cache: STALE")).await;
-    });
+            // Browsers at other addresses see each change, and the last state while no node runs.
+            let (ca, mut addresses) = (site.security.certificates.ca.clone(), (2..250).cycle());
+            let mut browse = || {
+                let mut curl = Command::new("curl");
+                curl.args([
+                    "-si",
+                    "--noproxy",
+                    "*",
+                    "-H",
+                    "Origin: https://shop.example",
+                    "--cacert",
+                ]);
+                curl.arg(&ca)
+                    .args(["--interface", &format!("127.0.0.{}", addresses.next().unwrap())]);
+                let output =
+                    curl.arg(format!("https://{}{path}", balancer.public)).output().unwrap();
+                let text = String::from_utf8(output.stdout).unwrap();
+                assert!(text.starts_with("HTTP/1.1 200"), "{text}");
+                text
+            };
+            http.done(&format!(r#"PUT {path} {{"rate_per_minute":4321}}"#));
+            until("the new state", async || browse().contains(":4321")).await;
+            (1..=3).for_each(|id| site.harness.kill(id));
+            until("the last state", async || browse().contains("X-Cache: STALE")).await;
+        });
+    }
 }

@@ -78,33 +78,84 @@ fn unknown_names(query: &MetricQuery, metrics: &str) -> Vec<String> {
     unknown.iter().map(|name| format!("{}: {}", query.name, name.trim_matches(','))).collect()
 }
 
-#[test]
-fn the_rules_and_the_dashboard_name_only_metrics_and_labels_that_exist() {
-    run(async {
-        let (harness, nodes) = start_shop().await;
-        let queries: Vec<_> = alerts().into_iter().chain(panel_queries()).collect();
-        let scrape = |node: &String| http_client::get(node, "/metrics", TIMEOUT).unwrap().1;
-        let find_unknown = || {
-            let metrics: String = nodes.iter().map(scrape).collect();
-            queries.iter().flat_map(|query| unknown_names(query, &metrics)).collect()
-        };
-        wait_until_empty("names that no node exports", find_unknown);
+mod thorough {
+    use super::*;
 
-        let awaited = "sluice_line_beacon_awaited_time_seconds{sale=\"drop\"} ";
-        let beacon_seconds = || {
-            let metrics = scrape(&nodes[0]);
-            metrics.lines().find_map(|line| line.strip_prefix(awaited)?.parse::<u64>().ok())
-        };
-        let seconds = harness.wait_until("the line on the first node", beacon_seconds).await;
-        let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
-        assert!((now..now + 2 * 86_400).contains(&seconds), "{seconds} is not tomorrow");
+    #[test]
+    fn the_rules_and_the_dashboard_name_only_metrics_and_labels_that_exist() {
+        run(async {
+            let (harness, nodes) = start_shop().await;
+            let queries: Vec<_> = alerts().into_iter().chain(panel_queries()).collect();
+            let scrape = |node: &String| http_client::get(node, "/metrics", TIMEOUT).unwrap().1;
+            let find_unknown = || {
+                let metrics: String = nodes.iter().map(scrape).collect();
+                queries.iter().flat_map(|query| unknown_names(query, &metrics)).collect()
+            };
+            wait_until_empty("names that no node exports", find_unknown);
 
-        let lacks_problem = |node: &&String| !scrape(node).contains("code=\"service_failed\"");
-        let uninformed = || nodes.iter().filter(lacks_problem).cloned().collect();
-        wait_until_empty("nodes without the failed backup", uninformed);
-        harness.transfer_leadership(harness.leader().await % 3 + 1).await;
-        wait_until_empty("nodes that have lost it with the leader", uninformed);
-    });
+            let awaited = "sluice_line_beacon_awaited_time_seconds{sale=\"drop\"} ";
+            let beacon_seconds = || {
+                let metrics = scrape(&nodes[0]);
+                metrics.lines().find_map(|line| line.strip_prefix(awaited)?.parse::<u64>().ok())
+            };
+            let seconds = harness.wait_until("the line on the first node", beacon_seconds).await;
+            let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
+            assert!((now..now + 2 * 86_400).contains(&seconds), "{seconds} is not tomorrow");
+
+            let lacks_problem = |node: &&String| !scrape(node).contains("code=\"service_failed\"");
+            let uninformed = || nodes.iter().filter(lacks_problem).cloned().collect();
+            wait_until_empty("nodes without the failed backup", uninformed);
+            harness.transfer_leadership(harness.leader().await % 3 + 1).await;
+            wait_until_empty("nodes that have lost it with the leader", uninformed);
+        });
+    }
+
+    #[test]
+    fn the_check_of_names_finds_each_kind_of_mistake() {
+        let query = MetricQuery {
+            name: "q".to_owned(),
+            expression: r#"sum by (kind, sort) (sluice_a{kind=~"x|y|x.*|z.*"}) / on (id) sluice_b"#
+                .to_owned(),
+            template: "{{ $labels.kind }} {{name}}".to_owned(),
+        };
+        let unknown = unknown_names(&query, "sluice_a{kind=\"x\"} 1\nsluice_b_total 1\n");
+        assert_eq!(
+            unknown,
+            ["q: kind=\"y\"", "q: kind=\"z.*\"", "q: sluice_b", "q: sort=", "q: id=", "q: name="]
+        );
+    }
+
+    #[test]
+    fn each_alert_has_a_severity_a_summary_a_runbook_and_a_unit_test() {
+        let unit_tests = read("docs/monitoring/alerts-test.yml");
+        for MetricQuery { name, template, .. } in alerts() {
+            assert!(
+                unit_tests.contains(&format!("alertname=\"{name}\"")),
+                "{name} has no unit test"
+            );
+            let severity = between(&template, "severity: ", "\n");
+            assert!(["critical", "warning"].contains(&severity), "{name}: {severity}");
+            assert!(between(&template, "summary: ", "runbook: ").trim().ends_with('.'), "{name}");
+            let (page, anchor) = between(&template, "runbook: ", "\n").split_once('#').unwrap();
+            let is_target = |heading: &str| {
+                let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+                words.chars().filter(|c| c.is_alphanumeric() || *c == '-').eq(anchor.chars())
+            };
+            let has_heading =
+                read(page).lines().filter(|line| line.starts_with('#')).any(is_target);
+            assert!(has_heading, "{name}: {page} has no heading {anchor}");
+        }
+    }
+
+    #[test]
+    fn each_alarm_of_the_manual_has_a_rule() {
+        let (manual, alerts) = (read("docs/reference/node.md"), alerts());
+        let alarms: Vec<&str> = between(&manual, "## Alarms", "\n## ").split("- **`").collect();
+        assert!(alarms.len() > 20, "only {} alarms were found", alarms.len());
+        for selector in alarms[1..].iter().map(|alarm| alarm.split('`').next().unwrap()) {
+            assert!(alerts.iter().any(|alert| alert.expression.contains(selector)), "{selector}");
+        }
+    }
 }
 
 /// Waits until `find` returns nothing. A node samples some metrics only twice a second.
@@ -118,48 +169,5 @@ fn wait_until_empty(what: &str, find: impl Fn() -> Vec<String>) {
         }
         assert!(!is_last, "{what}: {found:#?}");
         sleep(Duration::from_millis(200));
-    }
-}
-
-#[test]
-fn the_check_of_names_finds_each_kind_of_mistake() {
-    let query = MetricQuery {
-        name: "q".to_owned(),
-        expression: r#"sum by (kind, sort) (sluice_a{kind=~"x|y|x.*|z.*"}) / on (id) sluice_b"#
-            .to_owned(),
-        template: "{{ $labels.kind }} {{name}}".to_owned(),
-    };
-    let unknown = unknown_names(&query, "sluice_a{kind=\"x\"} 1\nsluice_b_total 1\n");
-    assert_eq!(
-        unknown,
-        ["q: kind=\"y\"", "q: kind=\"z.*\"", "q: sluice_b", "q: sort=", "q: id=", "q: name="]
-    );
-}
-
-#[test]
-fn each_alert_has_a_severity_a_summary_a_runbook_and_a_unit_test() {
-    let unit_tests = read("docs/monitoring/alerts-test.yml");
-    for MetricQuery { name, template, .. } in alerts() {
-        assert!(unit_tests.contains(&format!("alertname=\"{name}\"")), "{name} has no unit test");
-        let severity = between(&template, "severity: ", "\n");
-        assert!(["critical", "warning"].contains(&severity), "{name}: {severity}");
-        assert!(between(&template, "summary: ", "runbook: ").trim().ends_with('.'), "{name}");
-        let (page, anchor) = between(&template, "runbook: ", "\n").split_once('#').unwrap();
-        let is_target = |heading: &str| {
-            let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-            words.chars().filter(|c| c.is_alphanumeric() || *c == '-').eq(anchor.chars())
-        };
-        let has_heading = read(page).lines().filter(|line| line.starts_with('#')).any(is_target);
-        assert!(has_heading, "{name}: {page} has no heading {anchor}");
-    }
-}
-
-#[test]
-fn each_alarm_of_the_manual_has_a_rule() {
-    let (manual, alerts) = (read("docs/reference/node.md"), alerts());
-    let alarms: Vec<&str> = between(&manual, "## Alarms", "\n## ").split("- **`").collect();
-    assert!(alarms.len() > 20, "only {} alarms were found", alarms.len());
-    for selector in alarms[1..].iter().map(|alarm| alarm.split('`').next().unwrap()) {
-        assert!(alerts.iter().any(|alert| alert.expression.contains(selector)), "{selector}");
     }
 }

@@ -205,10 +205,14 @@ fn compare_sequences(command_seed: u64, rounds: u64, commands: usize) {
     }
 }
 
-#[test]
-#[ignore = "needs redis-server"]
-fn random_commands_get_the_replies_of_redis() {
-    compare_sequences(1, 2, 500);
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs redis-server"]
+    fn random_commands_get_the_replies_of_redis() {
+        compare_sequences(1, 2, 500);
+    }
 }
 
 mod thorough {

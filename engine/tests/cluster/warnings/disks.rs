@@ -36,35 +36,44 @@ async fn expect_stop(harness: &ClusterHarness, effect: &str) {
     .await;
 }
 
-#[test]
-#[ignore = "mounts small file systems"]
-fn the_leader_slows_down_for_the_disks_of_the_majority() {
-    let name = the_leader_slows_down_for_the_disks_of_the_majority;
-    run_isolated(IsolatedResource::Mounts, name, async {
-        let (mut harness, operator) = (ClusterHarness::start(seed(), &[]).await, OnCall::default());
-        let second = move_to_own_disk(&mut harness, 2).await;
-        let third = move_to_own_disk(&mut harness, 3).await;
-        harness.transfer_leadership(1).await;
-        expect(&harness, "product put 1 --stock 9", (0, "done"));
+mod thorough {
+    use super::*;
 
-        second.set_free_space(BELOW_MIN_KIB);
-        operator.expect_warning(&harness.cluster, "The disk of node 2 is nearly full").await;
-        let held = expect(&harness, "reserve 1 --user 1", (0, "reserved"));
-        third.set_free_space(BELOW_MIN_KIB);
-        expect_stop(&harness, "reservations are stopped").await;
-        expect(&harness, &format!("confirm {}", held["id"].as_str().unwrap()), (0, "confirmed"));
+    #[test]
+    #[ignore = "mounts small file systems"]
+    fn the_leader_slows_down_for_the_disks_of_the_majority() {
+        let name = the_leader_slows_down_for_the_disks_of_the_majority;
+        run_isolated(IsolatedResource::Mounts, name, async {
+            let (mut harness, operator) =
+                (ClusterHarness::start(seed(), &[]).await, OnCall::default());
+            let second = move_to_own_disk(&mut harness, 2).await;
+            let third = move_to_own_disk(&mut harness, 3).await;
+            harness.transfer_leadership(1).await;
+            expect(&harness, "product put 1 --stock 9", (0, "done"));
 
-        // One page remains for an event that is not written yet.
-        [&second, &third].iter().for_each(|disk| disk.set_free_space(4));
-        expect_stop(&harness, "only reads continue").await;
-        [&second, &third].iter().for_each(|disk| disk.set_free_space(ENOUGH_KIB));
-        operator.expect_all_well(&harness.cluster).await;
-        expect(&harness, "reserve 1 --user 2", (0, "reserved"));
+            second.set_free_space(BELOW_MIN_KIB);
+            operator.expect_warning(&harness.cluster, "The disk of node 2 is nearly full").await;
+            let held = expect(&harness, "reserve 1 --user 1", (0, "reserved"));
+            third.set_free_space(BELOW_MIN_KIB);
+            expect_stop(&harness, "reservations are stopped").await;
+            expect(
+                &harness,
+                &format!("confirm {}", held["id"].as_str().unwrap()),
+                (0, "confirmed"),
+            );
 
-        // The space of a node that is down does not help.
-        harness.kill(3);
-        second.set_free_space(BELOW_MIN_KIB);
-        expect_stop(&harness, "reservations are stopped").await;
-        harness.stop_and_compare().await;
-    });
+            // One page remains for an event that is not written yet.
+            [&second, &third].iter().for_each(|disk| disk.set_free_space(4));
+            expect_stop(&harness, "only reads continue").await;
+            [&second, &third].iter().for_each(|disk| disk.set_free_space(ENOUGH_KIB));
+            operator.expect_all_well(&harness.cluster).await;
+            expect(&harness, "reserve 1 --user 2", (0, "reserved"));
+
+            // The space of a node that is down does not help.
+            harness.kill(3);
+            second.set_free_space(BELOW_MIN_KIB);
+            expect_stop(&harness, "reservations are stopped").await;
+            harness.stop_and_compare().await;
+        });
+    }
 }

@@ -148,93 +148,135 @@ async fn raise_limit(harness: &mut ClusterHarness, id: u64, mib: u64) {
     harness.restart(id).await;
 }
 
-#[test]
-fn the_leader_answers_full_for_the_memory_of_the_majority() {
-    run(fill_a_cluster(96, 0));
-}
+mod thorough {
+    use super::*;
 
-#[test]
-#[ignore = "mounts a small file system"]
-fn a_node_stays_and_starts_within_the_limit_of_its_cgroup() {
-    let name = a_node_stays_and_starts_within_the_limit_of_its_cgroup;
-    run_isolated(IsolatedResource::Mounts, name, async {
-        // Only this test and its server see these files, which imitate both versions.
-        let mount = ["-t", "tmpfs", "tmpfs", "/sys/fs/cgroup"];
-        succeed(std::process::Command::new("mount").args(mount));
-        fs::create_dir("/sys/fs/cgroup/memory").unwrap();
-        for file in ["memory.max", "memory/memory.limit_in_bytes"] {
-            fs::write(format!("/sys/fs/cgroup/{file}"), format!("{}\n", 64 << 20)).unwrap();
-        }
-        let mut harness = ServerHarness::start(seed(), &[]).await;
-        RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
-        let node = harness.server.as_ref().unwrap();
-        let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
-        assert!(OnCall::default().metric(node, "sluice_stopped_by_memory") > 0.0);
-        // Tombstones must end too, and the cancels of holds must not.
-        fill(&[node], FrameKind::Cancel, 1 << 40, 64).await;
-        let status = send(&[node], FrameKind::Cancel, 1..2).await;
-        assert!(matches!(status, Status::Cancelled | Status::Already), "{status:?}");
-        assert_peak_within(node, 64, "full");
-        harness.kill();
-        harness.restart();
-        harness.wait_until_ready().await;
-        let node = harness.server.as_ref().unwrap();
-        confirm(&[node], 1 + FRAME_ITEMS..held.end).await;
-        assert_peak_within(node, 64, "started and confirmed");
-    });
-}
+    #[test]
+    fn the_leader_answers_full_for_the_memory_of_the_majority() {
+        run(fill_a_cluster(96, 0));
+    }
 
-#[test]
-fn a_full_node_sells_again_when_its_records_are_freed() {
-    run(async {
-        let flags = ["--memory-max", "64MiB", "--outcome-retention", "2s"];
-        let harness = ServerHarness::start(seed(), &flags).await;
-        RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
-        let node = harness.server.as_ref().unwrap();
-        let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
-        confirm(&[node], held.clone()).await;
-        let ratio = || OnCall::default().metric(node, "sluice_memory_fill_ratio");
-        until("the end of the warning", async || ratio() < 0.8).await;
-        let metric = |name| OnCall::default().metric(node, name);
-        until("purchase records", async || metric("sluice_ledger_purchase_records") > 0.0).await;
-        assert!(!fill(&[node], FrameKind::Reserve, held.end, 64).await.is_empty());
-        // Old orders give their memory to new holds.
-        until("space for holds", async || {
-            fill(
-                &[node],
-                FrameKind::Reserve,
-                (1 << 30) + metric("sluice_ledger_records") as u64,
-                64,
-            )
-            .await;
-            metric("sluice_ledger_purchase_records") == 0.0
-        })
-        .await;
-        assert!(metric("sluice_ledger_purchase_records_forgotten_early") > 0.0);
-    });
-}
-
-#[test]
-fn a_sale_that_has_grown_without_the_limit_goes_on_while_the_process_fits() {
-    run(async {
-        let mut harness = ServerHarness::start(seed(), &["--memory-max", "off"]).await;
-        RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
-        let mut ids = (1..).step_by(FRAME_ITEMS as usize).map(|id| id..id + FRAME_ITEMS);
-        for (limit, frames) in [("off", 80), ("64MiB", 10), ("64MiB", 10)] {
+    #[test]
+    #[ignore = "mounts a small file system"]
+    fn a_node_stays_and_starts_within_the_limit_of_its_cgroup() {
+        let name = a_node_stays_and_starts_within_the_limit_of_its_cgroup;
+        run_isolated(IsolatedResource::Mounts, name, async {
+            // Only this test and its server see these files, which imitate both versions.
+            let mount = ["-t", "tmpfs", "tmpfs", "/sys/fs/cgroup"];
+            succeed(std::process::Command::new("mount").args(mount));
+            fs::create_dir("/sys/fs/cgroup/memory").unwrap();
+            for file in ["memory.max", "memory/memory.limit_in_bytes"] {
+                fs::write(format!("/sys/fs/cgroup/{file}"), format!("{}\n", 64 << 20)).unwrap();
+            }
+            let mut harness = ServerHarness::start(seed(), &[]).await;
+            RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
+            let node = harness.server.as_ref().unwrap();
+            let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
+            assert!(OnCall::default().metric(node, "sluice_stopped_by_memory") > 0.0);
+            // Tombstones must end too, and the cancels of holds must not.
+            fill(&[node], FrameKind::Cancel, 1 << 40, 64).await;
+            let status = send(&[node], FrameKind::Cancel, 1..2).await;
+            assert!(matches!(status, Status::Cancelled | Status::Already), "{status:?}");
+            assert_peak_within(node, 64, "full");
             harness.kill();
-            let at = harness.launch.flags.iter().position(|flag| flag == "--memory-max").unwrap();
-            limit.clone_into(&mut harness.launch.flags[at + 1]);
             harness.restart();
             harness.wait_until_ready().await;
             let node = harness.server.as_ref().unwrap();
-            for ids in ids.by_ref().take(frames) {
-                assert_ne!(send(&[node], FrameKind::Reserve, ids).await, Status::Full, "{limit}");
+            confirm(&[node], 1 + FRAME_ITEMS..held.end).await;
+            assert_peak_within(node, 64, "started and confirmed");
+        });
+    }
+
+    #[test]
+    fn a_full_node_sells_again_when_its_records_are_freed() {
+        run(async {
+            let flags = ["--memory-max", "64MiB", "--outcome-retention", "2s"];
+            let harness = ServerHarness::start(seed(), &flags).await;
+            RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
+            let node = harness.server.as_ref().unwrap();
+            let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
+            confirm(&[node], held.clone()).await;
+            let ratio = || OnCall::default().metric(node, "sluice_memory_fill_ratio");
+            until("the end of the warning", async || ratio() < 0.8).await;
+            let metric = |name| OnCall::default().metric(node, name);
+            until("purchase records", async || metric("sluice_ledger_purchase_records") > 0.0)
+                .await;
+            assert!(!fill(&[node], FrameKind::Reserve, held.end, 64).await.is_empty());
+            // Old orders give their memory to new holds.
+            until("space for holds", async || {
+                fill(
+                    &[node],
+                    FrameKind::Reserve,
+                    (1 << 30) + metric("sluice_ledger_records") as u64,
+                    64,
+                )
+                .await;
+                metric("sluice_ledger_purchase_records") == 0.0
+            })
+            .await;
+            assert!(metric("sluice_ledger_purchase_records_forgotten_early") > 0.0);
+        });
+    }
+
+    #[test]
+    fn a_sale_that_has_grown_without_the_limit_goes_on_while_the_process_fits() {
+        run(async {
+            let mut harness = ServerHarness::start(seed(), &["--memory-max", "off"]).await;
+            RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
+            let mut ids = (1..).step_by(FRAME_ITEMS as usize).map(|id| id..id + FRAME_ITEMS);
+            for (limit, frames) in [("off", 80), ("64MiB", 10), ("64MiB", 10)] {
+                harness.kill();
+                let at =
+                    harness.launch.flags.iter().position(|flag| flag == "--memory-max").unwrap();
+                limit.clone_into(&mut harness.launch.flags[at + 1]);
+                harness.restart();
+                harness.wait_until_ready().await;
+                let node = harness.server.as_ref().unwrap();
+                for ids in ids.by_ref().take(frames) {
+                    assert_ne!(
+                        send(&[node], FrameKind::Reserve, ids).await,
+                        Status::Full,
+                        "{limit}"
+                    );
+                }
             }
-        }
-        let node = harness.server.as_ref().unwrap();
-        let next = ids.next().unwrap().start;
-        fill(&[node], FrameKind::Reserve, next, 64).await;
-    });
+            let node = harness.server.as_ref().unwrap();
+            let next = ids.next().unwrap().start;
+            fill(&[node], FrameKind::Reserve, next, 64).await;
+        });
+    }
+
+    /// Only the followers have the low limit.
+    #[test]
+    fn a_list_is_full_long_before_the_memory_for_holds() {
+        run(async {
+            let mut harness = ClusterHarness::start(seed(), &["--memory-max", "96MiB"]).await;
+            raise_limit(&mut harness, 1, 1024).await;
+            harness.transfer_leadership(1).await;
+            let client = Client::connect(&harness.url).await.unwrap();
+            let client = client.with_deadline(Duration::from_secs(60));
+            for (product, stock) in [("RARE", 0), ("MUG", 1)] {
+                assert!(client.put_product(product, stock, TERMS).await.unwrap().is_done());
+            }
+            let mut terms = DropTerms::new(DropCalendar::once(0, NEVER));
+            terms.added.list =
+                ListTerms { size: 100_000, answer_ms: 600_000, ..ListTerms::default() };
+            let offers = vec![("RARE".into(), Some(OfferTerms::new(1)))];
+            let change = DropChange { offers, ..terms.into() };
+            client.drop_calls("rare").unwrap().change(0, &change).await.unwrap().unwrap();
+
+            let shop = Shop::new(client);
+            let mut next = 1;
+            while enter_carts(&shop, next).await {
+                next += 200;
+            }
+            assert!((4_000..40_000).contains(&next), "{next} notes in a share of 13 MB");
+            assert!(enter_carts(&shop, 1).await, "a repeat still waits");
+            let held = shop.hold(Cart::new("mug", "ada").item("MUG", 1)).await.unwrap();
+            let HoldResult::Held { reference, .. } = held else { panic!("{held:?}") };
+            assert!(matches!(shop.settle(reference, "paid").await, Ok(Settlement::Sold { .. })));
+        });
+    }
 }
 
 /// Lets 200 carts with long notes enter. Returns whether the list has taken all.
@@ -250,37 +292,6 @@ async fn enter_carts(shop: &Shop, first: u64) -> bool {
         HoldResult::Refused(refusal) if refusal.reason == RefusalReason::ListFull => false,
         other => panic!("{other:?}"),
     })
-}
-
-/// Only the followers have the low limit.
-#[test]
-fn a_list_is_full_long_before_the_memory_for_holds() {
-    run(async {
-        let mut harness = ClusterHarness::start(seed(), &["--memory-max", "96MiB"]).await;
-        raise_limit(&mut harness, 1, 1024).await;
-        harness.transfer_leadership(1).await;
-        let client = Client::connect(&harness.url).await.unwrap();
-        let client = client.with_deadline(Duration::from_secs(60));
-        for (product, stock) in [("RARE", 0), ("MUG", 1)] {
-            assert!(client.put_product(product, stock, TERMS).await.unwrap().is_done());
-        }
-        let mut terms = DropTerms::new(DropCalendar::once(0, NEVER));
-        terms.added.list = ListTerms { size: 100_000, answer_ms: 600_000, ..ListTerms::default() };
-        let offers = vec![("RARE".into(), Some(OfferTerms::new(1)))];
-        let change = DropChange { offers, ..terms.into() };
-        client.drop_calls("rare").unwrap().change(0, &change).await.unwrap().unwrap();
-
-        let shop = Shop::new(client);
-        let mut next = 1;
-        while enter_carts(&shop, next).await {
-            next += 200;
-        }
-        assert!((4_000..40_000).contains(&next), "{next} notes in a share of 13 MB");
-        assert!(enter_carts(&shop, 1).await, "a repeat still waits");
-        let held = shop.hold(Cart::new("mug", "ada").item("MUG", 1)).await.unwrap();
-        let HoldResult::Held { reference, .. } = held else { panic!("{held:?}") };
-        assert!(matches!(shop.settle(reference, "paid").await, Ok(Settlement::Sold { .. })));
-    });
 }
 
 mod thorough {

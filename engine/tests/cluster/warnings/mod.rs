@@ -82,24 +82,30 @@ fn set_flag(cluster: &mut LocalCluster, id: u64, name: &str, value: &str) {
     value.clone_into(&mut flags[at + 1]);
 }
 
-#[test]
-fn a_forgotten_promotion_is_reported_until_three_nodes_vote() {
-    run(async {
-        let (dir, operator) = (tempfile::tempdir().unwrap(), OnCall::default());
-        let launch = cluster_launch(dir.path(), 1, &[]);
-        let mut cluster = LocalCluster::start(&launch).await.unwrap();
-        operator.expect_all_well(&cluster).await;
-        for _ in 0..2 {
-            cluster.add_node(&launch).await.unwrap();
-        }
-        for (node, voters) in [(2, 1), (3, 2)] {
-            operator.expect_warning(&cluster, &format!("Only {voters} of the 3 nodes")).await;
-            operator.expect_warning(&cluster, &format!("Run `sluice node promote {node}`")).await;
-            let counts = ["sluice_raft_voters", "sluice_raft_learners"]
-                .map(|name| operator.metric(process(&cluster, 3), name) as u64);
-            assert_eq!(counts, [voters, 3 - voters]);
-            cluster.send_to_leader(OperatorRequest::Promote { node }).await.unwrap();
-        }
-        operator.expect_all_well(&cluster).await;
-    });
+mod thorough {
+    use super::*;
+
+    #[test]
+    fn a_forgotten_promotion_is_reported_until_three_nodes_vote() {
+        run(async {
+            let (dir, operator) = (tempfile::tempdir().unwrap(), OnCall::default());
+            let launch = cluster_launch(dir.path(), 1, &[]);
+            let mut cluster = LocalCluster::start(&launch).await.unwrap();
+            operator.expect_all_well(&cluster).await;
+            for _ in 0..2 {
+                cluster.add_node(&launch).await.unwrap();
+            }
+            for (node, voters) in [(2, 1), (3, 2)] {
+                operator.expect_warning(&cluster, &format!("Only {voters} of the 3 nodes")).await;
+                operator
+                    .expect_warning(&cluster, &format!("Run `sluice node promote {node}`"))
+                    .await;
+                let counts = ["sluice_raft_voters", "sluice_raft_learners"]
+                    .map(|name| operator.metric(process(&cluster, 3), name) as u64);
+                assert_eq!(counts, [voters, 3 - voters]);
+                cluster.send_to_leader(OperatorRequest::Promote { node }).await.unwrap();
+            }
+            operator.expect_all_well(&cluster).await;
+        });
+    }
 }

@@ -58,28 +58,34 @@ fn a_following_backup_has_the_answers_to_payments() {
     assert_answers(&shop, &references);
 }
 
-#[test]
-#[ignore = "needs NATS: .ci/run only tools"]
-fn a_relay_has_the_answers_to_payments_or_names_the_refund_that_it_leaves_out() {
-    let (mut shop, nats) = (LostShop::start(), NatsServer::start());
-    shop.record_catalogue();
-    shop.ok("product put PHONE --stock 9; backup backup");
-    let references = pay_twice(&shop);
-    let line = format!("relay --nats {} --payload binary", nats.url());
-    let mut relay = shop.spawn(&line);
-    let stored = || stream_contents(&nats).unwrap_or_default().0;
-    wait_for(|| stored().iter().any(|event| event["kind"] == "returned"));
-    relay.stop();
+mod thorough {
+    use super::*;
 
-    let mut relay = shop.spawn(&format!("{line} --kinds confirmed,returned"));
-    assert_eq!(settle(&shop, &references[0], "p4"), "refund paid_twice");
-    wait_for(|| relay.log_output().contains(r#""p4""#));
-    assert!(shop.shell("sluice group create parcels --kind confirmed").1.contains("no refunds"));
-    relay.stop();
+    #[test]
+    #[ignore = "needs NATS: .ci/run only tools"]
+    fn a_relay_has_the_answers_to_payments_or_names_the_refund_that_it_leaves_out() {
+        let (mut shop, nats) = (LostShop::start(), NatsServer::start());
+        shop.record_catalogue();
+        shop.ok("product put PHONE --stock 9; backup backup");
+        let references = pay_twice(&shop);
+        let line = format!("relay --nats {} --payload binary", nats.url());
+        let mut relay = shop.spawn(&line);
+        let stored = || stream_contents(&nats).unwrap_or_default().0;
+        wait_for(|| stored().iter().any(|event| event["kind"] == "returned"));
+        relay.stop();
 
-    shop.lose_and_restore("backup", &[]);
-    assert_eq!(shop.ok(&format!("reconcile --catch-up --nats {}", nats.url()))["refunds"], 1);
-    assert_answers(&shop, &references);
+        let mut relay = shop.spawn(&format!("{line} --kinds confirmed,returned"));
+        assert_eq!(settle(&shop, &references[0], "p4"), "refund paid_twice");
+        wait_for(|| relay.log_output().contains(r#""p4""#));
+        assert!(
+            shop.shell("sluice group create parcels --kind confirmed").1.contains("no refunds")
+        );
+        relay.stop();
+
+        shop.lose_and_restore("backup", &[]);
+        assert_eq!(shop.ok(&format!("reconcile --catch-up --nats {}", nats.url()))["refunds"], 1);
+        assert_answers(&shop, &references);
+    }
 }
 
 #[test]

@@ -87,28 +87,34 @@ pub(super) fn stream_contents(nats: &NatsServer) -> Option<(Vec<Value>, usize)> 
     })
 }
 
-#[test]
-#[ignore = "needs NATS: .ci/run only tools"]
-fn the_stream_in_nats_is_read_and_stays_as_it_is() {
-    for payload in ["json", "binary"] {
-        let (mut shop, nats) = (LostShop::start(), NatsServer::start());
-        let line = format!("relay --nats {} --payload {payload}", nats.url());
-        let stored = || buyers(&stream_contents(&nats).unwrap_or_default().0);
-        shop.ok("product put PHONE --stock 3 --per-user-limit 1");
-        let mut relay = shop.spawn(&line);
-        wait_for(|| stream_contents(&nats).is_some_and(|(events, _)| !events.is_empty()));
-        sell_around_backup(&shop);
-        wait_for(|| stored().len() == 3);
-        relay.stop();
-        shop.lose_and_restore("backup", &[]);
+mod thorough {
+    use super::*;
 
-        let (before, flags) = (stream_contents(&nats), format!("--nats {}", nats.url()));
-        assert!(shop.refuses(&format!("{flags} --stream OTHER"), "bad_messages").contains("OTHER"));
-        assert_eq!(shop.ok(&format!("reconcile --catch-up {flags}"))["holes"], 0);
-        assert_eq!(stream_contents(&nats), before);
-        let _relay = shop.spawn(&line);
-        repeat_and_sell_on(&shop);
-        wait_for(|| stored().contains(&"cy".to_owned()));
-        assert_eq!(stored(), ["ann", "bob", "bob", "cy"]);
+    #[test]
+    #[ignore = "needs NATS: .ci/run only tools"]
+    fn the_stream_in_nats_is_read_and_stays_as_it_is() {
+        for payload in ["json", "binary"] {
+            let (mut shop, nats) = (LostShop::start(), NatsServer::start());
+            let line = format!("relay --nats {} --payload {payload}", nats.url());
+            let stored = || buyers(&stream_contents(&nats).unwrap_or_default().0);
+            shop.ok("product put PHONE --stock 3 --per-user-limit 1");
+            let mut relay = shop.spawn(&line);
+            wait_for(|| stream_contents(&nats).is_some_and(|(events, _)| !events.is_empty()));
+            sell_around_backup(&shop);
+            wait_for(|| stored().len() == 3);
+            relay.stop();
+            shop.lose_and_restore("backup", &[]);
+
+            let (before, flags) = (stream_contents(&nats), format!("--nats {}", nats.url()));
+            assert!(
+                shop.refuses(&format!("{flags} --stream OTHER"), "bad_messages").contains("OTHER")
+            );
+            assert_eq!(shop.ok(&format!("reconcile --catch-up {flags}"))["holes"], 0);
+            assert_eq!(stream_contents(&nats), before);
+            let _relay = shop.spawn(&line);
+            repeat_and_sell_on(&shop);
+            wait_for(|| stored().contains(&"cy".to_owned()));
+            assert_eq!(stored(), ["ann", "bob", "bob", "cy"]);
+        }
     }
 }

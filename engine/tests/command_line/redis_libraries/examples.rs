@@ -19,58 +19,62 @@ const FAULTS: [ReplyFault; 3] = [
     ReplyFault::Error("confirmed", "UNAVAILABLE this node has no leader"),
 ];
 
-#[test]
-#[ignore = "needs redis-cli"]
-fn redis_cli_retries_and_buys_one_unit() {
-    check_example("shell/buy.sh", "WRONGPASS");
-}
+mod thorough {
+    use super::*;
 
-#[test]
-#[ignore = "needs redis-py"]
-fn redis_py_retries_and_buys_one_unit() {
-    check_example("python/buy.py", "AuthenticationError");
-}
+    #[test]
+    #[ignore = "needs redis-cli"]
+    fn redis_cli_retries_and_buys_one_unit() {
+        check_example("shell/buy.sh", "WRONGPASS");
+    }
 
-#[test]
-#[ignore = "needs ioredis"]
-fn ioredis_retries_and_buys_one_unit() {
-    check_example("node/buy-ioredis.cjs", "WRONGPASS");
-}
+    #[test]
+    #[ignore = "needs redis-py"]
+    fn redis_py_retries_and_buys_one_unit() {
+        check_example("python/buy.py", "AuthenticationError");
+    }
 
-#[test]
-#[ignore = "needs node-redis"]
-fn node_redis_retries_and_buys_one_unit() {
-    check_example("node/buy-node-redis.cjs", "WRONGPASS");
-}
+    #[test]
+    #[ignore = "needs ioredis"]
+    fn ioredis_retries_and_buys_one_unit() {
+        check_example("node/buy-ioredis.cjs", "WRONGPASS");
+    }
 
-#[test]
-#[ignore = "needs phpredis"]
-fn phpredis_retries_and_buys_one_unit() {
-    check_example("php/buy-phpredis.php", "WRONGPASS");
-}
+    #[test]
+    #[ignore = "needs node-redis"]
+    fn node_redis_retries_and_buys_one_unit() {
+        check_example("node/buy-node-redis.cjs", "WRONGPASS");
+    }
 
-#[test]
-#[ignore = "needs Predis"]
-fn predis_retries_and_buys_one_unit() {
-    check_example("php/buy-predis.php", "WRONGPASS");
-}
+    #[test]
+    #[ignore = "needs phpredis"]
+    fn phpredis_retries_and_buys_one_unit() {
+        check_example("php/buy-phpredis.php", "WRONGPASS");
+    }
 
-#[test]
-#[ignore = "needs redigo"]
-fn redigo_retries_and_buys_one_unit() {
-    check_example("go/buy.go", "WRONGPASS");
-}
+    #[test]
+    #[ignore = "needs Predis"]
+    fn predis_retries_and_buys_one_unit() {
+        check_example("php/buy-predis.php", "WRONGPASS");
+    }
 
-#[test]
-#[ignore = "needs redis-rb"]
-fn redis_rb_retries_and_buys_one_unit() {
-    check_example("ruby/buy.rb", "WRONGPASS");
-}
+    #[test]
+    #[ignore = "needs redigo"]
+    fn redigo_retries_and_buys_one_unit() {
+        check_example("go/buy.go", "WRONGPASS");
+    }
 
-#[test]
-#[ignore = "needs hiredis"]
-fn hiredis_retries_and_buys_one_unit() {
-    check_example("c/buy.c", "WRONGPASS");
+    #[test]
+    #[ignore = "needs redis-rb"]
+    fn redis_rb_retries_and_buys_one_unit() {
+        check_example("ruby/buy.rb", "WRONGPASS");
+    }
+
+    #[test]
+    #[ignore = "needs hiredis"]
+    fn hiredis_retries_and_buys_one_unit() {
+        check_example("c/buy.c", "WRONGPASS");
+    }
 }
 
 /// `login_error` is what the program prints for a wrong token.

@@ -8,6 +8,7 @@ use super::sink_shop::{GROUP, SinkShop};
 use crate::order_store::{OrderStore, StoreServer, with_each_store};
 
 with_each_store! {
+    thorough:
     a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back two_of_mariadb,
 }
 
@@ -60,78 +61,82 @@ fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore)
     assert_eq!(store.sum("SELECT count(*) FROM sluice_gaps"), 0);
 }
 
-#[test]
-#[ignore = "needs PostgreSQL and PgBouncer"]
-fn an_idle_sink_is_found_through_a_pooler_also_if_its_cluster_is_lost() {
-    let store = OrderStore::postgres(1);
-    let StoreServer::Postgres(server) = &store.server else { unreachable!() };
-    let (pooler, mut live) = (PgBouncer::start(server), SinkShop::start(&store, &[]));
-    live.urls = vec![pooler.url()];
-    let mut sink = live.start_sink();
-    live.ok("product put CAP --stock 9");
-    live.back_up("");
-    live.ok("basket CAP --user 1 --confirm");
-    live.assert_equal();
-    let drill = live.restored();
-    assert_refused(&drill);
-    live.node.child.kill().unwrap();
-    for _ in 0..2 {
-        assert_refused(&drill);
-    }
-    sink.kill();
-    // The sink of the restored cluster names the next step.
-    assert_eq!(drill.paste(&drill.sink_error("other_cluster"), "").1["taken_over"], 1);
-}
+mod thorough {
+    use super::*;
 
-#[test]
-#[ignore = "needs a database: .ci/run only connector_servers"]
-fn the_restarts_of_the_restored_clusters_own_sink_do_not_stop_a_catch_up() {
-    let store = OrderStore::postgres(1);
-    let lost = SinkShop::start(&store, &[]);
-    let mut sink = lost.start_sink();
-    lost.ok("product put CAP --stock 9");
-    lost.back_up("");
-    lost.ok("basket CAP --user 1 --confirm");
-    lost.assert_equal();
-    sink.stop();
-    let restored = lost.restored();
-    std::thread::scope(|scope| {
-        let catch_up = scope.spawn(|| restored.reconcile("--catch-up"));
-        while !catch_up.is_finished() {
-            let sink = restored.spawn_sink();
-            wait_for(|| sink.log_output().contains("other_cluster") || catch_up.is_finished());
+    #[test]
+    #[ignore = "needs PostgreSQL and PgBouncer"]
+    fn an_idle_sink_is_found_through_a_pooler_also_if_its_cluster_is_lost() {
+        let store = OrderStore::postgres(1);
+        let StoreServer::Postgres(server) = &store.server else { unreachable!() };
+        let (pooler, mut live) = (PgBouncer::start(server), SinkShop::start(&store, &[]));
+        live.urls = vec![pooler.url()];
+        let mut sink = live.start_sink();
+        live.ok("product put CAP --stock 9");
+        live.back_up("");
+        live.ok("basket CAP --user 1 --confirm");
+        live.assert_equal();
+        let drill = live.restored();
+        assert_refused(&drill);
+        live.node.child.kill().unwrap();
+        for _ in 0..2 {
+            assert_refused(&drill);
         }
-        let (exit, output) = catch_up.join().unwrap();
-        assert_eq!((exit, &output["taken_over"]), (0, &json!(1)), "{output}");
-    });
-}
+        sink.kill();
+        // The sink of the restored cluster names the next step.
+        assert_eq!(drill.paste(&drill.sink_error("other_cluster"), "").1["taken_over"], 1);
+    }
 
-#[test]
-#[ignore = "needs MariaDB: .ci/run only connector_servers"]
-fn the_reads_of_an_earlier_release_are_found_in_mariadb() {
-    let store = OrderStore::mysql(MysqlFlavour::Mariadb, 1);
-    let StoreServer::Mysql(server) = &store.server else { unreachable!() };
-    let live = SinkShop::start(&store, &[]);
-    live.ok("product put CAP --stock 9");
-    live.start_sink().stop();
-    live.back_up("");
-    let drill = live.restored();
-    server.sql("GRANT PROCESS ON *.* TO shop");
-    let group: String = GROUP.bytes().map(|byte| format!("{byte:02x}")).collect();
-    // This is how release 856d6e24 checks its cursors.
-    let read = format!(
-        "SELECT `partition`, began_after, done_through FROM sluice_cursors \
-         FORCE INDEX (PRIMARY) WHERE group_name = _utf8mb4 X'{group}'; DO sleep(1);"
-    );
-    let sessions = "SELECT id FROM information_schema.processlist WHERE info = 'DO sleep(1)'";
-    std::thread::scope(|scope| {
-        scope.spawn(|| server.try_sql(&format!("USE shop0; {}", read.repeat(60))));
-        let mut session = String::new();
-        wait_for(|| {
-            session = server.sql(sessions);
-            !session.is_empty()
+    #[test]
+    #[ignore = "needs a database: .ci/run only connector_servers"]
+    fn the_restarts_of_the_restored_clusters_own_sink_do_not_stop_a_catch_up() {
+        let store = OrderStore::postgres(1);
+        let lost = SinkShop::start(&store, &[]);
+        let mut sink = lost.start_sink();
+        lost.ok("product put CAP --stock 9");
+        lost.back_up("");
+        lost.ok("basket CAP --user 1 --confirm");
+        lost.assert_equal();
+        sink.stop();
+        let restored = lost.restored();
+        std::thread::scope(|scope| {
+            let catch_up = scope.spawn(|| restored.reconcile("--catch-up"));
+            while !catch_up.is_finished() {
+                let sink = restored.spawn_sink();
+                wait_for(|| sink.log_output().contains("other_cluster") || catch_up.is_finished());
+            }
+            let (exit, output) = catch_up.join().unwrap();
+            assert_eq!((exit, &output["taken_over"]), (0, &json!(1)), "{output}");
         });
-        assert_refused(&drill);
-        server.sql(&format!("KILL {session}"));
-    });
+    }
+
+    #[test]
+    #[ignore = "needs MariaDB: .ci/run only connector_servers"]
+    fn the_reads_of_an_earlier_release_are_found_in_mariadb() {
+        let store = OrderStore::mysql(MysqlFlavour::Mariadb, 1);
+        let StoreServer::Mysql(server) = &store.server else { unreachable!() };
+        let live = SinkShop::start(&store, &[]);
+        live.ok("product put CAP --stock 9");
+        live.start_sink().stop();
+        live.back_up("");
+        let drill = live.restored();
+        server.sql("GRANT PROCESS ON *.* TO shop");
+        let group: String = GROUP.bytes().map(|byte| format!("{byte:02x}")).collect();
+        // This is how release 856d6e24 checks its cursors.
+        let read = format!(
+            "SELECT `partition`, began_after, done_through FROM sluice_cursors \
+             FORCE INDEX (PRIMARY) WHERE group_name = _utf8mb4 X'{group}'; DO sleep(1);"
+        );
+        let sessions = "SELECT id FROM information_schema.processlist WHERE info = 'DO sleep(1)'";
+        std::thread::scope(|scope| {
+            scope.spawn(|| server.try_sql(&format!("USE shop0; {}", read.repeat(60))));
+            let mut session = String::new();
+            wait_for(|| {
+                session = server.sql(sessions);
+                !session.is_empty()
+            });
+            assert_refused(&drill);
+            server.sql(&format!("KILL {session}"));
+        });
+    }
 }

@@ -6,6 +6,7 @@ use super::sink_shop::{SinkShop, error_of, message_with};
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
+    thorough:
     each_printed_seek_lets_the_sink_continue,
     a_dropped_table_is_reported_and_the_printed_repair_fills_it,
     the_printed_sql_is_enough_for_a_login_that_may_not_create_tables,

@@ -9,11 +9,8 @@ use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
-    an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger two_of_mariadb,
-}
-
-with_each_store! {
     thorough:
+    an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger two_of_mariadb,
     folded_orders_come_from_their_purchase_records_and_the_rest_is_counted,
 }
 

@@ -6,6 +6,7 @@ use super::sink_shop::{GROUP, SinkShop, error_of, message_with};
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
+    thorough:
     what_a_trigger_raises_becomes_a_dead_letter two_of_mariadb,
 }
 

@@ -15,17 +15,19 @@ mod servers;
 mod shards;
 
 mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs MariaDB and PostgreSQL: .ci/run only connector_servers"]
+    fn the_sink_keeps_its_guarantees_in_mariadb() {
+        run_scenarios(MysqlFlavour::Mariadb);
+    }
+
     #[test]
     #[ignore = "needs MySQL and PostgreSQL: .ci/run only connector_servers"]
     fn the_sink_keeps_its_guarantees_in_mysql() {
         super::run_scenarios(super::MysqlFlavour::Mysql);
     }
-}
-
-#[test]
-#[ignore = "needs MariaDB and PostgreSQL: .ci/run only connector_servers"]
-fn the_sink_keeps_its_guarantees_in_mariadb() {
-    run_scenarios(MysqlFlavour::Mariadb);
 }
 
 fn run_scenarios(flavour: MysqlFlavour) {

@@ -71,24 +71,28 @@ pub(super) fn a_generated_certificate_is_checked_without_its_host(it: &mut Mysql
     }
 }
 
-#[test]
-#[ignore = "needs MariaDB: .ci/run only connector_servers"]
-fn only_verify_ca_accepts_a_certificate_for_another_host() {
-    let folder = tempfile::tempdir().unwrap();
-    let [right, wrong] = ["right", "wrong"]
-        .map(|name| TestCertificates::create(&folder.path().join(name), &[]).unwrap());
-    let db = MysqlServer::start_with_tls(MysqlFlavour::Mariadb, &right);
-    // This is the same address, under a name that the certificate lacks.
-    let url = db.url().replace("127.0.0.1", "[::ffff:127.0.0.1]");
-    let connect = |authority: &TestCertificates, mode: &str| {
-        let target = format!("{url}?ssl-ca={}{mode}", authority.ca.display());
-        let target = target.parse::<MysqlTarget>().unwrap();
-        block_on(target.connect()).err().map(|error| error.to_string()).unwrap_or_default()
-    };
-    assert_eq!(connect(&right, "&ssl-mode=verify_ca"), "");
-    assert!(connect(&wrong, "&ssl-mode=verify_ca").contains("no trusted authority"));
-    for mode in ["", "&ssl-mode=required", "&ssl-mode=verify_identity"] {
-        assert!(connect(&right, mode).contains("ssl-mode=verify_ca checks only"), "{mode}");
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs MariaDB: .ci/run only connector_servers"]
+    fn only_verify_ca_accepts_a_certificate_for_another_host() {
+        let folder = tempfile::tempdir().unwrap();
+        let [right, wrong] = ["right", "wrong"]
+            .map(|name| TestCertificates::create(&folder.path().join(name), &[]).unwrap());
+        let db = MysqlServer::start_with_tls(MysqlFlavour::Mariadb, &right);
+        // This is the same address, under a name that the certificate lacks.
+        let url = db.url().replace("127.0.0.1", "[::ffff:127.0.0.1]");
+        let connect = |authority: &TestCertificates, mode: &str| {
+            let target = format!("{url}?ssl-ca={}{mode}", authority.ca.display());
+            let target = target.parse::<MysqlTarget>().unwrap();
+            block_on(target.connect()).err().map(|error| error.to_string()).unwrap_or_default()
+        };
+        assert_eq!(connect(&right, "&ssl-mode=verify_ca"), "");
+        assert!(connect(&wrong, "&ssl-mode=verify_ca").contains("no trusted authority"));
+        for mode in ["", "&ssl-mode=required", "&ssl-mode=verify_identity"] {
+            assert!(connect(&right, mode).contains("ssl-mode=verify_ca checks only"), "{mode}");
+        }
     }
 }
 

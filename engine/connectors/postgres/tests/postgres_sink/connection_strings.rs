@@ -87,68 +87,78 @@ fn start_with_password() -> PostgresServer {
     postgres
 }
 
-#[tokio::test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn each_connection_string_gives_the_same_session_as_with_psql() {
-    let primary = start_with_password();
-    let (standby, passfile) = (primary.start_standby(), tempfile::NamedTempFile::new().unwrap());
-    let fill = |text: &str| {
-        let text = text.replace("{A}", &primary.port().to_string());
-        let text = text.replace("{B}", &standby.port().to_string());
-        text.replace("{S}", &primary.host()).replace("{F}", passfile.path().to_str().unwrap())
-    };
-    let lines = "#*:*:*:*:no\n127.0.0.1:{B}:*:*:no\n\\*:*:*:*:no\n\n\
-                 127.0.0.1:{A}:postgres:shop:p@s\\:s/\r\nlocalhost:*:*:sh\\op:p@s\\:s/:rest\n";
-    fs::write(&passfile, fill(lines)).unwrap();
-    for text in ACCEPTED.iter().map(|text| fill(text)) {
-        let expected = psql(&text, SESSION).unwrap_or_else(|error| panic!("{text}: {error}"));
-        assert_eq!(session(&text).await, Ok(expected), "{text}");
-    }
-    let assert_refused = async |text: &str, words: &str| {
-        assert!(psql(text, SESSION).is_err(), "{text}");
-        let result = session(text).await;
-        assert!(result.as_ref().is_err_and(|error| error.contains(words)), "{text}: {result:?}");
-    };
-    for (text, words) in REFUSED {
-        assert_refused(&fill(text), words).await;
-    }
-    fs::set_permissions(&passfile, Permissions::from_mode(0o640)).unwrap();
-    let text = fill("host=127.0.0.1 port={A} user=shop dbname=postgres passfile={F}");
-    assert_refused(&text, "chmod 0600").await;
+mod thorough {
+    use super::*;
 
-    // Each host is the first in half of the attempts.
-    let text =
-        fill("host=127.0.0.1,127.0.0.1 port={A},{B} user=postgres load_balance_hosts=random");
-    let first = session(&text).await.unwrap();
-    sluice_testkit::until("the other host", async || session(&text).await.unwrap() != first).await;
-}
+    #[tokio::test]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn each_connection_string_gives_the_same_session_as_with_psql() {
+        let primary = start_with_password();
+        let (standby, passfile) =
+            (primary.start_standby(), tempfile::NamedTempFile::new().unwrap());
+        let fill = |text: &str| {
+            let text = text.replace("{A}", &primary.port().to_string());
+            let text = text.replace("{B}", &standby.port().to_string());
+            text.replace("{S}", &primary.host()).replace("{F}", passfile.path().to_str().unwrap())
+        };
+        let lines = "#*:*:*:*:no\n127.0.0.1:{B}:*:*:no\n\\*:*:*:*:no\n\n\
+                     127.0.0.1:{A}:postgres:shop:p@s\\:s/\r\nlocalhost:*:*:sh\\op:p@s\\:s/:rest\n";
+        fs::write(&passfile, fill(lines)).unwrap();
+        for text in ACCEPTED.iter().map(|text| fill(text)) {
+            let expected = psql(&text, SESSION).unwrap_or_else(|error| panic!("{text}: {error}"));
+            assert_eq!(session(&text).await, Ok(expected), "{text}");
+        }
+        let assert_refused = async |text: &str, words: &str| {
+            assert!(psql(text, SESSION).is_err(), "{text}");
+            let result = session(text).await;
+            assert!(
+                result.as_ref().is_err_and(|error| error.contains(words)),
+                "{text}: {result:?}"
+            );
+        };
+        for (text, words) in REFUSED {
+            assert_refused(&fill(text), words).await;
+        }
+        fs::set_permissions(&passfile, Permissions::from_mode(0o640)).unwrap();
+        let text = fill("host=127.0.0.1 port={A} user=shop dbname=postgres passfile={F}");
+        assert_refused(&text, "chmod 0600").await;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn a_refused_login_ends_the_sink_unless_a_host_that_has_worked_may_come_back() {
-    let mut shop = SinkFixture::open_with(start_with_password()).await;
-    let (host, port) = (shop.postgres.host(), shop.postgres.port());
-    for parameters in ["password=no", ""] {
-        let database = format!("host=localhost,/nonexistent port={port} user=shop {parameters}");
+        // Each host is the first in half of the attempts.
+        let text =
+            fill("host=127.0.0.1,127.0.0.1 port={A},{B} user=postgres load_balance_hosts=random");
+        let first = session(&text).await.unwrap();
+        sluice_testkit::until("the other host", async || session(&text).await.unwrap() != first)
+            .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn a_refused_login_ends_the_sink_unless_a_host_that_has_worked_may_come_back() {
+        let mut shop = SinkFixture::open_with(start_with_password()).await;
+        let (host, port) = (shop.postgres.host(), shop.postgres.port());
+        for parameters in ["password=no", ""] {
+            let database =
+                format!("host=localhost,/nonexistent port={port} user=shop {parameters}");
+            let error = start(shop.sink_at(&database)).failure().await;
+            assert!(matches!(error, PostgresSinkError::Postgres(_)), "{error:?}");
+        }
+        let database = format!("host={host} port={port} user=shop target_session_attrs=standby");
         let error = start(shop.sink_at(&database)).failure().await;
-        assert!(matches!(error, PostgresSinkError::Postgres(_)), "{error:?}");
-    }
-    let database = format!("host={host} port={port} user=shop target_session_attrs=standby");
-    let error = start(shop.sink_at(&database)).failure().await;
-    assert!(matches!(error, PostgresSinkError::InvalidSetting { .. }), "{error:?}");
+        assert!(matches!(error, PostgresSinkError::InvalidSetting { .. }), "{error:?}");
 
-    // This server does not know the user.
-    let (other, losses) = (PostgresServer::start(), LostConnections::default());
-    let database =
-        format!("host={host},{} port={port},5432 user=shop dbname=postgres", other.host());
-    let running_sink = start(shop.sink_at(&database).observe(losses.observer()));
-    shop.wait_until_caught_up().await;
-    shop.postgres.kill();
-    losses.wait_for("does not exist").await;
-    shop.postgres.restart();
-    shop.reserve(1, 1, 1).await;
-    shop.assert_orders_match().await;
-    running_sink.stop().await;
+        // This server does not know the user.
+        let (other, losses) = (PostgresServer::start(), LostConnections::default());
+        let database =
+            format!("host={host},{} port={port},5432 user=shop dbname=postgres", other.host());
+        let running_sink = start(shop.sink_at(&database).observe(losses.observer()));
+        shop.wait_until_caught_up().await;
+        shop.postgres.kill();
+        losses.wait_for("does not exist").await;
+        shop.postgres.restart();
+        shop.reserve(1, 1, 1).await;
+        shop.assert_orders_match().await;
+        running_sink.stop().await;
+    }
 }
 
 #[test]

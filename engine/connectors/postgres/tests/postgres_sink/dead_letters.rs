@@ -176,40 +176,44 @@ async fn is_parked(fixture: &RefusalFixture, sequence: u64) -> bool {
     letters.iter().any(|letter| letter.sequence == sequence && !letter.is_redriven)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn an_event_that_violates_a_constraint_is_redriven() {
-    check_that_a_refused_event_is_redriven(RefusalKind::Constraint).await;
-}
+mod thorough {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn an_event_whose_failed_statement_is_ignored_is_redriven() {
-    check_that_a_refused_event_is_redriven(RefusalKind::IgnoredError).await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn an_event_that_violates_a_constraint_is_redriven() {
+        check_that_a_refused_event_is_redriven(RefusalKind::Constraint).await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn an_event_that_the_handler_refuses_is_redriven() {
-    check_that_a_refused_event_is_redriven(RefusalKind::HandlerError).await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn an_event_whose_failed_statement_is_ignored_is_redriven() {
+        check_that_a_refused_event_is_redriven(RefusalKind::IgnoredError).await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn an_event_at_which_the_handler_panics_is_redriven() {
-    check_that_a_refused_event_is_redriven(RefusalKind::Panic).await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn an_event_that_the_handler_refuses_is_redriven() {
+        check_that_a_refused_event_is_redriven(RefusalKind::HandlerError).await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn later_events_of_the_partition_wait_for_a_refused_event() {
-    check_that_later_events_wait(BATCH_DEFAULT).await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn an_event_at_which_the_handler_panics_is_redriven() {
+        check_that_a_refused_event_is_redriven(RefusalKind::Panic).await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn later_events_in_the_next_batch_wait_for_a_refused_event() {
-    check_that_later_events_wait(1).await;
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn later_events_of_the_partition_wait_for_a_refused_event() {
+        check_that_later_events_wait(BATCH_DEFAULT).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn later_events_in_the_next_batch_wait_for_a_refused_event() {
+        check_that_later_events_wait(1).await;
+    }
 }
 
 async fn check_that_later_events_wait(batch_max: usize) {

@@ -51,50 +51,103 @@ async fn row_after(postgres: &PostgresServer, batches: &[&[Event]]) -> Result<St
     Ok(db.query_one(row, &[]).await.unwrap().get(0))
 }
 
-#[tokio::test]
-#[ignore = "needs PostgreSQL"]
-async fn a_row_has_the_last_deadline_in_whatever_order_its_events_arrive() {
-    let postgres = PostgresServer::start();
-    let events = [
-        event(1, EventType::Reserved, 60),
-        event(2, EventType::Extended, 70),
-        event(3, EventType::Extended, 80),
-        event(4, EventType::Confirmed, 0),
-    ];
-    for (count, row) in [(3, "held by 1 at 1, from 1 to 80"), (4, "sold by 4 at 4, from 1 to 80")] {
-        let events = &events[..count];
-        assert_eq!(row_after(&postgres, &[events]).await.unwrap(), row);
-        // Each permutation is a number in the factorial number system.
-        for mut permutation in 0..(1..=count).product() {
-            let (mut left, mut batches) = (events.chunks(1).collect::<Vec<_>>(), Vec::new());
-            for choices in (1..=count).rev() {
-                batches.push(left.remove(permutation % choices));
-                permutation /= choices;
+mod thorough {
+    use super::*;
+
+    #[tokio::test]
+    #[ignore = "needs PostgreSQL"]
+    async fn a_row_has_the_last_deadline_in_whatever_order_its_events_arrive() {
+        let postgres = PostgresServer::start();
+        let events = [
+            event(1, EventType::Reserved, 60),
+            event(2, EventType::Extended, 70),
+            event(3, EventType::Extended, 80),
+            event(4, EventType::Confirmed, 0),
+        ];
+        for (count, row) in
+            [(3, "held by 1 at 1, from 1 to 80"), (4, "sold by 4 at 4, from 1 to 80")]
+        {
+            let events = &events[..count];
+            assert_eq!(row_after(&postgres, &[events]).await.unwrap(), row);
+            // Each permutation is a number in the factorial number system.
+            for mut permutation in 0..(1..=count).product() {
+                let (mut left, mut batches) = (events.chunks(1).collect::<Vec<_>>(), Vec::new());
+                for choices in (1..=count).rev() {
+                    batches.push(left.remove(permutation % choices));
+                    permutation /= choices;
+                }
+                assert_eq!(row_after(&postgres, &batches).await.unwrap(), row, "{batches:?}");
+                batches.extend(events.chunks(1).rev());
+                assert_eq!(row_after(&postgres, &batches).await.unwrap(), row, "{batches:?}");
             }
-            assert_eq!(row_after(&postgres, &batches).await.unwrap(), row, "{batches:?}");
-            batches.extend(events.chunks(1).rev());
-            assert_eq!(row_after(&postgres, &batches).await.unwrap(), row, "{batches:?}");
+        }
+        assert_eq!(
+            row_after(&postgres, &[&events[1..2]]).await.unwrap(),
+            "held by 0 at 2, from  to 70"
+        );
+    }
+
+    #[tokio::test]
+    #[ignore = "needs PostgreSQL"]
+    async fn an_extension_does_not_change_another_reservation_with_the_same_id() {
+        let postgres = PostgresServer::start();
+        let (first, extended) =
+            (event(1, EventType::Reserved, 60), event(2, EventType::Extended, 900));
+        let (cancelled, second) =
+            (event(3, EventType::Cancelled, 0), event(9, EventType::Reserved, 69));
+        let row = Ok("held by 9 at 9, from 9 to 69".to_owned());
+        assert_eq!(row_after(&postgres, &[&[first, extended, cancelled, second]]).await, row);
+        assert_eq!(row_after(&postgres, &[&[first, cancelled, second], &[extended]]).await, row);
+        for end in [cancelled, event(3, EventType::Confirmed, 0)] {
+            let batches: [&[Event]; 2] = [&[first, end], &[event(10, EventType::Extended, 99)]];
+            assert_eq!(row_after(&postgres, &batches).await, Err(CAUSE_REUSED_ID));
         }
     }
-    assert_eq!(
-        row_after(&postgres, &[&events[1..2]]).await.unwrap(),
-        "held by 0 at 2, from  to 70"
-    );
-}
 
-#[tokio::test]
-#[ignore = "needs PostgreSQL"]
-async fn an_extension_does_not_change_another_reservation_with_the_same_id() {
-    let postgres = PostgresServer::start();
-    let (first, extended) = (event(1, EventType::Reserved, 60), event(2, EventType::Extended, 900));
-    let (cancelled, second) =
-        (event(3, EventType::Cancelled, 0), event(9, EventType::Reserved, 69));
-    let row = Ok("held by 9 at 9, from 9 to 69".to_owned());
-    assert_eq!(row_after(&postgres, &[&[first, extended, cancelled, second]]).await, row);
-    assert_eq!(row_after(&postgres, &[&[first, cancelled, second], &[extended]]).await, row);
-    for end in [cancelled, event(3, EventType::Confirmed, 0)] {
-        let batches: [&[Event]; 2] = [&[first, end], &[event(10, EventType::Extended, 99)]];
-        assert_eq!(row_after(&postgres, &batches).await, Err(CAUSE_REUSED_ID));
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL"]
+    async fn a_held_row_differs_only_if_its_hold_cannot_have_had_its_deadline() {
+        let mut shop = SinkFixture::open().await;
+        let id = shop.reserve(1, 7, 2).await;
+        let running_sink = start(shop.sink());
+        shop.wait_until_caught_up().await;
+        running_sink.stop().await;
+        let first_ms = shop.orders().await[&id].deadline_ms.unwrap();
+        let reconciliation = Reconciliation {
+            client: shop.client.clone(),
+            group: GROUP.to_owned(),
+            tables: SinkTables::default(),
+            orders: OrdersTable::default().table().clone(),
+        };
+        let mut db = shop.connect().await;
+        for (extension_ms, in_table_ms, is_equal) in [
+            (0, 0, true),
+            (0, -1, false),
+            (60, -1, false),
+            (60, 0, true),
+            (60, 30, true),
+            (60, 60, true),
+            (60, 61, false),
+        ] {
+            let deadline_ms = first_ms.strict_add_signed(in_table_ms);
+            let deadline = format!("'epoch'::timestamptz + interval '{deadline_ms} ms'");
+            db.batch_execute(&format!("UPDATE sluice_orders SET deadline = {deadline}"))
+                .await
+                .unwrap();
+            let (statement, mut repair) =
+                (statement(&shop.client, extension_ms).await, TableRepair::default());
+            let compared =
+                reconciliation.compare(&mut db, statement, |finding| repair.add(finding));
+            let report = compared.await.unwrap();
+            assert_eq!(
+                report.is_equal(),
+                is_equal,
+                "{extension_ms} ms, {in_table_ms} ms in the table"
+            );
+            repair.write(&reconciliation, &mut db, &report.cursors).await.unwrap();
+            let repaired_ms = if is_equal { deadline_ms } else { first_ms + extension_ms };
+            assert_eq!(shop.orders().await[&id].deadline_ms, Some(repaired_ms));
+        }
     }
 }
 
@@ -113,43 +166,4 @@ async fn statement(client: &Client, extension_ms: u64) -> StockStatement {
     let cluster = client.cluster_id().unwrap();
     let header = StatementHeader { cluster, node: NodeId(1), sequence, index: 0, time_ms: 0 };
     StockStatement { header, totals, entries }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
-async fn a_held_row_differs_only_if_its_hold_cannot_have_had_its_deadline() {
-    let mut shop = SinkFixture::open().await;
-    let id = shop.reserve(1, 7, 2).await;
-    let running_sink = start(shop.sink());
-    shop.wait_until_caught_up().await;
-    running_sink.stop().await;
-    let first_ms = shop.orders().await[&id].deadline_ms.unwrap();
-    let reconciliation = Reconciliation {
-        client: shop.client.clone(),
-        group: GROUP.to_owned(),
-        tables: SinkTables::default(),
-        orders: OrdersTable::default().table().clone(),
-    };
-    let mut db = shop.connect().await;
-    for (extension_ms, in_table_ms, is_equal) in [
-        (0, 0, true),
-        (0, -1, false),
-        (60, -1, false),
-        (60, 0, true),
-        (60, 30, true),
-        (60, 60, true),
-        (60, 61, false),
-    ] {
-        let deadline_ms = first_ms.strict_add_signed(in_table_ms);
-        let deadline = format!("'epoch'::timestamptz + interval '{deadline_ms} ms'");
-        db.batch_execute(&format!("UPDATE sluice_orders SET deadline = {deadline}")).await.unwrap();
-        let (statement, mut repair) =
-            (statement(&shop.client, extension_ms).await, TableRepair::default());
-        let compared = reconciliation.compare(&mut db, statement, |finding| repair.add(finding));
-        let report = compared.await.unwrap();
-        assert_eq!(report.is_equal(), is_equal, "{extension_ms} ms, {in_table_ms} ms in the table");
-        repair.write(&reconciliation, &mut db, &report.cursors).await.unwrap();
-        let repaired_ms = if is_equal { deadline_ms } else { first_ms + extension_ms };
-        assert_eq!(shop.orders().await[&id].deadline_ms, Some(repaired_ms));
-    }
 }

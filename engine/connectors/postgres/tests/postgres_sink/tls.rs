@@ -112,125 +112,144 @@ fn parameters_that_would_weaken_tls_are_errors() {
     }
 }
 
-#[tokio::test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn each_mode_checks_what_it_promises() {
-    let (_folder, right, wrong) = two_authorities();
-    let postgres = start_postgres(&right, &TLS_RULES).await;
-    let (right_ca, wrong_ca) = (trusting(&right), trusting(&wrong));
-    let verified = format!("host=localhost sslmode=verify-full {right_ca}");
-    for parameters in [
-        String::new(),
-        "sslmode=require".to_owned(),
-        format!("host=other.example sslmode=require {right_ca}"),
-        format!("host=other.example sslmode=verify-ca {right_ca}"),
-        format!("sslmode=verify-full {right_ca}"),
-        verified.clone(),
-        format!("{verified} user=shop password=s3cret channel_binding=require"),
-        format!("{verified} {}", client_certificate(&right)),
-    ] {
-        assert_eq!(is_encrypted(&over_tcp(&postgres, &parameters)).await, Ok(true), "{parameters}");
-    }
-    let wrong_key = format!("{} sslkey='{}'", client_certificate(&right), wrong.key.display());
-    for (parameters, words) in [
-        ("sslmode=disable".to_owned(), "no pg_hba.conf entry"),
-        (format!("sslmode=prefer {wrong_ca}"), UNTRUSTED),
-        (format!("sslmode=require {wrong_ca}"), UNTRUSTED),
-        (format!("sslmode=verify-ca {wrong_ca}"), UNTRUSTED),
-        (format!("sslmode=verify-full {wrong_ca}"), UNTRUSTED),
-        ("sslrootcert=system".to_owned(), UNTRUSTED),
-        (format!("host=other.example sslmode=verify-full {right_ca}"), "is for another host"),
-        (format!("{verified} user=shop password=wrong"), "password authentication failed"),
-        ("user='Sluice test node'".to_owned(), "requires a valid client certificate"),
-        (format!("{verified} {wrong_key}"), "it is not a valid key for"),
-        ("sslmode=require sslrootcert=missing.pem".to_owned(), "cannot use missing.pem"),
-        (format!("sslmode=require sslrootcert='{}'", right.key.display()), "no valid certificate"),
-    ] {
-        assert_refused(&over_tcp(&postgres, &parameters), words).await;
-    }
-}
+mod thorough {
+    use super::*;
 
-#[tokio::test]
-#[ignore = "needs PostgreSQL and openssl: apt-get install --no-install-recommends postgresql"]
-async fn the_default_certificates_of_openssl_are_accepted_without_a_check_of_the_host() {
-    let folder = tempfile::tempdir().unwrap();
-    // Both authorities have the same name. From 3.2 on, OpenSSL makes version 1 only on request.
-    let script = "for it in ca other; do openssl req -x509 -nodes -subj /CN=ca -newkey ec \
-          -pkeyopt ec_paramgen_curve:P-256 -keyout $it.key -out $it.pem; done; \
-        openssl req -new -nodes -subj /CN=localhost -keyout db.key -out db.csr; \
-        sign='-in db.csr -CA ca.pem -CAkey ca.key -out db.pem'; \
-        openssl req -x509v1 -config /dev/null $sign || openssl x509 -req $sign; \
-        openssl x509 -text -in db.pem | grep 'Version: 1'";
-    succeed(Command::new("sh").args(["-ec", script]).current_dir(&folder));
-    let files = |ca: &str, own: &str| TestCertificates {
-        ca: folder.path().join(format!("{ca}.pem")),
-        certificate: folder.path().join(format!("{own}.pem")),
-        key: folder.path().join(format!("{own}.key")),
-    };
-    let mut postgres = start_postgres(&files("ca", "db"), &TLS_RULES).await;
-    let (right, wrong) = (trusting(&files("ca", "db")), trusting(&files("other", "db")));
-    // The first has version 1, and the second is that of the authority itself.
-    for own in ["db", "ca"] {
-        postgres.restart_with_certificates(&files("ca", own));
-        for parameters in ["sslmode=require".to_owned(), format!("sslmode=verify-ca {right}")] {
-            assert_eq!(is_encrypted(&over_tcp(&postgres, &parameters)).await, Ok(true), "{own}");
+    #[tokio::test]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn each_mode_checks_what_it_promises() {
+        let (_folder, right, wrong) = two_authorities();
+        let postgres = start_postgres(&right, &TLS_RULES).await;
+        let (right_ca, wrong_ca) = (trusting(&right), trusting(&wrong));
+        let verified = format!("host=localhost sslmode=verify-full {right_ca}");
+        for parameters in [
+            String::new(),
+            "sslmode=require".to_owned(),
+            format!("host=other.example sslmode=require {right_ca}"),
+            format!("host=other.example sslmode=verify-ca {right_ca}"),
+            format!("sslmode=verify-full {right_ca}"),
+            verified.clone(),
+            format!("{verified} user=shop password=s3cret channel_binding=require"),
+            format!("{verified} {}", client_certificate(&right)),
+        ] {
+            assert_eq!(
+                is_encrypted(&over_tcp(&postgres, &parameters)).await,
+                Ok(true),
+                "{parameters}"
+            );
         }
-        assert_refused(&over_tcp(&postgres, &format!("sslmode=verify-ca {wrong}")), UNTRUSTED)
-            .await;
-        let strict = format!("host=localhost sslmode=verify-full {right}");
-        assert_refused(&over_tcp(&postgres, &strict), "X.509 version 3").await;
-    }
-}
-
-#[tokio::test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn only_prefer_continues_without_tls() {
-    let (_folder, right, wrong) = two_authorities();
-    let postgres = start_postgres(&right, &["hostnossl all postgres 127.0.0.1/32 trust"]).await;
-    assert_eq!(is_encrypted(&over_tcp(&postgres, "")).await, Ok(false));
-    assert_refused(&over_tcp(&postgres, "sslmode=require"), "no pg_hba.conf entry").await;
-    assert_refused(&over_tcp(&postgres, &trusting(&wrong)), UNTRUSTED).await;
-    // On its Unix socket, the server declines TLS in the same way as with `ssl = off`.
-    let ca = right.ca.display();
-    for mode in ["require", "verify-ca", "verify-full"] {
-        let url = format!("{}&sslmode={mode}&sslrootcert={ca}", postgres.url());
-        assert_refused(&url, "does not offer TLS").await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn each_event_takes_effect_once_while_the_certificates_are_replaced() {
-    let (_folder, old, new) = two_authorities();
-    let mut shop = SinkFixture::open_with(start_postgres(&old, &TLS_RULES).await).await;
-    let sink_trusting = |certificates| {
-        let (ca, login) = (trusting(certificates), client_certificate(&old));
-        let target = over_tcp(&shop.postgres, &format!("sslmode=verify-full {ca} {login}"));
-        let consumer = shop.client.consume(GROUP);
-        PostgresSink::new(consumer, target.parse().unwrap(), AuditedOrdersTable::default())
-    };
-    // A sink that has never had a connection ends.
-    let error = start(sink_trusting(&new)).failure().await;
-    assert!(matches!(error, PostgresSinkError::Tls(PostgresTlsError::Handshake(_))), "{error:?}");
-
-    let last_loss = Arc::new(Mutex::new(String::new()));
-    let reported = Arc::clone(&last_loss);
-    let running_sink = start(sink_trusting(&old).observe(move |notice| {
-        if let SinkNotice::ConnectionLost { reason } = notice {
-            reported.lock().unwrap().clone_from(reason);
+        let wrong_key = format!("{} sslkey='{}'", client_certificate(&right), wrong.key.display());
+        for (parameters, words) in [
+            ("sslmode=disable".to_owned(), "no pg_hba.conf entry"),
+            (format!("sslmode=prefer {wrong_ca}"), UNTRUSTED),
+            (format!("sslmode=require {wrong_ca}"), UNTRUSTED),
+            (format!("sslmode=verify-ca {wrong_ca}"), UNTRUSTED),
+            (format!("sslmode=verify-full {wrong_ca}"), UNTRUSTED),
+            ("sslrootcert=system".to_owned(), UNTRUSTED),
+            (format!("host=other.example sslmode=verify-full {right_ca}"), "is for another host"),
+            (format!("{verified} user=shop password=wrong"), "password authentication failed"),
+            ("user='Sluice test node'".to_owned(), "requires a valid client certificate"),
+            (format!("{verified} {wrong_key}"), "it is not a valid key for"),
+            ("sslmode=require sslrootcert=missing.pem".to_owned(), "cannot use missing.pem"),
+            (
+                format!("sslmode=require sslrootcert='{}'", right.key.display()),
+                "no valid certificate",
+            ),
+        ] {
+            assert_refused(&over_tcp(&postgres, &parameters), words).await;
         }
-    }));
-    shop.sell(400).await;
-    shop.wait_until_caught_up().await;
-
-    shop.postgres.restart_with_certificates(&new);
-    shop.sell(400).await;
-    let is_reported = async || last_loss.lock().unwrap().contains(UNTRUSTED);
-    until("the sink to report the new certificate", is_reported).await;
-    for (from, to) in [(new.certificate, old.certificate), (new.key, old.key), (new.ca, old.ca)] {
-        fs::rename(from, to).unwrap();
     }
-    shop.assert_orders_match().await;
-    shop.assert_each_event_applied_once().await;
-    assert!(running_sink.stop().await.connections >= 2);
+
+    #[tokio::test]
+    #[ignore = "needs PostgreSQL and openssl: apt-get install --no-install-recommends postgresql"]
+    async fn the_default_certificates_of_openssl_are_accepted_without_a_check_of_the_host() {
+        let folder = tempfile::tempdir().unwrap();
+        // Both authorities have the same name. From 3.2 on, OpenSSL makes version 1 only on request.
+        let script = "for it in ca other; do openssl req -x509 -nodes -subj /CN=ca -newkey ec \
+              -pkeyopt ec_paramgen_curve:P-256 -keyout $it.key -out $it.pem; done; \
+            openssl req -new -nodes -subj /CN=localhost -keyout db.key -out db.csr; \
+            sign='-in db.csr -CA ca.pem -CAkey ca.key -out db.pem'; \
+            openssl req -x509v1 -config /dev/null $sign || openssl x509 -req $sign; \
+            openssl x509 -text -in db.pem | grep 'Version: 1'";
+        succeed(Command::new("sh").args(["-ec", script]).current_dir(&folder));
+        let files = |ca: &str, own: &str| TestCertificates {
+            ca: folder.path().join(format!("{ca}.pem")),
+            certificate: folder.path().join(format!("{own}.pem")),
+            key: folder.path().join(format!("{own}.key")),
+        };
+        let mut postgres = start_postgres(&files("ca", "db"), &TLS_RULES).await;
+        let (right, wrong) = (trusting(&files("ca", "db")), trusting(&files("other", "db")));
+        // The first has version 1, and the second is that of the authority itself.
+        for own in ["db", "ca"] {
+            postgres.restart_with_certificates(&files("ca", own));
+            for parameters in ["sslmode=require".to_owned(), format!("sslmode=verify-ca {right}")] {
+                assert_eq!(
+                    is_encrypted(&over_tcp(&postgres, &parameters)).await,
+                    Ok(true),
+                    "{own}"
+                );
+            }
+            assert_refused(&over_tcp(&postgres, &format!("sslmode=verify-ca {wrong}")), UNTRUSTED)
+                .await;
+            let strict = format!("host=localhost sslmode=verify-full {right}");
+            assert_refused(&over_tcp(&postgres, &strict), "X.509 version 3").await;
+        }
+    }
+
+    #[tokio::test]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn only_prefer_continues_without_tls() {
+        let (_folder, right, wrong) = two_authorities();
+        let postgres = start_postgres(&right, &["hostnossl all postgres 127.0.0.1/32 trust"]).await;
+        assert_eq!(is_encrypted(&over_tcp(&postgres, "")).await, Ok(false));
+        assert_refused(&over_tcp(&postgres, "sslmode=require"), "no pg_hba.conf entry").await;
+        assert_refused(&over_tcp(&postgres, &trusting(&wrong)), UNTRUSTED).await;
+        // On its Unix socket, the server declines TLS in the same way as with `ssl = off`.
+        let ca = right.ca.display();
+        for mode in ["require", "verify-ca", "verify-full"] {
+            let url = format!("{}&sslmode={mode}&sslrootcert={ca}", postgres.url());
+            assert_refused(&url, "does not offer TLS").await;
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+    async fn each_event_takes_effect_once_while_the_certificates_are_replaced() {
+        let (_folder, old, new) = two_authorities();
+        let mut shop = SinkFixture::open_with(start_postgres(&old, &TLS_RULES).await).await;
+        let sink_trusting = |certificates| {
+            let (ca, login) = (trusting(certificates), client_certificate(&old));
+            let target = over_tcp(&shop.postgres, &format!("sslmode=verify-full {ca} {login}"));
+            let consumer = shop.client.consume(GROUP);
+            PostgresSink::new(consumer, target.parse().unwrap(), AuditedOrdersTable::default())
+        };
+        // A sink that has never had a connection ends.
+        let error = start(sink_trusting(&new)).failure().await;
+        assert!(
+            matches!(error, PostgresSinkError::Tls(PostgresTlsError::Handshake(_))),
+            "{error:?}"
+        );
+
+        let last_loss = Arc::new(Mutex::new(String::new()));
+        let reported = Arc::clone(&last_loss);
+        let running_sink = start(sink_trusting(&old).observe(move |notice| {
+            if let SinkNotice::ConnectionLost { reason } = notice {
+                reported.lock().unwrap().clone_from(reason);
+            }
+        }));
+        shop.sell(400).await;
+        shop.wait_until_caught_up().await;
+
+        shop.postgres.restart_with_certificates(&new);
+        shop.sell(400).await;
+        let is_reported = async || last_loss.lock().unwrap().contains(UNTRUSTED);
+        until("the sink to report the new certificate", is_reported).await;
+        for (from, to) in [(new.certificate, old.certificate), (new.key, old.key), (new.ca, old.ca)]
+        {
+            fs::rename(from, to).unwrap();
+        }
+        shop.assert_orders_match().await;
+        shop.assert_each_event_applied_once().await;
+        assert!(running_sink.stop().await.connections >= 2);
+    }
 }

@@ -44,31 +44,40 @@ async fn refusal(
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-async fn other_kinds_apply_from_the_position_on_and_only_to_the_same_group() {
-    let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
-    shop.sell(30).await;
-    assert!(shop.client.reserve(1, 1, 1).await.unwrap().is_reserved());
-    let relay = start(&shop, &nats, PAID);
-    catch_up(&shop).await;
-    relay.task.stop().await;
-    let changed_after = shop.last().await;
-    let position = messages(&stream(&nats).await).await.pop().unwrap();
-    assert_eq!(position.payload, format!(r#"{{"position":{changed_after}}}"#));
-    assert_eq!(header(&position, "Sluice-Kinds"), Some("confirmed"));
-    assert!(refusal(&shop, &nats, "second", &[]).await.contains("other --kinds"));
-    let _moved = shop.client.seek_group("second", changed_after).await.unwrap();
-    assert_eq!(shop.cursor("second").await, changed_after);
-    assert!(refusal(&shop, &nats, "second", &[]).await.contains("other --kinds"), "moved by hand");
+mod thorough {
+    use super::*;
 
-    let relay = start(&shop, &nats, &[]);
-    shop.sell(30).await;
-    catch_up(&shop).await;
-    assert!(!relay.has_reported("moved the group back"));
-    assert!(refusal(&shop, &nats, "third", PAID).await.contains("other --kinds"));
-    assert_has(&shop, &nats, |it| it.kind == EventKind::Confirmed || it.sequence > changed_after)
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+    async fn other_kinds_apply_from_the_position_on_and_only_to_the_same_group() {
+        let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
+        shop.sell(30).await;
+        assert!(shop.client.reserve(1, 1, 1).await.unwrap().is_reserved());
+        let relay = start(&shop, &nats, PAID);
+        catch_up(&shop).await;
+        relay.task.stop().await;
+        let changed_after = shop.last().await;
+        let position = messages(&stream(&nats).await).await.pop().unwrap();
+        assert_eq!(position.payload, format!(r#"{{"position":{changed_after}}}"#));
+        assert_eq!(header(&position, "Sluice-Kinds"), Some("confirmed"));
+        assert!(refusal(&shop, &nats, "second", &[]).await.contains("other --kinds"));
+        let _moved = shop.client.seek_group("second", changed_after).await.unwrap();
+        assert_eq!(shop.cursor("second").await, changed_after);
+        assert!(
+            refusal(&shop, &nats, "second", &[]).await.contains("other --kinds"),
+            "moved by hand"
+        );
+
+        let relay = start(&shop, &nats, &[]);
+        shop.sell(30).await;
+        catch_up(&shop).await;
+        assert!(!relay.has_reported("moved the group back"));
+        assert!(refusal(&shop, &nats, "third", PAID).await.contains("other --kinds"));
+        assert_has(&shop, &nats, |it| {
+            it.kind == EventKind::Confirmed || it.sequence > changed_after
+        })
         .await;
+    }
 }
 
 mod thorough {

@@ -25,81 +25,84 @@ async fn publish_foreign(jetstream: &Context, count: u64) {
     }
 }
 
-#[tokio::test]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-async fn no_message_overtakes_one_whose_position_another_publisher_took() {
-    let nats = NatsServer::start();
-    let (jetstream, mut destination) = (jetstream(&nats).await, destination(&nats));
-    destination.resume().await.unwrap();
-    for round in 0..3 {
-        publish_foreign(&jetstream, round + 1).await;
-        store(&mut destination, 10 * round + 1..=10 * round + 10).await;
-    }
-    let messages = messages(&stream(&nats).await).await;
-    assert!(messages.iter().filter_map(sequence_of).eq(1..=30));
-
-    let has_batches = messages.iter().any(|message| header(message, "Nats-Batch-Id").is_some());
-    assert_eq!(has_batches, jetstream.client().is_server_compatible(2, 12, 0));
-    assert_eq!(destination.advice().is_none(), jetstream.client().is_server_compatible(2, 14, 0));
-}
-
-#[tokio::test]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-async fn the_end_is_found_before_any_number_of_foreign_and_deleted_messages() {
-    let nats = NatsServer::start();
-    let (jetstream, mut destination) = (jetstream(&nats).await, destination(&nats));
-    destination.resume().await.unwrap();
-    store(&mut destination, 1..=40).await;
-    publish_foreign(&jetstream, 1_200).await;
-    assert_eq!(destination.resume().await.unwrap(), Some(40));
-    let stream = stream(&nats).await;
-    stream.purge().filter(FOREIGN_SUBJECT).await.unwrap();
-    publish_foreign(&jetstream, 1).await;
-    for last in (1..=40).rev() {
-        assert_eq!(destination.resume().await.unwrap(), Some(last));
-        assert!(stream.delete_message(last).await.unwrap());
-    }
-    assert_eq!(destination.resume().await.unwrap(), None);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-async fn a_relay_continues_after_purges_although_nats_remembers_the_ids() {
-    let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
-    let start = || {
-        let destination = destination(&nats).duplicate_window(LONG_WINDOW).unwrap();
-        RunningRelay::start(Relay::new(shop.client.clone(), destination))
-    };
-    let is_caught_up = async || shop.cursor(GROUP_DEFAULT).await == shop.last().await;
-    let relay = start();
-    shop.sell(720).await;
-    until("all events to be stored", &is_caught_up).await;
-    relay.task.stop().await;
-    let stream = stream(&nats).await;
-    for subjects in ["sluice.reserved.*", "sluice.confirmed.*", "sluice.cancelled.*"] {
-        stream.purge().filter(subjects).await.unwrap();
-    }
-    assert_eq!(stream.get_info().await.unwrap().state.messages + 1_200, shop.last().await);
-
-    let relay = start();
-    shop.sell(10).await;
-    until("the purged events to be stored again", &is_caught_up).await;
-    assert_is_copy(&messages(&stream).await, &shop.events().await);
-
-    let purged = shop.last().await as usize;
-    stream.purge().await.unwrap();
-    shop.sell(10).await;
-    until("the events after the purge to be stored", &is_caught_up).await;
-    relay.task.stop().await;
-    assert_is_copy(&messages(&stream).await, &shop.events().await[purged..]);
-}
-
 /// With NATS 2.14 or later, these messages form fast batches.
 mod thorough {
     use serde_json::{Value, json};
     use sluice_relay::nats::{STREAM_DEFAULT, SUBJECT_PREFIX_DEFAULT};
 
     use super::*;
+
+    #[tokio::test]
+    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+    async fn no_message_overtakes_one_whose_position_another_publisher_took() {
+        let nats = NatsServer::start();
+        let (jetstream, mut destination) = (jetstream(&nats).await, destination(&nats));
+        destination.resume().await.unwrap();
+        for round in 0..3 {
+            publish_foreign(&jetstream, round + 1).await;
+            store(&mut destination, 10 * round + 1..=10 * round + 10).await;
+        }
+        let messages = messages(&stream(&nats).await).await;
+        assert!(messages.iter().filter_map(sequence_of).eq(1..=30));
+
+        let has_batches = messages.iter().any(|message| header(message, "Nats-Batch-Id").is_some());
+        assert_eq!(has_batches, jetstream.client().is_server_compatible(2, 12, 0));
+        assert_eq!(
+            destination.advice().is_none(),
+            jetstream.client().is_server_compatible(2, 14, 0)
+        );
+    }
+
+    #[tokio::test]
+    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+    async fn the_end_is_found_before_any_number_of_foreign_and_deleted_messages() {
+        let nats = NatsServer::start();
+        let (jetstream, mut destination) = (jetstream(&nats).await, destination(&nats));
+        destination.resume().await.unwrap();
+        store(&mut destination, 1..=40).await;
+        publish_foreign(&jetstream, 1_200).await;
+        assert_eq!(destination.resume().await.unwrap(), Some(40));
+        let stream = stream(&nats).await;
+        stream.purge().filter(FOREIGN_SUBJECT).await.unwrap();
+        publish_foreign(&jetstream, 1).await;
+        for last in (1..=40).rev() {
+            assert_eq!(destination.resume().await.unwrap(), Some(last));
+            assert!(stream.delete_message(last).await.unwrap());
+        }
+        assert_eq!(destination.resume().await.unwrap(), None);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+    async fn a_relay_continues_after_purges_although_nats_remembers_the_ids() {
+        let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
+        let start = || {
+            let destination = destination(&nats).duplicate_window(LONG_WINDOW).unwrap();
+            RunningRelay::start(Relay::new(shop.client.clone(), destination))
+        };
+        let is_caught_up = async || shop.cursor(GROUP_DEFAULT).await == shop.last().await;
+        let relay = start();
+        shop.sell(720).await;
+        until("all events to be stored", &is_caught_up).await;
+        relay.task.stop().await;
+        let stream = stream(&nats).await;
+        for subjects in ["sluice.reserved.*", "sluice.confirmed.*", "sluice.cancelled.*"] {
+            stream.purge().filter(subjects).await.unwrap();
+        }
+        assert_eq!(stream.get_info().await.unwrap().state.messages + 1_200, shop.last().await);
+
+        let relay = start();
+        shop.sell(10).await;
+        until("the purged events to be stored again", &is_caught_up).await;
+        assert_is_copy(&messages(&stream).await, &shop.events().await);
+
+        let purged = shop.last().await as usize;
+        stream.purge().await.unwrap();
+        shop.sell(10).await;
+        until("the events after the purge to be stored", &is_caught_up).await;
+        relay.task.stop().await;
+        assert_is_copy(&messages(&stream).await, &shop.events().await[purged..]);
+    }
 
     /// The relay then uses fast batches, however long they take.
     async fn create_stream_without_atomic_batches(jetstream: &Context) {
