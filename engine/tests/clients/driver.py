@@ -22,7 +22,7 @@ from collections import defaultdict
 from servers import start
 
 # Those with packages, from the oldest. The name of a released driver ends with one.
-RELEASES = ("856d6e24", "eeea3107", "93e47def")
+RELEASES = ("856d6e24", "eeea3107", "93e47def", "126ceb9d")
 
 
 class Driver:

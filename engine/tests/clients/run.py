@@ -133,6 +133,11 @@ async def check_released_shop(node: servers.Node, name: str, program: str) -> No
     await node.ask("PUT", f"products/{name}-line", stock=1)
     await node.ask("PUT", f"sales/{name}-line/products/{name}-line")
     await node.ask("PUT", f"sales/{name}-line/line")
+    with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
+        terms = f"products.{name}-list = {{ stock = 2, quota = 1 }}\nwaiting_list.answer_time = '1h'"
+        print(f"drop = '{name}-list'\n{terms}", file=file, flush=True)
+        await node.command("apply", file.name)
+    await node.command("drop", "start", f"{name}-list")
     await node.command("group", "create", name, f"--product={name}", "--kind=confirmed")
     environment = {"SLUICE_NODES": node.http, "SLUICE_BINARY": node.sluice, "SHOP": name}
     await servers.output([program], environment)

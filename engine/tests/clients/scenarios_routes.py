@@ -181,13 +181,15 @@ async def each_route_has_a_call(stage: Stage) -> None:
     await shop.put_line("done", sale="queue", wave_ms=7000)
     [line_id] = numbers(await shop.show_line(sale="queue"), "line_id")
     assert numbers(await shop.show_line_by_id(sale="queue", line_id=line_id), "wave_ms") == [7000]
-    # A released package lacks later calls, so make those after this point.
-    if stage.driver.release:
+    if not stage.driver.has_calls_of("126ceb9d"):
         return
     assert (await shop.show_turn(user="ada", drop="week"))["stage"] == "none"
     boots = stage.items(1, "boot")
     gift = await shop.staff_order("done", user="ada", items=boots, staff_reason="a gift")
     assert (await shop.show_order("confirmed", id=gift["id"]))["staff_reason"] == "a gift"
+    # A released package lacks later calls, so make those after this point.
+    if stage.driver.release:
+        return
     request = wire.message("GET /openapi.json HTTP/1.1\r\nHost: localhost", "")
     description = wire.document(await wire.Http(stage.nodes[0].http).exchange(request))
     sent = [message.split(b" HTTP/")[0].split(b"?")[0].decode() for message in stage.proxy.messages]

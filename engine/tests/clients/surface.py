@@ -34,6 +34,7 @@ def python(folder: Path) -> Facts:
     [packages] = folder.glob("venv/lib/*/site-packages")
     sys.path.insert(0, str(packages))
     import sluice.pytest_plugin
+    import sluice.shop
     import sluice.testing
 
     yield from (f"testing.{fact}" for fact in python_class(sluice.testing.Server))
@@ -50,6 +51,9 @@ def python(folder: Path) -> Facts:
             yield from python_function(name, value, "")
         elif name != "__version__":
             yield without_modules(f"{name} = {value}", literals)
+    for name, result in inspect.getmembers(sluice.shop, dataclasses.is_dataclass):
+        if not name.startswith("_"):
+            yield from (f"shop.{without_modules(fact, literals)}" for fact in python_class(result))
 
 
 def without_modules(fact: str, literals: dict[str, object]) -> str:
