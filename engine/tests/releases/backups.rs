@@ -43,9 +43,14 @@ fn the_backup_of_the_fifth_release_opens_whole() {
 }
 
 #[test]
+fn the_backup_of_the_sixth_release_opens_whole() {
+    run(restore_whole_backup("126ceb9d"));
+}
+
+#[test]
 fn the_followed_events_of_each_release_are_caught_up() {
     run(async {
-        for release in ["eeea3107", "93e47def"] {
+        for release in ["eeea3107", "93e47def", "126ceb9d"] {
             let mut site = OperatorSite::within(unpack(release, "followed.tar.gz"));
             site.ok("restore backups --data new --backup-key-file backup.key --trust-clock");
             let _node = site.serve("new", "--clock-sync-wait 0s").await;
@@ -62,10 +67,29 @@ async fn restore_whole_backup(release: &str) {
     let _node = site.serve("new", "--clock-sync-wait 0s").await;
     assert_answers(&site, &read(release, "whole.jsonl"));
     site.resume();
+    if release == "126ceb9d" {
+        assert_answers(&site, &read(release, "resumed.jsonl"));
+        continue_purchases(&site);
+    }
     site.fails("reserve LIMITED --user ann --id N-1", 1, "limit_reached");
     site.fails("reserve MOVED --user lea --id N-2", 1, "limit_reached");
     site.ok("confirm CART-2; return CART-1 KIT --user gus --id N-3");
     site.ok("return OLD-2 PLAIN --user bob --id N-4");
+}
+
+/// Payments keep their answers, a turn goes on, and a released offer goes to the next cart.
+fn continue_purchases(site: &OperatorSite) {
+    for cart in ["ancient", "bought"] {
+        let paid = site.ok(&format!("cart show {cart}"));
+        let settle = format!("payment settle {} pay-{cart}", paid["reference"].as_str().unwrap());
+        let sold = json!({ "outcome": "sold", "repeated": true, "returned": 1 });
+        assert_subset(&sold, &site.ok(&settle), cart);
+        let refund = json!([{ "outcome": "refund", "repeated": true, "cause": "paid_twice" }]);
+        assert_subset(&refund, &json!(site.lines(1, &format!("{settle}-2"))), cart);
+    }
+    site.ok("cart hold browsing BOOT=3 --user browsing --one-purchase --revision 2");
+    site.ok("cart hold second --user second --one-purchase --revision 2");
+    assert_eq!(site.ok("cart show third")["outcome"], "reserved");
 }
 
 /// Repeats the commands that the old cluster has answered after its backup.
@@ -106,6 +130,11 @@ fn each_directory_of_the_fourth_release_is_recovered() {
 #[test]
 fn each_directory_of_the_fifth_release_is_recovered() {
     run(recover_each_directory("93e47def"));
+}
+
+#[test]
+fn each_directory_of_the_sixth_release_is_recovered() {
+    run(recover_each_directory("126ceb9d"));
 }
 
 async fn recover_each_directory(release: &str) {

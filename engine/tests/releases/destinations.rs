@@ -50,6 +50,12 @@ async fn the_sink_continues_the_tables_of_the_fifth_release() {
     assert_postgres_sink_continues("93e47def", 12).await;
 }
 
+#[tokio::test]
+#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+async fn the_sink_continues_the_tables_of_the_sixth_release() {
+    assert_postgres_sink_continues("126ceb9d", 16).await;
+}
+
 #[cfg(feature = "mysql")]
 #[tokio::test]
 #[ignore = "needs MariaDB: run `.ci/run only connector_servers`"]
@@ -71,6 +77,13 @@ async fn the_sink_continues_the_mysql_tables_of_the_fifth_release() {
     assert_mysql_sink_continues("93e47def", 12).await;
 }
 
+#[cfg(feature = "mysql")]
+#[tokio::test]
+#[ignore = "needs MariaDB: run `.ci/run only connector_servers`"]
+async fn the_sink_continues_the_mysql_tables_of_the_sixth_release() {
+    assert_mysql_sink_continues("126ceb9d", 16).await;
+}
+
 #[tokio::test]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn the_relay_continues_the_stream_of_the_third_release() {
@@ -89,12 +102,19 @@ async fn the_relay_continues_the_stream_of_the_fifth_release() {
     assert_relay_continues("93e47def", "stopped").await;
 }
 
+#[tokio::test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+async fn the_relay_continues_the_stream_of_the_sixth_release() {
+    assert_relay_continues("126ceb9d", "stopped").await;
+}
+
 async fn assert_postgres_sink_continues(release: &str, returns: u64) {
     let sink = RecordedSink::open(release, "stopped", "postgres-sink").await;
     sink.assert_continues().await;
     continue_orders(&sink.nodes);
+    let refunds = continue_purchases(release, &sink.nodes);
     sink.catch_up(0).await;
-    assert_has_all_orders(&sink.nodes.answer(&sink.line("reconcile")), returns);
+    assert_has_all_orders(&sink.nodes.answer(&sink.line("reconcile")), returns, refunds);
 }
 
 #[cfg(feature = "mysql")]
@@ -103,10 +123,11 @@ async fn assert_mysql_sink_continues(release: &str, returns: u64) {
     database.sql(&read(release, "mysql-sink.sql"));
     let nodes = RecordedNodes::open(release, "stopped").await;
     continue_orders(&nodes);
+    let refunds = continue_purchases(release, &nodes);
     let flags = format!("--mysql {} --group mysql-sink", database.url());
     let counts = consume(&nodes, &format!("mysql-sink {flags}"), "mysql-sink", 0).await;
     assert_subset(&json!({ "duplicates": 0, "gaps": 0 }), &counts, "new events");
-    assert_has_all_orders(&nodes.answer(&format!("reconcile {flags}")), returns);
+    assert_has_all_orders(&nodes.answer(&format!("reconcile {flags}")), returns, refunds);
 }
 
 /// Pays a recorded basket, and returns units of a paid order and of a folded one.
@@ -116,11 +137,27 @@ fn continue_orders(nodes: &RecordedNodes) {
     nodes.answer("return OLD-2 PLAIN --user bob --id NEW-2");
 }
 
-fn assert_has_all_orders(report: &Value, returns: u64) {
+/// Pays a recorded purchase twice, if the release has any. Returns the number of all refunds.
+fn continue_purchases(release: &str, nodes: &RecordedNodes) -> Option<u64> {
+    const RECORDED_REFUNDS: u64 = 4;
+    if release != "126ceb9d" {
+        return None;
+    }
+    let held = nodes.answer("cart show open");
+    let settle = format!("payment settle {}", held["reference"].as_str().unwrap());
+    nodes.answer(&format!("{settle} pay-1"));
+    assert_eq!(nodes.run(&format!("{settle} pay-2"))["lines"][0]["outcome"], "refund");
+    Some(RECORDED_REFUNDS + 1)
+}
+
+fn assert_has_all_orders(report: &Value, returns: u64, refunds: Option<u64>) {
     let equal = json!({
         "ok": true, "missing": 0, "extra": 0, "different": 0, "returns": { "equal": returns },
     });
     assert_subset(&equal, report, "reconcile");
+    if let Some(refunds) = refunds {
+        assert_subset(&json!({ "equal": refunds, "missing": 0 }), &report["refunds"], "refunds");
+    }
 }
 
 /// A recorded node, and a PostgreSQL server with the tables that its sink has written.

@@ -47,6 +47,8 @@ const COPIES: &[(&str, u32)] = &[
     ("856d6e24/examples/python_client.py", 0xe1ae_8b8b),
     ("eeea3107/examples/loyalty_points.rs", 0x49f1_a0b6),
     ("93e47def/examples/python_client.py", 0x0851_b106),
+    ("126ceb9d/examples/python_client.py", 0x3eeb_4251),
+    ("126ceb9d/examples/quickstart.rs", 0x876a_c8b8),
 ];
 
 /// Released examples that the test program `command_line` runs in their original place, with the
@@ -105,6 +107,7 @@ example!(second_waiting_room, "data/71fa258f/examples", "waiting_room.rs", 24);
 example!(third_consumer, "data/856d6e24/examples", "consumer.rs", 28);
 #[cfg(feature = "mysql")]
 example!(fourth_loyalty_points, "data/eeea3107/examples", "loyalty_points.rs", 53);
+example!(sixth_quickstart, "data/126ceb9d/examples", "quickstart.rs", 20);
 
 #[test]
 fn the_released_examples_are_unchanged() {
@@ -140,6 +143,11 @@ fn the_first_quickstart_sells_a_unit() {
 #[test]
 fn the_second_quickstart_sells_a_unit() {
     check_quickstart(Example::new(the_second_quickstart_sells_a_unit, second_quickstart::MAIN));
+}
+
+#[test]
+fn the_sixth_quickstart_sells_a_unit() {
+    check_quickstart(Example::new(the_sixth_quickstart_sells_a_unit, sixth_quickstart::MAIN));
 }
 
 #[test]
@@ -227,7 +235,7 @@ fn the_first_python_client_gets_the_answers_of_its_release() {
 #[test]
 #[ignore = "needs python3"]
 fn each_later_python_client_gets_the_answers_of_its_release() {
-    for release in ["856d6e24", "93e47def"] {
+    for release in ["856d6e24", "93e47def", "126ceb9d"] {
         let recorded = read(release, "python-answers.txt");
         assert_eq!(python_answers(release), recorded.lines().collect::<Vec<_>>(), "{release}");
     }

@@ -5,6 +5,7 @@
 //! |---|---|---|
 //! | eeea3107 | 3 | `customers.sh`, and files with the key `sale` |
 //! | 93e47def | 4 | `rounds.sh`, `drops.sh`, and the prepared folder |
+//! | 126ceb9d | 5 | `purchases.sh`, `waiting.sh`, and a folder with a history |
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -21,7 +22,7 @@ use crate::recorded_nodes::RecordedNodes;
 use crate::replay::replay;
 use crate::surface::visitor::ReleasedVisitor;
 
-const RELEASES: [&str; 2] = ["eeea3107", "93e47def"];
+const RELEASES: [&str; 3] = ["eeea3107", "93e47def", "126ceb9d"];
 
 #[tokio::test]
 async fn a_node_that_was_stopped_opens_whole() {
@@ -62,6 +63,7 @@ async fn each_drop_file_has_the_same_result() {
 async fn a_door_accepts_the_released_cookies_template_and_texts() {
     check_door("eeea3107", "--sale running --protect /checkout", "/_sluice", 3).await;
     check_door("93e47def", "--rules rules.toml", "/_sluice/rooms/running", 4).await;
+    check_door("126ceb9d", "--rules rules.toml", "/_sluice/rooms/running", 5).await;
 }
 
 #[test]
@@ -70,14 +72,8 @@ fn a_prepared_folder_keeps_its_secrets_and_gets_another_host() {
     let dir = unpack("93e47def", "prepared.tar.gz");
     let root = dir.path().join("production");
     let prepare = |flags: &[&str]| {
-        // The recorded certificates are valid only in this year.
-        let mut command = Command::new("faketime");
-        command.args(["2200-02-01", env!("CARGO_BIN_EXE_sluice"), "prepare", "--json"]);
-        let output = command.arg(&root).args(flags).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        let report: Value = serde_json::from_slice(&output.stdout).unwrap();
         let advice = r#"shared/sluice.toml has no memory limit: set limits.memory_max to "auto""#;
-        assert_eq!(report["warnings"], json!([advice]));
+        assert_eq!(prepare_folder(&root, flags), json!([advice]));
     };
     let sources = || ["shared", "tokens", "certificates"].map(|name| contents(&root.join(name)));
     let recorded = sources();
@@ -96,6 +92,39 @@ fn a_prepared_folder_keeps_its_secrets_and_gets_another_host() {
     let secret = recorded[0][Path::new("node/cluster.secret")];
     prepare(&["--host", "db4,db5", "--renew"]);
     assert!(contents(&root.join("hosts/db5")).values().any(|file| *file == secret));
+}
+
+#[test]
+#[ignore = "needs faketime"]
+fn a_prepared_folder_keeps_its_history_and_gets_another_host() {
+    let dir = unpack("126ceb9d", "prepared.tar.gz");
+    let root = dir.path().join("production");
+    let read = |name| fs::read_to_string(root.join(name)).unwrap();
+    let sources = || ["shared", "tokens", "certificates"].map(|name| contents(&root.join(name)));
+    let (recorded, history, permit) = (sources(), read("history"), read("new-cluster"));
+    assert_eq!(prepare_folder(&root, &[]), json!([]));
+    assert!(sources() == recorded, "a file of the operator has changed");
+    assert_eq!(read("new-cluster"), permit);
+    let unit = read("hosts/db1/etc/systemd/system/sluice.service.d/10-prepared.conf");
+    assert!(unit.contains("MemoryMax"), "{unit}");
+
+    let secret = recorded[0][Path::new("node/cluster.secret")];
+    prepare_folder(&root, &["--host", "db4,db5", "--renew"]);
+    assert!(contents(&root.join("hosts/db5")).values().any(|file| *file == secret));
+    // A host accepts only a folder that has its cluster and its last revision.
+    let longer = read("hosts/db1/history");
+    let (_format, revisions) = history.split_once('\n').unwrap();
+    assert!(longer.contains(revisions) && longer.len() > history.len(), "{history}{longer}");
+}
+
+/// Runs `sluice prepare`, and returns its warnings.
+fn prepare_folder(root: &Path, flags: &[&str]) -> Value {
+    // The recorded certificates are valid only in this year.
+    let mut command = Command::new("faketime");
+    command.args(["2200-02-01", env!("CARGO_BIN_EXE_sluice"), "prepare", "--json"]);
+    let output = command.arg(root).args(flags).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    serde_json::from_slice::<Value>(&output.stdout).unwrap()["warnings"].take()
 }
 
 async fn replay_each(name: &str) {

@@ -6,6 +6,7 @@
 
 [ $# -eq 2 ] || { echo "usage: $0 BINARY FOLDER" >&2; exit 2; }
 [ ! -e "$2/sink.sql" ] || { echo "$2 already has a recording, which must never change" >&2; exit 2; }
+[ "$(jq -n 9007199254740993)" = 9007199254740993 ] || { echo "this jq rounds large numbers: use 1.7 or later" >&2; exit 2; }
 binary=$(realpath "$1") folder=$(realpath -m "$2")
 scratch=$(mktemp -d)
 chmod 755 "$scratch"
@@ -98,7 +99,7 @@ number() { printf '%032x' "$1"; }
 timed() { printf '%012x70008%015x' "$(env "${clock[@]}" date +%s%3N)" "$1"; }
 
 start_postgres() {
-    local dir user=()
+    local dir user=() port=$((RANDOM % 10000 + 10000))
     dir=$(mktemp -d -p "$scratch")
     if [ "$(id -u)" -eq 0 ]; then
         chown postgres "$dir"
@@ -106,8 +107,9 @@ start_postgres() {
     fi
     env -C "$dir" "${user[@]}" "$postgres_programs/initdb" --no-sync --auth=trust -U postgres -E UTF8 \
         --locale=C -D data >/dev/null
-    start postgres env -C "$dir" "${user[@]}" "$postgres_programs/postgres" -c listen_addresses= -k "$dir" -D data
-    database="postgres://postgres@/postgres?host=$dir"
+    start postgres env -C "$dir" "${user[@]}" "$postgres_programs/postgres" -h 127.0.0.1 -p "$port" -k "$dir" -D data
+    # The ledger stores this address, so it has no path of this machine.
+    database=postgres://postgres@127.0.0.1:$port/postgres
     wait_until sql 'SELECT 1'
 }
 

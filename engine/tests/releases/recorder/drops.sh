@@ -1,16 +1,20 @@
 # shellcheck shell=bash
 # The archive `drops` has the files of drops/, and a node on which the release has applied
-# running.toml. It also has what the release's door has left with a shop and with two visitors.
+# running.toml, deal.toml and raffle.toml. It also has what the release's door has left with a shop and
+# with two visitors.
 
 write_drops() {
+    local name
     cp "${here:?}"/drops/* .
     iconv -f utf-8 -t windows-1252 "$here"/drops/stock.csv >stock.csv
     change apply running.toml
     env "${clock[@]:?}" "${binary:?}" drop export running --time-zone Asia/Tokyo >exported.toml
+    for name in deal raffle; do
+        change apply "$name.toml" --yes
+        env "${clock[@]}" "$binary" drop export "$name" >"$name-exported.toml"
+    done
     "$binary" door texts | jq 'map_values("de: " + .)' >de.json
-    start door env "${clock[@]}" "$binary" door --json --rules rules.toml --work 1 \
-        --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1
-    door=$(ready door url)
+    start_door --rules rules.toml
     enter admitted
     enter waiting
     curl -sSf -D - -b admitted.jar -H 'X-Forwarded-Uri: /checkout' -H 'X-Forwarded-Method: GET' \
@@ -19,16 +23,27 @@ write_drops() {
     rm ./*.jar
 }
 
+# start_door FLAG…
+start_door() {
+    start door env "${clock[@]}" "$binary" door --json --work 1 --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1 "$@"
+    door=$(ready door url)
+}
+
 # call_door VISITOR CALL BODY FILTER: whether the answer passes a filter of jq. Sets `answer`.
 call_door() {
     answer=$(curl -sS -b "$1.jar" -c "$1.jar" --json "$3" "$door/_sluice/$2")
     jq -e "$4" <<<"$answer" >/dev/null
 }
 
-# enter STATE: a visitor joins, and reaches this state. STATE.cookies gets its header `Cookie`.
-enter() {
+# join_at_door VISITOR
+join_at_door() {
     wait_until call_door "$1" me '{}' .puzzle
     call_door "$1" join "$(jq '{puzzle, answer: 0}' <<<"$answer")" .state
+}
+
+# enter STATE: a visitor joins, and reaches this state. STATE.cookies gets its header `Cookie`.
+enter() {
+    join_at_door "$1"
     wait_until call_door "$1" me '{}' ".state == \"$1\""
     awk 'NF == 7 { printf "%s=%s; ", $6, $7 }' "$1.jar" >"$1.cookies"
 }
@@ -70,4 +85,14 @@ report_drops() {
     only='{ok}' step - drop end all-keys --yes
     apply applied next.toml
     report_drop next SHOE
+    report_stored_drops
+}
+
+# The stored drop must equal both its file and its export, which spells all settings out.
+report_stored_drops() {
+    local name
+    for name in deal{,-exported} raffle{,-exported}; do apply unchanged "$name.toml"; done
+    report_drop deal KETTLE Rot Blau
+    step - drop waiting raffle
+    step - room show raffle
 }

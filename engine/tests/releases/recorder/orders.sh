@@ -159,6 +159,9 @@ report_backup() {
     step - sale show sizes
     step - ban list
     report_results
+    # A restored cluster that has not caught up shows carts only after it has resumed.
+    kind=resumed report_carts
+    only='del(.obstacle)' report_lists
     for name in packers mail; do only='{cursor, dead_letters}' step - group show "$name"; done
 }
 
@@ -169,8 +172,11 @@ report_restored() {
     step - group show postgres-sink
     step - ban show zed
     report_results
+    report_carts
     step confirmed cart confirm late TEE --user oz
     restart TERM
+    continue_restored_purchases
+    continue_restored_lists
     step limit_reached reserve LIMITED --user oz --id NEW-1
     step 'done' return LATE-1 PLAIN --user oz --id RETURN-3
     step limit_reached reserve CARDED --user abe --id NEW-3 --key "$(card 5)"

@@ -26,6 +26,10 @@ source "$here/customers.sh"
 source "$here/drops.sh"
 # shellcheck source-path=SCRIPTDIR source=rounds.sh
 source "$here/rounds.sh"
+# shellcheck source-path=SCRIPTDIR source=purchases.sh
+source "$here/purchases.sh"
+# shellcheck source-path=SCRIPTDIR source=waiting.sh
+source "$here/waiting.sh"
 
 export SLUICE_TOKEN_FILE=admin.token SLUICE_SERVER SLUICE_OPS SLUICE_CLUSTER
 
@@ -78,6 +82,7 @@ create() {
     field token >admin.token
     change account add shop --role buy,issue --file accounts.toml
     field token >shop.token
+    change account add desk --role returns,stock,sign,backup --file accounts.toml
     change account add mail --role consume,observe --group mail --file accounts.toml
     printf 'b1%.0s' {1..32} >backup.key
     chmod 600 backup.key
@@ -100,12 +105,16 @@ follow_later_sales() {
     write_after_backup
     write_catalogue_after_backup
     write_rounds_after_backup
+    write_purchases_after_backup
+    write_waiting_after_backup
     wait_until grep -r "\"sequence\":$(last_event)\b" "$backups"
     stop follower TERM
     (cd "$backups"/.. && pack followed)
     kind=followed only='{products: [.products[] | {product, free, held, sold}]}' step - product list
     kind=followed only='{user}' step - ban show zed
     kind=followed only='{held, sold, returned}' step - drop results daily
+    kind=followed report_carts
+    kind=followed only='{carts, first_carts}' step - drop waiting list --product BAG
 }
 
 # Loses the node after a backup and some more sales. A new one catches up from the order table.
@@ -180,10 +189,14 @@ record() {
     write_old_orders
     write_old_customers
     write_old_round "$3"
+    write_old_purchases "$3"
     stop_nodes TERM
     set_clock "$3-01-03"
+    # A backup stores the name of its host.
+    # shellcheck disable=SC2016 # The inner shell expands its arguments.
+    [ "$kind" != restored ] || clock+=(unshare --map-root-user --uts sh -c 'hostname localhost && exec "$@"' sh)
     start_nodes
-    write_state
+    write_state "$3"
     case $kind in
         stopped)
             record_mysql_sink
@@ -237,6 +250,9 @@ record_prepared_folder() {
     mkdir "$scratch/prepared"
     cd "$scratch/prepared"
     set_clock 2200-01-01
+    # The folder stores its own path and the name of the user.
+    # shellcheck disable=SC2016 # The inner shell expands its arguments.
+    clock+=(USER=operator unshare --map-root-user --mount sh -c 'mount --bind . /srv && cd /srv && exec "$@"' sh)
     change prepare production --host db1,db2,db3 --upstream http://shop:8000 --sale air --protect /checkout \
         --postgres 'postgres://shop@orders/shop?sslrootcert=system'
     echo 'backup = ["vault"]' >>production/shared/hosts.toml

@@ -3,7 +3,8 @@
 
     engine/tests/releases/recorder/record_frames.py BINARY >engine/tests/releases/data/COMMIT/frames.txt
 
-No request may depend on the date or on a signature, because a test sends it again.
+No request may depend on the date or on a signature, because a test sends it again. REFERENCE stands
+for the last reference in an answer.
 """
 
 import asyncio
@@ -66,9 +67,31 @@ drop resume weekly
 drop results weekly
 drop list
 drop call-off weekly --yes
+apply deal.toml --yes
+drop start deal --yes
+cart hold bought MUG=2 PAD --deal MUG --user fay --one-purchase --revision 1 --note gift
+payment notice REFERENCE --slow
+payment settle REFERENCE pay-1 --key card:0000000a-0000000000000002
+payment settle REFERENCE pay-2
+payment return REFERENCE MUG --id P-1
+cart show bought
+cart hold waits MUG=3 --user gil --one-purchase --enter --revision 1
+cart show waits
+drop waiting deal --product MUG
+cart hold waits --user gil --one-purchase --revision 2
+staff-order MUG --user hal --staff-reason lost --id S-2
+exchange S-2 --for PAD --staff-reason size --id S-3
+product open MUG
+apply turns.toml --yes
+room turn turns --user fay
+drop remove turns --yes
 tail --from beginning --no-follow
 """
-DROP_FILE = 'drop = "weekly"\nproducts.TEE = { stock = 9, quota = 5, limit = 2 }\n'
+DROP_FILES = {
+    "weekly": "products.TEE = { stock = 9, quota = 5, limit = 2 }",
+    "deal": 'usual_orders = true\nproducts.MUG = { stock = 9, quota = 3 }\nwaiting_list.answer_time = "1h"',
+    "turns": 'products.BOOT.stock = 9\nwaiting_room = { turn = "10m", lots_per_address = 2 }',
+}
 
 
 async def read_frame(reader: asyncio.StreamReader) -> bytes:
@@ -88,16 +111,22 @@ async def record(binary: str, address: str) -> None:
 
     async with await asyncio.start_server(tap, "127.0.0.1", 0) as listener:
         server = "--server={}:{}".format(*listener.sockets[0].getsockname())
+        reference = ""
         for line in COMMANDS.strip().splitlines():
             print(f"# {line}")
-            command = await asyncio.create_subprocess_exec(binary, *line.split(), server, stdout=sys.stderr)
-            assert await command.wait() == 0, line
+            words = line.replace("REFERENCE", reference).split()
+            command = await asyncio.create_subprocess_exec(binary, *words, server, "--json", stdout=subprocess.PIPE)
+            output, _ = await command.communicate()
+            answer = json.loads(output.splitlines()[-1])
+            assert command.returncode == 0 or answer.get("outcome") in ("refund", "waiting"), (line, answer)
+            reference = answer.get("reference") or reference
 
 
 def main(binary: str) -> None:
     ports = [f"--{port}listen=127.0.0.1:0" for port in ("", "http-", "redis-", "ops-")]
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
-        Path("weekly.toml").write_text(DROP_FILE)
+        for name, text in DROP_FILES.items():
+            Path(f"{name}.toml").write_text(f'drop = "{name}"\n{text}\n')
         serve = [binary, "serve", "--json", "--log-filter=error", "--data=data", *ports]
         with subprocess.Popen(serve, stdout=subprocess.PIPE) as server:
             try:

@@ -33,10 +33,10 @@ write_history() {
 # A folded order answers as before, so only the number of purchase records shows it.
 has_folded() {
     curl -sSf --oauth2-bearer "$(cat admin.token)" "$SLUICE_OPS/metrics" |
-        awk '$1 == "sluice_ledger_purchase_records" { count = $2 } END { exit count < 12 }'
+        awk '$1 == "sluice_ledger_purchase_records" { count = $2 } END { exit count < 14 }'
 }
 
-# Each kind of command that a log entry can contain.
+# write_state YEAR: each kind of command that a log entry can contain.
 write_state() {
     wait_until has_folded
     change limits --records-max 20000000 --outcome-retention 36h
@@ -48,6 +48,8 @@ write_state() {
     write_orders
     write_customers
     write_rounds
+    write_purchases
+    write_waiting_carts "$1"
     write_groups
 }
 
@@ -200,6 +202,8 @@ report() {
     report_orders
     report_customers
     report_rounds
+    report_purchases
+    report_waiting_carts
     restart TERM
     report_retries
     report_access
@@ -211,11 +215,16 @@ report() {
     continue_orders
     continue_customers
     continue_rounds
+    continue_purchases
+    continue_waiting_carts
     restart KILL
     step - product list
     step - product show 10
     step - digest --at "$(last_event)"
-    only='del(.index, .time, .time_ms, .deadline_ms)' step - tail --from "$((${last_sequence:?} + 1))" --no-follow
+    # A definition and the detail of an offer can contain a time.
+    only='del(.index, .time, .time_ms, .deadline_ms, .definition)
+        | if .kind == "joined" and .reference then del(.line_id, .line_id_str) else . end' \
+        step - tail --from "$((${last_sequence:?} + 1))" --no-follow
 }
 
 report_state() {

@@ -1,0 +1,433 @@
+SELECT pg_catalog.set_config('search_path', '', false);
+CREATE TABLE public.sluice_changes (
+    sequence bigint NOT NULL,
+    kind text NOT NULL,
+    product numeric(20,0) NOT NULL,
+    product_text text,
+    id uuid NOT NULL,
+    id_text text,
+    quantity numeric(20,0) NOT NULL,
+    definition bytea NOT NULL,
+    changed_at timestamp with time zone NOT NULL
+);
+CREATE TABLE public.sluice_counts (
+    sequence bigint NOT NULL,
+    id uuid NOT NULL,
+    id_text text,
+    product numeric(20,0) NOT NULL,
+    product_text text,
+    units numeric(20,0) NOT NULL,
+    shortfall numeric(20,0) NOT NULL,
+    taken_at timestamp with time zone NOT NULL,
+    applied_at timestamp with time zone NOT NULL
+);
+CREATE TABLE public.sluice_cursors (
+    group_name text NOT NULL,
+    partition smallint NOT NULL,
+    began_after bigint NOT NULL,
+    done_through bigint NOT NULL,
+    CONSTRAINT sluice_cursors_began_after_check CHECK ((began_after >= 0)),
+    CONSTRAINT sluice_cursors_check CHECK ((done_through >= began_after)),
+    CONSTRAINT sluice_cursors_partition_check CHECK (((partition >= 0) AND (partition <= 63)))
+)
+WITH (fillfactor='20');
+CREATE TABLE public.sluice_gaps (
+    group_name text NOT NULL,
+    from_sequence bigint NOT NULL,
+    to_sequence bigint NOT NULL,
+    noted_at timestamp with time zone DEFAULT now() NOT NULL
+);
+CREATE TABLE public.sluice_groups (
+    group_name text NOT NULL,
+    cluster uuid NOT NULL,
+    noted_at timestamp with time zone DEFAULT now() NOT NULL
+);
+CREATE TABLE public.sluice_orders (
+    reservation uuid NOT NULL,
+    product numeric(20,0) NOT NULL,
+    user_id numeric(20,0) NOT NULL,
+    quantity numeric(20,0) NOT NULL,
+    state text NOT NULL,
+    reason bigint,
+    deadline timestamp with time zone,
+    sequence bigint NOT NULL,
+    reserved_at timestamp with time zone,
+    updated_at timestamp with time zone NOT NULL,
+    product_text text,
+    user_text text,
+    reservation_text text,
+    note_bytes bytea,
+    basket_uuid uuid,
+    basket_text text,
+    basket_version smallint,
+    basket_item smallint,
+    basket_item_count smallint,
+    basket_drawn boolean,
+    traceparent text,
+    round_drop text,
+    round_slot timestamp with time zone,
+    round_trial boolean,
+    reference character varying(44),
+    payment character varying(200),
+    buyer_keys text,
+    CONSTRAINT sluice_orders_state_check CHECK ((state = ANY (ARRAY['held'::text, 'sold'::text, 'cancelled'::text, 'expired'::text])))
+)
+WITH (fillfactor='75');
+CREATE TABLE public.sluice_returns (
+    sequence bigint NOT NULL,
+    id uuid NOT NULL,
+    id_text text,
+    order_id uuid NOT NULL,
+    order_text text,
+    version smallint NOT NULL,
+    item smallint NOT NULL,
+    item_count smallint NOT NULL,
+    drawn boolean NOT NULL,
+    product numeric(20,0) NOT NULL,
+    product_text text,
+    user_id numeric(20,0) NOT NULL,
+    user_text text,
+    quantity numeric(20,0) NOT NULL,
+    written_off boolean NOT NULL,
+    keeps_limit boolean NOT NULL,
+    returned_at timestamp with time zone NOT NULL,
+    round_drop text,
+    round_slot timestamp with time zone,
+    round_trial boolean,
+    reference character varying(44),
+    payment character varying(200)
+);
+CREATE VIEW public.sluice_items AS
+ SELECT i.order_id,
+    i.order_text,
+    i.version,
+    i.item,
+    i.item_count,
+    i.drawn,
+    i.reservation,
+    i.product,
+    i.product_text,
+    i.user_id,
+    i.user_text,
+    i.quantity,
+    i.state,
+    i.reason,
+    i.deadline,
+    i.note_bytes,
+    i.sequence,
+    i.updated_at,
+    ((count(*) OVER w = i.item_count) AND (min((i.sequence - i.item)) OVER w = max((i.sequence - i.item)) OVER w) AND (i.reason IS DISTINCT FROM '4000000002'::bigint)) AS complete,
+    ( SELECT COALESCE(sum(r.quantity), (0)::numeric) AS "coalesce"
+           FROM public.sluice_returns r
+          WHERE ((r.order_id = i.order_id) AND (r.product = i.product) AND (r.drawn = i.drawn) AND (r.sequence > i.sequence))) AS returned
+   FROM ( SELECT o.order_id,
+            o.order_text,
+            o.version,
+            o.item,
+            o.item_count,
+            o.drawn,
+            o.reservation,
+            o.product,
+            o.product_text,
+            o.user_id,
+            o.user_text,
+            o.quantity,
+            o.state,
+            o.reason,
+            o.deadline,
+            o.note_bytes,
+            o.sequence,
+            o.updated_at,
+            ((o.version = first_value(o.version) OVER w) AND (o.item_count = first_value(o.item_count) OVER w)) AS is_current
+           FROM ( SELECT sluice_orders.basket_uuid AS order_id,
+                    sluice_orders.basket_text AS order_text,
+                    sluice_orders.basket_version AS version,
+                    sluice_orders.basket_item AS item,
+                    sluice_orders.basket_item_count AS item_count,
+                    sluice_orders.basket_drawn AS drawn,
+                    sluice_orders.reservation,
+                    sluice_orders.product,
+                    sluice_orders.product_text,
+                    sluice_orders.user_id,
+                    sluice_orders.user_text,
+                    sluice_orders.quantity,
+                    sluice_orders.state,
+                    sluice_orders.reason,
+                    sluice_orders.deadline,
+                    sluice_orders.note_bytes,
+                    sluice_orders.sequence,
+                    sluice_orders.updated_at
+                   FROM public.sluice_orders
+                  WHERE (sluice_orders.basket_uuid IS NOT NULL)
+                UNION ALL
+                 SELECT sluice_orders.reservation,
+                    sluice_orders.reservation_text,
+                    (1)::smallint AS int2,
+                    (1)::smallint AS int2,
+                    (1)::smallint AS int2,
+                    false,
+                    sluice_orders.reservation,
+                    sluice_orders.product,
+                    sluice_orders.product_text,
+                    sluice_orders.user_id,
+                    sluice_orders.user_text,
+                    sluice_orders.quantity,
+                    sluice_orders.state,
+                    sluice_orders.reason,
+                    sluice_orders.deadline,
+                    sluice_orders.note_bytes,
+                    sluice_orders.sequence,
+                    sluice_orders.updated_at
+                   FROM public.sluice_orders
+                  WHERE (sluice_orders.basket_uuid IS NULL)) o
+          WINDOW w AS (PARTITION BY o.order_id, o.order_text ORDER BY o.sequence DESC)) i
+  WHERE i.is_current
+  WINDOW w AS (PARTITION BY i.order_id, i.order_text);
+CREATE TABLE public.sluice_refunds (
+    reference text NOT NULL,
+    payment text NOT NULL,
+    cause text NOT NULL,
+    sequence bigint NOT NULL,
+    cart_id uuid NOT NULL,
+    decided_at timestamp with time zone
+);
+CREATE TABLE public.sluice_skipped (
+    group_name text NOT NULL,
+    sequence bigint NOT NULL,
+    reservation uuid NOT NULL,
+    cause text NOT NULL,
+    noted_at timestamp with time zone DEFAULT now() NOT NULL
+);
+INSERT INTO public.sluice_changes VALUES
+	(66, 'terms_changed', 8000000000000011, 'MUG', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x19d59a877deebca490148b4e233ad274d2400000000000000001000100ed090eb99b060000017061792d616e6369656e742d32', '2200-01-01 00:00:02.541+00'),
+	(193, 'terms_changed', 8000000000000002, 'LIMITED', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x117c2a7fe4d8026ee9', '2200-01-03 00:00:14.081+00'),
+	(194, 'terms_changed', 8000000000000003, 'PLAIN', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x117c2a7fe4d8026ee9', '2200-01-03 00:00:14.081+00'),
+	(195, 'terms_changed', 8000000000000005, 'CARDED', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x117c2a7fe4d8026ee9', '2200-01-03 00:00:14.081+00'),
+	(240, 'terms_changed', 8000000000000002, 'LIMITED', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x11d675906f1936a031', '2200-01-03 00:00:15.873+00'),
+	(241, 'terms_changed', 8000000000000003, 'PLAIN', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x11d675906f1936a031', '2200-01-03 00:00:15.873+00'),
+	(242, 'terms_changed', 8000000000000006, 'HAT', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x11d675906f1936a031', '2200-01-03 00:00:15.873+00'),
+	(290, 'terms_changed', 8000000000000002, 'LIMITED', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x119a57363c49c85d71', '2200-01-03 00:00:19.242+00'),
+	(291, 'terms_changed', 8000000000000003, 'PLAIN', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x119a57363c49c85d71', '2200-01-03 00:00:19.242+00'),
+	(292, 'terms_changed', 8000000000000011, 'MUG', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x119a57363c49c85d71', '2200-01-03 00:00:19.242+00'),
+	(293, 'terms_changed', 8000000000000011, 'MUG', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x19ffa52c214252ffb0e9857e76383ce362150100000000000001000100b3035bc39b060000017061792d626f756768742d32', '2200-01-03 00:00:19.379+00'),
+	(298, 'terms_changed', 8000000000000012, 'PEN', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x194d89a5cdd37f289d68803dbf48be6f64260100000000000001000100cc045bc39b060000027061792d6f757472756e', '2200-01-03 00:00:19.66+00'),
+	(302, 'terms_changed', 8000000000000011, 'MUG', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x19ae259233dc44b2ba9a806eef7f7e44302d01000000000000010001006b055bc39b060000037061792d6465636c696e6564', '2200-01-03 00:00:19.819+00'),
+	(343, 'terms_changed', 8000000000000002, 'LIMITED', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x11a49e7a1d08b464e5', '2200-01-03 00:00:22.996+00'),
+	(344, 'terms_changed', 8000000000000003, 'PLAIN', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x11a49e7a1d08b464e5', '2200-01-03 00:00:22.996+00'),
+	(345, 'terms_changed', 8000000000000046, 'BAG', '00000000-0000-0000-0000-000000000000', NULL, 0, '\x11a49e7a1d08b464e5', '2200-01-03 00:00:22.996+00'),
+	(0, 'span', 376, '376', '00000000-0000-0000-0000-000000000000', '374', 375, '\x', '2200-01-03 00:00:35.627+00');
+INSERT INTO public.sluice_counts VALUES
+	(181, '1cbd8dba-8a61-897d-b33d-2dc2747fc00a', 'COUNT-1', 8000000000000030, 'SHORT', 2, 1, '2200-01-03 00:00:11.692+00', '2200-01-03 00:00:11.692+00');
+INSERT INTO public.sluice_cursors VALUES
+	('postgres-sink', 0, 0, 376),
+	('postgres-sink', 1, 0, 376),
+	('postgres-sink', 2, 0, 376),
+	('postgres-sink', 3, 0, 376),
+	('postgres-sink', 4, 0, 376),
+	('postgres-sink', 5, 0, 376),
+	('postgres-sink', 6, 0, 376),
+	('postgres-sink', 7, 0, 376),
+	('postgres-sink', 8, 0, 376),
+	('postgres-sink', 9, 0, 376),
+	('postgres-sink', 10, 0, 376),
+	('postgres-sink', 11, 0, 376),
+	('postgres-sink', 12, 0, 376),
+	('postgres-sink', 13, 0, 376),
+	('postgres-sink', 14, 0, 376),
+	('postgres-sink', 15, 0, 376),
+	('postgres-sink', 16, 0, 376),
+	('postgres-sink', 17, 0, 376),
+	('postgres-sink', 18, 0, 376),
+	('postgres-sink', 19, 0, 376),
+	('postgres-sink', 20, 0, 376),
+	('postgres-sink', 21, 0, 376),
+	('postgres-sink', 22, 0, 376),
+	('postgres-sink', 23, 0, 376),
+	('postgres-sink', 24, 0, 376),
+	('postgres-sink', 25, 0, 376),
+	('postgres-sink', 39, 0, 376),
+	('postgres-sink', 26, 0, 376),
+	('postgres-sink', 27, 0, 376),
+	('postgres-sink', 28, 0, 376),
+	('postgres-sink', 29, 0, 376),
+	('postgres-sink', 30, 0, 376),
+	('postgres-sink', 31, 0, 376),
+	('postgres-sink', 32, 0, 376),
+	('postgres-sink', 33, 0, 376),
+	('postgres-sink', 34, 0, 376),
+	('postgres-sink', 35, 0, 376),
+	('postgres-sink', 36, 0, 376),
+	('postgres-sink', 37, 0, 376),
+	('postgres-sink', 38, 0, 376),
+	('postgres-sink', 40, 0, 376),
+	('postgres-sink', 41, 0, 376),
+	('postgres-sink', 42, 0, 376),
+	('postgres-sink', 43, 0, 376),
+	('postgres-sink', 44, 0, 376),
+	('postgres-sink', 45, 0, 376),
+	('postgres-sink', 46, 0, 376),
+	('postgres-sink', 47, 0, 376),
+	('postgres-sink', 48, 0, 376),
+	('postgres-sink', 49, 0, 376),
+	('postgres-sink', 50, 0, 376),
+	('postgres-sink', 51, 0, 376),
+	('postgres-sink', 52, 0, 376),
+	('postgres-sink', 53, 0, 376),
+	('postgres-sink', 54, 0, 376),
+	('postgres-sink', 55, 0, 376),
+	('postgres-sink', 56, 0, 376),
+	('postgres-sink', 57, 0, 376),
+	('postgres-sink', 58, 0, 376),
+	('postgres-sink', 59, 0, 376),
+	('postgres-sink', 60, 0, 376),
+	('postgres-sink', 61, 0, 376),
+	('postgres-sink', 62, 0, 376),
+	('postgres-sink', 63, 0, 376);
+INSERT INTO public.sluice_groups VALUES
+	('postgres-sink', '3208d968-e01a-943e-8f45-c7bae9f2169b', '2027-01-04 14:54:09.73907+00');
+INSERT INTO public.sluice_orders VALUES
+	('0699e991-ac80-708e-a22b-2f2257a920ac', 2, 1, 2, 'sold', NULL, '2200-01-08 00:00:01.16+00', 6, '2200-01-01 00:00:01.16+00', '2200-01-01 00:00:01.243+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699e991-acef-7002-8cf0-6bdfc885a7c3', 1, 1, 1, 'cancelled', 0, '2200-01-08 00:00:01.27+00', 8, '2200-01-01 00:00:01.27+00', '2200-01-01 00:00:01.34+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('2aac6c64-18e7-8d99-92e4-44f7d8b8a3b9', 8000000000000002, 5301121648421453870, 2, 'sold', NULL, '2200-01-08 00:00:01.481+00', 16, '2200-01-01 00:00:01.481+00', '2200-01-01 00:00:01.481+00', 'LIMITED', 'ann', 'OLD-1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('e9b6d6d4-eb34-80f5-a723-490832928f0a', 8000000000000003, 9346719481748178650, 2, 'sold', NULL, '2200-01-08 00:00:01.52+00', 18, '2200-01-01 00:00:01.52+00', '2200-01-01 00:00:01.52+00', 'PLAIN', 'bob', 'OLD-2', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('c881d18c-a6f3-8423-abd1-4193fa185b36', 8000000000000002, 4409294055613040010, 1, 'sold', NULL, '2200-01-08 00:00:01.548+00', 21, '2200-01-01 00:00:01.548+00', '2200-01-01 00:00:01.548+00', 'LIMITED', 'cy', 'OLD-3', NULL, 'c881d18c-a6f3-8423-abd1-4193fa185b36', 'OLD-3', 1, 1, 2, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('cdde9f7e-9d7c-83ba-a00f-1f119330eec3', 8000000000000003, 4409294055613040010, 1, 'sold', NULL, '2200-01-08 00:00:01.548+00', 22, '2200-01-01 00:00:01.548+00', '2200-01-01 00:00:01.548+00', 'PLAIN', 'cy', NULL, NULL, 'c881d18c-a6f3-8423-abd1-4193fa185b36', 'OLD-3', 1, 2, 2, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('242602d3-ec4d-8b0d-b2f4-e40b29d8f7ae', 8000000000000003, 17027878998284435605, 3, 'sold', NULL, '2200-01-08 00:00:01.58+00', 24, '2200-01-01 00:00:01.58+00', '2200-01-01 00:00:01.58+00', 'PLAIN', 'dan', 'OLD-4', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('c1c2d34e-84ab-8b84-a5d9-c98a491f0b06', 8000000000000003, 9594403195376995259, 1, 'cancelled', 0, '2200-01-08 00:00:01.642+00', 28, '2200-01-01 00:00:01.642+00', '2200-01-01 00:00:01.679+00', 'PLAIN', 'eve', 'OLD-5', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('e79fb34a-b67d-8a8b-9e9e-6e5b1db01cdd', 8000000000000004, 10574076137856366603, 1, 'sold', NULL, '2200-01-01 00:15:01.708+00', 30, '2200-01-01 00:00:01.708+00', '2200-01-01 00:00:01.708+00', 'SEASON', 'fay', 'OLD-6', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('33b7c61e-3b51-8046-abc1-965ca8993d7a', 8000000000000005, 14764597324199272776, 1, 'sold', NULL, '2200-01-08 00:00:02.045+00', 36, '2200-01-01 00:00:02.045+00', '2200-01-01 00:00:02.045+00', 'CARDED', 'pia', 'OLD-7', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'card:0000000a-0000000000000001'),
+	('ef14f6d1-370c-8d2d-8cc4-1393df56c8dd', 8000000000000008, 18297636060252690398, 2, 'sold', NULL, '2200-01-08 00:00:02.153+00', 48, '2200-01-01 00:00:02.153+00', '2200-01-01 00:00:02.199+00', 'TEE', 'ada', 'folded#1', NULL, 'ef14f6d1-370c-8d2d-8cc4-1393df56c8dd', 'folded#1', 1, 1, 3, false, NULL, 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL, NULL),
+	('c6e10c44-625b-8557-b6f8-0d47ec817b41', 8000000000000007, 18297636060252690398, 1, 'sold', NULL, '2200-01-08 00:00:02.153+00', 49, '2200-01-01 00:00:02.153+00', '2200-01-01 00:00:02.199+00', 'SEAT', 'ada', NULL, NULL, 'ef14f6d1-370c-8d2d-8cc4-1393df56c8dd', 'folded#1', 1, 2, 3, false, NULL, 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL, NULL),
+	('97219429-e2dc-8175-ba6d-be7def9cfdd6', 8000000000000009, 18297636060252690398, 1, 'sold', NULL, '2200-01-08 00:00:02.153+00', 50, '2200-01-01 00:00:02.153+00', '2200-01-01 00:00:02.199+00', 'HALL', 'ada', NULL, NULL, 'ef14f6d1-370c-8d2d-8cc4-1393df56c8dd', 'folded#1', 1, 3, 3, true, NULL, 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL, NULL),
+	('abbc9098-98cd-8ba9-bd0a-d4292e4e1c49', 8000000000000008, 7422080192894945294, 1, 'sold', NULL, '2200-01-08 00:00:02.249+00', 52, '2200-01-01 00:00:02.249+00', '2200-01-01 00:00:02.284+00', 'TEE', 'ben', 'swapped#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL, NULL),
+	('2a5e6a72-0942-8423-b3f6-dc1aac27013d', 8000000000000006, 7422080192894945294, 1, 'sold', 4000000004, '2200-01-08 00:00:02.324+00', 56, '2200-01-01 00:00:02.324+00', '2200-01-01 00:00:02.324+00', 'HAT', 'ben', 'SWAP-4', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL, NULL),
+	('09d2d064-5830-8070-ac53-f65ecd81e169', 8000000000000008, 12768583754280363321, 1, 'held', NULL, '2200-01-08 00:00:02.358+00', 57, '2200-01-01 00:00:02.358+00', '2200-01-01 00:00:02.358+00', 'TEE', 'cem', 'slow#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL, NULL),
+	('d274d23a-234e-8b14-90a4-bcee7d879ad5', 8000000000000011, 4746129567506978968, 3, 'sold', NULL, '2200-01-08 00:00:02.455+00', 65, '2200-01-01 00:00:02.455+00', '2200-01-01 00:00:02.504+00', 'MUG', 'ancient', 'ancient#1', '\x67696674', NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'r1ZqHfe68pJAUi04jOtJ00kAAAAAAAAAAAQABAGBXBsQ', 'pay-ancient', 'card:0000000a-000000000000000a'),
+	('644f054e-3931-86d8-a3b8-4d8e9e203301', 8000000000000011, 11546987030953505297, 1, 'cancelled', 4000000007, '2200-01-08 00:00:02.604+00', 70, '2200-01-01 00:00:02.604+00', '2200-01-01 00:00:02.648+00', 'MUG', 'stale', 'stale#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rATMgno5NuKPYhjE5TgVPZEUAAAAAAAAAAQABABnk01g', NULL, NULL),
+	('d4d72058-a51f-810e-8a6f-2b6d840d247b', 8000000000000013, 7383994378595241635, 1, 'sold', NULL, '2200-01-08 00:00:02.856+00', 76, '2200-01-01 00:00:02.856+00', '2200-01-01 00:00:02.909+00', 'PASS', 'regular', 'regular#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'season', '2200-01-01 00:00:00+00', false, 'reyQNhG0rb4oOgR-lWCDX1EsAAAAAAAAAAQABAINbMbA', 'pay-regular', 'card:0000000a-000000000000000b'),
+	('0699f3de-64e7-70cc-a549-934163c61549', 4, 2, 1, 'sold', NULL, '2200-01-03 00:15:01.258+00', 81, '2200-01-03 00:00:01.258+00', '2200-01-03 00:00:01.314+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-6573-75a3-9d38-0ddd7caa7c4f', 5, 2, 1, 'sold', NULL, '2200-01-03 00:15:01.398+00', 86, '2200-01-03 00:00:01.398+00', '2200-01-03 00:00:01.459+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-66a1-7403-86a9-87cea92e15fc', 1, 3, 3, 'held', NULL, '2200-01-10 00:00:01.702+00', 95, '2200-01-03 00:00:01.702+00', '2200-01-03 00:00:01.702+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('00000000-0000-0000-0000-000000000003', 3, 3, 1000, 'held', NULL, '2200-01-10 00:00:01.755+00', 96, '2200-01-03 00:00:01.755+00', '2200-01-03 00:00:01.755+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-6705-7018-8a3f-da92d45dad7b', 2, 4, 2, 'sold', NULL, '2200-01-10 00:00:01.806+00', 98, '2200-01-03 00:00:01.806+00', '2200-01-03 00:00:01.857+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-675c-7765-a13c-6c7a556f8efb', 1, 5, 1, 'cancelled', 9, '2200-01-10 00:00:01.888+00', 100, '2200-01-03 00:00:01.888+00', '2200-01-03 00:00:01.946+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-67b4-7483-9bdb-bf1325b50f17', 6, 6, 1, 'expired', NULL, '2200-01-03 00:00:02.078+00', 103, '2200-01-03 00:00:01.978+00', '2200-01-03 00:00:02.079+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-67d7-7243-bdd3-a569c55c5901', 6, 7, 1, 'sold', NULL, '2200-01-03 00:00:02.111+00', 105, '2200-01-03 00:00:02.011+00', '2200-01-03 00:00:02.169+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-6b11-7182-99dd-04faae30c724', 10, 10, 2, 'held', NULL, '2200-01-10 00:00:02.837+00', 114, '2200-01-03 00:00:02.837+00', '2200-01-03 00:00:02.837+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-438d-7131-a206-62d93899f4ed', 10, 12, 1, 'held', NULL, '2200-01-10 00:00:02.898+00', 115, '2200-01-03 00:00:02.898+00', '2200-01-03 00:00:02.898+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-6d27-72ab-952f-7f34a20bff1e', 1, 20, 1, 'cancelled', 3, '2200-01-10 00:00:03.37+00', 123, '2200-01-03 00:00:03.37+00', '2200-01-03 00:00:03.426+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('0699f3de-8580-77f8-9b04-84e6ff3cf520', 20, 30, 1, 'held', NULL, '2200-01-10 00:00:09.608+00', 134, '2200-01-03 00:00:09.608+00', '2200-01-03 00:00:09.608+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('b581343c-54ff-89a1-b0dd-a45e5b2b8356', 8000000000000026, 8138964138635415773, 1, 'cancelled', 4000000002, '2200-01-10 00:00:10.737+00', 157, '2200-01-03 00:00:10.737+00', '2200-01-03 00:00:10.806+00', 'SIZE-S', 'gus', 'CART-1', '\x67696674', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 1, 1, 3, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('79fb7547-6fc5-80a3-bc7e-5cb497fe9975', 8000000000000028, 8138964138635415773, 1, 'cancelled', 4000000002, '2200-01-10 00:00:10.737+00', 158, '2200-01-03 00:00:10.737+00', '2200-01-03 00:00:10.806+00', 'KIT', 'gus', NULL, '\x67696674', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 1, 2, 3, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('30c8dfd2-1f86-8232-9782-269a167ea914', 8000000000000029, 8138964138635415773, 2, 'cancelled', 4000000002, '2200-01-10 00:00:10.737+00', 159, '2200-01-03 00:00:10.737+00', '2200-01-03 00:00:10.806+00', 'PAD', 'gus', NULL, '\x67696674', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 1, 3, 3, true, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('c9361243-c832-8a81-86ff-c3ebfb8c1786', 8000000000000027, 8138964138635415773, 2, 'sold', NULL, '2200-01-10 00:00:10.737+00', 163, '2200-01-03 00:00:10.806+00', '2200-01-03 00:00:10.874+00', 'SIZE-M', 'gus', NULL, '\x67696674', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 2, 1, 3, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('c0b18872-f5c7-8047-83e5-b04774a6f474', 8000000000000028, 8138964138635415773, 2, 'sold', NULL, '2200-01-10 00:00:10.737+00', 164, '2200-01-03 00:00:10.806+00', '2200-01-03 00:00:10.874+00', 'KIT', 'gus', NULL, '\x67696674', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 2, 2, 3, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('02092e5b-d11e-873a-aaae-27462d160316', 8000000000000029, 8138964138635415773, 4, 'sold', NULL, '2200-01-10 00:00:10.737+00', 165, '2200-01-03 00:00:10.806+00', '2200-01-03 00:00:10.874+00', 'PAD', 'gus', NULL, '\x67696674', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 2, 3, 3, true, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('1075b4f7-4a4c-8013-8896-1a727728f76e', 8000000000000011, 5828057992217540042, 1, 'held', NULL, '2200-01-11 00:00:02.752+00', 71, '2200-01-01 00:00:02.689+00', '2200-01-01 00:00:02.689+00', 'MUG', 'debit', 'debit#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rbvcod3IalogTgExK97R1EEcAAAAAAAAAAQABAKOuotw', NULL, NULL),
+	('c2ba6ede-5242-8d4f-b6fb-9f697978640e', 8000000000000025, 7106483370208201996, 1, 'held', NULL, '2200-01-06 00:00:10.085+00', 141, '2200-01-03 00:00:10.021+00', '2200-01-03 00:00:10.021+00', 'Größe/42', '007', '2200-1', '\x66c3bc722d64696368', NULL, NULL, NULL, NULL, NULL, NULL, '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01', NULL, NULL, NULL, NULL, NULL, NULL),
+	('bc7f5421-bc96-8326-8fac-bbe9fe25b32f', 8000000000000026, 2532523595482124599, 1, 'held', NULL, '2200-01-10 00:00:11.073+00', 171, '2200-01-03 00:00:11.073+00', '2200-01-03 00:00:11.073+00', 'SIZE-S', 'hal', 'CART-2', NULL, 'bc7f5421-bc96-8326-8fac-bbe9fe25b32f', 'CART-2', 1, 1, 2, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('3572e016-2290-88d8-b1ab-9ef4a1411044', 8000000000000029, 2532523595482124599, 1, 'held', NULL, '2200-01-10 00:00:11.073+00', 172, '2200-01-03 00:00:11.073+00', '2200-01-03 00:00:11.073+00', 'PAD', 'hal', NULL, NULL, 'bc7f5421-bc96-8326-8fac-bbe9fe25b32f', 'CART-2', 1, 2, 2, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('fc033481-669d-8f48-9d87-d991ca70b16a', 8000000000000026, 13504928310686749298, 1, 'cancelled', 6, '2200-01-10 00:00:11.214+00', 175, '2200-01-03 00:00:11.214+00', '2200-01-03 00:00:11.313+00', 'SIZE-S', 'ida', 'CART-3', NULL, 'fc033481-669d-8f48-9d87-d991ca70b16a', 'CART-3', 1, 1, 2, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('3ad7deb3-56ad-8bfd-a537-e4dd4f20ed34', 8000000000000029, 13504928310686749298, 1, 'cancelled', 6, '2200-01-10 00:00:11.214+00', 176, '2200-01-03 00:00:11.214+00', '2200-01-03 00:00:11.313+00', 'PAD', 'ida', NULL, NULL, 'fc033481-669d-8f48-9d87-d991ca70b16a', 'CART-3', 1, 2, 2, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('7c07728c-9c97-8389-bc16-72b4e4f5cc86', 8000000000000030, 14013210113628916396, 2, 'held', NULL, '2200-01-10 00:00:11.506+00', 179, '2200-01-03 00:00:11.506+00', '2200-01-03 00:00:11.506+00', 'SHORT', 'jo', 'SHORT-1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('22aa6147-dd20-8b6a-8dcc-7217dadc54e8', 8000000000000030, 2787297491921033056, 1, 'held', NULL, '2200-01-10 00:00:11.588+00', 180, '2200-01-03 00:00:11.588+00', '2200-01-03 00:00:11.588+00', 'SHORT', 'kim', 'SHORT-2', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('46dfa818-ddf6-8ecd-9143-515c0ab186d1', 8000000000000005, 2649589286272297614, 1, 'sold', NULL, '2200-01-10 00:00:13.733+00', 189, '2200-01-03 00:00:13.733+00', '2200-01-03 00:00:13.733+00', 'CARDED', 'quin', 'KEY-1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'card:0000000a-0000000000000002 user:7258258800000'),
+	('df213a04-fe3a-8c30-a97c-9015e145266b', 8000000000000005, 17691749955486724224, 1, 'held', NULL, '2200-01-10 00:00:13.769+00', 190, '2200-01-03 00:00:13.769+00', '2200-01-03 00:00:13.769+00', 'CARDED', 'rae', 'KEY-2', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'user:7258258800000'),
+	('22caf9f8-ed49-8756-9f34-59a765133728', 8000000000000033, 15245055035086260078, 1, 'cancelled', 4000000002, '2200-01-10 00:00:14.312+00', 201, '2200-01-03 00:00:14.312+00', '2200-01-03 00:00:14.402+00', 'RED', 'guest-1', 'MOVE-1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('54d5257e-8dde-8ebb-8124-1b23053532f5', 8000000000000033, 16351038324658915056, 1, 'held', NULL, '2200-01-10 00:00:14.312+00', 202, '2200-01-03 00:00:14.402+00', '2200-01-03 00:00:14.402+00', 'RED', 'tia', NULL, NULL, '22caf9f8-ed49-8756-9f34-59a765133728', 'MOVE-1', 2, 1, 1, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('7b3226df-6388-8655-85d6-e0ced6651f7d', 8000000000000033, 16722405792839670702, 1, 'sold', NULL, '2200-01-10 00:00:14.46+00', 204, '2200-01-03 00:00:14.46+00', '2200-01-03 00:00:14.46+00', 'RED', 'uma', 'SWAP-1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('39c80392-4019-89b7-87dc-afbb821400cf', 8000000000000034, 16722405792839670702, 1, 'sold', 4000000004, '2200-01-10 00:00:14.553+00', 208, '2200-01-03 00:00:14.553+00', '2200-01-03 00:00:14.553+00', 'BLUE', 'uma', 'SWAP-2', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('9a76671e-6781-8393-9ba0-4cd58dc46793', 8000000000000034, 9686417533949188666, 1, 'sold', 4000000005, '2200-01-10 00:00:14.609+00', 212, '2200-01-03 00:00:14.609+00', '2200-01-03 00:00:14.609+00', 'BLUE', 'vic', 'SWAP-3', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('d42b0dca-0c03-8610-a039-8af13291b2cb', 8000000000000028, 4413787270587728918, 1, 'sold', NULL, '2200-01-10 00:00:14.653+00', 215, '2200-01-03 00:00:14.653+00', '2200-01-03 00:00:14.653+00', 'KIT', 'wes', 'PART-1', NULL, 'd42b0dca-0c03-8610-a039-8af13291b2cb', 'PART-1', 1, 1, 2, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('93a0458c-57a4-82b6-892d-e4c89784c4c4', 8000000000000029, 4413787270587728918, 2, 'sold', NULL, '2200-01-10 00:00:14.653+00', 216, '2200-01-03 00:00:14.653+00', '2200-01-03 00:00:14.653+00', 'PAD', 'wes', NULL, NULL, 'd42b0dca-0c03-8610-a039-8af13291b2cb', 'PART-1', 1, 2, 2, true, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('fe5ca264-a405-8903-9316-306e5908240c', 8000000000000008, 18297636060252690398, 2, 'sold', NULL, '2200-01-10 00:00:15.174+00', 223, '2200-01-03 00:00:15.174+00', '2200-01-03 00:00:15.275+00', 'TEE', 'ada', 'paid#1', NULL, 'fe5ca264-a405-8903-9316-306e5908240c', 'paid#1', 1, 1, 3, false, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('0631ef49-f8ff-8f8a-bf2f-ee01b79a8e9b', 8000000000000007, 18297636060252690398, 1, 'sold', NULL, '2200-01-10 00:00:15.174+00', 224, '2200-01-03 00:00:15.174+00', '2200-01-03 00:00:15.275+00', 'SEAT', 'ada', NULL, NULL, 'fe5ca264-a405-8903-9316-306e5908240c', 'paid#1', 1, 2, 3, false, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('730b51f6-340e-8fb3-9d9b-97e50834b26b', 8000000000000009, 18297636060252690398, 1, 'sold', NULL, '2200-01-10 00:00:15.174+00', 225, '2200-01-03 00:00:15.174+00', '2200-01-03 00:00:15.275+00', 'HALL', 'ada', NULL, NULL, 'fe5ca264-a405-8903-9316-306e5908240c', 'paid#1', 1, 3, 3, true, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('ee1ba7a0-9869-8d5c-be8a-ef9a9223b729', 8000000000000006, 18297636060252690398, 1, 'sold', 4000000004, '2200-01-10 00:00:15.343+00', 229, '2200-01-03 00:00:15.343+00', '2200-01-03 00:00:15.343+00', 'HAT', 'ada', 'SWAP-5', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('99a3a8cb-d334-81c7-858e-17f7d9d15c0b', 8000000000000008, 1679517044483748766, 1, 'cancelled', 4000000002, '2200-01-10 00:00:15.456+00', 233, '2200-01-03 00:00:15.456+00', '2200-01-03 00:00:15.506+00', 'TEE', 'guest-4', 'edited#1', '\x67696674', NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('710cfc20-218e-85cc-8686-22d2b94abe54', 8000000000000008, 16398409817418734071, 2, 'held', NULL, '2200-01-10 00:00:15.456+00', 234, '2200-01-03 00:00:15.506+00', '2200-01-03 00:00:15.506+00', 'TEE', 'dot', NULL, '\x67696674', '99a3a8cb-d334-81c7-858e-17f7d9d15c0b', 'edited#1', 2, 1, 2, false, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('d6e4908d-012d-8731-b08c-eab072975037', 8000000000000006, 16398409817418734071, 1, 'held', NULL, '2200-01-10 00:00:15.456+00', 235, '2200-01-03 00:00:15.506+00', '2200-01-03 00:00:15.506+00', 'HAT', 'dot', NULL, '\x67696674', '99a3a8cb-d334-81c7-858e-17f7d9d15c0b', 'edited#1', 2, 2, 2, false, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('d3907464-031e-8324-8e3a-7fc66a34872d', 8000000000000006, 2811231110488417006, 1, 'cancelled', 0, '2200-01-10 00:00:15.58+00', 237, '2200-01-03 00:00:15.58+00', '2200-01-03 00:00:15.66+00', 'HAT', 'eli', 'emptied#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('2d0d3fe6-8a87-86ea-b633-54aba8de67cb', 8000000000000035, 5509567298233197658, 1, 'held', NULL, '2200-01-10 00:00:17.38+00', 247, '2200-01-03 00:00:17.38+00', '2200-01-03 00:00:17.38+00', 'PRIZE', 'gil', 'won#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'raffle', NULL, false, NULL, NULL, NULL),
+	('e0a30444-5f2f-8670-a068-a042f2532b44', 8000000000000037, 7641131913182982749, 1, 'held', NULL, '2200-01-10 00:00:17.756+00', 254, '2200-01-03 00:00:17.756+00', '2200-01-03 00:00:17.756+00', 'PAUSED', 'jan', 'paused#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'paused', NULL, false, NULL, NULL, NULL),
+	('4ed4c094-1071-8dea-a3b2-d5678f2efa4f', 8000000000000038, 7641131913182982749, 1, 'held', NULL, '2200-01-10 00:00:17.953+00', 257, '2200-01-03 00:00:17.953+00', '2200-01-03 00:00:17.953+00', 'ENDED', 'jan', 'ended#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'ended', NULL, false, NULL, NULL, NULL),
+	('b278721d-43cf-83d9-be76-51158673498f', 8000000000000039, 7641131913182982749, 1, 'cancelled', 4000000006, '2200-01-10 00:00:18.148+00', 261, '2200-01-03 00:00:18.148+00', '2200-01-03 00:00:18.268+00', 'CALLED-OFF', 'jan', 'called-off#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'called-off', NULL, false, NULL, NULL, NULL),
+	('776f78f5-3ddf-8fb6-89f6-110fab18de6b', 8000000000000011, 2542556422831477335, 2, 'held', NULL, '2200-01-10 00:00:18.431+00', 266, '2200-01-03 00:00:18.431+00', '2200-01-03 00:00:18.431+00', 'MUG', 'open', 'open#1', '\x67696674', '776f78f5-3ddf-8fb6-89f6-110fab18de6b', 'open#1', 1, 1, 2, false, NULL, 'store', NULL, false, 'ra94Yqw8R9om2j9899XhvdwoBAAAAAAAAAQABAOSgAJg', NULL, NULL),
+	('353c6836-1682-812b-b573-6759ba3ceda7', 8000000000000010, 2542556422831477335, 1, 'held', NULL, '2200-01-10 00:00:18.431+00', 267, '2200-01-03 00:00:18.431+00', '2200-01-03 00:00:18.431+00', 'CUP', 'open', NULL, '\x67696674', '776f78f5-3ddf-8fb6-89f6-110fab18de6b', 'open#1', 1, 2, 2, false, NULL, 'store', NULL, false, 'ra94Yqw8R9om2j9899XhvdwoBAAAAAAAAAQABAOSgAJg', NULL, NULL),
+	('8c341a56-736d-84ea-9113-c70eb64d8338', 8000000000000010, 2183651119116540264, 1, 'cancelled', 4000000002, '2200-01-10 00:00:18.481+00', 269, '2200-01-03 00:00:18.481+00', '2200-01-03 00:00:18.53+00', 'CUP', 'revised', 'revised#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rOINNtg7HE5HqhG1zVho0jAwBAAAAAAAAAQABAGZvAYU', NULL, NULL),
+	('b8a196d5-3040-846d-8351-299146777f78', 8000000000000011, 2183651119116540264, 2, 'held', NULL, '2200-01-10 00:00:18.481+00', 270, '2200-01-03 00:00:18.53+00', '2200-01-03 00:00:18.53+00', 'MUG', 'revised', NULL, NULL, '8c341a56-736d-84ea-9113-c70eb64d8338', 'revised#1', 2, 1, 1, false, NULL, 'store', NULL, false, 'rOINNtg7HE5HqhG1zVho0jA4BAAAAAAAAAQACADqiF0I', NULL, NULL),
+	('f3fb99de-a01a-81ab-a8af-9f78cb3f4821', 8000000000000011, 7729815331757730027, 1, 'held', NULL, '2200-01-03 12:00:18.616+00', 271, '2200-01-03 00:00:18.577+00', '2200-01-03 00:00:18.577+00', 'MUG', 'paying', 'paying#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rIUg_y3ifr6irgRqg3pn78w8BAAAAAAAAAQABAG9oxR8', NULL, NULL),
+	('3d6272a6-6e7a-8d9c-a85d-a63744080cbb', 8000000000000005, 16820384788845111932, 1, 'sold', NULL, '2200-01-10 00:00:13.989+00', 192, '2200-01-03 00:00:13.989+00', '2200-01-03 00:00:13.989+00', 'CARDED', NULL, 'KEY-3', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+	('fa08fc2c-ebc4-8c3b-9c3d-280789e08650', 8000000000000006, 3575917587005994454, 2, 'sold', NULL, '2200-01-10 00:00:15.734+00', 239, '2200-01-03 00:00:15.734+00', '2200-01-03 00:00:15.784+00', 'HAT', NULL, 'erased#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL, NULL),
+	('37e533a3-cbb5-8c9e-bf7f-d618d6c5e339', 8000000000000011, 10858545980445477014, 1, 'expired', NULL, '2200-01-03 00:00:18.745+00', 274, '2200-01-03 00:00:18.645+00', '2200-01-03 00:00:18.745+00', 'MUG', 'lapsed', 'lapsed#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rOePF1hjWf7-ejLXLozPlNxEBAAAAAAAAAQABAKkh6Qw', NULL, NULL),
+	('d0e2e06e-b511-896b-9f78-272966f6047b', 8000000000000011, 15176759192838182436, 1, 'cancelled', 4000000007, '2200-01-10 00:00:18.817+00', 276, '2200-01-03 00:00:18.817+00', '2200-01-03 00:00:18.865+00', 'MUG', 'released', 'released#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rewT2ZikneJ9riRG1buDi0BMBAAAAAAAAAQABABOONFo', NULL, NULL),
+	('62e33c38-767e-85e9-b0ff-5242212ca5ff', 8000000000000011, 4169963254961650482, 3, 'sold', NULL, '2200-01-10 00:00:18.906+00', 279, '2200-01-03 00:00:18.906+00', '2200-01-03 00:00:18.932+00', 'MUG', 'bought', 'bought#1', NULL, '62e33c38-767e-85e9-b0ff-5242212ca5ff', 'bought#1', 1, 1, 2, false, NULL, 'store', NULL, false, 'r_6UsIUJS_7DphX52ODzjYhUBAAAAAAAAAQABAFUa07I', 'pay-bought', NULL),
+	('3cd0297c-7592-88f5-99a6-56507bf58191', 8000000000000010, 4169963254961650482, 1, 'sold', NULL, '2200-01-10 00:00:18.906+00', 280, '2200-01-03 00:00:18.906+00', '2200-01-03 00:00:18.932+00', 'CUP', 'bought', NULL, NULL, '62e33c38-767e-85e9-b0ff-5242212ca5ff', 'bought#1', 1, 2, 2, false, NULL, 'store', NULL, false, 'r_6UsIUJS_7DphX52ODzjYhUBAAAAAAAAAQABAFUa07I', 'pay-bought', NULL),
+	('5af65133-bd61-8836-bff1-4ca9766b949c', 8000000000000010, 6720375555423011930, 1, 'sold', NULL, '2200-01-10 00:00:18.986+00', 283, '2200-01-03 00:00:18.986+00', '2200-01-03 00:00:19.029+00', 'CUP', 'undone', 'undone#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rnJRrdqlM8b82iGG9M1H2WhoBAAAAAAAAAQABAIxlWnQ', 'pay-undone', NULL),
+	('c5911048-4214-8a0f-822d-838012c2e424', 8000000000000011, 10779807006753383094, 1, 'sold', NULL, '2200-01-10 00:00:19.082+00', 287, '2200-01-03 00:00:19.082+00', '2200-01-03 00:00:19.134+00', 'MUG', 'confirmed', 'confirmed#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rJOTCEoCDLYIPihRCSBCRxR4BAAAAAAAAAQABAL2bCFU', NULL, NULL),
+	('646fbe48-bf3d-8068-9d28-7fd3cda5894d', 8000000000000012, 9782851871381037109, 1, 'expired', NULL, '2200-01-03 00:00:19.505+00', 295, '2200-01-03 00:00:19.405+00', '2200-01-03 00:00:19.506+00', 'PEN', 'outrun', 'outrun#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rTYmlzdN_KJ1ogD2_SL5vZCYBAAAAAAAAAQABAMEZKiE', NULL, NULL),
+	('a02cb439-b260-8357-b7ad-dcbf0ad2dd95', 8000000000000012, 14662127478717160581, 1, 'sold', NULL, '2200-01-10 00:00:19.564+00', 297, '2200-01-03 00:00:19.564+00', '2200-01-03 00:00:19.612+00', 'PEN', 'faster', 'faster#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rld3SCr_crbdXg2CyObQsoCgBAAAAAAAAAQABAILUdf0', 'pay-faster', NULL),
+	('3973e6bf-c501-83f8-b279-2d349315d4f4', 8000000000000011, 5455124791553045476, 1, 'cancelled', 0, '2200-01-10 00:00:19.69+00', 300, '2200-01-03 00:00:19.69+00', '2200-01-03 00:00:19.753+00', 'MUG', 'revoked', 'revoked#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'r9NQVkzQtebL4gwHFv-ZzOSsBAAAAAAAAAQABAJCPDmg', NULL, NULL),
+	('30447e7f-ef6e-809a-bab2-44dc339225ae', 8000000000000011, 12159627681768886628, 2, 'cancelled', 4000000002, '2200-01-10 00:00:19.772+00', 303, '2200-01-03 00:00:19.772+00', '2200-01-03 00:00:19.819+00', 'MUG', 'declined', 'declined#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rriWSM9xEsrqagG7vf35EMC0BAAAAAAAAAQABAIEzppY', NULL, NULL),
+	('d0e0ed8a-b52d-83af-970c-8d3dbac3fca8', 8000000000000011, 12159627681768886628, 2, 'held', NULL, '2200-01-10 00:00:19.772+00', 304, '2200-01-03 00:00:19.819+00', '2200-01-03 00:00:19.819+00', 'MUG', 'declined', NULL, NULL, '30447e7f-ef6e-809a-bab2-44dc339225ae', 'declined#1', 2, 1, 1, false, NULL, 'store', NULL, false, 'rriWSM9xEsrqagG7vf35EMDABAAAAAAAAAQACAFCMPC8', NULL, NULL),
+	('3886886d-7ee3-8b47-bfc5-3be846ffb6dc', 8000000000000041, 15825576367519100919, 2, 'sold', NULL, '2200-01-10 00:00:20.114+00', 312, '2200-01-03 00:00:20.114+00', '2200-01-03 00:00:20.172+00', 'KETTLE', 'lucky', 'lucky#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'bargain', NULL, false, 'r3Lb_Rug7xb9Hi-N-bYiGODcBAAAAAAAAAQABAI9Uz6I', 'pay-lucky', NULL),
+	('ee8b861d-1e56-80db-9e26-23b799181230', 8000000000000043, 4580141452063126185, 1, 'held', NULL, '2200-01-10 00:00:20.214+00', 313, '2200-01-03 00:00:20.214+00', '2200-01-03 00:00:20.214+00', 'TOASTER', 'mixed', 'mixed#1', NULL, 'ee8b861d-1e56-80db-9e26-23b799181230', 'mixed#1', 1, 1, 2, false, NULL, 'bargain', NULL, false, 'rMBIYmbcjJp7bgFYeHYaL7jkBAAAAAAAAAQABAIXF1lw', NULL, NULL),
+	('133292ef-6e32-8c1a-9aef-066265137996', 8000000000000042, 4580141452063126185, 1, 'held', NULL, '2200-01-10 00:00:20.214+00', 314, '2200-01-03 00:00:20.214+00', '2200-01-03 00:00:20.214+00', 'LAMP', 'mixed', NULL, NULL, 'ee8b861d-1e56-80db-9e26-23b799181230', 'mixed#1', 1, 2, 2, false, NULL, NULL, NULL, NULL, 'rMBIYmbcjJp7bgFYeHYaL7jkBAAAAAAAAAQABAIXF1lw', NULL, NULL),
+	('ed9481ba-82c8-8654-900e-018bf112cba2', 8000000000000041, 10399657886315682681, 3, 'held', NULL, '2200-01-10 00:00:20.257+00', 315, '2200-01-03 00:00:20.257+00', '2200-01-03 00:00:20.257+00', 'KETTLE', 'usual', 'usual#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'rossS8YsBDpBUhsiCuoGU7TsBAAAAAAAAAQABAA0rMWc', NULL, NULL),
+	('e04c9a20-8359-88c0-8daf-9c520860b452', 8000000000000043, 16707773154446128121, 2, 'sold', NULL, '2200-01-03 00:15:20.41+00', 317, '2200-01-03 00:00:20.41+00', '2200-01-03 00:00:20.41+00', 'TOASTER', 'gwen', 'STAFF-1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'staff', 'damaged', NULL),
+	('3dd07512-1f8a-85a5-af4c-b5c35f9271f3', 8000000000000043, 15825576367519100919, 1, 'sold', 4000000004, '2200-01-03 00:15:20.446+00', 321, '2200-01-03 00:00:20.446+00', '2200-01-03 00:00:20.446+00', 'TOASTER', 'lucky', 'STAFF-2', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'staff', 'goodwill', NULL),
+	('8b29c77c-1d77-84ff-bfa0-94f5eb30d7a1', 8000000000000044, 13533656109180480239, 1, 'held', NULL, '2200-01-10 00:00:20.709+00', 324, '2200-01-03 00:00:20.709+00', '2200-01-03 00:00:20.709+00', 'BOOT', 'browsing', 'browsing#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'turns', NULL, false, 'rodcw6_WUoL__hHcdfMcpi0QBAAAAAAAAAQABAKbr2bw', NULL, NULL),
+	('5a8f3648-6014-85bb-8653-1185d6cbb42a', 8000000000000044, 5743817169142820719, 1, 'cancelled', 4000000007, '2200-01-10 00:00:20.788+00', 327, '2200-01-03 00:00:20.788+00', '2200-01-03 00:00:20.89+00', 'BOOT', 'idle', 'idle#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'turns', NULL, false, 'rKrTL1oURU4a7hRRgSDaPWkUBAAAAAAAAAQABANBGuNw', NULL, NULL),
+	('3db980f3-12a0-8573-adbb-75a999762f91', 8000000000000044, 11872593646955675041, 1, 'sold', NULL, '2200-01-10 00:00:20.863+00', 328, '2200-01-03 00:00:20.863+00', '2200-01-03 00:00:20.918+00', 'BOOT', 'done', 'done#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'turns', NULL, false, 'rkS92mal1u61zhaAS84C5PUYBAAAAAAAAAQABADa1cLk', 'pay-done', NULL),
+	('08317668-61fb-8d92-993d-acf88f2946d1', 8000000000000046, 12075130698437666191, 1, 'sold', NULL, '2200-01-05 00:00:22.573+00', 336, '2200-01-03 00:00:22.573+00', '2200-01-03 00:00:22.665+00', 'BAG', 'first', 'first#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'list', NULL, false, 'r0UYpj_isPZmSjfthaHYxCE4BAAAAAAAAAQABAL2s7Fk', 'pay-first', NULL),
+	('a5f998c0-98a7-894a-837c-a683f62e12f1', 8000000000000046, 1600601599791221249, 1, 'held', NULL, '2200-01-05 00:00:22.705+00', 338, '2200-01-03 00:00:22.705+00', '2200-01-03 00:00:22.705+00', 'BAG', 'second', 'second#1', '\x73746f7265642d63617264', NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'list', NULL, false, 'r8RIu9oOmfINKiaeYwJj5pVIBAAAAAAAAAQABANOF_O8', NULL, NULL),
+	('07a9ea06-a28f-81f0-9f96-91aa8dbcd242', 8000000000000047, 14268541710836071870, 1, 'held', NULL, '2200-01-05 00:00:23.884+00', 357, '2200-01-03 00:00:23.884+00', '2200-01-03 00:00:23.884+00', 'VINYL', 'fan3', 'fan3#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'drawn', NULL, false, 'rQtK8jaqRlp_wgY-iBuqpB2UBAAAAAAAAAQABAAWNGoo', NULL, NULL),
+	('32ae5f0c-348f-8522-bb54-25793be361bc', 8000000000000047, 14170071794000808997, 1, 'held', NULL, '2200-01-05 00:00:23.884+00', 359, '2200-01-03 00:00:23.884+00', '2200-01-03 00:00:23.884+00', 'VINYL', 'fan5', 'fan5#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'drawn', NULL, false, 'rvGHjO3klVLsihY80DF-uMmcBAAAAAAAAAQABAGauRDE', NULL, NULL),
+	('4f144541-9df9-8113-a75b-cc60d08a1b91', 8000000000000011, 8168905515988309914, 1, 'sold', NULL, '2200-01-10 00:00:19.165+00', 289, '2200-01-03 00:00:19.165+00', '2200-01-03 00:00:19.204+00', 'MUG', NULL, 'private#1', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'store', NULL, false, 'rkRuK0GDMW6cTgfmdQUUUTyABAAAAAAAAAQABAKuVcQw', 'pay-private', NULL),
+	('0699f3de-ead5-75f1-a4f5-1db4138b0e01', 1, 667, 1, 'sold', NULL, '2200-01-10 00:00:35.548+00', 376, '2200-01-03 00:00:35.548+00', '2200-01-03 00:00:35.627+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.sluice_refunds VALUES
+	('r1ZqHfe68pJAUi04jOtJ00kAAAAAAAAAAAQABAGBXBsQ', 'pay-ancient-2', 'paid_twice', 66, 'd274d23a-234e-8b14-90a4-bcee7d879ad5', '2200-01-01 00:00:02.541+00'),
+	('r_6UsIUJS_7DphX52ODzjYhUBAAAAAAAAAQABAFUa07I', 'pay-bought-2', 'paid_twice', 293, '62e33c38-767e-85e9-b0ff-5242212ca5ff', '2200-01-03 00:00:19.379+00'),
+	('rTYmlzdN_KJ1ogD2_SL5vZCYBAAAAAAAAAQABAMEZKiE', 'pay-outrun', 'sold_out', 298, '646fbe48-bf3d-8068-9d28-7fd3cda5894d', '2200-01-03 00:00:19.66+00'),
+	('rriWSM9xEsrqagG7vf35EMC0BAAAAAAAAAQABAIEzppY', 'pay-declined', 'limit_reached', 302, '30447e7f-ef6e-809a-bab2-44dc339225ae', '2200-01-03 00:00:19.819+00');
+INSERT INTO public.sluice_returns VALUES
+	(25, '8f29904c-ea54-812d-8556-21b21772546f', 'OLD-RETURN', '242602d3-ec4d-8b0d-b2f4-e40b29d8f7ae', 'OLD-4', 1, 1, 1, false, 8000000000000003, 'PLAIN', 17027878998284435605, 'dan', 1, false, false, '2200-01-01 00:00:01.617+00', NULL, NULL, NULL, NULL, NULL),
+	(53, '07964125-98ad-8ae4-9bbf-e51e7e7a68fe', 'exchange:SWAP-4', 'abbc9098-98cd-8ba9-bd0a-d4292e4e1c49', 'swapped#1', 1, 1, 1, false, 8000000000000008, 'TEE', 7422080192894945294, 'ben', 1, false, false, '2200-01-01 00:00:02.324+00', 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL),
+	(67, 'e3caed7c-dde5-875c-980d-3a1d51229cd6', 'PARCEL-1', 'd274d23a-234e-8b14-90a4-bcee7d879ad5', 'ancient#1', 1, 1, 1, false, 8000000000000011, 'MUG', 4746129567506978968, 'ancient', 1, false, false, '2200-01-01 00:00:02.573+00', 'store', NULL, false, 'r1ZqHfe68pJAUi04jOtJ00kAAAAAAAAAAAQABAGBXBsQ', 'pay-ancient'),
+	(166, 'b07b0205-633e-878c-be79-779dcfc0d5df', 'RETURN-1', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 2, 1, 2, false, 8000000000000028, 'KIT', 8138964138635415773, 'gus', 1, false, false, '2200-01-03 00:00:10.959+00', NULL, NULL, NULL, NULL, NULL),
+	(167, 'ef23c79f-f3ae-8a4f-9a3e-b4b994670d21', NULL, 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 2, 2, 2, true, 8000000000000029, 'PAD', 8138964138635415773, 'gus', 2, false, false, '2200-01-03 00:00:10.959+00', NULL, NULL, NULL, NULL, NULL),
+	(170, 'e68dedfd-3e4b-8582-a3bd-af14fbf01128', 'RETURN-2', 'b581343c-54ff-89a1-b0dd-a45e5b2b8356', 'CART-1', 2, 1, 1, false, 8000000000000027, 'SIZE-M', 8138964138635415773, 'gus', 1, true, true, '2200-01-03 00:00:11.021+00', NULL, NULL, NULL, NULL, NULL),
+	(205, 'b8eb5fad-cc2c-875a-bf23-4e0134facc2d', 'exchange:SWAP-2', '7b3226df-6388-8655-85d6-e0ced6651f7d', 'SWAP-1', 1, 1, 1, false, 8000000000000033, 'RED', 16722405792839670702, 'uma', 1, false, false, '2200-01-03 00:00:14.553+00', NULL, NULL, NULL, NULL, NULL),
+	(209, '3da57ce4-3dd2-860c-9d32-d8a1fe80583d', 'transfer:SWAP-3', '39c80392-4019-89b7-87dc-afbb821400cf', 'SWAP-2', 1, 1, 1, false, 8000000000000034, 'BLUE', 16722405792839670702, 'uma', 1, false, true, '2200-01-03 00:00:14.609+00', NULL, NULL, NULL, NULL, NULL),
+	(217, 'e2da6242-9b6a-894f-aa7e-efe3ece53abb', 'PART-RETURN', 'd42b0dca-0c03-8610-a039-8af13291b2cb', 'PART-1', 1, 1, 1, true, 8000000000000029, 'PAD', 4413787270587728918, 'wes', 1, false, false, '2200-01-03 00:00:14.709+00', NULL, NULL, NULL, NULL, NULL),
+	(226, '703f86d2-2730-88f7-88c0-e3f4b465e80c', 'exchange:SWAP-5', 'fe5ca264-a405-8903-9316-306e5908240c', 'paid#1', 1, 1, 1, false, 8000000000000008, 'TEE', 18297636060252690398, 'ada', 1, false, false, '2200-01-03 00:00:15.343+00', 'daily', '2200-01-03 00:00:00+00', false, NULL, NULL),
+	(230, '22f029dd-a245-8185-9b56-13e3b22d0223', 'RETURN-4', 'ef14f6d1-370c-8d2d-8cc4-1393df56c8dd', 'folded#1', 1, 1, 1, false, 8000000000000008, 'TEE', 18297636060252690398, 'ada', 1, false, false, '2200-01-03 00:00:15.406+00', 'daily', '2200-01-01 00:00:00+00', false, NULL, NULL),
+	(281, '28f61a89-6d57-84ed-8921-84ce5e329aea', 'PARCEL-2', '62e33c38-767e-85e9-b0ff-5242212ca5ff', 'bought#1', 1, 1, 1, false, 8000000000000011, 'MUG', 4169963254961650482, 'bought', 1, true, true, '2200-01-03 00:00:18.955+00', 'store', NULL, false, 'r_6UsIUJS_7DphX52ODzjYhUBAAAAAAAAAQABAFUa07I', 'pay-bought'),
+	(284, '13eeff22-0f69-83cd-8be4-29ddd7c5a7c1', 'return:rnJRrdqlM8b82iGG9M1H2WhoBAAAAAAAAAQABAIxlWnQ', '5af65133-bd61-8836-bff1-4ca9766b949c', 'undone#1', 1, 1, 1, false, 8000000000000010, 'CUP', 6720375555423011930, 'undone', 1, false, false, '2200-01-03 00:00:19.058+00', 'store', NULL, false, 'rnJRrdqlM8b82iGG9M1H2WhoBAAAAAAAAAQABAIxlWnQ', 'pay-undone'),
+	(318, '727f9d11-7a65-86c2-ba5e-a1fb10e7ee67', 'exchange:STAFF-2', '3886886d-7ee3-8b47-bfc5-3be846ffb6dc', 'lucky#1', 1, 1, 1, false, 8000000000000041, 'KETTLE', 15825576367519100919, 'lucky', 1, false, false, '2200-01-03 00:00:20.446+00', 'bargain', NULL, false, NULL, NULL);
+INSERT INTO public.sluice_skipped VALUES
+	('postgres-sink', 374, '0699f3de-ea52-70b0-a517-1104afa00627', 'SQLSTATE 23514: new row for relation "sluice_orders" violates check constraint "refuse"', '2027-01-04 14:54:10.617675+00');
+ALTER TABLE ONLY public.sluice_changes
+    ADD CONSTRAINT sluice_changes_pkey PRIMARY KEY (sequence);
+ALTER TABLE ONLY public.sluice_counts
+    ADD CONSTRAINT sluice_counts_pkey PRIMARY KEY (sequence);
+ALTER TABLE ONLY public.sluice_cursors
+    ADD CONSTRAINT sluice_cursors_pkey PRIMARY KEY (group_name, partition);
+ALTER TABLE ONLY public.sluice_gaps
+    ADD CONSTRAINT sluice_gaps_pkey PRIMARY KEY (group_name, from_sequence, to_sequence);
+ALTER TABLE ONLY public.sluice_groups
+    ADD CONSTRAINT sluice_groups_pkey PRIMARY KEY (group_name);
+ALTER TABLE ONLY public.sluice_orders
+    ADD CONSTRAINT sluice_orders_pkey PRIMARY KEY (reservation);
+ALTER TABLE ONLY public.sluice_refunds
+    ADD CONSTRAINT sluice_refunds_pkey PRIMARY KEY (reference, payment);
+ALTER TABLE ONLY public.sluice_returns
+    ADD CONSTRAINT sluice_returns_pkey PRIMARY KEY (sequence);
+ALTER TABLE ONLY public.sluice_skipped
+    ADD CONSTRAINT sluice_skipped_pkey PRIMARY KEY (group_name, sequence);
+CREATE INDEX sluice_orders_basket_text_idx ON public.sluice_orders USING btree (basket_text) WHERE (basket_text IS NOT NULL);
+CREATE INDEX sluice_orders_basket_uuid_idx ON public.sluice_orders USING btree (basket_uuid) WHERE (basket_uuid IS NOT NULL);
+CREATE INDEX sluice_orders_reservation_text_idx ON public.sluice_orders USING btree (reservation_text) WHERE (reservation_text IS NOT NULL);
+CREATE INDEX sluice_orders_user_text_idx ON public.sluice_orders USING btree (user_text) WHERE (user_text IS NOT NULL);
+CREATE INDEX sluice_returns_order_id_idx ON public.sluice_returns USING btree (order_id) WHERE (order_id IS NOT NULL);
+CREATE INDEX sluice_returns_order_text_idx ON public.sluice_returns USING btree (order_text) WHERE (order_text IS NOT NULL);
