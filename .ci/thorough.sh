@@ -38,6 +38,7 @@ declare -A parts=(
     [upgrade-856d6e24]="upgrade_from_856d6e24"
     [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
     [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def build host_system folder_of_93e47def install_clients drop_of_93e47def"
+    [upgrade-126ceb9d]="upgrade_from_126ceb9d"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -381,6 +382,8 @@ upgrade_from_856d6e24() { upgrade_from 856d6e24 second_release --skip fourth_rel
 upgrade_from_eeea3107() { upgrade_from eeea3107 second_release --skip fifth_release; }
 
 upgrade_from_93e47def() { upgrade_from 93e47def second_release --skip fourth_release; }
+
+upgrade_from_126ceb9d() { upgrade_from 126ceb9d second_release --skip fourth_release --skip fifth_release; }
 
 # Today's packages use a node of this release.
 clients_with_eeea3107() {

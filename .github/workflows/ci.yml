@@ -97,6 +97,7 @@ jobs:
           - upgrade-856d6e24
           - upgrade-eeea3107
           - upgrade-93e47def
+          - upgrade-126ceb9d
           - install-packages
           - install-git
     steps:
