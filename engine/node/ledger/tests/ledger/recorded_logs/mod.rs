@@ -5,6 +5,8 @@
 
 mod steps;
 
+use std::ops::RangeInclusive;
+
 use rkyv::rancor::Failure;
 use sluice_ledger::command::EntryPayload;
 
@@ -26,13 +28,12 @@ fn first_difference(log: &[RecordedStep<'_>]) -> Option<String> {
     Some(format!("entry {index}, in format {format}: {entry:?}\nnow gives {answers:?}\n{events:?}"))
 }
 
-#[test]
-fn logs_of_the_released_formats_keep_their_effects_digests_and_images() {
+/// Replays a file of logs, which must have many entries of each of these formats.
+fn assert_unchanged(packed: &[u8], formats: RangeInclusive<u8>) {
     crate::mutants::enable_from_env();
-    let packed = include_bytes!("formats_1_to_4.zlib");
     let bytes = miniz_oxide::inflate::decompress_to_vec_zlib(packed).unwrap();
     let steps = parse_steps(&bytes);
-    for format in 1..=4 {
+    for format in formats {
         let entries = steps.iter().filter(|step| step.data().first() == Some(&format)).count();
         assert!(entries > 1000, "only {entries} entries have format {format}");
     }
@@ -41,4 +42,14 @@ fn logs_of_the_released_formats_keep_their_effects_digests_and_images() {
             panic!("log {nth} differs in {difference}");
         }
     }
+}
+
+#[test]
+fn logs_of_the_released_formats_keep_their_effects_digests_and_images() {
+    assert_unchanged(include_bytes!("formats_1_to_4.zlib"), 1..=4);
+}
+
+#[test]
+fn logs_with_purchases_and_waiting_carts_keep_their_effects_digests_and_images() {
+    assert_unchanged(include_bytes!("format_5.zlib"), 5..=5);
 }

@@ -18,8 +18,9 @@ use zerocopy::IntoBytes;
 pub(super) const START: u8 = 0;
 /// The distance from the last index, the term, and the data of the entry.
 const ENTRY: u8 = 1;
-/// The next two have the arguments of their methods.
+/// The next three have the arguments of their methods.
 const RESTORE: u8 = 2;
+const LOSSLESS_MOVE: u8 = 3;
 const WIDER_GAP: u8 = 4;
 const DIGEST: u8 = 5;
 /// Goes on with a ledger that is loaded from an image.
@@ -77,6 +78,7 @@ impl RecordedStep<'_> {
                 effects.add("result", &[result.voided.into(), result.commands.into()]);
             }
             RESTORE => _ = ledger.mark_restored(cluster(), self.number(0), self.number(1)),
+            LOSSLESS_MOVE => ledger.mark_lossless(cluster(), self.number(0), self.number(1)),
             WIDER_GAP => ledger.widen_gap(self.number(0), self.number(1)),
             DIGEST => effects.add("digest", &[ledger.digest()]),
             RELOAD => {
@@ -109,6 +111,16 @@ impl EffectSink for StepEffects {
     fn on_answer(&mut self, answer: Answer) {
         self.bytes.extend_from_slice(answer.as_bytes());
         self.answers.push(answer);
+    }
+
+    fn on_answer_text(&mut self, order: &[u8]) {
+        self.add("order", &[order.len() as u64]);
+        self.bytes.extend_from_slice(order);
+    }
+
+    fn on_answer_round(&mut self, round: &[u8]) {
+        self.add("round", &[round.len() as u64]);
+        self.bytes.extend_from_slice(round);
     }
 
     fn on_event(&mut self, event: LedgerEvent) {
