@@ -18,10 +18,10 @@
 //! and `untyped` that it adds no types, because the timing decides which fields are null. A step
 //! that ends with `until TEXT` is repeated until its output or one of its items contains the text.
 //!
-//! `$new` is a new id. `$id`, `$path`, `$place`, `$ticket` and `$token` are the last such field of
-//! an output. `$url`, `$ops` and `$peers` belong to the first node, to which all commands connect.
-//! `$postgres`, `$nats` and `$shop` start such a server. `$door` is the URL of the door. Nothing
-//! listens at `$closed`.
+//! `$new` is a new id. `$id`, `$path`, `$place`, `$reference`, `$ticket` and `$token` are the last
+//! such field of an output. `$url`, `$ops` and `$peers` belong to the first node, to which all
+//! commands connect. `$postgres`, `$nats` and `$shop` start such a server. `$door` is the URL of
+//! the door. Nothing listens at `$closed`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -44,9 +44,9 @@ use super::visitor::ReleasedVisitor;
 use super::{Items, items, ports, read_lines};
 
 /// The commands that have subcommands.
-const PARENTS: [&str; 12] = [
-    "account", "ban", "dead", "door", "drop", "group", "key", "line", "node", "product", "sale",
-    "tier",
+const PARENTS: [&str; 14] = [
+    "account", "ban", "dead", "door", "drop", "group", "key", "line", "node", "payment", "product",
+    "room", "sale", "tier",
 ];
 
 /// Interval between two attempts of a step with `until`.
@@ -201,8 +201,8 @@ impl StepRunner<'_> {
         let has_subcommand =
             |pair: &&[&str]| PARENTS.contains(&pair[0]) && !pair[1].starts_with('-');
         let depth = 1 + words.windows(2).take_while(has_subcommand).count();
-        // `dead drop` is a whole command.
-        let depth = if words[0] == "dead" { depth.min(2) } else { depth };
+        // `dead drop` and `door ban` are whole commands.
+        let depth = if matches!(words[0], "dead" | "door") { depth.min(2) } else { depth };
         let name = format!("sluice {}", words[..depth].join(" "));
         let mut command = self.command();
         command.envs(variable).args(words).args((verb != "text").then_some("--json"));
@@ -257,7 +257,7 @@ impl StepRunner<'_> {
     }
 
     fn remember(&mut self, object: &Value) {
-        for name in ["id", "path", "place", "ticket", "token"] {
+        for name in ["id", "path", "place", "reference", "ticket", "token"] {
             self.values
                 .extend(object[name].as_str().map(|text| (name.to_owned(), text.to_owned())));
         }
