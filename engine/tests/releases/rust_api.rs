@@ -22,6 +22,7 @@ const RELEASED: &[&str] = &[
     include_str!("data/856d6e24/rust-api.txt"),
     include_str!("data/eeea3107/rust-api.txt"),
     include_str!("data/93e47def/rust-api.txt"),
+    include_str!("data/126ceb9d/rust-api.txt"),
 ];
 
 /// In the order of their dependencies.
