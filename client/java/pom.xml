@@ -4,7 +4,7 @@
 
   <groupId>sluice</groupId>
   <artifactId>sluice-client</artifactId>
-  <version>0.1.2</version>
+  <version>0.1.3</version>
   <name>Sluice for Java</name>
   <description>The client of Sluice, the stock engine of flash sales.</description>
   <licenses>
@@ -82,6 +82,15 @@
             <configuration>
               <file>${project.build.directory}/${project.build.finalName}.jar</file>
               <pomFile>${project.basedir}/second-version.pom</pomFile>
+            </configuration>
+          </execution>
+          <execution>
+            <id>third-version</id>
+            <phase>install</phase>
+            <goals><goal>install-file</goal></goals>
+            <configuration>
+              <file>${project.build.directory}/${project.build.finalName}.jar</file>
+              <pomFile>${project.basedir}/third-version.pom</pomFile>
             </configuration>
           </execution>
         </executions>

@@ -4,7 +4,7 @@
 
   <groupId>sluice</groupId>
   <artifactId>sluice-spring-boot-starter</artifactId>
-  <version>0.1.2</version>
+  <version>0.1.3</version>
   <name>Sluice for Spring Boot</name>
   <description>Configures the client of Sluice in Spring Boot 3 and 4.</description>
   <licenses>
@@ -113,6 +113,15 @@
             <configuration>
               <file>${project.build.directory}/${project.build.finalName}.jar</file>
               <pomFile>${project.basedir}/second-version.pom</pomFile>
+            </configuration>
+          </execution>
+          <execution>
+            <id>third-version</id>
+            <phase>install</phase>
+            <goals><goal>install-file</goal></goals>
+            <configuration>
+              <file>${project.build.directory}/${project.build.finalName}.jar</file>
+              <pomFile>${project.basedir}/third-version.pom</pomFile>
             </configuration>
           </execution>
         </executions>

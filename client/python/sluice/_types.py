@@ -5,7 +5,7 @@ from typing import Literal
 
 from ._record import Record
 
-__version__ = "0.1.2"
+__version__ = "0.1.3"
 
 Status = Literal[
     "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "unknown",
