@@ -84,6 +84,15 @@
               <pomFile>${project.basedir}/second-version.pom</pomFile>
             </configuration>
           </execution>
+          <execution>
+            <id>third-version</id>
+            <phase>install</phase>
+            <goals><goal>install-file</goal></goals>
+            <configuration>
+              <file>${project.build.directory}/${project.build.finalName}.jar</file>
+              <pomFile>${project.basedir}/third-version.pom</pomFile>
+            </configuration>
+          </execution>
         </executions>
       </plugin>
     </plugins>
