@@ -16,7 +16,7 @@ use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use tokio::task::spawn_local;
 
-use crate::evidence::{check_and_report, recorded_events, start_checked_with, stop_for_evidence};
+use crate::evidence::{check_and_report, recorded_events, stop_for_evidence};
 use crate::network::PeerNetwork;
 use crate::network::proxies::PeerProxies;
 
@@ -150,6 +150,8 @@ fn an_isolated_follower_gives_no_stale_read() {
 #[test]
 fn nothing_is_answered_before_a_disk_has_stored_it() {
     use std::fs::{self, File};
+
+    use crate::evidence::start_checked_with;
 
     run(async {
         let dir = tempfile::tempdir().unwrap();

@@ -26,7 +26,10 @@ fn a_match_that_names_two_outcomes_names_all() {
     let tables = sources.iter().filter(|(path, _)| path.starts_with("protocol/src/outcome/"));
     let outcomes: OutcomeVariants<'_> = tables.flat_map(|(_, text)| declared(text)).collect();
     let mut complaints = Vec::new();
-    for (path, text) in sources.iter().filter(|(path, _)| !is_test(path)) {
+    // Only tests use the harness, so it may have wildcards too.
+    let is_exempt =
+        |path: &str| is_test(path) || path.starts_with("engine/checks/testkit/src/harness/");
+    for (path, text) in sources.iter().filter(|(path, _)| !is_exempt(path)) {
         let found = forgotten(&without_test_modules(&code_only(text)), &outcomes);
         match (OPEN_MATCHES.iter().any(|(file, _)| file == path), found.len()) {
             (true, 0) => complaints.push(format!("{path}: remove it from OPEN_MATCHES")),
