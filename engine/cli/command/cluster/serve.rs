@@ -6,7 +6,6 @@
 
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
-use std::sync::Arc;
 
 use clap::Args;
 use sd_notify::NotifyState;
@@ -56,11 +55,12 @@ impl ServeArgs {
             }
         };
         fatal_entry::watch_node(&config.node.data);
-        let node = match Node::start_with(&config, Some(Arc::new(Console::default()))) {
+        let console = Arc::new(Console::default());
+        let node = match Node::start_with(&config, Some(console.clone())) {
             Ok(node) => node,
             Err(error) => {
                 if let NodeError::Recovery(error) = &error
-                    && let Some(_ops) = report_needed_upgrade(error, &config)
+                    && let Some(_ops) = report_needed_upgrade(error, &config, console)
                 {
                     // Only a newer version can use this data directory. The process keeps running,
                     // but only to report this on its ops port. SIGTERM ends it at once.

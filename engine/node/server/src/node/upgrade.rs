@@ -4,6 +4,8 @@
 //! A restart of the same version would fail again. So the process stays alive, and its ops port
 //! says why it does not serve. It changes no data and takes no part in the cluster.
 
+use std::sync::Arc;
+
 use sluice_access::FileWatcher;
 use sluice_core::ledger::ImageError;
 use sluice_core::ledger::command::EntryError;
@@ -13,6 +15,7 @@ use sluice_storage::recovery::StorageError;
 use super::recovery::RecoveryError;
 use super::services::NodeServices;
 use crate::config::Config;
+use crate::console::NodeConsole;
 use crate::ops::server::{OpsScope, OpsServer};
 
 /// Opens the ops port if only an upgrade can solve this error. The caller keeps the port and the
@@ -21,6 +24,7 @@ use crate::ops::server::{OpsScope, OpsServer};
 pub fn report_needed_upgrade(
     error: &RecoveryError,
     config: &Config,
+    console: Arc<dyn NodeConsole>,
 ) -> Option<(OpsServer, Option<FileWatcher>)> {
     let RecoveryError::Storage(
         StorageError::Image { error: ImageError::Newer { .. }, .. }
@@ -32,7 +36,8 @@ pub fn report_needed_upgrade(
     else {
         return None;
     };
-    let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member).ok()?;
+    let (services, ops, file_watcher) =
+        NodeServices::start(config, OpsScope::Member, Some(console)).ok()?;
     let reason = format!("this node waits for an upgrade: {error}");
     services.health.set_not_ready(reason.clone());
     tracing::error!("{reason}");
