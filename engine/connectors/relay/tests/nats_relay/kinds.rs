@@ -78,10 +78,6 @@ mod thorough {
         })
         .await;
     }
-}
-
-mod thorough {
-    use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
