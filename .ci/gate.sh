@@ -143,7 +143,9 @@ install_clients() {
 client_scenarios() { engine/tests/clients/check run "$clients_folder" "$built"; }
 
 # Installs django-oscar and Vendure with their plug-ins, outside the checkout.
-install_# Runs a flash sale on a single node. The last line of the output is a JSON object that says whether
+install_platforms() { engine/tests/platforms/check install "$clients_folder"; }
+
+# Runs a flash sale on a single node. The last line of the output is a JSON object that says whether
 # all checks have passed.
 demo() {
     local report

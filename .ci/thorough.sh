@@ -212,8 +212,6 @@ spring_payments() { drive_spring_shop spring_payments.py; }
 
 spring_door_twins() { drive_spring_shop spring_door.py; }
 
-platforms() { engine/tests/platforms/check install "$clients_folder"; }
-
 platforms() { engine/tests/platforms/check run "$clients_folder" "$built"/sluice; }
 
 platform_door_twins() { engine/tests/platforms/check door "$clients_folder" "$built"/sluice; }
