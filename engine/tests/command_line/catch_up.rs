@@ -312,10 +312,6 @@ mod thorough {
         drill.assert_equal();
         assert_eq!(store.sum(SOLD), 99);
     }
-}
-
-mod thorough {
-    use super::*;
 
     #[test]
     #[ignore = "needs PostgreSQL and MariaDB, and is slow"]

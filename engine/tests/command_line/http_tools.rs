@@ -76,10 +76,6 @@ mod thorough {
         let product = http.done("GET /v1/products/1");
         assert_eq!([&product["free"], &product["held"], &product["sold"]], ["99", "0", "1"]);
     }
-}
-
-mod thorough {
-    use super::*;
 
     #[test]
     #[ignore = "needs schemathesis"]

@@ -18,13 +18,11 @@ mod thorough {
     fn only_all_databases_of_mariadb_in_their_order_are_equal() {
         check(MysqlFlavour::Mariadb);
     }
-}
 
-mod thorough {
     #[test]
     #[ignore = "needs MySQL: .ci/run only connector_servers"]
     fn only_all_databases_of_mysql_in_their_order_are_equal() {
-        super::check(super::MysqlFlavour::Mysql);
+        check(MysqlFlavour::Mysql);
     }
 }
 

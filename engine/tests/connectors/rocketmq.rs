@@ -136,8 +136,21 @@ impl Subject for RocketmqSubject {
     }
 }
 
+/// The number of different events that a new consumer gets.
+fn count_events(cluster: &RocketmqCluster) -> u64 {
+    let messages = cluster.read("sluice");
+    let sequences = messages.iter().map(|it| it["Sluice-Sequence"].to_string());
+    sequences.collect::<HashSet<_>>().len() as u64
+}
+
 mod thorough {
     use super::*;
+    use crate::comparison::compare;
+    use crate::connector::{ConnectorProcess, GROUP};
+    use crate::push_trial::assert_refused;
+    use crate::shop::{BusyShop, block_on};
+    use sluice_client::binding::{DestinationRecord, StoredBinding};
+    use sluice_testkit::{becomes_true, wait_until};
 
     #[test]
     #[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]
@@ -164,24 +177,6 @@ mod thorough {
         assert_eq!(count_events(&cluster), shop.last_sequence());
         wait_for_text(&mut start_relay(&shop, &flags), "read only 1 of the 8 queues", 1);
     }
-}
-
-/// The number of different events that a new consumer gets.
-fn count_events(cluster: &RocketmqCluster) -> u64 {
-    let messages = cluster.read("sluice");
-    let sequences = messages.iter().map(|it| it["Sluice-Sequence"].to_string());
-    sequences.collect::<HashSet<_>>().len() as u64
-}
-
-mod thorough {
-    use sluice_client::binding::{DestinationRecord, StoredBinding};
-    use sluice_testkit::{becomes_true, wait_until};
-
-    use super::*;
-    use crate::comparison::compare;
-    use crate::connector::{ConnectorProcess, GROUP};
-    use crate::push_trial::assert_refused;
-    use crate::shop::{BusyShop, block_on};
 
     connector_suite!(start, #[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]);
 

@@ -7,12 +7,14 @@
 //!
 //! Deliberately not here: the conversion of tables (`first_destinations`).
 
-use std::process::{Child, Stdio};
+use std::io::read_to_string;
+use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use sluice_postgres::PostgresTarget;
 use sluice_postgres::tokio_postgres::{Client, SimpleQueryMessage};
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::{NatsServer, PostgresServer, sample_checkout, until};
 
 use crate::recorded::{assert_subset, json_lines, read, unpack};
@@ -198,7 +200,7 @@ impl RecordedSink {
     /// Runs the sink until a query has a result, and returns this result.
     pub async fn run_until(&self, query: &str) -> Vec<String> {
         let mut command = self.nodes.command(&self.line("postgres-sink"));
-        let _sink = ConsumerProcess(command.stdout(Stdio::null()).spawn().unwrap());
+        let _sink = TestProcess::spawn(command.stdout(Stdio::null()));
         until(query, async || !self.column(query).await.is_empty()).await;
         self.column(query).await
     }
@@ -277,36 +279,21 @@ fn sell(nodes: &RecordedNodes) {
 /// it, and returns its last line.
 async fn consume(nodes: &RecordedNodes, line: &str, group: &str, dead_letters: u64) -> Value {
     let mut command = nodes.command(line);
-    let mut consumer = ConsumerProcess(command.stdout(Stdio::piped()).spawn().unwrap());
+    let mut consumer = TestProcess::spawn(command.stdout(Stdio::piped()));
     until("the group to catch up", async || {
         let state = nodes.answer(&format!("group show {group}"));
         let has_caught_up = state["lag"] == 0 && state["dead_letters"] == dead_letters;
-        if consumer.0.try_wait().unwrap().is_some() {
-            panic!("{line} has ended: {}", consumer.output());
+        if consumer.try_wait().unwrap().is_some() {
+            panic!(
+                "{line} has ended: {}",
+                read_to_string(consumer.stdout.take().unwrap()).unwrap()
+            );
         }
         has_caught_up
     })
     .await;
-    kill_process(Pid::from_child(&consumer.0), Signal::TERM).unwrap();
-    let output = consumer.output();
-    assert!(consumer.0.wait().unwrap().success(), "{output}");
+    kill_process(Pid::from_child(&consumer), Signal::TERM).unwrap();
+    let output = read_to_string(consumer.stdout.take().unwrap()).unwrap();
+    assert!(consumer.wait().unwrap().success(), "{output}");
     json_lines(&output).pop().unwrap()
-}
-
-/// A running sink, relay or door. Dropping it kills the process.
-pub struct ConsumerProcess(pub Child);
-
-impl ConsumerProcess {
-    /// Reads the standard output to its end.
-    fn output(&mut self) -> String {
-        std::io::read_to_string(self.0.stdout.take().unwrap()).unwrap()
-    }
-}
-
-impl Drop for ConsumerProcess {
-    fn drop(&mut self) {
-        // Both calls fail if the process has already ended.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }

@@ -13,9 +13,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::until;
 
-use crate::destinations::ConsumerProcess;
 use crate::first_data_files::contents;
 use crate::recorded::unpack;
 use crate::recorded_nodes::RecordedNodes;
@@ -141,8 +141,8 @@ async fn check_door(release: &str, rules: &str, api: &str, header_count: usize) 
         "door {rules} --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1 \
          --template page.html --language-file de.json"
     ));
-    let mut door = ConsumerProcess(command.stdout(Stdio::piped()).spawn().unwrap());
-    let line = BufReader::new(door.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+    let mut door = TestProcess::spawn(command.stdout(Stdio::piped()));
+    let line = BufReader::new(door.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
     let started: Value = line.parse().unwrap();
     let url = started["url"].as_str().expect(&line);
     let send = |request: &str| ReleasedVisitor::default().send(url, request);

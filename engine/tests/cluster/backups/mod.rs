@@ -179,47 +179,40 @@ fn secrets_are_encrypted_or_left_out_and_can_be_put_back() {
     });
 }
 
-mod thorough {
-    use super::*;
-
-    #[test]
-    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-    fn a_relay_continues_its_stream_with_a_gap() {
-        run(async {
-            let (mut site, nats) = (OperatorSite::new(), NatsServer::start());
-            let relay_until = async |site: &OperatorSite, node: &ServerProcess, last: &Value| {
-                let line = [
-                    "relay",
-                    "--group",
-                    "orders",
-                    "--json",
-                    "--nats",
-                    &nats.url(),
-                    "--server",
-                    &node.url(),
-                ];
-                let mut relay = CommandProcess::start(&line, &site.path("relay.log"));
-                until("the relay", async || {
-                    site.ok("group show orders")["cursor"] == last["sequence"]
-                })
+#[test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+fn a_relay_continues_its_stream_with_a_gap() {
+    run(async {
+        let (mut site, nats) = (OperatorSite::new(), NatsServer::start());
+        let relay_until = async |site: &OperatorSite, node: &ServerProcess, last: &Value| {
+            let line = [
+                "relay",
+                "--group",
+                "orders",
+                "--json",
+                "--nats",
+                &nats.url(),
+                "--server",
+                &node.url(),
+            ];
+            let mut relay = CommandProcess::start(&line, &site.path("relay.log"));
+            until("the relay", async || site.ok("group show orders")["cursor"] == last["sequence"])
                 .await;
-                relay.stop();
-                relay.log_output()
-            };
-            let node = site.serve("old", "").await;
-            site.ok(FIRST_SALE);
-            relay_until(&site, &node, &site.ok("backup b; reserve SHOE --user bob")).await;
-            let next = number(&site.ok("restore b --data new"), "next_sequence");
-            drop(node);
-            let node = site.serve("new", "").await;
-            site.resume();
-            let log = relay_until(&site, &node, &site.ok("reserve SHOE --user cy")).await;
-            assert!(log.contains(&format!(r#""from":6,"to":{}"#, next - 1)), "{log}");
-            let context =
-                async_nats::jetstream::new(async_nats::connect(nats.url()).await.unwrap());
-            assert_eq!(context.get_stream("SLUICE").await.unwrap().cached_info().state.messages, 7);
-        });
-    }
+            relay.stop();
+            relay.log_output()
+        };
+        let node = site.serve("old", "").await;
+        site.ok(FIRST_SALE);
+        relay_until(&site, &node, &site.ok("backup b; reserve SHOE --user bob")).await;
+        let next = number(&site.ok("restore b --data new"), "next_sequence");
+        drop(node);
+        let node = site.serve("new", "").await;
+        site.resume();
+        let log = relay_until(&site, &node, &site.ok("reserve SHOE --user cy")).await;
+        assert!(log.contains(&format!(r#""from":6,"to":{}"#, next - 1)), "{log}");
+        let context = async_nats::jetstream::new(async_nats::connect(nats.url()).await.unwrap());
+        assert_eq!(context.get_stream("SLUICE").await.unwrap().cached_info().state.messages, 7);
+    });
 }
 
 #[test]

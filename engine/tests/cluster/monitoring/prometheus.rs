@@ -59,7 +59,7 @@ mod thorough {
 
             // The two other nodes still have an older report with the result `equal`.
             let report = json!({ "source": "shop", "result": "different", "differences": 1 });
-            super::send_report(&nodes[0], "reconciliation", &report);
+            crate::monitoring::send_report(&nodes[0], "reconciliation", &report);
             wait_until_empty("rules in an unexpected state", || {
                 let data = api(&address, "rules");
                 let groups = data["groups"].as_array().unwrap().iter();

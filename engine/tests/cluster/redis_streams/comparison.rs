@@ -213,12 +213,10 @@ mod thorough {
     fn random_commands_get_the_replies_of_redis() {
         compare_sequences(1, 2, 500);
     }
-}
 
-mod thorough {
     #[test]
     #[ignore = "needs redis-server, and a minute"]
     fn many_random_commands_get_the_replies_of_redis() {
-        super::compare_sequences(super::seed(), 10, 1000);
+        compare_sequences(seed(), 10, 1000);
     }
 }

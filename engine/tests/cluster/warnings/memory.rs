@@ -148,6 +148,21 @@ async fn raise_limit(harness: &mut ClusterHarness, id: u64, mib: u64) {
     harness.restart(id).await;
 }
 
+/// Lets 200 carts with long notes enter. Returns whether the list has taken all.
+async fn enter_carts(shop: &Shop, first: u64) -> bool {
+    let mut entries = tokio::task::JoinSet::new();
+    for user in first..first + 200 {
+        let shop = shop.clone();
+        let cart = Cart::new(format!("c{user}"), user).item("RARE", 1).with_note([b'x'; 256]);
+        entries.spawn(async move { shop.hold(cart.wait(true)).await.unwrap() });
+    }
+    entries.join_all().await.into_iter().all(|result| match result {
+        HoldResult::Waiting { .. } => true,
+        HoldResult::Refused(refusal) if refusal.reason == RefusalReason::ListFull => false,
+        other => panic!("{other:?}"),
+    })
+}
+
 mod thorough {
     use super::*;
 
@@ -277,27 +292,10 @@ mod thorough {
             assert!(matches!(shop.settle(reference, "paid").await, Ok(Settlement::Sold { .. })));
         });
     }
-}
 
-/// Lets 200 carts with long notes enter. Returns whether the list has taken all.
-async fn enter_carts(shop: &Shop, first: u64) -> bool {
-    let mut entries = tokio::task::JoinSet::new();
-    for user in first..first + 200 {
-        let shop = shop.clone();
-        let cart = Cart::new(format!("c{user}"), user).item("RARE", 1).with_note([b'x'; 256]);
-        entries.spawn(async move { shop.hold(cart.wait(true)).await.unwrap() });
-    }
-    entries.join_all().await.into_iter().all(|result| match result {
-        HoldResult::Waiting { .. } => true,
-        HoldResult::Refused(refusal) if refusal.reason == RefusalReason::ListFull => false,
-        other => panic!("{other:?}"),
-    })
-}
-
-mod thorough {
     #[test]
     #[ignore = "fills three large ledgers"]
     fn a_full_follower_receives_several_snapshots_within_its_limit() {
-        super::run(super::fill_a_cluster(512, 3));
+        run(fill_a_cluster(512, 3));
     }
 }

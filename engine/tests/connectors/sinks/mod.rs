@@ -26,7 +26,7 @@ mod thorough {
     #[test]
     #[ignore = "needs MySQL and PostgreSQL: .ci/run only connector_servers"]
     fn the_sink_keeps_its_guarantees_in_mysql() {
-        super::run_scenarios(super::MysqlFlavour::Mysql);
+        run_scenarios(MysqlFlavour::Mysql);
     }
 }
 

@@ -28,13 +28,14 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{Consumer, new_reservation_id};
 use sluice_testkit::door::shop::{EchoShop, header_in};
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::{NatsServer, PostgresServer, TIMEOUT, memory_dir};
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
@@ -71,7 +72,7 @@ struct StepRunner<'a> {
 /// A command that runs beside the later steps. Dropping it kills the process.
 struct StartedCommand {
     name: String,
-    process: Child,
+    process: TestProcess,
     output: BufReader<ChildStdout>,
 }
 
@@ -289,7 +290,7 @@ impl StepRunner<'_> {
 impl StartedCommand {
     /// Returns the first line of the output too. It is empty if the command has ended without one.
     fn start(name: &str, mut command: Command) -> (Self, String) {
-        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
+        let mut process = TestProcess::spawn(command.stdout(Stdio::piped()));
         let (mut output, mut line) =
             (BufReader::new(process.stdout.take().unwrap()), String::new());
         output.read_line(&mut line).unwrap();
@@ -301,14 +302,6 @@ impl StartedCommand {
         kill_process(Pid::from_child(&self.process), Signal::TERM).unwrap();
         let mut output = String::new();
         self.output.read_to_string(&mut output).unwrap();
-        (self.name.clone(), self.process.wait().unwrap().code().unwrap(), output)
-    }
-}
-
-impl Drop for StartedCommand {
-    fn drop(&mut self) {
-        // The process may have ended already.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        (self.name, self.process.wait().unwrap().code().unwrap(), output)
     }
 }

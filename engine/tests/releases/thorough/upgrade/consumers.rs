@@ -8,10 +8,10 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use sluice_client::{Client, EventKind, GroupSettings, ProductTerms, ReservationId, Start};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::{NatsServer, PostgresServer, TestServer, sample_checkout, until};
 
 use super::{TRACE, answer, binaries};
-use crate::destinations::ConsumerProcess;
 use crate::recorded::assert_subset;
 
 const PRODUCT: u64 = 7;
@@ -67,7 +67,7 @@ async fn the_second_release_sees_items_as_reservations_and_a_return_as_a_restock
     answer(&old, format!("digest --ops {ops}")).await;
 
     // A repair adds what the released sink has not written, and this sink goes on.
-    let repaired = shop.start(new, &format!("{} --repair", reconcile("old"))).0.wait().unwrap();
+    let repaired = shop.start(new, &format!("{} --repair", reconcile("old"))).wait().unwrap();
     assert!(shop.client.confirm_order("B-1").await.unwrap().is_confirmed());
     shop.wait_for_groups(&["sink-old", "sink-new", "relay-old"]).await;
     for name in ["old", "new"] {
@@ -115,7 +115,7 @@ fn reconcile_reads_the_statement_of_a_released_node() {
         let flags = format!("--postgres {} --server {}", postgres.url(), harness.url);
         let mut sink = Command::new(new);
         sink.arg("postgres-sink").args(flags.split(' ')).stdout(Stdio::null());
-        let _sink = ConsumerProcess(sink.spawn().unwrap());
+        let _sink = TestProcess::spawn(&mut sink);
         super::buy_with_command_line(new, &harness).await;
         until("the group", async || client.group("postgres-sink").await.unwrap().is_some()).await;
         let ops = harness.cluster.node(1).process().unwrap().ops_address();
@@ -153,7 +153,7 @@ impl ConnectedShop {
         Self { client, binary, node, postgres: PostgresServer::start(), nats: NatsServer::start() }
     }
 
-    fn start_sink(&self, binary: &Path, name: &str) -> ConsumerProcess {
+    fn start_sink(&self, binary: &Path, name: &str) -> TestProcess {
         self.postgres.sql(&format!("CREATE SCHEMA of_{name}"));
         self.start(binary, &format!("postgres-sink {}", self.database_flags(name)))
     }
@@ -163,15 +163,15 @@ impl ConnectedShop {
         format!("--postgres {url} --group sink-{name} --schema of_{name} --table of_{name}.orders")
     }
 
-    fn start_relay(&self, binary: &Path, name: &str) -> ConsumerProcess {
+    fn start_relay(&self, binary: &Path, name: &str) -> TestProcess {
         let flags = format!("--group relay-{name} --stream {name} --subject-prefix {name}");
         self.start(binary, &format!("relay --nats {} {flags}", self.nats.url()))
     }
 
-    fn start(&self, binary: &Path, line: &str) -> ConsumerProcess {
+    fn start(&self, binary: &Path, line: &str) -> TestProcess {
         let mut command = Command::new(binary);
         command.args(line.split(' ')).args(["--server", &self.node.url()]).stdout(Stdio::null());
-        ConsumerProcess(command.spawn().unwrap())
+        TestProcess::spawn(&mut command)
     }
 
     async fn answer(&self, line: String) -> Value {

@@ -11,11 +11,11 @@ use sluice_client::Error;
 use sluice_testkit::door::shop::EchoShop;
 use sluice_testkit::door::visitor::Visitor;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::{PostgresServer, until, wait_until};
 
 use super::{UpgradedShop, binaries};
 use crate::added_settings::{assert_samples, change_and_catch_up, set_samples};
-use crate::destinations::ConsumerProcess;
 
 const RELEASED_FILE: &str = "sale = 'first'
 products.SHOE = { stock = 9, limit = 1, hold = '1h' }
@@ -33,7 +33,7 @@ fn a_drop_its_door_and_its_sink_of_the_fourth_release_go_on() {
         let harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;
         let mut shop = UpgradedShop { harness, postgres: PostgresServer::start() };
         let mut sink = shop.command(&old, &format!("postgres-sink {}", shop.database()));
-        let mut sink = ConsumerProcess(sink.stdout(Stdio::null()).spawn().unwrap());
+        let mut sink = TestProcess::spawn(sink.stdout(Stdio::null()));
         shop.apply(&old, RELEASED_FILE);
         shop.switch_room_of_released_nodes(new);
         let doors = [&old, new].map(|binary| shop.start_door(binary, "first"));
@@ -73,7 +73,7 @@ fn a_drop_its_door_and_its_sink_of_the_fourth_release_go_on() {
         shop.add_rounds_to_table(new);
         shop.compare_nodes_and_table(new).await;
         assert_eq!(shop.postgres.sql("SELECT count(*) FROM sluice_skipped"), "0");
-        assert_eq!(sink.0.try_wait().unwrap(), None, "the sink has ended");
+        assert_eq!(sink.try_wait().unwrap(), None, "the sink has ended");
         drop((sink, doors));
         shop.harness.stop_and_compare().await;
     });
@@ -87,7 +87,7 @@ fn carts_in_a_drop_its_door_and_its_sink_of_the_fifth_release_go_on() {
         let harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;
         let mut shop = UpgradedShop { harness, postgres: PostgresServer::start() };
         let mut sink = shop.command(&old, &format!("postgres-sink {}", shop.database()));
-        let sink = ConsumerProcess(sink.stdout(Stdio::null()).spawn().unwrap());
+        let sink = TestProcess::spawn(sink.stdout(Stdio::null()));
         shop.apply(&old, &RELEASED_FILE.replace("sale =", "drop ="));
         let doors = [&old, new].map(|binary| shop.start_door(binary, "first"));
         let mut waiting = [0, 1, 0, 1].map(|door| doors[door].joined());
@@ -136,7 +136,7 @@ fn changes_and_a_catch_up_of_the_fifth_release_keep_added_settings() {
 
 struct UpgradedDoor {
     address: SocketAddr,
-    _process: ConsumerProcess,
+    _process: TestProcess,
     _shop: EchoShop,
 }
 
@@ -224,9 +224,8 @@ impl UpgradedShop {
         let flags = "--protect /checkout --work 20 --threads 1 --listen 127.0.0.1:0";
         let shop = EchoShop::start();
         let line = format!("door --sale {sale} --upstream http://{} {flags}", shop.address);
-        let mut process =
-            ConsumerProcess(self.command(binary, &line).stdout(Stdio::piped()).spawn().unwrap());
-        let ready = BufReader::new(process.0.stdout.take().unwrap()).lines().next();
+        let mut process = TestProcess::spawn(self.command(binary, &line).stdout(Stdio::piped()));
+        let ready = BufReader::new(process.stdout.take().unwrap()).lines().next();
         let ready: Value = ready.unwrap().unwrap().parse().unwrap();
         let address = ready["url"].as_str().unwrap().split('/').nth(2).unwrap().parse().unwrap();
         UpgradedDoor { address, _process: process, _shop: shop }

@@ -8,10 +8,10 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::process::TestProcess;
 use sluice_testkit::{PostgresServer, until};
 
 use super::{answer, binaries};
-use crate::destinations::ConsumerProcess;
 use crate::recorded::assert_subset;
 
 const PAID: &str = "basket SHOE CAP=2 --user ann --id A-1 --confirm";
@@ -25,7 +25,7 @@ fn carts_folded_orders_and_the_sink_of_the_fourth_release_go_on() {
         let harness = ClusterHarness::start_with_binary(old.clone(), seed(), &flags, &[]).await;
         let mut shop = UpgradedShop { harness, postgres: PostgresServer::start() };
         let mut sink = shop.command(&old, &format!("postgres-sink {}", shop.database()));
-        let mut sink = ConsumerProcess(sink.stdout(Stdio::null()).spawn().unwrap());
+        let mut sink = TestProcess::spawn(sink.stdout(Stdio::null()));
         shop.sell_and_fold(&old).await;
 
         for (upgraded, leader) in [(1, 2), (2, 1)] {
@@ -48,7 +48,7 @@ fn carts_folded_orders_and_the_sink_of_the_fourth_release_go_on() {
         assert_eq!(shop.postgres.sql("SELECT count(*) FROM sluice_skipped"), "0");
         let returned = "SELECT sum(returned) FROM sluice_items WHERE order_text = 'A-1'";
         assert_eq!(shop.postgres.sql(returned), "2");
-        assert_eq!(sink.0.try_wait().unwrap(), None, "the sink has ended");
+        assert_eq!(sink.try_wait().unwrap(), None, "the sink has ended");
         drop(sink);
         shop.harness.stop_and_compare().await;
     });
