@@ -18,6 +18,7 @@ const CARGO_FLAGS: &[&str] = &[
     "--all-targets",
     "--bins",
     "--check",
+    "--doc",
     "--lib",
     "--locked",
     "--no-default-features",

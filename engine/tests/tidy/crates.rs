@@ -11,6 +11,7 @@ use super::{files, is_test, source_folder, tidy};
 /// Dependencies that a manifest names only to switch on their features. It says why.
 const USED_UNNAMED: &[(&str, &str)] = &[
     ("bench/Cargo.toml", "sluice-engine"),
+    ("engine/Cargo.toml", "hashbrown"),
     ("engine/Cargo.toml", "memchr"),
     ("engine/Cargo.toml", "regex"),
     ("engine/Cargo.toml", "syn"),

@@ -19,6 +19,9 @@ use sluice_support::BanReasons;
 use crate::metrics::Metrics;
 use crate::shared::NodeShared;
 
+/// The ops port and its connections share the console of their node.
+pub type SharedConsole = Arc<dyn NodeConsole>;
+
 /// The pages for staff, and their calls. The ops port serves them from its start, and the node
 /// calls [`connect`](Self::connect) once, when it has loaded its state.
 pub trait NodeConsole: Debug + Send + Sync {

@@ -4,6 +4,7 @@
 //! From the lowest layer to the highest:
 //!
 //! - `error`: why a call has failed; `wording`: the words of the command line, for a page
+//! - `priority`: how its threads yield to a sale
 //! - `index`: the names that support searches, and the sales of each product over time
 //! - `titles`: a copy of the titles of products; `stage`: runs a rehearsal
 //! - `desk`: what one call may use, and the audit log
@@ -27,6 +28,7 @@ mod drops;
 mod error;
 mod index;
 mod pages;
+mod priority;
 mod products;
 mod rates;
 mod service;

@@ -24,12 +24,10 @@ use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::index::{StaffIndex, follower};
 use crate::pages::CONSOLE_FILES;
+use crate::priority::lower_priority;
 use crate::session::StaffSession;
 use crate::stage::RehearsalStage;
 use crate::titles::TitleCache;
-
-/// On a core that a sale keeps busy, a thread with this `nice` value gets about 3 % of the time.
-const NICENESS: i32 = 15;
 
 /// The most calls at once. A call goes on if its browser leaves, so the connections of the ops port
 /// do not limit them.
@@ -142,13 +140,6 @@ impl Console {
 impl fmt::Debug for Console {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Console").finish_non_exhaustive()
-    }
-}
-
-/// Lets the calling thread, and those that it starts, yield to the threads that sell.
-pub(crate) fn lower_priority() {
-    if let Err(error) = sluice_os::system().lower_thread_priority(NICENESS) {
-        tracing::warn!(%error, "cannot lower the priority of a thread of the console");
     }
 }
 

@@ -164,7 +164,8 @@ mod thorough {
     #[ignore = "needs PostgreSQL and openssl: apt-get install --no-install-recommends postgresql"]
     async fn the_default_certificates_of_openssl_are_accepted_without_a_check_of_the_host() {
         let folder = tempfile::tempdir().unwrap();
-        // Both authorities have the same name. From 3.2 on, OpenSSL makes version 1 only on request.
+        // Both authorities have the same name. From 3.2 on, OpenSSL makes version 1 only on
+        // request.
         let script = "for it in ca other; do openssl req -x509 -nodes -subj /CN=ca -newkey ec \
               -pkeyopt ec_paramgen_curve:P-256 -keyout $it.key -out $it.pem; done; \
             openssl req -new -nodes -subj /CN=localhost -keyout db.key -out db.csr; \

@@ -111,8 +111,8 @@ mod thorough {
         let jetstream = jetstream(&nats).await;
         for _ in 0..4 {
             tokio::join!(shop.sell(150), async {
-                // Other messages in the stream, so that positions in the stream differ from what the
-                // relays expect.
+                // Other messages in the stream, so that positions in the stream differ from what
+                // the relays expect.
                 for _ in 0..20 {
                     let sent = jetstream.publish(FOREIGN_SUBJECT, "hello".into()).await;
                     // This fails until the stream exists.
@@ -181,8 +181,8 @@ mod thorough {
         wait_until_stored(&nats, shop.last().await).await;
         let mut consumer = shop.client.consume(GROUP_DEFAULT).open().await.unwrap();
         shop.sell(100).await;
-        // The other consumer acknowledges its events, so the group does not deliver them to the relay.
-        // No later event follows that would show the relay what it has missed.
+        // The other consumer acknowledges its events, so the group does not deliver them to the
+        // relay. No later event follows that would show the relay what it has missed.
         let last = shop.last().await;
         while shop.cursor(GROUP_DEFAULT).await < last {
             tokio::select! {

@@ -121,7 +121,8 @@ mod thorough {
         let login = tempfile::NamedTempFile::new().unwrap();
         let set_token = |token: &str| std::fs::write(&login, format!("token: {token}\n")).unwrap();
         set_token("t0ken");
-        // NATS reads included files relative to its configuration, whose folder is beside this file.
+        // NATS reads included files relative to its configuration, whose folder is beside this
+        // file.
         let name = login.path().file_name().unwrap().display();
         let mut nats = NatsServer::start_with(&format!("authorization {{\ninclude ../{name}\n}}"));
         let mut destination = destination_at(&format!("t0ken@{}", nats.address()));

@@ -105,7 +105,7 @@ use self::snapshot_worker::{SnapshotFiles, SnapshotJob, SnapshotQueue};
 pub use self::upgrade::report_needed_upgrade;
 use crate::backup::source::BackupSource;
 use crate::config::{Config, LimitsConfig};
-use crate::console::NodeConsole;
+use crate::console::SharedConsole;
 use crate::descriptors;
 use crate::events::read_queue::EventReadQueue;
 use crate::events::writer::EventWriterHandle;
@@ -157,10 +157,7 @@ impl Node {
     /// # Errors
     ///
     /// [`NodeError`].
-    pub fn start_with(
-        config: &Config,
-        console: Option<Arc<dyn NodeConsole>>,
-    ) -> Result<Self, NodeError> {
+    pub fn start_with(config: &Config, console: Option<SharedConsole>) -> Result<Self, NodeError> {
         failpoint::load_plan();
         let config = &fit_to_memory(config);
         let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member, console)?;

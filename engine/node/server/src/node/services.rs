@@ -9,7 +9,7 @@ use sluice_access::{Access, FileWatcher};
 use super::NodeError;
 use crate::clock::NodeClock;
 use crate::config::Config;
-use crate::console::NodeConsole;
+use crate::console::SharedConsole;
 use crate::metrics::Metrics;
 use crate::metrics::health::NodeHealth;
 use crate::ops::server::{OpsScope, OpsServer};
@@ -32,7 +32,7 @@ impl NodeServices {
     pub(super) fn start(
         config: &Config,
         scope: OpsScope,
-        console: Option<Arc<dyn NodeConsole>>,
+        console: Option<SharedConsole>,
     ) -> Result<(Self, OpsServer, Option<FileWatcher>), NodeError> {
         let metrics = Metrics::new();
         let health = NodeHealth::new();

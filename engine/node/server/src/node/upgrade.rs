@@ -4,8 +4,6 @@
 //! A restart of the same version would fail again. So the process stays alive, and its ops port
 //! says why it does not serve. It changes no data and takes no part in the cluster.
 
-use std::sync::Arc;
-
 use sluice_access::FileWatcher;
 use sluice_core::ledger::ImageError;
 use sluice_core::ledger::command::EntryError;
@@ -15,7 +13,7 @@ use sluice_storage::recovery::StorageError;
 use super::recovery::RecoveryError;
 use super::services::NodeServices;
 use crate::config::Config;
-use crate::console::NodeConsole;
+use crate::console::SharedConsole;
 use crate::ops::server::{OpsScope, OpsServer};
 
 /// Opens the ops port if only an upgrade can solve this error. The caller keeps the port and the
@@ -24,7 +22,7 @@ use crate::ops::server::{OpsScope, OpsServer};
 pub fn report_needed_upgrade(
     error: &RecoveryError,
     config: &Config,
-    console: Arc<dyn NodeConsole>,
+    console: SharedConsole,
 ) -> Option<(OpsServer, Option<FileWatcher>)> {
     let RecoveryError::Storage(
         StorageError::Image { error: ImageError::Newer { .. }, .. }

@@ -21,7 +21,7 @@ use super::bounded::TimeExtension;
 use super::browser_rules::add_browser_rules;
 use super::dashboard::{FiguresReply, not_started};
 use super::guard::{self, OpsGuard};
-use crate::console::{ConsoleReply, NodeConsole};
+use crate::console::{ConsoleReply, NodeConsole, SharedConsole};
 use crate::metrics::reports::StoredReports;
 
 const CALLS_PATH: &str = "/console/api/";
@@ -37,7 +37,7 @@ pub fn add_console_schemas(generator: &mut SchemaGenerator) {
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     guard: &OpsGuard,
-    console: &Arc<dyn NodeConsole>,
+    console: &SharedConsole,
 ) -> Router<S> {
     let calls = Router::new().route("/api/{call}", post(call).layer(DefaultBodyLimit::disable()));
     let (_, _, page) = console.files()[0];
@@ -68,7 +68,7 @@ pub(super) fn body_limit(
 }
 
 async fn call(
-    State((guard, console)): State<(OpsGuard, Arc<dyn NodeConsole>)>,
+    State((guard, console)): State<(OpsGuard, SharedConsole)>,
     ConnectInfo(time): ConnectInfo<TimeExtension>,
     Path(name): Path<String>,
     headers: HeaderMap,

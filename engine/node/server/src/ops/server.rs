@@ -37,7 +37,7 @@ use super::statement::{self, StatementBuilderSlot};
 use super::stream::OpsListener;
 use crate::backup::source::BackupSource;
 use crate::config::OpsConfig;
-use crate::console::NodeConsole;
+use crate::console::{NodeConsole, SharedConsole};
 use crate::first_release;
 use crate::metrics::health::{NodeCondition, NodeHealth};
 use crate::metrics::stats::Stats;
@@ -81,7 +81,7 @@ pub struct OpsServer {
     statement_builder: StatementBuilderSlot,
     dashboard: Arc<Dashboard>,
     backup_source: BackupSourceSlot,
-    console: Option<Arc<dyn NodeConsole>>,
+    console: Option<SharedConsole>,
 }
 
 /// The state that all HTTP handlers of the ops port share.
@@ -100,7 +100,7 @@ impl OpsServer {
     /// [`OpsError`] if the port cannot listen on the address or the thread cannot be started.
     pub fn start(
         config: &OpsConfig,
-        console: Option<Arc<dyn NodeConsole>>,
+        console: Option<SharedConsole>,
         access: Arc<Access>,
         metrics: Arc<Metrics>,
         health: Arc<NodeHealth>,
@@ -111,7 +111,7 @@ impl OpsServer {
     pub(crate) fn start_for(
         scope: OpsScope,
         config: &OpsConfig,
-        console: Option<Arc<dyn NodeConsole>>,
+        console: Option<SharedConsole>,
         proxy: Option<StaffProxy>,
         access: Arc<Access>,
         metrics: Arc<Metrics>,
@@ -210,7 +210,7 @@ fn router(
     statement_builder: StatementBuilderSlot,
     dashboard: &Arc<Dashboard>,
     backup_source: &BackupSourceSlot,
-    console: Option<&Arc<dyn NodeConsole>>,
+    console: Option<&SharedConsole>,
 ) -> Router {
     let metrics = Arc::clone(&guard.metrics);
     let mut registry = Registry::default();

@@ -16,7 +16,7 @@ use tokio_rustls::{Accept, TlsAcceptor};
 use super::bounded::{BoundedListener, BoundedStream, spawn_connection};
 use super::console;
 use super::guard::OpsGuard;
-use crate::console::NodeConsole;
+use crate::console::SharedConsole;
 use crate::metrics::Metrics;
 
 /// Accepts the connections of the ops port. Each one uses the current certificate of the node.
@@ -24,7 +24,7 @@ use crate::metrics::Metrics;
 pub(super) struct OpsListener {
     pub(super) listener: BoundedListener,
     pub(super) guard: OpsGuard,
-    pub(super) console: Option<Arc<dyn NodeConsole>>,
+    pub(super) console: Option<SharedConsole>,
 }
 
 impl OpsListener {

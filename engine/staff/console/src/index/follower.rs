@@ -20,7 +20,7 @@ use sluice_server::console::ConsoleNode;
 use sluice_storage::events::{EventReadError, EventReader};
 
 use super::{HistoryKey, IndexWriter, StaffIndex};
-use crate::service::lower_priority;
+use crate::priority::lower_priority;
 
 /// How often the thread looks for new events.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
