@@ -105,10 +105,12 @@ after_tests_have_begun() {
 }
 
 lint() {
+    local features=--features=sluice-engine/failpoints,sluice-bench/thorough
     renice -n 19 -p "$BASHPID" >/dev/null
-    # `--all-targets` would leave out the programs with `test = false`.
-    clippy --tests --test '*' --bench '*' --lib --bins --examples \
-        --features sluice-engine/failpoints,sluice-bench/thorough
+    # `--all-targets` would also check the libraries without tests twice.
+    clippy --lib --bins --tests --examples --bench '*' $features
+    # `--tests` leaves out the long programs, even if they are named too.
+    clippy --test '*' $features
 }
 
 # No other check of the gate compiles the program of the README's first command.
