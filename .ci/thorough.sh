@@ -9,14 +9,14 @@ declare -A parts=(
     [disks]="build disk_tests power_with_sled"
     [first-run]="first_run"
     [macos]="build portable_parts apple_target"
-    [measurements]="build valkey kafka_broker rocketmq_broker seckill_example measurements"
+    [measurements]="build valkey seckill_example measurements"
     [pages]="build browser install_clients manual site_tools site"
     [door]="build wordpress debian_caddy door_tests"
     [commands]="build schemathesis other_slow_tests benchmarks packed_client"
     [catch-ups]="build catch_up_tests"
     [connectors]="build connector_tests newest_postgres"
-    [brokers]="build rocketmq_broker broker_tests newer_nats kafka_broker kafka"
-    [java]="build go_redis rocketmq_broker rocketmq_proxy spring_starter java_tests spring released_spring with_spring_boot_3 spring_shop spring_payments"
+    [brokers]="build broker_tests newer_nats kafka"
+    [java]="build go_redis rocketmq_proxy spring_starter java_tests spring released_spring with_spring_boot_3 spring_shop spring_payments"
     [platforms]="build install_platforms platforms platform_upgrades platform_storefront platform_crowds"
     [payments]="build install_platforms platform_histories"
     [turns]="build slow_door_twins install_platforms platform_door_twins spring_starter spring_shop spring_door_twins"
@@ -124,8 +124,8 @@ first_run() {
     grep 'not_built.*cargo install' <<<"$refusal"
 }
 
-# The README's commands with the parts for macOS, and in the surroundings of a Mac: a process may
-# open 256 files, and the path of the temporary folder has a link.
+# The demo and the tests that need only Rust, with the parts for macOS, and in the surroundings of a
+# Mac: a process may open 256 files, and the path of the temporary folder has a link.
 portable_parts() {
     [ -x /usr/sbin/sysctl ] || install_packages procps
     mkdir "$clients_folder"/private
@@ -133,7 +133,8 @@ portable_parts() {
     export SLUICE_TEST_PORTABLE=1 TMPDIR=$clients_folder/tmp/
     ulimit -S -n 256
     "$built"/sluice demo --stock 1000 --buyers 50000
-    tests
+    cargo test --workspace
+    cargo test --workspace --test command_line --test connectors --test faults --test tidy
 }
 
 # Checks the Rust code of the README's commands for a Mac. C code and linking would need Apple's

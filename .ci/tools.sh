@@ -260,4 +260,6 @@ machine() {
     compilers
     tools
     connector_servers
+    kafka_broker
+    rocketmq_broker
 }

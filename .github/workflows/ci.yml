@@ -54,7 +54,7 @@ jobs:
         with:
           cache: macos
       - run: cargo demo
-      - run: cargo test --no-fail-fast
+      - run: cargo test --workspace --no-fail-fast
   thorough:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04
