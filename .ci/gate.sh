@@ -65,8 +65,9 @@ long_programs() {
 
 # Builds all tests, and keeps the binaries apart, because a build with other features replaces them.
 build() {
-    local programs
-    mapfile -t programs < <(long_programs)
+    local names programs
+    names=$(long_programs)
+    mapfile -t programs <<<"$names"
     cargo test --workspace --no-run --timings
     cargo test --workspace --no-run "${programs[@]}"
     mkdir -p "$built"/examples
@@ -93,8 +94,9 @@ other_packages() {
 doc_tests() { cargo test --workspace --doc; }
 
 long_tests() {
-    local programs
-    mapfile -t programs < <(long_programs)
+    local names programs
+    names=$(long_programs)
+    mapfile -t programs <<<"$names"
     cargo nextest run --workspace "${programs[@]}" --run-ignored all --filterset "not $is_thorough"
 }
 
@@ -105,7 +107,7 @@ after_tests_have_begun() {
 }
 
 lint() {
-    local features=--features=sluice-engine/failpoints,sluice-bench/thorough
+    local features=--features=sluice-engine/failpoints
     renice -n 19 -p "$BASHPID" >/dev/null
     # `--all-targets` would also check the libraries without tests twice.
     clippy --lib --bins --tests --examples --bench '*' $features

@@ -89,7 +89,8 @@ slow_tests() { selected_tests "$is_thorough & ($1) - ($needs_set_up)" "${@:2}"; 
 
 # Also repeats the other tests of clusters with more kills, and more requests between two kills.
 cluster_tests() {
-    SLUICE_KILL_CYCLES=50 SLUICE_TEST_LOAD=3 cargo nextest run --workspace --test cluster --filterset "not $is_thorough"
+    SLUICE_KILL_CYCLES=50 SLUICE_TEST_LOAD=3 cargo nextest run --workspace --test cluster --test single_node \
+        --filterset "not $is_thorough"
     slow_tests 'binary(cluster)'
 }
 
@@ -107,13 +108,12 @@ door_tests() { slow_tests 'binary(door)'; }
 catch_up_tests() { slow_tests "$of_catch_ups"; }
 
 other_slow_tests() {
-    slow_tests "not (binary(cluster) | binary(door) | binary(faults) | $of_connectors | $of_catch_ups)"
+    slow_tests "not (binary(cluster) | binary(door) | binary(faults) | binary(measurements)
+        | $of_connectors | $of_catch_ups)"
 }
 
 # Runs each measurement of `sluice-bench` with small settings.
-measurements() {
-    cargo nextest run --workspace --features sluice-bench/thorough --test measurements --run-ignored all
-}
+measurements() { slow_tests 'binary(measurements)'; }
 
 # The README's first command, and its first sale with the program that this has built.
 first_run() {
@@ -123,6 +123,9 @@ first_run() {
     refusal=$("$target"/debug/sluice door --sale drop --json) && return 1
     grep 'not_built.*cargo install' <<<"$refusal"
 }
+
+# The long programs that do not need Linux.
+portable_programs=(--test={command_line,connectors,faults,tidy})
 
 # The demo and the tests that need only Rust, with the parts for macOS, and in the surroundings of a
 # Mac: a process may open 256 files, and the path of the temporary folder has a link.
@@ -134,7 +137,7 @@ portable_parts() {
     ulimit -S -n 256
     "$built"/sluice demo --stock 1000 --buyers 50000
     cargo test --workspace
-    cargo test --workspace --test command_line --test connectors --test faults --test tidy
+    cargo test --workspace "${portable_programs[@]}"
 }
 
 # Checks the Rust code of the README's commands for a Mac. C code and linking would need Apple's
@@ -146,6 +149,7 @@ apple_target() {
         --channel conda-forge {rust,rust-std-aarch64-apple-darwin,rust-std-"$host"}=1.96.0
     export RUSTC=$folder/bin/rustc CC_aarch64_apple_darwin=true AR_aarch64_apple_darwin=true
     cargo check --target aarch64-apple-darwin --keep-going --workspace --all-targets
+    cargo check --target aarch64-apple-darwin --keep-going --workspace "${portable_programs[@]}"
 }
 
 # Runs the examples of the manual.

@@ -19,7 +19,7 @@ need() { command -v "$1" >/dev/null || install_packages "$2"; }
 debian_tools() {
     local entry missing=()
     # Each entry is COMMAND:PACKAGE, or one name for both. Debian's servers are outside the usual PATH.
-    for entry in strace faketime ip:iproute2 valgrind groff:groff-base curl openssl sqlite3 \
+    for entry in strace faketime ip:iproute2 valgrind groff:groff-base curl jq openssl sqlite3 \
         javac:default-jdk-headless mvn:maven npm go:golang-go chromium promtool:prometheus redis-server \
         shellcheck buildah dpkg-shlibdeps:dpkg-dev systemd-analyze:systemd wrk nats-server \
         mariadb:mariadb-client-core /usr/sbin/mariadbd:mariadb-server-core \

@@ -43,7 +43,7 @@ jobs:
       - run: .ci/run only ${{ matrix.checks }}
       - if: matrix.name == 'lint'
         run: .ci/run only advisories
-  # Both commands of the README. No release is built for macOS, so none waits for this job.
+  # The demo, and the tests that need only Rust. No release is built for macOS, so none waits for this job.
   macos:
     if: github.ref_type != 'tag'
     runs-on: macos-15
@@ -55,6 +55,7 @@ jobs:
           cache: macos
       - run: cargo demo
       - run: cargo test --workspace --no-fail-fast
+      - run: cargo test --workspace --no-fail-fast --test command_line --test connectors --test faults --test tidy
   thorough:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04

@@ -9,14 +9,33 @@ use sluice_bench::workload::WorkloadKind;
 
 use crate::report::report;
 
-#[test]
-fn sluice_accepts_each_basket() {
-    assert_each_is_accepted("basket");
-}
+mod thorough {
+    use super::*;
 
-#[test]
-fn a_drop_holds_each_cart() {
-    assert_each_is_accepted("drop-carts");
+    #[test]
+    fn sluice_accepts_each_basket() {
+        assert_each_is_accepted("basket");
+    }
+
+    #[test]
+    fn a_drop_holds_each_cart() {
+        assert_each_is_accepted("drop-carts");
+    }
+
+    #[test]
+    #[ignore = "needs redis-server"]
+    fn the_script_of_redis_accepts_each_basket() {
+        let mut result = CellResult::new(ComparisonCell {
+            system: System::Redis(RedisDurability::Memory),
+            kind: WorkloadKind::Basket,
+            load: LoadLevel::Peak { connections: 2, frame: 4, pipeline: 1 },
+        });
+        let plan =
+            RoundPlan { rounds: 1, warm_up: Duration::ZERO, measure: Duration::from_secs(1) };
+        result.measure(REDIS_SERVER, &std::env::temp_dir(), &plan).unwrap();
+        result.compute_medians();
+        assert!(result.rate > 0.0 && result.no_outcome == 0, "{result:?}");
+    }
 }
 
 fn assert_each_is_accepted(workload: &str) {
@@ -25,18 +44,4 @@ fn assert_each_is_accepted(workload: &str) {
     let answers = &report["measured"]["answers"];
     assert!(answers["accepted"].as_u64() > Some(0), "{report}");
     assert_eq!([&answers["refused"], &answers["other"]], [0, 0], "{report}");
-}
-
-#[test]
-#[ignore = "needs redis-server"]
-fn the_script_of_redis_accepts_each_basket() {
-    let mut result = CellResult::new(ComparisonCell {
-        system: System::Redis(RedisDurability::Memory),
-        kind: WorkloadKind::Basket,
-        load: LoadLevel::Peak { connections: 2, frame: 4, pipeline: 1 },
-    });
-    let plan = RoundPlan { rounds: 1, warm_up: Duration::ZERO, measure: Duration::from_secs(1) };
-    result.measure(REDIS_SERVER, &std::env::temp_dir(), &plan).unwrap();
-    result.compute_medians();
-    assert!(result.rate > 0.0 && result.no_outcome == 0, "{result:?}");
 }

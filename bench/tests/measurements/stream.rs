@@ -26,44 +26,48 @@ fn is_positive_number(value: &Value) -> bool {
     value.as_f64().is_some_and(|figure| figure.is_finite() && figure > 0.0)
 }
 
-#[test]
-fn every_event_is_delivered_and_each_figure_has_its_baseline() {
-    // The report counts the events that it could measure within one second, so nothing else may
-    // slow the measurement down.
-    let report = report_alone(&SMALL);
-    let memory = report["memory"].as_array().unwrap();
-    assert_eq!(memory.len(), 1);
-    for result in memory.iter().chain([&report["disk"], &report["workers"]["sluice"][0]]) {
+mod thorough {
+    use super::*;
+
+    #[test]
+    fn every_event_is_delivered_and_each_figure_has_its_baseline() {
+        // The report counts the events that it could measure within one second, so nothing else may
+        // slow the measurement down.
+        let report = report_alone(&SMALL);
+        let memory = report["memory"].as_array().unwrap();
+        assert_eq!(memory.len(), 1);
+        for result in memory.iter().chain([&report["disk"], &report["workers"]["sluice"][0]]) {
+            assert!(
+                result["events"].as_u64() >= Some(5000) && is_positive_number(&result["rate"]),
+                "{result}"
+            );
+        }
+        for figure in ["memory_rate", "reserved_rate", "memory_ratio", "disk_ratio"] {
+            assert!(is_positive_number(&report[figure]), "{figure} in {report}");
+        }
+        let has_redis = !report["redis_version"].is_null();
+        assert_eq!(report["redis"].as_array().unwrap().len(), usize::from(has_redis), "{report}");
+        assert_eq!(is_positive_number(&report["redis_rate"]), has_redis, "{report}");
+        assert_eq!(report["workers"]["redis"][0]["events"].as_u64() >= Some(5000), has_redis);
+
+        let delay = &report["delay"];
+        let p50 = |times: &str| delay[times]["p50_us"].as_f64().unwrap();
         assert!(
-            result["events"].as_u64() >= Some(5000) && is_positive_number(&result["rate"]),
-            "{result}"
+            delay["measured"].as_u64() >= Some(900) && is_positive_number(&delay["p99_ratio"]),
+            "{delay}"
         );
-    }
-    for figure in ["memory_rate", "reserved_rate", "memory_ratio", "disk_ratio"] {
-        assert!(is_positive_number(&report[figure]), "{figure} in {report}");
-    }
-    let has_redis = !report["redis_version"].is_null();
-    assert_eq!(report["redis"].as_array().unwrap().len(), usize::from(has_redis), "{report}");
-    assert_eq!(is_positive_number(&report["redis_rate"]), has_redis, "{report}");
-    assert_eq!(report["workers"]["redis"][0]["events"].as_u64() >= Some(5000), has_redis);
+        // The latency includes another process and a disk. Below one microsecond, the clock was
+        // read wrongly.
+        assert!(p50("sent_to_answered") > 1.0 && p50("sent_to_delivered") > 1.0, "{delay}");
 
-    let delay = &report["delay"];
-    let p50 = |times: &str| delay[times]["p50_us"].as_f64().unwrap();
-    assert!(
-        delay["measured"].as_u64() >= Some(900) && is_positive_number(&delay["p99_ratio"]),
-        "{delay}"
-    );
-    // The latency includes another process and a disk. Below one microsecond, the clock was read
-    // wrongly.
-    assert!(p50("sent_to_answered") > 1.0 && p50("sent_to_delivered") > 1.0, "{delay}");
-
-    let lagging_group = &report["lagging_group"];
-    assert!(
-        lagging_group["events"].as_u64() >= Some(5000)
-            && is_positive_number(&lagging_group["ratio"]),
-        "{lagging_group}"
-    );
-    for rounds in ["with", "without"] {
-        assert_eq!(lagging_group[rounds].as_array().unwrap().len(), 1, "{lagging_group}");
+        let lagging_group = &report["lagging_group"];
+        assert!(
+            lagging_group["events"].as_u64() >= Some(5000)
+                && is_positive_number(&lagging_group["ratio"]),
+            "{lagging_group}"
+        );
+        for rounds in ["with", "without"] {
+            assert_eq!(lagging_group[rounds].as_array().unwrap().len(), 1, "{lagging_group}");
+        }
     }
 }

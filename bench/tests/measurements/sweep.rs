@@ -31,53 +31,55 @@ fn values<'a>(report: &'a Value, field: &str) -> BTreeSet<&'a str> {
     cells.map(|cell| cell[field].as_str().unwrap().split(',').next().unwrap()).collect()
 }
 
-#[test]
-fn each_request_has_a_row_or_a_reason_after_each_order_of_set_up() {
-    let report = report("--dimension sale-products");
-    assert_eq!(values(&report, "order").len(), 5);
-    let measured = values(&report, "request");
-    for name in Operation::ALL.iter().map(|operation| operation.name()) {
-        assert!(
-            measured.contains(name) != report["unmeasured"][name].is_string(),
-            "{name} needs either a script or a reason in bench/src/sweep/scripts"
-        );
-    }
-}
-
-#[test]
-fn an_aged_ledger_gets_the_largest_commands_and_the_scripts() {
-    let report =
-        read_report(&Vec::from_iter("sweep --aged --orders 99 --products 9 --json".split(' ')));
-    assert!(values(&report, "request").is_superset(&["fold the orders", "hold_cart"].into()));
-}
-
-#[test]
-fn the_ledger_grows_along_each_dimension() {
-    assert_eq!(values(&report("--order restarted"), "dimension").len(), 15);
-}
-
-#[test]
-fn a_ratio_above_the_limit_is_flagged_unless_it_is_expected() {
-    let output = sweep("--dimension sale-products --order limit-last --ratio-max 0");
-    assert_eq!(output.status.code(), Some(1));
-    let text = String::from_utf8(output.stdout).unwrap();
-    let (expected, flagged) = text.split_once("FLAGGED").unwrap();
-    assert!(flagged.contains("\nreserve ") && !flagged.contains("close_sale"), "{text}");
-    assert!(expected.contains("it changes each product of the sale"), "{text}");
-}
-
-#[test]
-fn a_limit_that_must_wait_for_its_buyers_is_repeated() {
-    let output =
-        sweep_of_usual_size("--dimension sale-products --order limit-last --ratio-max inf");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}
-
 mod thorough {
+    use super::*;
+
+    #[test]
+    fn each_request_has_a_row_or_a_reason_after_each_order_of_set_up() {
+        let report = report("--dimension sale-products");
+        assert_eq!(values(&report, "order").len(), 5);
+        let measured = values(&report, "request");
+        for name in Operation::ALL.iter().map(|operation| operation.name()) {
+            assert!(
+                measured.contains(name) != report["unmeasured"][name].is_string(),
+                "{name} needs either a script or a reason in bench/src/sweep/scripts"
+            );
+        }
+    }
+
+    #[test]
+    fn an_aged_ledger_gets_the_largest_commands_and_the_scripts() {
+        let report =
+            read_report(&Vec::from_iter("sweep --aged --orders 99 --products 9 --json".split(' ')));
+        assert!(values(&report, "request").is_superset(&["fold the orders", "hold_cart"].into()));
+    }
+
+    #[test]
+    fn the_ledger_grows_along_each_dimension() {
+        assert_eq!(values(&report("--order restarted"), "dimension").len(), 15);
+    }
+
+    #[test]
+    fn a_ratio_above_the_limit_is_flagged_unless_it_is_expected() {
+        let output = sweep("--dimension sale-products --order limit-last --ratio-max 0");
+        assert_eq!(output.status.code(), Some(1));
+        let text = String::from_utf8(output.stdout).unwrap();
+        let (expected, flagged) = text.split_once("FLAGGED").unwrap();
+        assert!(flagged.contains("\nreserve ") && !flagged.contains("close_sale"), "{text}");
+        assert!(expected.contains("it changes each product of the sale"), "{text}");
+    }
+
+    #[test]
+    fn a_limit_that_must_wait_for_its_buyers_is_repeated() {
+        let output =
+            sweep_of_usual_size("--dimension sale-products --order limit-last --ratio-max inf");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+
     #[test]
     #[ignore = "takes minutes"]
     fn each_large_ledger_can_be_set_up_in_each_order() {
-        let output = super::sweep_of_usual_size("--ratio-max inf");
+        let output = sweep_of_usual_size("--ratio-max inf");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
 }

@@ -91,7 +91,7 @@ pub fn installed_program(path: &str) -> PathBuf {
         None => own.ancestors().take(4).map(|folder| folder.join("libraries")).collect(),
     };
     let found = folders.iter().map(|folder| folder.join(path)).find(|program| program.exists());
-    found.unwrap_or_else(|| panic!("{path} is missing. Run `.ci/run only tools`"))
+    found.unwrap_or_else(|| panic!("{path} is missing. Run `.ci/run only machine valkey`"))
 }
 
 /// Runs a command to its end. Returns its standard output, or after a failure all its output.

@@ -61,6 +61,36 @@ fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore)
     assert_eq!(store.sum("SELECT count(*) FROM sluice_gaps"), 0);
 }
 
+#[test]
+#[ignore = "needs MariaDB: .ci/run only connector_servers"]
+fn the_reads_of_an_earlier_release_are_found_in_mariadb() {
+    let store = OrderStore::mysql(MysqlFlavour::Mariadb, 1);
+    let StoreServer::Mysql(server) = &store.server else { unreachable!() };
+    let live = SinkShop::start(&store, &[]);
+    live.ok("product put CAP --stock 9");
+    live.start_sink().stop();
+    live.back_up("");
+    let drill = live.restored();
+    server.sql("GRANT PROCESS ON *.* TO shop");
+    let group: String = GROUP.bytes().map(|byte| format!("{byte:02x}")).collect();
+    // This is how release 856d6e24 checks its cursors.
+    let read = format!(
+        "SELECT `partition`, began_after, done_through FROM sluice_cursors \
+         FORCE INDEX (PRIMARY) WHERE group_name = _utf8mb4 X'{group}'; DO sleep(1);"
+    );
+    let sessions = "SELECT id FROM information_schema.processlist WHERE info = 'DO sleep(1)'";
+    std::thread::scope(|scope| {
+        scope.spawn(|| server.try_sql(&format!("USE shop0; {}", read.repeat(60))));
+        let mut session = String::new();
+        wait_for(|| {
+            session = server.sql(sessions);
+            !session.is_empty()
+        });
+        assert_refused(&drill);
+        server.sql(&format!("KILL {session}"));
+    });
+}
+
 mod thorough {
     use super::*;
 
@@ -107,36 +137,6 @@ mod thorough {
             }
             let (exit, output) = catch_up.join().unwrap();
             assert_eq!((exit, &output["taken_over"]), (0, &json!(1)), "{output}");
-        });
-    }
-
-    #[test]
-    #[ignore = "needs MariaDB: .ci/run only connector_servers"]
-    fn the_reads_of_an_earlier_release_are_found_in_mariadb() {
-        let store = OrderStore::mysql(MysqlFlavour::Mariadb, 1);
-        let StoreServer::Mysql(server) = &store.server else { unreachable!() };
-        let live = SinkShop::start(&store, &[]);
-        live.ok("product put CAP --stock 9");
-        live.start_sink().stop();
-        live.back_up("");
-        let drill = live.restored();
-        server.sql("GRANT PROCESS ON *.* TO shop");
-        let group: String = GROUP.bytes().map(|byte| format!("{byte:02x}")).collect();
-        // This is how release 856d6e24 checks its cursors.
-        let read = format!(
-            "SELECT `partition`, began_after, done_through FROM sluice_cursors \
-             FORCE INDEX (PRIMARY) WHERE group_name = _utf8mb4 X'{group}'; DO sleep(1);"
-        );
-        let sessions = "SELECT id FROM information_schema.processlist WHERE info = 'DO sleep(1)'";
-        std::thread::scope(|scope| {
-            scope.spawn(|| server.try_sql(&format!("USE shop0; {}", read.repeat(60))));
-            let mut session = String::new();
-            wait_for(|| {
-                session = server.sql(sessions);
-                !session.is_empty()
-            });
-            assert_refused(&drill);
-            server.sql(&format!("KILL {session}"));
         });
     }
 }

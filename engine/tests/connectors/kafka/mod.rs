@@ -1,4 +1,5 @@
-//! `sluice relay --kafka` against three kinds of broker.
+//! `sluice relay --kafka` against three kinds of broker. These tests need the feature `kafka`, so
+//! only the slow checks run them.
 //!
 //! - `apache`: Apache Kafka. The others are reached through a `gateway`, and make faults that a
 //!   real broker cannot be told to make.
