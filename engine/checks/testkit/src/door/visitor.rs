@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::thread::sleep;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_door::SolvedPuzzle;
@@ -12,6 +14,10 @@ use crate::{TIMEOUT, wait_for_value, wait_until};
 
 /// The header with which a browser asks for a page.
 pub const PAGE: &str = "Accept: text/html\r\n";
+
+/// Each question of a called visitor is a claim, of which a door allows four a second. A visitor
+/// who asked faster would use them up, and her next request would have to wait.
+const CLAIM_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
 pub struct Visitor {
@@ -107,7 +113,13 @@ impl Visitor {
     }
 
     pub fn wait_for(&mut self, state: &str) {
-        wait_until(state, || self.me()["state"] == state);
+        wait_until(state, || {
+            let me = self.me();
+            if me["state"] != state && me["called"] == true {
+                sleep(CLAIM_PAUSE);
+            }
+            me["state"] == state
+        });
     }
 
     /// `request` is the method and the target. Each of the `headers` ends its line.
