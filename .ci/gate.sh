@@ -116,7 +116,7 @@ lint() {
 }
 
 # No other check of the gate compiles the program of the README's first command.
-lint_demo() { nice -n 19 cargo clippy --package sluice-engine --no-default-features --no-deps -- -D warnings; }
+lint_demo() { nice -n 19 cargo clippy --package sluice-engine --no-default-features -- -D warnings; }
 
 # clippy OPTION…: lints with all connectors. It links nothing, so the setting replaces the script
 # that would build librdkafka.
