@@ -53,3 +53,8 @@ fn logs_of_the_released_formats_keep_their_effects_digests_and_images() {
 fn logs_with_purchases_and_waiting_carts_keep_their_effects_digests_and_images() {
     assert_unchanged(include_bytes!("format_5.zlib"), 5..=5);
 }
+
+#[test]
+fn long_lives_with_payments_deals_and_lists_keep_their_effects_digests_and_images() {
+    assert_unchanged(include_bytes!("format_5_long.zlib"), 5..=5);
+}
