@@ -25,7 +25,7 @@ const UNSAFE_FILES: &[(&str, &str)] = &[
         "a child requests a signal for the death of its parent; glibc releases freed memory",
     ),
     (
-        "engine/node/ledger/src/tables/table_memory.rs",
+        "engine/node/ledger/src/containers/table_memory.rs",
         "mapped pages as the atomic words of a table",
     ),
     ("engine/common/os/src/portable/mod.rs", "asks the kernel whether its clock is synchronised"),
@@ -324,7 +324,7 @@ fn the_stores_use_the_disk_only_through_the_file_system_trait() {
 fn the_product_uses_linux_only_through_one_module() {
     let linux_only = ["\"/proc", "\"/sys/", "\"/dev/shm", "target_os", "process::nice"];
     // The ledger makes no other system call, and only advises the kernel to use huge pages.
-    let allowed = ["engine/common/os/", "engine/node/ledger/src/tables/table_memory.rs"];
+    let allowed = ["engine/common/os/", "engine/node/ledger/src/containers/table_memory.rs"];
     let mut complaints = Vec::new();
     for (path, text) in files(&["rs"]) {
         if is_test(&path) || NO_CLIENTS.iter().chain(&allowed).any(|it| path.starts_with(it)) {

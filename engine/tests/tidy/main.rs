@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 mod builds;
 mod commands;
 mod crates;
+mod floors;
 mod gate;
 mod layers;
 mod manual;
@@ -38,7 +39,10 @@ const FUNCTION_LINES_MAX: usize = 70;
 const COMMENT_COLUMNS_MAX: usize = 100;
 
 /// Files that may be longer, and the reason.
-const LONG_FILES: &[(&str, &str)] = &[];
+const LONG_FILES: &[(&str, &str)] = &[(
+    "engine/node/ledger/src/views/demand.rs",
+    "admission fills and reads all these values together",
+)];
 
 /// Functions that may be longer, as `file: function`, and the reason.
 const LONG_FUNCTIONS: &[(&str, &str)] = &[];

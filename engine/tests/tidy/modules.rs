@@ -1,6 +1,7 @@
 //! Checks the modules directly in the `src/` of each package. Their imports form no cycle, so each
 //! module can be read without the modules that use it. The components from which `Replica` is
-//! built, called its *parts*, do not use `Replica` itself. Few files have the whole ledger.
+//! built, called its *parts*, do not use `Replica` itself.
+//! `floors` checks the ledger more closely.
 //!
 //! A module and its submodules may use each other. An item that the crate root re-exports belongs
 //! to the module that defines it.
@@ -11,7 +12,7 @@ use super::scan::{code_only, without_test_modules};
 use super::{files, is_test, source_folder, tidy};
 
 /// For each module, the modules that it uses. For each of these, the places as `file: path`.
-type Imports = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
+pub(crate) type Imports = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 
 /// The files in `engine/node/core/src/replica/` that may use `Replica` and `ReplicaActions`. All
 /// other files there are parts. A new file counts as a part until it is added to this list.
@@ -35,34 +36,6 @@ const REPLICA_FILES: &[&str] = &[
     "tick.rs",
 ];
 
-/// The files in `engine/node/ledger/src/` that have all parts of the ledger.
-const WHOLE_LEDGER_FILES: &[&str] = &[
-    "admission/inquiry.rs",
-    "admission/without_log.rs",
-    "carts/without_log.rs",
-    "drops/sections.rs",
-    "entry_steps.rs",
-    "groups/binding.rs",
-    "image/access_rules.rs",
-    "image/first_release.rs",
-    "image/loader.rs",
-    "image/mod.rs",
-    "lib.rs",
-    "limits/padded_users.rs",
-    "management/forgetting.rs",
-    "old_formats.rs",
-    "reads/forwarded.rs",
-    "reads/key_reader.rs",
-    "reads/view.rs",
-    "restore/admissions.rs",
-    "restore/listed_order.rs",
-    "restore/lossless.rs",
-    "restore/lost_change.rs",
-    "restore/lost_order.rs",
-    "restore/mod.rs",
-    "restore/takeover.rs",
-];
-
 #[test]
 fn imports_between_modules_form_no_cycle() {
     let sources = files(&["rs"]);
@@ -81,37 +54,6 @@ fn imports_between_modules_form_no_cycle() {
         complaints.extend(cycles.iter().map(|cycle| format!("{folder}: {cycle}")));
     }
     tidy(&complaints);
-}
-
-#[test]
-fn imports_within_a_folder_of_the_ledger_form_no_cycle() {
-    let mut folders = BTreeMap::<String, BTreeMap<String, String>>::new();
-    for (path, text) in files(&["rs"]).iter().filter(|(path, _)| !is_test(path)) {
-        let inner = path.strip_prefix("engine/node/ledger/src/");
-        let Some((folder, file)) = inner.and_then(|inner| inner.split_once('/')) else { continue };
-        // Treat the folder as a crate of its own.
-        let code = without_test_modules(&code_only(text))
-            .replace(&format!("crate::{folder}::"), "super::")
-            .replace("crate::", "outside::")
-            .replace("super::", "crate::");
-        folders.entry(folder.to_owned()).or_default().insert(file.to_owned(), code);
-    }
-    assert!(!folders.is_empty(), "no folders were found: the ledger may have moved");
-    tidy(&folders.values().flat_map(|code| cycles(&imports(code))).collect::<Vec<_>>());
-}
-
-#[test]
-fn only_the_listed_files_have_the_whole_ledger() {
-    let mut found = Vec::new();
-    for (path, text) in files(&["rs"]) {
-        let Some(file) = path.strip_prefix("engine/node/ledger/src/") else { continue };
-        let code = without_test_modules(&code_only(&text));
-        let mut words = code.split(|c: char| !c.is_alphanumeric() && c != '_');
-        if !is_test(&path) && words.any(|word| matches!(word, "Ledger" | "EntryApplier")) {
-            found.push(file.to_owned());
-        }
-    }
-    assert_eq!(found, WHOLE_LEDGER_FILES, "a rule belongs to a part or a borrower: see lib.rs");
 }
 
 #[test]
@@ -176,11 +118,11 @@ fn first_name(path: &str) -> &str {
 
 /// Returns the paths that follow each `start` in the code. `a::{b, c::d}` gives `a::b` and
 /// `a::c::d`.
-fn paths(code: &str, start: &str) -> Vec<String> {
+pub(crate) fn paths(code: &str, start: &str) -> Vec<String> {
     let mut found = Vec::new();
     for (at, _) in code.match_indices(start) {
-        // Not `sluice_crate::`.
-        if !code[..at].ends_with(|c: char| c.is_alphanumeric() || c == '_') {
+        // Not `sluice_crate::`. The `$crate::` of a macro belongs to the code that calls it.
+        if !code[..at].ends_with(|c: char| c.is_alphanumeric() || matches!(c, '_' | '$')) {
             add_paths(&code[at + start.len()..], "", &mut found);
         }
     }
@@ -208,7 +150,7 @@ fn add_paths<'a>(text: &'a str, prefix: &str, found: &mut Vec<String>) -> &'a st
 }
 
 /// Returns each group of modules that use each other, with the imports between them.
-fn cycles(imports: &Imports) -> Vec<String> {
+pub(crate) fn cycles(imports: &Imports) -> Vec<String> {
     let reached: BTreeMap<&str, BTreeSet<&str>> =
         imports.keys().map(|module| (module.as_str(), reachable(module, imports))).collect();
     let mut found = BTreeMap::<BTreeSet<&str>, Vec<String>>::new();

@@ -5,7 +5,7 @@ use super::scan::code_only;
 use super::{files, tidy};
 
 /// The file that lists the mutants and defines their switch.
-const LIST_FILE: &str = "engine/node/ledger/src/fault.rs";
+const LIST_FILE: &str = "engine/node/ledger/src/vocabulary/fault.rs";
 
 /// How a switch begins.
 const SWITCH: &str = "mutant!";

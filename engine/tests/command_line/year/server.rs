@@ -45,7 +45,7 @@ impl YearServer {
         let sections = self.snapshot.iter().filter(|section| section[1] != FILTER_SECTION);
         let image: u64 = sections.map(|section| section.len() as u64).sum();
         let totals = self.node.read(Ledger::totals);
-        let records = totals.records + totals.refusals + totals.purchases;
+        let records = totals.records + totals.refusals + totals.folded_portions;
         [
             ("bytes of the image", image),
             ("bytes of the tables", totals.memory.total()),

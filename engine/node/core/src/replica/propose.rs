@@ -74,7 +74,7 @@ impl Replica {
 
     /// A ledger has purchases only if all members know them.
     fn propose_shedding(&mut self, clock_ms: u64, actions: &mut ReplicaActions) {
-        if self.purchases_to_shed == 0 || !self.applied.ledger().has_purchases() {
+        if self.purchases_to_shed == 0 || !self.applied.ledger().has_folded_orders() {
             return;
         }
         let may_write = self.applied.published().write_level() >= WriteLevel::ExistingReservations;
@@ -180,7 +180,7 @@ impl Replica {
     /// Whether the next entry must pause the lines, because this node refuses their users.
     fn pauses_lines(&self) -> bool {
         !self.applied.published().can_sell()
-            && (self.applied.ledger().has_lines() || self.applied.ledger().has_waiting_carts())
+            && (self.applied.ledger().has_rooms() || self.applied.ledger().has_waiting_carts())
             && self.shared_formats().entries >= Formats::BUYER_PROTECTION_FROM
     }
 
@@ -211,7 +211,7 @@ impl Replica {
             WriteLevel::AllRequests => Some(TIME_ENTRY_EVERY_MS),
             // One more entry shows the pause to the users who wait.
             WriteLevel::ExistingReservations
-                if self.pauses_lines() && self.applied.ledger().has_running_line() =>
+                if self.pauses_lines() && self.applied.ledger().has_running_room() =>
             {
                 Some(TIME_ENTRY_EVERY_MS)
             }

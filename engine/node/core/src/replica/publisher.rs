@@ -227,7 +227,7 @@ impl Publisher {
         changed.shrink_to(CHANGED_CAPACITY_MAX);
         self.changed = changed;
         let mut names = ledger.take_changed_sales();
-        let changed_lines = ledger.take_changed_lines();
+        let changed_lines = ledger.take_changed_rooms();
         names.extend(changed_lines.into_iter().filter_map(|id| Some(ledger.sale(id)?.name)));
         names.into_iter().for_each(|name| self.publish_sale(name, ledger));
         if let Some(settled) = ledger.settled_padded_users()

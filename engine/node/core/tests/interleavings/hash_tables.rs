@@ -6,10 +6,11 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use crate::explorer::{explore_reads, race};
+use crate::hash_key::HashKey;
 use crate::seqlock::Seqlock;
-use crate::sharded_table::{ShardedTable, TableEntry, TableReader, position_hash};
+use crate::sharded_table::{ShardedTable, TableReader};
 use crate::table_memory::{AtomicU64, BinWords, Ordering};
-use crate::tables::hash_key::HashKey;
+use crate::table_shard::{TableEntry, position_hash};
 
 /// The places in a bin. Each entry has two words, like the quota of a buyer.
 const PLACES: usize = 4;

@@ -23,11 +23,11 @@ mod event_counts;
 mod recent_events;
 #[path = "../../src/gate/seqlock.rs"]
 mod seqlock;
-#[path = "../../../ledger/src/tables/shard_bins.rs"]
+#[path = "../../../ledger/src/containers/shard_bins.rs"]
 mod shard_bins;
-#[path = "../../../ledger/src/tables/sharded_table.rs"]
+#[path = "../../../ledger/src/containers/sharded_table.rs"]
 mod sharded_table;
-#[path = "../../../ledger/src/tables/table_shard.rs"]
+#[path = "../../../ledger/src/containers/table_shard.rs"]
 mod table_shard;
 #[path = "../../src/gate/tokens.rs"]
 mod tokens;
@@ -36,11 +36,7 @@ mod tokens;
 mod sync;
 mod table_memory;
 
-mod tables {
-    pub(crate) use sluice_core::hash_key;
-
-    pub(crate) use crate::{shard_bins, table_memory, table_shard};
-}
+use sluice_core::hash_key;
 
 use self::event_block::EventBlock;
 

@@ -132,7 +132,7 @@ fn an_expired_cart_is_sold_once_and_its_name_is_free_after_the_folding() {
     }
     assert_eq!(hold_now(shop), (Reserved, 3, 1));
     shop.wait(RETURN_PERIOD_MS_DEFAULT);
-    assert_eq!((shop.ledger.totals().records, shop.ledger.totals().purchases), (0, 0));
+    assert_eq!((shop.ledger.totals().records, shop.ledger.totals().folded_portions), (0, 0));
 }
 
 #[test]

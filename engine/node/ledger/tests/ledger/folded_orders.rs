@@ -40,7 +40,7 @@ fn with_folded_order(format: u8) -> ObservedLedger {
     shop.expect(basket(ADA, 1, &[1]), Status::Reserved);
     shop.expect(confirm(), Status::Confirmed);
     shop.wait(SETTINGS.retention_ms);
-    assert_eq!(shop.ledger.totals().purchases, 1);
+    assert_eq!(shop.ledger.totals().folded_portions, 1);
     shop
 }
 
@@ -78,7 +78,7 @@ fn a_changed_basket_answers_alike_before_and_after_its_folding() {
     observe(&mut shop);
     let first_day = observe(&mut shop);
     shop.wait(SETTINGS.retention_ms);
-    assert_eq!((shop.ledger.totals().records, shop.ledger.totals().purchases), (0, 2));
+    assert_eq!((shop.ledger.totals().records, shop.ledger.totals().folded_portions), (0, 2));
     assert_eq!(observe(&mut shop), first_day);
     shop.reload();
     assert_eq!(observe(&mut shop), first_day);

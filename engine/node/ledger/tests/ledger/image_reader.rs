@@ -91,7 +91,7 @@ fn the_rows_of_an_image_equal_the_ledger() {
             ImageRow::Count(count) => panic!("{count:?} was never sent"),
             ImageRow::Return(event) => panic!("{event:?} was never sent"),
             ImageRow::Refund(..) => panic!("no payment was settled"),
-            ImageRow::Purchase(line) => assert!((1..=sequence).contains(&line.sequence)),
+            ImageRow::Folded(line) => assert!((1..=sequence).contains(&line.sequence)),
             ImageRow::Product(view, _) => assert_eq!(Some(view), ledger.product(view.product)),
             ImageRow::Reservation(ReservationState::Held, view)
                 if view.deadline_ms <= ledger.now_ms() =>

@@ -116,10 +116,10 @@ fn a_claim_reads_no_more_products_in_a_larger_sale() {
         let plain = CommandBatch::Claim(vec![ClaimCommand { quantity: 2, ..sale.claims[0] }]);
         let named = CommandBatch::Wish(vec![wish_command(sale.claims[1], &[(products as u64, 1)])]);
         [plain, named].map(|batch| {
-            let before = sale.ledger.products_read_by_lines();
+            let before = sale.ledger.products_read_by_rooms();
             let stage = sale.apply(batch)[0].wait_stage();
             assert_eq!(stage, Some(sluice_protocol::line::WaitStage::Applicant));
-            sale.ledger.products_read_by_lines() - before
+            sale.ledger.products_read_by_rooms() - before
         })
     });
     assert!(few[1] > 0);

@@ -270,8 +270,8 @@ fn a_purchase_record_takes_about_75_bytes() {
         apply(first + 1, vec![Batch::Reserve(reserves), Batch::Confirm(ids.collect())]);
     }
     apply(ORDERS + 1, Vec::new());
-    let LedgerTotals { purchases, records, memory, .. } = ledger.totals();
+    let LedgerTotals { folded_portions, records, memory, .. } = ledger.totals();
     let bytes = (memory.records - memory.reusable + memory.ids) / ORDERS;
-    assert_eq!((purchases, records), (ORDERS, 0));
+    assert_eq!((folded_portions, records), (ORDERS, 0));
     assert!((72..=80).contains(&bytes), "{bytes} bytes");
 }

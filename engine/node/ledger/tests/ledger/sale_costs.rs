@@ -162,9 +162,9 @@ fn a_sum_that_is_too_large_for_its_table_is_exact_and_slows_no_other_user() {
 /// who has reached the limit of the sale, and the steps of a closed sale.
 fn reads_of_line(products: usize) -> [u64; 4] {
     fn reads<T>(sale: &mut SaleWithLine, act: impl FnOnce(&mut SaleWithLine) -> T) -> (u64, T) {
-        let before = sale.observed.ledger.products_read_by_lines();
+        let before = sale.observed.ledger.products_read_by_rooms();
         let result = act(sale);
-        (sale.observed.ledger.products_read_by_lines() - before, result)
+        (sale.observed.ledger.products_read_by_rooms() - before, result)
     }
     let mut sale = SaleWithLine::new(10, 0);
     sale.add_products(&vec![10; products], 0);

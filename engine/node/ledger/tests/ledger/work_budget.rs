@@ -150,7 +150,7 @@ fn a_count_without_space_loses_no_order_and_succeeds_with_more_space() {
     assert_eq!([(); 2].map(|()| shop.apply([limit(1)])[0]), [Full, Full]);
     shop.wait(1);
     assert_eq!(shop.ledger.totals().records, 0);
-    assert_eq!(shop.ledger.totals().purchases, BUYERS - 1);
+    assert_eq!(shop.ledger.totals().folded_portions, BUYERS - 1);
     shop.apply([Batch::RaiseLimits(vec![RaiseLimitsCommand {
         records_max: 99_999,
         retention_ms: 0,

@@ -43,9 +43,9 @@ pub(super) fn report_capacity(shared: &NodeShared, totals: &LedgerTotals, limits
 }
 
 fn report_purchases(shared: &NodeShared, totals: &LedgerTotals) {
-    shared.metrics.purchase_records.set(totals.purchases);
-    let before = shared.metrics.purchases_forgotten_early.set(totals.purchases_forgotten_early);
-    if before == 0 && totals.purchases_forgotten_early > 0 {
+    shared.metrics.purchase_records.set(totals.folded_portions);
+    let before = shared.metrics.purchases_forgotten_early.set(totals.folded_forgotten_early);
+    if before == 0 && totals.folded_forgotten_early > 0 {
         tracing::warn!(
             "the ledger needs its space for new reservations, and forgets sold orders within their \
             return period, so their returns will be unverified. Raise `sluice limits --records-max` \

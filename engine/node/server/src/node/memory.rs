@@ -13,7 +13,7 @@
 
 use std::fs;
 
-use sluice_core::ledger::{LedgerTotals, PURCHASE_BYTES};
+use sluice_core::ledger::{FOLDED_PORTION_BYTES, LedgerTotals};
 use sluice_core::published::{MemoryLevel, REFUSAL_BYTES};
 use sluice_core::replica::Replica;
 use sluice_os::{ResidentBytes, system};
@@ -181,7 +181,7 @@ impl MemoryMeter {
             limit.ledger_bytes.saturating_sub(self.ledger_bytes)
         };
         // Purchase records give way to new reservations.
-        metrics.ledger_room_bytes.set(room + totals.purchases * PURCHASE_BYTES);
+        metrics.ledger_room_bytes.set(room + totals.folded_portions * FOLDED_PORTION_BYTES);
         let distance = room.max(limit.ledger_bytes / 32);
         self.due_at_log_bytes = metrics.log_bytes.get() + distance / GROWTH_PER_LOG_BYTE;
     }
@@ -206,7 +206,7 @@ impl MemoryMeter {
         if ratio < from {
             return 0;
         }
-        ((ratio - down_to) * most as f64 / PURCHASE_BYTES as f64) as u32
+        ((ratio - down_to) * most as f64 / FOLDED_PORTION_BYTES as f64) as u32
     }
 
     /// True once after the node has replayed its log, and once after each snapshot from a peer.

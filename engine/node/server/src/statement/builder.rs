@@ -262,7 +262,7 @@ impl StatementSource<'_> {
                 replay.add_base_return(&event, texts);
                 Ok(())
             }
-            ImageRow::Purchase(item) => replay
+            ImageRow::Folded(item) => replay
                 .add_purchase(&item, texts)
                 .map_or(Ok(()), |item| write(StatementRow::Purchase(&item)))
                 .map_err(|ReaderDisconnected| WriteError::Disconnected),

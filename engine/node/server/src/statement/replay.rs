@@ -9,7 +9,7 @@ use sluice_client::statement::{
     Forgettings, StatementCount, StatementDetails, StatementEntry, StatementIntegrityError,
     StatementPurchase, StatementRefund, StatementReturn, StatementTotals,
 };
-use sluice_core::ledger::image::reader::{ImageCount, ImageProduct, ImagePurchase};
+use sluice_core::ledger::image::reader::{ImageCount, ImageFoldedPortion, ImageProduct};
 use sluice_protocol::event::{Event, EventType};
 use sluice_protocol::payment::RefundCause;
 use sluice_protocol::response::ProductView;
@@ -137,7 +137,7 @@ impl DetailsReplay {
     /// does not sort them, so that a node needs no memory for them.
     pub(super) fn add_purchase(
         &mut self,
-        row: &ImagePurchase,
+        row: &ImageFoldedPortion,
         texts: TextFields<'_>,
     ) -> Option<StatementPurchase> {
         if !self.parts.has_purchases {

@@ -1,0 +1,213 @@
+//! A ledger that was restored from a backup. It can lack acknowledged paid orders, so it is
+//! *paused*: it answers buyers with `Busy`, and no reservation changes or is forgotten, until the
+//! operator resumes the sale.
+//!
+//! A *lossless* move into a new cluster is paused too, because the old nodes must be gone. But the
+//! old cluster has answered nothing later. So it needs no takeover, no count and no new keys for
+//! draws, and an expired hold can still be confirmed late.
+//!
+//! - `takeover`: repeats what the lost cluster has done, without events
+//! - `lost_change`: repeats one change of the catalogue or the stock
+//! - `lost_order`: gives one order the state that it had there
+//! - `listed_order`: the same for an order from a shop's own list
+
+mod listed_order;
+mod lost_change;
+mod lost_order;
+mod takeover;
+
+use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem};
+use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState};
+
+use super::{EntryApplier, Ledger};
+use crate::state::applied_log::OldNode;
+use crate::vocabulary::command::ArchivedCommandBatch as Batch;
+use crate::vocabulary::outcome::{Decision, Outcome, Refusal};
+
+impl EntryApplier<'_, '_> {
+    /// Whether a product could sell units that a missing paid order has taken.
+    fn lacks_counts(&self) -> bool {
+        self.stock.rows().iter().any(|product| {
+            let counted_ms = product.extras().map_or(0, |extras| extras.counted_ms);
+            !(product.is_unlimited() || product.is_retired())
+                && product.free() + product.held() > product.shortfall()
+                && counted_ms < self.log.restore().counts_from_ms
+        })
+    }
+
+    /// Answers a batch that must wait for the end of the pause, and returns its length. The net
+    /// threads do the same, but no log may make the ledger oversell.
+    #[cold]
+    pub(super) fn put_off(&mut self, batch: &Batch) -> Option<u32> {
+        let len = match batch {
+            Batch::Reserve(items) => items.len(),
+            Batch::ReserveFor(items) => items.len(),
+            Batch::Basket(items) => items.len(),
+            Batch::Cart(items) => items.len(),
+            Batch::CartWithTicketId(items) => items.len(),
+            Batch::Confirm(ids) | Batch::Resolve(ids) => ids.len(),
+            Batch::ConfirmVersion(items) => items.len(),
+            Batch::Cancel(items) => items.len(),
+            Batch::Extend(items) => items.len(),
+            Batch::Return(items) => items.len(),
+            Batch::Settle(items) | Batch::AnnouncePayment(items) => items.len(),
+            Batch::ReturnPurchase(items) => items.len(),
+            Batch::SetStock(items) => items.len(),
+            Batch::MoveHold(items) => items.len(),
+            Batch::ReplaceOrder(items) => items.len(),
+            Batch::ForgetUser(users) => users.len(),
+            Batch::Seal(products) | Batch::Retire(products) => products.len(),
+            Batch::PutProduct(_)
+            | Batch::PutProductWithHoldAge(_)
+            | Batch::ReuseName(_)
+            | Batch::SetDraws(_)
+            | Batch::SetReturnTerms(_)
+            | Batch::Restock(_)
+            | Batch::WriteOff(_)
+            | Batch::SetCount(_)
+            | Batch::Sales(_)
+            | Batch::PutTier(_)
+            | Batch::AddBan(_)
+            | Batch::RemoveBan(_)
+            | Batch::ImportBuyers(_)
+            | Batch::Lines(_)
+            | Batch::JoinLine(_)
+            | Batch::JoinLineOnce(_)
+            | Batch::JoinAtDoor(_)
+            | Batch::Claim(_)
+            | Batch::Wish(_)
+            | Batch::LeaveLine(_)
+            | Batch::BindTicket(_)
+            | Batch::MovePlace(_)
+            | Batch::SetKeyLimit(_)
+            | Batch::StageDrop(_)
+            | Batch::CommitDrop(_)
+            | Batch::SteerSale(_)
+            | Batch::ConsumerGroups(_)
+            | Batch::BindGroup(_)
+            | Batch::AcceptReplacements(_)
+            | Batch::CreatePool(_)
+            | Batch::AckEvents(_)
+            | Batch::RaiseLimits(_)
+            | Batch::ForgetPurchases(_)
+            | Batch::RecordCatalogue(_)
+            | Batch::TakeOver(_)
+            | Batch::Resume(_)
+            | Batch::Texts(_)
+            | Batch::HandOver(_)
+            | Batch::PauseLines => return None,
+        };
+        self.entry.later_texts = &[];
+        self.checkout().answer_items(&Refusal::Restoring, len);
+        Some(len as u32)
+    }
+
+    pub(super) fn resume(&mut self, item: &ResumeItem) -> Decision {
+        if !self.log.is_paused() {
+            return Ok(Outcome::Stored { has_changed: false });
+        }
+        if item.is_caught_up() {
+            self.log.catch_up(item);
+        } else if self.log.awaits_takeover() && !item.skips_catch_up() {
+            return Err(Refusal::TakeoverMissing);
+        } else if !item.accepts_risk() && self.lacks_counts() {
+            return Err(Refusal::CountsMissing);
+        } else {
+            if self.log.rules().repeats_payments {
+                self.log.note_completeness(item.accepts_risk());
+            }
+            self.log.end_pause();
+            // The takeover can have given holds to users who were banned already.
+            if self.log.rules().resume_sweeps_bans && self.limits.bans().rows().len() > 0 {
+                self.limits.restart_ban_sweep();
+            }
+            self.planning().resume_drops();
+            self.reception().expect_lost_places();
+            self.log.end_grace_in(item.grace_ms());
+            self.deadlines.products_with_holds().for_each(|it| self.stock.mark_changed(it));
+        }
+        Ok(Outcome::Stored { has_changed: true })
+    }
+}
+
+impl Ledger {
+    /// Makes this the paused ledger of a new cluster, whose events follow `resume_after`.
+    /// `previous` is the cluster of the backup, and `now_ms` the system clock. The next image must
+    /// have the newest format.
+    ///
+    /// # Panics
+    /// If `resume_after` is not greater than the last sequence.
+    pub fn mark_restored(
+        &mut self,
+        previous: ClusterId,
+        resume_after: u64,
+        now_ms: u64,
+    ) -> RestoreStatus {
+        self.log.mark_restored(previous, resume_after, now_ms);
+        self.enter_new_cluster();
+        self.drops.skip_draws(self.log.now_ms());
+        self.lists.replace_open_keys(now_ms);
+        // The lost cluster may have told the shop to refund these.
+        for slot in 0..self.orders.rows().len() {
+            if self.orders.get(slot).has_state(ReservationState::Expired) {
+                self.orders.make_final(slot);
+            }
+        }
+        self.log.restore().status()
+    }
+
+    /// Stores the nodes that the last restore replaces. Call it after [`Self::mark_restored`].
+    pub fn set_old_nodes(&mut self, nodes: Vec<OldNode>) {
+        self.log.set_old_nodes(nodes);
+    }
+
+    /// Lets the gap start after `sequence`, which was committed by `time_ms`. Consumers may know
+    /// other events under the later sequences. Call it after [`Self::mark_restored`].
+    pub fn widen_gap(&mut self, sequence: u64, time_ms: u64) {
+        self.log.widen_gap(sequence, time_ms);
+        self.groups.set_skipped(&self.log.restore().skipped);
+    }
+
+    /// The nodes that the last restore has replaced. Empty if an earlier release has done it.
+    pub fn old_nodes(&self) -> &[OldNode] {
+        &self.log.restore().old_nodes
+    }
+
+    /// The last restore. `None` if there was none.
+    pub fn restore_status(&self) -> Option<RestoreStatus> {
+        (!self.log.restore().skipped.is_empty()).then(|| self.log.restore().status())
+    }
+
+    /// The reply to `QueryRestore`.
+    pub fn restore_reply(&self, product: ProductId) -> RestoreReply {
+        let slot = self.stock.find(product.0);
+        let added = slot.and_then(|slot| self.log.restore().added_units.get(&slot));
+        let added = added.copied().unwrap_or(0);
+        let answer =
+            Answer::restored_product(self.position(), added, self.book().is_from_pause(product));
+        RestoreReply { answer, status: self.log.restore().status() }
+    }
+
+    fn enter_new_cluster(&mut self) {
+        self.groups.set_skipped(&self.log.restore().skipped);
+        self.groups.remove_all_members();
+        if self.log.keep_holds() {
+            self.publish_grace();
+        }
+    }
+
+    /// Whether this ledger still waits for what an earlier restore has lacked.
+    pub fn may_lack_sales(&self) -> bool {
+        self.is_paused() && !self.log.restore().status().is_lossless()
+    }
+
+    /// Like [`Self::mark_restored`], for a ledger that has all that `previous` has answered.
+    ///
+    /// # Panics
+    /// If `resume_after` is not greater than the last sequence, or if [`Self::may_lack_sales`].
+    pub fn mark_lossless(&mut self, previous: ClusterId, resume_after: u64, now_ms: u64) {
+        assert!(!self.may_lack_sales(), "the earlier restore is complete");
+        self.log.mark_lossless(previous, resume_after, now_ms);
+        self.enter_new_cluster();
+    }
+}

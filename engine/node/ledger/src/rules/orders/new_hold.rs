@@ -1,0 +1,282 @@
+//! The steps that the hold of a cart shares with a basket: `admit_basket`, `check_new_portions`,
+//! and then `store_basket`, which is the first to change anything.
+//!
+//! If due holds may have caused a refusal, admission expires those of all products, because each
+//! can count towards the limit of a sale. If too many are due for one entry, the answer is `Busy`.
+
+use sluice_protocol::InvalidCause;
+use sluice_protocol::text::{BuyerKey, TextFields};
+
+use super::Checkout;
+use crate::rules::admission::Market;
+use crate::rules::holds::HoldTerms;
+use crate::state::catalogue::{LedgerProduct, NO_SALE};
+use crate::views::demand::{BasketDemand, LentTicket, OldPortion, ProductDemand, ticket_units};
+use crate::vocabulary::command::BasketCommand;
+use crate::vocabulary::outcome::{Outcome, Refusal, ToAnswer, ensure};
+
+impl Checkout<'_, '_> {
+    /// A new basket has the strictest terms of its ordered products. Refuses if it
+    /// names a hold time that one of them does not allow.
+    pub(crate) fn new_hold_terms(
+        &self,
+        first: &BasketCommand,
+        demand: &BasketDemand,
+    ) -> Result<HoldTerms, Refusal> {
+        let ordered = demand.ordered().iter();
+        let length_ms = match first.own_hold_ms() {
+            Some(own_ms) => {
+                let strictest =
+                    ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max(it.round));
+                let strictest = strictest.expect("a basket has an item");
+                self.stock.check_hold_time(strictest.known_slot(), strictest.round, own_ms)?;
+                own_ms
+            }
+            None => {
+                let hold_times =
+                    ordered.map(|wanted| self.product_of(wanted).hold_ms_in(wanted.round));
+                hold_times.min().expect("a basket has an item")
+            }
+        };
+        Ok(HoldTerms {
+            length_ms,
+            deadline_ms: self.log.at_ms().saturating_add(length_ms.into()),
+            allows_late_confirm: self.allows_late_confirm(demand),
+            purchase: None,
+        })
+    }
+
+    /// A change keeps the times of its hold, unless more time is left than a growing product ever
+    /// allows. Otherwise a long hold of one product would keep any other as long. The hold then
+    /// ends when a new one of that product would.
+    pub(super) fn changed_hold_terms(
+        &self,
+        head: u32,
+        demand: &BasketDemand,
+    ) -> Result<HoldTerms, Refusal> {
+        let head = self.orders.get(head);
+        let kept = HoldTerms {
+            length_ms: self.book().length_ms(head),
+            deadline_ms: head.time_ms,
+            allows_late_confirm: self.allows_late_confirm(demand),
+            purchase: None,
+        };
+        let left_ms = kept.deadline_ms.saturating_sub(self.log.at_ms());
+        let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;
+        let growing = demand.ordered().iter().filter(|wanted| wanted.growth() > 0);
+        let mut too_short =
+            growing.filter(|it| self.product_of(it).hold_age_ms_max(it.round) < left_ms);
+        let Some(first) = too_short.next() else { return Ok(kept) };
+        if !self.log.rules().shortening_changes {
+            self.stock.check_hold_time(first.known_slot(), first.round, left_ms)?;
+        }
+        let hold_time = |wanted: &ProductDemand| self.product_of(wanted).hold_ms_in(wanted.round);
+        let hold_ms = too_short.map(hold_time).fold(hold_time(first), u32::min);
+        Ok(HoldTerms {
+            length_ms: kept.length_ms - left_ms + hold_ms,
+            deadline_ms: self.log.at_ms() + u64::from(hold_ms),
+            ..kept
+        })
+    }
+
+    fn allows_late_confirm(&self, demand: &BasketDemand) -> bool {
+        demand.ordered().iter().all(|wanted| self.limit_check().allows_late_confirm_of(wanted))
+    }
+
+    fn product_of(&self, wanted: &ProductDemand) -> &LedgerProduct {
+        self.stock.get(wanted.known_slot())
+    }
+
+    /// Decides a basket or a change. The refusals of its items are in `demand`. The error is the
+    /// answer if it fails as a whole.
+    #[inline]
+    pub(crate) fn admit_basket(
+        &mut self,
+        request: (&[BasketCommand], &[BuyerKey]),
+        old: &[OldPortion],
+        demand: &mut BasketDemand,
+    ) -> Result<(), Refusal> {
+        self.admit(demand, |market, demand| {
+            market.assess_basket(request, old, market.log.rules(), demand)
+        })
+    }
+
+    /// Lets `assess` decide a demand. While due holds may have caused a refusal, it expires those
+    /// of all products, and asks again.
+    #[inline]
+    pub(crate) fn admit(
+        &mut self,
+        demand: &mut BasketDemand,
+        assess: impl Fn(&Market<'_>, &mut BasketDemand) -> Result<(), Refusal>,
+    ) -> Result<(), Refusal> {
+        loop {
+            assess(&self.market(), demand)?;
+            let may_pass = |refusal: Refusal| match refusal {
+                // In format 2, no hold expires for promised units.
+                Refusal::UnitsPromised => self.log.rules().one_admission,
+                _ => refusal.depends_on_holds(),
+            };
+            if !demand.refusals().any(may_pass) || !self.book().has_due_holds() {
+                return Ok(());
+            }
+            self.holds().expire_due_for_command()?;
+        }
+    }
+
+    /// Answers each item of the basket or the cart with this first item.
+    #[inline]
+    pub(crate) fn answer_basket(
+        &mut self,
+        first: &BasketCommand,
+        result: Result<impl ToAnswer, BasketFailure>,
+        demand: &BasketDemand,
+    ) {
+        let count = first.item_count.into();
+        match result {
+            Ok(outcome) => self.answer_items(&outcome, count),
+            Err(BasketFailure::Whole(refusal)) => self.answer_items(&refusal, count),
+            Err(BasketFailure::Items(_)) => {
+                demand.refused_items().for_each(|item| self.answer_items(&item, 1));
+            }
+            Err(BasketFailure::HoldTime(_)) => {
+                let items = demand.answers(|nth| {
+                    let wanted = &demand.products[nth];
+                    self.stock
+                        .check_hold_time(wanted.known_slot(), wanted.round, first.hold_ms)
+                        .err()
+                });
+                items.collect::<Vec<_>>().iter().for_each(|item| self.answer_items(item, 1));
+            }
+        }
+    }
+
+    pub(crate) fn answer_items(&mut self, result: &impl ToAnswer, count: usize) {
+        let answer = result.to_answer(self.log.at());
+        (0..count).for_each(|_| self.entry.effects.on_answer(answer));
+    }
+
+    /// Holds a basket that has passed all checks, and uses its tickets. Returns the slot of the new
+    /// head, and the outcome.
+    pub(crate) fn store_basket(
+        &mut self,
+        first: &BasketCommand,
+        texts: TextFields<'_>,
+        demand: &BasketDemand,
+        terms: &HoldTerms,
+        old: &[OldPortion],
+    ) -> (u32, Outcome) {
+        let head = if old.is_empty() {
+            self.holds().insert_portions(first, texts, demand, terms, None)
+        } else {
+            self.holds().replace_portions(first, texts, demand, terms, old)
+        };
+        for sale in demand.products.iter().map(|product| product.sale) {
+            if sale != NO_SALE && self.rooms.has_rooms() && ticket_units(demand, old, sale) > 0 {
+                let holder = LentTicket::holder_in(&demand.lent_tickets, sale, first.reserve.user);
+                if holder != first.reserve.user && self.rooms.ticket_tier(sale, holder).is_some() {
+                    self.journal().announce_ticket_move(sale, holder, holder);
+                }
+                if self.rooms.use_ticket(sale, holder) {
+                    self.reception().report_used_ticket(sale, holder);
+                    self.reception().report_used_ticket(sale, first.reserve.user);
+                }
+            }
+        }
+        let sequence = self.orders.get(head).sequence;
+        let is_forgotten_early = self.book().may_be_forgotten_early(first.reserve.id);
+        (head, Outcome::Reserved { sequence, deadline_ms: terms.deadline_ms, is_forgotten_early })
+    }
+
+    /// The last checks of a basket whose units are available. Their refusals are not stored.
+    pub(crate) fn check_new_portions(
+        &self,
+        items: &[BasketCommand],
+        old: &[OldPortion],
+        demand: &BasketDemand,
+    ) -> Result<HoldTerms, BasketFailure> {
+        let first = &items[0];
+        if old.first().is_some_and(|it| self.orders.is_offer_to_other(it.slot, first.reserve.user))
+        {
+            return Err(Refusal::invalid(InvalidCause::WaitingUser, 0).into());
+        }
+        for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
+            self.market().check_lag(wanted.product)?;
+        }
+        if self.lists.has_waiting_carts() {
+            self.market().spare_waiting_carts(demand)?;
+        }
+        for item in demand.ordered().iter().filter(|it| self.rooms.has_rooms() && it.needs_ticket())
+        {
+            let holder = LentTicket::holder_in(&demand.lent_tickets, item.sale, first.reserve.user);
+            let parts = demand.products.iter().map(|it| ((it.known_slot(), it.tier), it.growth()));
+            self.room_check().spare_admitted_buyers(
+                item.sale,
+                (holder, item.ticket_units),
+                parts,
+            )?;
+        }
+        if first.confirms && self.sales.has_key_limits() {
+            self.limit_check().check_required_keys(demand)?;
+        }
+        let terms = match old.first() {
+            None => self.new_hold_terms(first, demand).map_err(BasketFailure::HoldTime)?,
+            Some(head) => self.changed_hold_terms(head.slot, demand)?,
+        };
+        self.book().check_portion_ids(first.reserve.id, first.version, demand.portions().len())?;
+        let is_single_use = items.iter().any(|item| self.book().is_single_use(item.reserve.ticket));
+        if old.is_empty() {
+            self.book().check_new_hold(first.reserve.id, is_single_use)?;
+        }
+        // Only the units of an unlimited product can exceed what a unit count can have.
+        let has_keys = !demand.keys.is_empty();
+        let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0 || has_keys);
+        for wanted in growing.filter(|wanted| self.is_unlimited(wanted)) {
+            ensure(
+                self.limit_check().can_count(first.reserve.user, demand, wanted),
+                Refusal::Full,
+            )?;
+        }
+        ensure(self.book().has_capacity_for(demand.records()), Refusal::Full)?;
+        Ok(terms)
+    }
+
+    #[inline]
+    fn is_unlimited(&self, wanted: &ProductDemand) -> bool {
+        self.stock.get(wanted.known_slot()).is_unlimited()
+    }
+
+    /// Reports the units that the portions have taken, except those of the first `skipped`
+    /// portions.
+    pub(crate) fn report_taken(&mut self, demand: &BasketDemand, skipped: usize) {
+        for (wanted, units, _) in demand.portions().skip(skipped) {
+            if !self.is_unlimited(wanted) {
+                self.entry.effects.on_available_change(wanted.product.into(), -i64::from(units));
+            }
+        }
+    }
+}
+
+/// Why a basket has taken no units.
+#[derive(Clone, Copy)]
+pub(crate) enum BasketFailure {
+    /// The refusal of all items.
+    Whole(Refusal),
+    /// The reason of the first failed item. The demand knows the others.
+    Items(Refusal),
+    /// The basket names a hold time that some of its products do not allow.
+    HoldTime(Refusal),
+}
+
+impl BasketFailure {
+    /// The refusal of a request that has only one.
+    pub(super) fn refusal(self) -> Refusal {
+        let (Self::Whole(refusal) | Self::Items(refusal) | Self::HoldTime(refusal)) = self;
+        refusal
+    }
+}
+
+impl From<Refusal> for BasketFailure {
+    fn from(refusal: Refusal) -> Self {
+        Self::Whole(refusal)
+    }
+}

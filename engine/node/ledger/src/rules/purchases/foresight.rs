@@ -1,0 +1,71 @@
+//! What a hold would do, for the replica. It follows the steps of `hold`, and changes nothing.
+
+use super::hold::{HoldStep, describe_cart, plan_hold, round_of};
+use super::hold_request::HoldRequest;
+use super::tickets::{add_turn_end, judge_single_use};
+use super::waiting::{WaitPlan, plan_wait};
+use crate::rules::admission::Market;
+use crate::views::book::OrderBook;
+use crate::views::demand::BasketDemand;
+use crate::views::purchase::Purchase;
+use crate::vocabulary::command::BasketCommand;
+use crate::vocabulary::outcome::{CartOutcome, Refusal};
+
+pub(crate) enum ForeseenHold<'a> {
+    /// The cart stays as it is.
+    Answer(CartOutcome),
+    /// The purchase is held already, with the label of each item's round.
+    Held(CartOutcome, Vec<&'a [u8]>),
+    Refused(Refusal),
+    /// The demand is that of the waiting cart.
+    RefusedByList(Refusal),
+    /// It changes the cart, and takes no units.
+    Changes,
+    /// Admission decides. The basket and the demand are ready for it.
+    TakesUnits,
+}
+
+pub(crate) fn foresee_hold<'a>(
+    request: &HoldRequest<'_>,
+    market: Market<'_>,
+    book: OrderBook<'a>,
+    basket: &mut Vec<BasketCommand>,
+    demand: &mut BasketDemand,
+) -> ForeseenHold<'a> {
+    let cart = match request.find_cart(book.orders) {
+        Ok(cart) => cart,
+        Err(refusal) => return ForeseenHold::Refused(refusal),
+    };
+    if Purchase::of(&book, &cart).ending_hold().is_some() {
+        return ForeseenHold::Changes;
+    }
+    if market.lists.has_waiting_carts() || request.waits {
+        match plan_wait(&market, &book, request, &cart, market.lists.find(cart.row.key), demand) {
+            Ok(WaitPlan::Usual) => {}
+            Ok(WaitPlan::Unchanged(outcome)) => return ForeseenHold::Answer(outcome),
+            Ok(WaitPlan::Keep(_) | WaitPlan::Enter(_)) => return ForeseenHold::Changes,
+            Err(refusal) => return ForeseenHold::RefusedByList(refusal),
+        }
+    }
+    match plan_hold(request, &book, &cart) {
+        Err(refusal) => ForeseenHold::Refused(refusal),
+        Ok(HoldStep::Unchanged(mut outcome)) => {
+            add_turn_end(&mut outcome, request, &market.room_check(), &cart);
+            let Some(head) = outcome.hold.filter(|_| request.is_purchase) else {
+                return ForeseenHold::Answer(outcome);
+            };
+            let rounds =
+                request.named_items().map(|it| round_of(it, head, book.orders, book.stock));
+            ForeseenHold::Held(outcome, rounds.collect())
+        }
+        Ok(HoldStep::Keep(_) | HoldStep::Release) => ForeseenHold::Changes,
+        Ok(HoldStep::Take { id, version }) => {
+            request.write_basket(id.id, version, basket);
+            if let Some(ticket_id) = request.ticket_id {
+                judge_single_use(book.orders, ticket_id, basket);
+            }
+            describe_cart(request, &market, &cart, demand);
+            ForeseenHold::TakesUnits
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! What a purchase is: its cart, its references, its goods, its payment, and what has come back.
+//!
+//! A purchase has no record of its own. The holds of its cart are ordinary orders, with the ids
+//! `NAME#1`, `NAME#2` and so on. A reference names one version of one of them, whose records say
+//! what was paid for. So it can sell while these records last. A sale is remembered by the mark of
+//! the sold order, and a refund by a row.
+
+use sluice_protocol::ReservationState::{Cancelled, Confirmed, Held};
+use sluice_protocol::basket::{REASON_CHANGED, line_id};
+use sluice_protocol::payment::{
+    PaymentText, REASON_RELEASED, Reference, RefundCause, UnknownCause,
+};
+
+use crate::state::records::{CartOrderId, CartRow, FoundCart, refund_key};
+use crate::views::book::OrderBook;
+use crate::vocabulary::outcome::{CartOutcome, Decision, Refusal, ensure};
+
+/// A reference cannot sell after this many further holds of its cart. A payment reads them all.
+const LATER_HOLDS_MAX: u16 = 100;
+
+/// The purchase of one cart. Orders are named by the slots of their heads.
+#[derive(Clone, Copy)]
+pub(crate) struct Purchase<'a> {
+    pub(crate) book: &'a OrderBook<'a>,
+    pub(crate) cart: &'a FoundCart<'a>,
+}
+
+impl<'a> Purchase<'a> {
+    #[inline]
+    pub(crate) fn of(book: &'a OrderBook<'a>, cart: &'a FoundCart<'a>) -> Self {
+        Self { book, cart }
+    }
+
+    /// The id of its hold, if this is due or revoked. A rule ends such a hold before it decides.
+    #[inline]
+    pub(crate) fn ending_hold(self) -> Option<u128> {
+        let hold = self.cart.last.as_ref().filter(|order| order.state == Held)?;
+        self.book.limit_check().is_ending(hold.head).then_some(hold.id.id)
+    }
+
+    /// Its hold, if it has this very reference.
+    #[inline]
+    pub(crate) fn hold_of(self, reference: Reference) -> Option<u32> {
+        self.cart.head_if(Held).filter(|head| self.book.orders.reference(*head) == Some(reference))
+    }
+
+    /// Its hold, if it has the same goods as another version.
+    #[inline]
+    pub(crate) fn hold_with(self, goods: u32) -> Option<u32> {
+        self.cart.head_if(Held).filter(|hold| self.book.orders.have_same_goods(*hold, goods))
+    }
+
+    /// Whether its hold has a reference of its own, whose payment would get a certain answer.
+    pub(crate) fn has_sound_reference(self) -> bool {
+        let OrderBook { log, orders, .. } = self.book;
+        let Some(hold) = &self.cart.last else { return false };
+        orders.reference(hold.head).is_some_and(|it| {
+            (it.number(), it.version()) == (hold.id.number, orders.order(hold.head).version())
+                && !log.restore().doubts_hold(it.sequence())
+        })
+    }
+
+    /// A version that has the goods of a reference, if this can still sell.
+    pub(crate) fn goods_of(self, reference: Reference) -> Result<u32, RefundCause> {
+        if let Some(own) = self.hold_of(reference) {
+            return Ok(own);
+        }
+        let orders = self.book.orders;
+        let last = self.cart.last.as_ref().ok_or(RefundCause::TooLate)?.id.number;
+        ensure(last.saturating_sub(reference.number()) < LATER_HOLDS_MAX, RefundCause::TooLate)?;
+        let slots = (reference.number()..=last)
+            .filter_map(|number| orders.find(CartOrderId::new(&self.cart.name, number).id));
+        let heads: Vec<u32> = slots.map(|slot| orders.head_of(slot)).collect();
+        let waiting = heads.iter().copied().find(|head| {
+            reference.sequence() > 0 && orders.mark_state(*head).awaited == reference.sequence()
+        });
+        let goods = waiting.or_else(|| self.version_of(reference));
+        let goods = goods.filter(|head| self.is_in_time(*head)).ok_or(RefundCause::TooLate)?;
+        ensure(!heads.iter().any(|head| self.is_cancelled(*head)), RefundCause::Cancelled)?;
+        Ok(goods)
+    }
+
+    /// The order that is sold.
+    #[inline]
+    pub(crate) fn sale(self) -> Option<u32> {
+        self.cart.head_if(Confirmed)
+    }
+
+    /// The payment that has bought it. Its id is empty if a confirm has sold the order.
+    #[inline]
+    pub(crate) fn payment(self) -> Option<PaymentText<'a>> {
+        self.book.orders.mark(self.sale()?)
+    }
+
+    /// The answer that a payment has had: the refund, or the sale with the units that have come
+    /// back since.
+    #[inline]
+    pub(crate) fn earlier_answer(self, payment: PaymentText<'_>) -> Option<Refusal> {
+        let orders = self.book.orders;
+        if self.payment().is_some_and(|paid| paid.id == payment.id) {
+            return self.sale().map(|sold| orders.already_sold(sold));
+        }
+        let refund = orders.find_refund(payment)?;
+        let cause = refund.refund_cause().expect("the row was checked");
+        Some(Refusal::Refunded { sequence: refund.sequence, cause })
+    }
+
+    /// Why a payment that has no stored answer may have had one.
+    pub(crate) fn doubt_about(self, payment: PaymentText<'_>) -> Option<UnknownCause> {
+        let OrderBook { log, orders, .. } = self.book;
+        let reference = payment.reference;
+        if self.hold_of(reference).is_some() {
+            // Any answer would have ended this hold, or given it another reference.
+            return log.restore().doubts_hold(reference.sequence()).then_some(UnknownCause::Lost);
+        }
+        let sold = self.sale();
+        // A lost cluster that has sold the cart to another payment can only have refunded this one.
+        let loss = log.restore().first_loss_after(reference.sequence());
+        let is_lost =
+            loss.is_some_and(|gap_end| sold.is_none_or(|head| orders.get(head).sequence > gap_end));
+        if is_lost || reference.sequence() > log.sequence() {
+            return Some(UnknownCause::Lost);
+        }
+        let forgotten = orders.forgotten()?;
+        let may_be_refunded = forgotten.may_contain(refund_key(payment));
+        // Once its time is over, the record of a hold can outlast the sale of its cart.
+        let own = self.version_of(reference);
+        if own.is_some_and(|head| self.is_in_time(head)) || self.goods_of(reference).is_ok() {
+            let is_short_of_space = forgotten.early_until_ms > log.cutoff_ms();
+            return (may_be_refunded && is_short_of_space).then_some(UnknownCause::Evicted);
+        }
+        // The name may have served an earlier purchase, unless an older reference has bought it.
+        let paid = self.payment().map(|paid| paid.reference);
+        let may_be_sold = paid.is_none_or(|paid| paid.sequence() > reference.sequence())
+            && forgotten.may_contain(reference.cart().0);
+        if may_be_refunded || may_be_sold {
+            return Some(UnknownCause::Evicted);
+        }
+        // A ledger that has forgotten nothing has not issued this reference.
+        (own.is_none() && sold.is_none() && orders.horizon().untimed_ms == 0)
+            .then_some(UnknownCause::Lost)
+    }
+
+    /// Adds to a decision about its last order which one of the cart this is.
+    pub(crate) fn outcome(self, decision: Decision) -> CartOutcome {
+        let CartRow { number, revision, .. } = self.cart.row;
+        let Some(order) = &self.cart.last else {
+            return CartOutcome::new(decision, number, 0, revision);
+        };
+        let version = self.book.orders.order(order.head).version();
+        CartOutcome::new(decision, order.id.number, version, revision)
+    }
+
+    /// The version that has issued a reference.
+    fn version_of(self, reference: Reference) -> Option<u32> {
+        let orders = self.book.orders;
+        let order = CartOrderId::new(&self.cart.name, reference.number()).id;
+        let head = orders.find(line_id(order.into(), reference.version(), 1).0)?;
+        let is_own =
+            orders.get(head).has_taken_units() && orders.reference(head) == Some(reference);
+        is_own.then_some(head)
+    }
+
+    /// The first portion of a changed order can outlast the others.
+    fn is_in_time(self, head: u32) -> bool {
+        let OrderBook { log, orders, .. } = self.book;
+        orders.get(head).time_ms.saturating_add(log.settings().retention_ms) > log.cutoff_ms()
+            && orders.portions_of(head).len() == usize::from(orders.link_of(head).lines())
+    }
+
+    fn is_cancelled(self, head: u32) -> bool {
+        let row = self.book.orders.get(head);
+        (row.has_state(Cancelled) && !matches!(row.reason(), REASON_RELEASED | REASON_CHANGED))
+            || self.book.orders.mark_state(head).is_cancelled
+    }
+}

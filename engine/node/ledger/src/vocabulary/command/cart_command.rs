@@ -1,0 +1,147 @@
+//! The command for one item of a cart.
+
+use rkyv::with::Skip;
+use rkyv::{Archive, Archived, Deserialize, Serialize};
+use sluice_protocol::cart::{CartStamp, split_cart_order_id};
+
+use super::basket_command::BasketCommand;
+
+/// The flags of [`CartTerms`].
+const IS_TIME: u8 = 1;
+const IS_PURCHASE: u8 = 2;
+const ASKS_DEAL: u8 = 4;
+const WAITS: u8 = 8;
+const LACKS_LIST_MEMORY: u8 = 16;
+
+/// One item of a cart. All its items follow each other in one batch.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CartCommand {
+    /// The item, as one of a new basket. The text of its id names the cart. With `confirms`, the
+    /// command only sells a hold that has these items.
+    pub item: BasketCommand,
+    /// What a cart has besides.
+    pub terms: CartTerms,
+}
+
+/// What the command for a cart has, and that for a basket lacks.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CartTerms {
+    /// The revision or the time of the request. 0 = none.
+    pub stamp: u64,
+    flags: u8,
+    /// The user to whom a line has given the request's ticket, or else the user of the request.
+    pub ticket_holder: u64,
+    /// The id in the request's ticket, if this is single-use. Otherwise 0.
+    #[rkyv(with = Skip)]
+    pub ticket_id: u128,
+}
+
+impl CartTerms {
+    /// Creates the terms of a request.
+    pub fn new(stamp: CartStamp, ticket_holder: u64) -> Self {
+        let (stamp, flags) = match stamp {
+            CartStamp::Revision(stamp) => (stamp, 0),
+            CartStamp::SentUs(stamp) => (stamp, IS_TIME),
+            _ => (0, 0),
+        };
+        Self { stamp, flags, ticket_holder, ticket_id: 0 }
+    }
+
+    /// These terms for a cart that is one purchase.
+    #[must_use]
+    pub fn as_purchase(self) -> Self {
+        Self { flags: self.flags | IS_PURCHASE, ..self }
+    }
+
+    /// These terms for an item that asks for the deal, or does not.
+    #[must_use]
+    pub fn with_deal(self, asks: bool) -> Self {
+        Self { flags: self.flags & !ASKS_DEAL | if asks { ASKS_DEAL } else { 0 }, ..self }
+    }
+
+    /// These terms for a purchase that waits. It asks for the deal.
+    #[must_use]
+    pub fn as_waiting(self) -> Self {
+        Self { flags: self.flags | IS_PURCHASE | ASKS_DEAL | WAITS, ..self }
+    }
+
+    /// These terms while no list may grow. The leader's verdict is in the log, because only the log
+    /// knows whether an earlier attempt has entered.
+    #[must_use]
+    pub fn without_list_memory(self) -> Self {
+        Self { flags: self.flags | LACKS_LIST_MEMORY, ..self }
+    }
+
+    /// Whether the request must not let a list grow.
+    pub fn lacks_list_memory(&self) -> bool {
+        self.flags & LACKS_LIST_MEMORY != 0
+    }
+
+    /// Whether the cart wants to wait.
+    #[inline]
+    pub fn waits(&self) -> bool {
+        self.flags & WAITS != 0
+    }
+
+    /// Whether this item asks for the deal.
+    #[inline]
+    pub fn asks_deal(&self) -> bool {
+        self.flags & ASKS_DEAL != 0
+    }
+
+    /// Whether `stamp` is a time.
+    #[inline]
+    pub fn is_time(&self) -> bool {
+        self.flags & IS_TIME != 0
+    }
+
+    /// Whether the cart is one purchase, whose holds have references.
+    #[inline]
+    pub fn is_purchase(&self) -> bool {
+        self.flags & IS_PURCHASE != 0
+    }
+}
+
+impl CartCommand {
+    /// Reads a command that was stored together with the id of its ticket.
+    pub fn with_ticket_id(stored: &Archived<(Self, u128)>) -> Self {
+        let mut command = Self::from(&stored.0);
+        command.terms.ticket_id = stored.1.to_native();
+        command
+    }
+
+    /// What all items of a cart have in common.
+    #[inline]
+    pub fn shared(&self) -> (u8, impl PartialEq + use<>) {
+        let (item_count, shared) = self.item.shared();
+        (item_count, (shared, self.terms.stamp, self.terms.flags & !ASKS_DEAL))
+    }
+}
+
+impl From<&ArchivedCartCommand> for CartCommand {
+    #[inline]
+    fn from(command: &ArchivedCartCommand) -> Self {
+        let terms = CartTerms {
+            stamp: command.terms.stamp.to_native(),
+            flags: command.terms.flags,
+            ticket_holder: command.terms.ticket_holder.to_native(),
+            ticket_id: 0,
+        };
+        Self { item: (&command.item).into(), terms }
+    }
+}
+
+/// The name of a cart, and the number of one of its orders.
+#[derive(Clone, Copy)]
+pub(crate) struct CartPlace<Name> {
+    pub(crate) cart: Name,
+    pub(crate) number: u16,
+}
+
+impl<'a, Name: From<&'a str>> CartPlace<Name> {
+    /// `None` if the text of an id does not have the form of a cart's.
+    #[inline]
+    pub(crate) fn parse(id: &'a [u8]) -> Option<Self> {
+        split_cart_order_id(id).map(|(cart, number)| Self { cart: cart.into(), number })
+    }
+}
