@@ -203,6 +203,16 @@ impl Answer {
         answer.with_aux(cause as u32).with_numbers(sequence, 0, 0)
     }
 
+    /// The word for the cause in [`Self::refund`] or [`Self::payment_unknown`].
+    #[doc(hidden)]
+    pub fn payment_cause(&self) -> Option<&'static str> {
+        let byte = self.aux().try_into().ok()?;
+        match self.status()? {
+            Status::Gap => UnknownCause::from_byte(byte).map(UnknownCause::name),
+            _ => RefundCause::from_byte(byte).map(RefundCause::name),
+        }
+    }
+
     /// The ledger cannot tell whether the payment has bought its cart. Nothing was done.
     pub fn payment_unknown(at: LedgerPosition, cause: UnknownCause) -> Self {
         Self::new(Status::Gap, at).with_aux(cause as u32)

@@ -2,12 +2,14 @@
 //! orders that the backup lacks, and the end of its pause. They need version 2 of the protocol.
 //!
 //! `rows` turns the rows of an order table into items, and `listed` the orders of a shop's list.
-//! `admissions` has the tiers of these orders.
+//! `admissions` has the tiers of these orders, and `payments` the payments of a provider's list.
 
 #[doc(hidden)]
 pub mod admissions;
 #[doc(hidden)]
 pub mod listed;
+#[doc(hidden)]
+pub mod payments;
 #[doc(hidden)]
 pub mod rows;
 
@@ -56,6 +58,10 @@ layouts! {
             /// Since version 4: the texts of each line have its round of a drop, if it had one.
             /// Without this flag, the ledger chooses a missing round by the time.
             const FLAG_KNOWS_ROUND: u8 = 4;
+            /// The lines are the goods of a payment from a provider's list, also after the pause.
+            /// The state is 1 = pending, 2 = authorised, 3 = charged, 4 = sold or 5 = given back.
+            /// The time is that of the payment. With detail 1, it takes no further units.
+            const FLAG_PAYMENT: u8 = 8;
         },
     }
 
@@ -76,6 +82,9 @@ layouts! {
             /// Since version 3, with the first flag: the takeover has had all changes of the
             /// catalogue.
             const FLAG_WITH_CATALOGUE: u32 = 8;
+            /// With the first flag, also after the pause: the ledger has had each payment that the
+            /// lost cluster can have answered.
+            const FLAG_WITH_PAYMENTS: u32 = 16;
         },
     }
 
@@ -104,6 +113,10 @@ layouts! {
             const FLAG_CHANGES_WERE_RECORDED: u32 = 8;
             /// A takeover has had all of them.
             const FLAG_HAS_CATALOGUE: u32 = 16;
+            /// The restore has applied the log of its backup.
+            const FLAG_HAS_LOG: u32 = 32;
+            /// The ledger has had a provider's list of all payments.
+            const FLAG_HAS_PAYMENTS: u32 = 64;
         },
         reserved: [u8; 4] as WireForm::Reserved,
     }
@@ -189,6 +202,19 @@ impl ResumeItem {
         self.flags.get() & FLAG_WITH_CATALOGUE != 0
     }
 
+    /// Adds that the ledger has had each payment that the lost cluster can have answered.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_payments(self) -> Self {
+        Self { flags: (self.flags.get() | FLAG_WITH_PAYMENTS).into(), ..self }
+    }
+
+    /// Whether the item says what [`Self::with_payments`] adds.
+    #[doc(hidden)]
+    pub fn has_payments(&self) -> bool {
+        self.is_caught_up() && self.flags.get() & FLAG_WITH_PAYMENTS != 0
+    }
+
     /// Whether the item only records a complete takeover.
     pub fn is_caught_up(&self) -> bool {
         self.flags.get() & FLAG_CAUGHT_UP != 0
@@ -235,6 +261,24 @@ impl RestoreStatus {
             (has_catalogue, FLAG_HAS_CATALOGUE),
         ]);
         Self { flags: (self.flags.get() | flags).into(), ..self }
+    }
+
+    /// Adds whether the ledger has had the log of its backup, and a list of all payments.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_sources(self, has_log: bool, has_payments: bool) -> Self {
+        let flags = flags_where([(has_log, FLAG_HAS_LOG), (has_payments, FLAG_HAS_PAYMENTS)]);
+        Self { flags: (self.flags.get() | flags).into(), ..self }
+    }
+
+    /// Whether the restore has applied a log, and so has all that happened up to its last entry.
+    pub fn has_log(&self) -> bool {
+        self.flags.get() & FLAG_HAS_LOG != 0
+    }
+
+    /// Whether the cluster has had a provider's list of all payments, and so answers them as usual.
+    pub fn has_payments(&self) -> bool {
+        self.flags.get() & FLAG_HAS_PAYMENTS != 0
     }
 
     /// Whether the cluster can take over changes of the catalogue.

@@ -22,6 +22,8 @@ export interface ConsumeOptions {
   signal?: AbortSignal | undefined;
   /** Accepts that these events were deleted. Without it, the loop ends with a `GapError`. */
   onGap?: ((from: bigint, to: bigint) => unknown) | undefined;
+  /** Goes on where only a restore has left a gap. Its catch-up has listed the sales in that gap. */
+  passRestores?: boolean | undefined;
   /** Gets the failures after which the loop continues. Default: `console.error`. */
   onError?: ((error: Error) => void) | undefined;
 }
@@ -59,11 +61,12 @@ export class Consumer {
     }
   }
 
-  async #process({ status, receipt, events, gapFrom, gapTo }: EventBatch): Promise<void> {
+  async #process({ status, receipt, events, gapFrom, gapTo, gapOfRestore }: EventBatch): Promise<void> {
     const progress = (this.#progress = { receipt, upto: 0n });
     if (status === "gap") {
-      if (!this.options.onGap) throw new GapError(gapFrom!, gapTo!);
-      await this.options.onGap(gapFrom!, gapTo!);
+      const { onGap, passRestores } = this.options;
+      if (onGap) await onGap(gapFrom!, gapTo!);
+      else if (!(passRestores && gapOfRestore)) throw new GapError(gapFrom!, gapTo!);
     }
     for (const event of events) {
       const { sequence } = event;

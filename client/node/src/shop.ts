@@ -148,7 +148,7 @@ export class Shop {
         const forShop = readEvent(event);
         return forShop && handler(forShop);
       },
-      options,
+      { ...options, passRestores: options?.passRestores ?? true },
     );
   }
 

@@ -679,6 +679,8 @@ export interface EventBatch {
   readonly gapFrom?: bigint;
   /** The last sequence that may be lost. */
   readonly gapTo?: bigint;
+  /** True if only a restore has left this gap. Its catch-up has listed the sales in it. */
+  readonly gapOfRestore?: boolean;
   readonly status: Status;
 }
 

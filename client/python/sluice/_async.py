@@ -112,10 +112,12 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
         member: int | None = None,
         stop: Stop | None = None,
         on_gap: Callable[[int, int], object] | None = None,
+        pass_restores: bool = False,
     ) -> None:
         """Like `Client.consume`. Both functions may be async."""
         connections = self._connections()
-        await connections.run(Consumer(connections, group, handler, stop, on_gap).run(member))
+        consumer = Consumer(connections, group, handler, stop, on_gap, pass_restores)
+        await connections.run(consumer.run(member))
 
     async def hold_cart(
         self,

@@ -122,7 +122,9 @@ class AsyncShop:
     ) -> None:
         """Like `Shop.consume`."""
         handle = wire.event_handler(handler)
-        await self.client.consume(group, handle, member=member, stop=stop, on_gap=on_gap)
+        await self.client.consume(
+            group, handle, member=member, stop=stop, on_gap=on_gap, pass_restores=True
+        )
 
     async def close(self) -> None:
         """Like `Shop.close`."""

@@ -39,6 +39,7 @@ class Consumer:
     handler: Callable[[Event], object]
     stop: Stop | None
     on_gap: Callable[[int, int], object] | None
+    passes_restores: bool
     _batch: Batch | None = None
     _has_ended: bool = False
 
@@ -76,7 +77,8 @@ class Consumer:
 
     def _process(self, document: Json) -> Steps[None]:
         self._batch = batch = Batch(document["receipt"])
-        if document["status"] == "gap":
+        is_passed = self.passes_restores and document.get("gap_of_restore") and not self.on_gap
+        if document["status"] == "gap" and not is_passed:
             lost = int(document["gap_from"]), int(document["gap_to"])
             error = (yield Invoke(self.on_gap, lost)) if self.on_gap else Gap(*lost)
             if error is not None:

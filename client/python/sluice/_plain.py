@@ -119,6 +119,7 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         member: int | None = None,
         stop: Stop | None = None,
         on_gap: Callable[[int, int], object] | None = None,
+        pass_restores: bool = False,
     ) -> None:
         """Passes each event of a group to the handler at least once, and outlasts outages.
 
@@ -126,9 +127,10 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         :param member: A number that only this loop has. Default: a random one.
         :param stop: Set it to end the loop after the current event.
         :param on_gap: Gets the first and the last of deleted events. Default: raise `Gap`.
+        :param pass_restores: Raise no `Gap` where only a restore has left one.
         """
         sockets = self._sockets()
-        sockets.run(Consumer(sockets, group, handler, stop, on_gap).run(member))
+        sockets.run(Consumer(sockets, group, handler, stop, on_gap, pass_restores).run(member))
 
     def hold_cart(
         self,

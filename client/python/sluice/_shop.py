@@ -142,9 +142,12 @@ class Shop:
 
         It leaves out the parts of bundles, trials and transfers. `Client.consume` has the options.
         A group with the kind `joined` also gets the offer or the loss of each cart that has waited.
+        It goes on after a restore, whose catch-up lists the sales that have lost their events.
         """
         handle = wire.event_handler(handler)
-        self.client.consume(group, handle, member=member, stop=stop, on_gap=on_gap)
+        self.client.consume(
+            group, handle, member=member, stop=stop, on_gap=on_gap, pass_restores=True
+        )
 
     def close(self) -> None:
         """Closes the client, if the shop has made it."""

@@ -728,6 +728,8 @@ class EventBatch(Record):
     """The first sequence that may be lost."""
     gap_to: int | None = None
     """The last sequence that may be lost."""
+    gap_of_restore: bool | None = None
+    """True if only a restore has left this gap. Its catch-up has listed the sales in it."""
     status: Status = "done"
 
 

@@ -48,6 +48,7 @@ pub struct ConsumerBuilder {
     ack_interval: Duration,
     redeliver_after: Duration,
     holds_gaps: bool,
+    passes_restores: bool,
 }
 
 impl Client {
@@ -64,6 +65,7 @@ impl Client {
             ack_interval: ACK_INTERVAL_DEFAULT,
             redeliver_after: REDELIVER_AFTER_DEFAULT,
             holds_gaps: false,
+            passes_restores: false,
         }
     }
 }
@@ -110,6 +112,13 @@ impl ConsumerBuilder {
     /// returns [`RevokedDelivery`](super::RevokedDelivery).
     pub fn redeliver_after(mut self, timeout: Duration) -> Self {
         self.redeliver_after = timeout;
+        self
+    }
+
+    /// Goes on without a notice where only a restore has left a gap. Its catch-up has listed the
+    /// sales in that gap.
+    pub fn pass_restores(mut self) -> Self {
+        self.passes_restores = true;
         self
     }
 
@@ -206,6 +215,7 @@ impl ConsumerBuilder {
             Arc::clone(&ack_counter),
         );
         tracker.open_gaps = self.holds_gaps.then(Vec::new);
+        tracker.passes_restores = self.passes_restores;
         let shared = Arc::new(ConsumerShared::new(tracker, ack_counter));
         let session_timeout = Duration::from_millis(u64::from(group.settings.session_timeout_ms));
         let driver = ConsumerDriver::new(

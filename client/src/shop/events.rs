@@ -97,7 +97,8 @@ impl Shop {
     /// ships: the parts of bundles, trials and transfers. Processes with the same group share the
     /// events. It waits for the servers during an outage, and runs until you drop it.
     ///
-    /// It also passes on how the wait of each cart has ended, even in a trial.
+    /// It also passes on how the wait of each cart has ended, even in a trial. It goes on after a
+    /// restore, whose catch-up lists the sales that have lost their events.
     ///
     /// # Errors
     /// The first error of the handler, whose event comes again in the next call.
@@ -107,7 +108,7 @@ impl Shop {
         group: &str,
         mut handler: impl FnMut(ShopEvent) -> F,
     ) -> Result<(), E> {
-        let mut consumer = self.client.consume(group).open().await?;
+        let mut consumer = self.client.consume(group).pass_restores().open().await?;
         let error = loop {
             let delivery = match consumer.next().await {
                 None => return Ok(()),

@@ -54,7 +54,6 @@ impl<'a> OpsClient<'a> {
     }
 
     /// Chooses the first node that reaches a leader, or else the first that answers at all.
-    #[cfg(feature = "full")]
     pub(super) fn choose(
         addresses: &'a [OpsAddress],
         credentials: &CredentialArgs,

@@ -124,7 +124,9 @@ backup:
   # An existing PersistentVolumeClaim. Without it, there are no backups.
   claim: ""
   schedule: "*/15 * * * *"
-  # With true, a pod also stores each event after a backup. It uses `every`, and not `schedule`.
+  # With true, a pod also stores the log after each backup. It uses `every`, and not `schedule`.
+  log: false
+  # The same with events in place of the log, for a catch-up with --messages.
   follow: false
   every: 15m
   keep: 96

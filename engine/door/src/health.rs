@@ -1,5 +1,7 @@
 //! What a door finds out about itself, for `sluice status`.
 
+use sluice_access::tls::{CertificateOrigin, NodeTls};
+
 /// The health of a door at one moment.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DoorHealth {
@@ -11,6 +13,15 @@ pub struct DoorHealth {
     pub has_stale_certificate: bool,
     /// When the certificate that it serves expires, in seconds since 1970.
     pub certificate_expiry_seconds: Option<u64>,
+    /// Who has issued it, and for how long.
+    pub certificate_origin: CertificateOrigin,
+}
+
+impl DoorHealth {
+    pub(crate) fn set_certificate(&mut self, tls: &NodeTls) {
+        self.certificate_expiry_seconds = tls.expiry_seconds;
+        self.certificate_origin = tls.origin;
+    }
 }
 
 /// Whether the shop works for one door.

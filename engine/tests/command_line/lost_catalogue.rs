@@ -16,6 +16,7 @@ with_each_store! {
     thorough:
     a_table_without_changes_keeps_the_cluster_paused_and_shows_what_it_can,
     secrets_and_long_lists_are_named,
+    a_sink_that_shares_the_partitions_with_its_killed_predecessor_leaves_no_doubt,
     the_time_after_a_stopped_sink_needs_a_decision_and_any_order_of_the_steps_is_exact,
     a_record_that_may_lack_a_change_does_not_vouch_for_the_catalogue two_of_mariadb,
 }
@@ -145,6 +146,24 @@ fn secrets_and_long_lists_are_named(store: &OrderStore) {
         assert_eq!(drill.node.outcome(&format!("reserve {product} --user ann")).1, "bad_ticket");
     }
     assert_eq!(drill.node.outcome("reserve PHONE --user bot-499").1, "banned");
+}
+
+/// Until the session of a killed sink ends, its successor gets only half of the partitions.
+fn a_sink_that_shares_the_partitions_with_its_killed_predecessor_leaves_no_doubt(
+    store: &OrderStore,
+) {
+    let mut drill = start_with_backup(store);
+    for round in 0..4 {
+        drill.sink.take().unwrap().kill();
+        for product in 0..8 {
+            drill.ok(&format!("product put NEW-{round}-{product} --stock 1"));
+        }
+        drill.start_sink();
+        drill.assert_equal();
+    }
+    drill.drain_and_stop_sink();
+    drill.destroy_and_restore();
+    assert_eq!(drill.catch_up()["catalogue"], "restored");
 }
 
 /// Each case changes the tables as the cause would, and restores the backup anew.

@@ -49,10 +49,16 @@ pub fn expect_services(shop: &TestShop, expected: &[&str]) {
 
 /// Writes `NAME.pem`, with a key and a certificate that lasts this many days.
 pub fn write_certificate(shop: &TestShop, name: &str, days: u64) {
+    write_aged_certificate(shop, name, "shop.example", [365, days]);
+}
+
+/// The certificate has had the first number of days, and has the second left.
+fn write_aged_certificate(shop: &TestShop, name: &str, issuer: &str, days: [u64; 2]) {
     let mut terms = rcgen::CertificateParams::new(["shop.example".to_owned()]).unwrap();
-    terms.not_after = rcgen::date_time_ymd(1970, 1, 1)
-        + UNIX_EPOCH.elapsed().unwrap()
-        + Duration::from_hours(24 * days);
+    let now = rcgen::date_time_ymd(1970, 1, 1) + UNIX_EPOCH.elapsed().unwrap();
+    let [age, left] = days.map(|days| Duration::from_hours(24 * days));
+    (terms.not_before, terms.not_after) = (now - age, now + left);
+    terms.distinguished_name.push(rcgen::DnType::CommonName, issuer);
     let key = rcgen::KeyPair::generate().unwrap();
     shop.write(
         &format!("{name}.pem"),
@@ -131,6 +137,20 @@ fn a_certificate_that_is_due_stops_only_a_drop_that_outlasts_it() {
     let _door = start_door(&shop, "due");
     expect_status(&shop, &only("door", "shoes"), 1, &["certificate_expires"]);
     assert!(expect_status(&shop, &only("door", "short"), 0, &[]).contains("expires soon"));
+}
+
+#[test]
+fn a_certificate_of_prepare_is_a_hint_and_a_short_one_is_due_only_after_certbot() {
+    let shop = TestShop::start();
+    apply(&shop, "shoes", ROOM);
+    write_aged_certificate(&shop, "prepared", "Sluice authority 0123456789abcdef", [1, 700]);
+    write_aged_certificate(&shop, "short", "R13", [27, 18]);
+    write_aged_certificate(&shop, "missed", "R13", [35, 10]);
+    let _doors = ["prepared", "short", "missed"].map(|name| start_door(&shop, name));
+    expect_services(
+        &shop,
+        &["running", "running certificate_expires", "running certificate_private"],
+    );
 }
 
 #[test]

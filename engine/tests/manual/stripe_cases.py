@@ -3,6 +3,7 @@
 import importlib
 import os
 import sys
+import threading
 import unittest
 
 import stripe
@@ -11,7 +12,7 @@ from stripe_mock import DAY, HOUR, WEBHOOK_SECRET, Rejection, Stripe
 
 os.environ.update(STRIPE_SECRET_KEY="sk_test_mock", STRIPE_WEBHOOK_SECRET=WEBHOOK_SECRET)
 sys.path.append(os.getcwd())
-checkout, webhook = map(importlib.import_module, ["checkout", "webhook"])
+checkout, decisions, webhook = map(importlib.import_module, ["checkout", "decisions", "webhook"])
 shop, mock = checkout.shop, Stripe()
 stripe.api_base = mock.url
 ONE, TWO, LAST = {"SNK-AIR-42": 1}, {"SNK-AIR-42": 2}, {"SNK-AIR-43": 1}
@@ -86,6 +87,29 @@ class Guide(unittest.TestCase):
         report(debit)
         self.assertIsInstance(self.cart(), HeldCart)
         self.assertEqual(report(mock.pay(page)), "succeeded")
+
+    def test_stripe_knows_each_sale_also_of_a_debit(self):
+        debit = mock.pay(self.click(TWO), "debit")
+        debit["status"] = "succeeded"
+        report(debit)
+        known = {"cart": self.id(), "user": self.id(), "items": '{"SNK-AIR-42": 2}', "order": self.cart().order}
+        self.assertEqual(debit["metadata"], known | {"reference": self.cart().reference})
+
+    def test_the_consumer_captures_and_voids_what_staff_have_decided(self):
+        sold, twice = mock.pay(self.click()), mock.pay(self.click(TWO))
+        for payment in (sold, twice):
+            shop.settle(payment["metadata"]["reference"], payment["id"])
+        stop = threading.Event()
+
+        def handle(event):
+            if event.payment in (sold["id"], twice["id"]):
+                decisions.handle(event)
+            if "requires_capture" not in (sold["status"], twice["status"]):
+                stop.set()
+
+        shop.consume("stripe", handle, stop=stop)
+        self.assertEqual((sold["status"], twice["status"]), ("succeeded", "canceled"))
+        self.assertEqual(sold["metadata"]["order"], self.cart().order)
 
     def test_an_expired_page_sells_nothing(self):
         page = self.click()

@@ -84,7 +84,8 @@ impl DeliveryTracker {
             Some(Status::Done) => {}
             Some(Status::Gap) => {
                 let [first_retained, ..] = numbers;
-                return self.skip_gap(first_retained, pending_fetch);
+                let is_passed = self.passes_restores && header.answer.is_gap_of_restore();
+                return self.skip_gap(first_retained, is_passed, pending_fetch);
             }
             Some(Status::NotMember) => {
                 let [epoch, partitions, _] = numbers;
@@ -179,8 +180,14 @@ impl DeliveryTracker {
         }
     }
 
-    /// Skips the events before `first_retained`, which retention has deleted.
-    fn skip_gap(&mut self, first_retained: u64, pending_fetch: &PendingFetch) -> FetchAction {
+    /// Skips the events before `first_retained`, which retention has deleted. A gap that is passed
+    /// gets no notice.
+    fn skip_gap(
+        &mut self,
+        first_retained: u64,
+        is_passed: bool,
+        pending_fetch: &PendingFetch,
+    ) -> FetchAction {
         self.is_assignment_stale = false;
         let to = first_retained.saturating_sub(1);
         // The gap starts after the last event that this consumer has read in this epoch. If it has
@@ -189,7 +196,7 @@ impl DeliveryTracker {
         // The reported gap then starts at the first event of the stream.
         let start_cursor = if self.initial_cursor < to { self.initial_cursor } else { 0 };
         let from = pending_fetch.scanned_upto.max(start_cursor) + 1;
-        if from <= to && to > self.scanned_upto {
+        if from <= to && to > self.scanned_upto && !is_passed {
             self.gaps += 1;
             if let Some(open_gaps) = &mut self.open_gaps {
                 open_gaps.push((from, to));

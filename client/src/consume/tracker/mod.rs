@@ -105,6 +105,8 @@ pub(crate) struct DeliveryTracker {
     /// The first and last sequence of the gaps that the application must still acknowledge. `None`
     /// if gaps need no acknowledgement.
     pub(crate) open_gaps: Option<Vec<(u64, u64)>>,
+    /// Whether the gap that a restore has left gets no notice.
+    pub(crate) passes_restores: bool,
     pub(crate) waker: Option<Waker>,
     /// The application has closed or dropped the consumer.
     pub(crate) is_closing: bool,
@@ -145,6 +147,7 @@ impl DeliveryTracker {
             notices: VecDeque::new(),
             gaps: 0,
             open_gaps: None,
+            passes_restores: false,
             waker: None,
             is_closing: false,
             flush_waiters: 0,

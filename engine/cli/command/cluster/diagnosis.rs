@@ -68,6 +68,7 @@ pub(crate) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
     problems.extend(reload_problem(stats));
     problems.extend(stats.ledger.warning.clone().map(StatusProblem::warning));
     problems.extend(shortfall_problem(stats.ledger.shortfall));
+    problems.extend(unknown_payments(stats.ledger.unknown_payments));
     problems.extend(event_problem(&stats.events));
     problems.extend(stats.groups.iter().filter_map(group_problem));
     problems
@@ -192,6 +193,14 @@ fn paused_sales(stats: &Stats) -> Option<StatusProblem> {
     let text =
         format!("The restored cluster sells nothing: sales from {time} on may be missing. {next}");
     Some(StatusProblem { exit: Exit::Unavailable, text })
+}
+
+fn unknown_payments(count: u64) -> Option<StatusProblem> {
+    let text = format!(
+        "Staff must decide {}, because Sluice has answered `unknown`. Run `sluice payment unknown`.",
+        count_of(count, "payment")
+    );
+    (count > 0).then(|| StatusProblem::warning(text))
 }
 
 fn reload_problem(stats: &Stats) -> Option<StatusProblem> {

@@ -128,7 +128,7 @@ fn status_text(stats: &Stats, problems: &[StatusProblem], is_verbose: bool) -> S
     let services = stats.services.as_deref().unwrap_or_default();
     let output = match services {
         [] => output,
-        services => output.table("services", services.iter().map(service_fields)),
+        services => output.table("services", services.iter().map(|it| service_fields(it, stats))),
     };
     let text = format!("{}\n\n{}", wrap(&sentences.join("\n")), output.details());
     let hints = services.iter().flat_map(|it| &it.findings).filter(|it| !it.is_problem);
@@ -136,10 +136,12 @@ fn status_text(stats: &Stats, problems: &[StatusProblem], is_verbose: bool) -> S
     if hints.is_empty() { text } else { format!("{text}\n{}\n", wrap(&hints.join("\n"))) }
 }
 
-fn service_fields(service: &ServiceStats) -> Json {
+fn service_fields(service: &ServiceStats, stats: &Stats) -> Json {
+    let lag = stats.ledger.backup_lag_entries.filter(|_| service.is_up);
+    let lag = lag.map_or(String::new(), |entries| format!(", lag entries {entries}"));
     let detail = match (service.certificate_until_ms, service.backup_age_ms) {
         (Some(until_ms), _) => format!("certificate until {:.10}", Utc(until_ms).to_string()),
-        (_, Some(ms)) => format!("last backup {} ago", HumanDuration { ms: ms - ms % 1000 }),
+        (_, Some(ms)) => format!("last backup {} ago{lag}", HumanDuration { ms: ms - ms % 1000 }),
         (None, None) => String::new(),
     };
     json!({ "service": service.title(), "host": service.host, "state": service.state, "detail": detail })

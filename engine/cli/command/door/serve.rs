@@ -377,6 +377,13 @@ fn with_health(mut report: ServiceReport, health: DoorHealth) -> ServiceReport {
     report.set(ServiceSymptom::ShopNotWatched, health.shop == ShopCondition::NotWatched);
     report.set(ServiceSymptom::RulesInvalid, health.has_stale_rules);
     report.set(ServiceSymptom::CertificateInvalid, health.has_stale_certificate);
+    let origin = health.certificate_origin;
+    let now_seconds = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    // An issuer can expire before the certificate.
+    let is_fresh = now_seconds < origin.overdue_seconds
+        && health.certificate_expiry_seconds > Some(origin.overdue_seconds);
+    report.set(ServiceSymptom::CertificatePrivate, origin.is_private);
+    report.set(ServiceSymptom::CertificateFresh, is_fresh);
     report.certificate_until_ms = health.certificate_expiry_seconds.map(|seconds| seconds * 1000);
     report
 }

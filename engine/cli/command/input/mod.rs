@@ -2,7 +2,7 @@
 //!
 //! - `arguments`: ids, numbers and addresses
 //! - [`time`]: times, durations and positions in the stream
-//! - `file`: a file or standard input
+//! - `file`: a file or standard input; `list_file`: one with orders or payments
 //! - `question`: the answer of a person
 //! - `signals`: the signal to stop
 //! - `trace`: the `traceparent` of a buyer
@@ -10,6 +10,7 @@
 pub(super) mod arguments;
 pub(crate) mod buyer_keys;
 pub(super) mod file;
+pub(super) mod list_file;
 pub(super) mod question;
 pub(super) mod signals;
 pub mod time;

@@ -9,6 +9,7 @@ use sluice_sink::reconcile::catch_up_report::CatalogueDoubt;
 use sluice_sink::reconcile::record::Record;
 use sluice_sink::reconcile::session::OrderDatabase;
 
+use super::last_instant::{self, DecidedPayments};
 use super::lost_catalogue;
 use super::reconcile_databases::in_shard;
 use super::record_files::SavedRecords;
@@ -65,6 +66,11 @@ async fn complete(
         }
         listed = Some(result.map_err(|error| error.naming_limit(FrameKind::Reserve))?);
     }
+    let mut payments = None;
+    if let Some(list) = saved.payments.filter(|_| !status.is_selling()) {
+        let decided = DecidedPayments::of(&list, client, &status, &mut report).await;
+        payments = Some(decided.map_err(|error| error.naming_limit(FrameKind::Reserve))?);
+    }
     let status = match finish(client, &report).await {
         Ok(status) => status,
         Err(error) => return failure(error),
@@ -74,6 +80,7 @@ async fn complete(
     if let Some(fields) = saved.message_fields {
         output = messages::describe(output, &fields);
     }
+    output = last_instant::describe(output, &report.sales, payments, limit);
     Ok(match listed {
         Some(listed) => listed.describe(output),
         None => output,
@@ -134,7 +141,8 @@ fn summary(
     if status.is_selling() {
         return CommandOutput::refusal("already_selling", fields).note(
             "A cluster that sells takes no orders over. A sink can continue with its table, and \
-             `sluice reconcile` lists the orders that only the table has.",
+             `sluice reconcile` lists the orders that only the table has. For a list of payments, \
+             use `sluice payment decide`.",
         );
     }
     let failed = |finding: &str, (id, status): &(ReservationKey, Status)| {

@@ -74,7 +74,16 @@ pub(super) fn describe(
             "needs_line: this sale had a line. Repeat `sluice line put`. Its buyers must join \
              again.",
         );
-    output = describe_drops(output, report);
+    output = describe_drops(output, report, status);
+    if status.has_log() {
+        // The log has had all changes, up to a moment before the last orders.
+        let counts = [
+            ("catalogue_changes", report.catalogue_changes),
+            ("stock_changes", report.stock_changes),
+        ];
+        let zeros = counts.into_iter().filter(|(_, count)| *count == 0).map(|(name, _)| name);
+        return output.hide(&zeros.chain(["catalogue"]).collect::<Vec<_>>());
+    }
     if status.has_catalogue() {
         return output;
     }
@@ -84,8 +93,12 @@ pub(super) fn describe(
     output.note(DECIDE).note_if(report.has_drops, DECIDE_DROPS)
 }
 
-fn describe_drops(mut output: CommandOutput, report: &CatchUpReport) -> CommandOutput {
-    if report.has_lists {
+fn describe_drops(
+    mut output: CommandOutput,
+    report: &CatchUpReport,
+    status: &RestoreStatus,
+) -> CommandOutput {
+    if report.has_lists && !status.has_log() {
         output = output.field("ended_waits", report.ended_waits).note(
             "Carts that have entered a raffle or a waiting list since the backup, or have changed \
              there, have not come back. Send them again after `sluice resume`. If their raffle \
@@ -131,7 +144,7 @@ fn reason(doubt: CatalogueDoubt) -> &'static str {
         }
         CatalogueDoubt::BrokenSpan => {
             "sluice_changes does not show that it was written ever since the backup. An older \
-             sink has run, or a further sink of the group has started"
+             sink has run, or one of several sinks was killed"
         }
         CatalogueDoubt::ShorterThanOther => "the record ends before that of an earlier catch-up",
         CatalogueDoubt::ManyBans => "some bans have no events, as when a long list is added",
@@ -149,7 +162,7 @@ pub(super) async fn refusal(
     accepts_risk: bool,
 ) -> Result<Option<CommandOutput>, Error> {
     let Some(status) = client.restore_status().await? else { return Ok(None) };
-    if status.is_selling() || status.is_lossless() || !status.is_caught_up() {
+    if status.is_selling() || status.is_lossless() || status.has_log() || !status.is_caught_up() {
         return Ok(None);
     }
     if !status.has_catalogue() {

@@ -4,7 +4,7 @@
 //! - `reconcile_output`: what `sluice reconcile` prints
 //! - `reconcile_repair`, `table_owner`: its flags `--repair`, `--take-back` and `--new-table`
 //! - `printed_commands`: completes the commands in its messages, and in those of the sinks
-//! - `catch_up`: `sluice reconcile --catch-up`
+//! - `catch_up`: `sluice reconcile --catch-up`; `last_instant`: its payments and its sales
 //! - `record_files`: its flags for a shop without an order table; `records`: reads what they name
 //! - `resume`: `sluice resume`, with `old_nodes` for its check of the old cluster
 //! - `restore_output`: what several commands say about a restored cluster
@@ -16,6 +16,7 @@ pub(super) mod catch_up;
 pub(super) mod database;
 pub(super) mod dead_letter;
 pub(super) mod drill;
+mod last_instant;
 mod lost_catalogue;
 mod old_nodes;
 pub(super) mod printed_commands;

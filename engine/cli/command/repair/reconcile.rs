@@ -111,7 +111,7 @@ impl ReconcileArgs {
             });
         }
         if self.files.is_given() {
-            let error = usage_error("--messages, --nats and --orders need --catch-up");
+            let error = usage_error("--messages, --nats, --orders and --payments need --catch-up");
             return printer::print_result(Err(error), self.remote.is_json());
         }
         match self.database.targets() {
@@ -149,7 +149,9 @@ impl ReconcileArgs {
             if self.database.has_flag() {
                 error
             } else {
-                error.with_advice("Without an order table, use --messages, --nats or --orders")
+                error.with_advice(
+                    "Without an order table, use --payments, --messages, --nats or --orders",
+                )
             }
         })
     }

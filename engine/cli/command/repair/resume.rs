@@ -86,14 +86,14 @@ impl ResumeArgs {
 
 /// What a settle answers for a reference of the lost cluster.
 fn payments_note(status: &RestoreStatus, accepts_risk: bool) -> &'static str {
-    if status.is_lossless() {
+    if status.is_lossless() || status.has_payments() {
         "Payments that are under way settle as usual."
-    } else if accepts_risk && status.is_caught_up() && status.has_catalogue() {
-        "A payment that is under way sells while its own hold lasts. Later it gets `unknown`: look \
-         for it at your provider, and decide with `sluice payment settle --anew`."
+    } else if accepts_risk && status.is_caught_up() && status.has_catalogue() && !status.has_log() {
+        "A payment that is under way sells while its own hold lasts. Later it gets `unknown`: give \
+         your provider's list to `sluice payment decide`."
     } else {
         "A payment that is under way gets `unknown`, because the lost cluster may have answered \
-         it. Look for it at your provider, and decide with `sluice payment settle --anew`."
+         it. Give your provider's list to `sluice payment decide`."
     }
 }
 

@@ -5,6 +5,7 @@
 //! - `count`: `sluice product count`
 //! - `checkout`: `sluice basket`, `change`, `return` and `product draw`
 //! - `cart`: `sluice cart`; `payment`: `sluice payment`
+//! - `unknown_payments`: `sluice payment unknown` and `decide`; `payment_list`: a provider's list
 //! - `replacement`: `sluice move`, `exchange`, `transfer` and `staff-order`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
@@ -26,6 +27,7 @@ pub(super) mod list;
 pub(super) mod lookup;
 pub(super) mod open_products;
 pub(super) mod payment;
+pub(super) mod payment_list;
 pub(super) mod product;
 mod product_output;
 pub(super) mod replacement;
@@ -33,3 +35,4 @@ pub(super) mod reservation;
 mod return_terms;
 mod single_use;
 mod tier;
+mod unknown_payments;

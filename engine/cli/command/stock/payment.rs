@@ -8,6 +8,7 @@ use sluice_client::{ProductKey, Reference, ReservationKey, Return};
 use sluice_protocol::report::ReportStatus;
 
 use super::checkout::parse_item;
+use super::unknown_payments::{PaymentDecideArgs, PaymentUnknownArgs};
 use crate::command::input::arguments::parse_reservation_key;
 use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::trace::TraceArgs;
@@ -41,6 +42,10 @@ pub enum PaymentSubcommand {
     /// Take back units that a payment has bought
     #[command(after_help = EXAMPLES)]
     Return(PaymentReturnArgs),
+    /// List the payments that have got `unknown`, and that staff must decide
+    Unknown(PaymentUnknownArgs),
+    /// After a restore, decide all payments from your provider's list
+    Decide(PaymentDecideArgs),
 }
 
 impl PaymentSubcommand {
@@ -49,6 +54,8 @@ impl PaymentSubcommand {
             Self::Notice(args) => args.run(),
             Self::Settle(args) => args.run(),
             Self::Return(args) => args.run(),
+            Self::Unknown(args) => args.run(),
+            Self::Decide(args) => args.run(),
         }
     }
 }

@@ -1,8 +1,33 @@
-//! Finds out when the certificate of a node stops being accepted.
+//! Finds out when the certificate of a node stops being accepted, and who has issued it.
 
 use rustls::pki_types::CertificateDer;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
+
+/// What the first certificate of a chain says about its renewal and its issuer.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CertificateOrigin {
+    /// From when only a quarter of its life is left, in seconds since 1970.
+    pub overdue_seconds: u64,
+    /// Whether the authority of `sluice prepare` has issued it.
+    pub is_private: bool,
+}
+
+impl CertificateOrigin {
+    pub(crate) fn of(chain: &[CertificateDer<'_>]) -> Self {
+        let Some(own) = chain.first().and_then(|der| Certificate::from_der(der).ok()) else {
+            return Self::default();
+        };
+        let validity = own.tbs_certificate.validity;
+        let [start, end] =
+            [validity.not_before, validity.not_after].map(|it| it.to_unix_duration());
+        let issuer = own.tbs_certificate.issuer.to_string();
+        Self {
+            overdue_seconds: end.saturating_sub(end.saturating_sub(start) / 4).as_secs(),
+            is_private: issuer.starts_with("CN=Sluice authority "),
+        }
+    }
+}
 
 /// The first end of validity in the chain and its authority, in seconds since 1970. `None` if no
 /// certificate can be parsed. Authorities that have not issued the chain do not count, and of a

@@ -15,6 +15,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use thiserror::Error;
 
+pub use crate::expiry::CertificateOrigin;
 use crate::expiry::first_expiry_seconds;
 
 /// The files of a node for TLS. All have the format PEM.
@@ -48,6 +49,8 @@ pub struct NodeTls {
     pub mutual: Option<MutualTls>,
     /// When the certificate or one of its issuers expires, in seconds since 1970.
     pub expiry_seconds: Option<u64>,
+    /// Who has issued the certificate, and for how long.
+    pub origin: CertificateOrigin,
 }
 
 /// The settings for connections in which both sides have a certificate of the same authorities.
@@ -84,8 +87,9 @@ impl NodeTls {
         let server = server.with_single_cert(chain.clone(), key.clone_key()).map_err(bad_key)?;
         let authorities = files.ca.as_deref().map_or(Ok(Vec::new()), read_certificates)?;
         let expiry_seconds = first_expiry_seconds(&chain, &authorities);
+        let origin = CertificateOrigin::of(&chain);
         let Some(ca) = &files.ca else {
-            return Ok(Self { server: Arc::new(server), mutual: None, expiry_seconds });
+            return Ok(Self { server: Arc::new(server), mutual: None, expiry_seconds, origin });
         };
         let mut roots = RootCertStore::empty();
         for certificate in authorities {
@@ -117,7 +121,7 @@ impl NodeTls {
             client_verifier,
             server_verifier,
         };
-        Ok(Self { server: Arc::new(server), mutual: Some(mutual), expiry_seconds })
+        Ok(Self { server: Arc::new(server), mutual: Some(mutual), expiry_seconds, origin })
     }
 
     /// Checks the certificate of this node as another node with the same authorities does. Returns

@@ -119,6 +119,9 @@ pub struct BatchJson {
     /// The last sequence that may be lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gap_to: Option<u64>,
+    /// True if only a restore has left this gap. Its catch-up has listed the sales in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gap_of_restore: Option<bool>,
 }
 
 /// The events that a worker of a pool has taken.

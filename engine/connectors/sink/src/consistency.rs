@@ -50,6 +50,8 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The result of a successful check.
 #[derive(Debug, Default)]
 pub(crate) struct ConsistencyReport {
+    /// The greatest cursor of the database. `None` if it had none.
+    pub(crate) found_through: Option<u64>,
     /// The cursors of the group in the cluster, or `None` if there is no group.
     pub(crate) cluster_cursors: Option<Cursors>,
     /// What the caller must commit before the check counts as passed.
@@ -122,6 +124,7 @@ impl ConsistencyCheck<'_> {
                     .await?
             }
         };
+        report.found_through = before.map(|progress| progress.max_done_through());
         report.cluster_cursors = Some(cluster_cursors);
         Ok(report)
     }

@@ -98,6 +98,8 @@ pub(crate) struct TransactionContext<'a> {
     /// The gaps that were recorded since a cursor has last moved. No cursor would show that a
     /// failover has lost them, so each transaction records them again.
     pub(crate) recent_gaps: &'a [(u64, u64)],
+    /// The greatest cursor that the database had when it was last checked.
+    pub(crate) found_through: u64,
 }
 
 /// Runs a job in its own transaction.
@@ -178,7 +180,9 @@ impl SinkTransaction<'_> {
         let delivered = events.iter().copied().filter(is_own).count();
         let mut own = events.to_vec();
         own.retain(|(event, _)| !locked.is_applied(event));
-        let span = ChangeSpan::of(&own);
+        let after_others = self.context.found_through.saturating_add(1);
+        let span = ChangeSpan::of(&own)
+            .map(|span| ChangeSpan { unhandled_from: span.first.min(after_others), ..span });
         own.retain(is_own);
         let stores_span = span.is_some_and(|span| self.db.note_span(span));
         if stores_span || !own.is_empty() {

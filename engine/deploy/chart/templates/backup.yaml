@@ -5,7 +5,8 @@
   "mounts" (list (dict "name" "backups" "mountPath" "/backups")) }}
 {{- $args := list "backup" "/backups" (print "--keep=" (int .Values.backup.keep))
   (print "--ops=" (include "sluice.addresses" (list . 7480))) }}
-{{- if .Values.backup.follow }}
+{{- if .Values.backup.log }}{{ $args = append $args "--log" }}{{ end }}
+{{- if or .Values.backup.log .Values.backup.follow }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -39,7 +39,9 @@ spec:
       "keys" (list "accounts.toml" "cluster.secret" "backup.key")
       "config" (include "sluice.nodeConfig" .)
       "spec" (include "sluice.spread" (list . "node" "DoNotSchedule") | fromYaml)
-      "mounts" (list (dict "name" "data" "mountPath" "/var/lib/sluice"))) | nindent 4 }}
+      "volumes" (list (dict "name" "founded" "configMap" (dict "name" (print $name "-founded") "optional" true)))
+      "mounts" (list (dict "name" "data" "mountPath" "/var/lib/sluice")
+        (dict "name" "founded" "mountPath" "/etc/sluice-founded" "readOnly" true))) | nindent 4 }}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: SLUICE_PEERS_ADVERTISE, value: "$(POD).{{ include "sluice.domain" . }}:7401"}
             # For `kubectl exec`.

@@ -17,6 +17,7 @@
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [delete]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [create]}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -37,7 +38,7 @@ spec:
             - {name: SLUICE_CLUSTER, value: {{ include "sluice.addresses" (list . 7401) | quote }}}
             # Each change of the nodes makes a new pod, for which `helm --wait` waits.
             - {name: NODES_CHECKSUM, value: {{ include (print .Template.BasePath "/nodes.yaml") . | sha256sum | quote }}}
-          args: [node, rollout, {{ $name }}, --done-listen=0.0.0.0:7480]
+          args: [node, rollout, {{ $name }}, --done-listen=0.0.0.0:7480, --mark-founded]
           ports:
             - {name: done, containerPort: 7480}
           readinessProbe:

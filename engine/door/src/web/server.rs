@@ -101,8 +101,9 @@ impl RunningDoor {
     async fn start_tasks(settings: DoorSettings, client: &Client) -> Result<Self, DoorError> {
         let tls = settings.tls.as_ref().map(load_certificate).transpose()?;
         let door = Door::new(settings, client.with_deadline(CLUSTER_DEADLINE))?;
-        door.health.lock().certificate_expiry_seconds =
-            tls.as_ref().and_then(|it| it.expiry_seconds);
+        if let Some(tls) = &tls {
+            door.health.lock().set_certificate(tls);
+        }
         let tls = tls.map(|loaded| Arc::new(ArcSwap::new(loaded.server)));
         let settings = &door.settings;
         let probe = ShopProbe::new(settings)?;
@@ -245,8 +246,8 @@ async fn follow_certificate(door: Arc<Door>, config: Arc<ArcSwap<ServerConfig>>,
         match result {
             Ok(new) => {
                 tracing::info!("loaded a new certificate");
+                door.health.lock().set_certificate(&new);
                 config.store(new.server);
-                door.health.lock().certificate_expiry_seconds = new.expiry_seconds;
                 loaded = current;
             }
             Err(error) => tracing::warn!("keeping the old certificate: {error}"),

@@ -18,6 +18,7 @@ mod availability;
 mod bulletin_board;
 mod memory;
 mod read_indexes;
+mod recent_entries;
 mod recent_refusals;
 mod recent_visits;
 mod refused_buyers;
@@ -29,7 +30,7 @@ use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use sluice_protocol::line::LineView;
 pub use sluice_protocol::operation::WriteLevel;
 use sluice_protocol::response::LedgerPosition;
@@ -44,13 +45,14 @@ use crate::gate::{
 };
 use crate::hash_key::HashKey;
 use crate::ledger::key_reader::{KeyReader, LedgerKeys};
-use crate::ledger::{Ledger, LedgerSale, PaddedUsers};
+use crate::ledger::{Ledger, LedgerSale, PaddedUsers, UnknownPayments};
 use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
 use bulletin_board::BulletinBoard;
 pub use memory::MemoryLevel;
 pub use read_indexes::ReadIndexes;
+pub use recent_entries::{AppliedEntry, EntriesGone, RECENT_ENTRY_BYTES_MAX, RecentEntries};
 pub(crate) use recent_refusals::ItemBuyer;
 pub use recent_refusals::REFUSAL_BYTES;
 use recent_refusals::RecentRefusals;
@@ -90,6 +92,10 @@ pub struct PublishedState {
     pub read_indexes: ReadIndexes,
     /// Committed events, and the consumer groups that read them.
     pub stream: EventStream,
+    /// The last committed entries, if a backup can ask for them.
+    pub recent_entries: RecentEntries,
+    /// The payments that staff must decide.
+    pub unknown_payments: ArcSwap<UnknownPayments>,
     /// The newest product with each name.
     pub(crate) product_names: papaya::HashMap<Box<[u8]>, ProductId, HashKey>,
     /// The states of all products. Unlike the gate, a follower has them too.
@@ -149,6 +155,8 @@ impl PublishedState {
             applied: AppliedCell::new(AppliedPosition::default()),
             read_indexes: ReadIndexes::default(),
             stream: EventStream::new(recent_events, hash_key),
+            recent_entries: RecentEntries::default(),
+            unknown_payments: ArcSwap::default(),
             product_names: papaya::HashMap::with_hasher(hash_key),
             products: papaya::HashMap::with_hasher(hash_key),
             padded_users: ArcSwapOption::empty(),
@@ -166,6 +174,11 @@ impl PublishedState {
             keys: ArcSwapOption::empty(),
             hash_key,
         }
+    }
+
+    /// Keeps the last entries in this much memory. By default, it keeps none.
+    pub fn with_recent_entries(self, bytes_max: usize) -> Self {
+        Self { recent_entries: RecentEntries::within(bytes_max), ..self }
     }
 
     /// Switches the index for lookups on, as it is by default, or off.

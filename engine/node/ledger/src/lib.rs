@@ -40,7 +40,7 @@ pub use containers::{bulk_load, hash_key, join, prefetch_batch};
 pub use rules::holds::FOLDED_PORTION_BYTES;
 pub use rules::rooms::{JoinRules, PlaceGivers};
 pub use rules::{admission, groups};
-pub use state::applied_log::OldNode;
+pub use state::applied_log::{OldNode, UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments};
 pub use state::catalogue::{DealMarks, DropMarks, LedgerSale, ProductState, ProductTiers};
 pub use state::limits::PaddedUsers;
 pub use views::book::IdLookup;

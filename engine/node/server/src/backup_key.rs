@@ -1,11 +1,14 @@
-//! The key in `backup.key_file`, which encrypts the secrets in backups.
+//! The key in `backup.key_file`. It encrypts the secrets in backups, and the entries of their logs.
 
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use bytes::Bytes;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce};
 use ring::hkdf::{HKDF_SHA256, Salt};
+use ring::hmac;
+use sluice_core::replica::disk::{EntryKind, LogEntry};
 
 /// There is no slow hash, so the key must be random. This many hexadecimal digits have 128 bits.
 const KEY_LEN_MIN: usize = 32;
@@ -32,22 +35,50 @@ impl BackupKey {
         Ok(Self(key.to_owned()))
     }
 
-    pub(crate) fn seal(&self, mut secrets: Vec<u8>) -> Vec<u8> {
+    /// `context` is not encrypted, but [`Self::open`] needs the same.
+    pub(crate) fn seal(&self, mut secrets: Vec<u8>, context: &[u8]) -> Vec<u8> {
         let mut salt = [0; SALT_LEN];
         getrandom::fill(&mut salt).expect("the node has got random numbers at its start");
         let (key, nonce) = self.derive(&salt);
-        key.seal_in_place_append_tag(nonce, Aad::empty(), &mut secrets).expect("keys are small");
+        key.seal_in_place_append_tag(nonce, Aad::from(context), &mut secrets)
+            .expect("keys and entries are small");
         [&salt[..], &secrets].concat()
     }
 
     /// `None` if another key has sealed the bytes.
-    pub(crate) fn open(&self, sealed: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn open(&self, sealed: &[u8], context: &[u8]) -> Option<Vec<u8>> {
         let (salt, encrypted) = sealed.split_at_checked(SALT_LEN)?;
         let (key, nonce) = self.derive(salt);
-        Some(key.open_in_place(nonce, Aad::empty(), &mut encrypted.to_vec()).ok()?.to_vec())
+        let mut bytes = encrypted.to_vec();
+        let len = key.open_in_place(nonce, Aad::from(context), &mut bytes).ok()?.len();
+        bytes.truncate(len);
+        Some(bytes)
     }
 
-    /// Each backup has its own salt and so its own key. Therefore the nonce can be constant.
+    /// Seals an entry of the log for its position.
+    pub(crate) fn seal_entry(&self, entry: &LogEntry, context: &[u8]) -> Vec<u8> {
+        self.seal(
+            [&entry.term.to_le_bytes()[..], &[entry.kind as u8], &entry.data].concat(),
+            context,
+        )
+    }
+
+    /// `None` if another key has sealed the entry, or for another position.
+    pub(crate) fn open_entry(&self, index: u64, sealed: &[u8], context: &[u8]) -> Option<LogEntry> {
+        let bytes = Bytes::from(self.open(sealed, context)?);
+        let (term, [kind, data @ ..]) = bytes.split_first_chunk()? else { return None };
+        let kind =
+            [EntryKind::Normal, EntryKind::Membership].into_iter().find(|it| *it as u8 == *kind)?;
+        Some(LogEntry { index, term: u64::from_le_bytes(*term), kind, data: bytes.slice_ref(data) })
+    }
+
+    /// Tells keys apart, and reveals nothing of them.
+    pub(crate) fn id(&self) -> [u8; 8] {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.0.as_bytes());
+        *hmac::sign(&key, b"sluice backup id").as_ref().first_chunk().expect("SHA-256 has 32 bytes")
+    }
+
+    /// Each seal has its own random salt and so its own key. Therefore the nonce can be constant.
     fn derive(&self, salt: &[u8]) -> (LessSafeKey, Nonce) {
         let secret = Salt::new(HKDF_SHA256, salt).extract(self.0.as_bytes());
         let key = secret.expand(&[b"sluice backup 1"], &CHACHA20_POLY1305).expect("a key is short");

@@ -34,7 +34,7 @@ pub struct FatalEntry {
     entry: RunningEntry,
     command: Option<&'static str>,
     /// The place in the source code, and the text of the panic if it is a literal.
-    cause: String,
+    pub cause: String,
 }
 
 impl fmt::Display for FatalEntry {

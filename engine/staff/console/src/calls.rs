@@ -16,7 +16,7 @@ use crate::drops::{
 };
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::products::{listing, released, shelves, stock, titles};
-use crate::{bans, rates, session};
+use crate::{bans, payments, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
 pub(crate) const LARGE_BODY_BYTES_MAX: usize = upload::FILE_BYTES_MAX / 3 * 4 + (64 << 10);
@@ -94,6 +94,7 @@ calls! {
     "hold-limit": support => changes::hold_limit,
     "help": support => changes::make,
     "bans": support => bans::list,
+    "unknown-payments": support_or_watcher => payments::unknown,
 
     "products": staff_or_watcher => listing::list,
     "stock": staff_or_watcher => listing::read,

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::role::Account;
 use sluice_client::Client;
+use sluice_core::published::PublishedState;
 use sluice_drop::ShopZone;
 use sluice_server::metrics::Metrics;
 use sluice_support::BanReasons;
@@ -26,6 +27,7 @@ pub(crate) struct StaffDesk<'a> {
     pub(crate) title_cache: &'a TitleCache,
     pub(crate) rehearsals: &'a RehearsalStage,
     pub(crate) metrics: &'a Metrics,
+    pub(crate) published: &'a PublishedState,
     /// The zone in which the person reads times.
     pub(crate) zone: ShopZone,
 }

@@ -9,7 +9,7 @@
 //! - `titles`: a copy of the titles of products; `stage`: runs a rehearsal
 //! - `desk`: what one call may use, and the audit log
 //! - `drops`: the calls of merchandisers; `customers`: those of support
-//! - `products`, `bans`, `rates`: these lists, and the changes of operators
+//! - `products`, `bans`, `payments`, `rates`: these lists, and the changes of operators
 //! - `session`: who has signed in
 //! - `calls`: the table of all calls, with their roles
 //! - `service`: the [`Console`] that a node gets, and the thread that runs the calls
@@ -28,6 +28,7 @@ mod drops;
 mod error;
 mod index;
 mod pages;
+mod payments;
 mod priority;
 mod products;
 mod rates;

@@ -39,6 +39,7 @@ pub const CONSOLE_FILES: &[(&str, &str, &str)] = &[
     ("/main.js", SCRIPT, include_str!("../web/main.js")),
     ("/orders.js", SCRIPT, include_str!("../web/orders.js")),
     ("/pager.js", SCRIPT, include_str!("../web/pager.js")),
+    ("/payments.js", SCRIPT, include_str!("../web/payments.js")),
     ("/plan.js", SCRIPT, include_str!("../web/plan.js")),
     ("/problems.js", SCRIPT, include_str!("../web/problems.js")),
     ("/product-actions.js", SCRIPT, include_str!("../web/product-actions.js")),

@@ -187,6 +187,7 @@ async fn run(
         index,
         ban_reasons: &parts.node.ban_reasons,
         metrics: parts.node.metrics(),
+        published: parts.node.published(),
         zone,
     };
     calls::answer(&desk, name, input).await

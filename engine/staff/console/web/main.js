@@ -12,6 +12,7 @@ import { waitingPage } from "./drop-waiting.js";
 import { copyPage, editPage, hasUnsavedChanges, newPage } from "./editor.js";
 import { sentence, zoneChoices } from "./format.js";
 import { ordersPage } from "./orders.js";
+import { paymentsPage } from "./payments.js";
 import { productPage } from "./product.js";
 import { productListPage } from "./product-list.js";
 import { ratesPage } from "./rates.js";
@@ -42,6 +43,7 @@ const PAGES = new Map([
   ["products", ["products", productListPage]],
   ["product", ["products", productPage]],
   ["bans", ["bans", bansPage]],
+  ["payments", ["search", paymentsPage]],
   ["servers", ["servers", serversPage]],
   ["rates", ["servers", ratesPage]],
 ]);

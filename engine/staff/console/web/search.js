@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { sentence } from "./format.js";
+import { noticeOfPayments } from "./payments.js";
 import { titled } from "./titles.js";
 import { address, banner, card, fill, h, heading, link, name, note, textInput } from "./view.js";
 
@@ -85,7 +86,10 @@ export function searchPage(root, { query, left }) {
     const addresses = await search();
     if (addresses.length === 1 && !left.aborted) location.hash = addresses[0];
   });
-  fill(root, heading({ title: "Customers" }), form, results);
+  const notice = h("div", {});
+  fill(root, heading({ title: "Customers" }), notice, form, results);
+  // The search reports it if the node does not answer.
+  noticeOfPayments(notice).catch(() => {});
   input.focus();
   search();
 }

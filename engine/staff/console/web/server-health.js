@@ -183,6 +183,9 @@ function problemsOf({ stats, reports, isConnected, hasLeader, leaderError }) {
     const units = plural(ledger.shortfall, "unit");
     warn(`Carts hold ${units} more than were counted, so some cannot be paid. See Products.`);
   }
+  if (ledger.unknown_payments > 0) {
+    warn(`Staff must decide ${plural(ledger.unknown_payments, "payment")}. See Customers.`);
+  }
   // The leader of an older release sends no warnings.
   stats.warnings?.forEach(warn);
   if (ledger.warning) warn(ledger.warning);

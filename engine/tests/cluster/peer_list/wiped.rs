@@ -61,6 +61,21 @@ fn empty_nodes_need_their_permit_to_found_a_cluster_but_not_to_join_one() {
 }
 
 #[test]
+fn empty_nodes_found_no_cluster_while_the_mark_of_an_earlier_one_exists() {
+    let mut hosts = ListedHosts::new();
+    let mark = hosts.path(1, "founded");
+    fs::write(&mark, "").unwrap();
+    for host in ALL {
+        hosts.start_with(host, &[], &["--peer-founded-mark", mark.to_str().unwrap()]);
+    }
+    for host in ALL {
+        hosts.wait_for_report(host, "none forms while");
+    }
+    fs::remove_file(&mark).unwrap();
+    hosts.wait_until_formed();
+}
+
+#[test]
 fn a_node_that_lists_only_itself_sells_nothing_and_rejoins_as_its_status_says() {
     let mut hosts = ListedHosts::new();
     hosts.list = vec![1];

@@ -31,7 +31,11 @@ fn is_leader(node: &ServingProcess) -> bool {
     has_metric(node, r#"sluice_raft_role{role="leader"} 1"#)
 }
 
-fn start_three(folder: &Path, flags_of_last: &[&str]) -> Vec<ServingProcess> {
+fn start_three(
+    folder: &Path,
+    flags_of_all: &[&str],
+    flags_of_last: &[&str],
+) -> Vec<ServingProcess> {
     let (secret, peers) =
         (folder.join("secret"), [(); 3].map(|()| free_address().unwrap().to_string()));
     fs::write(&secret, "c2".repeat(32)).unwrap();
@@ -40,7 +44,7 @@ fn start_three(folder: &Path, flags_of_last: &[&str]) -> Vec<ServingProcess> {
         let own = ["--peer-listen", &peers[nth], "--peer-list", &list];
         let flags = [FREE_PORTS, &own, &["--peer-secret-file", secret.to_str().unwrap()]].concat();
         let more = if nth == 2 { flags_of_last } else { &[] };
-        spawn_server(&folder.join(nth.to_string()), &[&flags[..], more].concat())
+        spawn_server(&folder.join(nth.to_string()), &[&flags[..], flags_of_all, more].concat())
     };
     [0, 1, 2].map(spawn).map(ServingProcess::wait_until_ready).into()
 }
@@ -49,7 +53,7 @@ fn start_three(folder: &Path, flags_of_last: &[&str]) -> Vec<ServingProcess> {
 #[ignore = "needs setpriv: apt-get install util-linux"]
 fn no_event_is_missing_or_repeated_after_the_leader_is_killed() {
     let folder = tempfile::tempdir().unwrap();
-    let mut nodes = start_three(folder.path(), &[]);
+    let mut nodes = start_three(folder.path(), &[], &[]);
     let backups = folder.path().to_str().unwrap();
     let servers = nodes.iter().map(|it| it.url.trim_start_matches("sluice://")).collect::<Vec<_>>();
     let (servers, ops) = (servers.join(","), nodes[0].ops.clone());
@@ -77,6 +81,47 @@ fn no_event_is_missing_or_repeated_after_the_leader_is_killed() {
     let sequences: Vec<_> =
         stored_events(backups).iter().map(|it| it["sequence"].as_u64().unwrap()).collect();
     assert_eq!(sequences, Vec::from_iter(sequences[0]..sequences[0] + 40));
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn the_log_outlasts_its_node_and_knows_a_later_one() {
+    let shop = super::log::start_shop(&[]);
+    let (key, backups) = (shop.path("key"), shop.path("backups"));
+    fs::create_dir(&backups).unwrap();
+    let mut nodes = start_three(shop.dir.path(), &["--backup-key-file", &key], &[]);
+    let list = |of: fn(&ServingProcess) -> &str| Vec::from_iter(nodes.iter().map(of)).join(",");
+    let (servers, ops) = (list(|it| it.url.trim_start_matches("sluice://")), list(|it| &it.ops));
+    wait_for(|| nodes.iter().all(|node| has_metric(node, "sluice_raft_voters 3")));
+    let words =
+        ["backup", &backups, "--follow", "--log", "--json", "--server", &servers, "--ops", &ops];
+    let follower = CommandProcess::start(&words, Path::new(&shop.path("follower.log")));
+    wait_for(|| follower.log_output().contains("backed_up"));
+    let verify = || shop.ok("restore backups --verify --backup-key-file key");
+
+    let peers = verify()["old_nodes"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| it.as_str().unwrap().to_owned())
+        .collect::<Vec<_>>()
+        .join(",");
+    let later = free_address().unwrap().to_string();
+    let token =
+        shop.ok(&format!("node invite --cluster {peers}"))["token"].as_str().unwrap().to_owned();
+    shop.ok(&format!(
+        "join --data later --peer-listen {later} --cluster {peers} --join-token {token}"
+    ));
+    let flags = [FREE_PORTS, &["--peer-listen", &later]].concat();
+    let _learner = spawn_server(Path::new(&shop.path("later")), &flags);
+    wait_for(|| verify()["old_nodes"].as_array().unwrap().contains(&later.clone().into()));
+    shop.ok(&format!("product put CASE --stock 99 --server {servers}"));
+    nodes.remove(0);
+    for user in 0..5 {
+        shop.ok(&format!("basket CASE --user {user} --confirm --server {servers} --deadline 60s"));
+    }
+    wait_for(|| verify()["sold"] == 5);
+    assert_eq!(follower.log_output().matches("backed_up").count(), 1, "{}", follower.log_output());
 }
 
 #[test]
@@ -113,7 +158,7 @@ mod thorough {
         fs::write(&key, "ab".repeat(32)).unwrap();
         fs::write(&file, "drop = 'shoes'\nwaiting_room.rate = '5/s'\nproducts.A.stock = 5")
             .unwrap();
-        let nodes = start_three(folder.path(), &["--backup-key-file", &key]);
+        let nodes = start_three(folder.path(), &[], &["--backup-key-file", &key]);
         wait_for(|| nodes[0].run_command(&format!("apply {file}")).0 == 0);
         let (url, ops) = (&nodes[0].url, format!("{},{}", nodes[0].ops, nodes[2].ops));
         let words = ["backup", path, "--follow", "--json", "--server", url, "--ops", &ops];

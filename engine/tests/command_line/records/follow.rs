@@ -20,12 +20,12 @@ pub(super) fn follow(shop: &LostShop, flags: &str) -> CommandProcess {
     follower
 }
 
-fn backups_taken(follower: &CommandProcess) -> usize {
+pub(super) fn backups_taken(follower: &CommandProcess) -> usize {
     follower.log_output().matches("backed_up").count()
 }
 
 /// The oldest first.
-fn files(shop: &LostShop, extension: &str) -> Vec<PathBuf> {
+pub(super) fn files(shop: &LostShop, extension: &str) -> Vec<PathBuf> {
     let paths = fs::read_dir(shop.path("backups")).unwrap().map(|entry| entry.unwrap().path());
     let mut paths: Vec<_> = paths.filter(|it| it.extension() == Some(extension.as_ref())).collect();
     paths.sort();

@@ -10,13 +10,13 @@ use super::shop::LostShop;
 
 const HEADER: &str = "order,user,product,quantity,state,reference,payment";
 
-fn hold(shop: &LostShop, cart: &str) -> String {
+pub(super) fn hold(shop: &LostShop, cart: &str) -> String {
     let held = shop.ok(&format!("cart hold {cart} PHONE --user {cart} --one-purchase"));
     held["reference"].as_str().unwrap().to_owned()
 }
 
 /// The outcome, and its cause if it has one.
-fn settle(shop: &LostShop, reference: &str, payment: &str) -> String {
+pub(super) fn settle(shop: &LostShop, reference: &str, payment: &str) -> String {
     let (_, output) = shop.run(&format!("payment settle {reference} {payment}"));
     Vec::from_iter(["outcome", "cause"].iter().filter_map(|name| output[name].as_str())).join(" ")
 }

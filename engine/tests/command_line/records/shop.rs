@@ -8,7 +8,7 @@ use sluice_testkit::command::text_of;
 use sluice_testkit::harness::run;
 use sluice_testkit::site::Site;
 
-pub struct LostShop(Site);
+pub struct LostShop(pub Site);
 
 impl Deref for LostShop {
     type Target = Site;

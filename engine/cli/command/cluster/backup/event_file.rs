@@ -3,7 +3,7 @@
 //! A line is that of `sluice tail --json`, and also names its `source`. The writer locks the file,
 //! so that no other command deletes it.
 
-use std::fs::{File, OpenOptions, TryLockError};
+use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
@@ -13,17 +13,15 @@ use sluice_client::{ClusterId, TailEvents};
 use sluice_json::event::EventJson;
 use sluice_storage::rescue::backup_file::BackupReader;
 
-use super::file_names::{BACKUP_EXTENSION, cluster_in_name, files_in, short_id};
+use super::file_names::{BACKUP_EXTENSION, EVENTS_EXTENSION, cluster_in_name, files_in, short_id};
 use crate::command::output::ShellCommand;
-
-pub(super) const EXTENSION: &str = "jsonl";
 
 /// The end of a file in which its last whole line is searched. A line has a few kilobytes at most.
 const END_BYTES: u64 = 64 << 10;
 
 /// Whether the file has the name of one with events.
 pub(crate) fn is_event_file(path: &Path) -> bool {
-    cluster_in_name(path, EXTENSION).is_some()
+    cluster_in_name(path, EVENTS_EXTENSION).is_some()
 }
 
 /// The last sequence of the backup to which a file of events belongs, if it is beside it.
@@ -37,18 +35,12 @@ pub(crate) fn start_of(path: &Path) -> Option<u64> {
 pub(super) fn catch_up_command(backup: &Path, cluster: ClusterId) -> Option<ShellCommand> {
     let backup = backup.canonicalize().ok()?;
     let folder = backup.parent()?;
-    let mut files = files_in(folder, EXTENSION).ok()?;
+    let mut files = files_in(folder, EVENTS_EXTENSION).ok()?;
     let own = files.remove(&short_id(cluster))?;
     // The files of other clusters would be refused.
     let paths = if files.is_empty() { vec![folder.to_owned()] } else { own };
     let words = ["reconcile", "--catch-up", "--messages"].map(str::to_owned).into_iter();
     Some(ShellCommand::new(words.chain(paths.iter().map(|path| path.display().to_string()))))
-}
-
-/// Whether a running command writes to this file.
-pub(super) fn is_in_use(path: &Path) -> bool {
-    let file = File::open(path);
-    file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 /// A file to which events are appended.
@@ -60,7 +52,7 @@ pub(super) struct EventFile {
 impl EventFile {
     /// Creates the file for this backup.
     pub(super) fn create(backup: &Path) -> io::Result<Self> {
-        let created = Self::open(backup.with_extension(EXTENSION))?;
+        let created = Self::open(backup.with_extension(EVENTS_EXTENSION))?;
         File::open(backup.parent().expect("a backup is in a folder"))?.sync_all()?;
         Ok(created)
     }

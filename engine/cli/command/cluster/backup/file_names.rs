@@ -17,6 +17,10 @@ const NAME_PATTERN: &str = "sluice-########T######.###Z-########";
 
 pub(super) const BACKUP_EXTENSION: &str = "backup";
 
+/// The files with the changes after a backup have its name, and one of these extensions.
+pub(super) const EVENTS_EXTENSION: &str = "jsonl";
+pub(super) const LOG_EXTENSION: &str = "log";
+
 /// The name of the backup with this header.
 pub(super) fn backup_name(header: &BackupHeader) -> String {
     let time = Utc(header.taken_ms).to_string().replace(['-', ':'], "");

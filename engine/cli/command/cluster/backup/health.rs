@@ -31,6 +31,14 @@ impl BackupHealth {
         self.report.set(ServiceSymptom::BackupFails, true);
     }
 
+    pub(super) fn set_lacks_log(&mut self, lacks_log: bool) {
+        self.report.set(ServiceSymptom::NoLog, lacks_log);
+    }
+
+    pub(super) fn set_log_stalls(&mut self, stalls: bool) {
+        self.report.set(ServiceSymptom::LogStalls, stalls);
+    }
+
     pub(super) fn report(&self, now: Instant) -> ServiceReport {
         let mut report = self.report.clone();
         report.set(ServiceSymptom::BackupOld, now - self.stored_at > 2 * self.interval + PATIENCE);

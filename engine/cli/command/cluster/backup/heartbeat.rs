@@ -21,11 +21,17 @@ const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
 /// Has a thread for each node, so that a lost one delays nothing. They end with this value.
 pub(super) struct BackupHeartbeat {
-    nodes: Vec<SyncSender<(u64, Option<SecretsMark>)>>,
+    nodes: Vec<SyncSender<BackupProgress>>,
     /// The secrets in the last backup.
     pub(super) secrets: Option<SecretsMark>,
     /// The reported secrets for which a node has newer ones.
     outdated: Receiver<Option<SecretsMark>>,
+}
+
+struct BackupProgress {
+    sequence: u64,
+    index: Option<u64>,
+    secrets: Option<SecretsMark>,
 }
 
 impl BackupHeartbeat {
@@ -36,11 +42,11 @@ impl BackupHeartbeat {
         Self { nodes: args.ops.iter().map(start).collect(), secrets: None, outdated }
     }
 
-    /// Call it after each step that has succeeded. It never waits.
-    pub(super) fn report(&self, sequence: u64) {
+    /// Call it after each step. It never waits. `index` is the last entry of a log.
+    pub(super) fn report(&self, sequence: u64, index: Option<u64>) {
         for node in &self.nodes {
             // A thread that is busy takes a later report.
-            let _ = node.try_send((sequence, self.secrets));
+            let _ = node.try_send(BackupProgress { sequence, index, secrets: self.secrets });
         }
     }
 
@@ -61,12 +67,12 @@ fn start_thread(
     ops: OpsAddress,
     cluster: ClusterId,
     outdated: SyncSender<Option<SecretsMark>>,
-) -> SyncSender<(u64, Option<SecretsMark>)> {
+) -> SyncSender<BackupProgress> {
     let (sender, reports) = mpsc::sync_channel(0);
     thread::spawn(move || {
         let cluster = cluster.to_string();
-        for (sequence, secrets) in reports {
-            let report = json!({ "cluster": cluster, "sequence": sequence, "secrets": secrets });
+        for BackupProgress { sequence, index, secrets } in reports {
+            let report = json!({ "cluster": cluster, "sequence": sequence, "index": index, "secrets": secrets });
             // The node may be down, or of an older release. Neither harms the backup.
             let answer = OpsClient::new(&ops, &args.credentials, args.deadline)
                 .and_then(|node| node.post("/backup/following", &report));

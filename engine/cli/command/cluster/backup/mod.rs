@@ -1,18 +1,25 @@
 //! `sluice backup`: fetches a backup from a node, and checks each byte while it stores it.
 //!
 //! - `target`: the file, the folder or standard output; `file_names`: the names in a folder
-//! - `follow`: `--follow`, which also writes an `event_file` beside each backup, and sends a
-//!   `heartbeat` and its `health`
+//! - `follow`: `--follow`, which takes backups on a `schedule`, and sends a `heartbeat` and its
+//!   `health`
+//! - `follow_log`: with `--log`, it writes the entries from a `log_feed` to a `log_file` beside
+//!   each backup; `follow_events`: without, it writes an `event_file`
 //! - `restore`: `sluice restore` and `sluice recover`
 //! - `progress`: how far each of them is
 
 pub(crate) mod event_file;
 mod file_names;
 mod follow;
+mod follow_events;
+mod follow_log;
 mod health;
 mod heartbeat;
+mod log_feed;
+pub(crate) mod log_file;
 mod progress;
 pub(crate) mod restore;
+mod schedule;
 mod target;
 
 use std::fs::File;
@@ -48,7 +55,7 @@ const EXAMPLES: &str = "\
 Examples:
   sluice backup shop.backup
   sluice backup /backups --keep 48 --ops db1:7480,db2:7480,db3:7480
-  sluice backup /backups --follow --keep 48 --ops db1:7480 --server db1:7400
+  sluice backup /backups --follow --log --keep 48 --ops db1:7480 --server db1:7400
   sluice backup - | zstd > shop.backup.zst";
 
 const LEFT_OUT_NOTE: &str = "Warning: the keys of tickets and waiting rooms are left out, so a \
@@ -81,6 +88,9 @@ pub struct BackupArgs {
     /// Run until stopped: repeat the backup, and store each new event beside it
     #[arg(long)]
     follow: bool,
+    /// With --follow, store the log in place of the events, so that a restore is exact
+    #[arg(long, requires = "follow")]
+    log: bool,
     /// With --follow, take a backup at this interval [default: 1h]
     #[arg(long, value_name = "TIME", requires = "follow", value_parser = parse_interval)]
     every: Option<Duration>,
@@ -177,7 +187,7 @@ impl BackupArgs {
     ) -> Result<StoredBackup, CommandError> {
         let (file, temp_path) = target.create()?;
         let mark = self.follow.then(|| heartbeat::read_secrets(node)).flatten();
-        let input = request_backup(node, self.all_events)?;
+        let input = request_backup(node, self.all_events, self.log)?;
         let mut copy = CopyingReader {
             input,
             output: &file,
@@ -246,24 +256,26 @@ impl<R: Read> Read for CopyingReader<'_, R> {
     }
 }
 
-/// Asks for the newest format that the node writes.
+/// Asks for the newest format that the node writes. Only the newest has the index.
 fn request_backup(
     node: &OpsClient<'_>,
     has_all_events: bool,
+    needs_index: bool,
 ) -> Result<impl Read + use<>, CommandError> {
     let [newer @ .., first] = if has_all_events {
         [
+            "/backup?events=all&format=5",
             "/backup?events=all&format=4",
             "/backup?events=all&format=3",
             "/backup?events=all&format=2",
             "/backup?events=all",
         ]
     } else {
-        ["/backup?format=4", "/backup?format=3", "/backup?format=2", "/backup"]
+        ["/backup?format=5", "/backup?format=4", "/backup?format=3", "/backup?format=2", "/backup"]
     };
     for path in newer {
         match node.get_as_of(path, Duration::ZERO) {
-            Err(error) if error.json()["status"] == 400 => {}
+            Err(error) if error.json()["status"] == 400 && !needs_index => {}
             body => return body,
         }
     }

@@ -8,15 +8,18 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::{Value as Json, json};
+use sluice_server::backup::log_replay::{LogFault, LogReplayError, LogSummary, StoredLog};
 use sluice_server::backup::restore::{
     Rescue, RescueError, RescueReport, RescuedSecrets, copy_path,
 };
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_storage::names::RESTORE_MARKER;
+use sluice_storage::rescue::backup_file::BackupReader;
 use sluice_storage::rescue::member_disks::MemberDisksError;
 use sluice_storage::rescue::survivor::SurvivorError;
 
 use super::event_file::catch_up_command;
+use super::log_file::files_of;
 use super::progress::ByteProgress;
 use super::target::newest_in;
 use crate::command::cluster::bootstrap::{load_config, serve_command};
@@ -48,6 +51,11 @@ const UNCOMMITTED_NOTE: &str = "The node did not know whether its last entries w
     Buyers may have their answers, so the stock includes them. But consumers get a gap for their \
     events, because a later leader may have used these sequences.";
 
+const LOG_STEPS: &str = "The new cluster sells nothing yet. Stop all old nodes, and start this \
+    one. Add the last instant with `sluice reconcile --catch-up`, and run `sluice resume`.";
+
+const TORN_NOTE: &str = "The last write to the log was interrupted, so its entry is left out.";
+
 /// Create the data directory of a new cluster from a backup.
 #[derive(Debug, Args)]
 pub struct RestoreArgs {
@@ -57,6 +65,9 @@ pub struct RestoreArgs {
     /// Give up the ticket keys and the lines, because the key of the backup is lost
     #[arg(long)]
     without_secrets: bool,
+    /// Apply the log after the backup only up to the entry before this one
+    #[arg(long, value_name = "INDEX", conflicts_with = "without_secrets")]
+    before_entry: Option<u64>,
     #[command(flatten)]
     rescue: RescueArgs,
 }
@@ -111,8 +122,11 @@ impl RestoreArgs {
         } else {
             Box::new(BufReader::new(File::open(&path).map_err(unreadable)?))
         };
-        let report =
-            self.rescue.run(&config, |rescue| rescue.restore(&mut input, !self.without_secrets));
+        let log =
+            StoredLog { files: log_files(&path).map_err(unreadable)?, before: self.before_entry };
+        let report = self
+            .rescue
+            .run(&config, |rescue| rescue.restore(&mut input, &log, !self.without_secrets));
         let report = report.map_err(|error| match error {
             RescueError::File(_) | RescueError::Image(_) => {
                 to_error(&error, format!("{name}: {error}"))
@@ -121,6 +135,9 @@ impl RestoreArgs {
         })?;
         let source = json!({ "file": path.display().to_string() });
         let output = self.rescue.output("restored", source, &config, &report);
+        if let Some(log) = &report.stored_log {
+            return Ok(describe_log(output, log));
+        }
         Ok(match catch_up_command(&path, report.source.0) {
             Some(command) => output.command("catch_up_command", command).note(EVENTS_NOTE),
             None => output,
@@ -246,8 +263,40 @@ impl RescueArgs {
             .named(outcome)
             .fields(json!({ "cluster": cluster.to_string(), "next_sequence": next_sequence, "data": data }))
             .command("next_command", serve_command(&self.config, config))
-            .note(if report.is_lossless { LOSSLESS_STEPS } else { NEXT_STEPS })
+            .note(match &report.stored_log {
+                _ if report.is_lossless => LOSSLESS_STEPS,
+                Some(log) if log.is_applied => LOG_STEPS,
+                _ => NEXT_STEPS,
+            })
     }
+}
+
+/// The log files of the backup's cluster in its folder. The restore reports a damaged header.
+fn log_files(backup: &Path) -> io::Result<Vec<PathBuf>> {
+    // A pipe can be read only once.
+    if is_standard_input(backup) || !backup.is_file() {
+        return Ok(Vec::new());
+    }
+    let backup = backup.canonicalize()?;
+    match BackupReader::start(File::open(&backup)?) {
+        Ok((_, header)) => files_of(backup.parent().unwrap_or(&backup), header.cluster),
+        Err(_) => Ok(Vec::new()),
+    }
+}
+
+fn describe_log(output: CommandOutput, log: &LogSummary) -> CommandOutput {
+    let output = output.note_if(log.is_torn, TORN_NOTE);
+    if log.is_applied {
+        return output.fields(json!({ "log_entries": log.entries, "last_entry": log.end.index }));
+    }
+    output.field("sealed_entries", log.entries).note_if(
+        log.entries > 0,
+        format!(
+            "The log goes on until {}, but only the key opens it. Without the key, a catch-up must \
+             bring these orders back.",
+            Utc(log.end.time_ms)
+        ),
+    )
 }
 
 /// `path` need not exist yet.
@@ -267,6 +316,11 @@ fn to_error(error: &RescueError, message: String) -> CommandError {
         RescueError::Members(MemberDisksError::Applied { .. }) => {
             (Exit::DataRefused, "entry_applied")
         }
+        RescueError::Log(LogReplayError { fault: LogFault::Fatal(..), .. }) => {
+            (Exit::DataRefused, "fatal_entry")
+        }
+        RescueError::Log(_) => (Exit::DataRefused, "bad_log"),
+        RescueError::EntryApplied(_) => (Exit::DataRefused, "entry_applied"),
         RescueError::Key(_) => (Exit::Usage, "backup_key"),
         RescueError::Clock(..) => (Exit::Usage, "clock"),
         RescueError::Storage(error) if error.is_disk_full() => (Exit::Internal, "disk_full"),

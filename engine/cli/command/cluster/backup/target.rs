@@ -1,6 +1,6 @@
 //! Where backups are stored. A file gets its name only when it is whole and durable.
 
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, IsTerminal, Read};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
@@ -9,8 +9,9 @@ use std::time::Duration;
 use sluice_storage::rescue::backup_file::{BackupHeader, MAGIC};
 use tempfile::TempPath;
 
-use super::event_file;
-use super::file_names::{BACKUP_EXTENSION, backup_name, cluster_in_name, files_in};
+use super::file_names::{
+    BACKUP_EXTENSION, EVENTS_EXTENSION, LOG_EXTENSION, backup_name, cluster_in_name, files_in,
+};
 use crate::command::input::file::{is_standard_input, usage_error};
 use crate::command::output::{CommandError, Exit};
 
@@ -57,8 +58,7 @@ impl BackupTarget {
             None => io::stdout().as_fd().try_clone_to_owned().map(|output| (output.into(), None)),
             Some(folder) => {
                 remove_abandoned(folder);
-                let file = tempfile::Builder::new().prefix(TEMP_PREFIX).tempfile_in(folder);
-                file.map(|file| file.into_parts()).map(|(file, path)| (file, Some(path)))
+                create_temporary(folder).map(|(file, path)| (file, Some(path)))
             }
         };
         created.map_err(|error| self.write_error(&error))
@@ -101,6 +101,11 @@ impl BackupTarget {
     }
 }
 
+/// Creates a file that is deleted unless it gets another name.
+pub(super) fn create_temporary(folder: &Path) -> io::Result<(File, TempPath)> {
+    Ok(tempfile::Builder::new().prefix(TEMP_PREFIX).tempfile_in(folder)?.into_parts())
+}
+
 /// The newest backup in a folder that has those of only one cluster.
 pub(super) fn newest_in(folder: &Path) -> Result<PathBuf, CommandError> {
     let name = folder.display();
@@ -122,8 +127,8 @@ pub(super) fn newest_in(folder: &Path) -> Result<PathBuf, CommandError> {
     }
 }
 
-/// Keeps this new backup, and so many others of its cluster that there are `keep`. The events of a
-/// backup are deleted with it, unless they are still being written. Returns the deleted backups.
+/// Keeps this new backup, and so many others of its cluster that there are `keep`. The changes after
+/// a backup are deleted with it, unless they are still being written. Returns the deleted backups.
 pub(super) fn delete_old(newest: &Path, keep: u64) -> Result<usize, CommandError> {
     let delete = || -> io::Result<usize> {
         let folder = newest.parent().expect("a backup is in a folder");
@@ -131,12 +136,17 @@ pub(super) fn delete_old(newest: &Path, keep: u64) -> Result<usize, CommandError
         let mut others = files_in(folder, BACKUP_EXTENSION)?.remove(cluster).unwrap_or_default();
         others.retain(|other| other != newest);
         others.truncate(others.len().saturating_sub(keep as usize - 1));
-        others.retain(|other| !event_file::is_in_use(&other.with_extension(event_file::EXTENSION)));
+        let changes =
+            |backup: &Path| [EVENTS_EXTENSION, LOG_EXTENSION].map(|it| backup.with_extension(it));
+        others.retain(|other| !changes(other).iter().any(|file| is_in_use(file)));
         for backup in &others {
-            match fs::remove_file(backup.with_extension(event_file::EXTENSION)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => fs::remove_file(backup)?,
+            for file in changes(backup) {
+                match fs::remove_file(file) {
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                    _ => {}
+                }
             }
+            fs::remove_file(backup)?;
         }
         Ok(others.len())
     };
@@ -145,6 +155,12 @@ pub(super) fn delete_old(newest: &Path, keep: u64) -> Result<usize, CommandError
         let why = format!("{name} is complete, but older backups cannot be deleted: {error}");
         CommandError::new(Exit::Internal, "output", why)
     })
+}
+
+/// Whether a running command writes to this file.
+fn is_in_use(path: &Path) -> bool {
+    let file = File::open(path);
+    file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 /// Whether the file is a backup, or empty.

@@ -12,6 +12,8 @@ use crate::command::output::CommandError;
 /// The container of a pod that runs the node.
 const CONTAINER: &str = "sluice";
 
+const HTTP_CONFLICT: u16 = 409;
+
 pub(super) struct KubernetesApi {
     account: KubernetesAccount,
     set_name: String,
@@ -72,6 +74,24 @@ impl KubernetesApi {
     pub(super) fn clear_rolling_update(&self) -> Result<(), CommandError> {
         let patch = json!({ "spec": { "updateStrategy": { "rollingUpdate": null } } });
         self.account.request("PATCH", &self.set_path(), Some(&patch)).map(drop)
+    }
+
+    /// Creates a ConfigMap that belongs to no release, unless it exists. The pods of the nodes
+    /// mount it as `peers.founded_mark`.
+    pub(super) fn mark_as_founded(&self) -> Result<(), CommandError> {
+        let path = format!("/api/v1/namespaces/{}/configmaps", self.account.namespace);
+        let why =
+            "This cluster has had data. Delete this ConfigMap to let empty nodes form a new one.";
+        let map = json!({
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": { "name": format!("{}-founded", self.set_name) },
+            "data": { "founded": why },
+        });
+        match self.account.request("POST", &path, Some(&map)) {
+            Err(error) if error.json()["status"] == HTTP_CONFLICT => Ok(()),
+            created => created.map(drop),
+        }
     }
 
     fn set_path(&self) -> String {

@@ -39,6 +39,9 @@ pub struct NodeRolloutArgs {
     /// Only prepare the StatefulSet for a change of its strategy to OnDelete
     #[arg(long, conflicts_with = "done_listen")]
     prepare: bool,
+    /// Create the ConfigMap STATEFUL_SET-founded as soon as the nodes have formed a cluster
+    #[arg(long, conflicts_with = "prepare")]
+    mark_founded: bool,
     #[command(flatten)]
     cluster_args: ClusterArgs,
 }
@@ -104,6 +107,10 @@ impl Rollout {
 
     fn look(&mut self) -> Result<(), CommandError> {
         let set = self.api.read_set()?;
+        if self.args.mark_founded && set.pods.iter().any(|pod| pod.is_ready) {
+            self.api.mark_as_founded()?;
+            self.args.mark_founded = false;
+        }
         let step = plan::next_step(&set, || self.ask_leader());
         // The pause shows that the last restart has succeeded, and lets DNS forget old addresses.
         let has_paused = self.choose(&step) >= set.pause;

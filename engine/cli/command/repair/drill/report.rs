@@ -8,7 +8,7 @@ use crate::command::repair::restore_output::{missing_from, not_restored};
 use crate::command::repair::uncounted::uncounted;
 
 const NO_RECORD_NOTE: &str = "Only the backup was tested. To rehearse the catch-up too, add \
-    --postgres, --mysql, --messages, --nats or --orders.";
+    --postgres, --mysql, --payments, --messages, --nats or --orders.";
 
 const SECRETS_NOTE: &str = "The keys of tickets and lines have not come back. After a real \
     restore, their sales would admit nobody until you set them again.";
@@ -45,6 +45,9 @@ pub(super) async fn describe(
         "old_nodes": restored["old_nodes"],
     });
     let mut output = output.named("rehearsed").fields(backup);
+    if let Some(entries) = restored.get("log_entries") {
+        output = output.field("log_entries", entries.clone());
+    }
     if output.is_success() {
         output = output.fields(stock(client).await?);
     }
@@ -63,7 +66,7 @@ fn resume_needs(status: &RestoreStatus, products_to_count: usize) -> Vec<&'stati
     let mut needs = Vec::new();
     if !status.is_caught_up() {
         needs.push("catch_up");
-    } else {
+    } else if !status.has_log() {
         needs.push("catalogue");
     }
     if products_to_count > 0 {

@@ -8,6 +8,7 @@ use sluice_json::saved_messages::read_messages;
 
 use super::messages::SavedMessages;
 use crate::command::cluster::backup::event_file::{is_event_file, start_of};
+use crate::command::cluster::backup::log_file::is_log_file;
 use crate::command::input::file::{input_name, is_standard_input, read_input, usage_error};
 use crate::command::output::CommandError;
 
@@ -19,6 +20,12 @@ pub(crate) fn read_path(path: &Path, messages: &mut SavedMessages) -> Result<(),
             .map_err(|error| usage_error(format!("cannot read {}: {error}", path.display())))?;
     } else {
         files.push(path.to_owned());
+    }
+    let has_log = files.extract_if(.., |file| is_log_file(file)).count() > 0;
+    if has_log && files.is_empty() {
+        let cause = "it has a log, which `sluice restore` has applied, and no messages. Name the \
+                     table of orders with --postgres or --mysql, and your provider's list with --payments";
+        return Err(messages.error(&input_name(path), cause));
     }
     let count_before = messages.count();
     for file in &files {

@@ -2,12 +2,10 @@
 //! that a list with one unclear order changes nothing.
 
 use std::collections::{HashMap, HashSet};
-use std::fs::File;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum, ValueHint};
-use serde_json::{Value as Json, json};
+use serde_json::json;
 use sluice_client::statement::StatementRefund;
 use sluice_client::{Client, Error, Product, ProductKey, RestoreStatus, Status};
 use sluice_input::TextEncoding;
@@ -19,22 +17,15 @@ use sluice_protocol::restore::rows::TakeOverRun;
 use sluice_protocol::text::TextFields;
 use sluice_sink::reconcile::catch_up::CatchUpReport;
 use sluice_sink::reconcile::record::saved_refund;
-use sluice_stock_file::orders::{
-    FileOrder, FilePayment, FilePayments, OrderFile, OrderFileError, read_order_file,
-};
+use sluice_stock_file::orders::{FileOrder, FilePayment, FilePayments, OrderFile, read_order_file};
 
 use super::verdict::{OrderFacts, OrderVerdict};
-use crate::command::input::file::{input_name, is_standard_input, usage_error};
-use crate::command::output::{
-    CommandError, CommandOutput, Exit, count_of, grouped, printable, printer,
-};
+use crate::command::input::file::input_name;
+use crate::command::input::list_file::{read_list, rows_error};
+use crate::command::output::{CommandError, CommandOutput, grouped, printable, printer};
 
 /// The orders for which requests are in memory together. A line of progress follows each part.
 const PART_ORDERS: usize = 50_000;
-
-/// The rows that an error lists in its text, and in JSON.
-const ROWS_SHOWN_MAX: usize = 20;
-const ROWS_IN_JSON_MAX: usize = 1000;
 
 /// How far a time in a list can be ahead of the ledger's.
 const CLOCK_LEAD_MS_MAX: u64 = 86_400_000;
@@ -129,18 +120,8 @@ impl OrderListArgs {
     /// `None` without `--orders`.
     pub(crate) fn read(&self) -> Result<Option<OrderList<'_>>, CommandError> {
         let Some(path) = self.path() else { return Ok(None) };
-        let name = input_name(path);
-        let unreadable = |cause: String| usage_error(format!("cannot read {name}: {cause}"));
-        let mut input: Box<dyn io::Read> = if is_standard_input(path) {
-            Box::new(io::stdin().lock())
-        } else {
-            Box::new(File::open(path).map_err(|error| unreadable(error.to_string()))?)
-        };
-        match read_order_file(&mut input, self.encoding) {
-            Ok(file) => Ok(Some(OrderList { flags: self, name, file })),
-            Err(OrderFileError::File(cause)) => Err(unreadable(cause)),
-            Err(OrderFileError::Rows(rows)) => Err(rows_error("bad_rows", &name, &rows)),
-        }
+        let file = read_list(path, "order", |input| read_order_file(input, self.encoding))?;
+        Ok(Some(OrderList { flags: self, name: input_name(path), file }))
     }
 }
 
@@ -208,16 +189,14 @@ impl OrderList<'_> {
         self.file.orders.retain(|order| !order.items.is_empty());
         if self.file.orders.is_empty() && !rows.is_empty() {
             let advice = "No row has a product of the cluster: check the column and --server";
-            return Err(
-                rows_error("unknown_products", &self.name, &rows).with_lines(&[advice.into()])
-            );
+            return Err(rows_error("unknown_products", "order", &self.name, &rows)
+                .with_lines(&[advice.into()]));
         }
         if !rows.is_empty() && !self.flags.skip_unknown_products {
             let advice = "Create the products that are newer than the backup, with their draws and \
                           limits. If Sluice does not sell the others, add --skip-unknown-products";
-            return Err(
-                rows_error("unknown_products", &self.name, &rows).with_lines(&[advice.into()])
-            );
+            return Err(rows_error("unknown_products", "order", &self.name, &rows)
+                .with_lines(&[advice.into()]));
         }
         Ok(rows.len() as u64)
     }
@@ -255,10 +234,10 @@ impl OrderList<'_> {
             }
         }
         if !faults.is_empty() {
-            return Err(rows_error("bad_rows", &self.name, &faults));
+            return Err(rows_error("bad_rows", "order", &self.name, &faults));
         }
         if !doubts.is_empty() {
-            let error = rows_error("doubtful_orders", &self.name, &doubts);
+            let error = rows_error("doubtful_orders", "order", &self.name, &doubts);
             return Err(error.with_lines(&[DOUBT_ADVICE.into()]));
         }
         Ok(lacking)
@@ -375,22 +354,10 @@ async fn add_raised_stock(
 fn refusal_cause(answer: &Answer) -> Result<String, Error> {
     Ok(match answer.status().ok_or(Error::Unanswered)? {
         Status::IdConflict => "Sluice has this id with another user, or for something else: check \
-                               that the file names users and orders as the shop sends them"
+                               that the file names users and orders as the shop sends them. The \
+                               order of a cart has an id such as `cart-7#1`"
             .to_owned(),
         Status::Invalid => "the order has too many units: correct the quantity".to_owned(),
         status => format!("the ledger has answered {}", status.name()),
     })
-}
-
-fn rows_error(code: &'static str, name: &str, rows: &[(u32, String)]) -> CommandError {
-    let count = count_of(rows.len() as u64, "row");
-    let message = format!("no order of {name} was taken over, because of {count}:");
-    let shown = rows.iter().take(ROWS_SHOWN_MAX);
-    let mut lines: Vec<String> =
-        shown.map(|(row, cause)| format!("  row {row}: {cause}")).collect();
-    lines.extend((rows.len() > ROWS_SHOWN_MAX).then(|| "  …".to_owned()));
-    let listed = rows.iter().take(ROWS_IN_JSON_MAX);
-    let listed: Vec<Json> =
-        listed.map(|(row, cause)| json!({ "row": row, "cause": cause })).collect();
-    CommandError::new(Exit::Usage, code, message).with_lines(&lines).field("rows", listed)
 }

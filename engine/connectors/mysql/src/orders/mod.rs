@@ -187,7 +187,7 @@ impl MysqlOrders {
         let rows = change_rows(events);
         upsert(db, table, CHANGE_COLUMNS, (&rows, &rows::change), overwrite(CHANGE_COLUMNS))
             .await?;
-        let first = *self.first_sequence.get_or_insert(span.first);
+        let first = *self.first_sequence.get_or_insert(span.unhandled_from);
 
         let rows = [ChangeSpan { first, ..span }.to_row()];
         upsert(db, table, CHANGE_COLUMNS, (&rows, &rows::change), ChangeSpan::merge()).await

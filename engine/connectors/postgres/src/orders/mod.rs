@@ -149,7 +149,7 @@ impl OrdersTable {
         }
         changes::write(transaction, &self.table, &change_rows(events)).await?;
 
-        let first = *self.first_sequence.get_or_insert(span.first);
+        let first = *self.first_sequence.get_or_insert(span.unhandled_from);
         Ok(changes::write_span(transaction, &self.table, ChangeSpan { first, ..span }).await?)
     }
 

@@ -30,6 +30,9 @@ pub fn change_rows(events: &[(Event, &Texts)]) -> Vec<ChangeRow> {
 #[derive(Clone, Copy, Debug)]
 pub struct ChangeSpan {
     pub first: u64,
+    /// No earlier sink has handled an event from this one on. It is less than `first` while other
+    /// members have the partitions of the events in between, as after the kill of a sink.
+    pub unhandled_from: u64,
     pub last: u64,
     pub first_ms: u64,
     pub last_ms: u64,
@@ -49,13 +52,14 @@ impl ChangeSpan {
         sequences.sort_unstable();
         let end = sequences.chunk_by(|sequence, next| sequence + 1 == *next).next_back()?;
         let consecutive = Some((end[0].saturating_sub(1), last));
-        Some(Self { first, last, first_ms, last_ms, consecutive })
+        Some(Self { first, unhandled_from: first, last, first_ms, last_ms, consecutive })
     }
 
     pub fn of_row(row: &SavedChange) -> Self {
         let number = |text: Option<&str>| text?.parse::<u64>().ok();
         Self {
             first: row.quantity,
+            unhandled_from: row.quantity,
             last: row.product.id().0,
             first_ms: 0,
             last_ms: row.time_ms,

@@ -11,6 +11,7 @@ use sluice_protocol::restore::rows::{TakeOverRun, into_runs};
 
 pub use super::catch_up_error::CatchUpError;
 pub use super::catch_up_report::CatchUpReport;
+use super::catch_up_report::LostSale;
 use super::lost_catalogue::{change_runs, implied_draws, lost_secrets};
 use super::lost_drops::{check_drops, saved_notices};
 use super::lost_products::FoundProducts;
@@ -62,6 +63,7 @@ pub async fn take_over(
     }
     report.complete_until_ms = record.complete_until_ms(&status);
     report.doubts.extend(record.doubt(&status));
+    report.sales = record.rows.iter().filter_map(|(row, _)| LostSale::of(row, &status)).collect();
     if !status.takes_changes() {
         record.changes.clear();
     }
@@ -128,6 +130,9 @@ pub async fn finish(
     let mut item = ResumeItem::caught_up(report.complete_until_ms);
     if report.doubts.is_empty() && status.changes_were_recorded() {
         item = item.with_catalogue();
+    }
+    if report.has_payments {
+        item = item.with_payments();
     }
     client.resume_sales(item).await?;
     client.restore_status().await?.ok_or(CatchUpError::NotRestored)

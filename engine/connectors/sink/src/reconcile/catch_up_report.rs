@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use sluice_client::{Error, ProductKey, ReservationKey, ReservationState, Status};
+use sluice_client::{
+    Error, ProductKey, ReservationKey, ReservationState, RestoreStatus, Status, UserKey,
+};
 use sluice_protocol::Answer;
 use sluice_protocol::definition::Definition;
-use sluice_protocol::restore::rows::TakeOverRun;
+use sluice_protocol::restore::rows::{SavedRow, TakeOverRun};
 use sluice_protocol::sale::SaleName;
 
 pub use super::catalogue_doubt::CatalogueDoubt;
@@ -53,7 +55,42 @@ pub struct CatchUpReport {
     pub doubts: BTreeSet<CatalogueDoubt>,
     /// No sale before this time is missing. 0 if the record cannot say.
     pub complete_until_ms: u64,
+    /// The sales after the backup that the record has. No consumer gets their events again.
+    pub sales: Vec<LostSale>,
+    /// Whether the cluster has had each payment that the lost one can have answered.
+    pub has_payments: bool,
     pub(super) numbers: NewNumbers,
+}
+
+/// One sold item of a record.
+#[derive(Clone, Debug)]
+pub struct LostSale {
+    /// Its order.
+    pub order: ReservationKey,
+    /// The buyer.
+    pub user: UserKey,
+    /// The product.
+    pub product: ProductKey,
+    /// Its units.
+    pub quantity: u32,
+    /// The provider's id of the payment, if it was settled.
+    pub payment: Option<String>,
+}
+
+impl LostSale {
+    /// `None` unless the row is a sale in the gap, and no part of a bundle.
+    pub(super) fn of(row: &SavedRow, status: &RestoreStatus) -> Option<Self> {
+        let part = row.texts.order();
+        let is_lost = (status.last_known() + 1..=status.gap_end()).contains(&row.sequence);
+        let is_sale = row.state == ReservationState::Confirmed;
+        (is_lost && is_sale && part.as_ref().is_none_or(|part| !part.is_drawn)).then(|| Self {
+            order: part.map_or_else(|| row.texts.id_key(row.id), |part| part.id),
+            user: row.texts.user_key(row.user),
+            product: row.texts.product_key(row.product),
+            quantity: row.quantity,
+            payment: row.texts.payment().map(str::to_owned),
+        })
+    }
 }
 
 /// A secret of a sale. No event has it.

@@ -61,7 +61,13 @@ pub async fn create_tables(
 ) -> Result<(), SinkFailure> {
     let zeros = [0; PARTITIONS as usize];
     let start = CursorAdvance { new_group_of: Some(cluster), ..CursorAdvance::new(zeros, zeros) };
-    let context = TransactionContext { shard, group, acknowledged: &zeros, recent_gaps: &[] };
+    let context = TransactionContext {
+        shard,
+        group,
+        acknowledged: &zeros,
+        recent_gaps: &[],
+        found_through: u64::MAX,
+    };
     db.connect(false).await?;
     failure::within(timeout, db.prepare()).await?;
     let started = run_transaction(db, context, TransactionJob::Advance(&start));

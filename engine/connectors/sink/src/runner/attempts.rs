@@ -115,6 +115,7 @@ impl SinkRunner<'_> {
             group: self.sink.consumer.group_name(),
             acknowledged: &self.acknowledged,
             recent_gaps: &self.recent_gaps,
+            found_through: self.found_through,
         };
         let counts = within(time_limit, run_transaction(self.db, context, job)).await?;
         let before = self.acknowledged;
@@ -165,6 +166,7 @@ impl SinkRunner<'_> {
             self.acknowledged = greatest(&self.acknowledged, checked);
         }
         self.cluster_cursors = report.cluster_cursors;
+        self.found_through = report.found_through.unwrap_or(u64::MAX);
         self.is_checked = true;
         for (from, to) in report.gaps {
             self.notify(&SinkNotice::Gap { from, to });

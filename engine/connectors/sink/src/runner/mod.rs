@@ -91,6 +91,8 @@ struct SinkRunner<'a> {
     /// What this member has committed, and what the group had acknowledged at its checks. If the
     /// database has a lower cursor, it has lost a transaction.
     acknowledged: Cursors,
+    /// The greatest cursor that the database had when it was last checked.
+    found_through: u64,
     /// The number of gaps that the consumer has reported and this sink has recorded.
     recorded_gaps: u64,
     /// The gaps that were recorded since a cursor has last moved.
@@ -119,6 +121,7 @@ impl<'a> SinkRunner<'a> {
             last_check: Instant::now(),
             cluster_cursors: None,
             acknowledged: [0; PARTITIONS as usize],
+            found_through: u64::MAX,
             recorded_gaps: 0,
             recent_gaps: Vec::new(),
             counts: SinkCounts::default(),

@@ -7,11 +7,12 @@ use sluice_protocol::event::EventRecord;
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, ProductId, UserId};
 
+use super::log::to_disk;
 use super::publisher::{self, EffectCollector, Publisher};
 use crate::gate::{Gate, PublishedSale};
 use crate::ledger::command::CommandBatch;
 use crate::ledger::{Image, Ledger};
-use crate::published::PublishedState;
+use crate::published::{AppliedEntry, PublishedState};
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::stream::EventLogStep;
 
@@ -58,6 +59,7 @@ impl AppliedLedger {
     /// Publishes a recovered ledger.
     pub(super) fn new(mut ledger: Ledger, published: Arc<PublishedState>, stripes: usize) -> Self {
         ledger.set_lookup_index(published.has_lookup_index);
+        published.recent_entries.reset(ledger.index());
         let publisher = Publisher::new(published, stripes, &mut ledger);
         Self {
             ledger,
@@ -101,6 +103,7 @@ impl AppliedLedger {
         debug_assert!(self.events.is_empty(), "all events of earlier entries are published");
         self.ledger = ledger;
         self.ledger.set_lookup_index(self.published().has_lookup_index);
+        self.published().recent_entries.reset(self.ledger.index());
         self.publisher.replace(&mut self.ledger);
         EventLogStep::Reset(self.ledger.sequence() + 1)
     }
@@ -131,6 +134,13 @@ impl AppliedLedger {
             .expect("entries from peers and from the disk were checked before");
         let has_refusals = collector.has_refusals;
         self.published().refusals.expire_inherited(self.ledger.now_ms());
+        if self.published().recent_entries.is_on() {
+            self.published().recent_entries.push(AppliedEntry {
+                entry: to_disk(entry),
+                sequence: self.ledger.sequence(),
+                time_ms: self.ledger.now_ms(),
+            });
+        }
         if let Some(gate) = gate {
             self.publisher.credit(gate, &self.ledger, &mut self.credits);
         }

@@ -240,6 +240,9 @@ impl Publisher {
         {
             self.published.padded_users.store(Some(Arc::clone(settled)));
         }
+        if !Arc::ptr_eq(&self.published.unknown_payments.load(), ledger.unknown_payments()) {
+            self.published.unknown_payments.store(Arc::clone(ledger.unknown_payments()));
+        }
         self.published.stream.set_groups(ledger.groups());
         self.published.set_applied(at);
         self.published.set_paused(ledger.is_paused());

@@ -164,10 +164,11 @@ impl EventFetch {
             Ok(ScanEnd::EndOfStream) => return FetchProgress::NoEvents,
             Ok(ScanEnd::NeedsFiles(from)) => return FetchProgress::NeedsFiles(from),
             Err(EventsExpired { first_retained }) => {
-                return FetchProgress::Ready(
-                    header(Answer::gap(at, first_retained)),
-                    SelectedEvents::default(),
-                );
+                let answer = match groups.events_between(self.scanned_upto, first_retained - 1) {
+                    0 => Answer::gap_of_restore(at, first_retained),
+                    _ => Answer::gap(at, first_retained),
+                };
+                return FetchProgress::Ready(header(answer), SelectedEvents::default());
             }
         }
         let answer = Answer::delivery(at, self.scanned_upto, range.last, range.first);

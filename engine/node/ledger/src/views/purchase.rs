@@ -109,6 +109,9 @@ impl<'a> Purchase<'a> {
     pub(crate) fn doubt_about(self, payment: PaymentText<'_>) -> Option<UnknownCause> {
         let OrderBook { log, orders, .. } = self.book;
         let reference = payment.reference;
+        if log.restore().has_payments_after(reference.sequence()) {
+            return self.doubt_despite_list(payment);
+        }
         if self.hold_of(reference).is_some() {
             // Any answer would have ended this hold, or given it another reference.
             return log.restore().doubts_hold(reference.sequence()).then_some(UnknownCause::Lost);
@@ -121,6 +124,27 @@ impl<'a> Purchase<'a> {
         if is_lost || reference.sequence() > log.sequence() {
             return Some(UnknownCause::Lost);
         }
+        self.doubt_from_forgetting(payment)
+    }
+
+    /// Whether the ledger itself may have answered a payment, and forgotten it.
+    pub(crate) fn may_have_evicted(self, payment: PaymentText<'_>) -> bool {
+        self.hold_of(payment.reference).is_none()
+            && self.doubt_from_forgetting(payment) == Some(UnknownCause::Evicted)
+    }
+
+    /// A provider's list has had all payments that a lost cluster has answered.
+    #[cold]
+    fn doubt_despite_list(self, payment: PaymentText<'_>) -> Option<UnknownCause> {
+        match self.book.log.unknown_payments().find(payment) {
+            Some(undecided) => Some(undecided.cause()),
+            None => self.may_have_evicted(payment).then_some(UnknownCause::Evicted),
+        }
+    }
+
+    fn doubt_from_forgetting(self, payment: PaymentText<'_>) -> Option<UnknownCause> {
+        let OrderBook { log, orders, .. } = self.book;
+        let reference = payment.reference;
         let forgotten = orders.forgotten()?;
         let may_be_refunded = forgotten.may_contain(refund_key(payment));
         // Once its time is over, the record of a hold can outlast the sale of its cart.
@@ -137,8 +161,21 @@ impl<'a> Purchase<'a> {
             return Some(UnknownCause::Evicted);
         }
         // A ledger that has forgotten nothing has not issued this reference.
-        (own.is_none() && sold.is_none() && orders.horizon().untimed_ms == 0)
+        (own.is_none() && self.sale().is_none() && orders.horizon().untimed_ms == 0)
             .then_some(UnknownCause::Lost)
+    }
+
+    /// Whether the cluster that has issued this reference had forgotten the cart, and has begun to
+    /// count its orders again. The numbers of one cart only grow otherwise.
+    pub(crate) fn has_begun_again(self, reference: Reference) -> bool {
+        let orders = self.book.orders;
+        self.cart.last.as_ref().is_some_and(|last| {
+            let place = (last.id.number, orders.order(last.head).version());
+            last.state != Confirmed
+                && orders.get(last.head).sequence < reference.sequence()
+                && orders.reference(last.head).is_some()
+                && place >= (reference.number(), reference.version())
+        })
     }
 
     /// Adds to a decision about its last order which one of the cart this is.
@@ -152,7 +189,7 @@ impl<'a> Purchase<'a> {
     }
 
     /// The version that has issued a reference.
-    fn version_of(self, reference: Reference) -> Option<u32> {
+    pub(crate) fn version_of(self, reference: Reference) -> Option<u32> {
         let orders = self.book.orders;
         let order = CartOrderId::new(&self.cart.name, reference.number()).id;
         let head = orders.find(line_id(order.into(), reference.version(), 1).0)?;

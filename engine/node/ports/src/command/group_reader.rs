@@ -149,7 +149,13 @@ impl GroupReader {
         let from = self.position.upto.max(cursor) + 1;
         self.position.upto = to;
         let receipt = self.position.to_string();
-        let gap = BatchJson { receipt, events: Vec::new(), gap_from: Some(from), gap_to: Some(to) };
+        let gap = BatchJson {
+            receipt,
+            events: Vec::new(),
+            gap_from: Some(from),
+            gap_to: Some(to),
+            gap_of_restore: header.answer.is_gap_of_restore().then_some(true),
+        };
         AdapterReply::with_view(success(ReportStatus::Gap), ReplyView::Batch(gap))
     }
 

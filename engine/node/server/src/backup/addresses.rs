@@ -11,7 +11,7 @@ use sluice_protocol::ClusterId;
 use sluice_storage::rescue::backup_file::{BackupMembers, MemberAddresses};
 
 use crate::config::address::split_host_and_port;
-use crate::peers::PeerAddresses;
+use crate::peers::{PeerAddresses, old_node_name};
 use crate::shared::NodeShared;
 
 /// The most old nodes that a ledger keeps through a series of restores without a resume.
@@ -33,17 +33,20 @@ pub(super) fn of_directory(dir: &Path) -> BackupMembers {
     BackupMembers { host: host_name(), boot: String::new(), nodes }
 }
 
-/// The nodes of `cluster`, and those before it if its ledger was still paused.
+/// The nodes that `cluster` has had, and those before it if its ledger was still paused.
 pub(super) fn old_nodes(
     cluster: ClusterId,
-    members: Option<&BackupMembers>,
+    members: &[BackupMembers],
     ledger: &Ledger,
 ) -> Vec<OldNode> {
-    let mut nodes = Vec::new();
-    if let Some(BackupMembers { host, boot, nodes: members }) = members {
+    let mut nodes: Vec<OldNode> = Vec::new();
+    for BackupMembers { host, boot, nodes: members } in members {
         let is_from_here = !boot.is_empty() && *boot == boot_id();
-        let seen = members.iter().map(|member| as_seen_from_here(cluster, member, host));
-        nodes.extend(seen.map(|node| OldNode { is_from_here, ..node }));
+        for node in members.iter().map(|member| as_seen_from_here(cluster, member, host)) {
+            if nodes.iter().all(|known| name_of(known) != name_of(&node)) {
+                nodes.push(OldNode { is_from_here, ..node });
+            }
+        }
     }
     if nodes.is_empty() {
         nodes.push(OldNode { cluster: cluster.0, ..OldNode::default() });
@@ -62,6 +65,10 @@ pub(super) fn old_nodes(
     }
     nodes.truncate(OLD_NODES_STORED_MAX);
     nodes
+}
+
+fn name_of(node: &OldNode) -> &str {
+    old_node_name(&node.peer_address, &node.client_address)
 }
 
 fn listed(addresses: &PeerAddresses, removed: &[u64]) -> Vec<MemberAddresses> {

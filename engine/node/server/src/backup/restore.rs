@@ -5,7 +5,6 @@
 //! million events a second on average. Until the year 2255 it is below 2^53, and exact in JSON.
 
 use std::collections::BTreeSet;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use sluice_client::Utc;
@@ -16,10 +15,8 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDirIdentity;
 use sluice_storage::events::EventReadError;
-use sluice_storage::recovery::{StorageError, on_two_threads};
-use sluice_storage::rescue::backup_file::{
-    BackupFileError, BackupHeader, BackupMembers, BackupReader, BackupRecord,
-};
+use sluice_storage::recovery::StorageError;
+use sluice_storage::rescue::backup_file::{BackupFileError, BackupMembers};
 use sluice_storage::rescue::member_disks::{self, MemberDisks, MemberDisksError, RecoveryDoubt};
 use sluice_storage::rescue::new_dir::NewClusterDir;
 use sluice_storage::rescue::survivor::{self, ReplayEnd, Survivor, SurvivorError, SurvivorLog};
@@ -27,7 +24,7 @@ use sluice_storage::wal::LogOptions;
 use thiserror::Error;
 
 use super::addresses;
-use crate::backup_key::BackupKey;
+use super::log_replay::{LogReplayError, LogSummary};
 use crate::clock::system_clock_ms;
 use crate::config::Config;
 use crate::peers::old_node_name;
@@ -58,6 +55,12 @@ pub enum RescueError {
     /// The new directory cannot be written.
     #[error(transparent)]
     Storage(#[from] StorageError),
+    /// The log after the backup cannot be applied.
+    #[error(transparent)]
+    Log(#[from] LogReplayError),
+    /// The backup has the entry before which the operator wants to stop.
+    #[error("the backup already has the entries up to {0}: name an older one")]
+    EntryApplied(u64),
     /// The secrets cannot be decrypted.
     #[error(
         "{0}. Name the key of the old cluster with --backup-key-file. If it is lost, add \
@@ -118,6 +121,8 @@ pub struct RescueReport {
     pub drops_with_draws: Vec<SaleName>,
     /// Whether it is certain that the ledger has all that the old cluster has answered.
     pub is_lossless: bool,
+    /// The log after a backup, if there is one.
+    pub stored_log: Option<LogSummary>,
     /// The nodes that must be gone before the new cluster sells.
     old_nodes: Vec<OldNode>,
 }
@@ -145,52 +150,6 @@ pub struct Rescue<'a> {
 }
 
 impl Rescue<'_> {
-    /// Reads a backup. Without `wants_secrets`, it needs no key.
-    pub fn restore(
-        &mut self,
-        input: &mut dyn Read,
-        wants_secrets: bool,
-    ) -> Result<RescueReport, RescueError> {
-        let mut dir = self.create_dir()?;
-        let (mut reader, header) = BackupReader::start(input)?;
-        let (state, secrets) = self.open_secrets(&header, wants_secrets)?;
-        let mut sections = Vec::new();
-        let mut record = reader.read()?;
-        while let Some(BackupRecord::Section(section)) = record {
-            (self.progress)("reading the ledger", section.len() as u64);
-            sections.push(section);
-            record = reader.read()?;
-        }
-        let parts = sections
-            .iter()
-            .map(Vec::as_slice)
-            .inspect(|section| (self.progress)("checking the ledger", section.len() as u64));
-        let mut ledger =
-            Ledger::from_sections_with(parts, 0, HashKey::new(random()), on_two_threads)?;
-        drop(sections);
-        let mismatch = ImageError::Damaged("it does not match the header of the backup");
-        if ledger.sequence() != header.sequence {
-            return Err(mismatch.into());
-        }
-        let log = SurvivorLog::of(ledger.index(), &ledger);
-        let mut report =
-            self.describe(&ledger, (header.cluster, header.node), header.members.as_ref(), log)?;
-        report.secrets = state;
-        dir.iter_mut().try_for_each(|dir| dir.start_events(header.events_after))?;
-        while let Some(BackupRecord::Events(block)) = record {
-            self.add_events(&block, &ledger, &mut report, dir.as_mut())?;
-            record = reader.read()?;
-        }
-        let Some(dir) = dir else { return Ok(report) };
-        let mut image = mark_restored(&mut ledger, &report);
-        if state != RescuedSecrets::Complete {
-            image.remove_keys_and_lines();
-        } else if !image.put_secrets(&secrets) {
-            return Err(mismatch.into());
-        }
-        self.complete(dir, image, report)
-    }
-
     /// Reads the data directory `old`. A verification copies it into the empty folder `scratch`.
     pub fn recover(
         &mut self,
@@ -251,17 +210,19 @@ impl Rescue<'_> {
         let Survivor { identity, mut ledger, log, mut events, .. } = survivor;
         let source = (identity.cluster, identity.node.0);
         let members = addresses::of_directory(old);
-        let mut report = self.describe(&ledger, source, Some(&members), log)?;
+        let mut report = self.describe(&ledger, source, &[members], log)?;
         report.is_lossless = is_lossless;
-        dir.iter_mut().try_for_each(|dir| dir.start_events(events.after()))?;
+        let mut stored = StoredEvents::after(events.after(), dir.as_mut())?;
         while let Some(block) = events.read()? {
-            self.add_events(&block, &ledger, &mut report, dir.as_mut())?;
+            (self.progress)("reading events", block.byte_len() as u64);
+            stored.append(&block)?;
         }
+        stored.count(&ledger, &mut report);
         let Some(dir) = dir else { return Ok(report) };
         self.complete(dir, mark_restored(&mut ledger, &report), report)
     }
 
-    fn create_dir(&self) -> Result<Option<NewClusterDir>, StorageError> {
+    pub(super) fn create_dir(&self) -> Result<Option<NewClusterDir>, StorageError> {
         let identity = DataDirIdentity {
             cluster: ClusterId(random()),
             node: NodeId(1),
@@ -271,33 +232,12 @@ impl Rescue<'_> {
         (!self.is_verification).then(create).transpose()
     }
 
-    fn open_secrets(
-        &self,
-        header: &BackupHeader,
-        is_wanted: bool,
-    ) -> Result<(RescuedSecrets, Vec<u8>), RescueError> {
-        let is_sealed = is_wanted && !header.sealed_secrets.is_empty();
-        let state = match &self.config.backup.key_file {
-            _ if header.secrets == 0 => RescuedSecrets::Complete,
-            _ if !is_sealed => RescuedSecrets::LeftOut,
-            None if self.is_verification => RescuedSecrets::NotChecked,
-            None => return Err(RescueError::Key("the secrets in the backup are encrypted".into())),
-            Some(file) => {
-                let wrong = || format!("{} is not the key of this backup", file.display());
-                let opened = BackupKey::read(file)
-                    .and_then(|key| key.open(&header.sealed_secrets).ok_or_else(wrong));
-                return Ok((RescuedSecrets::Complete, opened.map_err(RescueError::Key)?));
-            }
-        };
-        Ok((state, Vec::new()))
-    }
-
     /// Starts the report, and checks that a cluster can continue from this ledger now.
-    fn describe(
+    pub(super) fn describe(
         &self,
         ledger: &Ledger,
         source: (ClusterId, u64),
-        members: Option<&BackupMembers>,
+        members: &[BackupMembers],
         log: SurvivorLog,
     ) -> Result<RescueReport, RescueError> {
         if ledger.index() == 0 {
@@ -335,26 +275,12 @@ impl Rescue<'_> {
             sales_with_secrets: sales.iter().map(|sale| sale.name).collect(),
             drops_with_draws: drops.map(|sale| sale.name).collect(),
             is_lossless: false,
+            stored_log: None,
             old_nodes: addresses::old_nodes(source.0, members, ledger),
         })
     }
 
-    fn add_events(
-        &mut self,
-        block: &EventBlock,
-        ledger: &Ledger,
-        report: &mut RescueReport,
-        dir: Option<&mut NewClusterDir>,
-    ) -> Result<(), StorageError> {
-        let needed =
-            block.events_from(ledger.groups().last_unneeded(report.log.commit_sequence) + 1);
-        report.events_lost = report.events_lost.saturating_sub(needed.len() as u64);
-        report.events += block.events().len() as u64;
-        (self.progress)("reading events", block.byte_len() as u64);
-        dir.map_or(Ok(()), |dir| dir.append(block))
-    }
-
-    fn complete(
+    pub(super) fn complete(
         &mut self,
         dir: NewClusterDir,
         image: Image,
@@ -369,6 +295,40 @@ impl Rescue<'_> {
             );
         })?;
         Ok(RescueReport { new, ..report })
+    }
+}
+
+/// The events of the new cluster. A verification only counts them.
+pub(super) struct StoredEvents<'a> {
+    dir: Option<&'a mut NewClusterDir>,
+    /// The sequence before each run of events, and its last one.
+    runs: Vec<(u64, u64)>,
+}
+
+impl<'a> StoredEvents<'a> {
+    pub(super) fn after(
+        sequence: u64,
+        mut dir: Option<&'a mut NewClusterDir>,
+    ) -> Result<Self, StorageError> {
+        dir.iter_mut().try_for_each(|dir| dir.start_events(sequence))?;
+        Ok(Self { dir, runs: Vec::new() })
+    }
+
+    pub(super) fn append(&mut self, block: &EventBlock) -> Result<(), StorageError> {
+        match self.runs.last_mut().filter(|(_, last)| *last + 1 == block.first()) {
+            Some((_, last)) => *last = block.last(),
+            None => self.runs.push((block.first() - 1, block.last())),
+        }
+        self.dir.iter_mut().try_for_each(|dir| dir.append(block))
+    }
+
+    pub(super) fn count(self, ledger: &Ledger, report: &mut RescueReport) {
+        let unneeded = ledger.groups().last_unneeded(report.log.commit_sequence);
+        for (after, last) in self.runs {
+            report.events += last - after;
+            let needed = last.saturating_sub(after.max(unneeded));
+            report.events_lost = report.events_lost.saturating_sub(needed);
+        }
     }
 }
 
@@ -389,7 +349,7 @@ fn log_options(config: &Config) -> impl Fn() -> LogOptions + use<> {
     move || LogOptions { open_timeout, ..LogOptions::default() }
 }
 
-fn mark_restored(ledger: &mut Ledger, report: &RescueReport) -> Image {
+pub(super) fn mark_restored(ledger: &mut Ledger, report: &RescueReport) -> Image {
     let now_ms = system_clock_ms();
     let mut resume_after = now_ms.max(1) * SEQUENCES_PER_MS;
     // The clock of an earlier restore was ahead.
@@ -399,14 +359,20 @@ fn mark_restored(ledger: &mut Ledger, report: &RescueReport) -> Image {
     if report.is_lossless {
         ledger.mark_lossless(report.source.0, resume_after, now_ms);
     } else {
+        // A ledger that was still paused lacks what its own restore has lacked.
+        let has_log = report.stored_log.as_ref().is_some_and(|log| log.is_applied);
+        let is_exact = has_log && !ledger.is_paused();
         ledger.mark_restored(report.source.0, resume_after, now_ms);
+        if is_exact {
+            ledger.note_log();
+        }
         ledger.widen_gap(report.log.commit_sequence, report.log.commit_ms);
     }
     ledger.set_old_nodes(report.old_nodes.clone());
     ledger.freeze()
 }
 
-fn random() -> u128 {
+pub(super) fn random() -> u128 {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).expect("the operating system has random numbers");
     u128::from_le_bytes(bytes)

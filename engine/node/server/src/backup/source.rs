@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 use serde::Deserialize;
 use sluice_core::ledger::Image;
+use sluice_core::published::PublishedState;
 use sluice_protocol::ticket::SECRET_LEN;
 use sluice_protocol::{ClusterId, NodeId};
 use sluice_storage::data_dir::{verify_checksum, with_checksum};
@@ -16,8 +17,10 @@ use sluice_storage::events::{EventReadError, EventReader, READ_EVENTS_MAX};
 use sluice_storage::file_system::DiskPath;
 use sluice_storage::files::replace_atomically;
 use sluice_storage::rescue::backup_file::{BackupHeader, BackupRecord, BackupWriter};
+use tokio::sync::Semaphore;
 
 use super::addresses;
+use super::log_feed::FEEDS_MAX;
 use super::secrets::SecretsMark;
 use crate::backup_key::BackupKey;
 use crate::clock::system_clock_ms;
@@ -31,14 +34,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Writes one backup at a time, and remembers the time of the last. The ops port owns it.
 #[derive(Debug)]
 pub(crate) struct BackupSource {
-    shared: Arc<NodeShared>,
+    pub(super) shared: Arc<NodeShared>,
     pub(crate) identity: (ClusterId, NodeId),
-    client_address: String,
+    pub(super) client_address: String,
     key_file: Option<PathBuf>,
     events: Mutex<EventReader>,
     time_file: Mutex<DiskPath>,
     /// When `sluice backup --follow` has last reported, and what it had stored.
     pub(crate) followed: Mutex<Option<(Instant, FollowedState)>>,
+    /// One for each backup that may read the log at the same time.
+    pub(super) feed_permits: Arc<Semaphore>,
 }
 
 /// What `sluice backup --follow` has stored.
@@ -48,6 +53,8 @@ pub(crate) struct FollowedState {
     pub(crate) sequence: u64,
     /// The secrets in its last backup.
     pub(crate) secrets: Option<SecretsMark>,
+    /// The last entry, if it stores the log.
+    pub(crate) index: Option<u64>,
 }
 
 /// What a client wants in a backup.
@@ -89,6 +96,7 @@ impl BackupSource {
             events: events.into(),
             time_file: time_file.into(),
             followed: Mutex::default(),
+            feed_permits: Arc::new(Semaphore::new(FEEDS_MAX)),
         }
     }
 
@@ -115,9 +123,10 @@ impl BackupSource {
             node: self.identity.1.0,
             taken_ms,
             sequence,
+            index: image.index(),
             events_after: unneeded.max(published.stream.recent.range().first - 1).min(sequence),
             secrets: (secrets.len() / SECRET_LEN) as u64,
-            sealed_secrets: key.map(|key| key.seal(secrets)).unwrap_or_default(),
+            sealed_secrets: key.map(|key| key.seal(secrets, &[])).unwrap_or_default(),
             members: (format > 1)
                 .then(|| addresses::of_running_node(&self.shared, &self.client_address)),
         };
@@ -134,10 +143,22 @@ impl BackupSource {
         self.key_file.is_some().then(|| SecretsMark::of(&self.shared.published))
     }
 
-    /// Whether a new backup would add secrets to those of this report.
+    /// Whether a new backup would add secrets to those of this report. A log has them all.
     pub(crate) fn has_newer_secrets(&self, followed: FollowedState) -> bool {
-        let Some(own) = self.secrets() else { return false };
+        let Some(own) = self.secrets().filter(|_| followed.index.is_none()) else { return false };
         followed.secrets.map_or(!own.is_empty(), |stored| own.has_changed_since(stored))
+    }
+
+    /// Takes a report of `sluice backup --follow`.
+    pub(crate) fn record_followed(&self, state: FollowedState) {
+        *self.followed.lock() = Some((Instant::now(), state));
+        let applied = self.shared.published.applied().index;
+        self.shared.metrics.backup_lag.set(state.index.map(|index| applied.saturating_sub(index)));
+    }
+
+    /// The state that the replica has published.
+    pub(crate) fn published(&self) -> &PublishedState {
+        &self.shared.published
     }
 
     /// Records that a client has stored a whole backup.

@@ -201,6 +201,8 @@ sections! {
         /// Let the listed nodes form a new cluster only while this file exists. With `off`, they
         /// always may.
         founding_permit: Option<PathBuf> = "peer-founding-permit", "off", SettingKind::FileOrOff;
+        /// Form no new cluster while this file exists, because it says that there has been one.
+        founded_mark: Option<PathBuf> = "peer-founded-mark", "off", SettingKind::FileOrOff;
         /// Maximum bytes per second for sending snapshots to lagging nodes, for all nodes together.
         snapshot_rate: u64 = "peer-snapshot-rate", "64MiB", SettingKind::size(MIB, TIB);
         /// Maximum bytes of messages queued for one node. Beyond it, messages are dropped, and Raft

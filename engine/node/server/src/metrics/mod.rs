@@ -95,6 +95,8 @@ macro_rules! metrics {
             pub services: ServiceBoard,
             /// The time of the last stored backup, in milliseconds since 1970. 0 = none.
             pub last_backup_ms: UnsignedGauge,
+            /// The entries that the stored log has lacked at the last report of its backup.
+            pub backup_lag: LatestSample<Option<u64>>,
             /// The most records of the ledger. 0 until it is loaded.
             pub records_max: UnsignedGauge,
             /// How long the ledger keeps a record.
@@ -295,6 +297,8 @@ metrics! {
     clock_offset: SecondsGauge = "sluice_clock_offset_seconds",
     /// 2 after a restore, 1 after its catch-up, and 0 while the cluster sells.
     pause_steps_left: UnsignedGauge = "sluice_restore_steps_left",
+    /// Payments that have got `unknown`, and that staff must decide.
+    unknown_payments: UnsignedGauge = "sluice_payments_unknown",
     /// The time from which the last restore may lack sales, since 1970. 0 if it lacks none.
     missing_from: UnsignedGauge = "sluice_restore_missing_from_seconds",
     /// 1 while this cluster is fenced, or sells although a node of the old cluster answers.
@@ -435,6 +439,9 @@ impl Collector for Metrics {
         let help =
             "Age of the last backup that this node knows of. Without one, the time since 1970.";
         export(&mut encoder, "sluice_backup_age_seconds", help, &ConstGauge::new(age_ms / 1000))?;
+        let help = "Entries that the log of a backup has lacked at its last report.";
+        let lag = ConstGauge::new(self.backup_lag.get().unwrap_or(0));
+        export(&mut encoder, "sluice_backup_lag_entries", help, &lag)?;
         let totals = self.totals.get();
         holds::encode(&totals.hold_ages, &mut encoder)?;
         for (name, help, read) in TOTALS_METRICS {

@@ -155,6 +155,12 @@ stats! {
         /// The time from which the last restore may lack sales, since 1970.
         #[serde(default)]
         missing_from_seconds: u64 = metrics.missing_from.get();
+        /// Payments that have got `unknown`, and that staff must decide.
+        #[serde(default)]
+        unknown_payments: u64 = metrics.unknown_payments.get();
+        /// The entries that the log of a backup has lacked at its last report. `None` without one.
+        #[serde(default)]
+        backup_lag_entries: Option<u64> = metrics.backup_lag.get();
         /// Says which table is nearly full, and what to do.
         warning: Option<String> = health.warning();
         /// The number of products.

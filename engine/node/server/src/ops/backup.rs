@@ -1,11 +1,12 @@
 //! `GET /backup` streams a backup. `POST /backup/stored` tells the node that a client has stored
 //! one, because only the client knows this. `POST /backup/following` does that for later events.
+//! `GET /backup/log` streams the entries that follow a backup.
 //!
 //! Deliberately not here: the contents ([`crate::backup`]).
 
 use std::io::{self, BufWriter, Write};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -27,6 +28,7 @@ use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
 use super::paths::error_response;
 use super::pieces::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
+use crate::backup::log_feed::{FEED_TIME, FeedRefusal, LogFeed};
 use crate::backup::source::{BackupContents, BackupSource, FollowedState};
 
 /// Maximum time for one backup. The node gives up much earlier if the client does not read.
@@ -60,6 +62,7 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
 ) -> Router<S> {
     Router::new()
         .route("/backup", get(backup))
+        .route("/backup/log", get(log))
         .route("/backup/stored", post(stored))
         .route("/backup/following", post(following))
         .route_layer(from_fn_with_state((guard.clone(), Permission::Backup), guard::require))
@@ -75,7 +78,7 @@ async fn backup(
     let Some(contents) = parse_query(uri.query().unwrap_or("")) else {
         return error_response(
             StatusCode::BAD_REQUEST,
-            "the parameters are events=all, and format=2, 3 or 4",
+            "the parameters are events=all, and format=2, 3, 4 or 5",
         );
     };
     let (Some(source), Some(adapter)) = (source.get().cloned(), dashboard.adapter.get()) else {
@@ -106,6 +109,39 @@ async fn backup(
     if let Ok(why) = refusal.await {
         return unavailable(&why);
     }
+    let content_type = [(header::CONTENT_TYPE, "application/octet-stream")];
+    (content_type, Body::from_stream(PieceStream(body))).into_response()
+}
+
+async fn log(
+    State((source, _)): BackupState,
+    ConnectInfo(time_extension): ConnectInfo<TimeExtension>,
+    uri: Uri,
+) -> Response {
+    let Some((cluster, after)) = parse_log_query(uri.query().unwrap_or("")) else {
+        let why = "the parameters are cluster=ID, and optionally after=INDEX";
+        return error_response(StatusCode::BAD_REQUEST, why);
+    };
+    let Some(source) = source.get().cloned() else { return unavailable(NOT_LOADED) };
+    if cluster != source.identity.0.to_string() {
+        return error_response(StatusCode::CONFLICT, OTHER_CLUSTER);
+    }
+    let feed = match spawn_blocking(move || LogFeed::open(source, after)).await {
+        Ok(Ok(feed)) => feed,
+        Ok(Err(FeedRefusal::NoKey)) => {
+            let why = "this node has no backup.key_file, so it cannot seal its log";
+            return error_response(StatusCode::NOT_IMPLEMENTED, why);
+        }
+        Ok(Err(FeedRefusal::Gone)) => {
+            return error_response(StatusCode::GONE, "this node no longer has the next entry");
+        }
+        Ok(Err(FeedRefusal::Unavailable(why))) => return unavailable(&why),
+        Err(_) => return unavailable("the node is stopping"),
+    };
+    time_extension.grant(3 * FEED_TIME);
+    let (pieces, body) = mpsc::channel(PIECES_MAX);
+    // It fails only if the backup has gone, which then asks again.
+    spawn_blocking(move || drop(feed.write(PieceWriter(&pieces))));
     let content_type = [(header::CONTENT_TYPE, "application/octet-stream")];
     (content_type, Body::from_stream(PieceStream(body))).into_response()
 }
@@ -141,7 +177,7 @@ async fn following(
     if events.cluster != source.identity.0.to_string() {
         return error_response(StatusCode::CONFLICT, OTHER_CLUSTER);
     }
-    *source.followed.lock() = Some((Instant::now(), events.state));
+    source.record_followed(events.state);
     Json(json!({ "ok": true, "lacks_secrets": source.has_newer_secrets(events.state) }))
         .into_response()
 }
@@ -154,10 +190,19 @@ fn parse_query(query: &str) -> Option<BackupContents> {
             "format=2" => contents.format = 2,
             "format=3" => contents.format = 3,
             "format=4" => contents.format = 4,
+            "format=5" => contents.format = 5,
             _ => return None,
         }
     }
     Some(contents)
+}
+
+fn parse_log_query(query: &str) -> Option<(&str, Option<u64>)> {
+    let query = query.strip_prefix("cluster=")?;
+    match query.split_once("&after=") {
+        Some((cluster, after)) => Some((cluster, Some(after.parse().ok()?))),
+        None => Some((query, None)),
+    }
 }
 
 pub(super) fn unavailable(why: &str) -> Response {

@@ -8,7 +8,8 @@
 //! - `console`: the pages for staff and operators; `browser_rules`: their headers
 //! - `dashboard`: the figures of the leader, and the other released routes below `/dashboard`
 //! - `statement`: the responses to auditors
-//! - `backup`: streams a backup; `pieces`: how both send a long response
+//! - `backup`: streams a backup and its log; `pieces`: how both send a long response
+//! - [`payments`]: the payments that staff must decide
 //! - [`setup`]: what `sluice status --drop` reads of each node
 //! - `paths`: the list of paths, and the response to an error
 //! - `reports`: receives and lists the reports of a shop
@@ -23,6 +24,7 @@ mod dashboard;
 mod guard;
 pub mod metrics_port;
 mod paths;
+pub mod payments;
 mod pieces;
 mod reports;
 pub mod server;

@@ -240,6 +240,7 @@ fn router(
                     .route_layer(needs(read_all_events)),
             )
             .merge(super::backup::routes(&guard, backup_source, dashboard))
+            .merge(super::payments::routes(&guard, backup_source, dashboard))
             .merge(super::setup::routes(&guard, backup_source))
             .merge(dashboard.router())
             .merge(console.map(|it| console::routes(&guard, it)).unwrap_or_default())

@@ -59,6 +59,7 @@ pub(crate) struct EmptyNode {
     /// The index of this node in the list.
     own: usize,
     founding_permit: Option<PathBuf>,
+    founded_mark: Option<PathBuf>,
     settings: LedgerSettings,
     inquirer: Inquirer,
     entrance: PeerEntrance,
@@ -81,6 +82,7 @@ impl EmptyNode {
             list: config.peers.list.clone(),
             own: own.expect("the configuration has checked that this node is listed"),
             founding_permit: config.peers.founding_permit.clone(),
+            founded_mark: config.peers.founded_mark.clone(),
             settings: config.cluster.ledger_settings(),
             inquirer: Inquirer { access: Arc::clone(access), keyring },
             entrance: PeerEntrance::new(access, metrics),
@@ -139,15 +141,24 @@ impl EmptyNode {
 
     fn step_after(&self, round: &InquiryRound, previous: &InquiryRound) -> FormationStep {
         let are_empty = round.iter().all(|answer| matches!(answer, Ok(ListedState::Empty { .. })));
-        match &self.founding_permit {
-            Some(permit) if are_empty && !permit.exists() => FormationStep::Wait(format!(
+        match self.founding_obstacle().filter(|_| are_empty) {
+            Some(obstacle) => FormationStep::Wait(format!(
                 "no listed peer has data: mount their disks, or run `sluice restore` on one of \
-                 them. An empty cluster would sell the same units again, so it forms only while \
-                 {} exists (peers.founding_permit)",
-                permit.display()
+                 them. An empty cluster would sell the same units again, so {obstacle}"
             )),
-            _ => next_step(&self.list, self.own, round, previous),
+            None => next_step(&self.list, self.own, round, previous),
         }
+    }
+
+    fn founding_obstacle(&self) -> Option<String> {
+        if let Some(mark) = self.founded_mark.as_ref().filter(|mark| mark.exists()) {
+            return Some(format!(
+                "none forms while {} exists (peers.founded_mark)",
+                mark.display()
+            ));
+        }
+        let permit = self.founding_permit.as_ref().filter(|permit| !permit.exists())?;
+        Some(format!("it forms only while {} exists (peers.founding_permit)", permit.display()))
     }
 
     fn state(&self) -> ListedState {

@@ -19,12 +19,15 @@ use crate::snapshot::SECTION_LEN_MAX;
 /// The first bytes of each backup.
 pub const MAGIC: [u8; 8] = *b"SLUICEBK";
 
-/// The newest format. This build also reads and writes the older ones. The events of format 3 lack
-/// payments, those of format 2 also the rounds of drops, and format 1 also lacks the members.
-pub const FORMAT: u32 = 4;
+/// The newest format. This build also reads and writes the older ones. The header of format 4 lacks
+/// the index. The events of format 3 also lack payments, those of format 2 also the rounds of
+/// drops, and format 1 also lacks the members.
+pub const FORMAT: u32 = 5;
+
+const INDEX_FROM: u32 = 5;
 
 /// For each format from 1 on, the last version of the protocol whose texts its readers know.
-const TEXT_VERSIONS: [u8; FORMAT as usize] = [3, 3, 4, 5];
+const TEXT_VERSIONS: [u8; FORMAT as usize] = [3, 3, 4, 5, 5];
 
 const HEADER: u32 = 1;
 const SECTION: u32 = 2;
@@ -64,6 +67,8 @@ pub struct BackupHeader {
     pub taken_ms: u64,
     /// The last event of the ledger.
     pub sequence: u64,
+    /// Its last log entry. 0 in a format that lacks it.
+    pub index: u64,
     /// The events up to this sequence are left out.
     pub events_after: u64,
     /// The number of secrets that the image lacks.
@@ -124,9 +129,11 @@ impl<W: Write> BackupWriter<W> {
         let numbers = [node, taken_ms, sequence, events_after, secrets].map(U64::new);
         let cluster = header.cluster.0.to_le_bytes();
         let members = header.members.as_ref().map(encode_members).unwrap_or_default();
+        let index = header.index.to_le_bytes();
+        let index = if format >= INDEX_FROM { &index[..] } else { &[] };
         writer.write_record(
             HEADER,
-            &[&cluster, numbers.as_bytes(), &members, &header.sealed_secrets],
+            &[&cluster, numbers.as_bytes(), index, &members, &header.sealed_secrets],
         )?;
         Ok(writer)
     }
@@ -250,14 +257,14 @@ impl<R: Read> BackupReader<R> {
     }
 }
 
-fn encode_members(members: &BackupMembers) -> Vec<u8> {
+pub(super) fn encode_members(members: &BackupMembers) -> Vec<u8> {
     let lines = members.nodes.iter().map(|node| format!("{} {}\n", node.peer, node.client));
     let text = format!("{} {}\n{}", members.host, members.boot, lines.collect::<String>());
     [&(text.len() as u32).to_le_bytes(), text.as_bytes()].concat()
 }
 
 /// Also returns the bytes after the members.
-fn parse_members(bytes: &[u8]) -> Option<(BackupMembers, &[u8])> {
+pub(super) fn parse_members(bytes: &[u8]) -> Option<(BackupMembers, &[u8])> {
     let (len, rest) = U32::read_from_prefix(bytes).ok()?;
     let (text, rest) = rest.split_at_checked(len.get() as usize)?;
     let mut lines = std::str::from_utf8(text).ok()?.lines();
@@ -274,6 +281,10 @@ fn parse_header(bytes: &[u8], format: u32) -> Option<BackupHeader> {
     let (cluster, rest) = U128::read_from_prefix(bytes).ok()?;
     let (numbers, rest) = <[U64; 5]>::read_from_prefix(rest).ok()?;
     let [node, taken_ms, sequence, events_after, secrets] = numbers.map(U64::get);
+    let (index, rest) = match format {
+        ..INDEX_FROM => (U64::ZERO, rest),
+        _ => U64::read_from_prefix(rest).ok()?,
+    };
     let (members, rest) = match format {
         ..=1 => (None, rest),
         _ => parse_members(rest).map(|(members, rest)| (Some(members), rest))?,
@@ -285,6 +296,7 @@ fn parse_header(bytes: &[u8], format: u32) -> Option<BackupHeader> {
         node,
         taken_ms,
         sequence,
+        index: index.get(),
         events_after,
         secrets,
         sealed_secrets,

@@ -1,6 +1,7 @@
 //! The files from which a lost cluster is rebuilt.
 //!
 //! - [`backup_file`]: writes and reads a backup, as a stream
+//! - [`log_file`]: the same for the entries that follow a backup
 //! - [`survivor`]: reads a data directory without changing it
 //! - [`member_disks`]: compares the directories of all members, after a fatal entry
 //! - [`surviving_events`]: the events that these directories have
@@ -9,6 +10,7 @@
 //! Deliberately not here: encryption, and what a restore changes in the ledger.
 
 pub mod backup_file;
+pub mod log_file;
 pub mod member_disks;
 pub mod new_dir;
 pub mod surviving_events;

@@ -167,10 +167,7 @@ impl Survivor {
         let mut log = SurvivorLog::of(snapshot.index, &ledger);
         for entry in entries.into_iter().filter(|entry| entry.index > snapshot.index) {
             if is_alone || end.is_committed || entry.index <= hard_state.commit {
-                let mut new = ReplayedEvents::default();
-                apply(&mut ledger, &entry, &mut new)?;
-                if !new.events.is_empty() {
-                    let block = EventBlock::with_texts(new.events, new.texts);
+                if let Some(block) = apply_committed(&mut ledger, &entry)? {
                     events.append(&[block]).map_err(StorageError::from)?;
                 }
                 log = SurvivorLog::of(snapshot.index, &ledger);
@@ -213,6 +210,16 @@ impl SurvivorLog {
             commit_ms: ledger.now_ms(),
         }
     }
+}
+
+/// Applies an entry with its own time, and returns its events.
+pub fn apply_committed(
+    ledger: &mut Ledger,
+    entry: &LogEntry,
+) -> Result<Option<EventBlock>, SurvivorError> {
+    let mut new = ReplayedEvents::default();
+    apply(ledger, entry, &mut new)?;
+    Ok((!new.events.is_empty()).then(|| EventBlock::with_texts(new.events, new.texts)))
 }
 
 pub(super) fn identity_of(dir: &Path) -> Result<DataDirIdentity, SurvivorError> {

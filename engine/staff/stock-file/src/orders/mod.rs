@@ -2,6 +2,7 @@
 //!
 //! - `columns`: finds the header, and the meaning of its columns
 //! - `payments`: references, payments and refunds
+//! - `provider_list`: a payment provider's export, with one row for each payment
 //! - `state`: the words for the states of an order
 //! - `time`: the span in which a written time lies
 //!
@@ -9,6 +10,7 @@
 
 mod columns;
 mod payments;
+mod provider_list;
 mod state;
 mod time;
 
@@ -24,6 +26,7 @@ use sluice_protocol::{ProductKey, ReservationId, ReservationKey, ReservationStat
 
 use self::columns::{OrderColumns, find_columns};
 pub use self::payments::{FilePayment, FilePayments};
+pub use self::provider_list::{ProviderList, ProviderPayment, read_provider_list};
 use crate::delimited::DelimitedText;
 use crate::reader::ROUNDED_BITS_REFUSED;
 use crate::stock::FILE_BYTES_MAX;
@@ -92,10 +95,7 @@ pub fn read_order_file(
     input: &mut dyn Read,
     encoding: Option<TextEncoding>,
 ) -> Result<OrderFile, OrderFileError> {
-    let mut bytes = Vec::new();
-    input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
-    crate::check_size(bytes.len() as u64)?;
-    let text = DelimitedText::new(bytes, encoding).map_err(|error| error.to_string())?;
+    let text = read_text(input, encoding)?;
     let (mut columns, rows) = find_columns(&text)?;
     columns.find_references(rows)?;
     let (_, mut rows) = find_columns(&text)?;
@@ -133,6 +133,16 @@ pub fn read_order_file(
         orders,
         payments,
     })
+}
+
+fn read_text(
+    input: &mut dyn Read,
+    encoding: Option<TextEncoding>,
+) -> Result<DelimitedText, String> {
+    let mut bytes = Vec::new();
+    input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    crate::check_size(bytes.len() as u64)?;
+    DelimitedText::new(bytes, encoding).map_err(|error| error.to_string())
 }
 
 struct OrderReader<'a> {

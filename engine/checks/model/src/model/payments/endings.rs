@@ -67,6 +67,10 @@ impl ModelApplier<'_> {
     }
 
     /// Returns whether the refund is new. The error is `Full`.
+    pub(in crate::model) fn has_refund(&self, payment: PaymentText<'_>) -> bool {
+        self.state.payments.refunds.contains_key(&refund_id(payment))
+    }
+
     fn store_refund(
         &mut self,
         head: &RefundHead,

@@ -84,6 +84,41 @@ impl ModelApplier<'_> {
             .payment_of(&self.shop().referred_cart(reference.cart().0).last_if(Confirmed)?[0].1)
     }
 
+    /// The id and the text of the order that a payment has bought, or of the hold that it would buy.
+    pub(in crate::model) fn order_for(&self, reference: Reference) -> Option<(u128, String)> {
+        let cart = self.shop().referred_cart(reference.cart().0);
+        let last = cart.known.last.as_ref().filter(|_| self.format >= 6)?;
+        let is_meant = match last.lines[0].1.state {
+            Confirmed => self.state.reference_of(&last.lines[0].1).is_some(),
+            Held => self
+                .goods_of(reference, &cart)
+                .is_ok_and(|goods| self.state.are_same_goods(&last.lines, &goods)),
+            _ => false,
+        };
+        is_meant.then(|| (cart.order_id(last.number), format!("{}#{}", cart.name, last.number)))
+    }
+
+    /// The orders of the row's cart that the lost cluster must have forgotten, because it has
+    /// issued the row's reference later, and with a place that is not after theirs.
+    pub(in crate::model) fn forgotten_orders(&self) -> Vec<u128> {
+        let restore = &self.state.restore;
+        let reference = self.texts.fields().payment_text().map(|it| it.reference);
+        let is_lost =
+            |it: &Reference| it.sequence() > restore.last_known && restore.skips(it.sequence());
+        let Some(reference) = reference.filter(|it| self.format >= 6 && is_lost(it)) else {
+            return Vec::new();
+        };
+        let cart = self.shop().referred_cart(reference.cart().0);
+        let Some(last) = &cart.known.last else { return Vec::new() };
+        let first = &last.lines[0].1;
+        let is_stale = first.state != Confirmed
+            && self.state.reference_of(first).is_some()
+            && first.sequence < reference.sequence()
+            && (last.number, first.version()) >= (reference.number(), reference.version());
+        let numbers = (reference.number()..=last.number).filter(|_| is_stale);
+        numbers.map(|number| cart.order_id(number)).collect()
+    }
+
     /// The hold of the cart, if it has this reference.
     pub(super) fn own_hold<'c>(
         &self,

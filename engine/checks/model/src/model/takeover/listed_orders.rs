@@ -4,9 +4,11 @@
 //! the gap, so that it is newer than each row of an order table.
 
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
+use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::restore::listed::{ListedHead, OrderStanding};
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, RefusedField, Status};
 
 use super::row::{LINES_MAX, RowEffect, id_of};
@@ -38,7 +40,14 @@ impl ModelApplier<'_> {
         &mut self,
         row: &[TakeOverItem],
     ) -> Result<RowEffect, Answer> {
-        let order = self.listed_order(row)?;
+        let mut order = self.listed_order(row)?;
+        let texts = self.texts.clone();
+        let reference = texts.fields().payment_text().map(|it| it.reference);
+        if let Some((id, text)) = reference.and_then(|it| self.order_for(it)) {
+            order.head.id = id.into();
+            self.texts = TextFields { id: text.as_bytes(), ..texts.fields() }.into();
+        }
+        let id = order.head.id.0;
         let standing = self.standing_of(&order)?;
         if row[0].is_question() {
             return Err(Answer::order_standing(
@@ -53,7 +62,7 @@ impl ModelApplier<'_> {
             OrderStanding::Outdated => self.end_listed_hold(order),
             OrderStanding::Unknown | OrderStanding::Unsold => self.add_listed_order(order),
         };
-        effect.inspect(|_| self.repeat_payment(row[0].id().0))
+        effect.inspect(|_| self.repeat_payment(id))
     }
 
     /// Whether a list has given the ledger the sale of this order.
@@ -95,11 +104,24 @@ impl ModelApplier<'_> {
         {
             return Ok(OrderStanding::Different);
         }
+        if let Some(listed) = self.texts.fields().payment_text().filter(|_| self.format >= 6) {
+            if self.has_refund(listed) {
+                return Ok(OrderStanding::Different);
+            }
+            if !self.forgotten_orders().is_empty() {
+                return Ok(OrderStanding::Unknown);
+            }
+        }
         let mut purchases = self.state.purchases.known.iter().filter(|it| it.order == id);
         if purchases.clone().any(|purchase| purchase.user == user) {
             return Ok(OrderStanding::Known);
         }
         let Some(record) = self.state.records.get(&id) else {
+            let name = String::from_utf8_lossy(self.texts.fields().id);
+            let cart = self.shop().cart(cart_order_id(&name, 1).id().0);
+            if self.format >= 6 && !name.is_empty() && cart.is_some() {
+                return Err(conflict);
+            }
             return purchases.next().map_or(Ok(OrderStanding::Unknown), |_| Err(conflict));
         };
         let is_held = self.shop().lines(id)[0].1.state == Held;

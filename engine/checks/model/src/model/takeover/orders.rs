@@ -31,7 +31,8 @@ impl ModelApplier<'_> {
             return Ok(RowEffect::NONE);
         }
         self.fold_before_reuse(first);
-        let stored = self.stored_lines(row);
+        let stored =
+            if self.forgotten_orders().is_empty() { self.stored_lines(row) } else { Vec::new() };
         let stored_state = stored.first().map(|(_, line)| line.state);
         let is_in_backup = first.sequence() <= self.state.restore.last_known;
         let newer: Vec<_> = row.iter().copied().filter(|it| self.is_news(it, state)).collect();
@@ -89,6 +90,9 @@ impl ModelApplier<'_> {
         }
         self.check_can_take(items.iter().map(|item| (item.product().0, item.quantity())))?;
         self.check_space(items.len() * (1 + self.texts.fields().keys.len())).map_or(Ok(()), Err)?;
+        for id in self.forgotten_orders() {
+            self.release_id(id)?;
+        }
         for item in items {
             self.release_id(id_of(item))?;
         }

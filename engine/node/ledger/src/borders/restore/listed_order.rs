@@ -14,18 +14,20 @@ use sluice_protocol::payment::Reference;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::restore::listed::{ListedHead, OrderStanding};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{InvalidCause, ProductId, ReservationId, UserKey};
+use sluice_protocol::{InvalidCause, ProductId, ReservationId, UserId, UserKey};
 
 use super::takeover::PORTIONS_MAX;
 use crate::borders::EntryApplier;
 use crate::rules::planning::LostRounds;
 use crate::state::catalogue::LedgerProduct;
+use crate::state::records::CartOrderId;
 use crate::views::demand::BasketDemand;
+use crate::views::purchase::Purchase;
 use crate::vocabulary::command::TicketVerdict;
-use crate::vocabulary::outcome::{Decision, Outcome, Refusal};
+use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
 
 /// The product of a portion, its units, and whether it is a component.
-type OrderPortion = (ProductId, u32, bool);
+pub(super) type OrderPortion = (ProductId, u32, bool);
 
 impl EntryApplier<'_, '_> {
     pub(super) fn take_over_listed(
@@ -35,7 +37,12 @@ impl EntryApplier<'_, '_> {
         texts: &TextFields<'_>,
     ) -> Decision {
         let mut texts = *texts;
-        let order = self.listed_head(run, &mut texts)?;
+        let mut order = self.listed_head(run, &mut texts)?;
+        let known = self.order_of_payment(&texts);
+        if let Some(known) = &known {
+            order.id = known.id.into();
+            texts.id = &known.text;
+        }
         let texts = &texts;
         let portions = self.with_components(run)?;
         let standing = self.standing_of(&order, &portions, texts)?;
@@ -78,10 +85,7 @@ impl EntryApplier<'_, '_> {
         texts: &mut TextFields<'_>,
     ) -> Result<ListedHead, Refusal> {
         let first = &run[0];
-        let items = run.len() as u64;
-        if run.len() != usize::from(first.lines()) || run.len() > BASKET_LINES_MAX {
-            return Err(Refusal::invalid(InvalidCause::Items, items));
-        }
+        Self::check_listed_items(run)?;
         let mut states = [Held, Confirmed, Cancelled, Expired].into_iter();
         let Some(state) = states.find(|state| *state as u8 == first.state()) else {
             let state = first.state().into();
@@ -91,17 +95,49 @@ impl EntryApplier<'_, '_> {
         let room = u64::from(PORTIONS_MAX) * if state == Held { 2 } else { 1 };
         let sequence =
             self.log.restore().gap_end().checked_sub(room).ok_or(Refusal::GapTooSmall)?;
-        let mut user = first.user();
-        if self.limit_check().spelling_of(texts.user, user).is_number {
-            user = UserKey::padded_number(texts.user).expect("the text is a number");
-            texts.user = &[];
-        }
+        let user;
+        (user, texts.user) = self.listed_user(first.user(), texts.user);
         let order = ListedHead::new(first.id(), user, state);
         Ok(ListedHead { sequence: sequence + 1, time_ms: self.log.now_ms(), ..order })
     }
 
+    pub(super) fn check_listed_items(run: &[TakeOverItem]) -> Result<(), Refusal> {
+        let is_whole = run.len() == usize::from(run[0].lines()) && run.len() <= BASKET_LINES_MAX;
+        ensure(is_whole, Refusal::invalid(InvalidCause::Items, run.len() as u64))
+    }
+
+    /// A user that is only a number has no text.
+    pub(super) fn listed_user<'t>(&self, user: UserId, text: &'t [u8]) -> (UserId, &'t [u8]) {
+        if self.limit_check().spelling_of(text, user).is_number {
+            return (UserKey::padded_number(text).expect("the text is a number"), &[]);
+        }
+        (user, text)
+    }
+
+    /// The order that a payment has bought or would buy, whichever id the list gives it.
+    fn order_of_payment(&self, texts: &TextFields<'_>) -> Option<CartOrderId<'static>> {
+        let listed = texts.payment_text().filter(|_| self.log.rules().finds_purchases)?;
+        let cart = self.orders.named_cart(listed.reference.cart().0, &[]).ok()?;
+        let book = self.book();
+        let purchase = Purchase::of(&book, &cart);
+        let hold = || purchase.hold_with(purchase.goods_of(listed.reference).ok()?);
+        let is_its_order = purchase.payment().is_some() || hold().is_some();
+        cart.last.filter(|_| is_its_order).map(|order| order.id)
+    }
+
+    /// Whether a list has the name of a cart where it needs the id of an order.
+    fn names_a_cart(&self, texts: &TextFields<'_>) -> bool {
+        let Ok(name) = str::from_utf8(texts.id) else { return false };
+        self.log.rules().finds_purchases
+            && !name.is_empty()
+            && self.orders.cart_row(CartOrderId::new(name, 1).id).is_some()
+    }
+
     /// The portions that a basket of these items has.
-    fn with_components(&self, run: &[TakeOverItem]) -> Result<Vec<OrderPortion>, Refusal> {
+    pub(super) fn with_components(
+        &self,
+        run: &[TakeOverItem],
+    ) -> Result<Vec<OrderPortion>, Refusal> {
         for item in run {
             self.stock.find_product(item.product().0)?;
         }
@@ -128,13 +164,22 @@ impl EntryApplier<'_, '_> {
         {
             return Ok(OrderStanding::Different);
         }
+        if let Some(listed) = texts.payment_text().filter(|_| self.log.rules().finds_purchases) {
+            if self.orders.find_refund(listed).is_some() {
+                return Ok(OrderStanding::Different);
+            }
+            if !self.outlived_orders(texts).is_empty() {
+                return Ok(OrderStanding::Unknown);
+            }
+        }
         // A record beside a folded order is from a request that was repeated after the folding.
         let folded = self.orders.find_folded_orders(order.id.0);
         if folded.iter().any(|slot| self.orders.get(*slot).user == order.user.0) {
             return Ok(OrderStanding::Known);
         }
         let Some(slot) = self.orders.find(order.id.0) else {
-            return if folded.is_empty() { Ok(OrderStanding::Unknown) } else { Err(conflict) };
+            ensure(folded.is_empty() && !self.names_a_cart(texts), conflict)?;
+            return Ok(OrderStanding::Unknown);
         };
         let record = self.orders.get(slot);
         if record.state().took_nothing() {

@@ -185,7 +185,9 @@ impl EntryApplier<'_, '_> {
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
             Definition::Refund(refund, id) => self.repeat_refund(refund, id, item.sequence()),
             Definition::Turn(begun, round) => Ok(self.reception().repeat_turn(begun, *round)),
-            Definition::WaitEnded(cart) => Ok(self.lists.repeat_end(cart.0, item.sequence())),
+            Definition::WaitEnded(cart) => {
+                Ok(self.purchases().repeat_end_of_wait(cart.0, item.sequence()))
+            }
             Definition::TicketUse(used) => self.purchases().repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => self.planning().repeat_piece(head, piece),
             Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {

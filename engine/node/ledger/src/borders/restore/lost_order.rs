@@ -12,11 +12,13 @@ use sluice_protocol::restore::rows::UNKNOWN_DEADLINE;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{RefusedField, ReservationId};
 
+use super::listed_payment::SALE_SEQUENCES;
 use crate::borders::EntryApplier;
 use crate::rules::holds::OrderPayment;
 use crate::rules::planning::LostRounds;
 use crate::state::deadlines::remove_hold;
-use crate::state::records::{IdPayload, IdUse, OutcomeRecord};
+use crate::state::records::{CartOrderId, IdPayload, IdUse, OutcomeRecord};
+use crate::views::purchase::Purchase;
 use crate::vocabulary::command::CartPlace;
 use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
@@ -40,11 +42,13 @@ impl EntryApplier<'_, '_> {
     ) -> Decision {
         let first = &run[0];
         // A list has no versions, so its paid order can have other ids than these portions.
-        if self.is_sold_by_list(first.id()) || self.has_folded(first) {
+        if self.is_sold_by_list(first.id()) || self.is_paid_by_list(texts) || self.has_folded(first)
+        {
             return Ok(Outcome::taken_over(false, false));
         }
         self.fold_earlier_order(first);
-        let known = self.known_portions(run);
+        let is_outlived = !self.outlived_orders(texts).is_empty();
+        let known = if is_outlived { Vec::new() } else { self.known_portions(run) };
         let known_state = known.first().map(|slot| self.orders.get(*slot).state());
         // A recovered ledger can have entries that were never committed. They hide no paid order.
         let is_unsold = |id| {
@@ -70,6 +74,33 @@ impl EntryApplier<'_, '_> {
             return Ok(Outcome::taken_over(true, false));
         }
         self.insert_new_portions(first, &new, tiers, state, rounds, texts)
+    }
+
+    /// The ids of the orders that a lost cluster had forgotten when it has issued the reference of
+    /// a row. Their numbers are in use again, or will be.
+    pub(super) fn outlived_orders(&self, texts: &TextFields<'_>) -> Vec<u128> {
+        let payment = texts.payment_text().filter(|_| self.log.rules().finds_purchases);
+        let reference = payment.map(|payment| payment.reference);
+        let Some(reference) = reference.filter(|it| self.log.restore().has_lost(it.sequence()))
+        else {
+            return Vec::new();
+        };
+        let Ok(cart) = self.orders.named_cart(reference.cart().0, &[]) else { return Vec::new() };
+        if !Purchase::of(&self.book(), &cart).has_begun_again(reference) {
+            return Vec::new();
+        }
+        let last = cart.last.as_ref().expect("the cart has an order").id.number;
+        (reference.number()..=last).map(|it| CartOrderId::new(&cart.name, it).id).collect()
+    }
+
+    /// Whether a provider's list has sold the cart of a row, perhaps under another id.
+    fn is_paid_by_list(&self, texts: &TextFields<'_>) -> bool {
+        let restore = self.log.restore();
+        let payment = texts.payment_text().filter(|_| restore.status().has_payments());
+        let cart = payment.and_then(|it| self.orders.named_cart(it.reference.cart().0, &[]).ok());
+        let sold = cart.and_then(|cart| cart.head_if(Confirmed));
+        let first = restore.gap_end().saturating_sub(SALE_SEQUENCES);
+        sold.is_some_and(|head| self.orders.get(head).sequence > first)
     }
 
     /// Adds to an order what its row says about its payment, also if the ledger has had the order.
@@ -136,6 +167,7 @@ impl EntryApplier<'_, '_> {
         self.check_units(first, units.collect::<Result<_, Refusal>>()?, texts)?;
         let records = new.len() * (1 + texts.keys.len());
         ensure(self.book().has_capacity_for(records), Refusal::Full)?;
+        self.outlived_orders(texts).into_iter().try_for_each(|id| self.free_id(id))?;
         new.iter().try_for_each(|item| self.free_id(id_of(item)))?;
         let is_whole = self.insert_order(first, new, tiers, state, rounds, texts);
         if state == Confirmed && !is_whole {

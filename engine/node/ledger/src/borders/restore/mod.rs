@@ -10,17 +10,21 @@
 //! - `lost_change`: repeats one change of the catalogue or the stock
 //! - `lost_order`: gives one order the state that it had there
 //! - `listed_order`: the same for an order from a shop's own list
+//! - `listed_payment`: decides a payment from a provider's list
 
 mod listed_order;
+mod listed_payment;
 mod lost_change;
 mod lost_order;
 mod takeover;
+
+use std::sync::Arc;
 
 use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem};
 use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState};
 
 use super::{EntryApplier, Ledger};
-use crate::state::applied_log::OldNode;
+use crate::state::applied_log::{OldNode, UnknownPayments};
 use crate::vocabulary::command::ArchivedCommandBatch as Batch;
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal};
 
@@ -103,6 +107,9 @@ impl EntryApplier<'_, '_> {
     }
 
     pub(super) fn resume(&mut self, item: &ResumeItem) -> Decision {
+        if item.has_payments() && self.log.rules().lists_payments {
+            self.log.note_payments();
+        }
         if !self.log.is_paused() {
             return Ok(Outcome::Stored { has_changed: false });
         }
@@ -123,6 +130,9 @@ impl EntryApplier<'_, '_> {
             }
             self.planning().resume_drops();
             self.reception().expect_lost_places();
+            if self.log.restore().sources.has_log {
+                self.purchases().announce_lost_offers();
+            }
             self.log.end_grace_in(item.grace_ms());
             self.deadlines.products_with_holds().for_each(|it| self.stock.mark_changed(it));
         }
@@ -154,6 +164,17 @@ impl Ledger {
             }
         }
         self.log.restore().status()
+    }
+
+    /// Notes that the backup had a log, which this ledger has applied. Call it after
+    /// [`Self::mark_restored`].
+    pub fn note_log(&mut self) {
+        self.log.note_log();
+    }
+
+    /// The payments that staff must decide. A change replaces the `Arc` if it has other owners.
+    pub fn unknown_payments(&self) -> &Arc<UnknownPayments> {
+        self.log.unknown_payments()
     }
 
     /// Stores the nodes that the last restore replaces. Call it after [`Self::mark_restored`].

@@ -69,20 +69,52 @@ impl<'a> EntryApplier<'_, 'a> {
         items: &[TakeOverItem],
         texts: &[TextFields<'a>],
     ) -> u32 {
+        let has_payments = self.log.rules().lists_payments;
+        let is_payment = |item: &TakeOverItem| has_payments && item.is_payment();
+        let mut start = 0;
+        for part in items.chunk_by(|item, next| is_payment(item) == is_payment(next)) {
+            let texts = texts.get(start..).unwrap_or_default();
+            if is_payment(&part[0]) {
+                self.decide_all(part, texts);
+            } else {
+                self.without_events(|applier| applier.take_over_all(part, texts));
+            }
+            start += part.len();
+        }
+        items.len() as u32
+    }
+
+    pub(super) fn without_events<T>(
+        &mut self,
+        work: impl FnOnce(&mut EntryApplier<'_, '_>) -> T,
+    ) -> T {
         let mut silent = WithoutEvents(&mut *self.entry.effects);
         // No change may cause more events than it has caused in the lost cluster.
         let is_recorded = self.log.record_catalogue(false);
         let entry = &mut EntryState::new(self.log, &mut silent);
-        with_all_parts!(EntryApplier, self, entry).take_over_all(items, texts);
+        let result = work(&mut with_all_parts!(EntryApplier, self, entry));
         self.log.date_effects(self.log.now_ms());
         if self.log.rules().repeats_changes {
             self.entry.changed_sales.append(&mut entry.changed_sales);
         }
+        if self.log.rules().lists_payments {
+            self.entry.unfitted_tiers.append(&mut entry.unfitted_tiers);
+        }
         self.log.record_catalogue(is_recorded);
-        items.len() as u32
+        result
     }
 
-    fn take_over_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'a>]) {
+    fn decide_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'_>]) {
+        let mut start = 0;
+        for run in items.chunk_by(TakeOverItem::is_followed_by) {
+            let answer = self.decide_listed(run, &texts_of(texts, start)).to_answer(self.log.at());
+            self.planning().remove_due_rounds();
+            run.iter().for_each(|_| self.entry.effects.on_answer(answer));
+            start += run.len();
+        }
+    }
+
+    fn take_over_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'_>]) {
         let at = self.log.at();
         let sequence = self.log.sequence();
         let mut start = 0;

@@ -1,13 +1,15 @@
 //! Fills the demand of a late payment. It passes only the checks of limits and units, because its
 //! hold has passed the others. Nothing here changes the ledger.
 
+use std::collections::BTreeMap;
+
 use sluice_protocol::text::BuyerKey;
 
 use super::Market;
 use super::ledger_view::LedgerView;
 use super::rule::check_units;
 use crate::state::catalogue::NO_ROUND;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::{BasketDemand, OldPortion};
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::outcome::Refusal;
 
@@ -18,6 +20,15 @@ pub(crate) struct LateGoods {
     /// The head of the hold that would give way to them.
     pub(crate) replaced: Option<u32>,
     pub(crate) rounds: LateRounds,
+}
+
+/// The goods of a hold that only a lost cluster has had. All their products exist.
+pub(crate) struct LostGoods {
+    pub(crate) user: u64,
+    /// Each ordered product, and its units.
+    pub(crate) items: Vec<(u64, u32)>,
+    /// The round of each product and each component, by its slot.
+    pub(crate) rounds: BTreeMap<u32, u32>,
 }
 
 /// The rounds in which a late payment takes its units.
@@ -86,13 +97,41 @@ impl Market<'_> {
             }
         }
         limits.collect_keys(demand, user, keys, self.orders.keys_of(goods.head))?;
-        let key_refusals = &limits.key_refusals(demand, user, &old);
-        (0..demand.products.len()).for_each(|nth| self.add_offer(demand, nth, user, &old));
+        self.check_late_units(demand, user, &old);
+        Ok(())
+    }
+
+    /// Like [`Self::assess_late_goods`], for a hold that only a lost cluster has had.
+    pub(crate) fn assess_lost_goods(
+        &self,
+        goods: &LostGoods,
+        tier: u8,
+        replaced: Option<u32>,
+        demand: &mut BasketDemand,
+    ) -> Result<(), Refusal> {
+        let limits = self.limit_check();
+        demand.begin(goods.items.iter().map(|(id, units)| (*id, *units, TicketVerdict::Absent)));
+        limits.find_products(demand, true);
+        demand.check_quantities()?;
+        for wanted in &mut demand.products {
+            let slot = wanted.known_slot();
+            wanted.round = goods.rounds[&slot];
+            wanted.sale = self.shelf().sale_for(wanted.round, slot);
+            wanted.tier = tier;
+        }
+        limits.collect_keys(demand, goods.user, &[], &[])?;
+        let old = replaced.map_or(Vec::new(), |hold| limits.held_portions(hold, goods.user));
+        self.check_late_units(demand, goods.user, &old);
+        Ok(())
+    }
+
+    fn check_late_units(&self, demand: &mut BasketDemand, user: u64, old: &[OldPortion]) {
+        let key_refusals = &self.limit_check().key_refusals(demand, user, old);
+        (0..demand.products.len()).for_each(|nth| self.add_offer(demand, nth, user, old));
         let view = LedgerView { key_refusals, ..LedgerView::of_user(self, user) };
         for nth in 0..demand.ordered().len() {
             let checked = check_units(&view, &demand.products[nth], demand.components_of(nth));
             demand.products[nth].refusal = checked.err();
         }
-        Ok(())
     }
 }

@@ -33,7 +33,7 @@ use crate::rules::rooms::RoomCheck;
 use crate::views::limit_check::LimitCheck;
 use crate::views::shelf::Shelf;
 
-pub(crate) use self::late::{LateGoods, LateRounds};
+pub(crate) use self::late::{LateGoods, LateRounds, LostGoods};
 pub(crate) use self::ledger_view::{LedgerView, Promises};
 pub(crate) use self::rule::check_units;
 pub use rule::{AdmissionView, NO_COMPONENTS, check_basket, check_item};

@@ -35,7 +35,9 @@ impl Purchases<'_, '_> {
         goods: u32,
         cart: &FoundCart<'_>,
     ) -> Result<u32, NoSale> {
-        let SettleRequest { payment, keys, is_anew } = request;
+        let SettleRequest { payment, keys, .. } = request;
+        let is_listed = self.log.restore().has_payments_after(payment.reference.sequence());
+        let is_anew = request.is_anew || is_listed;
         let plan = self.plan_late(goods, cart, keys, is_anew).inspect_err(|failure| {
             if let NoSale::Refund(_) = failure {
                 let ended = *self.orders.get(goods);
@@ -159,11 +161,25 @@ impl Purchases<'_, '_> {
         cart: &FoundCart<'_>,
     ) -> Result<u32, NoSale> {
         let LatePlan { goods, demand } = plan;
-        let last = cart.last.as_ref().expect("the goods are of this cart");
+        let user = self.orders.get(goods.head).user;
+        let stored = Texts::from(self.orders.texts().get(goods.head));
+        let TextFields { user: name, note, .. } = stored.fields();
+        self.hold_for(user, TextFields { user: name, note, ..TextFields::NONE }, demand, cart)
+    }
+
+    /// Gives a cart its next hold, or the next version of the one that it has. Returns its head.
+    pub(super) fn hold_for(
+        &mut self,
+        user: u64,
+        texts: TextFields<'_>,
+        demand: &BasketDemand,
+        cart: &FoundCart<'_>,
+    ) -> Result<u32, NoSale> {
         // A cart that has used up its ids can take no further hold.
         let (id, version) = match &cart.next {
             Some(next) => (next, 1),
             None => {
+                let last = cart.last.as_ref().expect("a hold keeps the cart");
                 (&last.id, self.book().unused_version(last.head).or(Err(RefundCause::TooLate))?)
             }
         };
@@ -172,14 +188,11 @@ impl Purchases<'_, '_> {
         let records = demand.records() + usize::from(!cart.has_row);
         ensure(self.book().has_capacity_for(records), Refusal::Full)?;
 
-        let user = self.orders.get(goods.head).user;
         let first = BasketCommand { version, ..item_without_ticket(id.id, 0, user, 0) };
         let terms = self.checkout().new_hold_terms(&first, demand)?;
         let terms = terms.of_purchase(cart.row.key, id.number);
-        let stored = Texts::from(self.orders.texts().get(goods.head));
-        let TextFields { user: name, note, .. } = stored.fields();
-        let texts = TextFields { id: &id.text, user: name, note, ..TextFields::NONE };
-        let head = match goods.replaced {
+        let texts = TextFields { id: &id.text, ..texts };
+        let head = match cart.head_if(Held) {
             Some(hold) => {
                 let old = self.limit_check().held_portions(hold, user);
                 self.holds().replace_portions(&first, texts, demand, &terms, &old)
@@ -190,7 +203,7 @@ impl Purchases<'_, '_> {
         let row = cart.row.for_order(id.number, self.log.at_ms());
         self.orders.update_cart(cart, row);
         if version == 1 {
-            self.orders.follow_in_cart(Some(last.head), head);
+            self.orders.follow_in_cart(cart.last_head(), head);
             self.withdraw_if_waiting(row.key);
         }
         Ok(head)

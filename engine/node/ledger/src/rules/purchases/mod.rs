@@ -6,13 +6,18 @@
 //! - `notice`: keeps the goods while a payment is under way; `returns`: takes sold units back
 //! - `tickets`: what a hold needs of tickets and turns
 //! - `waiting`: a cart that waits, and its offer; `lists`: whose turn it is
+//! - `listed`: a payment from a provider's list, after a restore; `lost_hold`: takes its goods
+//!   again; `lost_offers`: the offers whose events a restore has lost
 //! - `older_carts`: the clocks and revisions of older carts, and of a purchase with a revision
 
 mod foresight;
 mod hold;
 mod hold_request;
 mod late;
+mod listed;
 mod lists;
+mod lost_hold;
+mod lost_offers;
 mod notice;
 mod older_carts;
 mod returns;
@@ -28,15 +33,17 @@ use crate::rules::orders::Checkout;
 use crate::rules::rooms::{Reception, RoomCheck};
 use crate::views::book::OrderBook;
 use crate::views::limit_check::LimitCheck;
+use crate::views::shelf::Shelf;
 
 pub(crate) use self::foresight::{ForeseenHold, foresee_hold};
 pub(crate) use self::hold::HoldScratch;
 pub(crate) use self::hold_request::HoldRequest;
-pub(crate) use self::settle::SettleRequest;
+pub(crate) use self::listed::{ListedPayment, ListedStep};
+pub(crate) use self::settle::{NoSale, SettleRequest};
 
 borrower! {
     /// Decides the requests for carts and their payments.
     Purchases<'e> as purchases
         changes [log, stock, orders, deadlines, sales, drops, limits, lists, rooms] reads [groups]
-        calls [LimitCheck, OrderBook, Journal, Holds, RoomCheck, Reception, Market, Checkout]
+        calls [Shelf, LimitCheck, OrderBook, Journal, Holds, RoomCheck, Reception, Market, Checkout]
 }

@@ -43,7 +43,7 @@ impl<'a> SettleRequest<'a> {
 
 /// Why a payment does not get its goods.
 #[derive(Clone, Copy)]
-pub(super) enum NoSale {
+pub(crate) enum NoSale {
     Refund(RefundCause),
     /// The same payment can still sell.
     Undecided(Refusal),
@@ -71,6 +71,26 @@ impl From<Refusal> for NoSale {
 
 impl Purchases<'_, '_> {
     pub(crate) fn settle(&mut self, request: SettleRequest<'_>) -> Decision {
+        let decision = self.decide_payment(request);
+        self.note_answer(request.payment, &decision);
+        decision
+    }
+
+    /// Keeps the list of the payments that staff must decide.
+    #[inline]
+    pub(crate) fn note_answer(&mut self, payment: PaymentText<'_>, decision: &Decision) {
+        match decision {
+            Ok(Outcome::Confirmed { .. } | Outcome::Refund { .. })
+            | Err(Refusal::Already(_) | Refusal::Refunded { .. }) => {
+                self.log.remove_unknown(payment);
+            }
+            Err(Refusal::PaymentUnknown { cause }) => self.log.add_unknown(payment, *cause),
+            _ => {}
+        }
+    }
+
+    #[inline]
+    fn decide_payment(&mut self, request: SettleRequest<'_>) -> Decision {
         let SettleRequest { payment, is_anew, .. } = request;
         let cart = self.cart_of(payment.reference)?;
         let book = self.book();
@@ -105,14 +125,23 @@ impl Purchases<'_, '_> {
                 Ok(Outcome::Confirmed { sequence, is_forgotten_early: false })
             }
             Err(NoSale::Undecided(refusal)) => Err(refusal),
-            Err(NoSale::Refund(cause)) => {
-                let refund = self.refund(payment, cause, Some(goods))?;
-                if let Some(hold) = Purchase::of(&self.book(), &cart).hold_of(payment.reference) {
-                    self.renew_reference(hold);
-                }
-                Ok(refund)
-            }
+            Err(NoSale::Refund(cause)) => self.refund_goods(payment, cause, Some(goods), &cart),
         }
+    }
+
+    /// Refunds a payment whose reference may be that of the cart's hold.
+    pub(crate) fn refund_goods(
+        &mut self,
+        payment: PaymentText<'_>,
+        cause: RefundCause,
+        goods: Option<u32>,
+        cart: &FoundCart<'_>,
+    ) -> Decision {
+        let refund = self.refund(payment, cause, goods)?;
+        if let Some(hold) = Purchase::of(&self.book(), cart).hold_of(payment.reference) {
+            self.renew_reference(hold);
+        }
+        Ok(refund)
     }
 
     /// The cart of a reference. Its hold is not due.
@@ -129,11 +158,17 @@ impl Purchases<'_, '_> {
             let hold = *self.orders.get(head);
             return Err(self.checkout().report_payment(&hold, refusal).into());
         }
+        self.sell_to(request.payment, head)
+    }
+
+    /// Sells a hold whose keys need no check. Returns its head.
+    #[inline]
+    pub(super) fn sell_to(&mut self, payment: PaymentText<'_>, head: u32) -> Result<u32, NoSale> {
         if self.holds().lacks_counted_units(head) {
             self.holds().cancel_hold(head, REASON_SHORTFALL);
             return Err(RefundCause::Cancelled.into());
         }
-        self.orders.mark_as_paid(head, request.payment);
+        self.orders.mark_as_paid(head, payment);
         self.holds().confirm_held_order(head, None)?;
         Ok(head)
     }

@@ -2,10 +2,12 @@
 //!
 //! - `grace`: the time after an outage in which no hold expires
 //! - `restore_state`: what the ledger stores about its restores; `pause` changes it
+//! - `unknown_payments`: the payments that staff must decide
 
 mod grace;
 mod pause;
 mod restore_state;
+mod unknown_payments;
 
 use sluice_protocol::Texts;
 use sluice_protocol::definition::Definition;
@@ -19,6 +21,7 @@ use crate::vocabulary::settings::LedgerSettings;
 pub(crate) use self::grace::GracePeriod;
 pub(crate) use self::restore_state::RestoreState;
 pub use restore_state::OldNode;
+pub use unknown_payments::{UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments};
 
 pub(crate) struct AppliedLog {
     settings: LedgerSettings,

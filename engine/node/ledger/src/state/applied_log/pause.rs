@@ -43,6 +43,20 @@ impl AppliedLog {
         self.restore.last_known = self.sequence;
         self.restore.missing_from_ms = self.now_ms;
         self.restore.catalogue.was_recorded = self.is_recording();
+        self.restore.sources.has_log = false;
+    }
+
+    pub(crate) fn note_log(&mut self) {
+        self.require_format(Formats::LISTED_PAYMENTS_FROM);
+        self.restore.sources.has_log = true;
+    }
+
+    /// Notes that no payment of the clusters that the last pause has replaced is in doubt.
+    pub(crate) fn note_payments(&mut self) {
+        let RestoreState { skipped, last_known, sources, .. } = &mut self.restore;
+        let noted = sources.with_payments.last().map_or(*last_known, |it| *it.max(last_known));
+        let gap_ends = skipped.iter().map(|(_, last)| *last);
+        sources.with_payments.extend(gap_ends.filter(|gap_end| *gap_end > noted));
     }
 
     fn begin_pause(&mut self, previous: ClusterId, resume_after: u64, now_ms: u64) {
@@ -100,9 +114,11 @@ impl AppliedLog {
     /// Notes whether the restore that ends now has all answers of its lost cluster.
     pub(crate) fn note_completeness(&mut self, accepts_risk: bool) {
         let state = &mut self.restore;
+        // After a log, the waiver is only about counts. A provider's list decides the payments.
+        let vouches = accepts_risk && !state.sources.has_log;
         if state.status().is_lossless() {
             state.complete.lossless.push(state.gap_end());
-        } else if accepts_risk && state.is_caught_up && state.catalogue.is_complete {
+        } else if vouches && state.is_caught_up && state.catalogue.is_complete {
             state.complete.vouched.push(state.gap_end());
         }
     }

@@ -4,12 +4,14 @@
 //! Deliberately not here: its changes (`pause`), and the rules of a restored ledger (`restore`).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize, rancor};
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::restore::RestoreStatus;
 
+use super::unknown_payments::{UnknownPayment, UnknownPayments};
 use crate::vocabulary::image_parts::ImageError;
 
 const INVALID: ImageError = ImageError::Damaged("the record of its restore is invalid");
@@ -22,6 +24,10 @@ const WITH_ADMISSIONS: [u8; 8] = [0xfe; 8];
 
 /// The start of an appendix of format 5, which has [`CompleteRestores`] and one of the others.
 const WITH_COMPLETE: [u8; 8] = [0xfd; 8];
+
+/// The start of an appendix of format 6, which has [`RestoreSources`], the unknown payments, and
+/// one of the others.
+const WITH_SOURCES: [u8; 8] = [0xfc; 8];
 
 /// [`RestoreStatus`] explains most fields. The default is a ledger that was never restored.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
@@ -50,6 +56,20 @@ pub(crate) struct RestoreState {
     pub(crate) records_admissions: bool,
     #[rkyv(with = Skip)]
     pub(crate) complete: CompleteRestores,
+    #[rkyv(with = Skip)]
+    pub(crate) sources: RestoreSources,
+    /// A ledger that was never restored can have some too.
+    #[rkyv(with = Skip)]
+    pub(crate) unknown: Arc<UnknownPayments>,
+}
+
+/// What restores have had besides their backups and the orders of a catch-up.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RestoreSources {
+    /// Whether the last one has applied a log.
+    pub(crate) has_log: bool,
+    /// The last skipped sequence of each one that has had a provider's list of all payments.
+    pub(crate) with_payments: Vec<u64>,
 }
 
 /// The last skipped sequence of each restore that lacks no answer to a payment.
@@ -111,6 +131,19 @@ impl RestoreState {
         self.losses_after(sequence).any(|gap_end| !self.complete.vouched.contains(&gap_end))
     }
 
+    /// Whether each restore since this event has had a list of all payments. There must be one.
+    #[inline]
+    pub(crate) fn has_payments_after(&self, sequence: u64) -> bool {
+        let listed = &self.sources.with_payments;
+        listed.last().is_some_and(|gap_end| sequence <= *gap_end)
+            && self.losses_after(sequence).all(|gap_end| listed.contains(&gap_end))
+    }
+
+    /// Whether only the clusters that the last pause has replaced can have had this event.
+    pub(crate) fn has_lost(&self, sequence: u64) -> bool {
+        sequence > self.last_known && self.has_skipped(sequence)
+    }
+
     #[inline]
     fn losses_after(&self, sequence: u64) -> impl Iterator<Item = u64> {
         let ends = self.skipped.iter().map(|(_, last)| *last);
@@ -124,11 +157,24 @@ impl RestoreState {
         if self.skipped.is_empty() {
             return status;
         }
-        status.with_catalogue(self.catalogue.was_recorded, self.catalogue.is_complete)
+        let has_payments = self.sources.with_payments.contains(&self.gap_end());
+        status
+            .with_catalogue(self.catalogue.was_recorded, self.catalogue.is_complete)
+            .with_sources(self.sources.has_log, has_payments)
     }
 
     /// A state that format 2 can have gets the bytes of this format.
     pub(crate) fn to_appendix(&self) -> Vec<u8> {
+        let unknown: Vec<UnknownPayment> = self.unknown.iter().cloned().collect();
+        if self.sources == RestoreSources::default() && unknown.is_empty() {
+            return self.to_appendix_without_sources();
+        }
+        let parts = (self.sources.clone(), unknown, self.to_appendix_without_sources());
+        let archive = rkyv::to_bytes::<rancor::Failure>(&parts).expect("memory has space");
+        [&WITH_SOURCES[..], &archive].concat()
+    }
+
+    fn to_appendix_without_sources(&self) -> Vec<u8> {
         if self.complete == CompleteRestores::default() {
             return self.to_older_appendix();
         }
@@ -153,6 +199,16 @@ impl RestoreState {
 
     /// `sequence` is that of the image.
     pub(crate) fn from_appendix(bytes: &[u8], sequence: u64) -> Result<Self, ImageError> {
+        let Some(archive) = bytes.strip_prefix(&WITH_SOURCES) else {
+            return Self::from_appendix_without_sources(bytes, sequence);
+        };
+        let (sources, unknown, older): (RestoreSources, Vec<UnknownPayment>, Vec<u8>) =
+            rkyv::from_bytes::<_, rancor::Failure>(archive).map_err(|_| INVALID)?;
+        let unknown = Arc::new(UnknownPayments::load(unknown).ok_or(INVALID)?);
+        Ok(Self { sources, unknown, ..Self::from_appendix_without_sources(&older, sequence)? })
+    }
+
+    fn from_appendix_without_sources(bytes: &[u8], sequence: u64) -> Result<Self, ImageError> {
         if bytes.is_empty() {
             return Ok(Self::default());
         }

@@ -37,6 +37,13 @@ impl OrderBook<'_> {
         ordered.map(|it| self.stock.get(it.row.product).returns().period_ms).max().unwrap_or(0)
     }
 
+    /// The slots of all held portions of a product.
+    pub(crate) fn holds_of(&self, product_slot: u32) -> Vec<u32> {
+        let queues = self.stock.get(product_slot).holds.queues.iter();
+        let queued = queues.flat_map(|queue| self.orders.iter_list(queue.head));
+        queued.chain(self.deadlines.own_holds(product_slot).map(|(_, slot)| slot)).collect()
+    }
+
     pub(crate) fn first_hold_of(&self, product_slot: u32) -> u32 {
         if let Some(slot) = self.stock.get(product_slot).holds.first_to_expire() {
             return slot;

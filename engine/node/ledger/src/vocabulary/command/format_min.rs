@@ -3,7 +3,7 @@
 
 use sluice_protocol::event::EventKind;
 use sluice_protocol::request::PUT_FORBID_LATE_CONFIRMS;
-use sluice_protocol::restore::TakeOverItem;
+use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 
 use super::access_command::SaleCommand;
 use super::group_command::ConsumerGroupCommand;
@@ -43,6 +43,12 @@ impl CommandBatch {
             }
             Self::CartWithTicketId(items) if items.iter().any(|it| it.0.terms.is_purchase()) => {
                 Formats::PAYMENTS_FROM
+            }
+            Self::TakeOver(items) if items.iter().any(TakeOverItem::is_payment) => {
+                Formats::LISTED_PAYMENTS_FROM
+            }
+            Self::Resume(items) if items.iter().any(ResumeItem::has_payments) => {
+                Formats::LISTED_PAYMENTS_FROM
             }
             Self::TakeOver(items) if items.iter().any(TakeOverItem::is_tier) => {
                 Formats::LASTING_ORDERS_FROM

@@ -35,7 +35,7 @@ impl Formats {
     };
 
     /// The last format of entries and snapshots that has changed a rule or a layout.
-    pub const LATEST_RULES: u8 = 5;
+    pub const LATEST_RULES: u8 = 6;
 
     /// The first format of entries with the rules that protect waiting users and tiers: see
     /// "Honest buyers" in `docs/reference/line.md`.
@@ -111,6 +111,10 @@ impl Formats {
 
     /// The first format of entries and snapshots with the lots of addresses.
     pub const LOTS_FROM: u8 = 5;
+
+    /// The first format of entries and snapshots with the payments of a provider's list, the list
+    /// of unknown payments, and restores that have applied a log.
+    pub const LISTED_PAYMENTS_FROM: u8 = 6;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -118,6 +118,11 @@ rules! {
     repeats_waits: 5,
     /// A nak does not store the texts of a `Joined` whose user was forgotten since.
     notes_forgettings: 5,
+
+    /// A takeover finds a purchase by its reference and its payment, since its id can repeat.
+    finds_purchases: 6,
+    /// Payments that get `unknown` are in a list, and a provider's list can decide them.
+    lists_payments: 6,
 }
 
 impl Rules {

@@ -112,6 +112,22 @@ impl ServiceStats {
             ServiceSymptom::BackupOld => {
                 self.add_problem(code, "is overdue. Check its disk and its network.");
             }
+            ServiceSymptom::LogStalls => self.add_problem(
+                code,
+                "gets no log from the nodes, so a restore would lack the last sales. Its own log \
+                 has the error.",
+            ),
+            ServiceSymptom::NoLog => self.add_hint(
+                code,
+                "stores events in place of the log. Upgrade the nodes, and give each a \
+                 backup.key_file.",
+            ),
+            ServiceSymptom::CertificatePrivate => self.add_hint(
+                code,
+                "has a certificate of the cluster's own authority, which no browser trusts. Get a \
+                 public one, unless a gateway stands before it.",
+            ),
+            ServiceSymptom::CertificateFresh => {}
         }
     }
 
@@ -167,7 +183,9 @@ pub(super) fn judge(
             }
             if let Some(until_ms) = report.certificate_until_ms {
                 let left = Duration::from_millis(until_ms.saturating_sub(now_ms));
-                stats.add_expiry(left, expiry_warning);
+                // certbot renews a certificate when a third of its life is left.
+                let is_fresh = report.has(ServiceSymptom::CertificateFresh);
+                stats.add_expiry(left, if is_fresh { Duration::ZERO } else { expiry_warning });
             }
         }
         ServiceState::Stopped if is_relieved => {

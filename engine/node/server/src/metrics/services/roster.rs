@@ -56,6 +56,8 @@ struct ServiceBoardState {
     term: Option<u64>,
     /// These times are of the system clock. A jump counts as a pause of the leader.
     heard_ms: BTreeMap<ServiceId, u64>,
+    /// The services that have lately got an entry of their own, and when.
+    newcomers: Vec<(ServiceId, u64)>,
     listens_since_ms: u64,
     checked_ms: u64,
     expiry_warning: Duration,
@@ -90,6 +92,9 @@ impl ServiceBoard {
         if state.roster.entries.get(index).is_some_and(|entry| entry.report == report) {
             return;
         }
+        if index == state.roster.entries.len() {
+            state.newcomers.push((report.id.clone(), now_ms));
+        }
         let entry = RosterEntry { report, changed_ms: now_ms };
         let entries = state.roster.change(term);
         match entries.get_mut(index) {
@@ -121,7 +126,9 @@ impl ServiceBoard {
         state.term = Some(term);
         state.checked_ms = now_ms;
         state.is_current = true;
-        state.heard_ms.retain(|_, heard_ms| now_ms.abs_diff(*heard_ms) < SILENCE_MS);
+        let is_silent = |_: &_, heard_ms: &mut u64| now_ms.abs_diff(*heard_ms) >= SILENCE_MS;
+        let silent: BTreeMap<_, _> = state.heard_ms.extract_if(.., is_silent).collect();
+        state.newcomers.retain(|(_, since_ms)| now_ms.abs_diff(*since_ms) < 2 * SILENCE_MS);
         let has_listened = now_ms >= state.listens_since_ms + SILENCE_MS;
         for index in (0..state.roster.entries.len()).rev() {
             let RosterEntry { report, changed_ms } = &state.roster.entries[index];
@@ -133,6 +140,17 @@ impl ServiceBoard {
                     state.roster.change(term).remove(index);
                 }
             } else if has_listened && !state.heard_ms.contains_key(&report.id) {
+                // A successor can start before the silence of a killed service is noticed.
+                let succeeds = |(id, since_ms): &(ServiceId, u64)| {
+                    id.has_job_of(&report.id)
+                        && state.heard_ms.contains_key(id)
+                        && silent.get(&report.id).is_some_and(|heard_ms| since_ms > heard_ms)
+                };
+                if let Some(successor) = state.newcomers.iter().position(succeeds) {
+                    state.newcomers.remove(successor);
+                    state.roster.change(term).remove(index);
+                    continue;
+                }
                 let entry = &mut state.roster.change(term)[index];
                 entry.report.state = ServiceState::Silent;
                 entry.changed_ms = now_ms;

@@ -71,6 +71,17 @@ fn a_new_leader_misses_a_service_that_only_the_old_one_has_heard() {
 }
 
 #[test]
+fn a_successor_that_starts_at_once_replaces_one_killed_service() {
+    let board = leader_of(Door, &["a", "b", "c"]);
+    for now_ms in (500..=2 * SILENCE_MS).step_by(500) {
+        board.lead(1, now_ms, |_| true);
+        board.record(report(Door, "a", Running), 1, now_ms);
+        board.record(report(Door, "new", Running), 1, now_ms);
+    }
+    assert_eq!(findings(&board, 0), "b service_silent!");
+}
+
+#[test]
 fn a_leader_that_was_paused_blames_no_service() {
     let board = leader_of(Door, &["a"]);
     board.lead(1, 3 * SILENCE_MS, |_| true);

@@ -9,9 +9,8 @@ import java.util.function.BooleanSupplier;
 public final class ConsumeOptions {
     long member = new SecureRandom().nextLong(1, 1L << 53);
     BooleanSupplier stop = () -> false;
-    BiConsumer<Long, Long> onGap = (from, to) -> {
-        throw new SluiceException.Gap(from, to);
-    };
+    BiConsumer<Long, Long> onGap;
+    boolean passesRestores;
 
     ConsumeOptions() {}
 
@@ -30,6 +29,12 @@ public final class ConsumeOptions {
     /** Gets the first and the last sequence of deleted events. If it returns, the loop continues. */
     public ConsumeOptions onGap(BiConsumer<Long, Long> handler) {
         onGap = Objects.requireNonNull(handler);
+        return this;
+    }
+
+    /** Goes on where only a restore has left a gap. Its catch-up has listed the sales in that gap. */
+    public ConsumeOptions passRestores() {
+        passesRestores = true;
         return this;
     }
 }

@@ -26,6 +26,9 @@ public final class EventBatch extends View {
     /** The last sequence that may be lost. */
     public Long gapTo() { return number("gap_to"); }
 
+    /** True if only a restore has left this gap. Its catch-up has listed the sales in it. */
+    public Boolean gapOfRestore() { return flag("gap_of_restore"); }
+
     public Status status() { return constant("status", Status.UNKNOWN); }
 
     /** Starts a value of this class, for an option or for a test. */
@@ -51,6 +54,7 @@ public final class EventBatch extends View {
         public Builder events(List<Event> value) { return set("events", value); }
         public Builder gapFrom(long value) { return set("gap_from", Long.toUnsignedString(value)); }
         public Builder gapTo(long value) { return set("gap_to", Long.toUnsignedString(value)); }
+        public Builder gapOfRestore(boolean value) { return set("gap_of_restore", value); }
         public Builder status(Status value) { return set("status", value); }
     }
 }

@@ -70,7 +70,11 @@ final class Member {
         var work = new Progress(batch.receipt());
         progress = work;
         if (batch.status() == Status.GAP) {
-            options.onGap.accept(batch.gapFrom(), batch.gapTo());
+            if (options.onGap != null) {
+                options.onGap.accept(batch.gapFrom(), batch.gapTo());
+            } else if (!options.passesRestores || !Boolean.TRUE.equals(batch.gapOfRestore())) {
+                throw new SluiceException.Gap(batch.gapFrom(), batch.gapTo());
+            }
         }
         for (var event : events) {
             if (stops() || work.isLost || !handle(event)) {

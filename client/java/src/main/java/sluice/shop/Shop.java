@@ -126,7 +126,7 @@ public final class Shop implements AutoCloseable {
             if (forShop.isPresent()) {
                 handler.handle(forShop.get());
             }
-        }, options);
+        }, given -> options.accept(given.passRestores()));
     }
 
     /** Returns the same calls with futures. */

@@ -23,7 +23,7 @@ use sluice_protocol::{DropRound, ReservationState};
 use super::change_checks::fault_of;
 use super::lost_rounds::LostRounds;
 use crate::rules::planning::Planning;
-use crate::state::catalogue::LedgerSale;
+use crate::state::catalogue::{LedgerSale, NO_ROUND};
 use crate::state::drops::{DropOffers, LedgerDrop};
 use crate::vocabulary::outcome::{Refusal, ensure};
 
@@ -250,6 +250,16 @@ impl Planning<'_, '_> {
         }
         self.begin_lost_round(name, rounds.time_ms);
         name.to_text()
+    }
+
+    /// The number of the round in which a lost cluster has probably held an item at this time.
+    /// `None` if the ledger has forgotten that round.
+    pub(crate) fn lost_round(&mut self, item: &TakeOverItem, time_ms: u64) -> Option<u32> {
+        let Some(name) = self.likely_round(item, time_ms) else { return Some(NO_ROUND) };
+        if self.log.is_paused() {
+            self.begin_lost_round(name, time_ms);
+        }
+        self.drops.round_named(name)
     }
 
     /// Counts the new holds of one order, which have their texts and their tiers.

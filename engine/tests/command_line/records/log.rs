@@ -1,0 +1,257 @@
+//! `sluice backup --follow --log`, and the restore that repeats this log.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use serde_json::{Value, json};
+use sluice_client::shop::ShopEvent;
+use sluice_client::{Basket, Client, ConsumeError, Shop};
+use sluice_testkit::command_process::CommandProcess;
+use sluice_testkit::harness::run;
+use sluice_testkit::site::Site;
+use sluice_testkit::wait_for;
+
+use super::follow::{backups_taken, files, follow};
+use super::payments::{hold, settle};
+use super::shop::LostShop;
+
+const RAFFLE: &str = r#"
+drop = "sneakers"
+products.AIR = { stock = 2, limit = 1 }
+waiting_list = { raffle_opens = "3d", answer_time = "1h" }
+"#;
+
+/// A shop with a key for its backups, and nine phones.
+pub(super) fn start_shop(flags: &[&str]) -> LostShop {
+    let dir = tempfile::tempdir().unwrap();
+    let key = dir.path().join("key");
+    fs::write(&key, "5e".repeat(32)).unwrap();
+    let flags = [&["--backup-key-file", key.to_str().unwrap()], flags].concat();
+    let shop = LostShop(Site::start_in(dir, &flags));
+    shop.ok("product put PHONE --stock 9");
+    shop
+}
+
+/// Waits until a restore would have all events so far.
+pub(super) fn await_log(shop: &LostShop) -> Value {
+    let last = shop.tail().lines().last().unwrap().parse::<Value>().unwrap()["sequence"].clone();
+    let mut verified = Value::Null;
+    wait_for(|| {
+        verified = verify(shop, "backups").1;
+        verified["last_sequence"] == last
+    });
+    verified
+}
+
+pub(super) fn restore(shop: &mut LostShop) -> Value {
+    let key = shop.path("key");
+    shop.lose_and_restore("backups", &["--backup-key-file", &key])
+}
+
+fn verify(shop: &LostShop, words: &str) -> (i32, Value) {
+    shop.run(&format!("restore {words} --verify --backup-key-file key"))
+}
+
+fn sell(shop: &LostShop, user: &str) -> u64 {
+    shop.ok(&format!("basket PHONE --user {user} --confirm"));
+    await_log(shop)["last_entry"].as_u64().unwrap()
+}
+
+fn restart(follower: &mut CommandProcess) {
+    let taken = backups_taken(follower);
+    follower.restart();
+    wait_for(|| backups_taken(follower) > taken);
+}
+
+#[track_caller]
+fn refusal(shop: &LostShop, words: &str, error: &str) -> String {
+    let output = verify(shop, words).1;
+    assert_eq!(output["error"], error, "{output}");
+    output["message"].as_str().unwrap().to_owned()
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn each_backup_and_the_later_files_have_each_sale_despite_a_kill() {
+    let mut shop = start_shop(&[]);
+    let mut follower = follow(&shop, "--log");
+    sell(&shop, "ada");
+    wait_for(|| shop.shell("sluice status").1.contains(", lag entries 0"));
+    follower.kill();
+    let first = files(&shop, "log").remove(0);
+    assert_eq!(first.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    fs::write(&first, [fs::read(&first).unwrap(), vec![2, 0, 0]].concat()).unwrap();
+    assert!(
+        shop.shell("sluice restore backups --verify --backup-key-file key")
+            .1
+            .contains("interrupted")
+    );
+    shop.ok("basket PHONE --user bob --confirm");
+    restart(&mut follower);
+    sell(&shop, "cleo");
+    follower.stop();
+
+    assert_eq!((files(&shop, "jsonl").len(), files(&shop, "log").len()), (0, 2));
+    for backup in files(&shop, "backup") {
+        assert_eq!(verify(&shop, backup.to_str().unwrap()).1["sold"], 3);
+    }
+    let tail = shop.tail();
+    restore(&mut shop);
+    assert!(shop.refuses("--messages backups", "bad_messages").contains("has applied"));
+    assert_eq!(shop.resume("--skip-catch-up")["outcome"], "not_counted");
+    shop.sell_again("--skip-catch-up");
+    assert_eq!(shop.units("PHONE"), json!([6, 0, 3]));
+    assert!(shop.tail().contains(tail.lines().last().unwrap()), "a sale keeps its event");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn damage_and_a_hole_are_named_and_the_operator_can_stop_before_them() {
+    let shop = start_shop(&[]);
+    let mut follower = follow(&shop, "--log");
+    let of_ada = sell(&shop, "ada");
+    let first = files(&shop, "log").remove(0);
+    let len_with_ada = first.metadata().unwrap().len() as usize;
+    sell(&shop, "bob");
+    follower.stop();
+    restart(&mut follower);
+    sell(&shop, "cleo");
+    follower.stop();
+    let (oldest, whole) =
+        (first.with_extension("backup").display().to_string(), fs::read(&first).unwrap());
+
+    let mut damaged = whole.clone();
+    damaged[len_with_ada + 50] ^= 1;
+    for (bytes, fault) in [(&damaged[..], "is damaged"), (&whole[..len_with_ada], "are missing")] {
+        fs::write(&first, bytes).unwrap();
+        let message = refusal(&shop, &oldest, "bad_log");
+        let (_, advice) = message.split_once("add ").unwrap();
+        assert!(message.contains(fault), "{message}");
+        assert_eq!(verify(&shop, &format!("{oldest} {advice}")).1["sold"], 1);
+        assert_eq!(verify(&shop, "backups").1["sold"], 3, "the newest backup does not need it");
+    }
+    refusal(&shop, &format!("backups --before-entry {of_ada}"), "entry_applied");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn only_the_key_opens_the_log() {
+    let mut shop = start_shop(&[]);
+    let mut follower = follow(&shop, "--log");
+    let secret = "41".repeat(32);
+    shop.write("gateway.key", secret);
+    shop.ok("sale put phones; sale key add phones 1 --key-file gateway.key");
+    sell(&shop, "ada@example.com");
+    follower.stop();
+    let stored = fs::read(files(&shop, "log").remove(0)).unwrap();
+    assert!(!stored.windows(15).any(|it| it == b"ada@example.com" || it == [0x41; 15]));
+    assert_eq!(backups_taken(&follower), 1, "a new secret needs no new backup");
+
+    let (exit, output) = shop.run("restore backups --data new");
+    assert!(
+        exit == 2 && output["message"].as_str().unwrap().contains("only the backup from"),
+        "{output}"
+    );
+    shop.write("other", "77".repeat(32));
+    assert_eq!(
+        shop.run("restore backups --verify --backup-key-file other").1["error"],
+        "backup_key"
+    );
+    let restored = shop.lose_and_restore("backups", &["--without-secrets"]);
+    assert!(restored["sold"] == 0 && restored["sealed_entries"].as_u64() >= Some(3), "{restored}");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_forgotten_customer_leaves_the_log_with_her_last_backup() {
+    let shop = start_shop(&[]);
+    let mut follower = follow(&shop, "--log --keep 1");
+    sell(&shop, "ada@example.com");
+    shop.ok("forget ada@example.com");
+    let forgotten = await_log(&shop)["last_entry"].as_u64().unwrap();
+    follower.stop();
+    restart(&mut follower);
+
+    let [log] = &files(&shop, "log")[..] else { panic!("the old log has stayed") };
+    let after = u64::from_le_bytes(*fs::read(log).unwrap()[28..].first_chunk().unwrap());
+    assert!(after >= forgotten, "the log begins after entry {after}");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_new_backup_follows_if_the_entries_or_their_file_are_gone() {
+    let mut shop = start_shop(&["--snapshot-every-bytes", "1MiB"]);
+    let mut follower = follow(&shop, "--log");
+    fs::remove_file(files(&shop, "log").remove(0)).unwrap();
+    wait_for(|| backups_taken(&follower) == 2);
+    sell(&shop, "ada");
+    follower.stop();
+
+    // A start applies no entry from before the last snapshot.
+    shop.ok("basket PHONE --user bob --confirm; product put CASE --unlimited");
+    let snapshots = || {
+        let paths = fs::read_dir(shop.path("data/snapshots")).unwrap().map(|it| it.unwrap().path());
+        paths.filter(|path| path.extension() == Some("sluice".as_ref())).count()
+    };
+    run(async {
+        let client = Client::connect(&shop.node.url).await.unwrap();
+        while snapshots() < 2 {
+            let baskets = (0..2000).map(|user: u64| Basket::new(user).item("CASE", 1));
+            client.reserve_baskets(&baskets.collect::<Vec<_>>()).await;
+        }
+    });
+    let key = shop.path("key");
+    shop.serve("data", &["--backup-key-file", &key]);
+    let line =
+        format!("backup {} --follow --log --json --ops {}", shop.path("backups"), shop.node.ops);
+    let follower = shop.spawn(&line);
+    wait_for(|| follower.log_output().contains("no longer have the entries"));
+    shop.ok("basket PHONE --user cleo --confirm");
+    assert_eq!(await_log(&shop)["sold"], 3);
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn events_are_stored_while_no_node_can_seal_its_log() {
+    let shop = LostShop::start();
+    shop.ok("product put PHONE --stock 9");
+    let _follower = follow(&shop, "--log");
+    super::follow::sell(&shop, "ada");
+    wait_for(|| shop.shell("sluice status --json").1.contains("no_log"));
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_raffle_keeps_its_entries_and_a_consumer_hears_of_its_draw_after_the_pause() {
+    let mut shop = start_shop(&[]);
+    shop.write("raffle.toml", RAFFLE);
+    shop.ok("apply raffle.toml; drop postpone sneakers --until +24h --yes");
+    shop.ok("group create shop --kind confirmed,joined");
+    let mut follower = follow(&shop, "--log");
+    for user in ["ada", "bob", "cleo"] {
+        shop.run(&format!("cart hold {user} AIR --user {user} --one-purchase --enter --note card"));
+    }
+    assert_eq!(settle(&shop, &hold(&shop, "dan"), "p1"), "sold");
+    let sale = shop.tail().lines().last().unwrap().parse::<Value>().unwrap()["sequence"].as_u64();
+    await_log(&shop);
+    follower.stop();
+
+    restore(&mut shop);
+    shop.ok("drop start sneakers --yes");
+    assert_eq!(shop.units("AIR"), json!([2, 0, 0]), "nothing is drawn in the pause");
+    shop.sell_again("--skip-catch-up");
+    let mut heard = Vec::new();
+    let ended = run(async {
+        let consumer = Shop::connect(&shop.node.url).await.unwrap();
+        let handler = |event| {
+            heard.push(match event {
+                ShopEvent::ItemSold(sold) => Some(sold.sequence),
+                _ => None,
+            });
+            std::future::ready(if heard.len() < 3 { Ok(()) } else { Err(None) })
+        };
+        consumer.consume::<Option<ConsumeError>, _>("shop", handler).await
+    });
+    assert!(matches!(ended, Err(None)), "{ended:?}");
+    assert_eq!((heard, shop.units("AIR")), (vec![sale, None, None], json!([0, 2, 0])));
+}
