@@ -310,7 +310,7 @@ new_simulations() {
     "$built"/sluice-sim run --first-seed "$(date +%s%3N)" --minutes "${SLUICE_SIM_MINUTES:-10}" --keep-going
 }
 
-more_twins() { twins_with_seeds {2..9} && payment_twins {1..4}; }
+more_twins() { twins_with_seeds {2..9} && payment_twins {1..4} && restore_twins {2..9}; }
 
 # The simulator must find each known bug. A search ends when it succeeds, so the limit can be generous.
 simulated_bugs() { "$built"/sluice-sim bugs --seconds 600; }

@@ -636,6 +636,18 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluicePaymentsAreUnknown
+    interval: 1m
+    input_series:
+      - series: 'sluice_payments_unknown{job="sluice-bad",instance="a"}'
+        values: '3x10'
+      - series: 'sluice_payments_unknown{job="sluice-good",instance="a"}'
+        values: '3 0x9'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluicePaymentsAreUnknown",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceBackupIsOld
     interval: 1m
     input_series:

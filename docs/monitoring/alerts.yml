@@ -532,6 +532,15 @@ groups:
             port shows the reason.
           runbook: docs/operate/reconciliation.md#compare-the-order-table
 
+      - alert: SluicePaymentsAreUnknown
+        expr: max by (job) (sluice_payments_unknown) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Staff must decide {{ $value }} payments. `sluice payment unknown` lists them.
+          runbook: docs/reference/payments.md#unknown
+
       # 90000 s suits a daily backup. The alert also fires if there never was one.
       - alert: SluiceBackupIsOld
         expr: min by (job) (sluice_backup_age_seconds) > 90000

@@ -84,9 +84,9 @@ class Scenario:
     def follow(self, step: Step, old: str = "", new: str = "") -> None:
         """Runs a command of the page, with one text replaced. `kubectl exec` would need a real kubelet."""
         match shlex.split(step.command.replace(old, new)):
-            case ["kubectl", "exec", "deployment/sluice-backup", "--", *command]:
+            case ["kubectl", "exec", "-i", "deployment/sluice-backup", "--", *command, "<", "payments.csv"]:
                 [pod] = wait_for("the pod of the backups", lambda: self.kubelet.ready("backup"))
-                printed = pod.container.execute(*command)
+                printed = run(*pod.container.prefix, *command, text="payment,state,time,reference\n")
             case ["kubectl", "exec", name, "--", *command]:
                 printed = wait_for(step.command, lambda: self.kubelet.pods[name].container.execute(*command))
             case ["helm", verb, "sluice", "engine/deploy/chart", *flags]:
@@ -286,14 +286,22 @@ class Scenario:
         self.start_again(f"restore.file={file.name}", "data-sluice-0", "data-sluice-1", "data-sluice-2")
         self.catch_up_and_resume()
 
+    def lose_all_volumes(self) -> None:
+        """The empty nodes must wait for a restore."""
+        upgrade("stopped=true")
+        run("kubectl", "delete", "pvc", "data-sluice-0", "data-sluice-1", "data-sluice-2")
+        upgrade("stopped=false")
+        wait_for("nodes that wait", lambda: "peers.founded_mark" in Path("logs/sluice-0").read_text())
+
     def restore_a_followed_backup(self) -> None:
-        upgrade("backup.follow=true,backup.every=1h")
-        wait_for("a file of events", lambda: list(disk("backups").glob("*.jsonl")))
+        upgrade("backup.log=true,backup.every=1h")
+        wait_for("a log", lambda: list(disk("backups").glob("*.log")))
         with self.selling():
-            file = max(disk("backups").glob("*.jsonl")).with_suffix(".backup")
+            file = max(disk("backups").glob("*.log")).with_suffix(".backup")
         Path("backup.key").write_text(secret("sluice-credentials")["backup.key"])
-        drill = sys.argv[1], "drill", file, "--messages", file.parent, "--backup-key-file=backup.key", "--json"
+        drill = sys.argv[1], "drill", file, "--backup-key-file=backup.key", "--json"
         wait_for("a drill that has each sale", lambda: int(json.loads(run(*drill))["sold"]) == self.sold)
+        self.lose_all_volumes()
         self.start_again(f"restore.file={file.name}", "data-sluice-0", "data-sluice-1", "data-sluice-2")
         self.follow(steps_under("Restore", PAGE)[-1])
         assert int(self.sluice("product", "show", "phone")["sold"]) == self.sold

@@ -78,6 +78,8 @@ class Pod:
         if kind == "downwardAPI":
             return {item["path"]: self.field(item) for item in source["items"]}
         name = source["name"]
+        if source.get("optional") and not api(f"{CORE}/configmaps?fieldSelector=metadata.name={name}")["items"]:
+            return {}
         data = secret(name) if kind == "secret" else api(f"{CORE}/configmaps/{name}")["data"]
         return {item["path"]: data[item["key"]] for item in source["items"]}
 

@@ -54,6 +54,8 @@ def lose(host: Host) -> None:
     reconcile = "sluice reconcile " + PREPARE.splitlines()[-1]
     assert "2 equal, 0 missing" in wait_for("the comparison", partial(operate, reconcile))
     drill = "".join(commands("backup.md", "Rehearse a restore")).replace("@vault", "@db2")
+    drill = drill.replace('--postgres "$SLUICE_POSTGRES"', PREPARE.splitlines()[-1])
+    Path("payments.csv").write_text("payment,state,time,reference\n")
     wait_for("both sales in the drill", lambda: re.search(r"sold +2 units", operate(drill)))
     wait_for("the secret in a backup", lambda: "needs_apply" not in operate(drill))
     expect_error("status 1", operate, ASK_READY)
@@ -97,7 +99,7 @@ def move_backups(old: Host) -> None:
     [vault] = boot("vault")
     for step in steps_under("Give the backups their own host", PAGE):
         follow(step)
-    wait_for("a backup in the vault", partial(vault.run, "ls /var/lib/sluice-backup/*.jsonl"))
+    wait_for("a backup in the vault", partial(vault.run, "ls /var/lib/sluice-backup/*.log"))
     vault.run("test ! -e /etc/sluice/node")
     assert old.run("systemctl is-active sluice-backup || true") == "inactive\n"
 

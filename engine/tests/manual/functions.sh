@@ -81,17 +81,45 @@ apply_sneakers() {
     await sluice apply drop.toml --deadline 60s && sluice drop start sneakers --yes --deadline 60s
 }
 
-# buy USER: holds a pair of that drop, and pays. In production, the user first waits for a turn.
-buy() {
-    local place ticket hold flags=(--user "$1" --deadline 60s)
+# hold USER: holds a pair of that drop. In production, the user first waits for a turn.
+hold() {
+    local place ticket flags=(--user "$1" --deadline 60s)
     if [ -d production ]; then
         place=$(sluice room join sneakers "${flags[@]}") &&
             ticket=$(sluice room claim sneakers --place "$place" --wait "${flags[@]}") || return
         flags+=(--ticket "$ticket")
     fi
-    hold=$(sluice cart hold "cart-of-$1" SNK-AIR-43 --one-purchase --json "${flags[@]}") || { echo "$hold" && return 1; }
-    sluice payment settle "$(jq -r .reference <<<"$hold")" "payment-of-$1" --deadline 60s
+    sluice cart hold "cart-of-$1" SNK-AIR-43 --one-purchase --json "${flags[@]}" | tee "$results/hold-of-$1"
+    return "${PIPESTATUS[0]}"
 }
+
+reference_of() { jq -r .reference "$results/hold-of-$1"; }
+
+# buy USER: holds a pair, and pays.
+buy() { hold "$1" && sluice payment settle "$(reference_of "$1")" "payment-of-$1" --deadline 60s; }
+
+# export_payments USER=STATE…: writes payments.csv, as a provider would.
+export_payments() {
+    local it user
+    echo payment,state,time,reference,cart,user,items >payments.csv
+    for it; do
+        user=${it%=*}
+        echo "payment-of-$user,${it#*=},$(date +%FT%TZ),$(reference_of "$user"),cart-of-$user,$user,"'"{""SNK-AIR-43"": 1}"'
+    done >>payments.csv
+}
+
+# In production: a raffle that takes entries, and a consumer that writes its offers to mails.log.
+start_raffle() {
+    printf '%s\n' 'drop = "raffle"' 'products.RARE = { stock = 1, limit = 1 }' 'waiting_list.raffle_opens = "3d"' \
+        'groups.raffle.kinds = ["joined"]' >raffle.toml
+    sluice apply raffle.toml --deadline 60s && sluice drop postpone raffle --until +24h --yes || return
+    PYTHONPATH=$repository/client/python python3 -u "$repository"/engine/tests/manual/winners.py >mails.log 2>&1 &
+}
+
+enter_raffle() { sluice cart hold "entry-of-$1" RARE --user "$1" --enter --one-purchase --deadline 60s; }
+
+# Waits until a backup has reported that its log has all that has happened so far.
+await_log() { await_output "has all events" sluice status --drop sneakers; }
 
 # start_production: types the five commands of docs/operate/production.md, and starts its drop. The
 # page reaches the hosts with ssh and scp. It needs root.

@@ -1,7 +1,9 @@
 """Runs the code of the Stripe guide, which is in the current folder, against the mock and a real node."""
 
+import csv
 import importlib
 import os
+import subprocess
 import sys
 import threading
 import unittest
@@ -12,7 +14,7 @@ from stripe_mock import DAY, HOUR, WEBHOOK_SECRET, Rejection, Stripe
 
 os.environ.update(STRIPE_SECRET_KEY="sk_test_mock", STRIPE_WEBHOOK_SECRET=WEBHOOK_SECRET)
 sys.path.append(os.getcwd())
-checkout, decisions, webhook = map(importlib.import_module, ["checkout", "decisions", "webhook"])
+checkout, decisions, export, webhook = map(importlib.import_module, ["checkout", "decisions", "export", "webhook"])
 shop, mock = checkout.shop, Stripe()
 stripe.api_base = mock.url
 ONE, TWO, LAST = {"SNK-AIR-42": 1}, {"SNK-AIR-42": 2}, {"SNK-AIR-43": 1}
@@ -75,7 +77,7 @@ class Guide(unittest.TestCase):
         self.assertEqual(report(mock.pay(self.click())), "succeeded")
         debit["status"] = "succeeded"
         report(debit)
-        self.assertEqual(mock.refunds, [{"payment_intent": debit["id"]}])
+        self.assertEqual(mock.refunds.count({"payment_intent": debit["id"]}), 1)
 
     def test_a_bounced_debit_frees_only_its_own_hold(self):
         debit = mock.pay(self.click(), "debit")
@@ -110,6 +112,23 @@ class Guide(unittest.TestCase):
         shop.consume("stripe", handle, stop=stop)
         self.assertEqual((sold["status"], twice["status"]), ("succeeded", "canceled"))
         self.assertEqual(sold["metadata"]["order"], self.cart().order)
+
+    def test_the_export_is_a_list_that_sluice_reads(self):
+        debit, old = mock.pay(self.click(TWO), "debit"), self.click({"SNK-AIR-42": 3})
+        sold, authorised = mock.pay(self.click()), mock.pay(old)
+        report(sold)
+        debit["status"] = "succeeded"
+        report(debit)
+        rows = list(export.rows(14))
+        found = {row[0]: (row[1], row[-1]) for row in rows}
+        self.assertEqual(found[sold["id"]], ("succeeded", self.cart().order))
+        self.assertEqual(found[debit["id"]], ("refunded", None))
+        self.assertEqual(found[authorised["id"]], ("requires_capture", None))
+        with open("payments.csv", "w", encoding="utf-8", newline="") as file:
+            csv.writer(file).writerows(rows)
+        # The command reads the file before it asks the node.
+        command = ["sluice", "payment", "decide", "payments.csv", "--json"]
+        self.assertIn("not_restored", subprocess.run(command, capture_output=True, text=True, check=False).stdout)
 
     def test_an_expired_page_sells_nothing(self):
         page = self.click()

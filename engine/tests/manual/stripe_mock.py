@@ -14,7 +14,13 @@ from urllib.parse import parse_qsl, urlsplit
 HOUR = 3600
 DAY = 24 * HOUR
 WEBHOOK_SECRET = "whsec_mock"
-METADATA = "payment_intent_data[metadata]["
+
+
+def metadata_in(form, prefix):
+    metadata = {key[len(prefix) : -1]: value for key, value in form.items() if key.startswith(prefix)}
+    if any(len(value) > 500 for value in metadata.values()):
+        raise Rejection("a value of metadata has at most 500 characters")
+    return metadata
 
 
 class Rejection(Exception):
@@ -57,7 +63,7 @@ class Stripe:
             "id": session["id"].replace("cs_", "pi_"),
             "created": self.now,
             "status": {"card": of_card, "declined": "requires_payment_method", "debit": "processing"}[method],
-            "metadata": {key[len(METADATA) : -1]: form[key] for key in form if key.startswith(METADATA)},
+            "metadata": metadata_in(form, "payment_intent_data[metadata]["),
         }
         session.update(payment_intent=payment["id"], status="open" if method == "declined" else "complete")
         self.payments[payment["id"]] = payment
@@ -88,7 +94,10 @@ class Stripe:
                 if payment["status"] != "requires_capture" or (action == "capture" and self.fails_captures):
                     raise Rejection(f"cannot {action} this payment")
                 payment["status"] = "succeeded" if action == "capture" else "canceled"
-                return payment
+                return self.change(path[:2], form)
+            case ["payment_intents", name]:
+                self.payments[name]["metadata"] |= metadata_in(form, "metadata[")
+                return self.payments[name]
             case ["refunds"]:
                 if self.payments[form["payment_intent"]]["status"] != "succeeded" or form in self.refunds:
                     raise Rejection("nothing is left to refund")
@@ -113,10 +122,24 @@ class Stripe:
         return self.sessions[name]
 
     def get(self, path, query):
+        if path == ["payment_intents"]:
+            return self.list_payments(query)
         if path[0] == "payment_intents":
             return self.payments[path[1]]
         rows = {"refunds": self.refunds, "sessions": self.sessions.values()}[path[-1]]
         return {"object": "list", "data": [row for row in rows if query.items() <= row.items()]}
+
+    def list_payments(self, query):
+        """The newest come first. A page has only two, so that each test needs several."""
+        found = [it for it in reversed(self.payments.values()) if it["created"] >= int(query["created[gte]"])]
+        start = [None, *(it["id"] for it in found)].index(query.get("starting_after"))
+        page = [it | {"latest_charge": self.charge_of(it, query)} for it in found[start : start + 2]]
+        return {"object": "list", "url": "/v1/payment_intents", "data": page, "has_more": start + 2 < len(found)}
+
+    def charge_of(self, payment, query):
+        if "data.latest_charge" not in query.values():
+            return "ch_1"
+        return {"object": "charge", "refunded": {"payment_intent": payment["id"]} in self.refunds}
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -11,7 +11,6 @@ peers:
   listen: "0.0.0.0:7401"
   list: {{ include "sluice.addresses" (list . 7401) | splitList "," | toJson }}
   secret_file: /etc/sluice/cluster.secret
-  founded_mark: /etc/sluice-founded/founded
 tls: {ca: /etc/sluice/ca.crt}
 backup: {key_file: /etc/sluice/backup.key}
 {{- end }}

@@ -39,11 +39,15 @@ spec:
       "keys" (list "accounts.toml" "cluster.secret" "backup.key")
       "config" (include "sluice.nodeConfig" .)
       "spec" (include "sluice.spread" (list . "node" "DoNotSchedule") | fromYaml)
-      "volumes" (list (dict "name" "founded" "configMap" (dict "name" (print $name "-founded") "optional" true)))
+      "volumes" (list (dict "name" "founded" "projected" (dict "defaultMode" 288 "sources" (list
+        (dict "configMap" (dict "name" (print $name "-founded") "optional" true
+          "items" (list (dict "key" "founded" "path" "founded"))))))))
       "mounts" (list (dict "name" "data" "mountPath" "/var/lib/sluice")
         (dict "name" "founded" "mountPath" "/etc/sluice-founded" "readOnly" true))) | nindent 4 }}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: SLUICE_PEERS_ADVERTISE, value: "$(POD).{{ include "sluice.domain" . }}:7401"}
+            # An older image ignores a variable, but would refuse the setting in its file.
+            - {name: SLUICE_PEERS_FOUNDED_MARK, value: /etc/sluice-founded/founded}
             # For `kubectl exec`.
             - {name: SLUICE_OPS, value: "$(POD).{{ include "sluice.domain" . }}:7480"}
             - {name: SLUICE_CLUSTER, value: {{ include "sluice.addresses" (list . 7401) | quote }}}

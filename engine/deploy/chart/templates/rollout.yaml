@@ -36,9 +36,10 @@ spec:
     {{- include "sluice.pod" (merge (dict "component" "rollout"
       "spec" (merge (dict "serviceAccountName" (print $name "-rollout")) $spec)) $pod) | nindent 4 }}
             - {name: SLUICE_CLUSTER, value: {{ include "sluice.addresses" (list . 7401) | quote }}}
+            - {name: SLUICE_MARK_FOUNDED, value: "true"}
             # Each change of the nodes makes a new pod, for which `helm --wait` waits.
             - {name: NODES_CHECKSUM, value: {{ include (print .Template.BasePath "/nodes.yaml") . | sha256sum | quote }}}
-          args: [node, rollout, {{ $name }}, --done-listen=0.0.0.0:7480, --mark-founded]
+          args: [node, rollout, {{ $name }}, --done-listen=0.0.0.0:7480]
           ports:
             - {name: done, containerPort: 7480}
           readinessProbe:

@@ -320,6 +320,8 @@ export type LedgerStats = {
   clock_offset_seconds: number;
   restore_steps_left: number;
   missing_from_seconds: number;
+  unknown_payments: number;
+  backup_lag_entries: number | null;
   warning: string | null;
   products: number;
   records: number;
@@ -601,6 +603,7 @@ export type Replies = {
   "hold-limit": HoldLimit;
   help: HelpDone;
   bans: BanListPage;
+  "unknown-payments": UndecidedPayments;
   products: ProductListPage;
   stock: StockedProduct;
   product: ProductWithBuyers;
@@ -903,6 +906,18 @@ export type ToldRefusal = {
 export type ToldStay = {
   sale: string | null;
   sentences: Array<string>;
+};
+
+export type UndecidedPayment = {
+  payment: string;
+  reference: string;
+  cause: string;
+  since_ms: number;
+};
+
+export type UndecidedPayments = {
+  payments: Array<UndecidedPayment>;
+  is_full: boolean;
 };
 
 export type UploadPreview = {

@@ -12,4 +12,5 @@ mod provider_list;
 mod relays;
 mod replay;
 mod risks;
+mod rush;
 mod shop;

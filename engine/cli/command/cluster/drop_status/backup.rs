@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The shortest wait for a report. The backup sends about one each second.
 const WAIT_MIN: Duration = Duration::from_secs(2);
 
-const START_ADVICE: &str = "Start `sluice backup FOLDER --follow`.";
+const START_ADVICE: &str = "Start `sluice backup FOLDER --follow --log`.";
 
 /// Only a report from after `began` counts, so a backup that has just ended does not pass.
 pub(super) fn check(

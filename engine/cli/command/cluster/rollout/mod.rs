@@ -40,7 +40,7 @@ pub struct NodeRolloutArgs {
     #[arg(long, conflicts_with = "done_listen")]
     prepare: bool,
     /// Create the ConfigMap STATEFUL_SET-founded as soon as the nodes have formed a cluster
-    #[arg(long, conflicts_with = "prepare")]
+    #[arg(long, env = "SLUICE_MARK_FOUNDED", hide_env_values = true, conflicts_with = "prepare")]
     mark_founded: bool,
     #[command(flatten)]
     cluster_args: ClusterArgs,
