@@ -296,18 +296,6 @@ impl Answer {
         Self::new(Status::Gap, at).with_numbers(first, 0, 0)
     }
 
-    /// Like [`Self::gap`], for sequences that only a restore has skipped.
-    #[doc(hidden)]
-    pub fn gap_of_restore(at: LedgerPosition, first: u64) -> Self {
-        Self::new(Status::Gap, at).with_numbers(first, 1, 0)
-    }
-
-    /// Whether this is a [`Self::gap_of_restore`].
-    #[doc(hidden)]
-    pub fn is_gap_of_restore(&self) -> bool {
-        self.status() == Some(Status::Gap) && self.numbers()[1] == 1
-    }
-
     /// The answer to Fetch and QueryStream. It contains three sequences. `last` is the sequence of
     /// the last event in the stream. The meaning of `a` and `c` depends on the request:
     ///

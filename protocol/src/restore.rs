@@ -350,6 +350,18 @@ impl Answer {
         self.status() == Some(Status::Done) && self.aux() == 1
     }
 
+    /// Like [`Self::gap`], for sequences that only a restore has skipped.
+    #[doc(hidden)]
+    pub fn gap_of_restore(at: LedgerPosition, first: u64) -> Self {
+        Self::new(Status::Gap, at).with_numbers(first, 1, 0)
+    }
+
+    /// Whether this is a [`Self::gap_of_restore`].
+    #[doc(hidden)]
+    pub fn is_gap_of_restore(&self) -> bool {
+        self.status() == Some(Status::Gap) && self.numbers()[1] == 1
+    }
+
     /// The ledger has the items of a takeover. `is_split` says that it has stored the lines as
     /// plain reservations, because others are missing.
     pub fn taken_over(at: LedgerPosition, has_changed: bool, is_split: bool) -> Self {

@@ -9,8 +9,7 @@ mod thorough {
     use sluice_client::shop::{HoldResult, Settlement};
     use sluice_client::{Cart, Shop};
     use sluice_testkit::harness::run;
-    use sluice_testkit::postgres::PostgresServer;
-    use sluice_testkit::{TIMEOUT, wait_for};
+    use sluice_testkit::{PostgresServer, TIMEOUT, wait_for};
 
     use crate::records::follow::{backups_taken, files, follow};
     use crate::records::log::{restore, start_shop};

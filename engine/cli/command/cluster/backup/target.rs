@@ -127,8 +127,9 @@ pub(super) fn newest_in(folder: &Path) -> Result<PathBuf, CommandError> {
     }
 }
 
-/// Keeps this new backup, and so many others of its cluster that there are `keep`. The changes after
-/// a backup are deleted with it, unless they are still being written. Returns the deleted backups.
+/// Keeps this new backup, and so many others of its cluster that there are `keep`. The changes
+/// after a backup are deleted with it, unless they are still being written. Returns the deleted
+/// backups.
 pub(super) fn delete_old(newest: &Path, keep: u64) -> Result<usize, CommandError> {
     let delete = || -> io::Result<usize> {
         let folder = newest.parent().expect("a backup is in a folder");

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
 
-use crate::replica::disk::LogEntry;
+use crate::ledger::command::log_entry::LogEntry;
 
 /// The most memory for the entries: several seconds of the fastest rush, or hours of a quiet shop.
 pub const RECENT_ENTRY_BYTES_MAX: usize = 64 << 20;

@@ -201,7 +201,8 @@ impl ProviderColumns {
         }
         let cart = self.read_cart(row, reference)?;
         let goods = self.read_goods(row)?.filter(|_| !cart.is_empty());
-        let (state, time_ms) = (self.read_state(row)?, self.read_time(row)?);
+        let state = self.read_state(row)?;
+        let time_ms = self.read_time(row)?;
         Ok(Some(ProviderPayment {
             row: row.number,
             id: id.into(),

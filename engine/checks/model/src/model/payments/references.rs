@@ -84,7 +84,7 @@ impl ModelApplier<'_> {
             .payment_of(&self.shop().referred_cart(reference.cart().0).last_if(Confirmed)?[0].1)
     }
 
-    /// The id and the text of the order that a payment has bought, or of the hold that it would buy.
+    /// The id and the text of the order that a payment has bought, or of the hold to buy.
     pub(in crate::model) fn order_for(&self, reference: Reference) -> Option<(u128, String)> {
         let cart = self.shop().referred_cart(reference.cart().0);
         let last = cart.known.last.as_ref().filter(|_| self.format >= 6)?;
