@@ -59,8 +59,9 @@ layouts! {
             /// Without this flag, the ledger chooses a missing round by the time.
             const FLAG_KNOWS_ROUND: u8 = 4;
             /// The lines are the goods of a payment from a provider's list, also after the pause.
-            /// The state is 1 = pending, 2 = authorised, 3 = charged, 4 = sold or 5 = given back.
-            /// The time is that of the payment. With detail 1, it takes no further units.
+            /// The state is 1 = pending, 2 = authorised, 3 = charged, 4 = sold, 5 = given back, or
+            /// 6 = dismissed by staff. The time is that of the payment. With detail 1, it takes no
+            /// further units.
             const FLAG_PAYMENT: u8 = 8;
         },
     }

@@ -110,8 +110,8 @@ export_payments() {
 
 # In production: a raffle that takes entries, and a consumer that writes its offers to mails.log.
 start_raffle() {
-    printf '%s\n' 'drop = "raffle"' 'products.RARE = { stock = 1, limit = 1 }' 'waiting_list.raffle_opens = "3d"' \
-        'groups.raffle.kinds = ["joined"]' >raffle.toml
+    printf '%s\n' 'drop = "raffle"' 'products.RARE = { stock = 1, limit = 1 }' \
+        'waiting_list = { raffle_opens = "3d", answer_time = "1h" }' 'groups.raffle.kinds = ["joined"]' >raffle.toml
     sluice apply raffle.toml --deadline 60s && sluice drop postpone raffle --until +24h --yes || return
     PYTHONPATH=$repository/client/python python3 -u "$repository"/engine/tests/manual/winners.py >mails.log 2>&1 &
 }

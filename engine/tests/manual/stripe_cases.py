@@ -95,7 +95,7 @@ class Guide(unittest.TestCase):
         debit["status"] = "succeeded"
         report(debit)
         known = {"cart": self.id(), "user": self.id(), "items": '{"SNK-AIR-42": 2}', "order": self.cart().order}
-        self.assertEqual(debit["metadata"], known | {"reference": self.cart().reference})
+        self.assertEqual(debit["metadata"], known | {"reference": self.cart().reference, "site": checkout.SITE})
 
     def test_the_consumer_captures_and_voids_what_staff_have_decided(self):
         sold, twice = mock.pay(self.click()), mock.pay(self.click(TWO))

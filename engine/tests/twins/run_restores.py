@@ -10,7 +10,7 @@ during the outage. The shop crashes between an answer and its capture or refund.
             the provider's list
     list    the catch-up has only the list
     later   the cluster resumes without it, and `sluice payment decide` gets it
-    events  a backup with events, and a list of the paid orders: the checks must fail
+    events  a backup with events, and a list of the paid orders: the checks must fail for some seed
 
 With an even seed, the ledger forgets ended holds before the buyers return.
 """
@@ -165,7 +165,8 @@ def play(twin: LostTwin, shop: Shop, buyers: Buyers) -> list[str]:
     return faults
 
 
-def is_right(site: Site, seed: int, mode: str) -> bool:
+def faults_of(site: Site, seed: int, mode: str) -> list[str] | None:
+    """`None` if the history could not be played to its end."""
     twin = LostTwin(site, mode, seed)
     random = Random(seed)
     shop = Shop(twin, random)
@@ -176,13 +177,11 @@ def is_right(site: Site, seed: int, mode: str) -> bool:
             faults = play(twin, shop, Buyers(shop, random))
         except Exception:  # noqa: BLE001
             print(f"seed {seed}, {twin.folder.name}: {traceback.format_exc(limit=6)}")
-            return False
+            return None
     print(f"seed {seed}, {twin.folder.name}: {dict(sorted(shop.seen.items()))}", flush=True)
-    if mode == "events":
-        print(f"  it must break rules, and has {len(faults)} faults, such as {faults[:1]}")
-        return bool(faults)
-    print("".join(f"  BROKEN: {fault}\n" for fault in faults[:10]), end="")
-    return not faults
+    word, shown = ("as expected", 1) if mode == "events" else ("BROKEN", 10)
+    print("".join(f"  {word}: {fault}\n" for fault in faults[:shown]), end="")
+    return faults
 
 
 def main() -> int:
@@ -199,7 +198,14 @@ def main() -> int:
     with ExitStack() as cleanup:
         site = Site(options.sluice.resolve(), folder, Postgres(folder, cleanup))
         runs = [(seed, mode) for seed in options.seeds for mode in options.modes]
-        failed = [f"{mode} with seed {seed}" for seed, mode in runs if not is_right(site, seed, mode)]
+        found = {run: faults_of(site, *run) for run in runs}
+    failed = [
+        f"{mode} with seed {seed}"
+        for (seed, mode), faults in found.items()
+        if faults is None or (faults and mode != "events")
+    ]
+    if "events" in options.modes and not any(found[seed, "events"] for seed in options.seeds):
+        failed.append("the checks have accepted a catch-up from events")
     if failed:
         print(f"the books are wrong: {', '.join(failed)}")
         return 1

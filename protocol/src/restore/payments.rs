@@ -22,6 +22,8 @@ byte_enum! {
         Sold = 4,
         /// It was voided or refunded.
         GivenBack = 5,
+        /// Staff have dealt with a payment that has got `unknown`. This needs no restore.
+        Dismissed = 6,
     }
 }
 

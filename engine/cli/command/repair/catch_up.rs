@@ -9,7 +9,7 @@ use sluice_sink::reconcile::catch_up_report::CatalogueDoubt;
 use sluice_sink::reconcile::record::Record;
 use sluice_sink::reconcile::session::OrderDatabase;
 
-use super::last_instant::{self, DecidedPayments};
+use super::last_instant;
 use super::lost_catalogue;
 use super::reconcile_databases::in_shard;
 use super::record_files::SavedRecords;
@@ -19,6 +19,9 @@ use crate::command::output::{CommandError, CommandOutput, Exit, grouped, printer
 
 /// A catch-up with more orders prints a line for each tenth of them.
 const SILENT_ORDERS_MAX: usize = 4096;
+
+const AFTER_LOG_NOTE: &str = "Changes of staff from the time above on may be missing. If no sale is, \
+    run `sluice resume --accept-risk`. If you are not sure, count the products instead.";
 
 /// Catches up from the tables, and then from a list of orders. Lists at most `limit` findings.
 pub(super) async fn run(
@@ -68,8 +71,9 @@ async fn complete(
     }
     let mut payments = None;
     if let Some(list) = saved.payments.filter(|_| !status.is_selling()) {
-        let decided = DecidedPayments::of(&list, client, &status, &mut report).await;
-        payments = Some(decided.map_err(|error| error.naming_limit(FrameKind::Reserve))?);
+        let decided = last_instant::decide_payments(&list, client, &status, &mut report).await;
+        payments =
+            Some(decided.map_err(|it| CommandError::from(it).naming_limit(FrameKind::Reserve))?);
     }
     let status = match finish(client, &report).await {
         Ok(status) => status,
@@ -176,8 +180,9 @@ fn summary(
              are cancelled.",
         )
         .note_if(!added.is_empty(), "stock_raised: the record lacks a restock of this product.")
+        .note_if(is_done && status.has_log(), AFTER_LOG_NOTE)
         .note_if(
-            is_done,
+            is_done && !status.has_log(),
             "Sales and all other changes from the time above on may be missing. Start the sink \
              or the relay. Then count the products, and run `sluice resume`.",
         )

@@ -4,60 +4,45 @@
 use std::collections::HashSet;
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Client, RestoreStatus};
+use sluice_client::{Client, Error, RestoreStatus};
 use sluice_sink::reconcile::catch_up::CatchUpReport;
 use sluice_sink::reconcile::catch_up_report::{CatalogueDoubt, LostSale};
 
-use crate::command::output::{CommandError, CommandOutput, product_json, user_json};
+use crate::command::output::{CommandOutput, product_json, user_json};
 use crate::command::stock::payment_list::{PaymentList, PaymentReport};
 
 const SALES_NOTE: &str = "sales to check: their events were lost, and do not come again. Ship each \
     that your order system lacks.";
 
-/// What a provider's list has added to a catch-up.
-pub(super) struct DecidedPayments {
-    report: PaymentReport,
-    /// A payment that the record has, and that the list lacks.
-    unlisted: Option<String>,
-}
-
-impl DecidedPayments {
-    /// Notes in `total` whether the list can count as complete.
-    pub(super) async fn of(
-        list: &PaymentList,
-        client: &Client,
-        status: &RestoreStatus,
-        total: &mut CatchUpReport,
-    ) -> Result<Self, CommandError> {
-        let ids = list.ids();
-        let mut recorded = total.sales.iter().filter_map(|sale| sale.payment.as_deref());
-        let unlisted = recorded.find(|id| !ids.contains(id)).map(str::to_owned);
-        total.has_payments = unlisted.is_none();
-        let report = list.decide(client, status).await?;
-        if report.has_taken_units() {
-            // The other records end before the list, so they can lack changes of that time too.
-            total.doubts.insert(CatalogueDoubt::OnlyOrders);
-        }
-        Ok(Self { report, unlisted })
+/// Notes in `total` whether the list can count as complete.
+pub(super) async fn decide_payments(
+    list: &PaymentList,
+    client: &Client,
+    status: &RestoreStatus,
+    total: &mut CatchUpReport,
+) -> Result<PaymentReport, Error> {
+    let recorded = total.sales.iter().filter_map(|sale| sale.payment.clone());
+    let unlisted = list.find_unlisted(client, status, recorded).await?;
+    total.has_payments = unlisted.is_none();
+    let mut report = list.decide(client, status).await?;
+    report.unlisted = unlisted;
+    if report.has_taken_units() {
+        // The other records end before the list, so they can lack changes of that time too.
+        total.doubts.insert(CatalogueDoubt::OnlyOrders);
     }
+    Ok(report)
 }
 
 /// Adds the payments, and at most `limit` sales.
 pub(super) fn describe(
     mut output: CommandOutput,
     recorded: &[LostSale],
-    payments: Option<DecidedPayments>,
+    payments: Option<PaymentReport>,
     limit: usize,
 ) -> CommandOutput {
     let mut sales: Vec<Json> = recorded.iter().map(sale_row).collect();
-    if let Some(DecidedPayments { report, unlisted }) = payments {
+    if let Some(report) = payments {
         output = report.describe(output, limit);
-        if let Some(id) = unlisted {
-            output = output.field("unlisted_payment", id).note(
-                "unlisted payment: it has bought an order, so the list is not complete. Export all \
-                 payments again. Until then, those under way get `unknown`.",
-            );
-        }
         let known: HashSet<_> =
             recorded.iter().filter_map(|sale| sale.payment.as_deref()).collect();
         let is_new = |row: &Json| row["payment"].as_str().is_none_or(|id| !known.contains(id));

@@ -2,6 +2,7 @@
 //! errors.
 
 use std::error::Error;
+use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::Args;
@@ -65,14 +66,13 @@ impl DatabaseArgs {
 
     /// Whether a flag names a database. The variables do not count.
     pub(super) fn has_flag(&self) -> bool {
-        [rank(&self.postgres, "SLUICE_POSTGRES"), rank(&self.mysql, "SLUICE_MYSQL")]
-            .contains(&Some(true))
+        [rank(&self.postgres, "--postgres"), rank(&self.mysql, "--mysql")].contains(&Some(true))
     }
 
     pub(super) fn targets(&self) -> Result<OrderTargets, CommandError> {
         // A flag overrides the variable of the other kind of database.
-        let postgres = rank(&self.postgres, "SLUICE_POSTGRES");
-        let mysql = rank(&self.mysql, "SLUICE_MYSQL");
+        let postgres = rank(&self.postgres, "--postgres");
+        let mysql = rank(&self.mysql, "--mysql");
         if postgres == mysql {
             return Err(usage(
                 "give either --postgres (SLUICE_POSTGRES) or --mysql (SLUICE_MYSQL)",
@@ -111,9 +111,11 @@ impl DatabaseArgs {
     }
 }
 
-/// `Some(true)` if a flag has given these addresses, and `Some(false)` if the variable has.
-fn rank(urls: &[String], variable: &str) -> Option<bool> {
-    (!urls.is_empty()).then(|| !std::env::var(variable).is_ok_and(|url| urls == [url]))
+/// `Some(true)` if this flag has given the addresses, and `Some(false)` if its variable has. The
+/// values cannot tell, because both can have the same.
+fn rank(urls: &[String], flag: &str) -> Option<bool> {
+    let is_flag = |word: OsString| word.to_string_lossy().split('=').next() == Some(flag);
+    (!urls.is_empty()).then(|| std::env::args_os().any(is_flag))
 }
 
 /// All databases of a sink.

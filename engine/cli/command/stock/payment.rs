@@ -8,7 +8,7 @@ use sluice_client::{ProductKey, Reference, ReservationKey, Return};
 use sluice_protocol::report::ReportStatus;
 
 use super::checkout::parse_item;
-use super::unknown_payments::{PaymentDecideArgs, PaymentUnknownArgs};
+use super::unknown_payments::{PaymentDecideArgs, PaymentDismissArgs, PaymentUnknownArgs};
 use crate::command::input::arguments::parse_reservation_key;
 use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::trace::TraceArgs;
@@ -24,7 +24,8 @@ Examples, with the reference that `sluice cart hold --one-purchase` has printed:
 The sink keeps the refunds that you owe in its table sluice_refunds. They are
 also among the events of `sluice tail --kind terms-changed --from beginning`.";
 
-const KEEP_ONE: &str = "Keep one payment of this cart, and refund the others.";
+const KEEP_ONE: &str = "Keep one payment of this cart, and refund the others. Then run \
+    `sluice payment dismiss` for each.";
 const LOOK_FIRST: &str = "Look for the payment in your tables and at your provider. If the cart \
     has led to no parcel, and this payment was not refunded, repeat the command with --anew.";
 const NO_PURCHASE: &str = "This reference has bought no order, or its return period is over. \
@@ -46,6 +47,8 @@ pub enum PaymentSubcommand {
     Unknown(PaymentUnknownArgs),
     /// After a restore, decide all payments from your provider's list
     Decide(PaymentDecideArgs),
+    /// Take a payment off that list, because staff have shipped or refunded it themselves
+    Dismiss(PaymentDismissArgs),
 }
 
 impl PaymentSubcommand {
@@ -56,6 +59,7 @@ impl PaymentSubcommand {
             Self::Return(args) => args.run(),
             Self::Unknown(args) => args.run(),
             Self::Decide(args) => args.run(),
+            Self::Dismiss(args) => args.run(),
         }
     }
 }

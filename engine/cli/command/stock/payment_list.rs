@@ -7,7 +7,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Client, Error, ProductKey, ReservationState, RestoreStatus, Status};
+use sluice_client::{
+    Client, Error, EventType, ProductKey, ReservationState, RestoreStatus, Start, Status,
+};
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::payment::PaymentText;
 use sluice_protocol::restore::payments::{PaymentHead, PaymentState};
@@ -27,6 +29,13 @@ const PART_PAYMENTS: usize = 50_000;
 /// The pause before the payments are sent again for which an entry had no time left.
 const BUSY_PAUSE: Duration = Duration::from_millis(5);
 
+/// The last sale of a restored ledger is looked for in so many events, and so long before its end.
+const LAST_SALE_EVENTS: u64 = 20_000;
+const LAST_SALE_AGE_MS: u64 = 86_400_000;
+
+const UNLISTED_NOTE: &str = "unlisted payment: it has bought an order, so the list is not complete. \
+    Export all payments again. Until then, those under way get `unknown`.";
+
 const FINDING_NOTES: [(&str, &str); 4] = [
     (
         "refund_due",
@@ -42,7 +51,7 @@ const FINDING_NOTES: [(&str, &str); 4] = [
         "unknown",
         "unknown: with `lost`, the units or the goods of this payment are missing. Repeat a lost \
          restock, and run `sluice payment decide` after the pause. Otherwise look for its order in \
-         your tables.",
+         your tables, and end with `sluice payment dismiss`.",
     ),
     ("refused", "refused: the ledger could not decide this payment. Settle it by hand."),
 ];
@@ -61,6 +70,8 @@ pub(crate) struct PaymentReport {
     /// Those that are not paid yet, long over, or of another shop.
     untouched: u64,
     findings: Vec<Json>,
+    /// The result of [`PaymentList::find_unlisted`].
+    pub(crate) unlisted: Option<String>,
     /// One row for each item of the sales that a consumer may have missed, or may get twice.
     pub(crate) sales: Vec<Json>,
 }
@@ -70,9 +81,17 @@ impl PaymentList {
         read_list(path, "payment", |input| read_provider_list(input, None)).map(Self)
     }
 
-    #[cfg(feature = "full")]
-    pub(crate) fn ids(&self) -> HashSet<&str> {
-        self.0.payments.iter().map(|payment| payment.id.as_str()).collect()
+    /// A payment that has bought an order, and that the list lacks: one of `recorded`, or the last
+    /// of the restored ledger. So an empty or an old list never counts as complete.
+    pub(crate) async fn find_unlisted(
+        &self,
+        client: &Client,
+        status: &RestoreStatus,
+        recorded: impl Iterator<Item = String>,
+    ) -> Result<Option<String>, Error> {
+        let ids: HashSet<&str> = self.0.payments.iter().map(|it| it.id.as_str()).collect();
+        let last = last_restored_payment(client, status).await?;
+        Ok(recorded.chain(last).find(|id| !ids.contains(id.as_str())))
     }
 
     /// The certain sales come first, because the other payments may want the same units.
@@ -119,7 +138,8 @@ impl PaymentList {
 impl PaymentReport {
     /// Whether a payment is left for staff.
     pub(crate) fn has_undecided(&self) -> bool {
-        self.findings.iter().any(|it| it["finding"] == "unknown" || it["finding"] == "refused")
+        let is_open = |row: &Json| row["finding"] == "unknown" || row["finding"] == "refused";
+        self.unlisted.is_some() || self.findings.iter().any(is_open)
     }
 
     /// Whether the ledger has lacked a sale or a hold.
@@ -140,6 +160,9 @@ impl PaymentReport {
         }));
         if !self.findings.is_empty() {
             output = output.table("payment_findings", self.findings.iter().take(limit).cloned());
+        }
+        if let Some(id) = &self.unlisted {
+            output = output.field("unlisted_payment", id.as_str()).note(UNLISTED_NOTE);
         }
         for (finding, note) in FINDING_NOTES {
             output = output.note_if(self.findings.iter().any(|it| it["finding"] == finding), note);
@@ -186,6 +209,27 @@ impl PaymentReport {
             "detail": detail,
         }));
     }
+}
+
+async fn last_restored_payment(
+    client: &Client,
+    status: &RestoreStatus,
+) -> Result<Option<String>, Error> {
+    let end = status.last_known();
+    let mut tail = client.tail(Start::After(end.saturating_sub(LAST_SALE_EVENTS))).await?;
+    let mut last = None;
+    while tail.last_sequence() < end {
+        for (event, texts) in tail.next_true_events(Duration::from_secs(1)).await?.with_texts() {
+            if event.kind == EventType::Confirmed
+                && event.sequence <= end
+                && event.time_ms + LAST_SALE_AGE_MS > status.missing_from_ms()
+                && let Some(payment) = texts.fields().payment_text().filter(|it| !it.id.is_empty())
+            {
+                last = Some(String::from_utf8_lossy(payment.id).into_owned());
+            }
+        }
+    }
+    Ok(last)
 }
 
 fn sale_rows(payment: &ProviderPayment) -> Vec<Json> {

@@ -1,12 +1,17 @@
-//! `sluice payment unknown` and `sluice payment decide`: the payments that have got `unknown`.
+//! `sluice payment unknown`, `decide` and `dismiss`: the payments that have got `unknown`.
 
 use std::io::Read;
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use serde_json::json;
-use sluice_client::{Error, Status};
+use sluice_client::{Error, Reference, Status};
+use sluice_protocol::UserId;
+use sluice_protocol::payment::PaymentText;
 use sluice_protocol::restore::ResumeItem;
+use sluice_protocol::restore::payments::{PaymentHead, PaymentState};
+use sluice_protocol::restore::rows::TakeOverRun;
+use sluice_protocol::text::TextFields;
 use sluice_server::ops::payments::UndecidedPayments;
 
 use super::payment_list::PaymentList;
@@ -18,7 +23,8 @@ use crate::command::server_client::ServerArgs;
 const RESPONSE_BYTES_MAX: u64 = 16 << 20;
 
 const DECIDE_NOTE: &str = "After a restore, `sluice payment decide` takes your provider's list, and \
-    decides all with the cause `lost`. For a single one, use `sluice payment settle --anew`.";
+    decides all with the cause `lost`. For a single one, use `sluice payment settle --anew`. If \
+    you have shipped or refunded one yourself, use `sluice payment dismiss`.";
 
 const TWICE_NOTE: &str = "The lost cluster may have announced these sales too. See that each \
     payment has one parcel.";
@@ -44,11 +50,47 @@ pub struct PaymentUnknownArgs {
 /// Arguments of `sluice payment decide`.
 #[derive(Debug, Args)]
 pub struct PaymentDecideArgs {
-    /// Your provider's export of all payments, from after the old nodes have stopped
+    /// A new export of all payments from your provider
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     payments: PathBuf,
     #[command(flatten)]
     remote: ServerArgs,
+}
+
+/// Arguments of `sluice payment dismiss`.
+#[derive(Debug, Args)]
+pub struct PaymentDismissArgs {
+    /// Reference for which the buyer has paid
+    reference: Reference,
+    /// Id that the provider has given to the payment
+    payment: String,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl PaymentDismissArgs {
+    pub(super) fn run(&self) -> Exit {
+        let Self { reference, payment, remote } = self;
+        let head = PaymentHead {
+            cart: reference.cart(),
+            user: UserId(0),
+            state: PaymentState::Dismissed,
+            time_ms: 0,
+            needs_own_units: false,
+        };
+        let text = PaymentText { reference: *reference, id: payment.as_bytes() }.to_text();
+        let texts = TextFields { payment: &text, ..TextFields::NONE };
+        let run = [TakeOverRun::new(head.items(&[]), texts.into())];
+        remote.run(async |client| {
+            let answer = client.take_over(&run).await?.pop();
+            let answer = answer.filter(|it| it.status() == Some(Status::Done));
+            let fields = json!({ "reference": reference.to_string(), "payment": payment });
+            Ok(match answer.ok_or(Error::Unanswered)?.has_changed() {
+                true => CommandOutput::success("dismissed", fields),
+                false => CommandOutput::refusal("not_listed", fields),
+            })
+        })
+    }
 }
 
 impl PaymentUnknownArgs {
@@ -80,15 +122,19 @@ impl PaymentDecideArgs {
                 }
                 None => {
                     let why = "this cluster was not restored, so no answer is lost. Decide each \
-                               payment with `sluice payment settle --anew`";
+                               payment with `sluice payment settle --anew` or `dismiss`";
                     return Err(CommandError::new(Exit::Usage, "not_restored", why));
                 }
             };
-            let report = list.decide(&client, &status).await?;
-            let noted = client.resume_sales(ResumeItem::caught_up(0).with_payments()).await?;
-            if noted.status() != Some(Status::Done) {
-                return Err(Error::Unanswered.into());
+            let unlisted = list.find_unlisted(&client, &status, std::iter::empty()).await?;
+            let mut report = list.decide(&client, &status).await?;
+            if unlisted.is_none() {
+                let noted = client.resume_sales(ResumeItem::caught_up(0).with_payments()).await?;
+                if noted.status() != Some(Status::Done) {
+                    return Err(Error::Unanswered.into());
+                }
             }
+            report.unlisted = unlisted;
             let output = match report.has_undecided() {
                 true => CommandOutput::refusal("not_decided", json!({})),
                 false => CommandOutput::success("decided", json!({})),

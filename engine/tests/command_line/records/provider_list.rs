@@ -99,6 +99,9 @@ fn a_list_in_the_pause_leaves_no_payment_unknown() {
         assert_eq!(column(&report, "sales_to_check", "payment"), ["bob1"]);
     }
     shop.sell_again("");
+    assert_eq!(hold(&shop, "ann"), references[0], "a further click gets the same payment");
+    shop.ok("cart hold cleo --user cleo --one-purchase");
+    assert_eq!(shop.ok("payment decide payments.csv")["payments_sold"], 0, "the rows are old");
     assert_eq!(settle_four(&shop, &references), ["sold", "sold", "sold", "refund cancelled"]);
     assert_eq!((shop.units("PHONE"), unknown(&shop)), (json!([6, 0, 3]), Vec::new()));
     assert!(!shop.tail().contains("bob1"), "a repeated sale has no second event");
@@ -182,6 +185,80 @@ fn a_sale_whose_units_are_missing_waits_for_staff_and_other_shops_are_left_alone
 
 #[test]
 #[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_payment_that_may_be_shipped_is_never_refunded_and_staff_can_dismiss_it() {
+    let mut shop = start_shop(&[]);
+    let ((), [ann, bob]) = lose(&mut shop, |_| (), |shop| ["ann", "bob"].map(|it| hold(shop, it)));
+    let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let rows = format!("ann1,paid,{now},{ann},ann,ann,,\n{},bob#1", row("bob", "paid", &bob));
+    shop.write("payments.csv", format!("{HEADER},order\n{rows}\n"));
+    shop.sell_again("--skip-catch-up");
+    shop.ok("product write-off PHONE 9");
+    assert_eq!(shop.run("payment decide payments.csv").1["outcome"], "not_decided");
+    assert_eq!(unknown(&shop), ["ann1", "bob1"]);
+
+    for outcome in ["dismissed", "not_listed"] {
+        assert_eq!(shop.run(&format!("payment dismiss {ann} ann1")).1["outcome"], outcome);
+        assert_eq!(settle(&shop, &ann, "ann1"), "unknown lost");
+        assert_eq!(unknown(&shop), ["bob1"]);
+        shop.restart_after(|_| {});
+    }
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn staff_dismiss_a_payment_without_any_restore() {
+    let shop = start_shop(&[]);
+    let ann = hold(&shop, "ann");
+    shop.ok("confirm ann#1");
+    assert_eq!(settle(&shop, &ann, "ann1"), "unknown sold_without_id");
+    shop.ok(&format!("payment dismiss {ann} ann1"));
+    assert_eq!(unknown(&shop), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_list_without_the_last_known_sale_is_not_complete() {
+    let mut shop = start_shop(&[]);
+    let sell = |shop: &LostShop, cart: &str| {
+        let reference = hold(shop, cart);
+        assert_eq!(settle(shop, &reference, &format!("{cart}1")), "sold");
+        reference
+    };
+    let (_, bob) = lose(&mut shop, |shop| sell(shop, "ann"), |shop| sell(shop, "bob"));
+    write_list(&shop, &[]);
+    assert_eq!(shop.ok("reconcile --catch-up --payments payments.csv")["unlisted_payment"], "ann1");
+    shop.sell_again("");
+    assert_eq!(shop.run("payment decide payments.csv").1["outcome"], "not_decided");
+    assert_eq!(settle(&shop, &bob, "bob1"), "unknown lost");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_lost_sale_counts_for_a_deal_while_that_has_units() {
+    let mut shop = start_shop(&[]);
+    shop.write("deal.toml", "drop = \"deal\"\nusual_orders = true\nproducts.PHONE.quota = 1\n");
+    shop.ok("apply deal.toml --yes; drop start deal --yes");
+    let ((), [ann, bob]) = lose(&mut shop, |_| (), |shop| ["ann", "bob"].map(|it| hold(shop, it)));
+    write_list(&shop, &[row("ann", "paid", &ann), row("bob", "paid", &bob)]);
+    assert_eq!(shop.ok("reconcile --catch-up --payments payments.csv")["payments_sold"], 2);
+    shop.sell_again("");
+    let late = shop.run("cart hold cleo PHONE --user cleo --one-purchase --deal PHONE").1;
+    assert_eq!(late["binds"], "quota", "{late}");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_log_that_ends_long_before_a_sale_does_not_vouch_for_the_catalogue() {
+    let mut shop = start_shop(&[]);
+    let ((), ann) = lose(&mut shop, |_| (), |shop| hold(shop, "ann"));
+    let later = UNIX_EPOCH.elapsed().unwrap().as_secs() + 3600;
+    write_list(&shop, &[format!(r#"ann1,paid,{later},{ann},ann,ann,"{{""PHONE"": 1}}""#)]);
+    assert_eq!(shop.ok("reconcile --catch-up --payments payments.csv")["catalogue"], "unknown");
+    assert_eq!(shop.resume("--accept-risk")["outcome"], "catalogue_unknown");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
 fn a_list_is_read_as_people_save_it_and_what_is_unclear_is_refused() {
     let mut shop = start_shop(&[]);
     let (_, ann) = lose(&mut shop, |_| (), |shop| hold(shop, "ann"));
@@ -198,6 +275,8 @@ fn a_list_is_read_as_people_save_it_and_what_is_unclear_is_refused() {
         assert!(message.contains(cause), "{message}");
     }
     let clean = write_list(&shop, &[row("ann", "failed", &ann), good]);
+    let with_table = "SLUICE_POSTGRES=no sluice reconcile --catch-up --postgres no --payments";
+    assert_eq!(shop.shell(&format!("{with_table} payments.csv")).0, 2, "the table is not skipped");
     let stripe = format!(
         "id,Created date (UTC),Captured,Status,PaymentIntent ID,reference (metadata),cart (metadata)\n\
          ch_1,2027-01-15 19:04:57,true,Paid,ann1,{ann},ann\nch_2,2027-01-15 19:04:58,true,Paid,pi_2,,\n"

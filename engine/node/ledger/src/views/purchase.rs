@@ -54,9 +54,11 @@ impl<'a> Purchase<'a> {
     pub(crate) fn has_sound_reference(self) -> bool {
         let OrderBook { log, orders, .. } = self.book;
         let Some(hold) = &self.cart.last else { return false };
+        let restore = log.restore();
         orders.reference(hold.head).is_some_and(|it| {
             (it.number(), it.version()) == (hold.id.number, orders.order(hold.head).version())
-                && !log.restore().doubts_hold(it.sequence())
+                && (!restore.doubts_hold(it.sequence())
+                    || restore.has_payments_after(it.sequence()))
         })
     }
 

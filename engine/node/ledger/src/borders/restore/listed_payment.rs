@@ -20,6 +20,8 @@ use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
 /// A sale ends a hold, makes one and confirms it, and each portion can move further units.
 pub(super) const SALE_SEQUENCES: u64 = 8 * PORTIONS_MAX as u64;
 
+const LEFT_TO_STAFF: Refusal = Refusal::PaymentUnknown { cause: UnknownCause::Lost };
+
 impl EntryApplier<'_, '_> {
     pub(super) fn decide_listed(
         &mut self,
@@ -28,20 +30,28 @@ impl EntryApplier<'_, '_> {
     ) -> Decision {
         let listed = self.read_listed(run, texts)?;
         let ListedPayment { payment, .. } = listed;
+        if listed.head.state == PaymentState::Dismissed {
+            return Ok(Outcome::Stored { has_changed: self.log.dismiss_unknown(payment) });
+        }
+        ensure(self.log.restore().gap_end() > 0, Refusal::NotRestoring)?;
+        ensure(self.log.restore().gap_end() > SALE_SEQUENCES, Refusal::GapTooSmall)?;
         let cart = self.purchases().listed_cart(listed)?;
+        // The shop has had the answer `sold`, and so may have shipped the goods.
+        let is_sold = listed.head.state == PaymentState::Sold;
         let decision = match self.purchases().plan_listed(listed, &cart) {
             ListedStep::Leave => Ok(Outcome::Stored { has_changed: false }),
             ListedStep::Answered(answer) => Err(answer),
-            ListedStep::Void => self.purchases().void(payment),
+            ListedStep::Void => self.purchases().void(payment, &cart),
             ListedStep::LeaveToStaff(cause) => {
                 // The command shows it to them, and no list can do more.
-                self.log.remove_unknown(payment);
+                self.log.dismiss_unknown(payment);
                 return Err(Refusal::PaymentUnknown { cause });
             }
             ListedStep::Name(sold) => {
                 self.orders.mark_as_paid(sold, payment);
                 Err(self.orders.already_sold(sold))
             }
+            ListedStep::Refund(..) if is_sold => Err(LEFT_TO_STAFF),
             ListedStep::Refund(cause, order) => {
                 self.purchases().refund_goods(payment, cause, order, &cart)
             }
@@ -50,9 +60,7 @@ impl EntryApplier<'_, '_> {
                     Ok(head) => Ok(self.sale_of(head)),
                     Err(NoSale::Undecided(refusal)) => Err(refusal),
                     // The lost cluster has sold it late, so it has had the units.
-                    Err(NoSale::Refund(_)) if listed.head.state == PaymentState::Sold => {
-                        self.sell_lost(listed, run)
-                    }
+                    Err(NoSale::Refund(_)) if is_sold => self.sell_lost(listed, run),
                     Err(NoSale::Refund(cause)) => {
                         self.purchases().refund_goods(payment, cause, Some(goods), &cart)
                     }
@@ -73,8 +81,6 @@ impl EntryApplier<'_, '_> {
         run: &[TakeOverItem],
         texts: &TextFields<'t>,
     ) -> Result<ListedPayment<'t>, Refusal> {
-        ensure(self.log.restore().gap_end() > 0, Refusal::NotRestoring)?;
-        ensure(self.log.restore().gap_end() > SALE_SEQUENCES, Refusal::GapTooSmall)?;
         Self::check_listed_items(run)?;
         let state = Refusal::invalid(InvalidCause::OrderState, run[0].state().into());
         let mut head = run[0].payment_head().ok_or(state)?;
@@ -88,13 +94,19 @@ impl EntryApplier<'_, '_> {
 
     fn sell_lost(&mut self, listed: ListedPayment<'_>, run: &[TakeOverItem]) -> Decision {
         let cart = self.purchases().listed_cart(listed)?;
+        let state = listed.head.state;
         match self.take_lost(listed, run, true, cart) {
-            Ok(head) => Ok(self.sale_of(head)),
+            Ok(head) => {
+                self.log.note_lost_sale(listed.head.time_ms);
+                Ok(self.sale_of(head))
+            }
             Err(NoSale::Undecided(refusal)) => Err(refusal),
             // Staff may have to repeat a lost change first, such as a restock.
-            Err(NoSale::Refund(_)) if self.log.is_paused() => {
-                Err(Refusal::PaymentUnknown { cause: UnknownCause::Lost })
+            Err(NoSale::Refund(_)) if self.log.is_paused() || state == PaymentState::Sold => {
+                Err(LEFT_TO_STAFF)
             }
+            // The list does not say what was bought, and the shop may have shipped it.
+            Err(NoSale::Refund(RefundCause::TooLate)) if state.has_money() => Err(LEFT_TO_STAFF),
             Err(NoSale::Refund(cause)) => {
                 let cart = self.purchases().listed_cart(listed)?;
                 self.purchases().refund_goods(listed.payment, cause, None, &cart)
@@ -110,13 +122,23 @@ impl EntryApplier<'_, '_> {
         sells: bool,
         cart: FoundCart<'_>,
     ) -> Result<u32, NoSale> {
-        let goods = self.lost_goods(listed, run).ok_or(RefundCause::TooLate)?;
-        let demand = self.purchases().admit_lost(listed, &goods, &cart)?;
+        let usual = self.lost_goods(listed, run, false).ok_or(RefundCause::TooLate)?;
+        // No list shows which order had a deal. So each counts for it, as long as it has units.
+        let deal = self.lost_goods(listed, run, true).filter(|it| it.rounds != usual.rounds);
+        let demand = match deal.map(|deal| self.purchases().admit_lost(&deal, &cart, false)) {
+            Some(Ok(demand)) => demand,
+            _ => self.purchases().admit_lost(&usual, &cart, listed.head.state.has_money())?,
+        };
         self.as_lost_sale(|it| it.purchases().take_lost(listed, sells, &demand, cart))
     }
 
     /// `None` if the list or the ledger lacks a product, or the ledger a round.
-    fn lost_goods(&mut self, listed: ListedPayment<'_>, run: &[TakeOverItem]) -> Option<LostGoods> {
+    fn lost_goods(
+        &mut self,
+        listed: ListedPayment<'_>,
+        run: &[TakeOverItem],
+        takes_deals: bool,
+    ) -> Option<LostGoods> {
         let ListedPayment { head, .. } = listed;
         let portions = self.with_components(run).ok()?;
         let time_ms = head.time_ms.max(self.log.restore().missing_from_ms).min(self.log.now_ms());
@@ -129,7 +151,7 @@ impl EntryApplier<'_, '_> {
         for item in order.items(&portions) {
             let slot = self.stock.find(item.product().0);
             let slot = slot.filter(|slot| !self.stock.get(*slot).is_retired())?;
-            goods.rounds.insert(slot, self.planning().lost_round(&item, time_ms)?);
+            goods.rounds.insert(slot, self.planning().lost_round(&item, time_ms, takes_deals)?);
         }
         Some(goods)
     }

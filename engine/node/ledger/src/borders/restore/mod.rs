@@ -130,7 +130,7 @@ impl EntryApplier<'_, '_> {
             }
             self.planning().resume_drops();
             self.reception().expect_lost_places();
-            if self.log.restore().sources.has_log {
+            if self.log.rules().lists_payments {
                 self.purchases().announce_lost_offers();
             }
             self.log.end_grace_in(item.grace_ms());

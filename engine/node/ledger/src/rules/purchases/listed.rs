@@ -81,10 +81,12 @@ impl Purchases<'_, '_> {
             return ListedStep::Leave;
         }
         let is_paused = self.log.is_paused();
+        let has_had_list = self.log.restore().has_payments_after(payment.reference.sequence());
         match head.state {
             PaymentState::GivenBack => return ListedStep::Void,
             PaymentState::Charged | PaymentState::Sold => {}
-            PaymentState::Authorised if !is_paused => {}
+            // After the first list, the shop settles by itself, and this row may be out of date.
+            PaymentState::Authorised if !is_paused && (is_undecided || !has_had_list) => {}
             _ if is_paused
                 && is_lost
                 && !head.needs_own_units
@@ -116,9 +118,12 @@ impl Purchases<'_, '_> {
     }
 
     /// The shop has given the money back, so no event asks for it.
-    pub(crate) fn void(&mut self, payment: PaymentText<'_>) -> Decision {
+    pub(crate) fn void(&mut self, payment: PaymentText<'_>, cart: &FoundCart<'_>) -> Decision {
         let cause = RefundCause::Cancelled;
         self.holds().store_refund(&RefundHead::new(payment.reference, 0, cause), payment.id, 0)?;
+        if let Some(hold) = Purchase::of(&self.book(), cart).hold_of(payment.reference) {
+            self.renew_reference(hold);
+        }
         Ok(Outcome::Refund { sequence: 0, cause })
     }
 

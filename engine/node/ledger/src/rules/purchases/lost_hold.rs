@@ -24,9 +24,9 @@ impl Purchases<'_, '_> {
     /// Returns a demand that has passed admission.
     pub(crate) fn admit_lost(
         &mut self,
-        listed: ListedPayment<'_>,
         goods: &LostGoods,
         cart: &FoundCart<'_>,
+        ends_rivals: bool,
     ) -> Result<BasketDemand, NoSale> {
         ensure(!cart.name.is_empty(), RefundCause::TooLate)?;
         let own = cart.head_if(Held);
@@ -42,8 +42,7 @@ impl Purchases<'_, '_> {
                     return self.check_counters(goods.user, demand);
                 }
             }
-            let is_charged = listed.head.state.has_money();
-            let rival = is_charged.then(|| self.rival_of(goods.user, &demand, own)).flatten();
+            let rival = ends_rivals.then(|| self.rival_of(goods.user, &demand, own)).flatten();
             let Some(rival) = rival else { return Err(refusal.into()) };
             self.journal().check_event_limit()?;
             let now_ms = self.log.at_ms();

@@ -201,7 +201,7 @@ impl Purchases<'_, '_> {
 
     /// A provider would answer the old reference with the refunded payment. So the hold gets its
     /// next version, or ends if it cannot have one.
-    fn renew_reference(&mut self, head: u32) {
+    pub(super) fn renew_reference(&mut self, head: u32) {
         let hold = *self.orders.get(head);
         let name = self.orders.texts().get(head).user.to_vec();
         if hold.has_state(Held) && self.checkout().give_hold(head, hold.user, &name).is_err() {

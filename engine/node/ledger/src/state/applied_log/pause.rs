@@ -14,6 +14,9 @@ use crate::vocabulary::formats::Formats;
 const PAUSE_GRACE_MS: u64 = 60_000;
 
 /// The pause.
+/// How long after the end of its stored log a cluster can have sold, if the backup has worked.
+const LAST_INSTANT_MS: u64 = 60_000;
+
 impl AppliedLog {
     pub(crate) fn load_restores(&mut self, restore: RestoreState) {
         self.restore = restore;
@@ -49,6 +52,12 @@ impl AppliedLog {
     pub(crate) fn note_log(&mut self) {
         self.require_format(Formats::LISTED_PAYMENTS_FROM);
         self.restore.sources.has_log = true;
+    }
+
+    /// A log that ends long before a sale counts as none: much else can be missing too.
+    pub(crate) fn note_lost_sale(&mut self, time_ms: u64) {
+        let state = &mut self.restore;
+        state.sources.has_log &= time_ms <= state.missing_from_ms.saturating_add(LAST_INSTANT_MS);
     }
 
     /// Notes that no payment of the clusters that the last pause has replaced is in doubt.
@@ -104,8 +113,9 @@ impl AppliedLog {
     }
 
     pub(crate) fn catch_up(&mut self, item: &ResumeItem) {
-        let state = &mut self.restore;
         let until_ms = item.complete_until_ms().min(self.at.time_ms);
+        self.note_lost_sale(until_ms);
+        let state = &mut self.restore;
         state.is_caught_up = true;
         state.catalogue.is_complete |= item.has_catalogue() && state.catalogue.was_recorded;
         state.missing_from_ms = state.missing_from_ms.max(until_ms);

@@ -66,7 +66,7 @@ pub(crate) struct RestoreState {
 /// What restores have had besides their backups and the orders of a catch-up.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RestoreSources {
-    /// Whether the last one has applied a log.
+    /// Whether the last one has applied a log that lacks only the last instant.
     pub(crate) has_log: bool,
     /// The last skipped sequence of each one that has had a provider's list of all payments.
     pub(crate) with_payments: Vec<u64>,
@@ -165,7 +165,7 @@ impl RestoreState {
 
     /// A state that format 2 can have gets the bytes of this format.
     pub(crate) fn to_appendix(&self) -> Vec<u8> {
-        let unknown: Vec<UnknownPayment> = self.unknown.iter().cloned().collect();
+        let unknown: Vec<UnknownPayment> = self.unknown.rows().cloned().collect();
         if self.sources == RestoreSources::default() && unknown.is_empty() {
             return self.to_appendix_without_sources();
         }

@@ -19,6 +19,8 @@ pub struct UnknownPayment {
     id: Vec<u8>,
     cause: u8,
     since_ms: u64,
+    /// Staff have dealt with it. The row stays while there is space, so that the answer does too.
+    is_dismissed: bool,
 }
 
 /// These payments, by their cart and their id.
@@ -48,8 +50,12 @@ impl UnknownPayment {
 }
 
 impl UnknownPayments {
-    /// In no useful order.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = &UnknownPayment> {
+    /// Those that staff must still decide, in no useful order.
+    pub fn iter(&self) -> impl Iterator<Item = &UnknownPayment> {
+        self.rows().filter(|row| !row.is_dismissed)
+    }
+
+    pub(super) fn rows(&self) -> impl Iterator<Item = &UnknownPayment> {
         self.0.values()
     }
 
@@ -80,16 +86,33 @@ impl AppliedLog {
     #[cold]
     pub(crate) fn add_unknown(&mut self, payment: PaymentText<'_>, cause: UnknownCause) {
         let list = &mut self.restore.unknown;
-        let has_space = list.0.len() < UNKNOWN_PAYMENTS_MAX;
-        if self.rules.lists_payments && has_space && list.find(payment).is_none() {
-            let row = UnknownPayment {
-                reference: transmute!(payment.reference),
-                id: payment.id.to_vec(),
-                cause: cause as u8,
-                since_ms: self.now_ms,
-            };
-            Arc::make_mut(list).0.insert(key_of(payment), row);
+        if !self.rules.lists_payments || list.find(payment).is_some() {
+            return;
         }
+        if list.0.len() == UNKNOWN_PAYMENTS_MAX {
+            let dismissed = list.0.iter().filter(|(_, row)| row.is_dismissed);
+            let Some((oldest, _)) = dismissed.min_by_key(|(_, row)| row.since_ms) else { return };
+            let oldest = oldest.clone();
+            Arc::make_mut(list).0.remove(&oldest);
+        }
+        let row = UnknownPayment {
+            reference: transmute!(payment.reference),
+            id: payment.id.to_vec(),
+            cause: cause as u8,
+            since_ms: self.now_ms,
+            is_dismissed: false,
+        };
+        Arc::make_mut(list).0.insert(key_of(payment), row);
+    }
+
+    /// Returns whether staff had to decide this payment.
+    pub(crate) fn dismiss_unknown(&mut self, payment: PaymentText<'_>) -> bool {
+        let list = &mut self.restore.unknown;
+        let is_open = list.find(payment).is_some_and(|row| !row.is_dismissed);
+        if is_open {
+            Arc::make_mut(list).0.entry(key_of(payment)).and_modify(|row| row.is_dismissed = true);
+        }
+        is_open
     }
 
     #[inline]

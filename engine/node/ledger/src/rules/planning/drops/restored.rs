@@ -254,8 +254,15 @@ impl Planning<'_, '_> {
 
     /// The number of the round in which a lost cluster has probably held an item at this time.
     /// `None` if the ledger has forgotten that round.
-    pub(crate) fn lost_round(&mut self, item: &TakeOverItem, time_ms: u64) -> Option<u32> {
-        let Some(name) = self.likely_round(item, time_ms) else { return Some(NO_ROUND) };
+    pub(crate) fn lost_round(
+        &mut self,
+        item: &TakeOverItem,
+        time_ms: u64,
+        takes_deals: bool,
+    ) -> Option<u32> {
+        let Some(name) = self.likely_round(item, time_ms, takes_deals) else {
+            return Some(NO_ROUND);
+        };
         if self.log.is_paused() {
             self.begin_lost_round(name, time_ms);
         }
@@ -325,7 +332,7 @@ impl Planning<'_, '_> {
     }
 
     fn guess_round(&self, item: &TakeOverItem, rounds: &mut LostRounds) -> Option<DropRound> {
-        let name = self.likely_round(item, rounds.time_ms)?;
+        let name = self.likely_round(item, rounds.time_ms, false)?;
         let states = [ReservationState::Held, ReservationState::Confirmed];
         rounds.has_guessed |= states.iter().any(|state| *state as u8 == item.state());
         Some(name)
@@ -333,7 +340,12 @@ impl Planning<'_, '_> {
 
     /// The round of an item without a label. If its product sold nothing by itself, it had one, and
     /// its hold can have begun in a round that has ended or was postponed since.
-    fn likely_round(&self, item: &TakeOverItem, time_ms: u64) -> Option<DropRound> {
+    fn likely_round(
+        &self,
+        item: &TakeOverItem,
+        time_ms: u64,
+        takes_deals: bool,
+    ) -> Option<DropRound> {
         let slot = self.stock.find(item.product().0)?;
         self.drops.offering(slot).next()?;
         let product = self.stock.get(slot);
@@ -344,7 +356,7 @@ impl Planning<'_, '_> {
         // Beside usual orders, the time does not show which order had the deal.
         let is_alone =
             |drop: &&LedgerDrop| !drop.terms.added.has_usual_orders || !own.is_open(time_ms);
-        let drops = || self.drops.offering(slot).filter(is_alone);
+        let drops = || self.drops.offering(slot).filter(|drop| takes_deals || is_alone(drop));
         if let Some(running) = drops().find_map(|drop| self.round_running_at(drop, time_ms)) {
             return Some(running);
         }
