@@ -119,7 +119,7 @@ def keep_released_values() -> None:
     shutil.copytree(CHART, "reused")
     shutil.copy(f"{RELEASED_CHART}/values.yaml", "reused")
     assert render(ALL_PARTS, chart="reused") == render(ALL_PARTS)
-    values = ALL_PARTS, OWN_SECRETS, "image.tag=same,door.enabled=false"
+    values = ALL_PARTS, OWN_SECRETS, "image.tag=same,door.enabled=false,rollout.enabled=false"
     assert render(*values, chart=RELEASED_CHART) == render(*values)
 
 

@@ -35,19 +35,25 @@ spec:
     - metadata: {name: data}
       spec: {{- include "sluice.claim" . | nindent 8 }}
   template:
+    {{- $volumes := list }}
+    {{- $mounts := list (dict "name" "data" "mountPath" "/var/lib/sluice") }}
+    {{- /* The pod of the rollout creates this mark. */}}
+    {{- if include "sluice.hasRollout" . }}
+    {{- $mark := dict "name" (print $name "-founded") "optional" true "items" (list (dict "key" "founded" "path" "founded")) }}
+    {{- $volumes = list (dict "name" "founded" "projected" (dict "defaultMode" 288 "sources" (list (dict "configMap" $mark)))) }}
+    {{- $mounts = append $mounts (dict "name" "founded" "mountPath" "/etc/sluice-founded" "readOnly" true) }}
+    {{- end }}
     {{- include "sluice.pod" (dict "root" . "component" "node" "values" .Values.nodes "account" "admin"
       "keys" (list "accounts.toml" "cluster.secret" "backup.key")
       "config" (include "sluice.nodeConfig" .)
       "spec" (include "sluice.spread" (list . "node" "DoNotSchedule") | fromYaml)
-      "volumes" (list (dict "name" "founded" "projected" (dict "defaultMode" 288 "sources" (list
-        (dict "configMap" (dict "name" (print $name "-founded") "optional" true
-          "items" (list (dict "key" "founded" "path" "founded"))))))))
-      "mounts" (list (dict "name" "data" "mountPath" "/var/lib/sluice")
-        (dict "name" "founded" "mountPath" "/etc/sluice-founded" "readOnly" true))) | nindent 4 }}
+      "volumes" $volumes "mounts" $mounts) | nindent 4 }}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: SLUICE_PEERS_ADVERTISE, value: "$(POD).{{ include "sluice.domain" . }}:7401"}
+            {{- if $volumes }}
             # An older image ignores a variable, but would refuse the setting in its file.
             - {name: SLUICE_PEERS_FOUNDED_MARK, value: /etc/sluice-founded/founded}
+            {{- end }}
             # For `kubectl exec`.
             - {name: SLUICE_OPS, value: "$(POD).{{ include "sluice.domain" . }}:7480"}
             - {name: SLUICE_CLUSTER, value: {{ include "sluice.addresses" (list . 7401) | quote }}}

@@ -15,11 +15,21 @@ from random import Random
 
 import sluice
 from programs import DEADLINE_S, until
-from sluice.shop import CartOffered, Held, ItemSold, Refund, RefundDue, ShopEvent, Sold, Unknown
+from sluice.shop import (
+    CartOffered,
+    Held,
+    ItemSold,
+    Refund,
+    RefundDue,
+    ShopEvent,
+    Sold,
+    Unknown,
+)
 from steps import Call
 from twin import Twin
 
 GROUP = "shop"
+COLUMNS = ["payment", "state", "time", "reference", "cart", "user", "items", "order"]
 
 
 @dataclass
@@ -96,9 +106,9 @@ class Shop:
                 self.webhook(self.payments[event.reference])
             case CartOffered():
                 items = {str(event.product): event.quantity}
-                payment = self.create(event.reference, event.cart, str(event.user), items)
-                self.pay(payment, is_debit=False)
-                self.webhook(payment)
+                charge = self.create(event.reference, event.cart, str(event.user), items)
+                self.pay(charge, is_debit=False)
+                self.webhook(charge)
 
     def consume(self) -> None:
         """Handles all events, also those that it causes."""
@@ -136,7 +146,7 @@ class Shop:
     def export(self, path: Path) -> Path:
         with path.open("w", encoding="utf-8", newline="") as file:
             writer = csv.writer(file)
-            writer.writerow("payment state time reference cart user items order".split())
+            writer.writerow(COLUMNS)
             for it in self.payments.values():
                 row = [it.id, it.state, it.time_ms, it.reference, it.cart, it.user]
                 writer.writerow([*row, json.dumps(it.items), it.order])

@@ -146,7 +146,7 @@ final class SluiceListeners implements SmartLifecycle {
                     client.createGroup(group);
                 }
                 failures.remove(group);
-                client.consume(group, listener.handler(), options -> options.stop(() -> !isRunning).passRestores());
+                client.consume(group, listener.handler(), it -> it.stop(() -> !isRunning).passRestores());
             } catch (RuntimeException | Error error) {
                 if (!error.toString().equals(failures.put(group, error.toString()))) {
                     LOG.log(Level.ERROR, listener.name() + " gets no events of the group " + group, error);
