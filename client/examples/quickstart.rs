@@ -45,7 +45,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// The provider says that a payment is authorised. It may say so late, and more than once.
 async fn webhook(shop: &Shop, reference: Reference, payment: &str) -> Result<(), Error> {
     match shop.settle(reference, payment).await? {
-        // If the capture fails for good, call `shop.take_back(reference)`.
+        // If the capture fails for good, call `take_back` with `TakeBack::failed_payment`.
         Settlement::Sold { order, .. } => println!("capture {payment}, and then ship {order}"),
         Settlement::Refund { message, .. } => println!("void {payment}: {message}"),
         Settlement::Returned { message, .. } => println!("{message}"),

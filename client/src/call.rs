@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use sluice_protocol::cart::CartItem;
 use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
@@ -71,7 +72,7 @@ impl CallRequest {
         self.texts = bytes.into();
     }
 
-    /// Removes the traces that a version of the protocol lacks. Returns whether it has all else.
+    /// Removes the traces and attempts that a version lacks. Returns whether it has all else.
     #[inline]
     pub(crate) fn fit_to_version(&mut self, version: u8) -> bool {
         if version < self.operation.declaration().item_texts.keys_since() && self.has_keys() {
@@ -83,7 +84,27 @@ impl CallRequest {
         if version < 5 && self.is_by_staff() {
             return false;
         }
+        if version < 6 && self.reports_failed_payment() {
+            return false;
+        }
+        if version < 6 {
+            self.remove_attempt();
+        }
         version >= 2 || self.remove_texts()
+    }
+
+    fn remove_attempt(&mut self) {
+        if matches!(self.operation, Operation::HoldPurchase | Operation::HoldPurchaseWithTicket) {
+            // An item with a ticket starts like one without.
+            let items = self.body.chunks_exact_mut(self.operation.declaration().item_len);
+            let items = items.filter_map(|bytes| CartItem::mut_from_prefix(bytes).ok());
+            items.for_each(|(item, _)| item.forget_attempt());
+        }
+    }
+
+    fn reports_failed_payment(&self) -> bool {
+        self.operation == Operation::ReturnPurchase
+            && TextFields::decode(&self.texts).is_some_and(|(texts, _)| !texts.note.is_empty())
     }
 
     /// Removes the texts for a server of version 1. Returns whether they were only traces.

@@ -2,16 +2,20 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use sluice_protocol::cart::CartStamp;
+use sluice_protocol::cart::{CartStamp, attempt_id};
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::request::ReservationIdItem;
 use sluice_protocol::{Answer, ReservationState, Status};
+use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
 use crate::call::CallReply;
 use crate::client::Client;
-use crate::client::retry_loop::outcome_about;
+use crate::client::retry_loop::{NoFinalAnswer, outcome_about};
 use crate::error::Error;
 use crate::outcome::{CartOutcome, CartResult, ConfirmOutcome, FailedItem, Itemised, Outcome};
-use crate::request::{Cart, CartCall};
+use crate::request::{Cart, CartCall, IdempotentRequest};
+use crate::retry_policy::{Attempts, Idempotency};
 
 impl Client {
     /// Makes the hold of a cart equal to its items, in one step: it reserves, changes, moves or
@@ -62,7 +66,12 @@ impl Client {
 
     async fn decide_cart<O: Outcome>(&self, call: CartCall<'_>) -> Result<CartResult<O>, Error> {
         call.check()?;
-        let reply = self.reply_or_resolve(&call).await;
+        let is_own_purchase =
+            call.purchase_stamp() == Some(CartStamp::None) && !call.cart.is_passed_on;
+        let reply = match is_own_purchase {
+            true => self.hold_in_attempts(call.cart).await,
+            false => self.reply_or_resolve(&call).await,
+        };
         let decode = |reply: CallReply| {
             Ok(cart_result::<O>(call.cart, reply.rows())?
                 .with_items(call.cart, |nth| reply.texts(nth)))
@@ -74,6 +83,49 @@ impl Client {
         };
         self.name_drawn_products(&mut result.failed_items).await;
         Ok(result)
+    }
+
+    /// Gives each attempt a number, and gives up one whose outcome is unknown before it sends the
+    /// next. So no attempt can undo a later edit of the cart.
+    async fn hold_in_attempts(&self, cart: &Cart) -> Result<CallReply, Error> {
+        let deadline = Instant::now() + self.deadline;
+        let call_of =
+            |attempt| CartCall { cart, stamp: CartStamp::Attempt(attempt), confirms: false };
+        let mut attempts = call_of(1).new_attempts();
+        let mut open = self.open_attempts().take(cart.first_id());
+        let mut has_doubt = false;
+        loop {
+            while let Some(attempt) = open.earlier.last() {
+                let client = self.with_deadline(deadline.saturating_duration_since(Instant::now()));
+                let given_up = Box::pin(client.give_up_attempt(*attempt)).await;
+                given_up.map_err(|error| if has_doubt { Error::Unanswered } else { error })?;
+                open.earlier.pop();
+            }
+            let attempt = *open.present.insert(self.jitter().up_to(u64::MAX).max(1));
+            let make_request = |number| call_of(attempt).to_request(number);
+            let result = self.retry_until_final(make_request, &mut attempts, deadline).await;
+            open.present = None;
+            if !std::mem::take(&mut attempts.must_give_up) {
+                return Ok(result?);
+            }
+            open.earlier.push(attempt);
+            has_doubt = true;
+        }
+    }
+
+    /// After this, no hold with this attempt changes a cart within the retention time. A ledger
+    /// without space for that takes the risk, because no cart could change otherwise.
+    #[doc(hidden)]
+    pub async fn give_up_attempt(&self, attempt: u64) -> Result<(), Error> {
+        let item = [ReservationIdItem::new(attempt_id(attempt))];
+        let mut attempts = Attempts::new(Idempotency::Inherent, 0);
+        attempts.ends_when_full = true;
+        let make_request = |_| RequestItems::Resolve(&item).into();
+        let deadline = Instant::now() + self.deadline;
+        match self.retry_until_final(make_request, &mut attempts, deadline).await {
+            Ok(_) | Err(NoFinalAnswer::NotDone(Error::Full { .. })) => Ok(()),
+            Err(reason) => Err(reason.into()),
+        }
     }
 }
 

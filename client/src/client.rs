@@ -19,6 +19,7 @@ use sluice_protocol::{ClusterId, TraceParent};
 use crate::connection::{ConnectionHandle, Route};
 use crate::connection_context::ConnectionContext;
 use crate::draw_names::DrawNames;
+use crate::open_attempts::OpenAttempts;
 use crate::read_router::ReadRouter;
 use crate::server_failure::ServerAttempt;
 use crate::url::ServerAddress;
@@ -47,7 +48,7 @@ pub(crate) const TIME_MAX: Duration = Duration::from_millis(BUDGET_MS_MAX as u64
 #[derive(Clone, Debug)]
 pub struct Client {
     shared: Arc<ClientShared>,
-    deadline: Duration,
+    pub(crate) deadline: Duration,
     trace: Option<TraceParent>,
     fails_fast: bool,
 }
@@ -65,11 +66,16 @@ struct ClientShared {
     /// Whether a call has found no leader, and a task still searches for one.
     has_outage: AtomicBool,
     draw_names: DrawNames,
+    open_attempts: OpenAttempts,
 }
 
 impl Client {
     pub(crate) fn draw_names(&self) -> &DrawNames {
         &self.shared.draw_names
+    }
+
+    pub(crate) fn open_attempts(&self) -> &OpenAttempts {
+        &self.shared.open_attempts
     }
 
     pub(crate) fn start(
@@ -94,6 +100,7 @@ impl Client {
                 resolve_budget,
                 has_outage: AtomicBool::new(false),
                 draw_names: DrawNames::default(),
+                open_attempts: OpenAttempts::default(),
             }),
             deadline,
             trace: None,
@@ -154,6 +161,7 @@ impl Client {
             resolve_budget: self.shared.resolve_budget,
             has_outage: AtomicBool::new(false),
             draw_names: DrawNames::default(),
+            open_attempts: OpenAttempts::default(),
         };
         Self { shared: Arc::new(shared), fails_fast: false, ..*self }
     }

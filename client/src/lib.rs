@@ -161,6 +161,7 @@ mod lookup;
 pub mod member_requests;
 #[doc(hidden)]
 pub mod node_events;
+mod open_attempts;
 mod order;
 pub mod outcome;
 #[doc(hidden)]

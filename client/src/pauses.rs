@@ -46,7 +46,7 @@ pub(crate) fn backoff(
     Duration::from_micros(base_us + jitter.up_to(base_us / 2))
 }
 
-/// A source of random numbers for pauses. It is not suitable for cryptography.
+/// A source of random numbers for pauses and attempts. It is not suitable for cryptography.
 #[derive(Debug)]
 pub(crate) struct Jitter(Mutex<fastrand::Rng>);
 
@@ -56,7 +56,7 @@ impl Jitter {
     }
 
     /// Returns a random number from 0 to `max`, inclusive.
-    fn up_to(&self, max: u64) -> u64 {
+    pub(crate) fn up_to(&self, max: u64) -> u64 {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).u64(..=max)
     }
 }

@@ -8,7 +8,7 @@
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::operation::RequestItems;
 pub use sluice_protocol::outcome::{PayingOutcome, SettleOutcome};
-use sluice_protocol::payment::{CartIdItem, PayingItem, Reference, SettleItem, is_payment_id};
+use sluice_protocol::payment::{CartIdItem, PayingItem, Reference, SettleItem};
 use sluice_protocol::report::Report;
 use sluice_protocol::response::ReservationReply;
 use sluice_protocol::text::{BuyerKey, TextFields};
@@ -20,7 +20,7 @@ use crate::error::Error;
 pub use crate::outcome::buyer_message::for_buyer;
 use crate::outcome::{Outcome, OutcomeDetails};
 use crate::request::id_texts;
-use crate::request::{check_cart_name, check_keys};
+use crate::request::{check_cart_name, check_keys, check_payment_id};
 use crate::view::{NamedReservation, WholeOrder};
 
 /// The result of settling a payment.
@@ -91,11 +91,7 @@ impl Client {
         is_anew: bool,
     ) -> Result<SettleResult, Error> {
         check_keys(keys)?;
-        if !is_payment_id(payment.as_bytes()) {
-            let got = format!("an id of {} bytes", payment.len());
-            let allowed = "1 to 200 bytes of UTF-8, without NUL";
-            return Err(Error::InvalidSetting { setting: "payment", got, allowed });
-        }
+        check_payment_id(payment)?;
         let item = [SettleItem::new(reference, is_anew)];
         let texts = TextFields { note: payment.as_bytes(), keys, ..TextFields::NONE };
         let reply = self.send(CallRequest::new(RequestItems::Settle(&item), texts)).await?;
@@ -105,10 +101,14 @@ impl Client {
     /// Reads a cart by its name.
     pub async fn read_cart(&self, cart: &str) -> Result<CartReading, Error> {
         check_cart_name(cart)?;
-        let key = cart_order_id(cart, 1);
+        self.read_cart_of(&cart_order_id(cart, 1)).await
+    }
+
+    /// Reads a cart by the id of its first order, which a reference has too.
+    pub async fn read_cart_of(&self, key: &ReservationKey) -> Result<CartReading, Error> {
         let item = CartIdItem::new(key.id());
         let reply =
-            self.send(CallRequest::new(RequestItems::QueryCart(&item), id_texts(&key)?)).await?;
+            self.send(CallRequest::new(RequestItems::QueryCart(&item), id_texts(key)?)).await?;
         let named = |(nth, row)| {
             NamedReservation::from_reply(row, reply.texts(nth)).ok_or(Error::Unanswered)
         };

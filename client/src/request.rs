@@ -13,6 +13,7 @@ mod stock;
 
 use std::time::Duration;
 
+use sluice_protocol::cart::CartStamp;
 use sluice_protocol::hold::ReserveForItem;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::operation::{Operation, RequestItems};
@@ -26,6 +27,7 @@ use sluice_protocol::{
 
 pub use self::cart::Cart;
 pub(crate) use self::cart::{CartCall, check_cart_name};
+pub(crate) use self::checkout::check_payment_id;
 pub use self::checkout::{Basket, Return};
 pub use self::named::NamedReserve;
 pub use self::replacement::Replacement;
@@ -242,18 +244,27 @@ pub(crate) trait IdempotentRequest {
         false
     }
 
+    /// The stamp of the request, if it is the hold of a purchase.
+    fn purchase_stamp(&self) -> Option<CartStamp> {
+        None
+    }
+
     /// Returns the record of attempts before the first one.
     fn new_attempts(&self) -> Attempts {
         let idempotency =
             if self.may_resolve() { Idempotency::ById } else { Idempotency::Inherent };
-        match self.id_origin() {
+        let mut attempts = match self.id_origin() {
             IdOrigin::Unmarked => {
                 let mut attempts = Attempts::new(idempotency, ATTEMPT_UNMARKED);
                 attempts.has_fallback = self.has_fallback();
                 attempts
             }
             origin => Attempts::new(idempotency, u8::from(origin == IdOrigin::Reused)),
-        }
+        };
+        let stamp = self.purchase_stamp();
+        attempts.ends_when_full = stamp.is_some();
+        attempts.is_numbered = matches!(stamp, Some(CartStamp::Attempt(_)));
+        attempts
     }
 
     /// Passes the item for one attempt to `visit`.

@@ -64,6 +64,12 @@ pub(crate) struct Attempts {
     found_follower: bool,
     /// Whether the call ends at once if a node lacks its request.
     pub(crate) has_fallback: bool,
+    /// Whether it ends at once if the ledger is full, so that a buyer does not wait for space.
+    pub(crate) ends_when_full: bool,
+    /// Whether an attempt with an unknown outcome must be given up before the next one is sent.
+    pub(crate) is_numbered: bool,
+    /// Whether the last decision was `InDoubt` for that reason. The caller resets it.
+    pub(crate) must_give_up: bool,
 }
 
 /// What to do after an attempt.
@@ -104,6 +110,9 @@ impl Attempts {
             leader_pauses: 0,
             found_follower: false,
             has_fallback: false,
+            ends_when_full: false,
+            is_numbered: false,
+            must_give_up: false,
         }
     }
 
@@ -125,6 +134,16 @@ impl Attempts {
         time_left: Duration,
         jitter: &Jitter,
     ) -> RetryDecision {
+        let is_unknown = |reply: &CallReply| {
+            reply.answer().is_some_and(|it| it.status() == Some(Status::OutcomeUnknown))
+        };
+        if self.is_numbered
+            && result.as_ref().map_or_else(|it| matches!(it, CallFailure::InDoubt), is_unknown)
+        {
+            self.count_attempt();
+            (self.in_doubt, self.must_give_up) = (true, true);
+            return RetryDecision::InDoubt;
+        }
         match result {
             Ok(reply) if reply.is_forbidden() => self.stop(NotDoneReason::Forbidden),
             Ok(reply) => self.next_step_after_reply(reply, time_left, jitter),
@@ -172,6 +191,9 @@ impl Attempts {
                 time_left,
                 jitter,
             ),
+            Some(Status::Full) if self.ends_when_full => {
+                self.stop(NotDoneReason::Full { retry_after_ms })
+            }
             Some(Status::Full) => self.pause_for_server(
                 NotDoneReason::Full { retry_after_ms },
                 retry_after_ms,

@@ -11,7 +11,7 @@ use crate::request::{RequestItem, ReserveItem};
 use crate::response::LedgerPosition;
 use crate::ticket::Ticket;
 use crate::wire_type::layouts;
-use crate::{Answer, ReservationKey, ReservationState, Status};
+use crate::{Answer, ReservationId, ReservationKey, ReservationState, Status};
 
 /// The id of the order with this number in a cart.
 pub fn cart_order_id(cart: &str, number: u16) -> ReservationKey {
@@ -40,6 +40,14 @@ pub enum CartStamp {
     Revision(u64),
     /// The time of the call in microseconds since 1970, for a shop that counts no revisions.
     SentUs(u64),
+    /// A random number for this attempt of a purchase. After a resolve of its [`attempt_id`], the
+    /// request no longer applies. It needs version 6 of the protocol.
+    Attempt(u64),
+}
+
+/// The id that a client resolves to give an attempt up. Its high half is the text "attemp".
+pub fn attempt_id(attempt: u64) -> ReservationId {
+    ReservationId(0x6174_7465_6d70_0000 << u64::BITS | u128::from(attempt))
 }
 
 layouts! {
@@ -62,6 +70,8 @@ layouts! {
             const FLAG_DEAL: u8 = 2;
             /// This purchase of one item waits for its units. It also asks for the deal.
             const FLAG_WAIT: u8 = 4;
+            /// Since version 6: the field `revision` has the number of an attempt instead.
+            const FLAG_ATTEMPT: u8 = 8;
         },
         reserved: [u8; 10] as WireForm::Reserved,
     }
@@ -83,6 +93,7 @@ impl CartItem {
             CartStamp::None => (0, 0),
             CartStamp::Revision(revision) => (revision, 0),
             CartStamp::SentUs(time_us) => (time_us, FLAG_SENT_US),
+            CartStamp::Attempt(attempt) => (attempt, FLAG_ATTEMPT),
         };
         let revision = revision.into();
         Self { reserve, revision, hold_ms: hold_ms.into(), lines, flags, reserved: [0; 10] }
@@ -110,10 +121,20 @@ impl CartItem {
         self.flags & FLAG_WAIT != 0
     }
 
+    /// Removes the number of its attempt, for a server that lacks version 6.
+    #[doc(hidden)]
+    pub fn forget_attempt(&mut self) {
+        if self.flags & FLAG_ATTEMPT != 0 {
+            self.revision = 0.into();
+            self.flags &= !FLAG_ATTEMPT;
+        }
+    }
+
     /// What orders this request among the others for its cart.
     pub fn stamp(&self) -> CartStamp {
         match self.revision.get() {
             0 => CartStamp::None,
+            attempt if self.flags & FLAG_ATTEMPT != 0 => CartStamp::Attempt(attempt),
             time_us if self.flags & FLAG_SENT_US != 0 => CartStamp::SentUs(time_us),
             revision => CartStamp::Revision(revision),
         }
@@ -151,7 +172,7 @@ impl Answer {
 
     /// The values of [`Answer::of_cart`]. `None` for a refusal of the items.
     pub fn cart(&self) -> Option<CartPosition> {
-        self.has_cart_flag().then(|| CartPosition {
+        (self.has_cart_flag() && !self.is_time_promised()).then(|| CartPosition {
             number: (self.aux() >> 16) as u16,
             version: self.aux() as u16,
             revision: if self.turn_ends_ms().is_some() { 0 } else { self.numbers()[2] },
@@ -162,6 +183,18 @@ impl Answer {
     /// becomes `a`. Nothing was done.
     pub fn cart_outdated(at: LedgerPosition, sent_us: u64) -> Self {
         Self::new(Status::IdConflict, at).with_numbers(sent_us, 0, 0)
+    }
+
+    /// The hold was promised a longer time than the further goods allow. Nothing was done.
+    #[doc(hidden)]
+    pub fn time_promised(at: LedgerPosition) -> Self {
+        Self::new(Status::LimitReached, at).with_cart_flag()
+    }
+
+    /// Whether this is a [`Self::time_promised`].
+    #[doc(hidden)]
+    pub fn is_time_promised(&self) -> bool {
+        self.status() == Some(Status::LimitReached) && self.has_cart_flag()
     }
 
     /// The cart had no hold, and should have none.

@@ -100,7 +100,7 @@ operations! {
         [Buy, Support, Returns], Read, texts ID => STORED;
     /// Takes sold units of a purchase back.
     ReturnPurchase = 0x0D, since 5: [PurchaseReturnItem], ITEMS_MAX => Answer, Each;
-        [Returns], Write(AllRequests), texts RETURN => NONE;
+        [Returns], Write(AllRequests), texts PURCHASE_RETURN => NONE;
     /// Reads what has become of the last ticket that a line has given to a user.
     QueryTurn = 0x0E, since 5: [TurnItem], LINE_ITEMS_MAX => Answer, Each; [Buy, Support], Read;
     /// Like QueryAvailability, with the running or next deal of the product.

@@ -17,6 +17,12 @@ use crate::{Answer, ReservationId, ReservationState, Status};
 /// other cancels, a late payment can still buy its goods.
 pub const REASON_RELEASED: u32 = 4_000_000_007;
 
+/// For how long a reference can sell after its first notice of a slow payment: 30 days.
+pub const SLOW_PAYMENT_MS: u64 = 30 * 86_400_000;
+
+/// The start of the id with which a payment is reported as failed. Its reference follows.
+pub const FAILED_PAYMENT_PREFIX: &str = "payment-failed:";
+
 byte_enum! {
     /// Why a payment has bought nothing.
     #[non_exhaustive]
@@ -99,7 +105,8 @@ layouts! {
         cart: U128 => ReservationId,
     }
 
-    /// One line of the return of a purchase.
+    /// One line of the return of a purchase. Since version 6, a return of all units can have the
+    /// provider's id of a payment as its note. This payment has failed after its sale.
     pub struct PurchaseReturnItem: Debug, RequestItem {
         /// The line. Its order and its user are ignored.
         pub line: ReturnItem,
@@ -211,6 +218,19 @@ impl Answer {
             Status::Gap => UnknownCause::from_byte(byte).map(UnknownCause::name),
             _ => RefundCause::from_byte(byte).map(RefundCause::name),
         }
+    }
+
+    /// Adds to the repeat of a sale that its payment has failed since.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_failed_payment(self) -> Self {
+        self.with_drop_flag(true)
+    }
+
+    /// Whether this is an answer [`Self::with_failed_payment`].
+    #[doc(hidden)]
+    pub fn has_failed_payment(&self) -> bool {
+        self.has_drop_flag(Status::Already) && self.state() == ReservationState::Confirmed
     }
 
     /// The ledger cannot tell whether the payment has bought its cart. Nothing was done.

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { Endpoint } from "./endpoint.js";
 import { OutcomeUnknownError, UnavailableError } from "./errors.js";
+import { noteFailure } from "./given_up.js";
 import { commonHeaders } from "./headers.js";
 import { IdOrder } from "./id_order.js";
 import { Ids } from "./ids.js";
@@ -119,6 +120,7 @@ export class Cluster {
         if (!inDoubt || result.code !== 429) return { ...result, inDoubt };
         result = { cause: `a retry was ${status}`, wasSent: true, retryAfterMs };
       }
+      noteFailure(request, result.wasSent);
       inDoubt ||= result.wasSent && request.route.method !== "GET";
       if (result.isLocal || terms.signal?.aborted) break;
       // An attempt that the deadline has cut short says less than the one before it.

@@ -66,17 +66,17 @@ export class Endpoint {
     for (const connection of this.#idle.splice(0)) connection.fail("the client is closed");
   }
 
-  encodeAlone(request: Request): string {
+  encodeAlone(request: Request, ofAttempt: string): string {
     const { route, body, id, trace } = request;
     const path = request.target(this.#olderUntil > 0 && performance.now() < this.#olderUntil);
-    const key = route.takesId ? `idempotency-key: ${idempotencyKey(id)}\r\n` : "";
+    const key = route.takesId ? `idempotency-key: ${idempotencyKey(id)}\r\n` : ofAttempt;
     const headers = trace ? `${key}traceparent: ${trace}\r\n` : key;
     return this.#encode(route.method, path, headers, hasBody(route) ? `{${body.slice(1)}}` : "");
   }
 
   /** With the lane, a load balancer can spare confirms from its rate limit. */
-  encodeBatch(lane: LaneName, calls: readonly string[]): string {
-    return this.#encode("POST", "/v1/batch", `sluice-lane: ${lane}\r\n`, `{"calls":[${calls.join(",")}]}`);
+  encodeBatch(lane: LaneName, calls: readonly string[], ofAttempt: string): string {
+    return this.#encode("POST", "/v1/batch", `sluice-lane: ${lane}\r\n${ofAttempt}`, `{"calls":[${calls.join(",")}]}`);
   }
 
   /** Returns nothing if the node lacks this form of request, and so has done nothing. */

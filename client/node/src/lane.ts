@@ -6,6 +6,7 @@
 import { Alarm } from "./alarm.js";
 import type { Connection } from "./connection.js";
 import type { Endpoint } from "./endpoint.js";
+import { attemptHeaders } from "./given_up.js";
 import type { Nodes } from "./nodes.js";
 import { failureOfError } from "./proxy.js";
 import type { Failure, Reply } from "./reply.js";
@@ -241,6 +242,7 @@ export class Lane {
 function depart(endpoint: Endpoint, attempts: readonly Attempt[]): string {
   for (const attempt of attempts) attempt.stage = "sent";
   const { request } = attempts[0]!;
-  if (attempts.length === 1) return endpoint.encodeAlone(request.alone());
-  return endpoint.encodeBatch(request.route.lane, attempts.map(({ call }) => call));
+  const headers = attemptHeaders(attempts);
+  if (attempts.length === 1) return endpoint.encodeAlone(request.alone(), headers);
+  return endpoint.encodeBatch(request.route.lane, attempts.map(({ call }) => call), headers);
 }

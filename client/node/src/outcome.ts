@@ -7,7 +7,7 @@ import { idOfTicket } from "./ids.js";
 import { Attempt, type Lane } from "./lane.js";
 import type { Failure, Reply } from "./reply.js";
 import { type CallOptions, duration, type Fields, type Outgoing, Request, type Route } from "./request.js";
-import { RESOLVE, RETURN_UNITS } from "./routes.js";
+import { HOLD_CART, RESOLVE, RETURN_UNITS } from "./routes.js";
 import { checked } from "./trace.js";
 import { STATUSES, type Status } from "./types.js";
 import type { Terms } from "./waiting.js";
@@ -157,6 +157,7 @@ async function finish(
     reply = unlessDenied(await cluster.retry(request, terms, first));
   }
   const { answer } = reply;
+  if (answer.status === "full" && request.isOfShop && request.route === HOLD_CART) return reply;
   if (DENIED.includes(answer.status) || BAD.includes(answer.status)) throw new RejectedError(answer);
   return reply;
 }

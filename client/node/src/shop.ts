@@ -46,6 +46,8 @@ export interface TakeBackOptions extends CallOptions {
   items?: readonly Item[] | undefined;
   /** Names this return among all others, so that a repeat counts once. */
   id?: string | undefined;
+  /** The id of the payment, if it has failed after `sold`. It never sells again, and the buyer can hold the same cart anew. */
+  failedPayment?: string | undefined;
   /** The units are not sold again. */
   writeOff?: boolean | undefined;
   /** The units still count towards the limits of their buyer. */

@@ -136,7 +136,7 @@ export interface Sold {
   readonly message: string;
 }
 
-/** The payment has bought the order, but all its units have come back or were exchanged since. */
+/** The payment has bought the order, but all its units have come back since, or it has failed. */
 export interface Returned {
   readonly kind: "returned";
   readonly order: string;

@@ -13,9 +13,14 @@ export class ShortCall implements Outgoing {
   trace = "";
   readonly waitMs = 0;
   readonly isOfShop = true;
+  /** The number of the request that has a hold, and those that this request gives up. */
+  attempt = "";
+  givenUp: string[] | undefined = undefined;
 
   constructor(
     readonly route: Route,
+    /** The cart or the reference. */
+    readonly subject: string,
     /** The array without its options and its end. */
     private readonly start: string,
     /** Members of a JSON object, each with a comma before it. */
@@ -63,12 +68,12 @@ export function shortHold(cart: string, user: Name, wanted: readonly Item[], opt
     const { product, quantity } = items[index]!;
     start += `${index > 0 ? "," : ""}${json("product", product)},${json("quantity", quantity)}`;
   }
-  return new ShortCall(HOLD_CART, `${start}]`, options ? holdOptionsJson(items, options as Fields) : "", items);
+  return new ShortCall(HOLD_CART, cart, `${start}]`, options ? holdOptionsJson(items, options as Fields) : "", items);
 }
 
 export function shortSettle(reference: string, payment: string, options: object | undefined): ShortCall {
   const start = `["settle",${textJson("reference", reference)},${textJson("payment", payment)}`;
-  return new ShortCall(SETTLE, start, options ? optionsJson(options as Fields) : "", NO_ITEMS);
+  return new ShortCall(SETTLE, reference, start, options ? optionsJson(options as Fields) : "", NO_ITEMS);
 }
 
 /** A form can give the quantity as a text. */

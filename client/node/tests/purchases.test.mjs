@@ -1,6 +1,8 @@
 // Each call and each result of a `Shop`. They need SLUICE_BINARY.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -253,4 +255,38 @@ test("a mistake of the shop is an error that names it", async () => {
   await assert.rejects(shop.takeBack(reference, { items: one }), /needs an id/);
   await assert.rejects(shop.takeBack(reference, { items: [], id: "R-3" }), /no units/);
   await assert.rejects(drop("wrong", "limt = 1"), /limt/);
+});
+
+test("a buyer whose payment has failed can try again", async () => {
+  const one = await drop("failing");
+  const first = await expect("held", shop.hold("failing", "ada", one));
+  await expect("sold", shop.settle(first.reference, "pi_1"));
+  await expect("taken_back", shop.takeBack(first.reference, { failedPayment: "pi_1" }));
+  assert.match((await expect("returned", shop.settle(first.reference, "pi_1"))).message, /has failed/);
+  const second = await expect("held", shop.hold("failing", "ada", one));
+  await expect("sold", shop.settle(second.reference, "pi_2"));
+});
+
+test("a delayed attempt undoes no later edit", async () => {
+  const one = await drop("delayed");
+  const port = Number(new URL(server.url).port);
+  let delayed = "";
+  const proxy = createServer((outer) => {
+    if (delayed) return void outer.pipe(connect(port, "127.0.0.1")).pipe(outer);
+    outer.once("data", (request) => {
+      delayed = String(request);
+      outer.destroy();
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const stalled = new Shop(`http://127.0.0.1:${Object(proxy.address()).port}`, { timeoutMs: 60_000 });
+  await expect("held", stalled.hold("delayed", "ada", one));
+  await expect("released", stalled.release("delayed", "ada"));
+  const late = connect(port, "127.0.0.1");
+  late.write(delayed);
+  assert.match(String(await once(late, "data")), /^HTTP\/1.1 503/);
+  await expect("empty_cart", shop.show("delayed"));
+  late.destroy();
+  stalled.close();
+  proxy.close();
 });

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any, get_args
 
 from ._errors import OutcomeUnknown, Unavailable
+from ._given_up import note_failure
 from ._id_order import IdOrder
 from ._lane import Lane, Nodes
 from ._leader_search import LeaderSearch
@@ -87,6 +88,7 @@ class Cluster(ABC):
                     result.in_doubt = in_doubt
                     return result
                 result = Failure(answer.status, retry_after_ms=answer.retry_after_ms or 0)
+            note_failure(request, result.was_sent)
             in_doubt |= result.was_sent and not request.route.is_read
             if result.is_local:
                 break

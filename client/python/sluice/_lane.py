@@ -91,7 +91,7 @@ class Flight:
             attempt.is_sent = attempt.request.was_sent = True
         if len(self.attempts) > 1:
             self.is_batch = True
-            return self.node.encode_batch(self.attempts[0].request.route.lane, self._calls)
+            return self.node.encode_batch([it.request for it in self.attempts], self._calls)
         return self.node.encode_alone(self.attempts[0].request)
 
 

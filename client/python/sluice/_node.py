@@ -3,14 +3,16 @@
 import json
 import re
 import time
+from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote, urlsplit
 
 from ._addresses import Addresses
+from ._given_up import attempt_headers
 from ._http import Response
 from ._proxy import failure_of_response
 from ._reply import Failure, Reply, decode
-from ._request import LaneName, Request, escape
+from ._request import Request, escape
 from ._short_calls import ShortCall
 from .shop import Held
 
@@ -49,8 +51,9 @@ class Node:
     def encode_alone(self, request: Request) -> bytes:
         """From now on, the request counts as sent."""
         request.was_sent = True
+        headers = attempt_headers((request,))
         request = request.alone()
-        method, headers = request.route.method, ""
+        method = request.route.method
         if request.route.takes_id:
             key = escape(request.id)
             if "%" in key:
@@ -64,10 +67,11 @@ class Node:
             target = request.target(is_for_older_node=time.monotonic() < self._older_until)
         return self.encode(method, target, headers, body)
 
-    def encode_batch(self, lane: LaneName, calls: list[str]) -> bytes:
+    def encode_batch(self, requests: Sequence[Request], calls: list[str]) -> bytes:
         """With the lane, a load balancer can spare confirms from its rate limit."""
         body = f'{{"calls":[{",".join(calls)}]}}'
-        return f"{self._batch_head}{lane}\r\n{BODY_HEADERS}{len(body)}\r\n\r\n{body}".encode()
+        headers = f"{requests[0].route.lane}\r\n{attempt_headers(requests)}{BODY_HEADERS}"
+        return f"{self._batch_head}{headers}{len(body)}\r\n\r\n{body}".encode()
 
     def decode(
         self, response: Response, requests: list[Request], is_batch: bool

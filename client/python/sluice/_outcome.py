@@ -10,11 +10,13 @@ from typing import TypeGuard, cast
 from . import _trace
 from ._cluster import STATUSES, Cluster, unavailable, unknown
 from ._errors import Aborted, OutcomeUnknown, Rejected, SluiceError
+from ._given_up import note_failure
 from ._id_order import key_of
 from ._ids import id_of_ticket
 from ._reply import Failure, Reply
 from ._request import Fields, Request, Route
 from ._routes import CANCEL, RESOLVE, RETURN_PURCHASE, RETURN_UNITS
+from ._short_calls import HOLD_PURCHASE
 from ._steps import Attempt, Steps, Turn, Waiter
 from ._types import Status
 
@@ -95,6 +97,7 @@ class Call(Attempt):
 
     def abandon(self) -> None:
         """Nobody learns an id of the client, so its hold is cancelled, or else expires."""
+        note_failure(self.request, self.request.was_sent)
         if self._is_own and self.request.was_sent:
             self._cluster.spawn(_cancel(self._cluster, self.request.id))
 
@@ -125,7 +128,8 @@ def finish(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bo
             request.id = cluster.ids.new()
             again = Attempt(request, time.monotonic() + first.timeout, first.timeout)
             reply = yield from _decide(cluster, again, (yield again), is_own=True)
-    if reply.answer.status in ERRORS:
+    is_refusal = reply.status == "full" and request.route is HOLD_PURCHASE
+    if reply.answer.status in ERRORS and not is_refusal:
         raise Rejected(reply.answer)
     return _resolved(reply, reply.answer.status) if request.route is RESOLVE else reply
 

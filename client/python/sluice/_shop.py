@@ -115,6 +115,7 @@ class Shop:
         *,
         items: Items | None = None,
         id: str | None = None,
+        failed_payment: str | None = None,
         write_off: bool = False,
         keep_limit: bool = False,
         timeout: float | None = None,
@@ -123,10 +124,12 @@ class Shop:
 
         :param items: Default: all that are left.
         :param id: Names this return among all others, so that it counts once. `items` needs it.
+        :param failed_payment: The id of the payment, if it has failed after `Sold`. It never sells
+            again, and the buyer can hold the same cart anew.
         :param write_off: Whether the units are not sold again.
         :param keep_limit: Whether they still count towards the limits of the buyer.
         """
-        fields = wire.return_fields(reference, items, id, write_off, keep_limit)
+        fields = wire.return_fields(reference, items, id, failed_payment, write_off, keep_limit)
         return wire.read_return(self.client._read(routes.RETURN_PURCHASE, fields, timeout, None))
 
     def consume(

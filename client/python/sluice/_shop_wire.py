@@ -70,12 +70,18 @@ def settle_fields(reference: str, payment: str, keys: Iterable[str] | None) -> F
 
 
 def return_fields(
-    reference: str, items: Items | None, id: str | None, write_off: bool, keep_limit: bool
+    reference: str,
+    items: Items | None,
+    id: str | None,
+    failed_payment: str | None,
+    write_off: bool,
+    keep_limit: bool,
 ) -> Fields:
     if items is not None and not id:
         raise ValueError("a return of items needs an id, so that a repeat counts once")
     return {
         "id": id or f"return:{reference}",
+        "failed_payment": failed_payment,
         "reference": reference,
         "items": None if items is None else _pairs(items, "leave items out to take back all"),
         "write_off": write_off,
@@ -173,7 +179,9 @@ def read_cart(reply: Reply) -> shop.HeldCart | shop.PaidCart | shop.WaitingCart 
     order = (found["order"], found["user"], _items(found), found.get("note"))
     if reply.status == "reserved":
         return shop.HeldCart(found.get("reference"), *order, int(found["deadline_ms"]))
-    returned = {it["product"]: int(it["returned"]) for it in found["items"]}
+    returned: dict[str, int] = {}
+    for it in found["items"]:
+        returned[it["product"]] = returned.get(it["product"], 0) + int(it["returned"])
     return shop.PaidCart(found.get("reference"), found.get("payment"), *order, returned)
 
 

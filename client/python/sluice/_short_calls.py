@@ -15,7 +15,7 @@ SETTLE_PURCHASE = copy(routes.SETTLE)
 class ShortCall(Request):
     """Its fields have the `options` in a dictionary. Only `alone` makes a path and a body."""
 
-    __slots__ = ("_call", "_fields")
+    __slots__ = ("_call", "_fields", "attempt", "given_up")
 
     def __init__(self, route: Route, fields: Fields, trace: str = "") -> None:
         self.route = route
@@ -24,6 +24,9 @@ class ShortCall(Request):
         self.wait = 0
         self.was_sent = False
         self._fields = fields
+        # The number of the request that has a hold, and those that this request gives up.
+        self.attempt = ""
+        self.given_up: tuple[str, ...] = ()
         if route is HOLD_PURCHASE:
             items = ""
             for product, quantity in fields["items"]:
@@ -40,6 +43,10 @@ class ShortCall(Request):
             for name, value in fields["options"].items():
                 options += f',"{name}":{json_of(name, value)}'
         self._call = f"{call},{{{options[1:]}}}]" if options else f"{call}]"
+
+    @property
+    def cart(self) -> str:
+        return str(self._fields["cart"])
 
     def as_call(self) -> str:
         return self._call

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from json.encoder import encode_basestring_ascii as string
 
 from ._cluster import Cluster
+from ._given_up import note_failure
 from ._http import Response
 from ._id_order import key_of
 from ._lane import BATCH_BYTES_MAX, Flight
@@ -77,11 +78,11 @@ class Shortcut:
         # After a batch that is too long, the node would count as one that takes none.
         if len(call) > BATCH_BYTES_MAX or not node.takes_batches():
             return None
-        data = node.encode_batch(self._route.lane, [call])
         key = f"{fields['cart']}#" if "cart" in fields else None
         if key and not self._cluster.id_order.try_enter(key):
             return None
         try:
+            data = node.encode_batch((request,), [call])
             lane.calls.add(call)
             began = time.monotonic()
             end = lane.exchange(call, node, began + self._seconds, bytes, data)
@@ -91,6 +92,9 @@ class Shortcut:
                     lane.nodes.note_answer(self._route, index, end.leader)
                     return reply
             return self._go_on(request, began, index, end)
+        except BaseException:
+            note_failure(request, was_sent=True)
+            raise
         finally:
             lane.calls.discard(call)
             if key:

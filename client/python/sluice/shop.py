@@ -180,7 +180,7 @@ class Sold(_Decision):
 
 @dataclass(slots=True)
 class Returned(_Decision):
-    """This payment has bought the order, but all its units have come back or were exchanged."""
+    """This payment has bought the order, but all its units have come back, or it has failed."""
 
     order: str
     message: str

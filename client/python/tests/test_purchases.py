@@ -2,6 +2,8 @@
 
 import asyncio
 import re
+import socket
+import socketserver
 import threading
 import time
 from contextlib import closing
@@ -326,3 +328,49 @@ def test_a_mistake_is_an_error(sluice_shop, sluice_server, drop):
     ):
         with pytest.raises(error, match=text):
             call()
+
+
+def test_a_buyer_whose_payment_has_failed_can_try_again(shop, sluice_server, drop):
+    sluice_server.apply(drop, start=True)
+    first = shop.hold("A", "ada", {"SHOE": 2}).reference
+    assert isinstance(shop.settle(first, "pi_1"), sluice.Sold)
+    for repeated in (False, True):
+        assert shop.take_back(first, failed_payment="pi_1") == sluice.TakenBack(repeated)
+    assert "has failed" in shop.settle(first, "pi_1").message
+    second = shop.hold("A", "ada", {"SHOE": 2}).reference
+    assert isinstance(shop.settle(second, "pi_1"), sluice.Returned)
+    assert isinstance(shop.settle(second, "pi_2"), sluice.Sold)
+
+
+@pytest.mark.parametrize("has_ended", [False, True])
+def test_a_delayed_attempt_undoes_no_later_edit(sluice_server, drop, has_ended):
+    """If the call `has_ended` without an answer, the shop itself repeats it."""
+    sluice_server.apply(drop, start=True)
+    node = ("127.0.0.1", int(sluice_server.url.rsplit(":", 1)[1]))
+    delayed, passes = [], threading.Event()
+
+    class Stalling(socketserver.BaseRequestHandler):
+        def handle(self):
+            with socket.create_connection(node) as inner:
+                while request := self.request.recv(1 << 16):
+                    if b'"hold"' in request or request.startswith(b"PUT"):
+                        if not (passes.is_set() or delayed and not has_ended):
+                            return delayed.append(request)
+                    inner.sendall(request)
+                    self.request.sendall(inner.recv(1 << 16))
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Stalling) as proxy:
+        proxy.daemon_threads = True
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        with sluice.Shop(f"http://127.0.0.1:{proxy.server_address[1]}", timeout=60) as shop:
+            if has_ended:
+                with pytest.raises(sluice.OutcomeUnknown):
+                    shop.hold("A", "ada", {"SHOE": 1}, timeout=0.5)
+                passes.set()
+            assert shop.hold("A", "ada", {"SHOE": 1})
+            assert shop.hold("A", "ada", {"SHOE": 2})
+            with socket.create_connection(node) as late:
+                late.sendall(delayed[0])
+                assert late.recv(1 << 16).startswith(b"HTTP/1.1 503")
+            assert shop.show("A").items[0].quantity == 2
+        proxy.shutdown()

@@ -163,7 +163,7 @@ impl Client {
 
     /// Sends the request again and again, with a pause between the attempts, until there is a final
     /// reply or the deadline has passed.
-    async fn retry_until_final(
+    pub(crate) async fn retry_until_final(
         &self,
         make_request: impl Fn(u8) -> CallRequest,
         attempts: &mut Attempts,

@@ -52,11 +52,12 @@ pub(crate) fn waiting_sentence(has_place: bool) -> &'static str {
     }
 }
 
-pub(crate) fn sold_sentence(returned_units: u64, still_sold_units: u64) -> &'static str {
-    match (returned_units, still_sold_units) {
+pub(crate) fn sold_sentence(returned: u64, still_sold: u64, has_failed: bool) -> &'static str {
+    match (returned, still_sold) {
+        _ if has_failed => "Your payment has failed, so you have no order. Please try again.",
         (0, _) => "Thank you. Your order is confirmed.",
-        (_, 0) => "This order was taken back or exchanged.",
-        _ => "Your order is confirmed. A part of it was taken back or exchanged.",
+        (_, 0) => "This order was taken back.",
+        _ => "Your order is confirmed. A part of it was taken back.",
     }
 }
 
@@ -74,7 +75,11 @@ pub(crate) fn shortage_sentence(product: Option<&str>, free: u64, held: u64) -> 
 fn sentence(report: &Report) -> Cow<'static, str> {
     let asks_deal = causing_item(report).is_some_and(|item| item.asks_deal);
     Cow::Borrowed(match report.status {
-        Is::Sold => sold_sentence(report.returned.unwrap_or(0), report.returnable.unwrap_or(0)),
+        Is::Sold => sold_sentence(
+            report.returned.unwrap_or(0),
+            report.returnable.unwrap_or(0),
+            report.cause == Some("payment_failed"),
+        ),
         Is::Paid | Is::Confirmed => PAID,
         Is::NotHeld | Is::Expired | Is::Cancelled => NOT_HELD,
         Is::Insufficient | Is::SoldOut => return shortage_of(report).into(),
@@ -92,6 +97,7 @@ fn sentence(report: &Report) -> Cow<'static, str> {
         Is::NoList => "This item has no waiting list.",
         Is::Banned => "We cannot accept this order.",
         Is::BadTicket => ticket_sentence(report, false),
+        Is::Full => "We cannot take further orders right now. Please try again later.",
         Is::Limited | Is::Queueing | Is::Unavailable => {
             "We are busy. Please try again in a moment."
         }

@@ -156,6 +156,21 @@ impl Cart {
         Self { is_passed_on: true, ..self }
     }
 
+    /// Gives a purchase without a revision the number of an attempt, which its sender can give up.
+    #[doc(hidden)]
+    #[inline]
+    pub fn set_attempt(&mut self, attempt: u64) {
+        if self.is_purchase && self.stamp == CartStamp::None {
+            self.stamp = CartStamp::Attempt(attempt);
+        }
+    }
+
+    /// Whether it has such a number.
+    #[doc(hidden)]
+    pub fn has_attempt(&self) -> bool {
+        matches!(self.stamp, CartStamp::Attempt(_))
+    }
+
     /// Selects the rules of `docs/reference/payments.md` for a hold.
     #[doc(hidden)]
     #[inline]
@@ -356,6 +371,10 @@ impl IdempotentRequest for CartCall<'_> {
 
     fn has_fallback(&self) -> bool {
         true
+    }
+
+    fn purchase_stamp(&self) -> Option<CartStamp> {
+        (self.cart.is_purchase && !self.confirms).then_some(self.stamp)
     }
 
     fn texts(&self) -> TextFields<'_> {

@@ -5,7 +5,9 @@ use std::time::Duration;
 use sluice_protocol::basket::{BasketItem, OrderLink, ReturnItem, TicketBasketItem};
 use sluice_protocol::limits::{BASKET_LINES_MAX, NOTE_MAX};
 use sluice_protocol::operation::RequestItems;
-use sluice_protocol::payment::{PurchaseReturnItem, Reference};
+use sluice_protocol::payment::{
+    FAILED_PAYMENT_PREFIX, PurchaseReturnItem, Reference, is_payment_id,
+};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
@@ -211,6 +213,7 @@ pub struct Return {
     id_origin: IdOrigin,
     order: ReservationKey,
     reference: Option<Reference>,
+    failed_payment: Option<String>,
     user: Option<UserKey>,
     pub(crate) items: Vec<(ProductKey, u32)>,
     writes_off: bool,
@@ -225,6 +228,7 @@ impl Return {
             id_origin: IdOrigin::Generated,
             order: order.into(),
             reference: None,
+            failed_payment: None,
             user: None,
             items: Vec::new(),
             writes_off: false,
@@ -238,6 +242,17 @@ impl Return {
     pub fn of_purchase(reference: Reference) -> Self {
         let whole = Self::new(reference.cart()).with_id(format!("return:{reference}"));
         Self { reference: Some(reference), ..whole }
+    }
+
+    /// Says that this payment of the purchase has failed after its sale. Call it last, because it
+    /// sets the id by which events and pages know the cause.
+    #[doc(hidden)]
+    pub fn for_failed_payment(self, payment: Option<&str>) -> Self {
+        let Some((payment, reference)) = payment.zip(self.reference) else { return self };
+        // A sealed product refuses the first id for good.
+        let variant = if self.writes_off { ":write-off" } else { "" };
+        Self { failed_payment: Some(payment.to_owned()), ..self }
+            .with_id(format!("{FAILED_PAYMENT_PREFIX}{reference}{variant}"))
     }
 
     item_list_methods!();
@@ -266,6 +281,7 @@ impl Return {
         id_texts(&self.id)?;
         self.order.checked_bytes().map_err(invalid_text("order"))?;
         self.user.as_ref().map(user_texts).transpose()?;
+        self.failed_payment.as_deref().map(check_payment_id).transpose()?;
         match &self.items[..] {
             [] => Ok(()),
             // In the frame, this could mean all units.
@@ -295,7 +311,8 @@ impl IdempotentRequest for Return {
 
     fn texts(&self) -> TextFields<'_> {
         let user = bytes_of(self.user.as_ref().and_then(UserKey::text));
-        TextFields { user, id: bytes_of(self.id.text()), ..TextFields::NONE }
+        let note = bytes_of(self.failed_payment.as_deref());
+        TextFields { user, id: bytes_of(self.id.text()), note, ..TextFields::NONE }
     }
 
     fn with_item<T>(&self, _: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
@@ -317,6 +334,15 @@ impl IdempotentRequest for Return {
         let first = TextFields { order: &order, ..self.texts() };
         self.with_item(attempt, |run| request_of(run, first, &self.items))
     }
+}
+
+pub(crate) fn check_payment_id(payment: &str) -> Result<(), Error> {
+    if is_payment_id(payment.as_bytes()) {
+        return Ok(());
+    }
+    let got = format!("an id of {} bytes", payment.len());
+    let allowed = "1 to 200 bytes of UTF-8, without NUL";
+    Err(Error::InvalidSetting { setting: "payment", got, allowed })
 }
 
 /// The text with which a request names its order. Empty if the id is a UUID.

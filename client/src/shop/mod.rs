@@ -31,7 +31,7 @@ use crate::{BuyerKey, Cart, Client, Error, Reference, TraceParent};
 ///
 /// [Hold](Self::hold) a cart, let your provider authorise a payment for its reference, and
 /// [settle](Self::settle) this payment. Capture it after `Sold`, and ship only then. If the capture
-/// fails for good, [take the order back](Self::take_back).
+/// fails for good, [take the order back](TakeBack::failed_payment).
 ///
 /// # Errors
 /// A call repeats itself until Sluice answers, or until its [deadline](Self::with_deadline). You
@@ -76,13 +76,21 @@ impl Shop {
             let allowed = "1 to 100 items; `release` empties a cart";
             return Err(Error::InvalidSetting { setting: "items", got: "0".to_owned(), allowed });
         }
-        self.hold_result(self.client.hold_cart(&cart.one_purchase(true)).await?).await
+        match self.client.hold_cart(&cart.one_purchase(true)).await {
+            Err(Error::Full { .. }) => Ok(HoldResult::Refused(ShopRefusal::of_full_ledger()?)),
+            result => self.hold_result(result?).await,
+        }
     }
 
     /// Frees the units of a cart, or ends its wait. Only its name, user and revision matter.
     pub async fn release(&self, mut cart: Cart) -> Result<ReleaseResult, Error> {
         cart.items.clear();
-        let result = self.client.hold_cart(&cart.one_purchase(true)).await?;
+        let result = match self.client.hold_cart(&cart.one_purchase(true)).await {
+            Err(Error::Full { .. }) => {
+                return ShopRefusal::of_full_ledger().map(ReleaseResult::Refused);
+            }
+            result => result?,
+        };
         if let CartOutcome::Emptied { .. } = result.outcome {
             return Ok(ReleaseResult::Released { turn_ends_ms: result.turn_ends_ms });
         }
@@ -122,7 +130,8 @@ impl Shop {
             SettleOutcome::Sold { repeated, .. } => {
                 let order = order.ok_or(Error::Unanswered)?;
                 let OutcomeDetails { returned_units, still_sold_units, .. } = details;
-                let message = sold_sentence(returned_units, still_sold_units);
+                let message =
+                    sold_sentence(returned_units, still_sold_units, details.has_failed_payment);
                 if returned_units > 0 && still_sold_units == 0 {
                     return Ok(Settlement::Returned { order, message });
                 }
@@ -181,6 +190,7 @@ impl Shop {
             | CartOutcome::AlreadyWaiting { .. }
             | CartOutcome::ListFull { .. }
             | CartOutcome::NoList { .. }
+            | CartOutcome::TimePromised { .. }
             | CartOutcome::Queueing { .. }
             | CartOutcome::Limited { .. } => {
                 let mut refusal = ShopRefusal::new(result.report())?;

@@ -1,6 +1,6 @@
 //! A refusal, which a shop shows to its buyer. A mistake of the shop is an error instead.
 
-use sluice_protocol::report::{NumberOrText, Report, ReportStatus};
+use sluice_protocol::report::{NumberOrText, Report, ReportStatus, refusal};
 
 use crate::outcome::buyer_message::{binding_of, for_buyer};
 use crate::{Binding, Error, ProductKey};
@@ -58,7 +58,7 @@ pub enum RefusalReason {
     Insufficient,
     /// The product does not exist.
     UnknownProduct,
-    /// The user or a key would exceed a limit.
+    /// The user or a key would exceed a limit, or further goods would shorten a promised time.
     LimitReached,
     /// The user or a key is banned.
     Banned,
@@ -88,9 +88,15 @@ pub enum RefusalReason {
     ListFull,
     /// The product is in no drop that lets carts wait.
     NoList,
+    /// The ledger has no space for the hold. `sluice status` says what helps.
+    Full,
 }
 
 impl ShopRefusal {
+    pub(super) fn of_full_ledger() -> Result<Self, Error> {
+        Self::new(refusal(ReportStatus::Full))
+    }
+
     pub(super) fn new(report: Report) -> Result<Self, Error> {
         let report = for_buyer(report);
         let reason_of = |status: ReportStatus| status.name().parse().ok();

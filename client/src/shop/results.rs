@@ -108,7 +108,8 @@ pub enum Settlement {
         /// A sentence for the buyer.
         message: &'static str,
     },
-    /// It has bought the cart, but all units have come back or were exchanged since.
+    /// It has bought the cart, but all units have come back since, or it has failed. Do not
+    /// capture it.
     #[non_exhaustive]
     Returned {
         /// The id of the order, such as `cart-1#1`.

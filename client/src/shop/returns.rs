@@ -10,6 +10,7 @@ use crate::{Error, ProductKey, Reference, ReservationKey, Return, ReturnOutcome}
 pub struct TakeBack {
     request: Return,
     names_items: bool,
+    failed_payment: Option<String>,
 }
 
 /// The result of [`Shop::take_back`].
@@ -30,7 +31,7 @@ pub enum TakeBackResult {
 impl TakeBack {
     /// All that is left of the order that this reference has bought.
     pub fn all(reference: Reference) -> Self {
-        Self { request: Return::of_purchase(reference), names_items: false }
+        Self { request: Return::of_purchase(reference), names_items: false, failed_payment: None }
     }
 
     /// These products with their quantities. The id names this return, so that it counts once.
@@ -39,10 +40,21 @@ impl TakeBack {
         id: impl Into<ReservationKey>,
         items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>,
     ) -> Self {
-        Self { request: Return::of_purchase(reference).with_id(id).items(items), names_items: true }
+        Self {
+            request: Return::of_purchase(reference).with_id(id).items(items),
+            names_items: true,
+            failed_payment: None,
+        }
     }
 
-    /// Replaces the id, which is `return:` and the reference for [`Self::all`].
+    /// All that a payment has bought, because it has failed after `Sold`. This payment never sells
+    /// again, and the buyer can hold the same cart anew. Every node needs version 0.1.3.
+    pub fn failed_payment(reference: Reference, payment: &str) -> Self {
+        Self { failed_payment: Some(payment.to_owned()), ..Self::all(reference) }
+    }
+
+    /// Replaces the id, which is `return:` and the reference for [`Self::all`]. The id of a failed
+    /// payment stays.
     pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
         Self { request: self.request.with_id(id), ..self }
     }
@@ -68,7 +80,8 @@ impl Shop {
     /// Takes sold units back. A [`Reference`] stands for all that are left. It needs the role
     /// `returns`.
     pub async fn take_back(&self, units: impl Into<TakeBack>) -> Result<TakeBackResult, Error> {
-        let TakeBack { request, names_items } = units.into();
+        let TakeBack { request, names_items, failed_payment } = units.into();
+        let request = request.for_failed_payment(failed_payment.as_deref());
         // The request would take all units back.
         if names_items && request.items.is_empty() {
             let allowed = "1 to 100 items";

@@ -30,7 +30,7 @@ pub(crate) enum ProxyStep {
 pub(crate) struct ProxyScript {
     steps: VecDeque<ProxyStep>,
     /// The kind of each request, its items, and the attempt of its first basket.
-    seen: Vec<(Operation, u16, u8)>,
+    pub(crate) seen: Vec<(Operation, u16, u8)>,
 }
 
 struct ScriptHooks {

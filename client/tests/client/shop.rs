@@ -15,6 +15,8 @@ use sluice_protocol::Answer;
 use sluice_protocol::drops::{
     DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms, RoomTerms,
 };
+use sluice_protocol::operation::Operation;
+use sluice_protocol::response::LedgerPosition;
 
 use crate::checkout::{ProxyStep, start, through_proxy};
 
@@ -292,4 +294,33 @@ async fn a_consumer_learns_how_each_wait_has_ended() {
     }
     expect!(shop.show("ada"), Ok(ShownCart::Held { deadline_ms: it, .. }) if it == deadline_ms);
     expect!(shop.settle(*reference, "p"), Ok(Settlement::Sold { .. }));
+}
+
+#[tokio::test]
+async fn an_attempt_without_an_answer_is_given_up_before_its_repeat() {
+    let (server, _, _) = start(&["SHOE"], 2).await;
+    let lost = ProxyStep::Answer(Answer::outcome_unknown());
+    let (_proxy, client, script) = through_proxy(&server, [lost]).await;
+    hold(&Shop::new(client), cart("ada", 1)).await;
+    let script = script.lock().unwrap();
+    let sent: Vec<_> = script.seen.iter().map(|(kind, ..)| *kind).collect();
+    assert_eq!(sent, [Operation::HoldPurchase, Operation::Resolve, Operation::HoldPurchase]);
+}
+
+#[tokio::test]
+async fn a_failed_payment_opens_its_cart_and_a_full_ledger_is_a_refusal() {
+    let (server, client, _) = start(&["SHOE"], 1).await;
+    let shop = Shop::new(client);
+    let first = hold(&shop, cart("ada", 1)).await;
+    expect!(shop.settle(first, "p"), Ok(Settlement::Sold { .. }));
+    let failure = TakeBack::failed_payment(first, "p");
+    expect!(shop.take_back(failure), Ok(TakeBackResult::TakenBack { repeated: false, .. }));
+    expect!(shop.settle(first, "p"), Ok(Settlement::Returned { message, .. }) if message.contains("failed"));
+
+    let (_proxy, client, _) =
+        through_proxy(&server, [ProxyStep::Answer(Answer::full(LedgerPosition::default(), 1000))])
+            .await;
+    let shop = Shop::new(client);
+    assert_eq!(refusal(&shop, cart("ada", 1)).await.reason, Reason::Full);
+    assert_ne!(hold(&shop, cart("ada", 1)).await, first);
 }

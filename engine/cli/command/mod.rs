@@ -189,6 +189,8 @@ pub enum SluiceCommand {
     Show(stock::reservation::ReservationArgs),
     /// List the reservations of a user or of a product
     Reservations(stock::lookup::ReservationsArgs),
+    /// Find a customer, a cart, an order, a reference or a payment
+    Find(stock::find::FindArgs),
     /// Say whether a user can buy a product now, and why not
     Explain(Box<stock::explain::ExplainArgs>),
     /// Show the state of a reservation, and each change until it has ended
@@ -273,6 +275,7 @@ impl SluiceCli {
             SluiceCommand::Resolve(args) => args.run(),
             SluiceCommand::Show(args) => args.show(),
             SluiceCommand::Reservations(args) => args.run(),
+            SluiceCommand::Find(args) => args.run(),
             SluiceCommand::Explain(args) => args.run(),
             SluiceCommand::Watch(args) => args.run(),
             SluiceCommand::Position(args) => args.run(),

@@ -22,6 +22,7 @@ mod console_drops;
 mod console_explanations;
 mod console_lists;
 mod console_old_orders;
+mod console_payments;
 mod console_stock;
 mod console_stories;
 mod console_types;

@@ -186,13 +186,17 @@ def the_payment_of_an_edited_cart_buys_its_own_goods(stage, cart):
     stage.expect(cart, "paid")
 
 
-def a_failed_capture_frees_the_unit_and_leaves_the_cart_closed(stage, cart):
+def a_failed_capture_frees_the_unit_and_the_buyer_can_try_again(stage, cart):
     payment = stage.click(cart)
     stage.pay(payment, "lapsing")
     pages = [*at_once(lambda port: stage.come_back(payment, port)), stage.come_back(payment)]
     assert not any("Thank you" in page for page in pages), pages
-    assert stage.click(cart) is None
     stage.expect(cart, "failed")
+    second = stage.click(cart)
+    stage.pay(second)
+    assert "Thank you" in stage.come_back(second)
+    assert "has failed" in stage.come_back(payment)
+    stage.expect(cart, "failed", "paid")
 
 
 def an_unknown_payment_is_neither_captured_nor_voided(stage, cart):
@@ -266,7 +270,7 @@ CASES = [
     a_paid_cart_gets_no_payment_after_the_provider_has_forgotten_its_key,
     a_declined_card_buys_nothing_and_keeps_the_hold,
     the_payment_of_an_edited_cart_buys_its_own_goods,
-    a_failed_capture_frees_the_unit_and_leaves_the_cart_closed,
+    a_failed_capture_frees_the_unit_and_the_buyer_can_try_again,
     an_unknown_payment_is_neither_captured_nor_voided,
     a_late_payment_gets_a_free_unit,
     a_late_payment_without_a_unit_is_refunded_for_good,

@@ -1,20 +1,33 @@
-"""Runs the code of the Stripe guide, which is in the current folder, against the mock and a real node."""
+"""Runs the code of the Stripe guides, of which the first is in the current folder, against the mock and a real node."""
 
+import contextlib
 import csv
 import importlib
+import json
 import os
+import random
+import re
 import subprocess
 import sys
 import threading
 import unittest
+from pathlib import Path
+from unittest.mock import patch
 
 import stripe
-from sluice.shop import EmptyCart, HeldCart, Returned
+from sluice.shop import EmptyCart, HeldCart, PaidCart, RefundDue, Returned
 from stripe_mock import DAY, HOUR, WEBHOOK_SECRET, Rejection, Stripe
 
 os.environ.update(STRIPE_SECRET_KEY="sk_test_mock", STRIPE_WEBHOOK_SECRET=WEBHOOK_SECRET)
 sys.path.append(os.getcwd())
-checkout, decisions, export, webhook = map(importlib.import_module, ["checkout", "decisions", "export", "webhook"])
+DEBITS = (Path(__file__).resolve().parents[3] / "docs/guides/stripe-debits.md").read_text()
+for name, text in re.findall(r"(?s)<!-- file: (\S+) -->\n```\w+\n(.*?)```", DEBITS):
+    Path(name).write_text(text)
+subprocess.run(["sluice", "apply", "drop.toml", "--yes"], check=True, capture_output=True)
+MODULES = ["checkout", "debits", "decisions", "export", "webhook"]
+checkout, debits, decisions, export, webhook = map(importlib.import_module, MODULES)
+CARDS = checkout.METHODS.copy()
+checkout.METHODS.append("sepa_debit")
 shop, mock = checkout.shop, Stripe()
 stripe.api_base = mock.url
 ONE, TWO, LAST = {"SNK-AIR-42": 1}, {"SNK-AIR-42": 2}, {"SNK-AIR-43": 1}
@@ -23,12 +36,24 @@ ONE, TWO, LAST = {"SNK-AIR-42": 1}, {"SNK-AIR-42": 2}, {"SNK-AIR-43": 1}
 def report(payment):
     """Delivers one event three times, the last time after Stripe has forgotten its keys."""
     event = mock.event(payment)
-    webhook.on_event(*event)
-    webhook.on_event(*event)
+    on_event = debits.on_event if payment["status"] == "processing" else webhook.on_event
+    on_event(*event)
+    debits.on_event(*event)
     keys, mock.keys = mock.keys, {}
-    webhook.on_event(*event)
+    on_event(*event)
     mock.keys = keys
     return payment["status"]
+
+
+def deliver(payment):
+    """Stripe would repeat an event after this error."""
+    with contextlib.suppress(stripe.CardError):
+        debits.on_event(*mock.event(payment))
+
+
+def open_page(url):
+    session = mock.sessions.get(url.rpartition("/")[2])
+    return session and session["status"] == "open" and url
 
 
 class Guide(unittest.TestCase):
@@ -65,8 +90,71 @@ class Guide(unittest.TestCase):
         self.assertRaises(stripe.InvalidRequestError, report, payment)
         mock.fails_captures = False
         mock.wait(7 * DAY)
-        self.assertEqual((report(payment), self.cart().returned), ("canceled", ONE))
+        self.assertEqual((report(payment), self.cart()), ("canceled", EmptyCart()))
         self.assertIsInstance(shop.settle(payment["metadata"]["reference"], payment["id"]), Returned)
+        self.assertEqual(report(mock.pay(self.click())), "succeeded")
+
+    def test_only_the_methods_of_the_guides_are_offered(self):
+        self.assertRaises(Rejection, mock.pay, self.click(), "voucher")
+        with patch.object(checkout, "METHODS", CARDS):
+            self.assertRaises(Rejection, mock.pay, self.click(TWO), "debit")
+
+    def test_a_later_click_gets_a_page_after_errors_that_stripe_has_saved(self):
+        mock.faults = 2
+        self.assertEqual([self.click().startswith("Your items") for _ in range(3)], [True, True, False])
+        self.assertEqual(self.click(), self.click())
+
+    def test_twelve_orders_fit_into_a_second_and_a_later_buyer_is_asked_to_wait(self):
+        self.addCleanup(setattr, mock, "requests", None)
+        mock.limit_rates()
+        for number in range(12):
+            payment = mock.pay(checkout.check_out(f"rush-{number}", f"rush-{number}", ONE))
+            webhook.on_event(*mock.event(payment))
+            decisions.handle(RefundDue(0, payment["metadata"]["reference"], payment["id"], ""))
+            self.assertEqual(payment["status"], "succeeded")
+        self.assertIn("try again", [self.click() for _ in range(14)][-1])
+        mock.wait(1)
+        self.assertEqual(report(mock.pay(self.click())), "succeeded")
+
+    def test_generated_buyers_pay_for_exactly_what_is_shipped(self):
+        chance, pages, payments = random.Random(1), [], []
+        carts = [f"generated-{number}" for number in range(40)]
+        for step in range(250):
+            cart = chance.choice(carts[step // 7 :][:6])
+            match chance.choice(["click", "click", "pay", "pay", "report", "bank", "exchange", "other shop"]):
+                case "click":
+                    pages.append(checkout.check_out(cart, cart, chance.choice([ONE, TWO])))
+                case "pay" if page := open_page(chance.choice(pages[-4:] or [""])):
+                    payments.append(mock.pay(page, chance.choice(["card", "card", "debit", "declined"])))
+                    payments[-1]["is_withdrawn"] = chance.random() < 0.25
+                case "report" if payments:
+                    deliver(chance.choice(payments[-5:]))
+                case "bank" if waiting := [it for it in payments if it["status"] == "processing"]:
+                    chance.choice(waiting)["status"] = chance.choice(["succeeded", "requires_payment_method"])
+                case "exchange" if isinstance(paid := shop.show(cart), PaidCart):
+                    command = ["sluice", "exchange", paid.order, "SNK-AIR-42", "--for", "SNK-AIR-42"]
+                    subprocess.run(command, capture_output=True, check=False)
+                case "other shop" if payments:
+                    other = payments[-1] | {"id": f"pi_other_{step}", "status": "requires_capture"}
+                    other["metadata"] = other["metadata"] | {"site": "https://other.example"}
+                    mock.payments[other["id"]] = other
+                    self.assertEqual(report(other), "requires_capture")
+        payments = [mock.payments[name] for name in dict.fromkeys(it["id"] for it in payments)]
+        for payment in payments:
+            payment["status"] = payment["status"].replace("processing", "succeeded")
+            deliver(payment)
+            report(payment)
+        kept = [it for it in payments if it["status"] == "succeeded" and {"payment_intent": it["id"]} not in mock.refunds]
+        charges = {it["id"]: json.loads(it["metadata"]["items"])["SNK-AIR-42"] for it in kept if "order" in it["metadata"]}
+        paid = [it for it in map(shop.show, carts) if isinstance(it, PaidCart)]
+        parcels = {it.payment: sum(item.quantity for item in it.items) - sum(it.returned.values()) for it in paid}
+        self.assertEqual((charges, len(kept)), (parcels, len(parcels)))
+        states = {it["status"] for it in payments}
+        self.assertEqual(states, {"succeeded", "canceled", "requires_payment_method"})
+        self.assertTrue(any(len(it.items) > 1 for it in paid), "no order was exchanged")
+        for payment in payments:
+            if payment["status"] in ("succeeded", "canceled"):
+                self.assertIn(payment["id"], subprocess.check_output(["sluice", "find", payment["id"]], text=True))
 
     def test_a_debit_keeps_the_units_and_is_refunded_once_if_a_card_overtakes_it(self):
         debit = mock.pay(self.click(), "debit")

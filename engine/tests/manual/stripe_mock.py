@@ -1,6 +1,6 @@
 """The part of Stripe's API that the manual uses, with a clock that a test can move.
 
-The rules come from Stripe's pages on idempotent requests and on holds, and from the comments of its library.
+The rules come from Stripe's pages on idempotent requests, holds, rate limits and each method, and from the comments of its library.
 """
 
 import hashlib
@@ -8,12 +8,16 @@ import hmac
 import json
 import threading
 import time
+from collections import Counter
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
 HOUR = 3600
 DAY = 24 * HOUR
 WEBHOOK_SECRET = "whsec_mock"
+REQUESTS_PER_SECOND = 25
+# The type of each way to pay. An account offers all of them, unless a page names its own.
+TYPES = {"card": "card", "declined": "card", "debit": "sepa_debit", "voucher": "oxxo"}
 
 
 def metadata_in(form, prefix):
@@ -24,7 +28,8 @@ def metadata_in(form, prefix):
 
 
 class Rejection(Exception):
-    def __init__(self, message, kind="invalid_request_error"):
+    def __init__(self, message, kind="invalid_request_error", status=400):
+        self.status, self.is_replayed = status, False
         self.body = {"error": {"type": kind, "message": message}}
 
 
@@ -33,6 +38,10 @@ class Stripe:
         self.now = int(time.time())
         self.keys, self.sessions, self.payments, self.refunds = {}, {}, {}, []
         self.fails_captures = False
+        # So many further requests fail with 500.
+        self.faults = 0
+        # The requests to each endpoint in this second, or `None` without a limit.
+        self.requests = None
         server = HTTPServer(("127.0.0.1", 0), Handler)
         server.stripe = self
         self.url = f"http://127.0.0.1:{server.server_port}"
@@ -41,6 +50,8 @@ class Stripe:
     def wait(self, seconds):
         """Keys last 24 hours, a page until `expires_at`, and the authorisation of a card 7 days."""
         self.now += seconds
+        if self.requests:
+            self.requests.clear()
         self.keys = {key: saved for key, saved in self.keys.items() if saved[0] + DAY > self.now}
         for session in self.sessions.values():
             if session["status"] == "open" and session["expires_at"] <= self.now:
@@ -51,23 +62,29 @@ class Stripe:
                 payment["status"] = "canceled"
 
     def pay(self, url, method="card"):
-        """The buyer submits Stripe's page, with a `card`, a `declined` one, or a `debit`."""
+        """The buyer submits Stripe's page, with a `card`, a `declined` one, a `debit` or a `voucher`."""
         session = self.sessions[url.rsplit("/", 1)[1]]
         if session["status"] != "open":
             raise Rejection(f"the page is {session['status']}")
         form = session["form"]
+        offered = [it for key, it in form.items() if key.startswith("payment_method_types[")]
+        if offered and TYPES[method] not in offered:
+            raise Rejection("the page does not offer this method")
         is_manual = form.get("payment_method_options[card][capture_method]") == "manual"
         of_card = "requires_capture" if is_manual else "succeeded"
         payment = {
             "object": "payment_intent",
             "id": session["id"].replace("cs_", "pi_"),
             "created": self.now,
-            "status": {"card": of_card, "declined": "requires_payment_method", "debit": "processing"}[method],
+            "status": {"card": of_card, "declined": "requires_payment_method", "debit": "processing"}.get(
+                method, "requires_action"
+            ),
             "metadata": metadata_in(form, "payment_intent_data[metadata]["),
         }
         session.update(payment_intent=payment["id"], status="open" if method == "declined" else "complete")
-        self.payments[payment["id"]] = payment
-        return payment
+        known = self.payments.setdefault(payment["id"], payment)
+        known.update(payment)
+        return known
 
     def event(self, payment):
         """The body and the signature of a webhook."""
@@ -78,12 +95,33 @@ class Stripe:
     def post(self, path, form, key):
         if len(key) > 255:
             raise Rejection("the idempotency key is too long")
-        if not key or key not in self.keys:
-            self.keys[key] = (self.now, (path, form), dict(self.change(path, form)))
+        is_repeat = key and key in self.keys
+        if not is_repeat:
+            self.keys[key] = (self.now, (path, form), self.first_reply(path, form))
         _, request, reply = self.keys[key]
         if request != (path, form):
             raise Rejection("the key was used with other parameters", "idempotency_error")
+        if isinstance(reply, Rejection):
+            reply.is_replayed = is_repeat
+            raise reply
         return reply
+
+    def first_reply(self, path, form):
+        """Stripe also saves an error of its own, but none that refuses a request."""
+        if self.faults:
+            self.faults -= 1
+            return Rejection("something went wrong", "api_error", 500)
+        return dict(self.change(path, form))
+
+    def limit_rates(self):
+        self.requests = Counter()
+
+    def count(self, method, path):
+        if self.requests is not None:
+            endpoint = (method, *(it for it in path if not it.startswith("pi_")))
+            self.requests[endpoint] += 1
+            if self.requests[endpoint] > REQUESTS_PER_SECOND:
+                raise Rejection("too many requests", status=429)
 
     def change(self, path, form):
         match path:
@@ -93,6 +131,9 @@ class Stripe:
                 payment = self.payments[name]
                 if payment["status"] != "requires_capture" or (action == "capture" and self.fails_captures):
                     raise Rejection(f"cannot {action} this payment")
+                if action == "capture" and payment.get("is_withdrawn"):
+                    payment["status"] = "requires_payment_method"
+                    raise Rejection("the card was declined", "card_error", 402)
                 payment["status"] = "succeeded" if action == "capture" else "canceled"
                 return self.change(path[:2], form)
             case ["payment_intents", name]:
@@ -147,14 +188,20 @@ class Handler(BaseHTTPRequestHandler):
         url, stripe = urlsplit(self.path), self.server.stripe
         path = url.path.removeprefix("/v1/").split("/")
         form = dict(parse_qsl(self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()))
+        is_replayed = False
         try:
+            stripe.count(self.command, path)
             if self.command == "GET":
                 status, reply = 200, stripe.get(path, dict(parse_qsl(url.query)))
             else:
                 status, reply = 200, stripe.post(path, form, self.headers.get("Idempotency-Key", ""))
         except Rejection as rejection:
-            status, reply = 400, rejection.body
+            status, reply, is_replayed = rejection.status, rejection.body, rejection.is_replayed
         self.send_response(status)
+        if status >= 500:
+            self.send_header("Stripe-Should-Retry", "false")
+        if is_replayed:
+            self.send_header("Idempotent-Replayed", "true")
         self.end_headers()
         self.wfile.write(json.dumps(reply).encode())
 

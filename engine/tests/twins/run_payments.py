@@ -4,7 +4,8 @@ Each charge must end as exactly one order with the goods that were paid for, or 
 cause was true. No cart keeps two charges, each return counts once, and `unknown` needs a cause.
 
 Buyers use old tabs, share browsers, log in, pay twice or days late, and use slow payments and
-refused cards. Webhooks and returns repeat, captures fail, the shop crashes, and staff cancel.
+refused cards. Webhooks and returns repeat, captures fail, the shop crashes, and staff cancel or
+exchange.
 
 Others enter the raffle of its guide, which lasts across the outage if the catch-up has each event.
 Its draw is secret, so a seed does not repeat these steps. No offer expires.
@@ -138,6 +139,8 @@ def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     pass_night(twin, buyers)
     buyers.run(buyers.random.randrange(DAY_STEPS))
     cases = CASES | ({"refund too_late"} if twin.retention_ms < FOR_EVER_MS else set())
+    if buyers.tutorial.has_whole_source:
+        cases |= {"failed payment", "exchange", "time promised"}
     if twin.is_cluster:
         cases |= {"unknown lost"}
     pass_outage(twin, buyers, entrants)
@@ -145,7 +148,7 @@ def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     buyers.run(DAY_STEPS)
     entrants.finish()
     for _ in range(DAYS_MAX):
-        pass_night(twin, buyers, len(raffle.carts.paid))
+        pass_night(twin, buyers, len(raffle.carts.sales))
         buyers.run(DAY_STEPS)
         if oracle.findings or cases <= oracle.seen.keys():
             break
@@ -154,6 +157,8 @@ def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     buyers.repeat_all_webhooks()
     audit.check_charges(buyers.tutorial)
     audit.check_orders(buyers.tutorial)
+    if not twin.is_cluster:
+        audit.check_support(buyers.tutorial)
     raffle.repeat_events()
     raffle.check_charges()
     entrants.check_carts()
@@ -192,6 +197,7 @@ def is_right(site: Site, seed: int, name: str) -> bool:
             address = twin.start_front() if name == "first" else twin.nodes[0]["http-listen"]
             kind = ReleasedTutorial if name == "released" else Tutorial
             tutorial = kind(twin, address, oracle, partial(print, file=log))
+            tutorial.has_whole_source = name not in INCOMPLETE
             with tutorial.shop:
                 if name == "released":
                     play_released(twin, Buyers(tutorial, Random(seed), only_buys=True))

@@ -46,6 +46,13 @@ outcomes! {
         ListFull { at: LedgerPosition } = (Closed, _) if of_list => refusal(Is::ListFull);
         /// The product is in no drop that lets carts wait.
         NoList { at: LedgerPosition } = (UnknownLine, _) => refusal(Is::NoList);
+        /// The hold waits for an answer or a payment, and for longer than the further goods could
+        /// be held. They need another cart.
+        TimePromised { at: LedgerPosition }
+            = (LimitReached, _) if time_promised => refusal(Is::LimitReached)
+                .cause("time_promised")
+                .detail("The hold has a longer time than the further goods allow. Nothing was done.")
+                .message("This cart is kept for your payment. Please buy other items separately.");
         /// The user may take fewer units than requested.
         Insufficient { free: u64, held: u64, earliest_return_ms: u64, at: LedgerPosition }
             = (Insufficient, _) => refusal(Is::Insufficient);

@@ -129,6 +129,7 @@ sources! { received, answer;
     units: u32 = answer.numbers()[1].try_into().ok()?;
     obstacle: WishObstacle = answer.wish_obstacle()?;
     stage: WaitStage = answer.wait_stage()?;
+    time_promised: () = answer.is_time_promised().then_some(())?;
     of_list: () = answer.has_list_flag().then_some(())?;
     ahead: Option<u64> = match answer.has_list_flag() {
         true => answer.carts_ahead(),

@@ -40,6 +40,8 @@ pub struct OutcomeDetails {
     pub has_too_many_unpaid: bool,
     /// For `NotSold`, whether the item is a capacity, which comes back only with its product.
     pub is_capacity: bool,
+    /// For a repeated settle, whether the shop has reported this payment as failed.
+    pub has_failed_payment: bool,
 }
 
 impl OutcomeDetails {
@@ -58,6 +60,7 @@ impl OutcomeDetails {
             renews_ms: answer.renews_ms(),
             has_too_many_unpaid: answer.is_too_many_unpaid(),
             is_capacity: answer.is_capacity(),
+            has_failed_payment: answer.has_failed_payment(),
         }
     }
 
@@ -91,7 +94,11 @@ impl OutcomeDetails {
             report = report.with_forgotten_early();
         }
         if self.returned_units > 0 {
+            if self.has_failed_payment {
+                report = report.cause("payment_failed");
+            }
             let detail = match self.still_sold_units {
+                _ if self.has_failed_payment => "The order was sold, but its payment has failed.",
                 0 => "The order was sold, but all its units have been returned since.",
                 _ => "The order was sold, but some of its units have been returned since.",
             };

@@ -203,12 +203,12 @@ impl Answer {
         (self.status() == Some(Status::LimitReached) && seconds != 0).then_some(seconds * 1000)
     }
 
-    fn with_drop_flag(mut self, is_set: bool) -> Self {
+    pub(crate) fn with_drop_flag(mut self, is_set: bool) -> Self {
         self.flags[0] |= if is_set { FLAG_OF_DROP } else { 0 };
         self
     }
 
-    fn has_drop_flag(&self, status: Status) -> bool {
+    pub(crate) fn has_drop_flag(&self, status: Status) -> bool {
         self.status() == Some(status) && self.flags[0] & FLAG_OF_DROP != 0
     }
 

@@ -16,6 +16,8 @@ impl TextKinds {
     pub const SETTLE: Self = Self(8 | Self::TRACE | Self::KEYS);
     pub const TRACED: Self = Self(Self::TRACE);
     pub const RETURN: Self = Self(23 | Self::TRACE);
+    /// The note names a payment that has failed.
+    pub const PURCHASE_RETURN: Self = Self(Self::RETURN.0 | Self::NOTE.0);
     pub const REPLACEMENT: Self = Self(Self::RETURN.0 | Self::KEYS | Self::PAYMENT);
     pub const TRACED_USER: Self = Self(2 | Self::TRACE);
     pub const TRACED_ID: Self = Self(4 | Self::TRACE);
@@ -34,7 +36,8 @@ impl TextKinds {
         let keys = if version < self.keys_since() { Self::KEYS } else { 0 };
         let round = if version < 4 { Self::ROUND } else { 0 };
         let payment = if version < 5 { Self::PAYMENT } else { 0 };
-        Self(self.0 & !(keys | round | payment))
+        let note = if version < 6 && self == Self::PURCHASE_RETURN { Self::NOTE.0 } else { 0 };
+        Self(self.0 & !(keys | round | payment | note))
     }
 
     /// The first version of the protocol in which this set can have keys.

@@ -17,7 +17,7 @@ const GROUPS: &[(&str, &str)] = &[
     ("Commands for those who prepare a drop", "rehearse product door room ban"),
     (
         "Commands for support staff",
-        "show reservations explain extend cancel return exchange transfer staff-order forget",
+        "find show reservations explain extend cancel return exchange transfer staff-order forget",
     ),
     ("Commands for a shop's developers", "confirm move resolve watch key"),
     (

@@ -76,7 +76,7 @@ const FOR_DROPS: &[(&str, &str)] = &[
 ];
 
 const CANCEL_FIRST: &str = "A late payment may still buy the units. Refund a payment only if \
-    `sluice payment settle` says so, or after you have cancelled this order.";
+    `sluice find` says so, or after you have cancelled this order.";
 
 const SHORTFALL: &str =
     "A count has not found the units of this hold, so it is cancelled. Refund any payment.";

@@ -9,7 +9,7 @@
 //! - `replacement`: `sluice move`, `exchange`, `transfer` and `staff-order`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
-//! - `lookup`: `sluice reservations`; `explain`: `sluice explain`
+//! - `lookup`: `sluice reservations`; `explain`: `sluice explain`; `find`: `sluice find`
 //! - `single_use`: the warning that a ticket is used up
 //! - `reservation`: `sluice reserve`, `extend`, `confirm`, `cancel`, `resolve` and `show`
 //! - `open_products`: `sluice product open` and `close`, and the warning about open products
@@ -22,6 +22,7 @@ pub(super) mod checkout;
 mod count;
 pub(super) mod explain;
 mod export;
+pub(super) mod find;
 mod import;
 pub(super) mod list;
 pub(super) mod lookup;

@@ -20,6 +20,7 @@ Examples, with the reference that `sluice cart hold --one-purchase` has printed:
   sluice payment notice $reference
   sluice payment settle $reference pay-1
   sluice payment return $reference LACES=1 --id parcel-1
+  sluice payment return $reference --failed-payment pay-1
 
 The sink keeps the refunds that you owe in its table sluice_refunds. They are
 also among the events of `sluice tail --kind terms-changed --from beginning`.";
@@ -134,6 +135,9 @@ pub struct PaymentReturnArgs {
     /// Name this return, so that a repeat changes nothing [default: return:REFERENCE]
     #[arg(long, value_parser = parse_reservation_key)]
     id: Option<ReservationKey>,
+    /// Say that the payment with this id has failed after its sale. The buyer can then try again
+    #[arg(long, value_name = "PAYMENT", conflicts_with_all = ["items", "id"])]
+    failed_payment: Option<String>,
     /// Remove the units from the stock, instead of selling them again
     #[arg(long)]
     write_off: bool,
@@ -153,6 +157,7 @@ impl PaymentReturnArgs {
             .write_off(self.write_off)
             .keep_limit(self.keep_limit);
         let request = self.id.iter().fold(request, Return::with_id);
+        let request = request.for_failed_payment(self.failed_payment.as_deref());
         let fields =
             json!({ "id": request.key().to_string(), "reference": self.reference.to_string() });
         self.remote.run_repeatable(async |client| {

@@ -164,6 +164,7 @@ pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition)
         | CartOutcome::AlreadyWaiting { .. }
         | CartOutcome::ListFull { .. }
         | CartOutcome::NoList { .. }
+        | CartOutcome::TimePromised { .. }
         | CartOutcome::Invalid(_) => unexpected(),
         _ => unexpected(),
     }
@@ -198,6 +199,7 @@ pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosit
         | CartOutcome::AlreadyWaiting { .. }
         | CartOutcome::ListFull { .. }
         | CartOutcome::NoList { .. }
+        | CartOutcome::TimePromised { .. }
         | CartOutcome::Invalid(_) => unexpected(),
         _ => unexpected(),
     }

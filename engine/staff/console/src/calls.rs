@@ -1,5 +1,6 @@
 //! All calls of the pages, with the role that each needs. A call takes a JSON object, and returns
-//! one. Only the pages of the same binary use them, so they can change in any release.
+//! one. Only the pages of the same binary use them, so they can change in any release. The
+//! exception is `story`, which `sluice find` calls.
 //!
 //! `web/replies.d.ts` is generated from the types that the functions return.
 
@@ -11,8 +12,8 @@ use sluice_access::role::{Account, Permission, PermissionError};
 use crate::customers::{changes, reads, search};
 use crate::desk::StaffDesk;
 use crate::drops::{
-    check, edits, orders, overview, rehearsal, results, saving, slots, steering, upload, waiting,
-    winners,
+    books, check, edits, orders, overview, rehearsal, results, saving, slots, steering, upload,
+    waiting, winners,
 };
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::products::{listing, released, shelves, stock, titles};
@@ -84,10 +85,12 @@ calls! {
     "rehearse": merchandise => rehearsal::start,
     "rehearsal": merchandise => rehearsal::read,
     "orders": staff_or_watcher => orders::list,
+    "books": staff_or_watcher => books::read,
     "waiting-carts": staff_or_watcher => waiting::first_carts,
     "titles": staff_or_watcher => titles::read,
 
     "search": support_or_watcher => search::find,
+    "story": support_or_watcher => search::tell,
     "customer": support_or_watcher => reads::customer,
     "order": support_or_watcher => reads::order,
     "explain": support => reads::explain,

@@ -14,6 +14,7 @@ pub const CONSOLE_FILES: &[(&str, &str, &str)] = &[
     ("/customer.js", SCRIPT, include_str!("../web/customer.js")),
     ("/dialog.js", SCRIPT, include_str!("../web/dialog.js")),
     ("/drop-actions.js", SCRIPT, include_str!("../web/drop-actions.js")),
+    ("/drop-books.js", SCRIPT, include_str!("../web/drop-books.js")),
     ("/drop-check.js", SCRIPT, include_str!("../web/drop-check.js")),
     ("/drop-customers.js", SCRIPT, include_str!("../web/drop-customers.js")),
     ("/drop-downloads.js", SCRIPT, include_str!("../web/drop-downloads.js")),

@@ -4,6 +4,7 @@ import { call } from "./api.js";
 import { moment, plural, sentence } from "./format.js";
 import { banButton, forgetButton, orderButtons, staffOrderButton } from "./help.js";
 import { pagedRows, placeOf } from "./pager.js";
+import { paymentsCard } from "./payments.js";
 import { customerAddress, find, orderAddress, productAddress } from "./search.js";
 import { titled } from "./titles.js";
 import {
@@ -32,6 +33,7 @@ const LEVELS = {
   Paid: "good",
   Cancelled: "quiet",
   "Not paid": "quiet",
+  "Payment failed": "quiet",
   Returned: "quiet",
   "Partly returned": "quiet",
 };
@@ -71,7 +73,7 @@ async function showCustomer(root, { session }, customer, marked) {
   async function load() {
     const story = await call("customer", { customer });
     const desk = { session, customer, story, reload: () => load().then(question.askAgain) };
-    const lists = [story.orders, story.moved_carts, story.waiting, story.waiting_carts, story.refusals];
+    const lists = [story.orders, story.payments, story.moved_carts, story.waiting, story.waiting_carts, story.refusals];
     const isUnknown = !story.ban && lists.every((list) => list.length === 0);
     const state = story.ban !== null && badge("bad", "Banned");
     fill(
@@ -99,7 +101,7 @@ async function showCustomer(root, { session }, customer, marked) {
       story.gaps.map((gap) => note(gap)),
     );
     const attempts = h("div", { class: "columns" }, refusalsCard(story), waitingCard(story));
-    fill(past, orders, waitingCartsCard(story), !isKey && attempts);
+    fill(past, orders, paymentsCard(story.payments), waitingCartsCard(story), !isKey && attempts);
     return story;
   }
 

@@ -5,10 +5,11 @@ import { address, h, heading } from "./view.js";
 
 /** @typedef {Pick<import("./replies.js").RoundRow, "slot_ms" | "is_trial">} RoundKey */
 
-/** A sale and a round have only the first two. */
+/** A sale and a round have only the first three. */
 const TABS = [
   ["drop", "Results"],
   ["orders", "Orders"],
+  ["books", "Payments"],
   ["slots", "Slots"],
   ["history", "History"],
   ["rehearsal", "Rehearsal"],
@@ -30,7 +31,7 @@ export const roundName = ({ slot_ms, is_trial }) =>
 
 /** @param {string} current @param {string} sale @param {RoundKey} [round] */
 export function tabs(current, sale, round, isDrop = true) {
-  const links = (isDrop && !round ? TABS : TABS.slice(0, 2)).map(([page, text]) => {
+  const links = (isDrop && !round ? TABS : TABS.slice(0, 3)).map(([page, text]) => {
     const href = address(page, placeOf(sale, round));
     return h("a", { href, "aria-current": page === current && "page" }, text);
   });

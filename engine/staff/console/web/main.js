@@ -3,6 +3,7 @@
 import { CallError, call, hasToken, maySeeCustomers, setToken, setZone, zone } from "./api.js";
 import { bansPage } from "./bans.js";
 import { customerPage, orderPage } from "./customer.js";
+import { booksPage } from "./drop-books.js";
 import { historyPage } from "./drop-history.js";
 import { dropListPage } from "./drop-list.js";
 import { dropPage } from "./drop-page.js";
@@ -30,6 +31,7 @@ const PAGES = new Map([
   ["drops", ["drops", dropListPage]],
   ["drop", ["drops", dropPage]],
   ["orders", ["drops", ordersPage]],
+  ["books", ["drops", booksPage]],
   ["slots", ["drops", slotsPage]],
   ["waiting", ["drops", waitingPage]],
   ["history", ["drops", historyPage]],

@@ -2,7 +2,7 @@
 
 import { call } from "./api.js";
 import { moment, plural } from "./format.js";
-import { address, banner, card, fill, h, heading, link, name, note, table } from "./view.js";
+import { address, badge, banner, card, fill, h, heading, link, name, note, table } from "./view.js";
 
 /** @type {Record<string, string>} */
 const CAUSES = {
@@ -10,6 +10,22 @@ const CAUSES = {
   evicted: "Sluice no longer remembers its answer.",
   sold_without_id: "Its cart was sold without the id of a payment.",
 };
+
+/** @type {Record<string, [import("./view.js").Level, string]>} */
+const ANSWERS = {
+  sold: ["good", "Sold"],
+  failed: ["quiet", "Failed"],
+  refund: ["warn", "Refund"],
+  unknown: ["bad", "Undecided"],
+};
+
+/** @param {import("./replies.js").ToldPayment[]} payments */
+export function paymentsCard(payments) {
+  const items = payments.map(({ answer, sentence, reference }) =>
+    h("li", {}, h("p", {}, badge(...ANSWERS[answer]), " ", name(sentence)), note("Reference: ", name(reference))),
+  );
+  return items.length > 0 && card("Payments", h("ul", { class: "list" }, items));
+}
 
 /** Fills `root` with a notice if there are such payments. @param {HTMLElement} root */
 export async function noticeOfPayments(root) {

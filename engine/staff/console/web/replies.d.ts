@@ -35,6 +35,32 @@ export type BannedCustomer = {
   until_ms: number | null;
 };
 
+export type BookRow = {
+  kind: string;
+  time_ms: number | null;
+  payment: string;
+  reference: string;
+  order: string;
+  customer: string;
+  product: string;
+  units: number;
+  remark: string;
+};
+
+export type BooksCursor = {
+  product: string;
+  row: number;
+};
+
+export type BooksPart = {
+  rows: Array<BookRow>;
+  csv: string;
+  row_count: number;
+  is_drop: boolean;
+  gaps: Array<string>;
+  next: BooksCursor | null;
+};
+
 export type CheckedDrop = {
   problems: Array<ReviewProblem>;
 };
@@ -69,6 +95,7 @@ export type ConsoleError = {
 export type CustomerPage = {
   ban: string | null;
   orders: Array<ToldOrder>;
+  payments: Array<ToldPayment>;
   moved_carts: Array<RelatedOrder>;
   waiting: Array<ToldStay>;
   waiting_carts: Array<string>;
@@ -255,6 +282,15 @@ export type FoundNames = {
   names: Array<string>;
   has_more: boolean;
   has_forgotten: boolean;
+};
+
+export type FoundStory = {
+  is_found: boolean;
+  customer: string | null;
+  order: string | null;
+  story: CustomerPage | null;
+  payments: Array<ToldPayment>;
+  paragraphs: Array<[string, Array<string>]>;
 };
 
 export type GroupResult = {
@@ -594,9 +630,11 @@ export type Replies = {
   rehearse: RehearsalRun;
   rehearsal: LastRehearsal;
   orders: OrderListPart;
+  books: BooksPart;
   "waiting-carts": WaitingCartRows;
   titles: TitleList;
   search: SearchResults;
+  story: FoundStory;
   customer: CustomerPage;
   order: OrderOwner;
   explain: PurchaseExplanation;
@@ -714,6 +752,7 @@ export type SearchResults = {
   customers: FoundNames;
   orders: FoundNames;
   products: FoundNames;
+  payments: Array<ToldPayment>;
   has_index: boolean;
   is_current: boolean;
 };
@@ -895,6 +934,15 @@ export type ToldOrder = {
   keys: Array<string>;
   owner: string | null;
   deadline_ms: number;
+};
+
+export type ToldPayment = {
+  payment: string;
+  reference: string;
+  answer: string;
+  order: string | null;
+  sentence: string;
+  time_ms: number;
 };
 
 export type ToldRefusal = {

@@ -1,8 +1,8 @@
-// Finds a customer, an order or a product while the person types.
+// Finds a customer, an order, a payment or a product while the person types.
 
 import { call } from "./api.js";
 import { sentence } from "./format.js";
-import { noticeOfPayments } from "./payments.js";
+import { noticeOfPayments, paymentsCard } from "./payments.js";
 import { titled } from "./titles.js";
 import { address, banner, card, fill, h, heading, link, name, note, textInput } from "./view.js";
 
@@ -96,7 +96,7 @@ export function searchPage(root, { query, left }) {
 
 function welcome() {
   const advice =
-    "Type the beginning of an email address, a customer number, an order number or a SKU, or a word of a product's title. For all who have ordered, capitals do not matter.";
+    "Type the beginning of an email address, a customer number, an order number or a SKU, or a word of a product's title. For all who have ordered, capitals do not matter. A cart, a reference and the id of a payment are found if you paste them whole.";
   return h(
     "div",
     { class: "card empty" },
@@ -106,7 +106,7 @@ function welcome() {
 }
 
 /** @param {SearchResults} found @param {string} text */
-function resultsOf({ customers, orders, products, has_index, is_current }, text) {
+function resultsOf({ customers, orders, products, payments, has_index, is_current }, text) {
   /** @param {string} title @param {FoundNames} list @param {(name: string) => Node} linkTo */
   const list = (title, { names, has_more }, linkTo) =>
     names.length > 0 &&
@@ -123,6 +123,7 @@ function resultsOf({ customers, orders, products, has_index, is_current }, text)
     list("Customers", customers, (found) => link(customerAddress(found), found)),
     list("Orders", orders, (found) => link(orderAddress(found), found)),
     list("Products", products, (found) => titled(found, productAddress(found))),
+    paymentsCard(payments),
   ];
   const exact = h(
     "a",

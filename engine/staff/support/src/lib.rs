@@ -7,6 +7,7 @@
 //! - `orders`: reads the orders of a customer
 //! - `trail`: finds the returns, exchanges and transfers of an order; `told_trail`: tells them
 //! - `told_order`, `refusals`, `waiting`: tell an order, a refusal, and a stay in a waiting room
+//! - `payments`: tells each payment with its answer
 //! - `lists`: tells the carts that wait, and why they get no offer
 //! - `story`: all these, and the ban
 //! - `keys`: the limits for cards and addresses, which only a real order can check
@@ -25,6 +26,7 @@ mod limits;
 mod lists;
 mod obstacle;
 mod orders;
+mod payments;
 mod refusals;
 mod story;
 mod told_order;
@@ -38,9 +40,10 @@ pub use drops::{front_round, read_status, selling_sale};
 pub use explanation::{PurchaseExplanation, PurchaseQuestion};
 pub use lists::{EndedWait, explain_list_obstacle, is_list_draw, read_lists};
 pub use obstacle::OrderObstacle;
+pub use payments::{KnownRefund, RefundedHold, ToldPayment};
 pub use story::CustomerStory;
 pub use told_trail::ToldTrail;
-pub use trail::{ItemTrail, find_order};
+pub use trail::{ItemMovement, ItemTrail, find_order};
 pub use trials::{TrialReturns, return_trial_orders};
 pub use waiting::read_visits;
 pub use words::{BanReasons, REASON_SUPPORT, SupportWords};

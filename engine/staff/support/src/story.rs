@@ -7,11 +7,13 @@ use std::collections::{BTreeSet, HashMap};
 use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::{
-    Ban, Client, Error, Lookup, NamedReservation, ReservationKey, ReservationState, UserKey,
+    Ban, Client, Error, Lookup, NamedReservation, Reference, ReservationId, ReservationKey,
+    ReservationState, UserKey,
 };
 
 use crate::lists::{EndedWait, tell_waiting_carts};
 use crate::orders::CustomerRows;
+use crate::payments::ToldPayment;
 use crate::refusals::{ToldRefusal, tell_refusals};
 use crate::told_order::{OrderTeller, ToldOrder};
 use crate::told_trail::RelatedOrder;
@@ -24,6 +26,7 @@ use crate::words::SupportWords;
 pub struct CustomerStory {
     ban: Option<String>,
     orders: Vec<ToldOrder>,
+    payments: Vec<ToldPayment>,
     /// The carts that belong to another customer now.
     moved_carts: Vec<RelatedOrder>,
     waiting: Vec<ToldStay>,
@@ -33,6 +36,9 @@ pub struct CustomerStory {
     /// Which orders the story may lack.
     gaps: Vec<String>,
     now_ms: u64,
+    /// The ids of the first orders of the customer's carts.
+    #[serde(skip)]
+    carts: BTreeSet<ReservationId>,
 }
 
 impl CustomerStory {
@@ -77,6 +83,38 @@ impl CustomerStory {
         Ok(())
     }
 
+    /// Whether a reference is for one of the customer's carts.
+    pub fn has_cart_of(&self, reference: Reference) -> bool {
+        self.carts.contains(&reference.cart())
+    }
+
+    /// Adds the payments that have bought nothing. `gap` says why some of them may be missing.
+    pub fn add_payments(&mut self, payments: Vec<ToldPayment>, gap: Option<&str>) {
+        self.payments.extend(payments);
+        self.payments.sort_by_key(|payment| Reverse(payment.time_ms));
+        self.gaps.extend(gap.map(str::to_owned));
+    }
+
+    /// The story for a terminal: headings, each with its sentences.
+    pub fn paragraphs(&self) -> Vec<(String, Vec<String>)> {
+        let payments = self.payments.iter().map(|it| it.sentence.clone()).collect();
+        let moves = self.moved_carts.iter().map(|it| format!("{} {}.", it.words, it.order));
+        let stays = self.waiting.iter().flat_map(|stay| stay.sentences.clone()).collect();
+        let refusals = self.refusals.iter().map(|it| it.sentence.clone()).collect();
+        let others = [
+            ("Banned", Vec::from_iter(self.ban.clone())),
+            ("Payments", payments),
+            ("Carts that have moved", moves.collect()),
+            ("Raffles and waiting lists", self.waiting_carts.clone()),
+            ("Time in the waiting room", stays),
+            ("Recent refusals", refusals),
+            ("What can be missing", self.gaps.clone()),
+        ];
+        let others = others.into_iter().filter(|(_, sentences)| !sentences.is_empty());
+        let others = others.map(|(heading, sentences)| (heading.to_owned(), sentences));
+        self.orders.iter().map(ToldOrder::paragraph).chain(others).collect()
+    }
+
     async fn tell(
         client: &Client,
         user: &UserKey,
@@ -87,8 +125,10 @@ impl CustomerStory {
         let found = CustomerRows::read(client, &user).await?;
         let teller = OrderTeller { client, words, asked: &user, ban: ban.as_ref() };
         let mut orders = Vec::new();
+        let mut payments = Vec::new();
         for trails in by_order(ItemTrail::read_all(client, &found.rows).await?) {
             orders.push(teller.tell(&trails).await?);
+            payments.extend(ToldPayment::of_sale(&trails, words));
         }
         let ban = ban.map(|ban| {
             format!("Since {}, {user} {}.", words.time(ban.since.time_ms), words.ban(&ban.terms))
@@ -96,6 +136,12 @@ impl CustomerStory {
         Ok(Self {
             ban,
             orders,
+            payments,
+            carts: found
+                .rows
+                .iter()
+                .filter_map(|row| Some(row.texts.reference()?.cart()))
+                .collect(),
             moved_carts: tell_moves(client, &user, &found, words).await?,
             waiting: tell_stays(client, user.id(), words).await?,
             waiting_carts: tell_waiting_carts(client, user.id(), words).await?,

@@ -61,6 +61,10 @@ impl OrderTeller<'_> {
         let trail = ToldTrail::read(self.client, trails, self.words).await?;
         let mut sentences = match trail.origin {
             Some(origin) => vec![origin],
+            None if trails[0].has_failed() => {
+                let time = self.words.time(first.ended_ms);
+                vec![format!("Ordered {} at {time}.", ordered_items(rows()))]
+            }
             None => self.tell_state(first, &ordered_items(rows())),
         };
         let rounds: BTreeSet<_> = rows().filter_map(|row| row.texts.round()).collect();
@@ -143,6 +147,15 @@ impl OrderTeller<'_> {
     }
 }
 
+impl ToldOrder {
+    /// A heading, and the sentences below it.
+    pub(crate) fn paragraph(&self) -> (String, Vec<String>) {
+        let note = self.note.iter().map(|note| format!("The shop's note: {note}"));
+        let heading = format!("Order {}: {}", self.order, self.labels.join(", "));
+        (heading, self.sentences.iter().cloned().chain(note).collect())
+    }
+}
+
 impl ToldItem {
     fn new(row: &NamedReservation) -> Self {
         Self {
@@ -155,6 +168,9 @@ impl ToldItem {
 
 fn labels(trails: &[ItemTrail]) -> Vec<String> {
     let first = &trails[0];
+    if first.has_failed() {
+        return vec!["Payment failed".to_owned()];
+    }
     let has_units = trails.iter().any(|trail| trail.item.returned < trail.item.quantity);
     let mut labels = Vec::from_iter(match (&first.origin, first.item.state) {
         (Some(origin), _) => Some(format!("Got by {}", origin.kind.name())),

@@ -104,10 +104,14 @@ impl ToldTrail {
         words: &SupportWords<'_>,
     ) -> Result<(), Error> {
         let ItemReturn { row, replacement, .. } = items[0];
+        let has_failed = items[0].is_failed_payment();
         let items = listed_items(items.iter().map(|back| (&back.row, back.row.quantity)));
         let time = words.time(row.ended_ms);
         let Some((kind, id)) = replacement else {
-            self.returns.push(format!("Returned {items} at {time}."));
+            self.returns.push(match has_failed {
+                true => format!("The payment has failed, so {items} came back at {time}."),
+                false => format!("Returned {items} at {time}."),
+            });
             return Ok(());
         };
         let new = new_order(client, id, row.ended_ms).await?;

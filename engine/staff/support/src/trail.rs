@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 use sluice_client::{
-    Client, Error, Lookup, NamedReservation, ReplacementKind, ReservationId, ReservationKey,
-    ReservationState, UserId, UserKey,
+    Client, Error, Lookup, NamedReservation, Reference, ReplacementKind, ReservationId,
+    ReservationKey, ReservationState, UserId, UserKey,
 };
 use sluice_protocol::basket::line_id;
+use sluice_protocol::payment::FAILED_PAYMENT_PREFIX;
 
 /// The most reads that are under way at once.
 const READS_MAX: usize = 32;
@@ -26,6 +27,19 @@ pub struct ItemTrail {
     pub(crate) origin: Option<OrderOrigin>,
     /// The oldest comes first.
     pub(crate) returns: Vec<ItemReturn>,
+    /// When the shop has reported its payment as failed.
+    pub(crate) failed_ms: Option<u64>,
+}
+
+/// Units that have left an order.
+#[derive(Clone, Copy, Debug)]
+pub struct ItemMovement {
+    /// `return`, `failed payment`, `exchange`, `transfer`, or `taken back` if it is not known.
+    pub kind: &'static str,
+    /// How many.
+    pub units: u32,
+    /// Its ledger time, if that is known.
+    pub time_ms: Option<u64>,
 }
 
 /// The exchange or the transfer that has created an order.
@@ -47,6 +61,8 @@ pub(crate) struct ItemReturn {
     pub(crate) replacement: Option<(ReplacementKind, ReservationKey)>,
     /// Whether the request has named these units, and not a bundle that contains them.
     pub(crate) is_named: bool,
+    /// The reference, if the cause is that its payment has failed.
+    failed_payment: Option<Reference>,
 }
 
 impl ItemTrail {
@@ -83,6 +99,27 @@ impl ItemTrail {
         self.origin.as_ref().map(|origin| origin.kind)
     }
 
+    /// Whether its payment has failed after the sale, so that its customer is no buyer.
+    pub fn has_failed(&self) -> bool {
+        self.failed_ms.is_some()
+    }
+
+    /// Each time that units have left the item, the oldest first.
+    pub fn movements(&self) -> Vec<ItemMovement> {
+        let known = self.returns.iter().map(|back| ItemMovement {
+            kind: match &back.replacement {
+                Some((kind, _)) => kind.name(),
+                None if back.is_failed_payment() => "failed payment",
+                None => "return",
+            },
+            units: back.row.quantity,
+            time_ms: Some(back.row.ended_ms),
+        });
+        let rest =
+            ItemMovement { kind: "taken back", units: self.unexplained_units(), time_ms: None };
+        known.chain([rest]).filter(|movement| movement.units > 0).collect()
+    }
+
     /// A few words for each thing that has happened, such as "1 exchanged".
     pub fn remarks(&self) -> Vec<String> {
         let mut units = BTreeMap::new();
@@ -113,7 +150,9 @@ impl ItemTrail {
         item: &NamedReservation,
         returns: &[ItemReturn],
     ) -> Result<Self, Error> {
-        let mut trail = Self { item: item.clone(), origin: None, returns: Vec::new() };
+        let failure = returns.iter().find(|back| back.fails_payment_of(item));
+        let failed_ms = failure.map(|back| back.row.ended_ms);
+        let mut trail = Self { item: item.clone(), origin: None, returns: Vec::new(), failed_ms };
         if item.state != ReservationState::Confirmed {
             return Ok(trail);
         }
@@ -147,10 +186,21 @@ impl OrderOrigin {
 impl ItemReturn {
     pub(crate) fn verb(&self) -> &'static str {
         match self.replacement {
+            None if self.is_failed_payment() => "not paid",
             None => "returned",
             Some((ReplacementKind::Transfer, _)) => "transferred",
             Some(_) => "exchanged",
         }
+    }
+
+    pub(crate) fn is_failed_payment(&self) -> bool {
+        self.failed_payment.is_some()
+    }
+
+    fn fails_payment_of(&self, item: &NamedReservation) -> bool {
+        item.state == ReservationState::Confirmed
+            && self.failed_payment.is_some()
+            && self.failed_payment == item.texts.reference()
     }
 
     fn may_belong_to(&self, item: &NamedReservation) -> bool {
@@ -195,6 +245,7 @@ async fn read_returns(client: &Client, user: UserId) -> Result<Vec<ItemReturn>, 
                 id: first.id,
                 row: row.clone(),
                 replacement: replacement.clone(),
+                failed_payment: failed_payment_of(&first.id_key()),
                 is_named: !(row.is_drawn() && follows_ordered),
             });
             follows_ordered |= !row.is_drawn();
@@ -202,6 +253,10 @@ async fn read_returns(client: &Client, user: UserId) -> Result<Vec<ItemReturn>, 
     }
     returns.sort_by_key(|back| (back.row.ended_ms, back.row.sequence));
     Ok(returns)
+}
+
+fn failed_payment_of(return_id: &ReservationKey) -> Option<Reference> {
+    return_id.text()?.strip_prefix(FAILED_PAYMENT_PREFIX)?.get(..Reference::TEXT_LEN)?.parse().ok()
 }
 
 fn replacement_of(return_id: &ReservationKey) -> Option<(ReplacementKind, ReservationKey)> {

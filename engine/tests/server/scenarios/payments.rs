@@ -11,6 +11,7 @@ on_each_port! {
     a_payment_buys_its_own_goods_or_gets_a_cause,
     a_refusal_has_a_sentence_and_a_refused_card_can_be_replaced,
     a_bad_request_decides_nothing,
+    a_payment_follows_an_exchange_and_can_fail_after_its_sale,
 }
 
 fn purchase(cart: &str, items: &[(&str, u32)]) -> Call {
@@ -132,4 +133,27 @@ fn a_bad_request_decides_nothing(shop: &mut Shop) {
     shop.succeeds(&show_cart(name), &format!("reserved reference={reference}"));
     let longest = settle(&reference, &"ü".repeat(100));
     shop.succeeds(&longest, &format!("sold order={name}#1 repeated=0"));
+}
+
+fn a_payment_follows_an_exchange_and_can_fail_after_its_sale(shop: &mut Shop) {
+    shop.set_up(&put_product("SHOE-42", 1));
+    shop.set_up(&put_product("SHOE-43", 1));
+    let reference = &reference_of(shop, "C", &[("SHOE-42", 1)]);
+    shop.succeeds(&settle(reference, "pi_1"), "sold");
+    shop.succeeds(&exchange("X", "C#1", &[("SHOE-43", 1)]), "done");
+    shop.succeeds(&settle(reference, "pi_1"), "sold order=C#1 !returned");
+    let paid = shop.succeeds(&show_cart("C"), &format!("paid reference={reference} payment=pi_1"));
+    assert_eq!(paid.list("items")[1]["product"], "SHOE-43");
+
+    let failure = |payment| return_purchase("R", reference).with("failed_payment", payment);
+    shop.fails(&failure("pi_2"), "unknown_reservation");
+    shop.succeeds(&failure("pi_1"), "done repeated=0");
+    shop.succeeds(&failure("pi_1"), "done repeated=1");
+    let repeat = shop.succeeds(&settle(reference, "pi_1"), "sold returned=1 cause=payment_failed");
+    assert!(repeat["message"].contains("has failed"));
+    shop.succeeds(&show_cart("C"), "not_held");
+    shop.succeeds(&show_product("SHOE-43"), "done free=1 sold=0");
+    let again = &reference_of(shop, "C", &[("SHOE-42", 1)]);
+    shop.succeeds(&settle(again, "pi_1"), "sold returned=1 cause=payment_failed");
+    shop.succeeds(&settle(again, "pi_2"), "sold order=C#2 repeated=0");
 }

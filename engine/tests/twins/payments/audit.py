@@ -12,6 +12,8 @@ from .oracle import HOLDS, ONE_CHARGE, ONE_ORDER, ONE_RETURN, TRUE_CAUSE, Oracle
 from .raffle import Raffle
 from .tutorial import Tutorial
 
+SUPPORT = "support finds each charge"
+
 
 def check_charges(tutorial: Tutorial) -> None:
     oracle = tutorial.oracle
@@ -20,7 +22,8 @@ def check_charges(tutorial: Tutorial) -> None:
     for charge in tutorial.charges.values():
         state = tutorial.provider.payments[charge.id]["state"]
         sale = oracle.carts[charge.form.cart].sale
-        own = sale if sale and sale.payment == charge.id else None
+        failed = oracle.carts[charge.form.cart].failed.get(charge.id)
+        own = sale if sale and sale.payment == charge.id else failed
         if state == "voided" or charge.id in refunded:
             oracle.require(not own, ONE_ORDER, "an order without money", charge)
         elif state == "failed":
@@ -39,11 +42,12 @@ def check_orders(tutorial: Tutorial) -> None:
     for name, cart in oracle.carts.items():
         match shown := tutorial.shop.show(name):
             case PaidCart() if sale := cart.sale:
-                expected = (sale.order, sale.form.user, sale.form.goods)
+                expected = (sale.order, sale.form.user, sale.form.goods + sale.exchanged)
                 is_same = (shown.order, shown.user, goods_of(shown)) == expected
                 has_ids = (shown.reference, shown.payment) == (sale.reference, sale.payment)
                 oracle.require(is_same and has_ids == sale.has_ids, ONE_ORDER, shown, sale)
-                oracle.require(Goods(shown.returned) == sale.returned(), ONE_RETURN, shown, sale)
+                returned = sale.returned() + sale.exchanged
+                oracle.require(Goods(shown.returned) == returned, ONE_RETURN, shown, sale)
             case HeldCart() if hold := cart.hold:
                 is_same = (shown.user, goods_of(shown), shown.note) == (
                     hold.user,
@@ -67,9 +71,9 @@ def check_events(oracle: Oracle, events: list[Json]) -> None:
     """An order system must learn each sale, return and refund exactly once."""
     units: dict[str, Counter[object]] = {"confirmed": Counter(), "returned": Counter()}
     for it in events:
-        if it["kind"] in units:
+        if it["kind"] in units and "part_of" not in it:
             units[it["kind"]][it["payment"], it["reference"], it["product"]] += it["quantity"]
-    for sale in oracle.sales():
+    for sale in oracle.sales() + oracle.failed_sales():
         for kind, goods in [("confirmed", sale.form.goods), ("returned", sale.returned())]:
             units[kind].subtract({(sale.payment, sale.reference, it): goods[it] for it in goods})
     refunds: Counter[object] = Counter(
@@ -88,9 +92,21 @@ def check_raffle_events(raffle: Raffle, events: list[Json]) -> None:
     raffle.oracle.require(ends == raffle.events.keys(), ONE_END, ends ^ raffle.events.keys())
     offers = raffle.carts.offers
     sales = [it["reference"] for it in events if it["kind"] == "confirmed"]
-    winners = sorted(offers[it].cart for it in sales if it in offers)
-    raffle.oracle.require(winners == sorted(raffle.carts.paid), ONE_ORDER, winners)
+    winners = sorted(it for it in sales if it in offers)
+    raffle.oracle.require(winners == sorted(raffle.carts.sales), ONE_ORDER, winners)
 
 
-def goods_of(cart: HeldCart | PaidCart) -> dict[str, int]:
-    return {it.product: it.quantity for it in cart.items}
+def check_support(tutorial: Tutorial) -> None:
+    """The id of each payment leads to its answer."""
+    for charge in tutorial.charges.values():
+        cart = tutorial.oracle.carts[charge.form.cart]
+        expected = "refund" if charge.id in cart.refunds else "sold"
+        expected = "failed" if charge.id in cart.failed else expected
+        found = tutorial.twin.page("story", {"text": charge.id})
+        told = (found["story"] or found)["payments"]
+        answers = [it["answer"] for it in told if it["payment"] == charge.id]
+        tutorial.oracle.require(answers == [expected], SUPPORT, charge, expected, found)
+
+
+def goods_of(cart: HeldCart | PaidCart) -> Goods:
+    return sum((Goods({it.product: it.quantity}) for it in cart.items), Goods())

@@ -45,6 +45,7 @@ class Buyers:
                 self.release: 5,
                 self.cancel: 3,
                 self.give_back: 4,
+                self.exchange: 3,
                 self.repeat_return: 4,
             }
 
@@ -157,6 +158,21 @@ class Buyers:
             unit = Goods([self.random.choice(list(sale.form.goods))])
             self.tutorial.take_back(sale.reference, f"parcel-{len(self.tutorial.returns)}", unit)
 
+    def exchange(self) -> None:
+        """Support sends other laces, perhaps before the capture."""
+        sales = [it for it in self.oracle.sales() if it.kept()["LACES"] and not it.exchanged]
+        sale = self.pick(sales if self.tutorial.has_whole_source else [])
+        for group in self.tutorial.twin.call(Call("GET", "groups"))["groups"]:
+            self.tutorial.twin.call(Call("POST", path("groups", group["name"], "accept-exchanges")))
+        laces = [{"product": "LACES", "quantity": 1}]
+        route = path("reservations", sale.order, "exchanges")
+        body = {"items": laces, "new_items": laces}
+        answer = self.tutorial.twin.call(Call("POST", route, body, f"other-{sale.payment}"))
+        self.tutorial.log("exchange", sale.order, answer)
+        self.oracle.require(is_success(answer), HOLDS, "exchange", sale, answer)
+        self.oracle.seen["exchange"] += 1
+        sale.exchanged = Goods(LACES=1)
+
     def repeat_return(self) -> None:
         self.tutorial.take_back(*self.pick(self.tutorial.returns))
 
@@ -177,7 +193,7 @@ class Buyers:
             elif sale.payment != charge.id:
                 self.tutorial.call_provider("void", id=charge.id)
             elif self.tutorial.call_provider("capture", id=charge.id)["state"] == "failed":
-                self.tutorial.take_back(sale.reference)
+                self.tutorial.take_back(sale.reference, failed_payment=charge.id)
 
     def settle_anew(self, charge: Charge) -> None:
         keys = [charge.card] if charge.card else []

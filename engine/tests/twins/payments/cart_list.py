@@ -46,7 +46,8 @@ class CartList:
         self.waiting: dict[str, Entry] = {}
         self.held: dict[str, Entry] = {}
         self.sold: dict[str, Entry] = {}
-        self.paid: set[str] = set()
+        # For each reference that was sold, whether its payment has failed since.
+        self.sales: dict[str, bool] = {}
         # The carts that have entered or changed since the backup.
         self.unsaved: set[str] = set()
         # The events that must come next, each with its step.
@@ -83,7 +84,7 @@ class CartList:
         self.oracle.require(found == expected or is_repeat, ONE_LOT, entry, expected, result)
 
     def answer_to(self, entry: Entry) -> str:
-        if entry.cart in self.paid:
+        if entry.cart in self.sold:
             return "paid"
         if entry.cart in self.held:
             return "held"
@@ -134,7 +135,7 @@ class CartList:
         first = self.decisions.setdefault(reference, decision)
         if first is not decision:
             self.oracle.seen["offer repeated"] += 1
-            sale = "sold" if entry.cart in self.sold else "returned"
+            sale = "returned" if self.sales.get(reference) else "sold"
             expected = first.reason if isinstance(first, Refund) else sale
             self.oracle.require(found == expected, FINAL, entry, first, decision)
             return
@@ -148,10 +149,11 @@ class CartList:
             self.oracle.require(found == expected, TRUE_CAUSE, entry, expected, decision)
         if isinstance(decision, Sold):
             self.sold[entry.cart] = entry
-            self.paid.add(entry.cart)
+            self.sales[reference] = False
 
     def taken_back(self, reference: str) -> None:
         self.oracle.seen["offer taken back"] += 1
+        self.sales[reference] = True
         del self.sold[self.offers[reference].cart]
         self.serve()
 

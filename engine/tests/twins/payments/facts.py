@@ -45,6 +45,9 @@ class Promise:
     ended_ms: float = 0
     is_awaited: bool = False
     is_cancelled: bool = False
+    # Whether it has had a slow notice, and whether that has certainly come in time.
+    has_slow_notice: bool = False
+    is_slow: bool = False
     is_before_restore: bool = False
     # No source of the catch-up has it.
     is_lost: bool = False
@@ -58,6 +61,8 @@ class Sale:
     form: Form
     card: str | None
     has_ids: bool = True
+    # These have come back in an exchange for the same goods.
+    exchanged: Goods = field(default_factory=Goods)
     returns: dict[str, Goods] = field(default_factory=dict)
 
     def returned(self) -> Goods:
@@ -74,8 +79,12 @@ class Cart:
     reference: str | None = None
     last_hold: Form | None = None
     has_waited: bool = False
+    # Whether its hold waits for days.
+    is_promised: bool = False
     promises: dict[str, Promise] = field(default_factory=dict)
     sale: Sale | None = None
+    # The earlier sales whose payments have failed.
+    failed: dict[str, Sale] = field(default_factory=dict)
     # The cause for each payment.
     refunds: dict[str, str] = field(default_factory=dict)
 

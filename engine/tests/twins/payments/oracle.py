@@ -1,7 +1,8 @@
 """Judges each answer by `docs/reference/payments.md`, from the earlier calls alone.
 
 It reads nothing from Sluice. A reference may be too late once the retention time has passed on this
-machine's clock, and must be after a night. So a slow machine changes answers, but fails no check.
+machine's clock, and must be after a night, unless it has had a slow notice. So a slow machine changes
+answers, but fails no check.
 """
 
 import time
@@ -73,6 +74,9 @@ class Oracle:
             return
         self.require(reference not in cart.promises, HOLDS, "an old reference", form, reference)
         self.require(not self.obstacles(form), HOLDS, "held", form, self.obstacles(form))
+        is_certain = not any(it.is_before_restore for it in cart.promises.values())
+        self.require(not (is_certain and self.shortens(form)), HOLDS, "a shorter time", form)
+        cart.is_promised &= cart.hold is not None
         self.end_hold(cart, keeps_waiting=form.orders_the_same(cart.hold))
         cart.hold = cart.last_hold = form
         cart.reference = reference
@@ -81,7 +85,14 @@ class Oracle:
     def refused(self, form: Form, reason: str) -> None:
         self.seen[f"hold {reason}"] += 1
         causes = {"paid"} if self.carts[form.cart].sale else self.obstacles(form)
+        if self.shortens(form):
+            self.seen["time promised"] += 1
+            causes.add("limit_reached")
         self.require(reason.replace("insufficient", "sold_out") in causes, HOLDS, form, reason)
+
+    def shortens(self, form: Form) -> bool:
+        cart = self.carts[form.cart]
+        return bool(cart.is_promised and cart.hold and form.goods - cart.hold.goods)
 
     def end_hold(self, cart: Cart, keeps_waiting: bool = False) -> None:
         for promise in cart.promises.values():
@@ -100,6 +111,9 @@ class Oracle:
         waits = is_slow and not cart.has_waited and not form.goods["SOCKS"]
         certain, possible = self.causes(Charge("", reference, form, None))
         has_hold = form.orders_the_same(cart.hold)
+        if is_slow and not promise.has_slow_notice:
+            promise.has_slow_notice = True
+            promise.is_slow = not self.may_be_over(promise) and not promise.is_awaited
         if not is_kept:
             may_keep = has_hold or (waits and not cart.hold and not promise.is_before_restore)
             self.require(possible or not may_keep, HOLDS, "not kept", promise)
@@ -110,13 +124,16 @@ class Oracle:
             self.seen["held again"] += 1
             cart.hold = cart.last_hold = cart.late_form(reference)
         if waits or not has_hold:
-            cart.has_waited = promise.is_awaited = True
+            cart.has_waited = cart.is_promised = promise.is_awaited = True
             promise.ended_ms = 0
 
     def settled(self, charge: Charge, decision: Decision) -> None:
         cart = self.carts[charge.form.cart]
         if cart.sale and cart.sale.payment == charge.id and cart.sale.has_ids:
             self.check_repeated_sale(cart.sale, decision)
+        elif failed := cart.failed.get(charge.id):
+            self.check_repeated_sale(failed, decision)
+            self.require("has failed" in decision.message, FINAL, failed, decision)
         elif charge.id in cart.refunds:
             self.seen["repeated refund"] += 1
             is_same = isinstance(decision, Refund) and decision.reason == cart.refunds[charge.id]
@@ -159,6 +176,15 @@ class Oracle:
         self.end_hold(cart)
         cart.sale = cart.sale or Sale(charge.id, charge.reference, order, form, charge.card)
 
+    def failed(self, sale: Sale) -> None:
+        self.seen["failed payment"] += 1
+        cart = self.carts[sale.form.cart]
+        sale.returns["failed"] = sale.kept()
+        self.cancelled(cart)
+        cart.failed[sale.payment] = sale
+        cart.sale = cart.last_hold = None
+        cart.has_waited = False
+
     def taken_back(self, sale: Sale, name: str, goods: Goods | None, repeated: bool | None) -> None:
         """`repeated` is `None` after a refusal."""
         wanted = goods or sale.kept()
@@ -185,7 +211,10 @@ class Oracle:
             return certain, certain | {"too_late"}
         if not self.may_be_over(promise):
             return certain, certain
-        if promise.ended_ms < self.night_ms:
+        if promise.is_slow and not promise.is_before_restore:
+            self.seen["slow payment after its hold is forgotten"] += 1
+            return certain, certain
+        if promise.ended_ms < self.night_ms and not promise.has_slow_notice:
             certain.add("too_late")
         return certain, certain | {"too_late"}
 
@@ -241,6 +270,9 @@ class Oracle:
 
     def sales(self) -> list[Sale]:
         return [cart.sale for cart in self.carts.values() if cart.sale]
+
+    def failed_sales(self) -> list[Sale]:
+        return [sale for cart in self.carts.values() for sale in cart.failed.values()]
 
     def restored(self) -> None:
         for cart in self.carts.values():

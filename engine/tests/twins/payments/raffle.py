@@ -163,8 +163,8 @@ class Raffle:
         self.carts.settled(reference, decision)
         return decision
 
-    def take_back(self, reference: str) -> None:
-        assert self.shop.take_back(reference), reference
+    def take_back(self, reference: str, failed_payment: str) -> None:
+        assert self.shop.take_back(reference, failed_payment=failed_payment), reference
         self.carts.taken_back(reference)
 
     def check_carts(self, names: set[str]) -> None:
@@ -176,9 +176,9 @@ class Raffle:
                 case HeldCart():
                     is_right = name in carts.held
                 case PaidCart():
-                    is_right = name in carts.paid
+                    is_right = name in carts.sold
                 case EmptyCart():
-                    is_right = name not in {*carts.waiting, *carts.held, *carts.paid}
+                    is_right = name not in {*carts.waiting, *carts.held, *carts.sold}
             self.oracle.require(is_right, ONE_LOT, name, shown, list(carts.waiting))
         product = self.twin.call(Call("GET", f"products/{SHOE}"))
         units = [int(product[it]) for it in ("sold", "held", "free")]
@@ -186,7 +186,7 @@ class Raffle:
         self.oracle.require(units == known, ONE_ORDER, SHOE, units, known)
         for payment in self.provider.payments.values():
             if payment["state"] == "failed":
-                is_back = carts.offers[payment["reference"]].cart not in carts.sold
+                is_back = carts.sales[payment["reference"]]
                 self.oracle.require(is_back, ONE_ORDER, "goods without money", payment)
 
     def check_charges(self) -> None:
@@ -198,7 +198,7 @@ class Raffle:
         for payment in payments:
             entry = carts.offers[payment["reference"]]
             if isinstance(carts.decisions.get(payment["reference"]), Sold):
-                expected = "paid" if entry.cart in carts.sold else "failed"
+                expected = "failed" if carts.sales[payment["reference"]] else "paid"
             else:
                 expected = "open" if entry.token == "bad" else "voided"
             self.oracle.require(payment["state"] == expected, ONE_ORDER, entry, payment)

@@ -19,7 +19,7 @@ from twin import Twin
 
 from . import REPOSITORY
 from .facts import Charge, Form, Goods
-from .oracle import Decision, Oracle
+from .oracle import ONE_RETURN, Decision, Oracle
 
 
 def load(code: str, **names: object) -> dict[str, Any]:
@@ -63,6 +63,8 @@ class Tutorial:
         self.form = Form("", "", Goods())
         self.walks_away = False
         self.crashes = False
+        # A list of paid orders has neither failed payments nor exchanges.
+        self.has_whole_source = True
         self.program = self.load_program()
 
     def load_program(self) -> dict[str, Any]:
@@ -128,10 +130,20 @@ class Tutorial:
         return decision
 
     def take_back(
-        self, reference: str, name: str | None = None, goods: Goods | None = None
+        self,
+        reference: str,
+        name: str | None = None,
+        goods: Goods | None = None,
+        failed_payment: str | None = None,
     ) -> None:
-        self.returns.append((reference, name, goods))
         [sale] = [it for it in self.oracle.sales() if it.reference == reference]
+        if failed_payment and self.has_whole_source:
+            result = self.shop.take_back(reference, failed_payment=failed_payment)
+            self.log("failed", sale.form.cart, failed_payment, result)
+            self.oracle.require(result == TakenBack(False), ONE_RETURN, sale, result)
+            self.oracle.failed(sale)
+            return
+        self.returns.append((reference, name, goods))
         own_id = name or f"return:{reference}"
         if sale.has_ids:
             answer = self.shop.take_back(reference, id=name, items=goods)

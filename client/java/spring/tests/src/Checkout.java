@@ -69,8 +69,8 @@ class Checkout {
         SettleResult result = shop.settle(payment.reference(), id);
         if (result instanceof Sold) {
             if (!provider.capture(id)) {
-                shop.takeBack(payment.reference());
-                return "Sorry, your payment has failed.";
+                shop.takeBack(payment.reference(), it -> it.failedPayment(id));
+                return "Sorry, your payment has failed. Please try again.";
             }
             store(id, "captured");
         } else if (result instanceof Refund) {

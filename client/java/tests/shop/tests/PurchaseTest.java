@@ -7,11 +7,15 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -284,6 +288,40 @@ class PurchaseTest {
     }
 
     /** Each bit chooses one. */
+    @Test
+    void aBuyerWhosePaymentHasFailedCanTryAgain() {
+        String first = hold("ada", 2);
+        assertInstanceOf(Sold.class, shop.settle(first, "pi_1"));
+        assertEquals(new TakenBack(false), shop.takeBack(first, it -> it.failedPayment("pi_1")));
+        assertTrue(assertInstanceOf(Returned.class, shop.settle(first, "pi_1")).message().contains("failed"));
+        assertInstanceOf(Sold.class, shop.settle(hold("ada", 2), "pi_2"));
+    }
+
+    /** The attempts of one process are given up through any of its clients. */
+    @Test
+    void aDelayedAttemptUndoesNoLaterEdit() throws IOException {
+        var loopback = InetAddress.getLoopbackAddress();
+        var buffer = new byte[4096];
+        byte[] delayed;
+        try (var stalled = new ServerSocket(0, 9, loopback);
+                var hasty = new Client("http://127.0.0.1:" + stalled.getLocalPort(),
+                    options -> options.timeout(Duration.ofSeconds(2)))) {
+            assertThrows(SluiceException.OutcomeUnknown.class,
+                () -> new Shop(hasty).hold("late", "ada", pairs(1)));
+            try (var first = stalled.accept()) {
+                delayed = Arrays.copyOf(buffer, first.getInputStream().read(buffer));
+            }
+        }
+        assertInstanceOf(Held.class, shop.hold("late", "ada", pairs(1)));
+        assertInstanceOf(Released.class, shop.release("late", "ada"));
+        try (var late = new Socket(loopback, URI.create(sluice.url()).getPort())) {
+            late.getOutputStream().write(delayed);
+            String status = new String(late.getInputStream().readNBytes(12), StandardCharsets.US_ASCII);
+            assertEquals("HTTP/1.1 503", status);
+        }
+        assertEquals(new EmptyCart(), shop.show("late"));
+    }
+
     private CompletableFuture<HoldResult> holdWithFeatures(int bits) {
         String name = ((bits & 1) == 0 ? "twin" : "ö/\"\\") + bits;
         var items = List.of(new Item("77", bits & 2), new Item("MUG", 1), new Item("NONE", bits & 4));

@@ -4,7 +4,7 @@
 //! This checker reads only what a shop sees: its calls, and the events. So it also finds an error
 //! that the ledger and the model share. Deliberately not here: payments that staff settle anew.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::violation::Violation;
@@ -26,11 +26,14 @@ struct PaymentBooks {
     issued: HashMap<Reference, (OrderedGoods, u64)>,
     /// The end of each payment of a cart, with the sequence of its event.
     ends: BTreeMap<(ReservationId, String), (ReservationState, u64)>,
-    last_sales_ms: BTreeMap<ReservationId, u64>,
+    /// The earliest time at which each cart can be held again after its last sale.
+    opens_ms: BTreeMap<ReservationId, u64>,
+    /// The payments that a client has reported as failed.
+    failures: HashSet<(Reference, Vec<u8>)>,
 }
 
-/// Checks a whole run. A paid cart must stay closed at least for `retention_ms`. Returns the number
-/// of references and payments.
+/// Checks a whole run. A paid cart must stay closed at least for `retention_ms`, unless its payment
+/// fails. Returns the number of references and payments.
 ///
 /// # Errors
 /// [`Violation`]
@@ -42,7 +45,13 @@ pub fn check_run(
     if let Err(what) = open_waits(events) {
         return violation!("payments", "{what}");
     }
-    let mut books = PaymentBooks::default();
+    let failures = calls.iter().filter_map(|call| match call.request {
+        RecordedRequest::ReturnPurchase(.., paid) => {
+            Some((paid, call.texts.fields().note.to_vec()))
+        }
+        _ => None,
+    });
+    let mut books = PaymentBooks { failures: failures.collect(), ..PaymentBooks::default() };
     for lines in events.chunk_by(|_, (_, next)| next.order().is_some_and(|it| it.line > 1)) {
         books.add_step(lines, retention_ms)?;
     }
@@ -86,8 +95,10 @@ impl PaymentBooks {
         let Some((_, issued_ms)) = self.issued.get(&reference).filter(|it| it.0 == goods) else {
             return violation!("payments", "{reference:?} buys other goods: {goods:?}");
         };
-        let earlier_ms = self.last_sales_ms.insert(reference.cart(), first.time_ms);
-        if earlier_ms.is_some_and(|sold_ms| *issued_ms < sold_ms + retention_ms) {
+        let has_failed =
+            texts.payment().is_some_and(|id| self.failures.contains(&(reference, id.into())));
+        let opens_ms = first.time_ms + if has_failed { 0 } else { retention_ms };
+        if self.opens_ms.insert(reference.cart(), opens_ms).is_some_and(|ms| *issued_ms < ms) {
             return violation!("payments", "the cart of {reference:?} is sold twice: {first:?}");
         }
         texts

@@ -10,7 +10,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
-use super::checkout_case::CheckoutCase;
+use super::checkout_case::{CheckoutCase, PaymentCase};
 use super::order_plan::{OrderPlan, depends_on_holds, refusal_answers};
 use super::order_record::ModelLink;
 use super::record::{ModelRecord, RecordKind};
@@ -271,6 +271,10 @@ impl ModelApplier<'_> {
                 if grows && self.format < 3 {
                     self.check_range(RefusedField::HoldMs, left_ms, 1..=product.longest_hold_ms())?;
                 } else if grows && left_ms > product.longest_hold_ms() {
+                    if self.format >= 6 && (old.notes.is_offer || old.notes.has_had_notice) {
+                        self.note_payment(PaymentCase::TimePromised, true);
+                        return Err(Answer::time_promised(self.at));
+                    }
                     let own_end_ms = self.at.time_ms + u64::from(product.terms.hold_ms);
                     record.deadline_ms = record.deadline_ms.min(own_end_ms);
                 }

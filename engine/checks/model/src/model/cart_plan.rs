@@ -16,6 +16,7 @@ pub(super) struct SentCart<'a> {
     pub(super) items: Vec<BasketCommand>,
     pub(super) texts: &'a [Texts],
     pub(super) terms: CartTerms,
+    pub(super) attempt: Option<u64>,
     /// Whether each item asks for the deal.
     asks: Vec<bool>,
 }
@@ -63,7 +64,8 @@ impl<'a> SentCart<'a> {
         texts: &'a [Texts],
     ) -> Self {
         let asks = commands.iter().map(|it| it.terms.asks_deal()).collect();
-        Self { items, texts, terms: commands[0].terms, asks }
+        let terms = commands[0].terms;
+        Self { items, texts, terms: terms.without_attempt(), attempt: terms.attempt(), asks }
     }
 
     /// The products that ask for the deal, if it is a purchase.
@@ -179,6 +181,10 @@ impl dyn ShopState + '_ {
             };
             let (first_id, first) = lines[0];
             if !first.has_taken_units() || first.order(first_id) != id {
+                continue;
+            }
+            if first.notes.has_failed {
+                last = None;
                 continue;
             }
             let is_sold = lines.iter().any(|(_, line)| !line.is_drawn() && line.sold() > 0);

@@ -41,6 +41,19 @@ impl ModelApplier<'_> {
         }
     }
 
+    /// A row stays with the last order whose payment has failed, if there is any.
+    pub(super) fn end_cart(&mut self, key: u128) {
+        let failed = self.failed_sales(1, &self.shop().referred_cart(key)).pop();
+        let place =
+            failed.and_then(|it| Some(split_cart_order_id(self.state.order_name(&it[0].1))?.1));
+        match place.zip(self.shop().cart(key)) {
+            Some((number, row)) => {
+                self.store_cart(key, ModelCart { number, is_emptied: false, ..row }, false)
+            }
+            None => self.remove_cart(key),
+        }
+    }
+
     /// Call it when something with this text as its id is forgotten, with the time of its sale.
     pub(super) fn release_cart(&mut self, text: &[u8], sold_ms: Option<u64>) {
         let Some((name, number @ ..=LAST_NUMBER)) = split_cart_order_id(text) else { return };
@@ -59,10 +72,11 @@ impl ModelApplier<'_> {
                 self.store_cart(key, ModelCart { is_emptied: false, ..next }, false);
             }
         } else if row.is_some_and(|row| row.number == number && row.alone_at.is_none()) {
-            self.remove_cart(key);
             if self.state.cutoff_ms < next.changed_ms.saturating_add(self.state.retention_ms) {
                 self.store_cart(key, ModelCart { changed_ms: self.state.now_ms, ..next }, true);
                 self.note(CheckoutCase::CartLeftAlone, true);
+            } else {
+                self.end_cart(key);
             }
         }
     }

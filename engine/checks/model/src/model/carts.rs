@@ -1,7 +1,9 @@
 //! Holds and confirms carts. A refusal changes nothing, and is not stored.
 
 use sluice_ledger::command::{BasketCommand, CartCommand, TicketVerdict};
+use sluice_ledger::settings::FULL_RETRY_MS;
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
+use sluice_protocol::cart::attempt_id;
 use sluice_protocol::payment::REASON_RELEASED;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
@@ -12,7 +14,7 @@ use super::applier::ModelApplier;
 use super::baskets::{is_about_hold_time, is_single_use};
 use super::cart_plan::{CartAction, KnownCart, LastOrder, SentCart, ticket_marks};
 use super::cart_rows::ModelCart;
-use super::checkout_case::CheckoutCase;
+use super::checkout_case::{CheckoutCase, PaymentCase};
 use super::order_plan::OrderPlan;
 use super::record::RecordKind;
 use super::shop_state::named_items;
@@ -29,6 +31,10 @@ impl ModelApplier<'_> {
         let cart = self.current_cart(&request)?;
         if request.items[0].confirms {
             return Err(self.confirm_cart(&request, &cart));
+        }
+        if request.attempt.is_some_and(|it| self.shop().record(attempt_id(it).0).is_some()) {
+            self.note_payment(PaymentCase::AttemptGivenUp, true);
+            return Err(Answer::busy(FULL_RETRY_MS));
         }
         match self.shop().cart_action(&request, &cart, self.format) {
             CartAction::Answer(answer) => {

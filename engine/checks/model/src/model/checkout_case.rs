@@ -184,6 +184,8 @@ cases! {
     HeldForSlowPayment,
     /// A return has named a reference.
     PurchaseReturned,
+    /// A payment has failed after its sale.
+    PaymentFailed,
     /// Another round has served a late payment. The simulator need only reach the cases above.
     ServedByOtherRound,
     /// A hold has got a new reference, because its payment was refunded.
@@ -198,6 +200,18 @@ cases! {
     RefundEnded,
     /// A return was forgotten after its order.
     ReturnEnded,
+    /// A hold was refused because its client had given it up.
+    AttemptGivenUp,
+    /// A change would have shortened a promised time.
+    TimePromised,
+    /// A slow payment has bought goods whose retention time was over.
+    SoldToSlowPayment,
+    /// The new order of an exchange has joined a purchase.
+    ExchangeFollowed,
+    /// The return of a reference has concerned such an order.
+    ExchangeReturned,
+    /// A refund has given way because memory was short.
+    RefundShed,
 }
 
 cases! {

@@ -118,7 +118,8 @@ impl Timeline {
             return self.check_equal(&(rows, texts.get(0)), &(vec![row], expected.fields()));
         }
         let cart = shop.referred_cart(key.0);
-        let lines = cart.last().into_iter().flatten().filter(|(_, line)| !line.is_drawn());
+        let orders = cart.last().map_or(Vec::new(), |last| shop.orders_of_sale(last));
+        let lines = orders.iter().flatten().filter(|(_, line)| !line.is_drawn());
         let expected = lines.map(|(id, line)| match shop.record(*id) == Some(*line) {
             true => self.record_reply(*id, Some(line), at),
             false => self.folded_reply(*id, line, at),

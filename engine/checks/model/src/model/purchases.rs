@@ -9,7 +9,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField};
 
 use super::applier::ModelApplier;
-use super::checkout_case::CheckoutCase;
+use super::checkout_case::{CheckoutCase, PaymentCase};
 use super::order_record::{ModelPurchase, PurchasedLine};
 use super::shop_state::StoredLine;
 
@@ -123,7 +123,17 @@ impl ModelApplier<'_> {
 
     /// The command with which a leader frees memory.
     pub(super) fn shed_purchases(&mut self, lines: u32) -> Answer {
-        let lines = FORGOTTEN_PER_ENTRY_MAX.min(lines as usize);
+        let mut lines = FORGOTTEN_PER_ENTRY_MAX.min(lines as usize);
+        // Refunds go first while they are more than an eighth of all. Each counts as two lines.
+        while lines > 0
+            && self.format >= 6
+            && self.state.payments.refunds.len()
+                > (self.counted_records() + self.purchased_lines()) / 8
+        {
+            self.evict_refund();
+            self.note_payment(PaymentCase::RefundShed, true);
+            lines = lines.saturating_sub(2);
+        }
         self.keep_purchased_lines(self.purchased_lines().saturating_sub(lines));
         Answer::done(self.at, 0)
     }

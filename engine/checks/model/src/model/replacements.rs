@@ -343,11 +343,16 @@ impl ModelApplier<'_> {
             texts = TextFields { user: order.texts.fields().user, note: old_note, ..texts };
         }
         let texts = Texts::from(texts);
+        let sale = self.sale_behind_past(order);
         self.replacement = Some(kind);
         self.texts = id_text;
         let done = self.return_lines(&item, order, lines, terms);
         self.store_lines(plan, basket, &texts, shared);
+        if let Some(sale) = sale.filter(|_| texts.fields().staff_reason().is_none()) {
+            self.pass_payment_on(sale, request.id());
+        }
         self.confirm(request.id());
+        sale.into_iter().for_each(|sale| self.add_to_sale(sale, request.id()));
         self.replacement = None;
         lines.iter().for_each(|line| self.pay_shortfall(line.product));
         self.note(CheckoutCase::Exchanged, kind == ReplacementKind::Exchange);

@@ -239,15 +239,21 @@ impl ModelApplier<'_> {
             let record = self.shop().record(id).filter(|_| !is_cart);
             let current = record.filter(|it| it.has_taken_units() && it.reason != REASON_CHANGED);
             let is_later_line = current.and_then(|it| it.link).is_some_and(|link| link.line > 1);
-            let is_due = Some(record.map_or(since_ms, |it| it.ended_ms)) <= latest_ms;
+            let kept = record.and_then(|_| self.kept_for_slow_payment(id));
+            let queued_ms = kept.as_ref().map_or(0, |lines| lines[0].1.notes.slow.queued_ms);
+            let is_due =
+                Some(record.map_or(since_ms, |it| it.ended_ms).max(queued_ms)) <= latest_ms;
             if !is_due || (count >= FORGOTTEN_PER_ENTRY_MAX && !is_later_line) {
                 return;
             }
             count += 1;
             let Some(record) = record else {
-                self.remove_cart(id);
+                self.end_cart(id);
                 continue;
             };
+            if kept.is_some_and(|lines| self.keep_longer(&lines)) {
+                continue;
+            }
             self.state.retention_order.pop_first();
             self.state.tombstones -= usize::from(record.state.took_nothing());
             self.forget_unsold(id);

@@ -2,11 +2,14 @@
 
 use sluice_ledger::command::{CancelCommand, CartCommand, CartTerms, CommandBatch as Batch};
 use sluice_protocol::basket::ReturnItem;
-use sluice_protocol::cart::{CartStamp, cart_order_id};
+use sluice_protocol::cart::{CartStamp, attempt_id, cart_order_id};
 use sluice_protocol::event::EventType;
-use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, Reference, SettleItem};
-use sluice_protocol::text::{BuyerKey, TextFields};
-use sluice_protocol::{ProductId, ReservationId, TraceParent};
+use sluice_protocol::payment::{
+    FAILED_PAYMENT_PREFIX, PayingItem, PurchaseReturnItem, Reference, SettleItem,
+};
+use sluice_protocol::replacement::ReplaceItem;
+use sluice_protocol::text::{BuyerKey, TextFields, staff_mark};
+use sluice_protocol::{ProductId, ReservationId, ReservationKey, TraceParent};
 
 use crate::shop::{RandomShop, SentOrder, basket_items, run_texts, texts_batch};
 
@@ -43,12 +46,61 @@ impl RandomShop {
             order.items = vec![(0, 0)];
         }
         let revision = CartStamp::Revision(1 + self.sent.len() as u64 / 2);
-        let terms = CartTerms::new(self.pick(&[revision, CartStamp::None]), order.user);
+        let attempt = CartStamp::Attempt(self.recent_attempt());
+        let other = if self.sent.len().is_multiple_of(2) { attempt } else { CartStamp::None };
+        let terms = CartTerms::new(self.pick(&[revision, other]), order.user);
         match self.random.u32(..25) {
             0 => cart(&order, terms, true),
             1 => cart(&order, CartTerms::new(CartStamp::SentUs(u64::MAX / 2), order.user), false),
             _ => cart(&order, terms.as_purchase(), false),
         }
+    }
+
+    pub(crate) fn give_up_attempt(&mut self) -> Vec<Batch> {
+        vec![Batch::Resolve(vec![attempt_id(self.recent_attempt()).0])]
+    }
+
+    fn recent_attempt(&self) -> u64 {
+        (1 + self.sent.len() / 10 + self.sent.len() % 3) as u64
+    }
+
+    /// Some reports name another payment, or items.
+    pub(crate) fn fail_payment(&mut self) -> Vec<Batch> {
+        let reference = self.reference(EventType::Confirmed);
+        let name = format!("{FAILED_PAYMENT_PREFIX}{reference}");
+        let line =
+            ReturnItem::new(ReservationKey::from(name.as_str()).id(), ReservationId(0), None);
+        let (product, units) = if self.one_in(20) { (self.item().0, 1) } else { (0, 0) };
+        let line = line.with_terms(self.one_in(6), false).with_line(ProductId(product), units, 1);
+        let payment = format!("pay-{}-{}", reference.sequence(), self.pick(&[1, 1, 1, 2]));
+        let texts =
+            TextFields { id: name.as_bytes(), note: payment.as_bytes(), ..TextFields::NONE };
+        vec![
+            texts_batch([texts]),
+            Batch::ReturnPurchase(vec![PurchaseReturnItem::new(line, reference)]),
+        ]
+    }
+
+    /// Exchanges one unit of a recent sale, which can be an exchange itself.
+    pub(crate) fn exchange_purchase(&mut self) -> Vec<Batch> {
+        let events = self.pair.model.events_after(0).iter().rev();
+        let paid = events
+            .filter(|it| it.0.kind == EventType::Confirmed && !it.1.fields().payment.is_empty());
+        let sales: Vec<_> = paid
+            .take(3)
+            .map(|(event, texts)| {
+                (texts.fields().link().map_or(event.id, |(link, _)| link.order()), event.product)
+            })
+            .collect();
+        let Some((order, old)) = self.random.choice(sales) else { return self.change_purchase() };
+        let id = ReservationId(self.random.u64(1..).into());
+        let shared = ReturnItem::new(id, order, None);
+        let new = ProductId(self.item().0);
+        let item = |product| ReplaceItem::exchange(shared.with_line(product, 1, 2), true);
+        let mark = if self.one_in(4) { staff_mark("a favour") } else { Vec::new() };
+        let texts =
+            texts_batch([TextFields { payment: &mark, ..TextFields::NONE }, TextFields::NONE]);
+        vec![texts, Batch::ReplaceOrder(vec![item(old), item(new).for_new_order()])]
     }
 
     /// A reference has few payments, so many are repeated.

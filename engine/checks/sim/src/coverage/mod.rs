@@ -105,7 +105,7 @@ impl Coverage {
         let cases = CheckoutCase::ALL.iter().map(|case| format!("checkout: {case:?}"));
         let writes = self.writes().map(|(it, count)| (format!("request: {it:?}"), count));
         // The model's test `comparison` requires the other cases.
-        let payments = PaymentCase::ALL.iter().filter(|it| **it <= PaymentCase::PurchaseReturned);
+        let payments = PaymentCase::ALL.iter().filter(|it| **it <= PaymentCase::PaymentFailed);
         let payments = payments.map(|case| format!("payment: {case:?}")).zip(self.payment_cases);
         paths
             .chain(cases.zip(self.checkout_cases))

@@ -52,7 +52,7 @@ impl CheckoutUser<'_> {
             let stamps = [
                 CartStamp::Revision(edit),
                 CartStamp::SentUs(u64::MAX / 2 + edit),
-                CartStamp::None,
+                if cart.is_multiple_of(2) { CartStamp::None } else { CartStamp::Attempt(edit) },
             ];
             let mut request = cart_request(cart, user, &items, stamps[cart as usize % 3]);
             if self.is_in_drop {

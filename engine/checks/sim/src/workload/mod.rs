@@ -161,8 +161,8 @@ impl SimWorkload {
         let cart = match request {
             RecordedRequest::Cart(request) => request.cart,
             RecordedRequest::TakeOver(item) if LOST_CARTS.contains(&item.user().0) => item.user().0,
-            RecordedRequest::Settle(item) => {
-                let payment = payers::payment_id(job, item);
+            RecordedRequest::Settle(_) | RecordedRequest::ReturnPurchase(..) => {
+                let payment = payers::payment_id(job, request);
                 return TextFields { note: payment.as_bytes(), ..texts.fields() }.into();
             }
             _ => return texts,

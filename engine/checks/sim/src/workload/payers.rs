@@ -29,9 +29,15 @@ pub(super) fn blank_payment(cart: ReservationId) -> Request {
     Request::Settle(SettleItem::new(Reference::new(cart, 0, 0, 0), false))
 }
 
-/// Each job makes one payment for a reference, and repeats it.
-pub(super) fn payment_id(job: usize, item: &SettleItem) -> String {
-    format!("pay-{job}-{}", item.reference.sequence())
+/// Each job makes one payment for a reference, and repeats it. A return that keeps the limit says
+/// that this payment has failed.
+pub(super) fn payment_id(job: usize, request: &Request) -> String {
+    let reference = match request {
+        Request::Settle(item) => item.reference,
+        Request::ReturnPurchase(line, _, reference) if line.keeps_limit() => *reference,
+        _ => return String::new(),
+    };
+    format!("pay-{job}-{}", reference.sequence())
 }
 
 impl CartPayers {
@@ -75,11 +81,14 @@ impl CartPayers {
         let line = ReturnItem::new(ReservationId(random.next_u64().into()), ReservationId(0), None);
         let back = *random.pick(&[RunItem::default(), RunItem { quantity: 1, ..item }]);
         let send_back = Request::ReturnPurchase(line, RunItems::new(&[back]), reference);
-        match random.below(6) {
+        let all = RunItems::new(&[RunItem::default()]);
+        let fail = Request::ReturnPurchase(line.with_terms(false, true), all, reference);
+        match random.below(7) {
             0 => vec![settle, settle],
             1 => vec![settle, send_back, send_back, settle],
             2 => vec![notice, settle],
             3 => vec![notice, notice, settle],
+            4 => vec![settle, fail, settle],
             _ => vec![settle],
         }
     }

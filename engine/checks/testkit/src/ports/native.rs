@@ -89,7 +89,9 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
             client.settle_payment(call.reference()?, payment, &call.keys(), is_anew).await?.report()
         }
         Verb::ReturnPurchase => {
+            let failed = call.fields.get("failed_payment").and_then(|it| it.as_str());
             let request = call.to_return(Return::of_purchase(call.reference()?));
+            let request = request.for_failed_payment(failed);
             for_buyer(client.return_units(&request).await?.report())
         }
         Verb::Confirm => {

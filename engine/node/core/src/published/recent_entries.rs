@@ -3,6 +3,11 @@
 //! The replica never waits for that backup. If it falls behind by more than this buffer holds, it
 //! takes a new image.
 
+#![expect(
+    clippy::disallowed_types,
+    reason = "the lock is held only to add or copy entries in memory"
+)]
+
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
 

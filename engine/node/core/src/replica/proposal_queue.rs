@@ -170,6 +170,7 @@ impl ProposalQueue {
                 || (!request.texts.is_empty() && Formats::TEXTS_FROM > format)
                 || (keys_from > format && request.texts.has_keys())
                 || (Formats::PAYMENTS_FROM > format && has_payment_texts(request))
+                || (Formats::FAILED_PAYMENTS_FROM > format && reports_failed_payment(request))
         };
         self.remove_where(is_newer)
     }
@@ -227,4 +228,9 @@ impl ProposalQueue {
         }
         (batches, requests)
     }
+}
+
+fn reports_failed_payment(request: &ReplicaRequest) -> bool {
+    matches!(command_batch(request), CommandBatch::ReturnPurchase(_))
+        && request.command_texts().any(|texts| !texts.note.is_empty())
 }

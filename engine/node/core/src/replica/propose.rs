@@ -9,7 +9,7 @@ use super::ticks::ticks_for_ms;
 use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
 use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
-use crate::ledger::command::{CommandBatch, EntryPayload, TicketVerdict};
+use crate::ledger::command::{CartCommand, CommandBatch, EntryPayload, TicketVerdict};
 use crate::ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
 use crate::published::WriteLevel;
 use crate::request::ReplicaRequest;
@@ -74,7 +74,7 @@ impl Replica {
 
     /// A ledger has purchases only if all members know them.
     fn propose_shedding(&mut self, clock_ms: u64, actions: &mut ReplicaActions) {
-        if self.purchases_to_shed == 0 || !self.applied.ledger().has_folded_orders() {
+        if self.purchases_to_shed == 0 || !self.applied.ledger().can_shed() {
             return;
         }
         let may_write = self.applied.published().write_level() >= WriteLevel::ExistingReservations;
@@ -146,6 +146,9 @@ impl Replica {
         let format = self.shared_formats().entries;
         if format < Formats::SINGLE_USE_FROM {
             batches.iter_mut().for_each(replace_single_use_verdicts);
+        }
+        if format < Formats::FAILED_PAYMENTS_FROM {
+            batches.iter_mut().for_each(remove_attempts);
         }
         let payload = EntryPayload {
             proposer_term: self.node.raft.term,
@@ -288,5 +291,15 @@ fn replace_single_use_verdicts(batch: &mut CommandBatch) {
         if let TicketVerdict::SingleUse(tier) = command.ticket {
             command.ticket = TicketVerdict::Valid(tier);
         }
+    }
+}
+
+/// Until all members know attempts, a hold applies whenever it arrives.
+fn remove_attempts(batch: &mut CommandBatch) {
+    let remove = |command: &mut CartCommand| command.terms = command.terms.without_attempt();
+    match batch {
+        CommandBatch::Cart(commands) => commands.iter_mut().for_each(remove),
+        CommandBatch::CartWithTicketId(all) => all.iter_mut().for_each(|it| remove(&mut it.0)),
+        _ => {}
     }
 }

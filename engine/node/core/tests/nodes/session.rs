@@ -162,7 +162,7 @@ fn protocol_violations_end_with_one_fault_frame() {
         (&[b"GET / HTTP/1.1\r\nHost: x\r\n\r\n........"], FaultCode::BadMagic),
         (&[&reserve(1, 1)], FaultCode::HelloExpected),
         (&[&hello(), &hello()], FaultCode::HelloRepeated),
-        (&[&hello_with(6, 9)], FaultCode::NoCommonVersion),
+        (&[&hello_with(7, 9)], FaultCode::NoCommonVersion),
         (&[&hello_with(0, 0)], FaultCode::NoCommonVersion),
         (&[&hello_with(2, 1)], FaultCode::NoCommonVersion),
         (&[&hello_with(1, 2), &reserve(1, 1)], FaultCode::BadVersion),
@@ -357,7 +357,7 @@ fn reply_body(version: u8, operation: Operation, reply: &ReplyItems) -> Vec<u8> 
 #[test]
 fn a_session_uses_the_highest_common_version() {
     for (min, max, version) in
-        [(0, 1, 1), (1, 1, 1), (1, 2, 2), (2, 2, 2), (1, 3, 3), (1, 4, 4), (1, 255, 5)]
+        [(0, 1, 1), (1, 1, 1), (1, 2, 2), (2, 2, 2), (1, 3, 3), (1, 4, 4), (1, 5, 5), (1, 255, 6)]
     {
         let mut session = session(1);
         assert_eq!(events(&mut session, &hello_with(min, max)), ["hello test"]);

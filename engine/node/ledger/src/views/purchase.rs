@@ -3,7 +3,7 @@
 //! A purchase has no record of its own. The holds of its cart are ordinary orders, with the ids
 //! `NAME#1`, `NAME#2` and so on. A reference names one version of one of them, whose records say
 //! what was paid for. So it can sell while these records last. A sale is remembered by the mark of
-//! the sold order, and a refund by a row.
+//! the sold order, which also has its exchanges and a failure of its payment. A refund has a row.
 
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Held};
 use sluice_protocol::basket::{REASON_CHANGED, line_id};
@@ -13,7 +13,7 @@ use sluice_protocol::payment::{
 
 use crate::state::records::{CartOrderId, CartRow, FoundCart, refund_key};
 use crate::views::book::OrderBook;
-use crate::vocabulary::outcome::{CartOutcome, Decision, Refusal, ensure};
+use crate::vocabulary::outcome::{CartOutcome, Decision, EarlierOutcome, Refusal, ensure};
 
 /// A reference cannot sell after this many further holds of its cart. A payment reads them all.
 const LATER_HOLDS_MAX: u16 = 100;
@@ -68,18 +68,51 @@ impl<'a> Purchase<'a> {
             return Ok(own);
         }
         let orders = self.book.orders;
+        ensure(self.failed_sales(reference.number()).next().is_none(), RefundCause::Cancelled)?;
         let last = self.cart.last.as_ref().ok_or(RefundCause::TooLate)?.id.number;
         ensure(last.saturating_sub(reference.number()) < LATER_HOLDS_MAX, RefundCause::TooLate)?;
-        let slots = (reference.number()..=last)
-            .filter_map(|number| orders.find(CartOrderId::new(&self.cart.name, number).id));
-        let heads: Vec<u32> = slots.map(|slot| orders.head_of(slot)).collect();
+        let heads = self.holds_since(reference);
         let waiting = heads.iter().copied().find(|head| {
             reference.sequence() > 0 && orders.mark_state(*head).awaited == reference.sequence()
         });
-        let goods = waiting.or_else(|| self.version_of(reference));
-        let goods = goods.filter(|head| self.is_in_time(*head)).ok_or(RefundCause::TooLate)?;
+        let mut versions = waiting.into_iter().chain(self.version_of(reference));
+        let goods = versions.find(|head| self.is_in_time(*head)).ok_or(RefundCause::TooLate)?;
         ensure(!heads.iter().any(|head| self.is_cancelled(*head)), RefundCause::Cancelled)?;
         Ok(goods)
+    }
+
+    /// The current version of each remembered order, from that of a reference to the last one.
+    pub(crate) fn holds_since(self, reference: Reference) -> Vec<u32> {
+        let orders = self.book.orders;
+        let last = self.cart.last.as_ref().map_or(0, |order| order.id.number);
+        let slots = (reference.number()..=last)
+            .filter_map(|number| orders.find(CartOrderId::new(&self.cart.name, number).id));
+        slots.map(|slot| orders.head_of(slot)).collect()
+    }
+
+    /// The order that this payment had bought, before the shop has reported it as failed.
+    #[inline]
+    pub(crate) fn failed_sale(self, payment: PaymentText<'_>) -> Option<u32> {
+        let is_own =
+            |sold: &u32| self.book.orders.mark(*sold).is_some_and(|it| it.id == payment.id);
+        self.failed_sales(1).find(is_own)
+    }
+
+    pub(crate) fn last_failed_number(self) -> Option<u16> {
+        let place = self.book.orders.order(self.failed_sales(1).last()?).cart_place()?;
+        Some(place.number)
+    }
+
+    /// The orders from this number on whose payments have failed. Each has opened the cart again.
+    #[inline]
+    fn failed_sales(self, from: u16) -> impl Iterator<Item = u32> {
+        let orders = self.book.orders;
+        let after = self.cart.last.as_ref().map(|order| &order.id).or(self.cart.next.as_ref());
+        let end = after.map_or(0, |id| id.number);
+        let ids = (from.max(end.saturating_sub(LATER_HOLDS_MAX))..end)
+            .map(move |number| CartOrderId::new(&self.cart.name, number).id);
+        let slots = ids.filter_map(|id| orders.find_lasting(id, |it| it.has_taken_units()));
+        slots.map(|slot| orders.head_of(slot)).filter(|head| orders.has_failed(*head))
     }
 
     /// The order that is sold.
@@ -100,7 +133,14 @@ impl<'a> Purchase<'a> {
     pub(crate) fn earlier_answer(self, payment: PaymentText<'_>) -> Option<Refusal> {
         let orders = self.book.orders;
         if self.payment().is_some_and(|paid| paid.id == payment.id) {
-            return self.sale().map(|sold| orders.already_sold(sold));
+            let sold = self.sale()?;
+            let (returned, still_sold) = orders.units_of_sale(sold);
+            let sequence = orders.get(sold).sequence;
+            return Some(Refusal::Already(EarlierOutcome::Sold { sequence, returned, still_sold }));
+        }
+        if let Some(sold) = self.failed_sale(payment) {
+            let (returned, _) = orders.order(sold).returned_and_sold();
+            return Some(Refusal::PaymentFailed { sequence: orders.get(sold).sequence, returned });
         }
         let refund = orders.find_refund(payment)?;
         let cause = refund.refund_cause().expect("the row was checked");
@@ -153,7 +193,12 @@ impl<'a> Purchase<'a> {
         let own = self.version_of(reference);
         if own.is_some_and(|head| self.is_in_time(head)) || self.goods_of(reference).is_ok() {
             let is_short_of_space = forgotten.early_until_ms > log.cutoff_ms();
-            return (may_be_refunded && is_short_of_space).then_some(UnknownCause::Evicted);
+            // The hold of a slow payment is in time for longer than a sale must be remembered.
+            let may_be_sold = own.is_some_and(|head| self.is_only_awaited(head))
+                && self.sale().is_none()
+                && forgotten.may_contain(reference.cart().0);
+            let may_be_gone = may_be_sold || (may_be_refunded && is_short_of_space);
+            return may_be_gone.then_some(UnknownCause::Evicted);
         }
         // The name may have served an earlier purchase, unless an older reference has bought it.
         let paid = self.payment().map(|paid| paid.reference);
@@ -202,9 +247,20 @@ impl<'a> Purchase<'a> {
 
     /// The first portion of a changed order can outlast the others.
     fn is_in_time(self, head: u32) -> bool {
+        let orders = self.book.orders;
+        (self.is_retained(head) || self.is_only_awaited(head))
+            && orders.portions_of(head).len() == usize::from(orders.link_of(head).lines())
+    }
+
+    fn is_retained(self, head: u32) -> bool {
         let OrderBook { log, orders, .. } = self.book;
         orders.get(head).time_ms.saturating_add(log.settings().retention_ms) > log.cutoff_ms()
-            && orders.portions_of(head).len() == usize::from(orders.link_of(head).lines())
+    }
+
+    /// Whether only the notice of a slow payment lets this version sell.
+    fn is_only_awaited(self, head: u32) -> bool {
+        let OrderBook { log, orders, .. } = self.book;
+        !self.is_retained(head) && orders.mark_state(head).slow.sells_until_ms > log.cutoff_ms()
     }
 
     fn is_cancelled(self, head: u32) -> bool {

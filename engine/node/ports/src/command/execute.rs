@@ -58,7 +58,8 @@ async fn execute_with(
         reply = reply.forgotten_early();
     }
     if let Some(operation) = command.basis().operation() {
-        reply = reply.explain_full(operation);
+        let is_purchase = matches!(command, AdapterCommand::HoldCart(it) if it.cart.is_purchase());
+        reply = reply.explain_full(if is_purchase { Operation::HoldPurchase } else { operation });
     }
     if let Some(command) = &change {
         let status = reply.report.status.name();

@@ -42,11 +42,16 @@ impl ForwardedBatch {
         (connection, replies)
     }
 
-    async fn retry(self, context: &AdapterContext) -> Vec<BatchReply> {
+    async fn retry(mut self, context: &AdapterContext) -> Vec<BatchReply> {
         let time_left = context.node.limits.deadline.saturating_sub(self.started.elapsed());
         let client = context.client().with_deadline(time_left.max(TIME_LEFT_MIN));
         let mut unfinished = Vec::new();
-        for (command, progress) in self.commands.iter().zip(&self.progress) {
+        for (command, progress) in self.commands.iter().zip(&mut self.progress) {
+            // Only its sender can give the attempt up, and a copy could arrive after our answer.
+            if matches!((command, &progress), (AdapterCommand::HoldCart(hold), InDoubt) if hold.cart.has_attempt())
+            {
+                *progress = Answered(BatchReply::Other(Error::Unanswered.into()));
+            }
             if matches!(progress, Open | InDoubt) {
                 unfinished.push(command.clone());
             }

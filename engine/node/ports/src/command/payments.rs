@@ -8,6 +8,7 @@ use sluice_protocol::Answer;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::payment::{PayingItem, SettleItem};
+use sluice_protocol::report::{ReportStatus, refusal};
 use sluice_protocol::text::TextFields;
 
 use super::arguments::{Argument, ArgumentError, read_field, read_options};
@@ -47,6 +48,9 @@ pub struct PurchaseReturnInput {
     reference: ReferenceValue,
     /// What comes back. Default: all units that are left.
     items: Option<ItemsValue>,
+    /// The id of its payment, if this has failed after the sale. The return then has no `items`,
+    /// and its id is replaced.
+    failed_payment: Option<PaymentValue>,
     /// Whether the units leave the stock, instead of being sold again.
     write_off: Option<FlagValue>,
     /// Whether the units still count towards the limits of the buyer.
@@ -162,12 +166,17 @@ impl PurchaseReturnInput {
     }
 
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {
+        if self.failed_payment.is_some() && self.items.as_ref().is_some_and(|it| !it.0.is_empty()) {
+            let detail = "send either failed_payment or items, but not both";
+            return Err(refusal(ReportStatus::Invalid).field("items").detail(detail).into());
+        }
         let request = Return::of_purchase(self.reference.get())
             .with_id(&self.id.0)
-            .passed_on()
             .items(self.items.iter().flat_map(|items| &items.0).map(ItemInput::to_pair))
             .write_off(self.write_off.get() == Some(true))
-            .keep_limit(self.keep_limit.get() == Some(true));
+            .keep_limit(self.keep_limit.get() == Some(true))
+            .for_failed_payment(self.failed_payment.as_ref().map(|payment| payment.0.as_ref()))
+            .passed_on();
         Ok(for_buyer(client.return_units(&request).await?.report()).into())
     }
 }

@@ -218,7 +218,12 @@ impl AdapterReply {
         let is_permanent = matches!(operation, Operation::PutProduct | Operation::PutGroup);
         let status = if is_permanent { ReportStatus::Full } else { ReportStatus::Unavailable };
         let request = FrameKind::from_byte(operation as u8).unwrap_or(FrameKind::Reserve);
-        Self::error(status, Error::full_explanation(request))
+        let detail = Error::full_explanation(request);
+        match operation {
+            // A buyer waits for this answer.
+            Operation::HoldPurchase => for_buyer(refusal(ReportStatus::Full).detail(detail)).into(),
+            _ => Self::error(status, detail),
+        }
     }
 }
 

@@ -76,8 +76,10 @@ pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
     ],
     ..view::<OrderItemsJson>()
 };
-pub(super) const SOLD: ReplyShape =
-    report(&["sequence", "repeated", "order", "message"], &["returned", "returnable", "detail"]);
+pub(super) const SOLD: ReplyShape = report(
+    &["sequence", "repeated", "order", "message"],
+    &["returned", "returnable", "cause", "detail"],
+);
 pub(super) const RETURN: ReplyShape =
     report(&["sequence", "repeated"], &["returned", "folded", "unverified", "detail"]);
 pub(super) const MOVE: ReplyShape =

@@ -111,7 +111,8 @@ with_consumer_rows! { |context, client, it|
     ReturnPurchase(Box<PurchaseReturnInput>): Sends(Op::ReturnPurchase);
         http "POST /v1/payments/return" => RETURN;
         redis "PAYMENT reference RETURN id [ITEM items: product quantity]... \
-            [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
+            [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent] \
+            [FAILED_PAYMENT failed_payment]";
         trace it.traceparent;
         call it.send(client).await?;
     /// Replace the items of a hold

@@ -18,6 +18,7 @@ use serde_json::value::RawValue;
 use sluice_client::ReservationId;
 use sluice_protocol::report::{ReportStatus, StatusClass, success};
 
+use super::attempts::give_number;
 use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::problem::{HttpProblem, frequent_conflict, problem_of};
 use super::released_carts::HttpCaller;
@@ -179,7 +180,8 @@ impl CallBatch {
         Some(rest)
     }
 
-    pub(super) fn sent_by(self, caller: HttpCaller) -> Self {
+    pub(super) fn sent_by(mut self, caller: HttpCaller, attempt: Option<u64>) -> Self {
+        give_number(&mut self.commands, attempt);
         Self { caller, ..self }
     }
 

@@ -14,6 +14,7 @@ use sluice_access::accounts::Login;
 use sluice_access::web_guard::{WebGuardError, WebRequest};
 use sluice_protocol::report::ReportStatus;
 
+use super::attempts::{attempt_in, give_up_listed};
 use super::batch::{BATCH_PATH, CallBatch};
 use super::leader_hint::{LEADER_HEADER, leader_hint};
 use super::openapi::{OPENAPI, OPENAPI_PATH};
@@ -79,6 +80,9 @@ async fn try_respond(
     if let AdapterCommand::StreamEvents(input) = command {
         return event_stream::open(context, login, input).await;
     }
+    if matches!(command, AdapterCommand::HoldCart(_)) {
+        give_up_listed(&context, &login, &head.headers).await?;
+    }
     let mut reply = run(context, login, &command).await;
     caller_of(&head).adapt_reply(&command, &mut reply);
     if !reply.report.is_success {
@@ -110,7 +114,9 @@ async fn respond_to_batch(
     if head.uri.query().is_some_and(|query| !query.is_empty()) {
         return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, "this path takes no query"));
     }
-    let mut batch = CallBatch::parse(&body_text(body)?)?.sent_by(caller_of(head));
+    let attempt = attempt_in(&head.headers)?;
+    let mut batch = CallBatch::parse(&body_text(body)?)?.sent_by(caller_of(head), attempt);
+    give_up_listed(context, &login, &head.headers).await?;
     while !batch.group().is_empty() {
         let replies = execute_batch(context, &login, batch.group()).await;
         batch.complete_group(&mut replies.into_iter());

@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use sluice_access::web_guard::WebRequest;
 use sluice_input::plain_digits;
 
+use super::attempts::{ATTEMPT_HEADER, GIVEN_UP_HEADER, give_number, read_attempt};
 use super::batch::BATCH_PATH;
 use super::released_carts::HttpCaller;
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
@@ -55,7 +56,7 @@ pub(super) struct HotRequest<'a> {
 pub(super) enum HotContent<'a> {
     Command(AdapterCommand),
     /// The body of a batch. It is worth parsing only if the request is allowed.
-    Batch(&'a str, HttpCaller),
+    Batch(&'a str, HttpCaller, Option<u64>),
 }
 
 /// Why the bytes do not start with a hot request.
@@ -96,8 +97,9 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
         BATCH_PATH => (None, BATCH_BYTES_MAX),
         path => (Some(find_route(method, path).ok_or(Unusual)?), PART_BYTES_MAX),
     };
-    let [host, origin, content_type, authorization, length, key, trace] =
+    let [host, origin, content_type, authorization, length, key, trace, attempt] =
         read_headers(head.headers).ok_or(Unusual)?;
+    let attempt = attempt.map(|text| read_attempt(text).ok_or(Unusual)).transpose()?;
     let body_len = match length {
         Some(digits) => plain_digits(digits).ok_or(Unusual)?,
         None => 0,
@@ -109,13 +111,15 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
     let body = bytes.get(head_len..len).ok_or(Incomplete)?;
     let content = match route {
         Some((route, in_path)) => {
-            HotContent::Command(read_command(route, in_path, key, trace, body).ok_or(Unusual)?)
+            let mut command = read_command(route, in_path, key, trace, body).ok_or(Unusual)?;
+            give_number(std::slice::from_mut(&mut command), attempt);
+            HotContent::Command(command)
         }
         None => {
             let caller = HttpCaller::from_headers(|name| {
                 head.headers.iter().any(|header| header.name.eq_ignore_ascii_case(name))
             });
-            HotContent::Batch(str::from_utf8(body).map_err(|_| Unusual)?, caller)
+            HotContent::Batch(str::from_utf8(body).map_err(|_| Unusual)?, caller, attempt)
         }
     };
     let web = WebRequest { method, host, origin, content_type };
@@ -147,8 +151,8 @@ fn find_route<'a>(method: &str, path: &'a str) -> Option<(&'static HttpRoute, Pa
     })
 }
 
-/// `None` if one of these headers occurs twice, or if another one concerns the connection.
-fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]>; 7]> {
+/// `None` if one of these headers occurs twice, or if another one needs the general way.
+fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]>; 8]> {
     let names = [
         "host",
         "origin",
@@ -157,8 +161,9 @@ fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]
         "content-length",
         ID_HEADER,
         TRACE_HEADER,
+        ATTEMPT_HEADER,
     ];
-    let mut values = [None; 7];
+    let mut values = [None; 8];
     for header in headers {
         let is = |name: &&str| header.name.eq_ignore_ascii_case(name);
         let is_unusual = match names.iter().position(is) {
@@ -167,7 +172,7 @@ fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]
             None if is(&"connection") => ![&b"keep-alive"[..], b"upgrade, http2-settings"]
                 .iter()
                 .any(|value| header.value.eq_ignore_ascii_case(value)),
-            None => ["transfer-encoding", "expect"].iter().any(is),
+            None => ["transfer-encoding", "expect", GIVEN_UP_HEADER].iter().any(is),
         };
         if is_unusual {
             return None;
@@ -223,6 +228,8 @@ mod tests {
     fn hot_requests_and_their_mutations_have_the_command_that_hyper_gives() {
         let basket = r#"{"user":"a","items":[{"product":"b","quantity":2}],"confirm":true}"#;
         let trace = "TraceParent: 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01\r\n";
+        let attempt = "Sluice-Attempt: 00f067aa0ba902b7\r\n";
+        let purchase = r#"{"user":"a","items":[],"one_purchase":true}"#;
         for request in [
             post("reservations/a/confirm", trace, ""),
             post("reservations", "idempotency-key: order-1\r\nConnection: Keep-Alive\r\n", BODY),
@@ -230,6 +237,7 @@ mod tests {
             post("reservations/a%2Fb/confirm", "", ""),
             post("reservations/,query/confirm?path_id=a%2Fb", "", ""),
             [b"PUT", &post("carts/a%23", trace, r#"{"user":"a","items":[]}"#)[4..]].concat(),
+            [b"PUT", &post("carts/a", attempt, purchase)[4..]].concat(),
             post("reservations/a/cancel", "", r#"{"reason":3}"#),
             post("sales/s/line/join", "", r#"{"user":"a"}"#),
         ] {

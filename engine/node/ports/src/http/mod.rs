@@ -18,6 +18,7 @@
 //! - `problem`: the responses for errors and refusals
 //! - `text_forms`: texts in paths, queries and headers
 
+mod attempts;
 mod batch;
 mod connection;
 mod event_stream;

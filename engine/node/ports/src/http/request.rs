@@ -10,6 +10,7 @@ use hyper::{Method, Request, StatusCode};
 use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value as Json};
 
+use super::attempts::{attempt_in, give_number};
 use super::connection::{self, PORT_RULES, WhenIdle};
 use super::framing::RequestRules;
 use super::problem::HttpProblem;
@@ -87,7 +88,10 @@ pub(super) fn parse_request(
             return Err(name_header(ArgumentError { field: name, why }).into());
         }
     }
-    Ok((route.command.parse)(&(&Json::Object(fields)).into()).map_err(name_header)?)
+    let mut command =
+        (route.command.parse)(&(&Json::Object(fields)).into()).map_err(name_header)?;
+    give_number(std::slice::from_mut(&mut command), attempt_in(&head.headers)?);
+    Ok(command)
 }
 
 pub(super) fn find_route(head: &Parts) -> Result<&'static HttpRoute, HttpProblem> {

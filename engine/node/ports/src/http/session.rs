@@ -65,8 +65,10 @@ impl<'a> HttpSession<'a> {
         let login = access.accounts.log_in(token).map_err(|_| HotMiss::Unusual)?;
         let work = match request.content {
             HotContent::Command(command) => HotWork::Command([command]),
-            HotContent::Batch(body, caller) => match CallBatch::parse(body) {
-                Ok(batch) if !batch.group().is_empty() => HotWork::Batch(batch.sent_by(caller)),
+            HotContent::Batch(body, caller, attempt) => match CallBatch::parse(body) {
+                Ok(batch) if !batch.group().is_empty() => {
+                    HotWork::Batch(batch.sent_by(caller, attempt))
+                }
                 Ok(_) | Err(_) => return Err(HotMiss::Unusual),
             },
         };

@@ -117,6 +117,7 @@ impl Rescue<'_> {
         self.load_sections("adding its secrets", image.sections().collect())
     }
 
+    #[expect(clippy::needless_pass_by_value, reason = "it frees the image before the next is made")]
     fn load_sections(
         &mut self,
         step: &'static str,

@@ -299,7 +299,7 @@ mod tests {
             match count(&bytes[..len]) {
                 Ok(records) => assert_eq!(ends[records], len),
                 Err(error) => {
-                    assert!(matches!(error, LogFileError::Torn(at) if at == whole as u64))
+                    assert!(matches!(error, LogFileError::Torn(at) if at == whole as u64));
                 }
             }
         }
@@ -314,7 +314,7 @@ mod tests {
             match (count(&damaged), ends.iter().rfind(|end| **end <= at)) {
                 (Err(LogFileError::NotALog), None) => {}
                 (Err(LogFileError::Damaged(offset)), Some(start)) => {
-                    assert_eq!(offset, *start as u64)
+                    assert_eq!(offset, *start as u64);
                 }
                 other => panic!("byte {at}: {other:?}"),
             }

@@ -10,11 +10,12 @@ use sluice_support::{CustomerStory, PurchaseExplanation, PurchaseQuestion, Suppo
 
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::payments::{gap_in_refunds, tell_unsold};
 
 #[derive(Deserialize)]
 pub(crate) struct CustomerName {
     #[serde(deserialize_with = "parsed")]
-    customer: UserKey,
+    pub(super) customer: UserKey,
 }
 
 #[derive(Deserialize)]
@@ -36,7 +37,7 @@ pub(crate) struct AskedPurchase {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct CustomerPage {
     #[serde(flatten)]
-    story: CustomerStory,
+    pub(super) story: CustomerStory,
     /// A return that is sent again from the same page has the same id, so it happens once.
     return_id: String,
 }
@@ -60,10 +61,13 @@ pub(crate) async fn customer(
     } else {
         CustomerStory::read_without_ban(desk.client, &name.customer, &words).await?
     };
+    let user = desk.client.stored_user(&name.customer).await?.id();
     if let Some(index) = desk.index {
-        let user = desk.client.stored_user(&name.customer).await?;
-        story.add_ended_waits(desk.client, &index.ended_waits(user.id()), &words).await?;
+        story.add_ended_waits(desk.client, &index.ended_waits(user), &words).await?;
     }
+    let gap = gap_in_refunds(desk).await?;
+    let is_own = |reference, _: &str, payer| payer == Some(user) || story.has_cart_of(reference);
+    story.add_payments(tell_unsold(desk, &words, is_own), gap);
     Ok(CustomerPage { story, return_id: new_reservation_id().to_string() })
 }
 

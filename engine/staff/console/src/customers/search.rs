@@ -1,19 +1,29 @@
 //! Finds customers, orders and products by the beginning of their names. The ledger also looks the
-//! whole text up, so an exact name is found while the index lags or is off.
+//! whole text up, so an exact name is found while the index lags or is off. A cart, a reference and
+//! the id of a payment lead to their order.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::drop_calls::DropCalls;
-use sluice_client::{Error, Lookup, ReservationKey, SaleName, UserKey};
-use sluice_support::{find_order, read_visits};
+use sluice_client::payments::CartReading;
+use sluice_client::{
+    Error, Lookup, NamedReservation, Reference, ReservationKey, SaleName, UserKey,
+};
+use sluice_protocol::cart::cart_order_id;
+use sluice_support::{SupportWords, ToldPayment, find_order, read_visits};
 
+use super::reads::{self, CustomerName, CustomerPage};
 use crate::desk::StaffDesk;
 use crate::error::ConsoleResult;
 use crate::index::{NameKind, StaffIndex};
+use crate::payments::{gap_in_refunds, tell_unsold};
 use crate::products::listing::exact_match;
 
 /// The names of each kind in one result.
 const FOUND_MAX: usize = 8;
+
+const FORGOTTEN_PAYMENTS: &str =
+    "The index is full, so the id of an older payment finds nothing. Try its reference.";
 
 #[derive(Deserialize)]
 pub(crate) struct SearchText {
@@ -25,9 +35,24 @@ pub(crate) struct SearchResults {
     customers: FoundNames,
     orders: FoundNames,
     products: FoundNames,
+    /// Those that have bought nothing.
+    payments: Vec<ToldPayment>,
     has_index: bool,
     /// Whether the index has the newest orders.
     is_current: bool,
+}
+
+/// What `sluice find` prints. Other releases of that command read `paragraphs` too.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct FoundStory {
+    is_found: bool,
+    customer: Option<String>,
+    order: Option<String>,
+    story: Option<CustomerPage>,
+    /// Those that have bought nothing, if no customer is known.
+    payments: Vec<ToldPayment>,
+    /// Headings, each with its sentences.
+    paragraphs: Vec<(String, Vec<String>)>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -50,6 +75,7 @@ pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
     )?;
     let titled = desk.titles().await?.find(text, FOUND_MAX + 1);
     let indexed = desk.index.map(StaffIndex::names).unwrap_or_default();
+    let payments = unsold_payments(desk, text, order.as_ref());
     let list = |kind, exact: Option<String>, further: Vec<String>| {
         let shelf = indexed.shelf(kind);
         let mut names = Vec::from_iter(exact);
@@ -62,7 +88,8 @@ pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
     };
     Ok(SearchResults {
         customers: list(NameKind::Customer, customer, Vec::new()),
-        orders: list(NameKind::Order, order, Vec::new()),
+        orders: list(NameKind::Order, order.map(|it| it.order_key().to_string()), Vec::new()),
+        payments,
         products: list(
             NameKind::Product,
             product.map(|key| key.to_string()),
@@ -71,6 +98,53 @@ pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
         has_index: desk.index.is_some(),
         is_current: indexed.has_reached(stream.last),
     })
+}
+
+/// Tells the story of the customer to whom a whole text leads.
+pub(crate) async fn tell(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleResult<FoundStory> {
+    let text = search.text.trim();
+    let gap = gap_in_refunds(desk).await?;
+    let order = exact_order(desk, text).await?;
+    let customer = match &order {
+        Some(order) => Some(order.user_key()).filter(|_| order.user.0 != 0),
+        None => exact_customer(desk, text).await?.and_then(|name| name.parse().ok()),
+    };
+    let mut found = FoundStory {
+        is_found: customer.is_some(),
+        customer: customer.as_ref().map(ToString::to_string),
+        order: order.as_ref().map(|order| order.order_key().to_string()),
+        story: None,
+        payments: Vec::new(),
+        paragraphs: Vec::new(),
+    };
+    if let Some(customer) = customer {
+        let page = reads::customer(desk, CustomerName { customer }).await?;
+        found.paragraphs = page.story.paragraphs();
+        return Ok(FoundStory { story: Some(page), ..found });
+    }
+    found.payments = unsold_payments(desk, text, None);
+    found.is_found = !found.payments.is_empty();
+    let has_forgotten =
+        desk.index.is_some_and(|it| it.names().shelf(NameKind::Payment).has_forgotten());
+    let gaps = gap.into_iter().chain(has_forgotten.then_some(FORGOTTEN_PAYMENTS));
+    let sentences = found.payments.iter().map(|it| it.sentence().to_owned()).collect();
+    found.paragraphs.push(("Payments".to_owned(), sentences));
+    found.paragraphs.push(("What can be missing".to_owned(), gaps.map(str::to_owned).collect()));
+    found.paragraphs.retain(|(_, sentences)| !sentences.is_empty());
+    Ok(found)
+}
+
+/// Those with this id, and those of the cart that the text names.
+fn unsold_payments(
+    desk: &StaffDesk<'_>,
+    text: &str,
+    order: Option<&NamedReservation>,
+) -> Vec<ToldPayment> {
+    let time = |ms| desk.zone.format_seconds(ms);
+    let words = SupportWords { time: &time, ban_reasons: desk.ban_reasons };
+    let reference = text.parse().ok().or(order.and_then(|order| order.texts.reference()));
+    let cart = reference.map_or(cart_order_id(text, 1).id(), |it: Reference| it.cart());
+    tell_unsold(desk, &words, |paid, id, _| paid.cart() == cart || id == text)
 }
 
 /// Many shops write addresses in small letters.
@@ -98,15 +172,43 @@ async fn is_known(desk: &StaffDesk<'_>, user: &UserKey) -> Result<bool, Error> {
         || desk.index.is_some_and(|index| !index.ended_waits(user.id()).is_empty()))
 }
 
-/// The name of a cart finds its first order.
-async fn exact_order(desk: &StaffDesk<'_>, text: &str) -> Result<Option<String>, Error> {
-    for spelling in [text.to_owned(), format!("{text}#1")] {
-        let Ok(id) = spelling.parse::<ReservationKey>() else { break };
-        match find_order(desk.client, &id).await {
-            Ok(Some(_)) => return Ok(Some(id.to_string())),
-            Ok(None) | Err(Error::InvalidSetting { .. }) => {}
-            Err(error) => return Err(error),
+/// The order with this id, or the last one of the cart that has this name, reference or payment.
+async fn exact_order(desk: &StaffDesk<'_>, text: &str) -> Result<Option<NamedReservation>, Error> {
+    let mut orders = vec![text.to_owned()];
+    let mut carts = Vec::from_iter(text.parse().map(|it: Reference| it.cart().into()));
+    carts.extend(format!("{text}#1").parse::<ReservationKey>());
+    if let Some(index) = desk.index {
+        orders.extend(index.names().shelf(NameKind::Payment).look_up(text));
+        let refunds = index.refunds();
+        let refunded = refunds.iter().rev().find(|refund| *refund.payment == *text);
+        carts.extend(refunded.map(|refund| refund.reference.cart().into()));
+    }
+    let unknown = desk.published.unknown_payments.load_full();
+    let unknown = unknown.iter().find(|payment| payment.id() == text.as_bytes());
+    carts.extend(unknown.map(|payment| payment.reference().cart().into()));
+    for id in orders.iter().filter_map(|order| order.parse().ok()) {
+        if let Some(order) = unless_invalid(find_order(desk.client, &id).await)?.flatten() {
+            return Ok(Some(order));
+        }
+    }
+    for first in &carts {
+        if let Some(CartReading::Order(last)) =
+            unless_invalid(desk.client.read_cart_of(first).await)?
+        {
+            return Ok(last.items.into_iter().next());
+        }
+        // After a failed payment, a cart has no last order.
+        if let Some(order) = unless_invalid(find_order(desk.client, first).await)?.flatten() {
+            return Ok(Some(order));
         }
     }
     Ok(None)
+}
+
+/// A text need not be an id, and an older node reads no carts.
+fn unless_invalid<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    match result {
+        Err(Error::InvalidSetting { .. } | Error::NeedsUpgrade) => Ok(None),
+        result => result.map(Some),
+    }
 }

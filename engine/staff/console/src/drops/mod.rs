@@ -8,9 +8,11 @@
 //! - `saving`: loads, plans and saves a drop; `sale_saving`: the same for a sale
 //! - `upload`: the preview of a stock file
 //! - `results`: the page of a drop; `winners`: its paid orders as a spreadsheet
+//! - `books`: its sales and refunds with their payments
 //! - `waiting`: the carts that wait for its units
 //! - `slots`, `orders`, `edits`: its lists; `rehearsal`: runs it with a simulated crowd
 
+pub(crate) mod books;
 mod bounds;
 pub(crate) mod check;
 pub(crate) mod edits;

@@ -154,7 +154,10 @@ impl OrderSearch<'_> {
         }
         page.reservations.retain(|it| self.is_wanted(it));
         let trails = ItemTrail::read_all(self.desk.client, &page.reservations).await?;
-        self.part.rows.extend(page.reservations.iter().zip(&trails).map(order_row));
+        let lists_buyers = matches!(self.query.state, ListedState::Confirmed);
+        let rows = page.reservations.iter().zip(&trails);
+        let rows = rows.filter(|(_, trail)| !(lists_buyers && trail.has_failed()));
+        self.part.rows.extend(rows.map(order_row));
         if !matches!(self.query.state, ListedState::Held) {
             self.part.forgotten_before_ms = page.remembers_from_ms;
         }

@@ -1,7 +1,7 @@
 //! The paid orders of a drop as CSV that a spreadsheet opens unharmed. The page asks for one part
 //! after another, and joins them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::{Lookup, NamedReservation, ProductId, ReservationState};
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
+use sluice_support::ItemTrail;
 
 use super::figures::{ChosenRound, ShownDrop};
 use super::overview::DropName;
@@ -114,6 +115,7 @@ impl WinnersPart<'_> {
         // The counters of a sale's products also have what drops have sold of them.
         winners.retain(|it| it.texts.round().is_some() == self.shown.is_drop());
         winners.retain(|winner| winner.ended_ms >= self.since_ms);
+        let mut winners = without_failed_payments(self.desk, winners).await?;
         winners.sort_by_key(|winner| winner.sequence);
         for winner in &winners {
             let slot = self.shown.has_slots().then(|| slot_cell(self.desk, winner));
@@ -138,6 +140,21 @@ impl WinnersPart<'_> {
         let gaps = self.doubts.iter().filter(|(end, _)| paid.get(&end.product) > Some(&end.units));
         Ok(gaps.map(|(_, time_ms)| *time_ms).max().unwrap_or(0))
     }
+}
+
+/// A customer whose payment has failed is no buyer.
+async fn without_failed_payments(
+    desk: &StaffDesk<'_>,
+    mut items: Vec<NamedReservation>,
+) -> ConsoleResult<Vec<NamedReservation>> {
+    let may_have_failed =
+        |it: &&NamedReservation| it.returned == it.quantity && it.texts.payment().is_some();
+    let emptied: Vec<_> = items.iter().filter(may_have_failed).cloned().collect();
+    let trails = ItemTrail::read_all(desk.client, &emptied).await?;
+    let failed = emptied.iter().zip(trails).filter(|(_, trail)| trail.has_failed());
+    let failed: BTreeSet<_> = failed.map(|(item, _)| (item.id, item.sequence)).collect();
+    items.retain(|item| !failed.contains(&(item.id, item.sequence)));
+    Ok(items)
 }
 
 fn header(desk: &StaffDesk<'_>, shown: &ShownDrop, has_titles: bool) -> String {

@@ -14,12 +14,16 @@ use std::{io, thread};
 use sluice_core::ledger::LineVisit;
 use sluice_core::ledger::image::{Image, NamedRow};
 use sluice_core::stream::EventBlock;
+use sluice_protocol::DropRound;
+use sluice_protocol::definition::Definition;
 use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::payment::{PaymentText, RefundCause};
 use sluice_protocol::staff::VisitStep;
 use sluice_server::console::ConsoleNode;
 use sluice_storage::events::{EventReadError, EventReader};
+use sluice_support::{KnownRefund, RefundedHold};
 
-use super::{HistoryKey, IndexWriter, StaffIndex};
+use super::{HistoryKey, IndexWriter, StaffIndex, order_name};
 use crate::priority::lower_priority;
 
 /// How often the thread looks for new events.
@@ -167,6 +171,14 @@ impl IndexFollower {
             }
             if event.sequence > self.named_upto {
                 self.writer.add_names_of(&event, texts);
+                if event.kind == EventType::TermsChanged
+                    && let Some(Definition::Refund(head, id)) = Definition::decode(texts.note)
+                    && let Some(cause) = head.cause()
+                {
+                    let payment = PaymentText { reference: head.reference, id };
+                    let refund = self.known_refund(payment, cause, event.time_ms);
+                    self.writer.add_refund(refund);
+                }
             } else if event.kind == EventType::Joined && !is_of_list {
                 joins.push(event);
             }
@@ -174,6 +186,31 @@ impl IndexFollower {
         }
         self.writer.add_history(&events);
         self.recall_joins(&joins);
+    }
+
+    /// A reference has the sequence of the event of its hold. The ledger forgets that hold long
+    /// before the refund.
+    fn known_refund(
+        &mut self,
+        payment: PaymentText<'_>,
+        cause: RefundCause,
+        time_ms: u64,
+    ) -> KnownRefund {
+        let reference = payment.reference;
+        let block = self.events.read_block(reference.sequence().max(1), 1).ok().flatten();
+        let hold = block.and_then(|block| {
+            let record = block.events().first()?;
+            let event = record.event()?;
+            let texts = block.texts_of(record);
+            (texts.payment_text()?.reference == reference).then(|| RefundedHold {
+                order: order_name(event.id, texts).into(),
+                user: event.user,
+                product: event.product,
+                round: DropRound::from_text(texts.round),
+            })
+        });
+        let payment = String::from_utf8_lossy(payment.id).into();
+        KnownRefund { reference, payment, cause, time_ms, hold }
     }
 
     /// Gives support the early joins from before a restart. An event names neither the sale nor
@@ -218,7 +255,11 @@ impl IndexFollower {
         let skipped = std::mem::take(&mut self.skipped);
         // A skipped event may have forgotten a customer.
         self.writer.clear_names();
+        let mut refunds = Vec::new();
         image.visit_names(|row| match row {
+            NamedRow::Refund(payment, cause, time_ms) => {
+                refunds.push(self.known_refund(payment, cause, time_ms));
+            }
             NamedRow::Product(product, name) => self.writer.add_product(product, name),
             NamedRow::Ban(user, name) => self.writer.add_customer(user, name),
             NamedRow::Reservation(id, user, texts) => self.writer.add_reservation(id, user, texts),
@@ -229,5 +270,6 @@ impl IndexFollower {
                 }
             }
         });
+        self.writer.set_refunds(refunds);
     }
 }

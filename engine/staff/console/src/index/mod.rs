@@ -5,6 +5,7 @@
 //! - `names`: finds names by their beginning
 //! - `history`: the units over time; `unsold`: the stock at an earlier time
 //! - `waits`: how waiting carts have left their lists
+//! - `refunds`: the payments that have bought nothing
 //! - `follower`: the thread
 //!
 //! All have a limit of memory. At the limit, they forget what is oldest.
@@ -12,6 +13,7 @@
 pub(crate) mod follower;
 mod history;
 mod names;
+mod refunds;
 mod unsold;
 mod waits;
 
@@ -24,17 +26,18 @@ use sluice_protocol::DropRound;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::waiting::ListStep;
-use sluice_support::EndedWait;
+use sluice_support::{EndedWait, KnownRefund};
 
 pub(crate) use self::history::HistoryKey;
 pub(crate) use self::history::{ProductHistory, SalesHistory};
 use self::names::{NameShelf, NewNames};
+use self::refunds::RefundList;
 use self::waits::EndedWaits;
 
 /// The history gets the memory limit divided by this, and the names get the rest.
 const HISTORY_DIVISOR: usize = 8;
 
-/// Ended waits can take the memory limit divided by this from the names.
+/// Ended waits can take the memory limit divided by this from the names, and so can refunds.
 const WAITS_DIVISOR: usize = 4;
 
 /// A segment of names has at most the memory limit divided by this. So a merge needs little more.
@@ -46,6 +49,8 @@ pub(crate) enum NameKind {
     Customer,
     Order,
     Product,
+    /// The id of a payment is an alias of the order that it has bought.
+    Payment,
 }
 
 /// The part that calls read. An [`IndexWriter`] fills it.
@@ -54,6 +59,7 @@ pub(crate) struct StaffIndex {
     names: Mutex<IndexedNames>,
     history: Mutex<SalesHistory>,
     waits: Mutex<EndedWaits>,
+    refunds: Mutex<RefundList>,
     last_call: Mutex<Option<Instant>>,
 }
 
@@ -61,7 +67,7 @@ pub(crate) struct StaffIndex {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct IndexedNames {
     /// One shelf for each [`NameKind`].
-    shelves: [NameShelf; 3],
+    shelves: [NameShelf; 4],
     /// They follow all events up to this sequence. `None` while they are being rebuilt.
     complete_upto: Option<u64>,
 }
@@ -95,6 +101,10 @@ impl StaffIndex {
         self.waits.lock().of_user(user)
     }
 
+    pub(crate) fn refunds(&self) -> MutexGuard<'_, RefundList> {
+        self.refunds.lock()
+    }
+
     pub(crate) fn history(&self) -> MutexGuard<'_, SalesHistory> {
         self.history.lock()
     }
@@ -105,8 +115,8 @@ impl StaffIndex {
 pub(crate) struct IndexWriter {
     index: Arc<StaffIndex>,
     bytes_max: usize,
-    shelves: [NameShelf; 3],
-    new: [NewNames; 3],
+    shelves: [NameShelf; 4],
+    new: [NewNames; 4],
     may_have_erased_names: bool,
     complete_upto: Option<u64>,
 }
@@ -158,12 +168,36 @@ impl IndexWriter {
             None => self.add(NameKind::Order, texts.id, id),
         }
         self.add_customer(user, texts.user);
+        self.add_payment(id, texts);
+    }
+
+    /// Replaces the refunds with those of a frozen ledger.
+    pub(crate) fn set_refunds(&mut self, mut refunds: Vec<KnownRefund>) {
+        refunds.sort_by_key(|refund| refund.time_ms);
+        let mut list = RefundList::default();
+        refunds.into_iter().for_each(|refund| list.add(refund, self.bytes_max / WAITS_DIVISOR));
+        *self.index.refunds() = list;
+    }
+
+    pub(crate) fn add_refund(&mut self, refund: KnownRefund) {
+        self.index.refunds().add(refund, self.bytes_max / WAITS_DIVISOR);
+    }
+
+    fn add_payment(&mut self, id: ReservationId, texts: TextFields<'_>) {
+        if let Some(paid) = texts.payment_text().filter(|paid| !paid.id.is_empty()) {
+            let payment = String::from_utf8_lossy(paid.id);
+            self.new[NameKind::Payment as usize].push_alias(&payment, &order_name(id, texts));
+            self.shelve_if_large(NameKind::Payment);
+        }
     }
 
     /// Adds the names that an event brings.
     pub(crate) fn add_names_of(&mut self, event: &Event, texts: TextFields<'_>) {
         match event.kind {
             EventType::Reserved => self.add_reservation(event.id, event.user, texts),
+            EventType::Confirmed if texts.link().is_none_or(|(link, _)| link.line() == 1) => {
+                self.add_payment(event.id, texts);
+            }
             EventType::Joined => self.add_customer(event.user, texts.user),
             EventType::TermsChanged => match Definition::decode(texts.note) {
                 Some(Definition::Forgotten(_)) => {
@@ -210,7 +244,7 @@ impl IndexWriter {
     pub(crate) fn publish(&mut self, read_upto: Option<u64>) -> usize {
         self.complete_upto = read_upto.filter(|_| !self.may_have_erased_names);
         self.shelve();
-        self.name_bytes() + self.index.history().bytes() + self.index.waits.lock().bytes()
+        self.name_bytes() + self.index.history().bytes() + self.list_bytes()
     }
 
     fn add(&mut self, kind: NameKind, text: &[u8], number: impl std::fmt::Display) {
@@ -219,7 +253,11 @@ impl IndexWriter {
             Ok("") | Err(_) => new.push_number(number),
             Ok(text) => new.push(text),
         }
-        if new.is_large(self.bytes_max / SEGMENT_DIVISOR) {
+        self.shelve_if_large(kind);
+    }
+
+    fn shelve_if_large(&mut self, kind: NameKind) {
+        if self.new[kind as usize].is_large(self.bytes_max / SEGMENT_DIVISOR) {
             self.shelve();
         }
     }
@@ -228,10 +266,10 @@ impl IndexWriter {
         for (shelf, new) in self.shelves.iter_mut().zip(&mut self.new) {
             shelf.add(std::mem::take(new), self.bytes_max / SEGMENT_DIVISOR);
         }
-        let other_bytes = self.bytes_max / HISTORY_DIVISOR + self.index.waits.lock().bytes();
+        let other_bytes = self.bytes_max / HISTORY_DIVISOR + self.list_bytes();
         while self.name_bytes() > self.bytes_max.saturating_sub(other_bytes) {
             let largest = self.shelves.iter_mut().max_by_key(|shelf| shelf.bytes());
-            largest.expect("there are three shelves").forget_oldest();
+            largest.expect("there are four shelves").forget_oldest();
         }
         let new = IndexedNames { shelves: self.shelves.clone(), complete_upto: self.complete_upto };
         // The old segments are freed after the lock.
@@ -241,6 +279,18 @@ impl IndexWriter {
 
     fn name_bytes(&self) -> usize {
         self.shelves.iter().map(NameShelf::bytes).sum()
+    }
+
+    fn list_bytes(&self) -> usize {
+        self.index.waits.lock().bytes() + self.index.refunds().bytes()
+    }
+}
+
+/// The id of the order to which an item belongs, as staff type it.
+fn order_name(id: ReservationId, texts: TextFields<'_>) -> String {
+    match texts.link().map_or((id, texts.id), |(link, name)| (link.order(), name)) {
+        (id, []) => id.to_string(),
+        (_, name) => String::from_utf8_lossy(name).into_owned(),
     }
 }
 

@@ -45,6 +45,12 @@ impl NewNames {
         self.unsorted.push((self.scratch.as_bytes(), spelling.as_bytes()));
     }
 
+    /// Lets [`NameShelf::look_up`] find a name by another text.
+    pub(super) fn push_alias(&mut self, alias: &str, name: &str) {
+        fold_into(alias, &mut self.scratch);
+        self.unsorted.push((self.scratch.as_bytes(), name.as_bytes()));
+    }
+
     /// Numbers and UUIDs have no capitals.
     pub(super) fn push_number(&mut self, number: impl Display) {
         self.scratch.clear();
@@ -75,6 +81,18 @@ impl NameShelf {
                 .into_owned()
         };
         found.into_iter().take(limit).map(spell).collect()
+    }
+
+    /// The names that have exactly this alias, in any letter case.
+    pub(crate) fn look_up(&self, alias: &str) -> Vec<String> {
+        let mut wanted = String::new();
+        fold_into(alias, &mut wanted);
+        let wanted = wanted.as_bytes();
+        let entries = self.segments.iter().flat_map(|segment| {
+            let entries = (segment.first_from(wanted)..segment.len()).map(|nth| segment.get(nth));
+            entries.take_while(|(folded, _)| *folded == wanted)
+        });
+        entries.map(|(_, name)| String::from_utf8_lossy(name).into_owned()).collect()
     }
 
     /// Whether names were dropped because of the limit of memory.

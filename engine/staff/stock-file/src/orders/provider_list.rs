@@ -256,10 +256,7 @@ impl ProviderColumns {
         Ok(cart.into())
     }
 
-    fn read_goods(
-        &self,
-        row: &TableRow<'_>,
-    ) -> Result<Option<(UserKey, Vec<(ProductKey, u32)>)>, String> {
+    fn read_goods(&self, row: &TableRow<'_>) -> Result<Option<(UserKey, OrderedUnits)>, String> {
         let cell = row.value_of(self.items)?;
         let Some(user) = self.user.filter(|_| !cell.is_empty()) else { return Ok(None) };
         let user = read_name(row, user)?.ok_or("the user is missing")?;
@@ -272,6 +269,8 @@ impl ProviderColumns {
         Ok(Some((user, items.collect::<Result<_, String>>()?)))
     }
 }
+
+type OrderedUnits = Vec<(ProductKey, u32)>;
 
 /// Returns the first header with any separator, and the rows after it.
 fn find_columns(text: &DelimitedText) -> Result<(ProviderColumns, DelimitedRows<'_>), String> {

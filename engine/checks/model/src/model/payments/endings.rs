@@ -2,19 +2,17 @@
 //!
 //! Deliberately not here: more of them than one entry frees.
 
-use sluice_protocol::ReservationState::Confirmed;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::folded::hash_words;
-use sluice_protocol::payment::{PaymentText, PurchaseReturnItem, RefundCause, RefundHead};
+use sluice_protocol::payment::{PaymentText, RefundCause, RefundHead};
 use sluice_protocol::returns::RETURN_PERIOD_MS_DEFAULT;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, Status, Texts};
+use sluice_protocol::{Answer, Status};
 
-use super::notices::OLDEST_HOLD_MS;
+use super::notices::{OLDEST_HOLD_MS, SLOWEST_PAYMENT_MS};
 use super::state::ModelRefund;
 use crate::model::applier::ModelApplier;
 use crate::model::checkout_case::PaymentCase;
-use crate::model::record::RecordKind;
 use crate::model::shop_state::{StoredLine, ordered};
 
 /// Among refunds that end together, the one with the lowest such number is evicted first.
@@ -26,26 +24,6 @@ pub(super) fn refund_id(payment: PaymentText<'_>) -> u128 {
 }
 
 impl ModelApplier<'_> {
-    /// Returns the answer to each item. `Err` contains the answer to all of them.
-    pub(in crate::model) fn return_purchase(
-        &mut self,
-        items: &[PurchaseReturnItem],
-        texts: &[Texts],
-    ) -> Result<Vec<Answer>, Answer> {
-        let reference = items[0].reference;
-        let id = items[0].line.id().0;
-        let sale = self.shop().referred_cart(reference.cart().0).last_if(Confirmed).map(|it| it[0]);
-        let earlier = self.shop().record(id).filter(|it| it.kind == RecordKind::Return);
-        let mut known = sale.into_iter().chain(earlier.map(|line| (id, line)));
-        let known = known.find(|(_, line)| self.state.reference_of(line) == Some(reference));
-        let (id, line) = known.ok_or(Answer::status_only(self.at, Status::UnknownReservation))?;
-        let items: Vec<_> =
-            items.iter().map(|it| it.line.with_order(line.order(id).into())).collect();
-        let mut texts = texts.to_vec();
-        texts[0] = TextFields { order: &[], ..texts[0].fields() }.into();
-        self.take_back(&items, &texts, Some(reference))
-    }
-
     /// Keeps the line of a return as long as this order, and at least for the retention time.
     pub(in crate::model) fn keep_return(&mut self, id: u128, sale: &[StoredLine]) {
         let end_ms = sale[0].1.ended_ms.saturating_add(self.return_period_ms(sale));
@@ -82,13 +60,8 @@ impl ModelApplier<'_> {
         if refunds.contains_key(&id) {
             return Ok(false);
         }
-        if 4 * refunds.len() >= self.state.records_max
-            && let Some((until_ms, first)) = refunds.iter().map(|(id, it)| (it.until_ms, *id)).min()
-            && let Some(sales) = &mut self.state.horizon.sales
-        {
-            sales.early_until_ms = sales.early_until_ms.max(until_ms);
-            self.forget_refund(first);
-            self.note_payment(PaymentCase::RefundEvicted, true);
+        if 4 * refunds.len() >= self.state.records_max {
+            self.evict_refund();
         }
         self.check_space(1).map_or(Ok(()), Err)?;
         let refund = ModelRefund {
@@ -99,6 +72,17 @@ impl ModelApplier<'_> {
         };
         self.state.payments.refunds.insert(id, refund);
         Ok(true)
+    }
+
+    pub(in crate::model) fn evict_refund(&mut self) {
+        let refunds = self.state.payments.refunds.iter();
+        if let Some((until_ms, first)) = refunds.map(|(id, it)| (it.until_ms, *id)).min()
+            && let Some(sales) = &mut self.state.horizon.sales
+        {
+            sales.early_until_ms = sales.early_until_ms.max(until_ms);
+            self.forget_refund(first);
+            self.note_payment(PaymentCase::RefundEvicted, true);
+        }
     }
 
     pub(in crate::model) fn forget_old_payments(&mut self) {
@@ -136,9 +120,8 @@ impl ModelApplier<'_> {
     /// A refund outlasts its reference: its retention time, a slow payment, and that time again.
     fn refund_end_ms(&self, goods: Option<&[StoredLine]>) -> u64 {
         let period_ms = goods.map_or(RETURN_PERIOD_MS_DEFAULT, |it| self.return_period_ms(it));
-        self.state
-            .now_ms
-            .saturating_add(period_ms.max(2 * self.state.retention_ms + OLDEST_HOLD_MS))
+        let slow_ms = OLDEST_HOLD_MS + if self.format >= 6 { SLOWEST_PAYMENT_MS } else { 0 };
+        self.state.now_ms.saturating_add(period_ms.max(2 * self.state.retention_ms + slow_ms))
     }
 
     fn return_period_ms(&self, lines: &[StoredLine]) -> u64 {

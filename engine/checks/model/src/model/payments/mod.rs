@@ -10,6 +10,7 @@ mod endings;
 mod late_goods;
 mod notices;
 mod references;
+mod sales;
 mod settling;
 mod state;
 

@@ -17,6 +17,8 @@ use crate::model::shop_state::{StoredLine, ordered};
 /// No hold gets older than 14 days.
 pub(super) const OLDEST_HOLD_MS: u64 = 14 * 86_400_000;
 
+pub(super) const SLOWEST_PAYMENT_MS: u64 = 30 * 86_400_000;
+
 impl ModelApplier<'_> {
     /// `Err` contains a refusal.
     pub(in crate::model) fn announce_payment(
@@ -28,6 +30,10 @@ impl ModelApplier<'_> {
             return Err(Answer::already_confirmed(self.at, sale[0].1.sequence));
         }
         let goods = self.goods_of(item.reference, &cart).or(Err(self.not_held()))?;
+        if item.is_slow() && self.format >= 6 {
+            self.lengthen_reference(item.reference, &cart);
+        }
+        let cart = self.shop().referred_cart(item.reference.cart().0);
         let hold = match cart.last_if(Held) {
             Some(hold) if self.state.are_same_goods(hold, &goods) => hold.to_vec(),
             None if item.is_slow() => self.hold_for_slow_payment(&goods, &cart)?,
@@ -53,6 +59,43 @@ impl ModelApplier<'_> {
         } else {
             self.shop().outcome(id)
         })
+    }
+
+    /// The first slow notice lets a reference sell for 30 days, and keeps its cart's later holds.
+    fn lengthen_reference(&mut self, reference: Reference, cart: &ReferredCart) {
+        let own = self.own_lines(reference, cart).map(|lines| lines[0]);
+        let Some((own, _)) = own.filter(|(_, it)| it.notes.slow.sells_until_ms == 0) else {
+            return;
+        };
+        let until_ms = self.at.time_ms.saturating_add(SLOWEST_PAYMENT_MS);
+        for id in self.holds_since(reference, cart).iter().map(|lines| lines[0].0).chain([own]) {
+            if self.state.reference_of(&self.state.records[&id]).is_some() {
+                self.record_mut(id).notes.slow.kept_until_ms = until_ms;
+            }
+        }
+        self.record_mut(own).notes.slow.sells_until_ms = until_ms;
+    }
+
+    /// The version of an ended line, if a slow payment has ever needed it.
+    pub(in crate::model) fn kept_for_slow_payment(&self, id: u128) -> Option<Vec<StoredLine>> {
+        let lines = self.shop().lines_of_version(id);
+        let (_, first) = lines.first()?;
+        (first.state != Confirmed && first.notes.slow.kept_until_ms > 0).then_some(lines)
+    }
+
+    /// Lets the retention time of these lines begin again. Returns whether they are still needed.
+    pub(in crate::model) fn keep_longer(&mut self, lines: &[StoredLine]) -> bool {
+        if lines[0].1.notes.slow.kept_until_ms <= self.state.cutoff_ms {
+            return false;
+        }
+        let now_ms = self.state.now_ms;
+        for (id, line) in lines.iter().filter(|(_, line)| line.changed_to.is_none()) {
+            self.keep_record(*id);
+            let position = self.state.add_to_retention_order(line.ended_ms, *id);
+            self.record_mut(*id).retention_position = position;
+        }
+        self.record_mut(lines[0].0).notes.slow.queued_ms = now_ms;
+        true
     }
 
     /// A hold that is taken over has had the notices that can explain its length.

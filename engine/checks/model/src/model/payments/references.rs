@@ -137,13 +137,15 @@ impl ModelApplier<'_> {
         if let Some(hold) = self.own_hold(reference, cart) {
             return Ok(hold.to_vec());
         }
+        if !self.failed_sales(reference.number(), cart).is_empty() {
+            return Err(RefundCause::Cancelled);
+        }
         let last = cart.known.last.as_ref().ok_or(RefundCause::TooLate)?.number;
-        let holds = (reference.number()..=last).map(|it| self.shop().lines(cart.order_id(it)));
-        let holds: Vec<_> = holds.filter(|lines| !lines.is_empty()).collect();
+        let holds = self.holds_since(reference, cart);
         let waiting = holds.iter().find(|lines| lines[0].1.notes.awaited == Some(reference));
-        let goods =
-            waiting.cloned().or(self.own_lines(reference, cart)).ok_or(RefundCause::TooLate)?;
-        if !self.is_in_time(&goods) || last.saturating_sub(reference.number()) >= FURTHER_HOLDS {
+        let mut versions = waiting.cloned().into_iter().chain(self.own_lines(reference, cart));
+        let goods = versions.find(|lines| self.is_in_time(lines)).ok_or(RefundCause::TooLate)?;
+        if last.saturating_sub(reference.number()) >= FURTHER_HOLDS {
             return Err(RefundCause::TooLate);
         }
         let is_cancelled = |hold: &ModelRecord| {
@@ -154,6 +156,28 @@ impl ModelApplier<'_> {
             return Err(RefundCause::Cancelled);
         }
         Ok(goods)
+    }
+
+    pub(super) fn holds_since(
+        &self,
+        reference: Reference,
+        cart: &ReferredCart,
+    ) -> Vec<Vec<StoredLine>> {
+        let last = cart.known.last.as_ref().map_or(0, |order| order.number);
+        let holds = (reference.number()..=last).map(|it| self.shop().lines(cart.order_id(it)));
+        holds.filter(|lines| !lines.is_empty()).collect()
+    }
+
+    /// The orders from this number on whose payments have failed.
+    pub(in crate::model) fn failed_sales(
+        &self,
+        from: u16,
+        cart: &ReferredCart,
+    ) -> Vec<Vec<StoredLine>> {
+        let end = cart.known.last.as_ref().map_or(cart.known.number, |order| order.number);
+        let numbers = from.max(end.saturating_sub(FURTHER_HOLDS))..end;
+        let orders = numbers.filter_map(|it| self.shop().lasting_lines(cart.order_id(it)));
+        orders.filter(|lines| lines[0].1.notes.has_failed).collect()
     }
 
     /// Why a payment without a stored answer may have had one.
@@ -181,7 +205,11 @@ impl ModelApplier<'_> {
         {
             // Each answer outlasts its reference, unless the ledger has needed the space.
             let was_full = self.state.horizon.lacks_recent_sales(self.state.cutoff_ms);
-            return (has_lost_refund && was_full).then_some(UnknownCause::Evicted);
+            // But a sale can be forgotten before the reference of a slow payment.
+            let has_lost_sale = own.is_some_and(|lines| self.is_only_awaited(&lines[0].1))
+                && sale.is_none()
+                && self.shop().is_doubted(payment.reference.cart().0);
+            return (has_lost_sale || has_lost_refund && was_full).then_some(UnknownCause::Evicted);
         }
         let paid = sale.and_then(|line| self.state.reference_of(&line));
         let is_of_this_sale = paid.is_some_and(|paid| paid.sequence() <= issued);
@@ -195,16 +223,30 @@ impl ModelApplier<'_> {
     }
 
     /// The lines that are left of the version which has got this reference.
-    fn own_lines(&self, reference: Reference, cart: &ReferredCart) -> Option<Vec<StoredLine>> {
+    pub(super) fn own_lines(
+        &self,
+        reference: Reference,
+        cart: &ReferredCart,
+    ) -> Option<Vec<StoredLine>> {
         let id = line_id(cart.order_id(reference.number()).into(), reference.version(), 1).0;
         let first = self.shop().record(id).filter(ModelRecord::has_taken_units)?;
         (self.state.reference_of(&first)? == reference).then(|| self.shop().lines_of_version(id))
     }
 
     fn is_in_time(&self, lines: &[StoredLine]) -> bool {
-        let first = lines[0].1;
+        let first = &lines[0].1;
+        (self.is_retained(first) || self.is_only_awaited(first))
+            && lines.len() == first.link.map_or(1, |link| link.lines.into())
+    }
+
+    fn is_retained(&self, first: &ModelRecord) -> bool {
         let end_ms = if first.state == Held { first.deadline_ms } else { first.ended_ms };
         self.state.cutoff_ms < end_ms.saturating_add(self.state.retention_ms)
-            && lines.len() == first.link.map_or(1, |link| link.lines.into())
+    }
+
+    pub(super) fn is_only_awaited(&self, first: &ModelRecord) -> bool {
+        !self.is_retained(first)
+            && first.state != Confirmed
+            && first.notes.slow.sells_until_ms > self.state.cutoff_ms
     }
 }

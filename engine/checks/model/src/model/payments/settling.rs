@@ -11,7 +11,7 @@ use super::endings::refund_id;
 use super::references::ReferredCart;
 use crate::model::applier::ModelApplier;
 use crate::model::checkout_case::PaymentCase;
-use crate::model::shop_state::StoredLine;
+use crate::model::shop_state::{StoredLine, ordered};
 
 /// Why a payment does not get its goods.
 pub(super) enum PaymentFailure {
@@ -35,15 +35,20 @@ impl ModelApplier<'_> {
     /// `Err` contains an answer that decides nothing.
     pub(in crate::model) fn settle_payment(&mut self, item: &SettleItem) -> Result<Answer, Answer> {
         let id = &self.texts.fields().note.to_vec()[..];
-        if !(1..=200).contains(&id.len()) || id.contains(&0) || str::from_utf8(id).is_err() {
-            return Err(InvalidCause::PaymentId.answer(self.at, id.len() as u64));
-        }
+        self.check_payment_id(id)?;
         let payment = PaymentText { reference: item.reference, id };
         let cart = self.cart_of(item.reference);
         let sale = cart.last_if(Confirmed);
         if let Some(sale) = sale.filter(|it| self.state.payment_of(&it[0].1) == Some(id)) {
             self.note_payment(PaymentCase::SaleRepeated, true);
-            return Ok(self.with_order_name(self.shop().outcome_of_lines(sale), sale));
+            let (returned, still_sold) = self.shop().units_of_sale(sale);
+            let sold = sale[0].1.outcome(self.at, false).with_order_returns(returned, still_sold);
+            return Ok(self.with_order_name(sold, sale));
+        }
+        if let Some(failed) = self.failed_sale(id, &cart) {
+            let returned = ordered(&failed).map(|line| u64::from(line.returned)).sum();
+            let sold = failed[0].1.outcome(self.at, false).with_order_returns(returned, 0);
+            return Ok(self.with_order_name(sold.with_failed_payment(), &failed));
         }
         if let Some(refund) = self.state.payments.refunds.get(&refund_id(payment)).copied() {
             self.note_payment(PaymentCase::RefundRepeated, true);
@@ -68,6 +73,13 @@ impl ModelApplier<'_> {
         }
     }
 
+    pub(super) fn check_payment_id(&self, id: &[u8]) -> Result<(), Answer> {
+        if !(1..=200).contains(&id.len()) || id.contains(&0) || str::from_utf8(id).is_err() {
+            return Err(InvalidCause::PaymentId.answer(self.at, id.len() as u64));
+        }
+        Ok(())
+    }
+
     fn sell_or_refund(
         &mut self,
         payment: PaymentText<'_>,
@@ -83,7 +95,13 @@ impl ModelApplier<'_> {
             None => self.ready_late_goods(goods, cart, is_anew),
         };
         match lines {
-            Ok(lines) => Ok(self.sell_to(payment, &lines)),
+            Ok(lines) => {
+                self.note_payment(
+                    PaymentCase::SoldToSlowPayment,
+                    self.is_only_awaited(&goods[0].1),
+                );
+                Ok(self.sell_to(payment, &lines))
+            }
             Err(PaymentFailure::Open(answer)) => Err(answer),
             Err(PaymentFailure::Refund(cause)) => {
                 let answer = self.refund(payment, cause, Some(goods))?;

@@ -36,11 +36,27 @@ pub(in crate::model) struct PaymentNotes {
     pub(in crate::model) is_cancelled_by_staff: bool,
     /// A list has offered it, so it keeps its user.
     pub(in crate::model) is_offer: bool,
-    pub(super) has_had_notice: bool,
+    pub(in crate::model) has_had_notice: bool,
     /// Whether any hold of its cart has waited for a slow payment.
     pub(super) has_waited: bool,
     /// The reference of that payment, if this is the hold that waits.
     pub(super) awaited: Option<Reference>,
+    pub(in crate::model) slow: SlowTimes,
+    /// Whether the payment that has bought it has failed since.
+    pub(in crate::model) has_failed: bool,
+    /// Whether an order that has replaced it is not among its successors.
+    pub(super) lacks_order: bool,
+    /// The ids of the orders that have replaced it after its sale, as a note.
+    pub(super) successors: StoredTexts,
+}
+
+/// The times of a version after the notice of a slow payment. 0 stands for none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(in crate::model) struct SlowTimes {
+    pub(super) sells_until_ms: u64,
+    pub(super) kept_until_ms: u64,
+    /// When its retention time has last begun again.
+    pub(in crate::model) queued_ms: u64,
 }
 
 impl ModelState {
@@ -80,7 +96,11 @@ impl ModelApplier<'_> {
         let new = self.shop().lines(order);
         let mut notes =
             PaymentNotes { has_waited: first.notes.has_waited, ..PaymentNotes::default() };
+        notes.slow.kept_until_ms = first.notes.slow.kept_until_ms;
         if first.order(id) == order {
+            if first.notes.slow.sells_until_ms == 0 {
+                self.record_mut(id).notes.slow = SlowTimes::default();
+            }
             notes.is_offer = first.notes.is_offer;
             notes.has_had_notice = first.notes.has_had_notice;
             notes.awaited = first.notes.awaited.filter(|_| self.state.are_same_goods(old, &new));
@@ -101,8 +121,13 @@ impl ModelApplier<'_> {
     /// Gives an order what the row of a takeover says about its payment.
     pub(in crate::model) fn repeat_payment(&mut self, order: u128) {
         let texts = self.texts.clone();
-        let Some(payment) = texts.fields().payment_text() else { return };
         let Some(lines) = self.shop().lasting_lines(order) else { return };
+        let Some(payment) = texts.fields().payment_text() else {
+            let sale = texts.fields().staff_reason().and_then(|_| self.sale_behind(order));
+            return sale
+                .into_iter()
+                .for_each(|it| self.add_to_sale(it, lines[0].1.order(lines[0].0)));
+        };
         match lines[0].1.state {
             Held => self.guess_notices(&lines),
             Confirmed if self.state.payment_of(&lines[0].1).is_none() && !payment.id.is_empty() => {
@@ -110,7 +135,11 @@ impl ModelApplier<'_> {
             }
             _ => {}
         }
-        self.keep_cart_name(self.shop().lasting_lines(order).expect("the order has stayed")[0]);
+        let (id, first) = self.shop().lasting_lines(order).expect("the order has stayed")[0];
+        match self.sale_behind(order).filter(|sale| *sale != first.order(id)) {
+            Some(sale) => self.add_to_sale(sale, first.order(id)),
+            None => self.keep_cart_name((id, first)),
+        }
     }
 
     pub(super) fn store_payment(&mut self, order: u128, payment: PaymentText<'_>) {

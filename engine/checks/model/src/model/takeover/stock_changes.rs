@@ -4,6 +4,7 @@
 use sluice_ledger::command::StockChangeCommand;
 use sluice_protocol::basket::{ReturnItem, ReturnedUnits};
 use sluice_protocol::limits::{BASKET_LINES_MAX, STOCK_MAX};
+use sluice_protocol::payment::FAILED_PAYMENT_PREFIX;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::text::TextFields;
@@ -101,7 +102,14 @@ impl ModelApplier<'_> {
         }
         let mut texts = vec![Texts::default(); items.len()];
         texts[0] = self.texts.clone();
-        Ok(self.take_back(&items, &texts, texts[0].reference())?[0])
+        let answer = self.take_back(&items, &texts, texts[0].reference())?[0];
+        if answer.status() == Some(Status::Done)
+            && texts[0].fields().id.starts_with(FAILED_PAYMENT_PREFIX.as_bytes())
+            && let Some(sale) = self.sale_behind(order.0)
+        {
+            self.change_notes(sale, |notes| notes.has_failed = true);
+        }
+        Ok(answer)
     }
 
     fn repeat_count(&mut self, item: &TakeOverItem) -> Result<Answer, Answer> {

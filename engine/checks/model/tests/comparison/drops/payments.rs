@@ -24,6 +24,8 @@ pub(super) struct PayingShop {
     payments: Vec<(SettleItem, String)>,
     /// Whether each payment of a cart was sold or refunded, in this cluster or in a lost one.
     decisions: BTreeMap<(ReservationId, String), ReservationState>,
+    /// Staff have given these a second answer. After a restore, the ledger can have both.
+    overruled: BTreeSet<(ReservationId, String)>,
 }
 
 #[test]
@@ -47,9 +49,9 @@ fn payments_follow_the_model_through_images_and_restores() {
             paying.lose_cluster(|it| it.live(40));
         }
         paying.live(50);
-        let later_ms = u64::from(DAY_MS) * paying.shop.pick(&[0, 15, 400]);
+        let later_ms = u64::from(DAY_MS) * paying.shop.pick(&[0, 2, 15, 29, 400]);
         paying.shop.pair.apply(later_ms, Vec::new());
-        paying.live(10);
+        paying.live(25);
         let pair = &paying.shop.pair;
         seen.add(pair);
         cases.extend(pair.model.payment_cases());
@@ -91,7 +93,13 @@ impl PayingShop {
         let open = (1..=5).filter(|_| !has_drops || seed % 8 < 4);
         let puts = open.map(|id| PutProductCommand { stock: None, ..shop.put(id) }).collect();
         shop.pair.apply(0, vec![Batch::RecordCatalogue(vec![0]), Batch::PutProduct(puts)]);
-        Self { shop, has_drops, payments: Vec::new(), decisions: BTreeMap::new() }
+        Self {
+            shop,
+            has_drops,
+            payments: Vec::new(),
+            decisions: BTreeMap::new(),
+            overruled: BTreeSet::new(),
+        }
     }
 
     /// Applies this many entries.
@@ -125,6 +133,9 @@ impl PayingShop {
             38..45 => shop.return_purchase(),
             45..48 => shop.cancel_as_staff(),
             48 => vec![Batch::ForgetPurchases(vec![1])],
+            49 => shop.give_up_attempt(),
+            50..53 => shop.fail_payment(),
+            53..58 => shop.exchange_purchase(),
             _ => shop.change_purchase(),
         }
     }
@@ -147,9 +158,13 @@ impl PayingShop {
         let answer = self.shop.pair.apply(later_ms, settle(item, &id, &keys))[0];
         self.payments.push((item, id.clone()));
         if answer.state() != ReservationState::None {
-            let earlier = self.decisions.insert((item.reference.cart(), id), answer.state());
-            let is_final = earlier.is_none_or(|state| state == answer.state());
-            assert!(is_final || item.is_anew(), "{item:?} was {earlier:?}, and gets {answer:?}");
+            let payment = (item.reference.cart(), id);
+            let earlier = self.decisions.insert(payment.clone(), answer.state());
+            if earlier.is_some_and(|state| state != answer.state()) {
+                let is_overruled = item.is_anew() || self.overruled.contains(&payment);
+                assert!(is_overruled, "{item:?} was {earlier:?}, and gets {answer:?}");
+                self.overruled.insert(payment);
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 //! Lists the products, the users and the orders of an image, for the index of the console.
 
+use sluice_protocol::payment::{PaymentText, RefundCause};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{DropRound, ProductId, ReservationId, ReservationState, UserId};
 
@@ -13,6 +14,8 @@ pub enum NamedRow<'a> {
     Product(ProductId, &'a [u8]),
     /// A reservation that has taken units, or a folded order.
     Reservation(ReservationId, UserId, TextFields<'a>),
+    /// A payment that has got `refund`, with the cause and the ledger time.
+    Refund(PaymentText<'a>, RefundCause, u64),
     /// A banned user with the name, which can be empty.
     Ban(UserId, &'a [u8]),
     /// A payment or a return, unless it belongs to no drop and its product has forgotten orders.
@@ -69,7 +72,11 @@ impl Image {
                         units,
                     });
                 }
-                if record.has_taken_units() {
+                if record.is_refund()
+                    && let Some((payment, cause)) = texts.payment_text().zip(record.refund_cause())
+                {
+                    visit(NamedRow::Refund(payment, cause, record.time_ms));
+                } else if record.has_taken_units() {
                     visit(NamedRow::Reservation(record.id.into(), record.user.into(), texts));
                 } else if record.is_folded() && record.folded_portion().is_first {
                     let texts = TextFields { order: &[], ..texts };

@@ -22,6 +22,7 @@ use crate::borders::Ledger;
 use crate::state::catalogue::{
     LedgerProduct, LedgerSale, ProductOffer, ProductState, ProductTiers,
 };
+use crate::vocabulary::formats::Rules;
 
 /// Totals of a ledger, for operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -92,6 +93,12 @@ impl Ledger {
     /// Whether the last entry has used up the work that it may do for lists, as the next one will.
     pub fn has_list_work(&self) -> bool {
         self.lists.has_work()
+    }
+
+    /// Whether a leader that is short of memory can make it forget anything.
+    pub fn can_shed(&self) -> bool {
+        let sheds_refunds = Rules::of(self.format_min()).sheds_refunds;
+        self.has_folded_orders() || (sheds_refunds && self.orders.has_surplus_refunds())
     }
 
     /// Whether records remain that can be freed now, or that the ban sweep must read, or whether

@@ -6,6 +6,7 @@
 
 use sluice_protocol::ReservationState::{self, Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
+use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::limits::{HOLD_AGE_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::restore::rows::UNKNOWN_DEADLINE;
@@ -96,7 +97,11 @@ impl EntryApplier<'_, '_> {
     /// Whether a provider's list has sold the cart of a row, perhaps under another id.
     fn is_paid_by_list(&self, texts: &TextFields<'_>) -> bool {
         let restore = self.log.restore();
-        let payment = texts.payment_text().filter(|_| restore.status().has_payments());
+        // The new order of an exchange has the payment too.
+        let name = split_cart_order_id(texts.link().map_or(texts.id, |(_, name)| name));
+        let own_cart = name.map(|(cart, _)| cart_order_id(cart, 1).id());
+        let payment = texts.payment_text().filter(|it| Some(it.reference.cart()) == own_cart);
+        let payment = payment.filter(|_| restore.status().has_payments());
         let cart = payment.and_then(|it| self.orders.named_cart(it.reference.cart().0, &[]).ok());
         let sold = cart.and_then(|cart| cart.head_if(Confirmed));
         let first = restore.gap_end().saturating_sub(SALE_SEQUENCES);
@@ -105,20 +110,26 @@ impl EntryApplier<'_, '_> {
 
     /// Adds to an order what its row says about its payment, also if the ledger has had the order.
     pub(super) fn complete_purchase(&mut self, order: ReservationId, texts: &TextFields<'_>) {
-        let Some(payment) = texts.payment_text() else { return };
+        if texts.payment.is_empty() {
+            return;
+        }
         let Some(slot) = self.orders.find_lasting(order.0, |it| it.has_taken_units()) else {
             return;
         };
         let head = self.orders.head_of(slot);
         let lacks_payment = self.orders.mark(head).is_none_or(|mark| mark.id.is_empty());
-        match self.orders.portion(head).state() {
-            Confirmed if lacks_payment && !payment.id.is_empty() => {
+        match (self.orders.portion(head).state(), texts.payment_text()) {
+            (Confirmed, Some(payment)) if lacks_payment && !payment.id.is_empty() => {
                 self.orders.mark_as_paid(head, payment);
             }
-            Held => self.purchases().infer_notices(head),
+            (Held, Some(_)) => self.purchases().infer_notices(head),
             _ => {}
         }
-        self.orders.name_cart(head);
+        match self.orders.sale_behind(head).filter(|_| self.log.rules().follows_exchanges) {
+            Some(sold) if sold != head => self.orders.add_to_sale(sold, head),
+            _ if texts.payment_text().is_some() => self.orders.name_cart(head),
+            _ => {}
+        }
     }
 
     /// Gives the portions of a hold their last state, or sells those of an expired one.

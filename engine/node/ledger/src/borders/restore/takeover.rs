@@ -12,6 +12,7 @@
 use sluice_protocol::ReservationState::{self, Applied, Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::basket::{ReturnItem, ReturnedUnits};
 use sluice_protocol::limits::{BASKET_LINES_MAX, PRODUCT_DRAWS_MAX};
+use sluice_protocol::payment::FAILED_PAYMENT_PREFIX;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::text::TextFields;
@@ -247,7 +248,16 @@ impl<'a> EntryApplier<'_, 'a> {
             return Err(Refusal::missing(RefusedField::Product).into());
         }
         let reference = texts.payment_text().map(|it| it.reference);
-        self.checkout().take_back(&items, &[*texts], reference).map_err(|refusal| match refusal {
+        let outcome = self.checkout().take_back(&items, &[*texts], reference);
+        if outcome.is_ok()
+            && self.log.rules().follows_exchanges
+            && texts.id.starts_with(FAILED_PAYMENT_PREFIX.as_bytes())
+            && let Some(slot) = self.orders.find_lasting(order.0, |it| it.has_taken_units())
+            && let Some(sold) = self.orders.sale_behind(self.orders.head_of(slot))
+        {
+            self.orders.mark_as_failed(sold);
+        }
+        outcome.map_err(|refusal| match refusal {
             RunRefusal::Whole(refusal) => refusal.into(),
             RunRefusal::Items(refused) => {
                 // In every format, this refusal has the time of the entry.

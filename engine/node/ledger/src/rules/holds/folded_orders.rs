@@ -21,6 +21,9 @@ use crate::vocabulary::settings::FORGOTTEN_PER_ENTRY_MAX;
 /// The least memory that forgetting one portion of a folded record frees, in bytes.
 pub const FOLDED_PORTION_BYTES: u64 = size_of::<OutcomeRecord>() as u64;
 
+/// With its texts and its index, a refund needs at least the memory of this many portions.
+const PORTIONS_PER_REFUND: u32 = 2;
+
 /// A portion of a folded record, while its reservation is being folded.
 pub(crate) struct FoldingPortion {
     /// Its number in the order.
@@ -31,9 +34,13 @@ pub(crate) struct FoldingPortion {
 }
 
 impl Holds<'_, '_> {
-    /// Forgets this many portions early, and the rest of the last order.
+    /// Forgets this many portions early, and the rest of the last order. Surplus refunds go first.
     pub(crate) fn shed_folded_orders(&mut self, portions: u32) -> Decision {
-        let portions = portions.min(FORGOTTEN_PER_ENTRY_MAX as u32);
+        let mut portions = portions.min(FORGOTTEN_PER_ENTRY_MAX as u32);
+        while portions > 0 && self.log.rules().sheds_refunds && self.orders.has_surplus_refunds() {
+            self.evict_refund();
+            portions = portions.saturating_sub(PORTIONS_PER_REFUND);
+        }
         self.forget_folded_beyond(self.orders.folded_portions().saturating_sub(portions));
         Ok(Outcome::Done { sequence: 0 })
     }
@@ -72,7 +79,8 @@ impl Holds<'_, '_> {
         if self.orders.answers_for_folded_orders() {
             texts.id = if portion.is_first { self.orders.order_name(slot) } else { &[] };
             texts.note = stored.note;
-            texts.payment = stored.for_clients().payment;
+            let has_notes = self.orders.paying_mark(slot).is_some();
+            texts.payment = if has_notes { stored.payment } else { stored.for_clients().payment };
             texts.round = self.orders.texts().get(slot).round;
             texts.order = extras.as_text();
         }

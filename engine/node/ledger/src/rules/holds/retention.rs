@@ -7,6 +7,8 @@
 //!   of the reservation are added to the user's *buyer total*. A folded record remains for the
 //!   return period: see `folded_orders`.
 //! - Buyer totals, restocks, write-offs and returns stay until their product is retired.
+//! - An ended hold goes round again while a slow payment of its cart may need it.
+//! - The row of a cart also stays for an order whose payment has failed.
 //! - A refund, and the return of a purchase, end at a time of their own.
 //! - The row of a cart lasts as long as its last order, which frees it, and at least for the
 //!   retention time after its last request. A row that is *alone* is among the ended records.
@@ -23,6 +25,7 @@ use sluice_protocol::{RefusedField, ReservationId, ReservationState};
 use super::Holds;
 use crate::containers::PREFETCH_BATCH;
 use crate::state::records::{CartOrderId, CartRow, Ending, ListHeads, OutcomeRecord, RecordList};
+use crate::views::purchase::Purchase;
 use crate::vocabulary::command::{ArchivedRaiseLimitsCommand, CartPlace};
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::vocabulary::settings::{FORGOTTEN_PER_ENTRY_MAX, LedgerSettings};
@@ -112,12 +115,20 @@ impl Holds<'_, '_> {
             if number % PREFETCH_BATCH == 0 {
                 self.limit_check().prefetch_freed(remaining.head);
             }
-            self.forget_record(remaining.head, &mut folding_into);
+            match self.orders.kept_version(remaining.head) {
+                Some((first, slow)) if slow.kept_until_ms > self.log.cutoff_ms() => {
+                    self.orders.queue_again(first, self.log.now_ms());
+                }
+                _ => self.forget_record(remaining.head, &mut folding_into),
+            }
         }
     }
 
     /// Forgets or folds a record that is the first of its list.
     pub(super) fn forget_record(&mut self, slot: u32, folding_into: &mut Option<u32>) {
+        if self.orders.get(slot).is_cart() && self.keep_for_failed_payment(slot) {
+            return;
+        }
         self.orders.delist(slot);
         let record = *self.orders.get(slot);
         if record.is_cart() {
@@ -247,9 +258,22 @@ impl Holds<'_, '_> {
                 Some(slot),
                 CartRow { is_alone: true, changed_ms: self.log.now_ms(), ..next },
             );
-        } else {
+        } else if !self.keep_for_failed_payment(slot) {
             self.orders.free(slot);
         }
+    }
+
+    /// Gives a row that would end to the last order whose payment has failed, because only the row
+    /// finds this order. Returns whether there is one.
+    fn keep_for_failed_payment(&mut self, slot: u32) -> bool {
+        let row = CartRow::from(self.orders.get(slot));
+        let Ok(cart) = self.orders.named_cart(row.key, &[]) else { return false };
+        let Some(number) = Purchase::of(&self.book(), &cart).last_failed_number() else {
+            return false;
+        };
+        let row = CartRow { number, is_emptied: false, is_alone: false, ..row };
+        self.orders.store_cart(Some(slot), row);
+        true
     }
 
     /// Makes an order that was taken over the last one of its cart, unless that one is newer. A
@@ -291,12 +315,8 @@ impl Holds<'_, '_> {
         id: &[u8],
         sequence: u64,
     ) -> Result<(), Refusal> {
-        let endings = self.orders.endings();
-        if endings.refunds() >= self.log.settings().records_max.div_ceil(4)
-            && let Some(Ending { slot, until_ms }) = endings.first_refund()
-        {
-            self.orders.note_forgotten_early(until_ms);
-            self.forget_refund(slot);
+        if self.orders.endings().refunds() >= self.log.settings().records_max.div_ceil(4) {
+            self.evict_refund();
         }
         ensure(self.book().has_capacity(), Refusal::Full)?;
         let payment = PaymentText { reference: refund.reference, id };
@@ -308,6 +328,14 @@ impl Holds<'_, '_> {
         };
         self.orders.end_at(slot, until_ms);
         Ok(())
+    }
+
+    /// Forgets the refund that would end first.
+    pub(super) fn evict_refund(&mut self) {
+        if let Some(Ending { slot, until_ms }) = self.orders.endings().first_refund() {
+            self.orders.note_forgotten_early(until_ms);
+            self.forget_refund(slot);
+        }
     }
 
     fn forget_refund(&mut self, slot: u32) {

@@ -48,13 +48,13 @@ impl Checkout<'_, '_> {
 
     /// A change keeps the times of its hold, unless more time is left than a growing product ever
     /// allows. Otherwise a long hold of one product would keep any other as long. The hold then
-    /// ends when a new one of that product would.
+    /// ends when a new one of that product would, unless a list or a notice has promised its time.
     pub(super) fn changed_hold_terms(
         &self,
-        head: u32,
+        slot: u32,
         demand: &BasketDemand,
     ) -> Result<HoldTerms, Refusal> {
-        let head = self.orders.get(head);
+        let head = self.orders.get(slot);
         let kept = HoldTerms {
             length_ms: self.book().length_ms(head),
             deadline_ms: head.time_ms,
@@ -70,6 +70,9 @@ impl Checkout<'_, '_> {
         if !self.log.rules().shortening_changes {
             self.stock.check_hold_time(first.known_slot(), first.round, left_ms)?;
         }
+        let state = self.orders.mark_state(slot);
+        let is_promised = state.is_offer || state.is_announced;
+        ensure(!(is_promised && self.log.rules().keeps_promised_times), Refusal::TimePromised)?;
         let hold_time = |wanted: &ProductDemand| self.product_of(wanted).hold_ms_in(wanted.round);
         let hold_ms = too_short.map(hold_time).fold(hold_time(first), u32::min);
         Ok(HoldTerms {

@@ -7,6 +7,8 @@
 //! The ledger remembers the return until its product is retired. So it recognises a repeat long
 //! after the new order is folded.
 //!
+//! The new order keeps the payment of the old one, and belongs to the same purchase.
+//!
 //! An order by staff has the items of a replacement, which are all new.
 
 use sluice_protocol::basket::ReturnItem;
@@ -152,13 +154,20 @@ impl Checkout<'_, '_> {
             ReplacementKind::Transfer => TextFields { note: &[], ..request.texts },
             _ => TextFields { note: old_texts.fields().note, ..plan.order.names.fields() },
         };
+        let follows = self.log.rules().follows_exchanges;
+        let sale = follows.then(|| self.orders.sale_behind(plan.order.first_slot())).flatten();
         let is_whole = request.old_units.is_empty();
         let outcome = self.record_return(&item, request.return_name(), plan, is_whole, Some(kind));
         let TextFields { id, payment, .. } = request.texts;
         let texts = TextFields { id, user, note, payment, ..TextFields::NONE };
         let head = self.holds().insert_portions(first, texts, demand, terms, Some(kind));
         self.report_taken(demand, 0);
+        if let Some(sold) = sale.filter(|_| !request.is_by_staff()) {
+            let sold = Texts::from(self.orders.texts().get(sold));
+            self.orders.mark_as_paid(head, sold.fields().payment_text().expect("it is paid"));
+        }
         self.holds().confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
+        sale.into_iter().for_each(|sold| self.orders.add_to_sale(sold, head));
         plan.portions().for_each(|(wanted, _, _)| self.holds().pay_shortfall(wanted.known_slot()));
         outcome
     }

@@ -41,6 +41,16 @@ impl Checkout<'_, '_> {
         reference: Option<Reference>,
     ) -> Result<Outcome, RunRefusal> {
         self.journal().check_event_limit()?;
+        self.take_back_at_once(items, texts, reference)
+    }
+
+    /// For a return that must not wait for the next entry, because it completes another one.
+    pub(crate) fn take_back_at_once(
+        &mut self,
+        items: &[ReturnItem],
+        texts: &[TextFields<'_>],
+        reference: Option<Reference>,
+    ) -> Result<Outcome, RunRefusal> {
         let first = &items[0];
         let own = texts_of(texts, 0);
         let id = first.id().0;
@@ -68,6 +78,33 @@ impl Checkout<'_, '_> {
         self.book().check_new_record(id)?;
         ensure(self.book().has_capacity_for(plan.records(first.keeps_limit())), Refusal::Full)?;
         Ok(self.record_return(first, own.id, &plan, named.is_empty(), None))
+    }
+
+    /// Which of the orders of one sale a return concerns. Named items need one that has them all.
+    /// Otherwise each order with units comes back, or only the first that cannot.
+    pub(crate) fn orders_to_return(
+        &self,
+        heads: &[u32],
+        items: &[ReturnItem],
+        texts: &[TextFields<'_>],
+    ) -> Result<Vec<u32>, Refusal> {
+        let named = self.named_units(items, texts)?;
+        let plan_of = |head: u32| {
+            (head, self.plan_return(self.sold_order(head, &[]), &named, !items[0].writes_off()))
+        };
+        let has_units = |head: &u32| self.orders.order(*head).returned_and_sold().1 > 0;
+        let plans: Vec<_> = heads.iter().copied().filter(has_units).map(plan_of).collect();
+        let is_refused = |(_, plan): &&(u32, ReturnPlan)| plan.refusal().is_some();
+        let only = match named.is_empty() {
+            true => plans.iter().find(is_refused),
+            false => plans.iter().find(|it| !is_refused(it)).or(plans.first()),
+        };
+        if only.is_some() || plans.is_empty() {
+            return Ok(vec![only.map_or(heads[0], |(head, _)| *head)]);
+        }
+        let records = plans.iter().map(|(_, plan)| plan.records(items[0].keeps_limit())).sum();
+        ensure(self.book().has_capacity_for(records), Refusal::Full)?;
+        Ok(plans.into_iter().map(|(head, _)| head).collect())
     }
 
     /// The plan for the newest order that can take the return, or else the one that says best why

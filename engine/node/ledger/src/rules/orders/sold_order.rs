@@ -208,7 +208,7 @@ impl Checkout<'_, '_> {
     }
 
     /// The order whose id finds this slot. `name` is the text of the id in the request.
-    fn sold_order(&self, slot: u32, name: &[u8]) -> SoldOrder {
+    pub(super) fn sold_order(&self, slot: u32, name: &[u8]) -> SoldOrder {
         let order = self.orders.order(self.orders.head_of(slot));
         let head = order.head;
         // With the version and the portion, an order system would find a later order with this id.

@@ -69,6 +69,9 @@ impl Purchases<'_, '_> {
         if request.confirms {
             return Ok(self.confirm_cart(request, &cart)?);
         }
+        if request.attempt.is_some_and(|attempt| self.orders.has_given_up(attempt)) {
+            return Err(Refusal::AttemptGivenUp.into());
+        }
         let waiting = self.lists.find(cart.row.key);
         if (waiting.is_some() || request.waits)
             && let Some(outcome) = self.apply_wait(request, &cart, waiting, &mut scratch.demand)?

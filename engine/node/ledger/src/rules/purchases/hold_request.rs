@@ -28,6 +28,8 @@ pub(crate) struct HoldRequest<'a> {
     /// The leader's verdict that no list may grow.
     pub(super) lacks_list_memory: bool,
     pub(super) stamp: RequestStamp,
+    /// The number of this attempt, if its client can give it up.
+    pub(super) attempt: Option<u64>,
     /// Whether it only sells a hold that has these items.
     pub(super) confirms: bool,
     pub(super) items: &'a [CartCommand],
@@ -64,7 +66,8 @@ impl<'a> HoldRequest<'a> {
             is_purchase: terms.is_purchase(),
             waits: terms.waits(),
             lacks_list_memory: terms.lacks_list_memory(),
-            stamp: RequestStamp { value: terms.stamp, is_time: terms.is_time() },
+            stamp: RequestStamp { value: terms.without_attempt().stamp, is_time: terms.is_time() },
+            attempt: terms.attempt(),
             confirms: item.confirms,
             items,
             item_texts: texts,

@@ -4,7 +4,7 @@
 use sluice_protocol::ReservationState::Held;
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
-use sluice_protocol::payment::{PayingItem, Reference};
+use sluice_protocol::payment::{PayingItem, Reference, SLOW_PAYMENT_MS};
 use sluice_protocol::text::BuyerKey;
 
 use super::Purchases;
@@ -25,7 +25,11 @@ impl Purchases<'_, '_> {
             return Err(self.orders.too_late(sold));
         }
         let goods = purchase.goods_of(item.reference).or(Err(NOT_HELD))?;
-        let hold = match purchase.hold_with(goods) {
+        let hold = purchase.hold_with(goods);
+        if item.is_slow() && self.log.rules().awaits_slow_payments {
+            self.await_slow_payment(item.reference, &cart);
+        }
+        let hold = match hold {
             Some(hold) => hold,
             None if item.is_slow() && cart.head_if(Held).is_none() => {
                 self.hold_for_slow_payment(goods, &cart, keys)?
@@ -33,6 +37,23 @@ impl Purchases<'_, '_> {
             None => return Err(NOT_HELD),
         };
         self.keep_for_payment(hold, item)
+    }
+
+    /// Lets a reference sell for as long as a slow payment can take, whether or not units wait.
+    fn await_slow_payment(&mut self, reference: Reference, cart: &FoundCart<'_>) {
+        let book = self.book();
+        let purchase = Purchase::of(&book, cart);
+        let own = purchase.version_of(reference);
+        let Some(own) = own.filter(|it| self.orders.mark_state(*it).slow.sells_until_ms == 0)
+        else {
+            return;
+        };
+        let until_ms = self.log.at_ms().saturating_add(SLOW_PAYMENT_MS);
+        // The later holds find the cart, and say whether staff have cancelled it.
+        for head in purchase.holds_since(reference).into_iter().chain([own]) {
+            self.orders.change_mark(head, |state| state.slow.kept_until_ms = until_ms);
+        }
+        self.orders.change_mark(own, |state| state.slow.sells_until_ms = until_ms);
     }
 
     fn hold_for_slow_payment(

@@ -81,7 +81,8 @@ impl Purchases<'_, '_> {
     pub(crate) fn note_answer(&mut self, payment: PaymentText<'_>, decision: &Decision) {
         match decision {
             Ok(Outcome::Confirmed { .. } | Outcome::Refund { .. })
-            | Err(Refusal::Already(_) | Refusal::Refunded { .. }) => {
+            | Err(Refusal::Already(_) | Refusal::Refunded { .. } | Refusal::PaymentFailed { .. }) =>
+            {
                 self.log.remove_unknown(payment);
             }
             Err(Refusal::PaymentUnknown { cause }) => self.log.add_unknown(payment, *cause),
@@ -96,7 +97,8 @@ impl Purchases<'_, '_> {
         let book = self.book();
         let purchase = Purchase::of(&book, &cart);
         if let Some(answer) = purchase.earlier_answer(payment) {
-            if let (Refusal::Already(_), Some(sold)) = (answer, purchase.sale()) {
+            let sold = purchase.failed_sale(payment).or(purchase.sale());
+            if let Some(sold) = sold.filter(|_| !matches!(answer, Refusal::Refunded { .. })) {
                 self.entry.effects.on_answer_text(self.orders.order_name(sold));
             }
             return Err(answer);

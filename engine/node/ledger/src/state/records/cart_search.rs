@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use sluice_protocol::cart::cart_order_id;
+use sluice_protocol::cart::{attempt_id, cart_order_id};
 use sluice_protocol::{InvalidCause, ReservationState};
 
 use super::cart_row::CartRow;
@@ -102,6 +102,10 @@ impl Orders {
             if !order.head.has_taken_units() || order.id() != id.id {
                 continue;
             }
+            if state == ReservationState::Confirmed && self.has_failed(head) {
+                cart.last = None;
+                continue;
+            }
             if order.keeps_its_cart() {
                 return Ok(FoundCart { last: Some(CartOrder { id, head, state }), ..cart });
             }
@@ -132,6 +136,12 @@ impl Orders {
         }
         let was_only_emptied = cart.row.is_emptied && cart.row.number == number;
         sold_ms < cart.row.changed_ms && !was_only_emptied
+    }
+
+    /// Whether a client has resolved this attempt of a hold.
+    #[inline]
+    pub(crate) fn has_given_up(&self, attempt: u64) -> bool {
+        self.tombstones() > 0 && self.find(attempt_id(attempt).0).is_some()
     }
 
     /// Gives a cart its next row.

@@ -50,6 +50,12 @@ impl Orders {
         &self.endings
     }
 
+    /// Whether refunds are more than an eighth of all records. An honest shop has far fewer, and
+    /// keeps them however short its memory is.
+    pub(crate) fn has_surplus_refunds(&self) -> bool {
+        self.endings.refunds() > (self.len() + self.folded_portions()) / 8
+    }
+
     #[inline]
     pub(crate) fn find_refund(&self, payment: PaymentText<'_>) -> Option<&OutcomeRecord> {
         if self.endings.refunds() == 0 {

@@ -1,9 +1,12 @@
 //! The *mark* of a record that belongs to a purchase: its text `payment`.
 //!
 //! Each portion has the reference and the id of the payment. The head of an unpaid order also has a
-//! [`MarkState`], which no client sees. Refunds and returns have the time of their end there.
+//! [`MarkState`], which no client sees, and that of a paid one has its `sale_notes`. Refunds and
+//! returns have the time of their end there.
 
+use sluice_protocol::ReservationState::Confirmed;
 use sluice_protocol::Texts;
+use sluice_protocol::basket::line_id;
 use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::text::TextFields;
 
@@ -25,20 +28,39 @@ pub(crate) struct MarkState {
     pub(crate) is_offer: bool,
     /// The sequence in the reference of that payment, while the hold has its goods. Otherwise 0.
     pub(crate) awaited: u64,
+    pub(crate) slow: SlowTimes,
+}
+
+/// What a slow payment needs beyond the retention time. Each is a ledger time, or 0.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) struct SlowTimes {
+    /// Until when the reference of this version can sell.
+    pub(crate) sells_until_ms: u64,
+    /// Until when its records stay, for its own reference or an earlier one of its cart.
+    pub(crate) kept_until_ms: u64,
+    /// When they have last gone back to the end of the ended records.
+    pub(crate) queued_ms: u64,
 }
 
 impl MarkState {
     fn from_bytes(bytes: &[u8]) -> Self {
-        let Ok(&[flags, awaited @ ..]) = <&[u8; 9]>::try_from(bytes) else {
+        let Some((flags, numbers)) = bytes.split_first().filter(|it| [8, 32].contains(&it.1.len()))
+        else {
             return Self::default();
         };
+        let number = |nth| numbers.as_chunks().0.get(nth).map_or(0, |it| u64::from_le_bytes(*it));
         Self {
             is_superseded: flags & 1 != 0,
             is_cancelled: flags & 2 != 0,
             is_announced: flags & 4 != 0,
             has_waited: flags & 8 != 0,
             is_offer: flags & 16 != 0,
-            awaited: u64::from_le_bytes(awaited),
+            awaited: number(0),
+            slow: SlowTimes {
+                sells_until_ms: number(1),
+                kept_until_ms: number(2),
+                queued_ms: number(3),
+            },
         }
     }
 
@@ -48,7 +70,11 @@ impl MarkState {
             | u8::from(self.is_announced) << 2
             | u8::from(self.has_waited) << 3
             | u8::from(self.is_offer) << 4;
-        [&[flags], &self.awaited.to_le_bytes()[..]].concat()
+        let SlowTimes { sells_until_ms, kept_until_ms, queued_ms } = self.slow;
+        let numbers = [self.awaited, sells_until_ms, kept_until_ms, queued_ms];
+        let count = if self.slow == SlowTimes::default() { 1 } else { numbers.len() };
+        let numbers = numbers.into_iter().take(count).flat_map(u64::to_le_bytes);
+        std::iter::once(flags).chain(numbers).collect()
     }
 }
 
@@ -64,7 +90,12 @@ impl Orders {
     }
 
     pub(crate) fn mark_state(&self, head: u32) -> MarkState {
-        MarkState::from_bytes(self.mark_appendix(head))
+        match PaymentText::split(self.texts.get(head).payment) {
+            Some((mark, own)) if mark.id.is_empty() || !self.portion(head).is_paid() => {
+                MarkState::from_bytes(own)
+            }
+            _ => MarkState::default(),
+        }
     }
 
     #[inline]
@@ -112,7 +143,35 @@ impl Orders {
             state.has_waited = earlier.has_waited;
             state.is_offer = earlier.is_offer && is_same_hold;
             state.awaited = if keeps_goods { earlier.awaited } else { 0 };
+            state.slow.kept_until_ms = earlier.slow.kept_until_ms;
         });
+        if is_same_hold && earlier.slow.sells_until_ms == 0 {
+            self.change_mark(from, |state| state.slow = SlowTimes::default());
+        }
+    }
+
+    /// The first portion of this one's version, with its times, if a slow payment has any.
+    #[inline]
+    pub(crate) fn kept_version(&self, slot: u32) -> Option<(u32, SlowTimes)> {
+        let record = self.get(slot);
+        if !record.has_taken_units() || record.has_state(Confirmed) || self.mark(slot).is_none() {
+            return None;
+        }
+        let link = self.link_of(slot);
+        let first = self.find(line_id(link.order(), link.version(), 1).0)?;
+        let slow = self.mark_state(first).slow;
+        (slow.kept_until_ms > 0 && self.portions_of(first).contains(&slot)).then_some((first, slow))
+    }
+
+    /// Lets the retention time of an ended version begin again. Its own times stay as they are.
+    pub(crate) fn queue_again(&mut self, first: u32, now_ms: u64) {
+        for slot in self.portions_of(first) {
+            if self.get(slot).anchored_head().is_none() {
+                self.delist(slot);
+                self.push_ended(slot);
+            }
+        }
+        self.change_mark(first, |state| state.slow.queued_ms = now_ms);
     }
 
     /// Whether two versions have the same note, and the same portions in the same rounds.

@@ -8,7 +8,7 @@
 //! - `folded_rows`: the rows of folded orders; `of_user`: those that name a user
 //! - `cart_search`: finds a cart; `cart_row`: its row; `carried_carts`: rows that need no slot
 //! - `mark`: the reference and the payment of an order; `endings`: refunds and returns that end
-//! - `ending_index`: which of these ends next
+//! - `ending_index`: which of these ends next; `sale_notes`: what has become of a purchase
 
 mod carried_carts;
 mod cart_row;
@@ -27,6 +27,7 @@ mod mark;
 mod of_user;
 mod order;
 mod row;
+mod sale_notes;
 mod table;
 
 pub(crate) use self::carried_carts::CarriedCarts;

@@ -1,6 +1,7 @@
 //! When a hold has begun, and when holds, folded orders, refunds and returns end.
 
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
+use sluice_protocol::payment::SLOW_PAYMENT_MS;
 use sluice_protocol::returns::RETURN_PERIOD_MS_DEFAULT;
 use sluice_protocol::{Answer, ProductId, Status};
 
@@ -21,7 +22,9 @@ impl OrderBook<'_> {
     /// time in which its reference can sell, even with a slow payment.
     pub(crate) fn refund_end_ms(&self, goods: Option<u32>) -> u64 {
         let period_ms = goods.map_or(RETURN_PERIOD_MS_DEFAULT, |head| self.return_period_ms(head));
-        let selling_ms = 2 * self.log.settings().retention_ms + u64::from(HOLD_AGE_MS_MAX);
+        let slow_ms = if self.log.rules().awaits_slow_payments { SLOW_PAYMENT_MS } else { 0 };
+        let selling_ms =
+            2 * self.log.settings().retention_ms + u64::from(HOLD_AGE_MS_MAX) + slow_ms;
         self.log.now_ms().saturating_add(period_ms.max(selling_ms))
     }
 
@@ -107,6 +110,9 @@ impl OrderBook<'_> {
             let later_portions = link.map_or(0, |link| u64::from(link.lines() - link.line()));
             age_ms >= Some(self.log.settings().retention_ms)
                 && record.sequence + later_portions <= last_sequence
+                && self.orders.kept_version(list.head).is_none_or(|(_, slow)| {
+                    slow.queued_ms + self.log.settings().retention_ms <= self.log.cutoff_ms()
+                })
         })
     }
 

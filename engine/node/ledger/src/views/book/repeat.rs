@@ -204,7 +204,7 @@ impl OrderBook<'_> {
         let link = self.orders.link_of(slot);
         let id = self.orders.folded_id(slot, link.line());
         let paid = self.orders.get(slot).to_sold(id);
-        let stored = self.orders.texts().get(self.orders.head_of(slot));
+        let stored = self.orders.texts().get(self.orders.head_of(slot)).for_clients();
         let name = if stored.id.is_empty() { name } else { stored.id };
         let mut order = Vec::new();
         if (link.version(), link.lines()) != (1, 1) {

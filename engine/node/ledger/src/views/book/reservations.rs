@@ -70,8 +70,8 @@ impl<'p> OrderBook<'p> {
         (reply, texts)
     }
 
-    /// The ordered portions of a cart's last order. `key` is the id `NAME#1`. Only a cart without
-    /// references can need its `text`.
+    /// The ordered portions of a cart's last order, and of those that have replaced it. `key` is
+    /// the id `NAME#1`. Only a cart without references can need its `text`.
     pub(crate) fn cart_replies(
         &self,
         key: ReservationId,
@@ -79,7 +79,8 @@ impl<'p> OrderBook<'p> {
     ) -> (Vec<ReservationReply>, TextList) {
         let mut texts = TextList::new();
         let last = self.orders.named_cart(key.0, text).ok().and_then(|cart| cart.last);
-        let portions = last.iter().flat_map(|it| self.orders.order(it.head).ordered_portions());
+        let heads = last.iter().flat_map(|it| self.orders.orders_of_sale(it.head));
+        let portions = heads.flat_map(|head| self.orders.order(head).ordered_portions());
         let rows = portions.take(BASKET_LINES_MAX).enumerate();
         let rows = rows.map(|(nth, it)| self.listed_reply(it.slot, |own| texts.set(nth, own)));
         (rows.collect(), texts)

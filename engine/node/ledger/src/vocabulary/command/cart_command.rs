@@ -12,6 +12,7 @@ const IS_PURCHASE: u8 = 2;
 const ASKS_DEAL: u8 = 4;
 const WAITS: u8 = 8;
 const LACKS_LIST_MEMORY: u8 = 16;
+const IS_ATTEMPT: u8 = 32;
 
 /// One item of a cart. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +27,7 @@ pub struct CartCommand {
 /// What the command for a cart has, and that for a basket lacks.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CartTerms {
-    /// The revision or the time of the request. 0 = none.
+    /// The revision, the time or the attempt of the request. 0 = none.
     pub stamp: u64,
     flags: u8,
     /// The user to whom a line has given the request's ticket, or else the user of the request.
@@ -42,6 +43,7 @@ impl CartTerms {
         let (stamp, flags) = match stamp {
             CartStamp::Revision(stamp) => (stamp, 0),
             CartStamp::SentUs(stamp) => (stamp, IS_TIME),
+            CartStamp::Attempt(attempt) => (attempt, IS_ATTEMPT),
             _ => (0, 0),
         };
         Self { stamp, flags, ticket_holder, ticket_id: 0 }
@@ -87,6 +89,20 @@ impl CartTerms {
     #[inline]
     pub fn asks_deal(&self) -> bool {
         self.flags & ASKS_DEAL != 0
+    }
+
+    /// `stamp`, if it is the number of an attempt.
+    #[inline]
+    pub fn attempt(&self) -> Option<u64> {
+        (self.flags & IS_ATTEMPT != 0).then_some(self.stamp)
+    }
+
+    /// These terms without the number of an attempt, which older formats take for a revision.
+    #[inline]
+    #[must_use]
+    pub fn without_attempt(self) -> Self {
+        let stamp = if self.attempt().is_some() { 0 } else { self.stamp };
+        Self { stamp, flags: self.flags & !IS_ATTEMPT, ..self }
     }
 
     /// Whether `stamp` is a time.

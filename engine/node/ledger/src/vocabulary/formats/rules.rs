@@ -123,6 +123,14 @@ rules! {
     finds_purchases: 6,
     /// Payments that get `unknown` are in a list, and a provider's list can decide them.
     lists_payments: 6,
+    /// A slow payment that was announced can buy for longer than its hold is remembered.
+    awaits_slow_payments: 6,
+    /// A change that would shorten an offer, or a hold with a notice, is refused.
+    keeps_promised_times: 6,
+    /// The new order of an exchange or a transfer belongs to the purchase of the old one.
+    follows_exchanges: 6,
+    /// Refunds give way while memory is short.
+    sheds_refunds: 6,
 }
 
 impl Rules {

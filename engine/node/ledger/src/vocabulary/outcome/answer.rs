@@ -95,6 +95,7 @@ impl ToAnswer for Refusal {
             }
             Self::Invalid { cause, value } => cause.answer(at, value),
             Self::Full => Answer::full(at, FULL_RETRY_MS),
+            Self::AttemptGivenUp => Answer::busy(FULL_RETRY_MS),
             Self::EntryExhausted | Self::StaleLine => Answer::busy(SWEEP_RETRY_MS),
             Self::StaleProductNumber => Answer::busy(1),
             Self::Restoring => Answer::busy(Answer::RESTORED_RETRY_MS),
@@ -130,6 +131,11 @@ impl ToAnswer for Refusal {
             Self::HoldConfirmed { sequence } => Answer::already_confirmed(at, sequence),
             Self::HoldTooLong { wanted_ms, deadline_ms, latest_ms } => {
                 Answer::too_long(at, wanted_ms, deadline_ms, latest_ms)
+            }
+            Self::TimePromised => Answer::time_promised(at),
+            Self::PaymentFailed { sequence, returned } => {
+                let sale = EarlierOutcome::Sold { sequence, returned, still_sold: 0 };
+                sale.to_answer(at).with_failed_payment()
             }
             Self::Refunded { sequence, cause } => Answer::refund(at, sequence, cause, true),
             Self::PaymentUnknown { cause } => Answer::payment_unknown(at, cause),

@@ -28,6 +28,8 @@ pub enum Refusal {
     Restoring,
     GroupLags,
     AdmittedBuyersFirst,
+    // Under the number of another attempt.
+    AttemptGivenUp,
 
     // Admission. `component` counts the components of a bundle from 1, and 0 is the item itself.
     UnknownProduct,
@@ -55,10 +57,12 @@ pub enum Refusal {
     HoldExpired { sequence: u64 },
     HoldConfirmed { sequence: u64 },
     HoldTooLong { wanted_ms: u64, deadline_ms: u64, latest_ms: u64 },
+    TimePromised,
 
     // Payments
     Refunded { sequence: u64, cause: RefundCause },
     PaymentUnknown { cause: UnknownCause },
+    PaymentFailed { sequence: u64, returned: u64 },
 
     // Returns and replacements
     NotSold { returnable: u64 },

@@ -20,7 +20,7 @@ fn staff_order(id: u128, product: u64, units: u32, reason: &str) -> Vec<Batch> {
 }
 
 impl Shop {
-    fn give(&mut self, id: u128, product: u64, units: u32) -> Answer {
+    pub(super) fn give(&mut self, id: u128, product: u64, units: u32) -> Answer {
         let answer = self.0.apply(0, staff_order(id, product, units, "a gift")).answers[0];
         self.0.reload();
         answer

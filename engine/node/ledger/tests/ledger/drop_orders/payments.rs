@@ -12,6 +12,9 @@ use crate::ledger_support::commands::texts_batch;
 use crate::ledger_support::restores::{resume, runs_of, take_over};
 use crate::ledger_support::{load, sections};
 
+mod after_the_sale;
+mod slow;
+
 const GUEST: u64 = 6;
 const ADA: u64 = 7;
 
@@ -34,12 +37,23 @@ impl Shop {
 
     /// The product 0 releases the cart.
     fn cart(&mut self, user: u64, product: u64) -> Result<Reference, Status> {
+        let answer = self.edit(user, &[product], CartStamp::None, "");
+        answer.reference_in(cart_order_id("cart", 1).id()).ok_or(answer.status().unwrap())
+    }
+
+    fn edit(&mut self, user: u64, products: &[u64], stamp: CartStamp, note: &str) -> Answer {
         let key = cart_order_id("cart", 1).id();
-        let item = reserve_command(key.0, product, user, (product != 0).into()).into();
-        let terms = CartTerms::new(CartStamp::None, user).as_purchase();
-        let texts = TextFields { id: b"cart#1", ..TextFields::NONE };
-        let answer = self.send_with(texts, Batch::Cart(vec![CartCommand { item, terms }]));
-        answer.reference_in(key).ok_or(answer.status().unwrap())
+        let terms = CartTerms::new(stamp, user).as_purchase();
+        let command = |product: &u64| {
+            let item = reserve_command(key.0, *product, user, (*product != 0).into()).into();
+            CartCommand { item: BasketCommand { item_count: products.len() as u8, ..item }, terms }
+        };
+        let first = TextFields { id: b"cart#1", note: note.as_bytes(), ..TextFields::NONE };
+        let texts = std::iter::once(first).chain(products[1..].iter().map(|_| TextFields::NONE));
+        let batches = vec![texts_batch(texts), Batch::Cart(products.iter().map(command).collect())];
+        let answer = self.0.apply(0, batches).answers[0];
+        self.0.reload();
+        answer
     }
 
     /// Returns `sold`, or the cause of another answer.
@@ -48,6 +62,14 @@ impl Shop {
         let answer = self.send_with(texts, Batch::Settle(vec![SettleItem::new(reference, false)]));
         let report = SettleOutcome::from_answer(&answer).unwrap().report();
         report.cause.unwrap_or(report.status.name())
+    }
+
+    /// Like [`Self::settle`], with the units that have come back and those that are still sold.
+    fn repeat(&mut self, reference: Reference, payment: &str) -> (bool, Option<(u64, u64)>) {
+        let texts = TextFields { note: payment.as_bytes(), ..TextFields::NONE };
+        let answer = self.send_with(texts, Batch::Settle(vec![SettleItem::new(reference, false)]));
+        assert_eq!(answer.state(), sluice_protocol::ReservationState::Confirmed, "{answer:?}");
+        (answer.has_failed_payment(), answer.order_returns().filter(|(returned, _)| *returned > 0))
     }
 
     /// Returns the hour of the deadline.

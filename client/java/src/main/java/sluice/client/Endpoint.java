@@ -101,20 +101,22 @@ final class Endpoint {
 
     byte[] encode(List<Attempt> attempts) {
         var request = attempts.get(0).request;
+        String ofAttempt = GivenUp.headers(attempts);
         if (attempts.size() > 1) {
             // With the lane, a load balancer can spare confirms from its rate limit.
             String lane = "Sluice-Lane: " + request.route().kind().name().toLowerCase(Locale.ROOT) + "\r\n";
             var body = new StringBuilder(160 * attempts.size()).append("{\"calls\":[");
             attempts.forEach(attempt -> body.append(attempt.call).append(','));
             body.setLength(body.length() - 1);
-            return encode("POST", "/v1/batch", lane, body.append("]}").toString());
+            return encode("POST", "/v1/batch", lane + ofAttempt, body.append("]}").toString());
         }
-        return encodeAlone(request.alone());
+        return encodeAlone(request.alone(), ofAttempt);
     }
 
-    private byte[] encodeAlone(Request request) {
+    private byte[] encodeAlone(Request request, String ofAttempt) {
         String method = request.route().method();
-        String key = request.route().takesId() ? "Idempotency-Key: " + request.idempotencyKey() + "\r\n" : "";
+        String key =
+            request.route().takesId() ? "Idempotency-Key: " + request.idempotencyKey() + "\r\n" : ofAttempt;
         String headers = request.trace().isEmpty() ? key : key + "traceparent: " + request.trace() + "\r\n";
         String body = request.body().isEmpty() ? "{}" : "{" + request.body().substring(1) + "}";
         boolean hasBody = !method.equals("GET") && !method.equals("DELETE");

@@ -97,7 +97,9 @@ record Outcomes(Cluster cluster) {
             return cluster.attempt(again, newTerms, false)
                 .thenCompose(it -> decide(again, newTerms, it, true));
         }).thenApply(reply -> {
-            if (!isOutcome(reply.status()) && reply.status() != Status.UNKNOWN) {
+            boolean isRefusal =
+                reply.status() == Status.FULL && request.shortCall() != null && request.shortCall().isHold();
+            if (!isOutcome(reply.status()) && reply.status() != Status.UNKNOWN && !isRefusal) {
                 throw new Rejected(reply.answer());
             }
             return request.route() == Routes.RESOLVE ? resolved(reply) : reply;

@@ -72,6 +72,7 @@ final class Retries {
     }
 
     private void afterFailure(Failure failure) {
+        GivenUp.noteFailure(request, failure.wasSent());
         inDoubt |= failure.wasSent() && !request.route().isRead();
         if (failure.isLocal() || terms.caller().isStopped()) {
             throw giveUp(failure);

@@ -12,8 +12,9 @@ import java.util.Map;
  * @param first the cart or the reference
  * @param second the user or the payment
  * @param items those with units, or null for a settle
+ * @param givenUp null for a settle
  */
-record ShortCall(String first, String second, List<Item> items, Fields options) {
+record ShortCall(String first, String second, List<Item> items, Fields options, GivenUp givenUp) {
     static ShortCall hold(String cart, String user, List<Item> wanted, Fields options) {
         if (Fields.checked("cart", cart).isEmpty()) {
             throw new IllegalArgumentException("cart is empty");
@@ -25,12 +26,12 @@ record ShortCall(String first, String second, List<Item> items, Fields options) 
                 items.add(item);
             }
         }
-        return new ShortCall(cart, Fields.checked("user", user), items, options);
+        return new ShortCall(cart, Fields.checked("user", user), items, options, new GivenUp());
     }
 
     static ShortCall settle(String reference, String payment, Fields options) {
         return new ShortCall(
-            Fields.checked("reference", reference), Fields.checked("payment", payment), null, options);
+            Fields.checked("reference", reference), Fields.checked("payment", payment), null, options, null);
     }
 
     boolean isHold() {

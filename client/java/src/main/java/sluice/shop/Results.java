@@ -119,7 +119,7 @@ final class Results {
     private static SettleResult sale(Document reply) {
         long returned = reply.numberOrZero("returned");
         if (returned > 0 && reply.numberOrZero("returnable") == 0) {
-            return new Returned(reply.text("order"), "This order was returned or exchanged.");
+            return new Returned(reply.text("order"), reply.text("message"));
         }
         return new Sold(reply.text("order"), reply.isSet("repeated"), returned, reply.text("message"));
     }

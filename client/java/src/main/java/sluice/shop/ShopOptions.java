@@ -143,6 +143,15 @@ public abstract sealed class ShopOptions<O> {
             return this;
         }
 
+        /**
+         * Says that the payment with this id has failed after {@link Sold}. All units come back, this payment
+         * never sells again, and the buyer can hold the same cart anew.
+         */
+        public TakeBack failedPayment(String payment) {
+            call.put("failed_payment", payment);
+            return this;
+        }
+
         /** Whether the units must not be sold again. */
         public TakeBack writeOff(boolean isWrittenOff) {
             call.put("write_off", isWrittenOff);
