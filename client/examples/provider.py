@@ -32,9 +32,10 @@ PAGE = """<!doctype html><meta name="viewport" content="width=device-width">
 class Provider(ThreadingHTTPServer):
     request_queue_size = 64
 
-    def __init__(self, port: int, shop: str) -> None:
+    def __init__(self, port: int, shop: str, first_id: int = 1) -> None:
         super().__init__(("127.0.0.1", port), Handler)
         self.shop = shop
+        self.first_id = first_id
         self.lock = threading.Lock()
         self.payments: dict[str, Form] = {}
         self.calls_by_key: dict[str, tuple[Form, Form]] = {}
@@ -54,7 +55,7 @@ class Provider(ThreadingHTTPServer):
     def call(self, action: str, form: Form) -> Form:
         match action:
             case "create":
-                number = str(len(self.payments) + 1)
+                number = str(self.first_id + len(self.payments))
                 url = f"http://127.0.0.1:{self.server_port}/pay/{number}"
                 self.payments[number] = form | {"id": number, "url": url, "state": "open"}
                 self.authorise(self.payments[number], form.get("stored_card"))

@@ -353,9 +353,9 @@ def test_a_delayed_attempt_undoes_no_later_edit(sluice_server, drop, has_ended):
         def handle(self):
             with socket.create_connection(node) as inner:
                 while request := self.request.recv(1 << 16):
-                    if b'"hold"' in request or request.startswith(b"PUT"):
-                        if not (passes.is_set() or delayed and not has_ended):
-                            return delayed.append(request)
+                    is_hold = b'"hold"' in request or request.startswith(b"PUT")
+                    if is_hold and not (passes.is_set() or (delayed and not has_ended)):
+                        return delayed.append(request)
                     inner.sendall(request)
                     self.request.sendall(inner.recv(1 << 16))
 

@@ -162,12 +162,10 @@ class Buyers:
         """Support sends other laces, perhaps before the capture."""
         sales = [it for it in self.oracle.sales() if it.kept()["LACES"] and not it.exchanged]
         sale = self.pick(sales if self.tutorial.has_whole_source else [])
-        for group in self.tutorial.twin.call(Call("GET", "groups"))["groups"]:
-            self.tutorial.twin.call(Call("POST", path("groups", group["name"], "accept-exchanges")))
+        self.tutorial.twin.call(Call("POST", f"{self.tutorial.twin.group}/accept-exchanges"))
         laces = [{"product": "LACES", "quantity": 1}]
-        route = path("reservations", sale.order, "exchanges")
-        body = {"items": laces, "new_items": laces}
-        answer = self.tutorial.twin.call(Call("POST", route, body, f"other-{sale.payment}"))
+        body = {"order": sale.order, "items": laces, "new_items": laces}
+        answer = self.tutorial.twin.call(Call("POST", "exchanges", body, f"other-{sale.payment}"))
         self.tutorial.log("exchange", sale.order, answer)
         self.oracle.require(is_success(answer), HOLDS, "exchange", sale, answer)
         self.oracle.seen["exchange"] += 1

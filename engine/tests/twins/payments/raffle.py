@@ -47,7 +47,8 @@ class Raffle:
         self.log = tutorial.log
         self.shop = tutorial.shop
         self.show = tutorial.shop.show
-        self.provider = new_provider()
+        # The checkout has a provider too, and support tells the payments apart by their ids.
+        self.provider = new_provider(first_id=100_000)
         self.file = printed_file(GUIDE, "raffle.toml")
         self.carts = CartList(self.oracle, tomllib.loads(self.file)["products"][SHOE]["stock"])
         self.events: dict[int, CartOffered | CartLost] = {}

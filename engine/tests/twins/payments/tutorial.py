@@ -40,9 +40,9 @@ def printed_file(page: str, name: str) -> str:
     return str(code)
 
 
-def new_provider() -> Any:
+def new_provider(first_id: int = 1) -> Any:
     stand_in = runpy.run_path(str(REPOSITORY / "client/examples/provider.py"))
-    provider = stand_in["Provider"](0, "")
+    provider = stand_in["Provider"](0, "", first_id)
     provider.server_close()
     return provider
 

@@ -48,7 +48,7 @@ impl ModelApplier<'_> {
             failed.and_then(|it| Some(split_cart_order_id(self.state.order_name(&it[0].1))?.1));
         match place.zip(self.shop().cart(key)) {
             Some((number, row)) => {
-                self.store_cart(key, ModelCart { number, is_emptied: false, ..row }, false)
+                self.store_cart(key, ModelCart { number, is_emptied: false, ..row }, false);
             }
             None => self.remove_cart(key),
         }
