@@ -78,6 +78,9 @@ const EXAMPLES: &str = "
     payment settle $reference pay-1
     cart show C-2
     payment return $reference
+    payment unknown
+    ? payment dismiss $reference pay-1
+    find pay-1
     tail --from 10m --no-follow
     group show orders
     group list
@@ -351,7 +354,7 @@ fn each_command_that_needs_an_account_has_an_example() {
         .chain(CONNECTORS)
         .chain(TWO_ROLE_EXAMPLES)
         // These need more than a new node, so other tests run them.
-        .chain(["door try", "resume", "product import-redis", "node rollout"])
+        .chain(["door try", "resume", "payment decide", "product import-redis", "node rollout"])
         .map(|line| format!("{}-", line.replace(' ', "-")))
         .collect();
     let is_command = |page: &&String| pages.iter().filter(|p| p.starts_with(*page)).count() == 1;
