@@ -8,7 +8,7 @@ use sluice_protocol::drops::{
     WaitingCartView,
 };
 use sluice_protocol::limits::is_time_ms;
-use sluice_protocol::lots::LotSummary;
+use sluice_protocol::lots::{LotPage, LotSummary};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::SaleName;
@@ -99,6 +99,20 @@ impl DropCalls<'_> {
     /// Empty if the sale has no line, or the server counts no lots.
     pub async fn lots(self) -> Result<LotSummary, Error> {
         self.read_or_default(DropSubject::Lots, 0).await
+    }
+
+    /// Each address with its lots. Empty while a node is older than version 0.1.3.
+    pub async fn lots_of_addresses(self) -> Result<Vec<(u64, u32)>, Error> {
+        const PAGES_FROM_FORMAT: u8 = 6;
+        let format: u8 = self.read_or_default(DropSubject::Format, 0).await?;
+        let mut all = Vec::new();
+        let mut next = (format >= PAGES_FROM_FORMAT).then_some(1);
+        while let Some(from) = next {
+            let page: LotPage = self.read_or_default(DropSubject::Lots, from).await?;
+            all.extend(page.addresses);
+            next = page.next;
+        }
+        Ok(all)
     }
 
     /// The lists of waiting carts that have not ended. That of a trial is first.

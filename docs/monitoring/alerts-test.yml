@@ -648,6 +648,30 @@ tests:
         eval_time: 5m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceOffersAreUnread
+    interval: 1m
+    input_series:
+      - series: 'sluice_offers_unread{job="sluice-bad",instance="a"}'
+        values: '1x10'
+      - series: 'sluice_offers_unread{job="sluice-good",instance="a"}'
+        values: '1 0x9'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceOffersAreUnread",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
+  - name: SluiceRaffleIsNotDrawn
+    interval: 1m
+    input_series:
+      - series: 'sluice_raffles_undrawn{job="sluice-bad",instance="a"}'
+        values: '1x10'
+      - series: 'sluice_raffles_undrawn{job="sluice-good",instance="a"}'
+        values: '1 0x9'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceRaffleIsNotDrawn",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceBackupIsOld
     interval: 1m
     input_series:

@@ -541,6 +541,24 @@ groups:
           summary: Staff must decide {{ $value }} payments. `sluice payment unknown` lists them.
           runbook: docs/reference/payments.md#unknown
 
+      - alert: SluiceOffersAreUnread
+        expr: max by (job) (sluice_offers_unread) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: No consumer has read {{ $value }} offers to waiting carts. They wait for up to a day.
+          runbook: docs/reference/waiting-carts.md#the-time-to-answer
+
+      - alert: SluiceRaffleIsNotDrawn
+        expr: max by (job) (sluice_raffles_undrawn) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A drop has started, but sells nothing until its raffle is drawn. `sluice drop waiting` says why.
+          runbook: docs/reference/waiting-carts.md#prove-the-draw
+
       # 90000 s suits a daily backup. The alert also fires if there never was one.
       - alert: SluiceBackupIsOld
         expr: min by (job) (sluice_backup_age_seconds) > 90000

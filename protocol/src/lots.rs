@@ -86,6 +86,15 @@ packed! {
         pub leading: Vec<(u64, u32)>,
         pub banned: Vec<(u64, u32)>,
     }
+
+    /// What ReadDrop says about the lots from the page `from` on. The first is 1.
+    #[derive(Default)]
+    #[doc(hidden)]
+    pub struct LotPage {
+        /// Each address with its lots.
+        pub addresses: Vec<(u64, u32)>,
+        pub next: Option<u64>,
+    }
 }
 
 impl DoorJoinItem {

@@ -88,6 +88,10 @@ fn sentence(report: &Report) -> Cow<'static, str> {
         Is::NotOpen if asks_deal => "The deal has not started yet.",
         Is::NotOpen => NOT_OPEN,
         Is::Closed if asks_deal => "This deal is no longer offered.",
+        // A cart keeps its slot, so it cannot grow while the next one sells.
+        Is::Closed if report.failed_items.is_some() => {
+            "This sale or time slot has ended. For a later one, please begin a new cart."
+        }
         Is::Closed => CLOSED,
         Is::UnknownProduct => UNKNOWN_PRODUCT,
         Is::AlreadyWaiting => {

@@ -79,6 +79,57 @@ impl FromStr for Subscriber {
     }
 }
 
+/// What staff can ban: one address, or all with a *prefix*. That is the first 24 bits of IPv4, or the
+/// first 56 of IPv6, which a provider often gives to one customer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AddressRange {
+    first: Subscriber,
+    is_prefix: bool,
+}
+
+impl AddressRange {
+    pub(crate) fn prefix_of(address: Subscriber) -> Self {
+        Self { first: Subscriber::from_number(address.to_number() & !0xff), is_prefix: true }
+    }
+
+    /// A prefix has 256.
+    pub fn addresses(self) -> impl Iterator<Item = Subscriber> {
+        let last = if self.is_prefix { 0xff } else { 0 };
+        (0..=last).map(move |nth| Subscriber::from_number(self.first.to_number() + nth))
+    }
+}
+
+impl From<Subscriber> for AddressRange {
+    fn from(first: Subscriber) -> Self {
+        Self { first, is_prefix: false }
+    }
+}
+
+impl fmt::Display for AddressRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match Ipv6Addr::from_bits(self.first.0).to_canonical() {
+            _ if !self.is_prefix => self.first.fmt(f),
+            IpAddr::V4(address) => write!(f, "{address}/24"),
+            IpAddr::V6(address) => write!(f, "{address}/56"),
+        }
+    }
+}
+
+impl FromStr for AddressRange {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.trim().parse::<IpNet>().map(|it| (it.addr(), it.prefix_len())) {
+            Ok((address @ IpAddr::V4(_), 24) | (address @ IpAddr::V6(_), 56)) => {
+                Ok(Self::prefix_of(Subscriber::of(address)))
+            }
+            _ => text.parse::<Subscriber>().map(Self::from).or(Err(
+                "expected an address such as 203.0.113.7, or a prefix: /24 for IPv4, or /56 for IPv6",
+            )),
+        }
+    }
+}
+
 /// The other end of a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DoorPeer {

@@ -58,11 +58,13 @@ async fn read_room(door: &Door, room: &Room) {
     if matches!(read, Ok(RoomFacts::Line(_) | RoomFacts::Off(_))) && room.keys.load().is_none() {
         _ = fetch_keys(door, room).await;
     }
+    let offers_products =
+        |facts: &RoomFacts| room.options().offers_products.unwrap_or_else(|| facts.has_sizes());
     if let Ok(facts) = &mut read {
         let calls = DropCalls { client: &door.client, name: room.name };
         let earlier = room.view.load_full();
-        facts.add_longest_hold(calls, &earlier.facts).await;
-        if room.options().offers_products {
+        facts.add_offer_terms(calls, &earlier.facts).await;
+        if offers_products(facts) {
             facts.add_titles(calls, &earlier.facts).await;
         }
     }
@@ -89,7 +91,8 @@ async fn read_room(door: &Door, room: &Room) {
     let now_ms = door.clock.now().ms;
     let is_draining = now_ms < room.draining_seen_ms.load(Ordering::Relaxed) + SILENCE_MS;
     let facts = read.unwrap_or_else(|_| room.view.load().facts.clone());
-    let view = RoomView::new(facts, is_away || is_draining, room.options().offers_products, now_ms);
+    let offers_products = offers_products(&facts);
+    let view = RoomView::new(facts, is_away || is_draining, offers_products, now_ms);
     keep_seats_in_standstill(door, room, &view, now_ms);
     room.view.store(Arc::new(view));
 }

@@ -35,6 +35,7 @@ mod http_client;
 mod limits;
 pub mod lots;
 mod metrics;
+mod offer_summary;
 mod outage;
 mod pages;
 pub mod pass;
@@ -54,7 +55,7 @@ mod turns;
 mod visitor;
 mod web;
 
-pub use address::{Subscriber, TrustedProxy};
+pub use address::{AddressRange, Subscriber, TrustedProxy};
 pub use error::DoorError;
 pub use health::{DoorHealth, ShopCondition};
 pub use host::HostName;

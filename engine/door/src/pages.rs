@@ -29,7 +29,7 @@ const MODULES: [&str; 7] = [
 
 /// A translation for an earlier release lacks these. The page then does without them, so that it
 /// does not mix two languages.
-const OPTIONAL_TEXTS: [&str; 7] = [
+const OPTIONAL_TEXTS: [&str; 11] = [
     "may_lock",
     "planned.title",
     "next_slot",
@@ -37,6 +37,10 @@ const OPTIONAL_TEXTS: [&str; 7] = [
     "presale",
     "presale_now",
     "waiting_list",
+    "ticket_length",
+    "raffle",
+    "how_many",
+    "undecided.title",
 ];
 
 /// Turbo would put the room into the shop's document, where its script runs only the first time.

@@ -25,11 +25,11 @@ const WAITING_SILENCE_MS: u64 = 20_000;
 const OUTBOX_MAX: usize = 4096;
 
 /// The settings in which the rooms of a door can differ.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RoomOptions {
-    /// The units that a ticket should allow.
-    pub(crate) units: u32,
-    pub(crate) offers_products: bool,
+    /// The units that a ticket should allow. Each of these two is `None` if the drop decides.
+    pub(crate) units: Option<u32>,
+    pub(crate) offers_products: Option<bool>,
     /// How long before the early list closes its rules begin to apply. `None` if they always do.
     pub(crate) lead_ms: Option<u64>,
 }

@@ -1,6 +1,8 @@
 //! The state of the waiting room, as the door has last read it from the cluster.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -11,8 +13,12 @@ use sluice_client::{
 };
 use sluice_protocol::drops::{AddedRoom, DropDraws, DropStatus, EndedDrop};
 
+use crate::offer_summary::OfferSummary;
 use crate::room_line::{PRODUCTS_MAX, RoomLine, RoomPhase};
 use crate::seats::SeatNames;
+
+/// The page of a drop with so many products lets a visitor choose one.
+const SIZES: RangeInclusive<usize> = 2..=40;
 
 /// What the cluster has said about the sale.
 #[derive(Clone, Debug)]
@@ -38,15 +44,7 @@ pub(crate) struct RoomLines {
     /// `None` for a sale.
     status: Option<DropStatus>,
     titles: OfferTitles,
-    longest_hold: LongestHold,
-}
-
-/// The longest `hold` in one revision of a drop. The records of its products do not have it.
-#[derive(Clone, Copy, Debug, Default)]
-struct LongestHold {
-    /// The id of the drop, and the revision.
-    source: (u64, u64),
-    ms: u32,
+    pub(crate) offers: Arc<OfferSummary>,
 }
 
 /// The titles of the products that a page offers.
@@ -105,20 +103,19 @@ impl RoomFacts {
             drop,
             status,
             titles: OfferTitles::default(),
-            longest_hold: LongestHold::default(),
+            offers: Arc::default(),
         })))
     }
 
-    /// It reads the offers only after a change. If that fails, the earlier time stays.
-    pub(crate) async fn add_longest_hold(&mut self, calls: DropCalls<'_>, earlier: &Self) {
+    /// It reads the offers only after a change. If that fails, the earlier terms stay.
+    pub(crate) async fn add_offer_terms(&mut self, calls: DropCalls<'_>, earlier: &Self) {
         let Self::Line(lines) = self else { return };
-        let Some(source) = lines.status.as_ref().map(|it| (it.id, it.revision)) else { return };
-        lines.longest_hold = earlier.lines().map(|it| it.longest_hold).unwrap_or_default();
-        if lines.longest_hold.source != source
+        let Some(status) = &lines.status else { return };
+        lines.offers = earlier.lines().map(|it| Arc::clone(&it.offers)).unwrap_or_default();
+        if lines.offers.source != (status.id, status.revision)
             && let Ok(products) = calls.products(None).await
         {
-            let times = products.iter().filter_map(|it| Some(it.offer.as_ref()?.hold_ms));
-            lines.longest_hold = LongestHold { source, ms: times.max().unwrap_or(0) };
+            lines.offers = Arc::new(OfferSummary::new(status, &products));
         }
     }
 
@@ -158,6 +155,10 @@ impl RoomFacts {
         }
     }
 
+    pub(crate) fn has_sizes(&self) -> bool {
+        self.lines().is_some_and(|it| it.is_drop() && SIZES.contains(&it.front().offers().count()))
+    }
+
     pub(crate) fn has_ended(&self) -> bool {
         matches!(self, Self::Ended(_))
     }
@@ -180,7 +181,7 @@ impl RoomLines {
     /// How long a hold and its payment can keep units, in milliseconds.
     pub(crate) fn held_ms_max(&self) -> u64 {
         // By default, a hold can be extended to twice its time.
-        let hold_ms = self.front().hold_ms_max().max(2 * u64::from(self.longest_hold.ms));
+        let hold_ms = self.front().hold_ms_max().max(2 * u64::from(self.offers.longest_hold_ms));
         let terms = self.status.as_ref().and_then(|status| status.terms.as_ref());
         hold_ms + terms.map_or(0, |terms| u64::from(terms.added.payment_hold_ms))
     }
@@ -189,16 +190,23 @@ impl RoomLines {
         Some(self.status.as_ref()?.terms.as_ref()?.added.title.as_str()).filter(|it| !it.is_empty())
     }
 
-    /// The address of the shop's form for the waiting list, while an offer could still be paid.
-    fn waiting_list_form(&self) -> Option<&str> {
+    /// The address of the shop's form for the waiting list, until the last round has ended.
+    pub(crate) fn waiting_list_form(&self) -> Option<&str> {
         let terms = self.status.as_ref()?.terms.as_ref()?;
-        let now_ms = self.front().line.at.time_ms;
-        let answer_ends_ms = now_ms + u64::from(terms.list()?.answer_ms);
-        let is_in_time = answer_ends_ms <= terms.calendar.round_at(now_ms)?.closes_ms;
+        terms.list().and(terms.calendar.round_at(self.front().line.at.time_ms))?;
         let form = terms.added.list_form.as_str();
         // The ledger takes any text, and a browser would run a `javascript:` address.
-        let is_page = ["/", "http://", "https://"].iter().any(|start| form.starts_with(start));
-        (is_in_time && is_page).then_some(form)
+        ["/", "http://", "https://"].iter().any(|start| form.starts_with(start)).then_some(form)
+    }
+
+    /// From when and until when a cart can enter the raffle of this round, if it has one.
+    fn raffle(&self) -> Option<Value> {
+        let terms = self.status.as_ref()?.terms.as_ref()?;
+        let list = terms.list().filter(|list| list.opens_lead_ms > 0)?;
+        let start_ms = Opening::from_field(self.all.last()?.line.state.start_ms).time_ms();
+        let before = |lead_ms| start_ms.map(|it| it.saturating_sub(lead_ms));
+        let (opens_ms, closes_ms) = (before(list.opens_lead_ms), before(list.closes_lead_ms));
+        Some(json!({ "opens_ms": opens_ms, "closes_ms": closes_ms }))
     }
 
     /// From when visitors can join a draw. `None` if they always can, and `u64::MAX` while the
@@ -305,6 +313,8 @@ impl RoomLines {
             ("turn_ms", Some(self.added().turn_ms).filter(|it| *it > 0).map(Value::from)),
             ("presale_ms", self.presale_ms().map(Value::from)),
             ("next_slot_ms", next_slot_ms.map(Value::from)),
+            ("ticket_ms", Some(self.front().line.state.settings.ticket_ms.into())),
+            ("raffle", self.raffle()),
             ("waiting_list_form", self.waiting_list_form().map(Value::from)),
         ];
         for (name, value) in optional {
@@ -323,6 +333,8 @@ pub(crate) struct RoomView {
     pub(crate) phase: RoomPhase,
     /// Whether the door must not ask the cluster for visitors: it is away, or the room is draining.
     pub(crate) is_held_up: bool,
+    /// Whether a visitor can choose a product to wait for.
+    pub(crate) offers_products: bool,
     /// The public state as JSON.
     pub(crate) public: Bytes,
     pub(crate) made_ms: u64,
@@ -342,7 +354,14 @@ impl RoomView {
         };
         // It lets a page notice a cache that keeps the state too long.
         public["now_ms"] = now_ms.into();
-        Self { facts, phase, is_held_up, public: public.to_string().into(), made_ms: now_ms }
+        Self {
+            facts,
+            phase,
+            is_held_up,
+            offers_products,
+            public: public.to_string().into(),
+            made_ms: now_ms,
+        }
     }
 
     pub(crate) fn line(&self) -> Option<&RoomLine> {

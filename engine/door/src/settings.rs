@@ -51,10 +51,10 @@ pub struct DoorSettings {
     pub storefronts: Vec<SiteUrl>,
     /// The peers whose `X-Forwarded-…` headers are true.
     pub trusted_proxies: Vec<TrustedProxy>,
-    /// The units that a ticket should allow.
-    pub units: u32,
-    /// Whether a visitor can choose a product to wait for.
-    pub offers_products: bool,
+    /// The units that a ticket should allow. `None` if they follow from the drop's limits.
+    pub units: Option<u32>,
+    /// Whether a visitor can choose a product to wait for. `None` if the drop decides.
+    pub offers_products: Option<bool>,
     /// How long a badge lasts after the last hold that its owner can have.
     pub stay: Duration,
     /// The limits.
@@ -94,8 +94,8 @@ impl DoorSettings {
             cookie_domain: None,
             storefronts: Vec::new(),
             trusted_proxies: Vec::new(),
-            units: 1,
-            offers_products: false,
+            units: None,
+            offers_products: None,
             stay: Duration::from_secs(3600),
             limits: LimitSettings::default(),
             login: None,

@@ -30,6 +30,8 @@ import { part, say, setText } from "./view.js";
  * @property {number | null} ahead
  * @property {number | null} wait_ms
  * @property {"all_taken" | "no_stock" | "outnumbered" | "not_in_sale" | null} obstacle
+ * @property {number} [units]
+ * @property {number} [units_max]
  * @property {number} retry_after_ms
  */
 
@@ -59,6 +61,7 @@ import { part, say, setText } from "./view.js";
  *   now_ms?: number, absence_ms?: number, draws?: Record<number, DrawState>,
  *   paused?: boolean, message?: string, shop_down?: boolean,
  *   title?: string, turn_ms?: number, presale_ms?: number, next_slot_ms?: number, waiting_list_form?: string,
+ *   ticket_ms?: number, raffle?: {opens_ms: number | null, closes_ms: number | null},
  * }} PublicState */
 
 const REQUEST_TIMEOUT_MS = 15_000;
@@ -95,9 +98,10 @@ async function call(path, body) {
   }
 }
 
-/** @param {boolean} isAgain Whether the door must find out if the ticket is still good. */
-export const askDoor = (isAgain) =>
-  /** @type {Promise<VisitorState>} */ (call(isAgain ? "me?again" : "me", {}));
+/** @param {"" | "again" | "undecided"} query With `again`, the door finds out whether the ticket is
+ * still good. With `undecided`, it gives none. */
+export const askDoor = (query) =>
+  /** @type {Promise<VisitorState>} */ (call(query ? `me?${query}` : "me", {}));
 
 /** @param {{puzzle: string, answer: number, captcha: string | null}} proof */
 export const sendJoin = (proof) => call("join", proof);

@@ -2,7 +2,8 @@
 // Chooses what the page says. The heading is what keeps this visitor from buying.
 
 import { goToHomePage, goToLogin, goToShop } from "./leaving.js";
-import { allowedTime, chosenProduct, countdown, dateAndTime, duration, part, people, productName, say } from "./view.js";
+import { chosenProduct, hasChosenProduct, part, productName, say } from "./view.js";
+import { allowedTime, countdown, dateAndTime, duration, people } from "./view.js";
 
 /**
  * @typedef {import("./view.js").View} View
@@ -14,6 +15,8 @@ import { allowedTime, chosenProduct, countdown, dateAndTime, duration, part, peo
  * @property {DrawState} draw The part of the public state about the draw of this visitor.
  * @property {number} now The door's time.
  * @property {number} mostAhead The most visitors who were ahead, for the bar.
+ * @property {boolean} wantsForm Whether the visitor needs a place for the form of the waiting list.
+ * @property {() => void} goToForm
  */
 
 /** A later start has a date in place of a countdown. */
@@ -25,6 +28,14 @@ const STAY_MS_MAX = 3600_000;
 /** @param {DrawState} draw */
 export const isSaleOver = ({ phase }) => phase === "sold_out" || phase === "closed";
 
+/** Such a visitor could get a ticket for a size that she does not want, and block it.
+ * @param {DrawState} draw */
+export function mustChoose({ phase, products = [] }) {
+  const isGone = products.some(({ stock }) => ["sold_out", "in_carts", "closed"].includes(stock));
+  const hasChoice = isGone && products.some(({ stock }) => stock === "available");
+  return phase === "admitting" && hasChoice && !hasChosenProduct() && say("undecided.title") !== "";
+}
+
 /** The type checker reports a state without a case.
  * @param {import("./calls.js").VisitorState} me @param {Situation} situation
  * @param {() => void} joinAgain @returns {View} */
@@ -32,8 +43,10 @@ export function describe(me, situation, joinAgain) {
   const { shared, draw } = situation;
   /** @type {View["other"]} */
   const toShop = shared.shop_down ? undefined : ["to_shop", goToShop];
-  const other = "has_badge" in me && me.has_badge ? toShop : undefined;
-  const end = isSaleOver(draw) ? { ...endView(situation), other } : null;
+  /** @type {View["other"]} */
+  const home = shared.shop_down ? undefined : ["to_shop", goToHomePage];
+  const other = "has_badge" in me && me.has_badge ? toShop : home;
+  const end = isSaleOver(draw) && !situation.wantsForm ? { ...endView(situation), other } : null;
   switch (me.state) {
     case "loading":
     case "not_ready":
@@ -61,11 +74,13 @@ export function describe(me, situation, joinAgain) {
       if (me.turn) return usedTurnView(me.turn, situation, joinAgain);
       return end ?? { name: me.state, action: ["join_again", joinAgain], other };
     case "banned":
-      return end ?? { name: me.state };
+      return end ?? { name: me.state, other };
     case "limit_reached":
     case "closed":
-      if (me.turn?.stage === "holding") return usedTurnView(me.turn, situation, null);
-      return end ?? { name: me.state };
+      if (me.turn?.stage === "holding" || (me.turn?.stage === "shopping" && me.state !== "closed")) {
+        return usedTurnView(me.turn, situation, null);
+      }
+      return end ?? { name: me.state, other };
   }
 }
 
@@ -114,18 +129,29 @@ function usedTurnView({ stage, time_ms: time }, situation, joinAgain) {
 }
 
 /** @param {Situation} situation @returns {View} */
-function endView({ shared, draw }) {
+function endView(situation) {
+  const { shared, draw } = situation;
   if (draw.phase !== "sold_out") return { name: draw.phase };
-  const view = { name: draw.phase, ...waitingListOffer(shared) };
+  const view = { name: draw.phase, ...waitingListOffer(situation) };
   if (!shared.next_slot_ms || !say("next_slot")) return view;
   return { ...view, text: "next_slot.text", figures: [["next_slot", dateAndTime(shared.next_slot_ms)]] };
 }
 
-/** Waiting carts get units before the line does, so the usual text would promise too much.
- * @param {Situation["shared"]} shared @returns {Pick<View, "text" | "action">} */
-function waitingListOffer({ waiting_list_form: form, shop_down: isShopDown }) {
-  if (!form || isShopDown || !say("waiting_list")) return {};
-  return { text: "waiting_list.text", action: ["waiting_list", () => location.assign(new URL(form, location.href))] };
+/** @param {Situation} situation @returns {Pick<View, "text" | "action">} */
+function waitingListOffer({ shared, goToForm }) {
+  if (!shared.waiting_list_form || shared.shop_down || !say("waiting_list")) return {};
+  return { text: "waiting_list.text", action: ["waiting_list", goToForm] };
+}
+
+/** Before the start. @param {Situation} situation @returns {Pick<View, "hint" | "action">} */
+function raffleOffer(situation, hasPlace = true) {
+  const { shared, now, goToForm } = situation;
+  if (!shared.raffle || !say("raffle")) return {};
+  const { opens_ms: opens, closes_ms: closes } = shared.raffle;
+  const isOpen = hasPlace && opens !== null && closes !== null && opens <= now && now < closes;
+  const sentences = [presaleHint(situation).hint, say("raffle"), isOpen && say("raffle_closes", dateAndTime(closes))];
+  const hint = sentences.filter(Boolean).join(" ");
+  return isOpen && shared.waiting_list_form ? { hint, action: ["enter_raffle", goToForm] } : { hint };
 }
 
 /** @param {Situation} situation @returns {View} */
@@ -133,7 +159,7 @@ function laterListView(situation) {
   const time = situation.draw.list_opens_ms;
   const figures = opening(situation);
   if (time) figures.unshift(["list_opens_at", dateAndTime(time)]);
-  return { name: "list_later", figures, ...presaleHint(situation) };
+  return { name: "list_later", figures, ...presaleHint(situation), ...raffleOffer(situation, false) };
 }
 
 /** Only for those who wait for the public start.
@@ -170,12 +196,18 @@ function waitingAdvice(situation) {
   return (absence >= 60_000 && say("may_lock", allowedTime(absence))) || say("keep_open");
 }
 
+/** @param {Situation} situation */
+function deadlines({ shared: { ticket_ms: ticket, turn_ms: turn } }) {
+  const sentences = [ticket && say("ticket_length", allowedTime(ticket)), turn && say("turn_length", allowedTime(turn))];
+  return sentences.filter(Boolean).join(" ");
+}
+
 /** @param {WaitingPlace} me @param {Situation} situation @returns {View} */
 function waitingView(me, situation) {
   const { phase, products } = situation.draw;
-  const turn = situation.shared.turn_ms;
-  const hint = turn ? say("turn_length", allowedTime(turn)) : "";
-  const view = { waits: true, products, hint, advice: waitingAdvice(situation) };
+  const { raffle, absence_ms: absence } = situation.shared;
+  const units = me.units_max ? { chosen: me.units ?? 1, most: me.units_max } : undefined;
+  const view = { waits: true, products, units, hint: deadlines(situation), advice: waitingAdvice(situation) };
   /** @type {[string, string][]} */
   const figures = me.ahead === null ? [] : [["ahead", people(me.ahead)]];
 
@@ -189,7 +221,7 @@ function waitingView(me, situation) {
   if (isGone) {
     const why = say(stock === "closed" ? "stock.closed" : "stock.sold_out");
     const title = `${choiceName} · ${why}`;
-    const action = stock === "closed" ? undefined : waitingListOffer(situation.shared).action;
+    const action = stock === "closed" ? undefined : waitingListOffer(situation).action;
     return { ...view, name: "choice_gone", title, text: "choice_gone", figures: opening(situation), action };
   }
   if (phase === "countdown") {
@@ -198,10 +230,16 @@ function waitingView(me, situation) {
     const text = me.ahead === null ? `${name}.text` : "countdown_late.text";
     // The styles of a template know both as a countdown.
     const heading = { name: "countdown", title: say(`${name}.title`) };
-    return { ...view, ...heading, text, waits, figures: opening(situation), ...presaleHint(situation) };
+    const others = { ...presaleHint(situation), ...raffleOffer(situation) };
+    return { ...view, ...heading, text, waits, figures: opening(situation), ...others };
+  }
+  if (mustChoose(situation.draw)) {
+    const hint = absence ? say("choose_within", allowedTime(absence)) : "";
+    return { ...view, name: "undecided", waits: false, asksForProduct: true, hint, advice: "" };
   }
   if (me.obstacle === "outnumbered") return { ...view, name: "waiting", text: "outnumbered" };
-  const list = waitingListOffer(situation.shared);
+  // Nobody counts the entrants of a raffle who are ahead.
+  const list = { ...waitingListOffer(situation), ...(raffle && { figures: [], hint: say("raffle") }) };
   if (phase === "in_carts") return { ...view, name: phase, figures, ...list };
   if (phase === "not_open" || phase === "full") return { ...view, name: phase, figures };
   if (stock === "not_open") {

@@ -9,7 +9,7 @@
 // two modules may declare the same name.
 
 import { askDoor, readPublicState, sendJoin } from "./calls.js";
-import { captchaView, clickView, describe, isSaleOver } from "./describe.js";
+import { captchaView, clickView, describe, isSaleOver, mustChoose } from "./describe.js";
 import { countReturn, goToShop } from "./leaving.js";
 import { passCaptcha, solve } from "./proofs.js";
 import { sleep, startBeat } from "./timer.js";
@@ -52,6 +52,8 @@ let isBlind = false;
 /** Whether the last answer was that to a join, which sets a cookie. */
 let hasJustJoined = false;
 let hasWaited = false;
+/** Whether the visitor has asked for the form of the waiting list, which can need a place. */
+let wantsForm = false;
 let badgesInRow = 0;
 let mostAhead = 0;
 /** Whether the ticket may be of no use. A link `/_sluice/wait#ADDRESS` only asks for a badge. */
@@ -65,6 +67,17 @@ const lineOf = (state) => ("line_id" in state ? state.line_id : 0);
 const ownDraw = () => shared.draws?.[lineOf(me)] ?? shared;
 /** @param {import("./calls.js").PublicState} state */
 const isStale = (state) => (state.now_ms ?? Infinity) < doorTime() - STATE_AGE_MS_MAX;
+
+function askAboutMe() {
+  if (me.state === "waiting" && mustChoose(ownDraw())) return askDoor("undecided");
+  return askDoor(isAgain ? "again" : "");
+}
+
+function goToForm() {
+  wantsForm = !["waiting", "admitted", "over", "missed"].includes(me.state);
+  askedAt = -Infinity;
+  if (!wantsForm && shared.waiting_list_form) location.assign(new URL(shared.waiting_list_form, location.href));
+}
 
 /** @param {string} name */
 function stop(name) {
@@ -111,11 +124,11 @@ async function join() {
     if (offer.captcha) detour = captchaView(offer);
     const captcha = offer.captcha && (await passCaptcha(offer.captcha));
     // Another tab may have joined meanwhile.
-    takeState(await askDoor(isAgain));
+    takeState(await askAboutMe());
     if (!("puzzle" in me)) break;
     const result = await sendJoin({ puzzle: offer.puzzle, answer, captcha });
     hasJustJoined = result?.state === "waiting" || result?.state === "admitted";
-    takeState(result ?? (await askDoor(isAgain)));
+    takeState(result ?? (await askAboutMe()));
   }
   isAgain = false;
   detour = null;
@@ -126,12 +139,13 @@ async function join() {
 /** @param {boolean} mayJoinAgain */
 async function advance(mayJoinAgain) {
   const lastLine = lineOf(me);
-  takeState(await askDoor(isAgain));
+  takeState(await askAboutMe());
   // The next time slot of a drop does not accept the cookie of the last one.
   const hasLostCookie = hasJustJoined && me.state === "new" && (!lastLine || lastLine === me.line_id);
   hasJustJoined = false;
   if (hasLostCookie || badgesInRow >= BADGES_MAX) return stop("no_cookies");
-  if (mayJoinAgain || (me.state === "new" && (isBlind || !isSaleOver(ownDraw())))) await join();
+  if (mayJoinAgain || (me.state === "new" && (isBlind || wantsForm || !isSaleOver(ownDraw())))) await join();
+  if (wantsForm && me.state === "waiting") return goToForm();
   if (me.state === "admitted" && !me.is_new && !me.paused && !clickReason) await enter();
 }
 
@@ -178,7 +192,7 @@ async function poll() {
 function currentView() {
   if (detour) return detour;
   if (clickReason) return clickView(clickReason, me.turn);
-  return describe(me, { shared, draw: ownDraw(), now: doorTime(), mostAhead }, () => ask(true));
+  return describe(me, { shared, draw: ownDraw(), now: doorTime(), mostAhead, wantsForm, goToForm }, () => ask(true));
 }
 
 function show() {
@@ -197,14 +211,24 @@ function tick() {
   show();
 }
 
-part("products").onchange = ({ target }) => {
-  const name = encodeURIComponent(/** @type {HTMLInputElement} */ (target).value);
+/** @param {string} cookie @param {Event} event @returns {string} The chosen value. */
+function choose(cookie, { target }) {
+  const { value } = /** @type {HTMLInputElement} */ (target);
   const folder = new URL(".", location.href).pathname;
   // A shop with one room reads and sets this cookie too.
   const path = folder === "/_sluice/" ? "/" : folder;
-  document.cookie = `sluice_item=${name}; Path=${path}; Max-Age=604800; SameSite=Lax`;
-  if (me.state === "waiting") me.obstacle = null;
+  document.cookie = `${cookie}=${encodeURIComponent(value)}; Path=${path}; Max-Age=604800; SameSite=Lax`;
   askedAt = -Infinity;
+  return value;
+}
+
+part("products").onchange = (event) => {
+  choose("sluice_item", event);
+  if (me.state === "waiting") me.obstacle = null;
+};
+part("units").onchange = (event) => {
+  const units = Number(choose("sluice_units", event));
+  if (me.state === "waiting") me.units = units;
 };
 // `performance.now()` can stand still while a device sleeps.
 document.addEventListener("visibilitychange", () => {

@@ -13,6 +13,8 @@
  * @property {string} [hint] What else the visitor should know.
  * @property {string} [advice] The small print.
  * @property {Offer[]} [products]
+ * @property {boolean} [asksForProduct] Whether not even "Any" counts as chosen.
+ * @property {{chosen: number, most: number}} [units]
  * @property {[string, () => void]} [action] The key of a button, and what it does.
  * @property {[string, () => void]} [other]
  */
@@ -22,6 +24,9 @@ const SUMMARY_INTERVAL_MS = 60_000;
 
 /** A longer figure does not fit a phone in large type. */
 const LARGE_FIGURE_LENGTH_MAX = 12;
+
+/** The page offers no larger quantity. */
+const UNITS_MAX = 10;
 
 /** @param {string} name @returns {HTMLElement} */
 export const part = (name) => /** @type {HTMLElement} */ (document.getElementById(`sluice-${name}`));
@@ -89,6 +94,8 @@ export function chosenProduct() {
   }
 }
 
+export const hasChosenProduct = () => /(?:^|; )sluice_item=/.test(document.cookie);
+
 let summarisedAt = -Infinity;
 
 /** @param {[string, string][]} figures */
@@ -107,21 +114,36 @@ function renderFigures(figures) {
   setText(part("summary"), figures.map(([label, value]) => `${say(label)}: ${value}`).join(", "));
 }
 
-/** @param {Offer[]} products */
-function renderProducts(products) {
-  const group = part("products");
-  const offers = products.length > 1 ? [{ name: "", title: "", stock: "" }, ...products] : [];
-  const chosen = products.find(({ name }) => name === chosenProduct())?.name ?? "";
-  group.hidden = offers.length === 0;
-  setText(group.firstChild, say("choose"));
-  while (group.children.length > offers.length + 1) group.lastChild?.remove();
-  offers.forEach(({ name, title, stock }, index) => {
+/** @param {HTMLElement} group @param {string} question
+ * @param {{value: string, label: string, note: string}[]} options @param {string | null} chosen */
+function renderChoice(group, question, options, chosen) {
+  group.hidden = options.length === 0;
+  setText(group.firstChild, question);
+  while (group.children.length > options.length + 1) group.lastChild?.remove();
+  options.forEach(({ value, label, note }, index) => {
     const tile = group.children[index + 1] ?? group.appendChild(document.createElement("label"));
     if (!tile.firstChild) tile.append(...["input", "span", "small"].map((tag) => document.createElement(tag)));
-    Object.assign(tile.children[0], { type: "radio", name: "item", value: name, checked: name === chosen });
-    setText(tile.children[1], name ? productName(name, title) : say("any"));
-    setText(tile.children[2], say(`stock.${stock}`));
+    const name = group === part("products") ? "item" : "units";
+    Object.assign(tile.children[0], { type: "radio", name, value, checked: value === chosen });
+    setText(tile.children[1], label);
+    setText(tile.children[2], note);
   });
+}
+
+/** @param {View} view */
+function renderProducts({ products = [], asksForProduct }) {
+  const offers = products.length > 1 ? [{ name: "", title: "", stock: "" }, ...products] : [];
+  const options = offers.map(({ name, title, stock }) =>
+    ({ value: name, label: name ? productName(name, title) : say("any"), note: say(`stock.${stock}`) }));
+  const chosen = products.find(({ name }) => name === chosenProduct())?.name ?? "";
+  renderChoice(part("products"), say("choose"), options, asksForProduct ? null : chosen);
+}
+
+/** @param {View} view */
+function renderUnits({ units }) {
+  const length = units && say("how_many") ? Math.min(units.most, UNITS_MAX) : 0;
+  const options = Array.from({ length }, (_, index) => ({ value: `${index + 1}`, label: `${index + 1}`, note: "" }));
+  renderChoice(part("units"), say("how_many"), options, `${units?.chosen}`);
 }
 
 /** @param {View} view */
@@ -136,7 +158,8 @@ export function render(view) {
   setText(part("hint"), view.hint ?? "");
   setText(part("note"), view.advice ?? "");
   renderFigures(view.figures ?? []);
-  renderProducts(view.products ?? []);
+  renderProducts(view);
+  renderUnits(view);
   Object.assign(part("progress"), { hidden: view.progress === undefined, value: view.progress ?? 0 });
   for (const name of /** @type {const} */ (["action", "other"])) {
     Object.assign(part(name), { hidden: !view[name], onclick: view[name]?.[1] });
@@ -145,5 +168,5 @@ export function render(view) {
   if (!isNews) return;
   document.title = [title, siteTitle].filter(Boolean).join(" · ");
   // A screen reader reads the new heading. A visitor who is choosing keeps the focus.
-  if (!part("products").contains(document.activeElement)) part("title").focus({ preventScroll: true });
+  if (!document.activeElement?.closest("fieldset")) part("title").focus({ preventScroll: true });
 }

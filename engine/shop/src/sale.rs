@@ -1,20 +1,23 @@
-//! Creates the products, and the sale with its line or its raffle. An operator does this with the
-//! command `sluice`.
+//! Writes the file of the drop, with its waiting room or its raffle, and applies it. Staff do this
+//! with `sluice apply`, or in the console.
 
 use std::time::Duration;
 
 use clap::Args;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, LineChange, ProductTerms, RateLimit, SaleChange, Utc};
+use sluice_client::{Client, ProductTerms, Utc};
 use sluice_engine::command::parse_stock;
 use sluice_engine::command::time::parse_duration;
 use tokio::process::Command;
 
 use crate::catalogue::ShopCatalogue;
-use crate::settings::{SALE, ShopError, ShopSettings, now_ms};
+use crate::settings::{PRODUCT_NAME, SALE, SOCKS_SKU, ShopError, ShopSettings, now_ms};
 
 /// The sizes of the shoe.
 pub(crate) const SIZES: [&str; 4] = ["41", "42", "43", "44"];
+
+/// A cart can change for as long as it is held, up to the longest turn that a drop allows.
+const TURN_MAX: Duration = Duration::from_secs(2 * 3600);
 
 /// The terms of the sale. The times are short, so that a person can watch a whole sale.
 #[derive(Debug, Args)]
@@ -44,87 +47,63 @@ pub(crate) struct SaleArgs {
 }
 
 impl SaleArgs {
-    /// Prepares the sale. Call it before the gateway starts, because a product is open to all
-    /// users until it joins the sale.
+    /// Creates the socks, which sell outside the drop, and then the drop with its shoes.
     pub(crate) async fn create(
         &self,
         settings: &ShopSettings,
         client: &Client,
     ) -> Result<ShopCatalogue, ShopError> {
-        let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
-        let terms = ProductTerms { hold_ms: millis(self.hold), ..ProductTerms::default() };
-        for ((sku, size), nth) in settings.skus().into_iter().zip(0..) {
-            let share = self.stock.saturating_sub(nth).div_ceil(SIZES.len() as u64);
-            let stock = if size.is_some() { share } else { self.socks };
-            let product = client.put_product(&sku, stock, terms).await?;
-            require(product.is_done(), &sku, &product)?;
+        let hold_ms = u32::try_from(self.hold.as_millis()).unwrap_or(u32::MAX);
+        let terms = ProductTerms { hold_ms, ..ProductTerms::default() };
+        let socks = client.put_product(SOCKS_SKU, self.socks, terms).await?;
+        if !socks.is_done() {
+            let why = socks.report().explanation().to_string();
+            return Err(format!("Sluice refused the socks; change the flags: {why}").into());
         }
-        let catalogue = ShopCatalogue::read(settings, client).await?;
-        if self.raffle {
-            self.apply_raffle(settings, &catalogue).await?;
-            return Ok(catalogue);
-        }
-
-        let user_rate = Some(RateLimit { burst: 20, ..RateLimit::per_second(5) });
-        let sale = client.put_sale(SALE, SaleChange { user_rate, ..SaleChange::default() }).await?;
-        require(sale.is_done(), "the sale", &sale)?;
-        let limit = client.set_sale_limit(SALE, 1).await?;
-        require(limit.is_done(), "the limit of the sale", &limit)?;
-        // The socks stay outside the sale, so neither its limit nor its line counts them.
-        let shoes: Vec<_> = catalogue.shoes().map(|shoe| shoe.id).collect();
-        for added in client.add_sale_products(SALE, &shoes).await {
-            let added = added?;
-            require(added.is_done(), "a product of the sale", &added)?;
-        }
-
-        let wave_ms = Some(millis(self.wave));
-        let ticket_ms = Some(millis(self.ticket_time));
-        let line = client
-            .put_line(SALE, LineChange { wave_ms, ticket_ms, ..LineChange::default() })
-            .await?;
-        require(line.is_done(), "the line", &line)?;
-
-        let opens_ms = Some(now_ms().saturating_add(self.opens_in.as_millis() as u64));
-        let schedule =
-            client.put_sale(SALE, SaleChange { opens_ms, ..SaleChange::default() }).await?;
-        require(schedule.is_done(), "the opening time", &schedule)?;
-        Ok(catalogue)
-    }
-
-    /// Writes the file of the drop, and applies it.
-    async fn apply_raffle(
-        &self,
-        settings: &ShopSettings,
-        catalogue: &ShopCatalogue,
-    ) -> Result<(), ShopError> {
-        let opens = Utc(now_ms().saturating_add(self.opens_in.as_millis() as u64));
-        let mut lines = vec![
-            format!("drop = '{SALE}'"),
-            format!("opens = '{opens}'"),
-            "limit = 1".to_owned(),
-            "[waiting_list]".to_owned(),
-            format!("raffle_opens = '{}s'", self.opens_in.as_secs().saturating_add(60)),
-            format!("answer_time = '{}ms'", self.hold.as_millis()),
-        ];
-        lines.extend(catalogue.shoes().map(|shoe| format!("[products.{}]", shoe.sku)));
         let file = settings.data.join("drop.toml");
-        std::fs::write(&file, lines.join("\n") + "\n")?;
+        std::fs::write(&file, self.drop_file(settings))?;
         let mut apply = Command::new(std::env::current_exe()?);
         apply.args(["sluice", "apply", "--yes", "--deadline", "60s", "--server", &settings.engine]);
         let output = apply.arg(file).kill_on_drop(true).output().await?;
-        if output.status.success() {
-            return Ok(());
+        if !output.status.success() {
+            let text = [output.stdout, output.stderr].concat();
+            let text = String::from_utf8_lossy(&text);
+            return Err(format!("Sluice refused the drop; change the flags: {text}").into());
         }
-        let text = [output.stdout, output.stderr].concat();
-        let text = String::from_utf8_lossy(&text);
-        Err(format!("Sluice refused the raffle; change the flags: {text}").into())
+        ShopCatalogue::read(settings, client).await
     }
-}
 
-fn require(is_done: bool, what: &str, outcome: &impl Outcome) -> Result<(), ShopError> {
-    if is_done {
-        return Ok(());
+    fn drop_file(&self, settings: &ShopSettings) -> String {
+        let times = [self.hold, self.hold.min(TURN_MAX), self.wave, self.ticket_time];
+        let [hold, turn, wave, ticket_time] = times.map(|time| format!("{}ms", time.as_millis()));
+        let opens = Utc(now_ms().saturating_add(self.opens_in.as_millis() as u64));
+        let mut lines = vec![
+            format!("drop = '{SALE}'"),
+            format!("title = '{PRODUCT_NAME}'"),
+            format!("opens = '{opens}'"),
+            "limit = 1".to_owned(),
+            "user_rate = '5/s, burst 20'".to_owned(),
+            format!("each_product.hold = '{hold}'"),
+        ];
+        let shoes = settings.skus().into_iter().filter_map(|(sku, size)| Some((sku, size?)));
+        lines.extend(shoes.zip(0..).map(|((sku, size), nth)| {
+            let stock = self.stock.saturating_sub(nth).div_ceil(SIZES.len() as u64);
+            format!("products.{sku} = {{ title = 'Size {size}', stock = {stock} }}")
+        }));
+        lines.extend(match self.raffle {
+            true => vec![
+                "[waiting_list]".to_owned(),
+                format!("raffle_opens = '{}s'", self.opens_in.as_secs().saturating_add(60)),
+                format!("answer_time = '{hold}'"),
+            ],
+            false => vec![
+                "[waiting_room]".to_owned(),
+                format!("wave = '{wave}'"),
+                format!("ticket_time = '{ticket_time}'"),
+                format!("turn = '{turn}'"),
+                "login = true".to_owned(),
+            ],
+        });
+        lines.join("\n") + "\n"
     }
-    let report = outcome.report();
-    Err(format!("Sluice refused {what}; change the flags: {}", report.explanation()).into())
 }

@@ -80,7 +80,6 @@ const EXAMPLES: &str = "
     payment return $reference
     payment unknown
     ? payment dismiss $reference pay-1
-    find pay-1
     tail --from 10m --no-follow
     group show orders
     group list
@@ -168,7 +167,8 @@ const DROP_FILE: &str = "drop = 'filed'\nopens = '2097-01-15T10:00Z'\nproducts.A
 const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
 
 /// The commands that need two roles together.
-const TWO_ROLE_EXAMPLES: [&str; 5] = [
+const TWO_ROLE_EXAMPLES: [&str; 6] = [
+    "find room",
     "drop export room",
     "sale export room",
     "door show room",
@@ -298,7 +298,7 @@ fn commands_with_two_roles_need_both() {
         let line = example.replace("$ops", node.server.ops.trim_start_matches("http://"));
         let grants = documented_grants(&line);
         let (_, json) = node.run_as(grants, &line);
-        assert!(json["sale"] == "room", "{line}: {json}");
+        assert!(json["sale"] == "room" || json["outcome"] == "not_found", "{line}: {json}");
         for grant in (0..GRANTS.len()).map(|bit| 1 << bit).filter(|grant| grants & grant != 0) {
             // A consumer of all groups may list them too.
             node.assert_needs(grant | ALL_GROUPS, &line);

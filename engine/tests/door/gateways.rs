@@ -148,6 +148,10 @@ fn the_door_answers_the_questions_of_apisix() {
     let removed = &config["routes"][1]["plugins"]["proxy-rewrite"]["headers"]["remove"];
     let is_removed = |name| removed.as_array().unwrap().contains(name);
     assert!(plugin["upstream_headers"].as_array().unwrap().iter().all(is_removed));
+    // APISIX decodes `$request_uri`, which both plug-ins would pass on.
+    assert_eq!(plugin["extra_headers"]["X-Forwarded-Uri"], "$real_request_uri");
+    let rewrite = &config["routes"][1]["plugins"]["proxy-rewrite"];
+    assert_eq!(rewrite["use_real_request_uri_unsafe"], true);
     let path = plugin["uri"].as_str().unwrap().trim_start_matches("http://127.0.0.1:7280");
     assert!(is_listed("request_headers", "cookie") && is_listed("request_headers", "accept"));
     let ask = |visitor: &mut Visitor, method: &str, target: &str| {

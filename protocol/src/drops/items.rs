@@ -146,7 +146,7 @@ pub enum DropSubject {
     Ended,
     /// The format that the ledger has reached. It needs no name.
     Format,
-    /// The addresses with the most lots, and the banned ones.
+    /// The addresses with the most lots, and the banned ones. With `from`, a page of all addresses.
     Lots,
     /// The lists that have not ended. That of a trial is first.
     Lists,

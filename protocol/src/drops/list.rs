@@ -81,11 +81,11 @@ byte_enum! {
         Paused = 5,
         /// An order system lags, the ledger or the disk is full, or a restore is not complete.
         HeldUp = 6,
-        /// The product closes before the time to answer would be over.
+        /// The product has closed.
         TooLate = 7,
         /// Too few units are free.
         NoUnits = 8,
-        /// The waiting room has promised the free units.
+        /// The waiting room has promised the free units, or has earlier users who may want them.
         Promised = 9,
     }
 }

@@ -69,6 +69,7 @@ pub(crate) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
     problems.extend(stats.ledger.warning.clone().map(StatusProblem::warning));
     problems.extend(shortfall_problem(stats.ledger.shortfall));
     problems.extend(unknown_payments(stats.ledger.unknown_payments));
+    problems.extend(list_problems(stats));
     problems.extend(event_problem(&stats.events));
     problems.extend(stats.groups.iter().filter_map(group_problem));
     problems
@@ -201,6 +202,21 @@ fn unknown_payments(count: u64) -> Option<StatusProblem> {
         count_of(count, "payment")
     );
     (count > 0).then(|| StatusProblem::warning(text))
+}
+
+fn list_problems(stats: &Stats) -> impl Iterator<Item = StatusProblem> {
+    let (offers, raffles) = (stats.ledger.unread_offers, stats.ledger.undrawn_raffles);
+    let unread = format!(
+        "No consumer has read {} to waiting carts. An offer waits for up to a day, and then its \
+         winner loses it. Start the consumer of the events `joined`.",
+        count_of(offers, "offer")
+    );
+    let undrawn = format!(
+        "Nobody can buy in {}, because the raffle is not drawn. `sluice drop waiting` says why.",
+        count_of(raffles, "drop")
+    );
+    let found = [(offers, unread), (raffles, undrawn)].into_iter().filter(|(count, _)| *count > 0);
+    found.map(|(_, text)| StatusProblem::warning(text))
 }
 
 fn reload_problem(stats: &Stats) -> Option<StatusProblem> {

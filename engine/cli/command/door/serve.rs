@@ -85,9 +85,10 @@ pub(super) struct DoorServeArgs {
     #[arg(long, value_name = "URL,…", env = "SLUICE_ACME_CLIENTS", hide_env_values = true)]
     #[arg(value_delimiter = ',')]
     acme_client: Vec<SiteUrl>,
-    /// Let each ticket allow up to this many units
-    #[arg(long, value_name = "UNITS", default_value = "1", value_parser = parse_quantity)]
-    units: u32,
+    /// Let each ticket allow up to this many units [default: what the visitor chooses, within
+    /// the limit of the drop]
+    #[arg(long, value_name = "UNITS", value_parser = parse_quantity)]
+    units: Option<u32>,
     /// Let a buyer stay this long after the last hold or seat could have ended
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_duration)]
     stay: Duration,
@@ -191,7 +192,8 @@ struct DoorPageArgs {
     /// Add or change the texts of a language, such as de.json. Repeat it for more
     #[arg(long, value_name = "FILE")]
     language_file: Vec<PathBuf>,
-    /// Let visitors choose the product for which they wait
+    /// Let visitors choose the product for which they wait, as they can anyway in a drop with 2
+    /// to 40 products
     #[arg(long)]
     offer_products: bool,
 }
@@ -293,7 +295,7 @@ impl DoorServeArgs {
             storefronts: self.storefront.clone(),
             trusted_proxies: self.trusted_proxy.clone(),
             units: self.units,
-            offers_products: self.page.offer_products,
+            offers_products: self.page.offer_products.then_some(true),
             stay: self.stay,
             limits: self.limits.settings(),
             login: self.proofs.login()?,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 use sluice_client::{RateLimit, UserKey};
-use sluice_door::Subscriber;
+use sluice_door::AddressRange;
 use sluice_door::lots::{self, SurveyedAddress};
 use sluice_door::staff::{self, AddressBan, RoomCapacity};
 use sluice_input::parse_rate;
@@ -58,24 +58,28 @@ impl CapacityArgs {
 pub(super) fn show(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
     remote.run(async |client| {
         let survey = staff::survey(&client, name).await?;
-        let row = |ban: &AddressBan| {
-            json!({ "address": ban.address.to_string(), "until_ms": ban.until_ms, "bans": ban.count })
-        };
         let mut fields = json!({ "sale": name, "phase": survey.phase, "doors": survey.doors });
         if let Some([active, allowed]) = survey.visitors {
             fields["visitors"] = active.into();
             fields["visitors_max"] = allowed.into();
         }
-if survey.older_doors > 0 { fields["older_doors"] = survey.older_doors.into(); }
-let lots = lots::read(&client, name).await?;
-if lots.lots > 0 { fields["lots"] = lots.lots.into(); }
-let mut output = CommandOutput::success("shown", fields);
-if !lots.addresses.is_empty() || remote.is_json() {
-output = output.table("addresses", lots.addresses.iter().map(lot_row));
-}
-let note = "The cluster counts no further lot. With lots_per_address, each new visitor \
+        if survey.older_doors > 0 {
+            fields["older_doors"] = survey.older_doors.into();
+        }
+        let lots = lots::read(&client, name).await?;
+        if lots.lots > 0 {
+            fields["lots"] = lots.lots.into();
+        }
+        let mut output = CommandOutput::success("shown", fields);
+        for (table, rows) in [("addresses", &lots.addresses), ("prefixes", &lots.prefixes)] {
+            if !rows.is_empty() || remote.is_json() {
+                output = output.table(table, rows.iter().map(lot_row));
+            }
+        }
+        let note = "The cluster counts no further lot. With lots_per_address, each new visitor \
                     needs a captcha or a login.";
-Ok(output.table("banned_addresses", survey.bans.iter().map(row)).note_if(lots.is_full, note))
+        let bans = survey.bans.iter().map(ban_row);
+        Ok(output.table("banned_addresses", bans).note_if(lots.is_full, note))
     })
 }
 
@@ -83,8 +87,8 @@ Ok(output.table("banned_addresses", survey.bans.iter().map(row)).note_if(lots.is
 pub(super) struct DoorAddressArgs {
     #[command(flatten)]
     sale: SaleNameArgs,
-    /// The address, as `sluice door show` lists it
-    address: Subscriber,
+    /// The address or the prefix, as `sluice door show` lists it
+    address: AddressRange,
 }
 
 impl DoorAddressArgs {
@@ -103,9 +107,11 @@ impl DoorAddressArgs {
     pub(super) fn unban(&self) -> Exit {
         let SaleNameArgs { name, remote } = &self.sale;
         remote.run(async |client| {
-            let was_banned_by_staff = lots::unban(&client, name, self.address).await?;
-            let changed =
-                staff::lift_ban(&client, name, self.address).await? || was_banned_by_staff;
+            let mut changed = lots::unban(&client, name, self.address).await?;
+            // Doors ban only single addresses for flooding.
+            if let [address] = Vec::from_iter(self.address.addresses())[..] {
+                changed |= staff::lift_ban(&client, name, address).await?;
+            }
             let address = self.address.to_string();
             let fields = json!({ "sale": name, "address": address, "changed": changed });
             Ok(CommandOutput::success("done", fields))
@@ -188,6 +194,10 @@ impl DoorTryArgs {
             Ok(printer::print_result(Ok(output), true))
         })
     }
+}
+
+fn ban_row(ban: &AddressBan) -> serde_json::Value {
+    json!({ "address": ban.address.to_string(), "until_ms": ban.until_ms, "bans": ban.count })
 }
 
 fn lot_row(it: &SurveyedAddress) -> serde_json::Value {

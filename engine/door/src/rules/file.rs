@@ -65,7 +65,7 @@ pub(crate) fn read_rules_text(path: &Path) -> Result<String, String> {
 /// # Errors
 /// The first mistake, with its line.
 pub fn check_rules(text: &str) -> Result<(), String> {
-    parse(text, RoomOptions { units: 1, offers_products: false, lead_ms: None }, &[]).map(|_| ())
+    parse(text, RoomOptions::default(), &[]).map(|_| ())
 }
 
 pub(super) fn parse(
@@ -200,11 +200,11 @@ fn read_options(
         let number = value.get_ref().as_integer();
         let units = number.and_then(|it| u32::from_str_radix(it.as_str(), it.radix()).ok());
         let wrong = || mistake(value, format!("expected 1 to {QUANTITY_MAX}, without quotes"));
-        options.units = units.filter(|it| (1..=QUANTITY_MAX).contains(it)).ok_or_else(wrong)?;
+        options.units = Some(units.filter(|it| (1..=QUANTITY_MAX).contains(it)).ok_or_else(wrong)?);
     }
     if let Some(value) = table.get("offer_products") {
         let wrong = || mistake(value, "expected true or false, without quotes");
-        options.offers_products = value.get_ref().as_bool().ok_or_else(wrong)?;
+        options.offers_products = Some(value.get_ref().as_bool().ok_or_else(wrong)?);
     }
     if let Some(value) = table.get("lead") {
         const RULE: &str = "expected a time such as \"30m\", or \"always\"";

@@ -43,7 +43,7 @@ impl CheckedBadge {
     ) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
         let Badge { visitor, turn, ticket, .. } = &self.badge;
         let ticket = ticket.as_ref().filter(|_| has_ticket);
-        [(VISITOR_HEADER, format_visitor(visitor)), (TURN_HEADER, format_turn(*turn))]
+        [visitor_header(visitor), (TURN_HEADER, format_turn(*turn))]
             .into_iter()
             .chain(ticket.map(|ticket| (TICKET_HEADER, format_ticket(ticket))))
     }
@@ -56,6 +56,10 @@ impl CheckedBadge {
         list.reserve_exact(parts.iter().map(|part| part.len()).sum());
         parts.iter().for_each(|part| list.extend_from_slice(part));
     }
+}
+
+pub(crate) fn visitor_header(visitor: &str) -> (HeaderName, HeaderValue) {
+    (VISITOR_HEADER, format_visitor(visitor))
 }
 
 fn format_visitor(visitor: &str) -> HeaderValue {

@@ -21,6 +21,8 @@ pub(crate) const OFFER: &str = "sluice_offer";
 /// The product for which the visitor waits. The page or the shop sets it. With a badge, the door
 /// sets a copy for all paths, whose name ends with the room.
 pub(crate) const ITEM: &str = "sluice_item";
+/// The same for the number of units.
+pub(crate) const UNITS: &str = "sluice_units";
 /// Names a room whose rules `sluice door check` wants to meet before they apply to others.
 pub(crate) const CHECK: &str = "sluice_check";
 /// The token with which the shop vouches for a login. The shop sets it.

@@ -22,7 +22,7 @@ mod state;
 
 pub(crate) use badge::{Badge, KeptPlace};
 pub(crate) use captcha::CaptchaChecker;
-pub(crate) use checked_badge::CheckedBadge;
+pub(crate) use checked_badge::{CheckedBadge, visitor_header};
 pub(crate) use keys::{DoorKeys, SealPurpose};
 pub use login::LoginClaims;
 pub(crate) use puzzle::Puzzle;

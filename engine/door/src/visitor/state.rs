@@ -128,6 +128,12 @@ pub struct WaitingPlace {
     pub wait_ms: Option<u64>,
     /// The name of the reason why the visitor cannot get the chosen product now.
     pub obstacle: Option<String>,
+    /// The units that its ticket should have.
+    #[serde(default)]
+    pub units: u32,
+    /// The most units that the visitor can choose. `None` if there is no choice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub units_max: Option<u32>,
     /// When to ask again at the latest, in milliseconds.
     pub retry_after_ms: u64,
 }

@@ -10,7 +10,9 @@ use super::responses::{DoorResponse, ResponseHeaders};
 use super::standing::{CALLED_PAUSE, RoomVisit};
 use super::visit::Visit;
 use crate::seats::Seating;
-use crate::visitor::{Badge, DoorKeys, KeptPlace, Puzzle, VisitorState, WaitingPlace, cookies};
+use crate::visitor::{
+    Badge, BlockReason, DoorKeys, KeptPlace, Puzzle, VisitorState, WaitingPlace, cookies,
+};
 
 /// What has become of a called place.
 pub(super) enum ClaimVerdict {
@@ -36,6 +38,7 @@ impl RoomVisit<'_> {
             _ if may_pay => self.state(&self.admission(false)),
             ClaimVerdict::Passed => self.show_passed(kept).await,
             ClaimVerdict::Void => self.invite(VisitorState::New),
+            ClaimVerdict::Refused(VisitorState::LimitReached) => self.show_limit(kept).await,
             ClaimVerdict::Refused(state) => self.state(&state),
         }
     }
@@ -137,6 +140,10 @@ impl RoomVisit<'_> {
             }
             ClaimOutcome::BadPlace { .. } => ClaimVerdict::Void,
             ClaimOutcome::LimitReached { .. } => ClaimVerdict::Refused(VisitorState::LimitReached),
+            // A guest has no account, so it is the address that staff have banned.
+            ClaimOutcome::Banned { .. } if Puzzle::is_visitor(&kept.visitor) => {
+                ClaimVerdict::Refused(self.ask_for_login(Some(BlockReason::AddressBanned)))
+            }
             ClaimOutcome::Banned { .. } => ClaimVerdict::Refused(VisitorState::Banned),
             ClaimOutcome::Closed { .. } => ClaimVerdict::Refused(VisitorState::Closed),
             // The door has yet to read that the room is off, or what else has changed.
@@ -150,7 +157,7 @@ impl RoomVisit<'_> {
     async fn send_claim(&self, kept: &KeptPlace) -> Result<ClaimOutcome, Error> {
         let door = self.visit.door;
         let sale = &self.visit.room.sale;
-        let units = if self.room.seats.is_some() { 1 } else { self.visit.room.options().units };
+        let units = self.wanted_units(kept.place.claims().tier);
         if let Some(product) = self.wanted_product() {
             let wish = Wish::new(product, units);
             match door.client.claim_items(sale, kept.user(), &kept.place, &wish).await? {
@@ -201,7 +208,7 @@ impl RoomVisit<'_> {
         let ends_ms = |ticket: Option<Ticket>| Some(ticket?.claims().latest_ms);
         let is_new =
             ticket.is_none() || ends_ms(ticket) != ends_ms(known.and_then(|it| it.badge.ticket));
-        let report = ends_ms(ticket).map(|time_ms| self.report(TurnStage::Ticket, time_ms));
+        let report = ends_ms(ticket).map(|time_ms| self.report(TurnStage::Ticket, time_ms, ticket));
         let badge = self.seal_badge(&kept.visitor, turn, ticket);
         let response = self.with_choice(Self { report, ..*self }.state(&self.admission(is_new)));
         let response = response.with_cookie(cookies::BADGE, &badge, self.visit);

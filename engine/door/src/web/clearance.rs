@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use super::choice::product_header;
 use super::readers::{is_nearly_empty, is_reader};
 use super::renewal::{RENEWAL_TIME_MAX, find_turn, fresh_until_ms};
-use super::visit::Visit;
-use crate::room::{Room, RoomPhase};
+use super::visit::{Visit, without_site};
+use crate::room::{Room, RoomLines, RoomPhase};
 use crate::rules::{RuleEffect, RuledRequest};
 use crate::turns::TurnFinding;
 use crate::visitor::{CheckedBadge, KeptPlace, StaffPass, cookies};
@@ -35,6 +35,8 @@ pub(super) struct Clearance<'a> {
     pub(super) staff: Option<UserId>,
     /// Whether it needs no seat, because it only reads.
     pub(super) is_reader: bool,
+    /// The visitor whose place opens the form of a waiting list.
+    pub(super) entrant: Option<String>,
 }
 
 pub(super) struct HeldBadge<'a> {
@@ -162,6 +164,14 @@ impl<'a> Clearance<'a> {
         if visit.is_for_login_page() {
             return;
         }
+        // The form needs a place at all times, because a raffle opens long before a rule applies.
+        if let Some(room) = rooms.iter().find(|room| is_list_form(visit, room)) {
+            match find_place(visit, room) {
+                Some(kept) => self.entrant = Some(kept.visitor),
+                None => self.lacking = Some(room),
+            }
+            return;
+        }
         let now_ms = visit.now.ms;
         let is_checked = |room: &Room| {
             cookies::values(visit.headers, cookies::CHECK).any(|it| it == room.sale.as_bytes())
@@ -261,6 +271,12 @@ pub(super) fn likeliest_room<'a>(visit: &Visit<'a>) -> &'a Arc<Room> {
         Some(held) => held.room,
         None => best_to_wait_in(visit.rules.rooms.iter(), visit).unwrap_or(visit.room),
     }
+}
+
+fn is_list_form(visit: &Visit<'_>, room: &Room) -> bool {
+    let view = room.view.load();
+    let form = view.facts.lines().and_then(RoomLines::waiting_list_form);
+    form.and_then(|form| without_site(form).split('#').next()) == Some(visit.target)
 }
 
 pub(super) fn find_place(visit: &Visit<'_>, room: &Arc<Room>) -> Option<KeptPlace> {

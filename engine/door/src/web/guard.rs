@@ -14,7 +14,7 @@ use super::visit::{Visit, without_site};
 use super::{cors, permit};
 use crate::metrics::RequestFate;
 use crate::room::{Room, RoomView};
-use crate::visitor::{Badge, cookies};
+use crate::visitor::{Badge, cookies, visitor_header};
 
 /// Any request may wait this long for the shop.
 const PATIENCE_MIN: Duration = Duration::from_millis(300);
@@ -26,6 +26,8 @@ const ADMITTED_PATIENCE: Duration = Duration::from_secs(10);
 /// A request that may reach the shop.
 pub(super) struct Passage {
     badge: Option<BadgeHeaders>,
+    /// The visitor who has a place, if the request is for the form of a waiting list.
+    entrant: Option<String>,
     fate: RequestFate,
     /// Whether it is a preflight for a protected address, whose page it must not get.
     pub(super) hides_content: bool,
@@ -39,10 +41,11 @@ impl Passage {
         if let Some(badge) = &self.badge {
             badge.add_to(headers);
         }
+        headers.extend(self.entrant.as_deref().map(visitor_header));
     }
 
     fn without_badge(fate: RequestFate, patience: Option<Duration>) -> Self {
-        Self { badge: None, fate, hides_content: false, patience }
+        Self { badge: None, entrant: None, fate, hides_content: false, patience }
     }
 }
 
@@ -128,12 +131,14 @@ pub(super) async fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
         let passage = Passage::without_badge(RequestFate::Staff, Some(ADMITTED_PATIENCE));
         return Ok(Passage { badge: clearance.into_headers(visit), ..passage });
     }
+    let entrant = clearance.entrant.take();
     let Some(user) = clearance.badges().next().map(|held| held.checked.user) else {
         count_without_badge(visit)?;
         if clearance.is_reader && visit.door.limits.count_reader(visit.now).is_err() {
             return Err(RefusalKind::ShopFull.into());
         }
-        return Ok(Passage::without_badge(RequestFate::Public, Some(PATIENCE_MIN)));
+        let passage = Passage::without_badge(RequestFate::Public, Some(PATIENCE_MIN));
+        return Ok(Passage { entrant, ..passage });
     };
     let share_left = count_visitor(visit, user)?;
     let patience = PATIENCE_MIN + ADMITTED_PATIENCE.mul_f32(share_left * share_left);
@@ -142,6 +147,7 @@ pub(super) async fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
     }
     Ok(Passage {
         badge: clearance.into_headers(visit),
+        entrant,
         fate: RequestFate::Admitted,
         hides_content: false,
         patience: Some(patience),

@@ -88,7 +88,7 @@ impl RoomVisit<'_> {
         }))
     }
 
-    fn ask_for_login(&self, reason: Option<BlockReason>) -> VisitorState {
+    pub(super) fn ask_for_login(&self, reason: Option<BlockReason>) -> VisitorState {
         let Some(page) = self.visit.door.settings.login_page() else {
             return reason.unwrap_or(BlockReason::NoLogin).to_state();
         };

@@ -51,7 +51,8 @@ pub(super) struct RoomVisit<'a> {
     pub(super) report: Option<TurnReport>,
 }
 
-/// `POST /_sluice/me`. With the query `again`, a badge counts only if it can still buy.
+/// `POST /_sluice/me`. With the query `again`, a badge counts only if it can still buy. With
+/// `undecided`, a place that has never had a ticket gets none, because its visitor is choosing.
 pub(super) async fn show(visit: &Visit<'_>) -> DoorResponse {
     let view = visit.room.view.load_full();
     let keys = visit.room.keys.load_full();
@@ -162,6 +163,8 @@ impl<'a> RoomVisit<'a> {
             ahead: estimate.ahead,
             wait_ms: estimate.wait_ms_likely.filter(|_| has_estimate),
             obstacle: None,
+            units: self.wanted_units(place.tier),
+            units_max: self.choosable_units(place.tier).filter(|limit| *limit > 1),
             retry_after_ms: pause.as_millis() as u64,
         }
     }
@@ -204,6 +207,9 @@ impl<'a> RoomVisit<'a> {
             return response;
         }
         let place = in_line.waiting_place(&kept);
+        if self.visit.query() == "undecided" && !kept.was_admitted {
+            return self.state(&VisitorState::Waiting(place));
+        }
         if let Some(earlier) = earlier.filter(|it| it.place.claims().line_id == place.line_id)
             && let Some(response) = Box::pin(in_line.show_earlier(&earlier, &place)).await
         {

@@ -1,7 +1,7 @@
 //! Tells an admitted visitor what has become of the turn, so that no return is in vain.
 
 use serde::Serialize;
-use sluice_client::{Error, TurnStage, UserKey};
+use sluice_client::{Error, Ticket, TurnStage, UserKey};
 
 use super::responses::DoorResponse;
 use super::standing::{RoomVisit, too_many_requests, unavailable};
@@ -25,8 +25,14 @@ impl RoomVisit<'_> {
         self.lines.added().turn_ms > 0 || self.visit.rules.has_turn_rule(self.visit.room)
     }
 
-    pub(super) fn report(&self, stage: TurnStage, time_ms: u64) -> TurnReport {
-        let units = (self.lines.added().turn_ms == 0).then(|| self.visit.room.options().units);
+    pub(super) fn report(
+        &self,
+        stage: TurnStage,
+        time_ms: u64,
+        ticket: Option<Ticket>,
+    ) -> TurnReport {
+        let tier = ticket.map_or(0, |ticket| ticket.claims().tier);
+        let units = (self.lines.added().turn_ms == 0).then(|| self.wanted_units(tier));
         TurnReport { stage: stage.name(), time_ms, units }
     }
 
@@ -55,7 +61,7 @@ impl RoomVisit<'_> {
         let must_claim =
             may_differ && is_of_front && kept.is_some() && self.lines.standstill().is_none();
         let can_buy = stage == TurnStage::Shopping || stage == TurnStage::Ticket && !must_claim;
-        let told = Self { report: Some(self.report(stage, time_ms)), ..*self };
+        let told = Self { report: Some(self.report(stage, time_ms, badge.ticket)), ..*self };
         if self.view.phase == RoomPhase::Closed {
             return Some(told.state(&VisitorState::Closed));
         }
@@ -71,10 +77,20 @@ impl RoomVisit<'_> {
         match found {
             Ok((TurnStage::None, _)) if kept.was_admitted => self.invite(VisitorState::Over),
             Ok((TurnStage::None, _)) => self.invite(VisitorState::Missed),
-            Ok((stage, time_ms)) => Self { report: Some(self.report(stage, time_ms)), ..*self }
-                .invite(VisitorState::Over),
+            Ok((stage, time_ms)) => {
+                Self { report: Some(self.report(stage, time_ms, None)), ..*self }
+                    .invite(VisitorState::Over)
+            }
             Err(refusal) => *refusal,
         }
+    }
+
+    /// Answers a visitor at the limit, whose units can be in a cart that another device has begun.
+    pub(super) async fn show_limit(&self, kept: &KeptPlace) -> DoorResponse {
+        let found = self.ask_stage(&kept.visitor).await.ok();
+        let held = found.filter(|it| matches!(it.0, TurnStage::Shopping | TurnStage::Holding));
+        let report = held.map(|(stage, time_ms)| self.report(stage, time_ms, None));
+        Self { report, ..*self }.state(&VisitorState::LimitReached)
     }
 
     async fn ask_stage(&self, visitor: &str) -> Result<(TurnStage, u64), Box<DoorResponse>> {

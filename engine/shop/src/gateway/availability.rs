@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use sluice_client::{Line, LinePhase, Product, ProductId};
+use sluice_client::{Line, LinePhase, ProductAvailability, ProductId};
 
 use super::ShopGateway;
 use crate::catalogue::Article;
@@ -22,23 +22,23 @@ pub(super) enum Availability {
     /// It has free or held units.
     OnSale,
     SoldOut,
-    /// It has units, but has closed or is retired. A shoe that has left the sale counts too.
+    /// It has units, but has closed or is retired.
     Closed,
     /// It has units, and its own opening time has not come.
     NotOpen,
 }
 
 impl Availability {
-    fn of(product: &Product) -> Self {
-        let terms = product.terms;
-        let now_ms = product.at.time_ms;
-        if !terms.unlimited && product.free + product.held == 0 {
+    /// Before `start_ms`, when the drop opens, the page shows the stock of its articles.
+    fn of(found: &ProductAvailability, start_ms: u64) -> Self {
+        let now_ms = found.at.time_ms;
+        if found.available + found.held == 0 {
             return Self::SoldOut;
         }
-        if product.retired || terms.schedule().has_closed(now_ms) {
+        if found.schedule().has_closed(now_ms) {
             return Self::Closed;
         }
-        if now_ms < terms.opens_ms { Self::NotOpen } else { Self::OnSale }
+        if now_ms.max(start_ms) < found.opens_ms { Self::NotOpen } else { Self::OnSale }
     }
 }
 
@@ -68,14 +68,12 @@ impl ShopGateway {
     }
 
     async fn read_availability(&self) -> Result<BTreeMap<ProductId, Availability>, ShopError> {
-        let mut products = self.engine.sale_products(SALE).await?.ok_or("there is no sale")?;
-        if let Some(socks) = self.catalogue.socks() {
-            products.extend(self.engine.product(socks.id).await?);
-        }
-        let availability = |article: &Article| {
-            let product = products.iter().find(|product| product.id == article.id);
-            (article.id, product.map_or(Availability::Closed, Availability::of))
+        let sale = self.engine.sale(SALE).await?.ok_or("there is no drop")?;
+        let ids = self.catalogue.0.iter().map(|article| article.id);
+        let all = self.engine.availability(&Vec::from_iter(ids.clone().map(Into::into))).await?;
+        let judge = |found: Option<ProductAvailability>| {
+            found.map_or(Availability::Closed, |it| Availability::of(&it, sale.settings.opens_ms))
         };
-        Ok(self.catalogue.0.iter().map(availability).collect())
+        Ok(ids.zip(all.into_iter().map(judge)).collect())
     }
 }

@@ -4,7 +4,6 @@
 //! the flags that have the names of these settings.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -55,7 +54,8 @@ fn door_settings(shop: &ShopSettings, gateway: SocketAddr) -> Result<DoorSetting
         // Only a new hold needs a turn. Its buyer can then change and pay it on any device.
         protect: [CHECKOUT_PATH, "/api/order"].map(pattern).into(),
         bypass: bypass.map(pattern).collect(),
-        offers_products: true,
+        // The settings of an earlier release can name a sale, which does not offer its sizes itself.
+        offers_products: Some(true),
         limits: LimitSettings { address, visitor, work: shop.work, ..LimitSettings::default() },
         login: Some(LoginSettings { secret: login_secret(shop), page: Some("/".to_owned()) }),
         page: page_settings(shop)?,
@@ -66,22 +66,14 @@ fn door_settings(shop: &ShopSettings, gateway: SocketAddr) -> Result<DoorSetting
 fn page_settings(shop: &ShopSettings) -> Result<PageSettings, ShopError> {
     let directory = shop.data.join("door");
     std::fs::create_dir_all(&directory)?;
-    let write = |name: &str, text: &str| -> Result<PathBuf, ShopError> {
-        std::fs::write(directory.join(name), text)?;
-        Ok(directory.join(name))
-    };
-    let labels = |word: &str| {
-        let label = |(sku, size): (String, Option<String>)| {
-            Some((format!("product.{sku}"), json!(format!("{word} {}", size?))))
-        };
-        Value::Object(shop.skus().into_iter().filter_map(label).collect()).to_string()
-    };
+    let logo = directory.join("logo.svg");
+    std::fs::write(&logo, LOGO)?;
     Ok(PageSettings {
         title: PRODUCT_NAME.to_owned(),
-        logo: Some(write("logo.svg", LOGO)?),
+        logo: Some(logo),
         colour: Some(Colour([0x12, 0x7a, 0x66])),
         template: None,
-        languages: vec![write("en.json", &labels("Size"))?, write("zh.json", &labels("尺码"))?],
+        languages: Vec::new(),
     })
 }
 

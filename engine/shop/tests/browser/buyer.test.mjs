@@ -2,6 +2,8 @@
 // The tests of one shop run in order: the first needs an unopened sale, and the last sells out.
 
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import {
   button, choose, figure, inspect, openShop, reads, sees,
@@ -31,7 +33,15 @@ function useShop(flags) {
 
 /** Runs a command that is safe to repeat. It fails while the cluster elects a leader. */
 const sluice = (...words) => shop.sluice(...words, "--deadline", "60s");
-const openSale = () => sluice("sale", "open", "drop");
+const openSale = () => sluice("drop", "start", "drop", "--yes");
+
+/** Gives keys of the drop's file other values. */
+async function changeDrop(values) {
+  const replace = (text, [key, value]) => text.replaceAll(new RegExp(`\\b${key} = "[^"]*"`, "g"), `${key} = "${value}"`);
+  const file = join(shop.data, "changed.toml");
+  writeFileSync(file, Object.entries(values).reduce(replace, await sluice("drop", "export", "drop")));
+  await sluice("apply", file, "--yes", "--overwrite");
+}
 
 async function units(sku = SKU) {
   const { free, held, sold } = JSON.parse(await sluice("product", "show", sku, "--json"));
@@ -108,7 +118,7 @@ describe("a shop on localhost", () => {
     await reads(page, "Keep this page in view");
     await inspect(page, "3-draw");
 
-    await sluice("sale", "put", "drop", "--opens", "+2s");
+    await sluice("drop", "postpone", "drop", "--until", "+2s", "--yes");
     await getsTurn(page);
     assert.equal(await focused(page), "It is your turn");
     await inspect(page, "5-turn");
@@ -336,7 +346,7 @@ describe("a shop on localhost", () => {
     await choose(loser, "Size 42");
     await getsTurn(loser);
 
-    for (const sku of SKUS) await sluice("product", "put", sku, "--keep-stock", "--closes", "+1s");
+    await sluice("drop", "end", "drop", "--yes");
     await sees(loser, "The sale has closed");
     await loser.locator('#stock:text-is("Closed")').waitFor();
   });
@@ -390,8 +400,7 @@ describe("a shop with PostgreSQL and a crowd", () => {
     const [payer, waiter] = pages;
     await button(payer, "Pay now").click();
     await reads(payer, "€499.00");
-    for (const sku of SKUS) await sluice("product", "put", sku, "--keep-stock", "--hold", "6s");
-    await sluice("line", "put", "drop", "--wave", "2s", "--ticket-time", "10s");
+    await changeDrop({ hold: "6s", wave: "2s", ticket_time: "10s" });
     const crowd = shop.crowd("--buyers", "30", "--bots", "9");
     await waitUntil("the crowd buys", async () => {
       return (await Promise.all(SKUS.map((sku) => units(sku)))).some(({ sold }) => sold > 0);

@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{ClaimOutcome, Client, NamedReserve, ReservationId, TermsChange};
 use sluice_shop::http_client::JsonClient;
-use sluice_shop::settings::{SALE, ShopSettings};
+use sluice_shop::settings::{SALE, SOCKS_SKU, ShopSettings};
 use sluice_testkit::process::TestProcess;
 use sluice_testkit::{PostgresServer, TIMEOUT, becomes_true, memory_dir, until};
 
@@ -90,10 +90,9 @@ async fn sell_with_kills(mut postgres: Option<PostgresServer>, victims: &[&str])
     assert_eq!(mode & 0o777, 0o700, "the directory contains secrets");
     let client = settings.connect("test").await.unwrap().with_deadline(TIMEOUT);
     let other_order = open_and_hold_one_unit(&client).await;
+    shorten_holds(&settings);
     let terms = TermsChange { hold_ms: Some(6000), ..TermsChange::default() };
-    for (sku, _) in settings.skus() {
-        assert!(client.change_terms(sku, terms).await.unwrap().is_done());
-    }
+    assert!(client.change_terms(SOCKS_SKU, terms).await.unwrap().is_done());
     assert_eq!(client.sale(SALE).await.unwrap().unwrap().per_user_limit, 1);
 
     let flags = format!("crowd --json --buyers {BUYERS} --bots 18");
@@ -131,6 +130,19 @@ async fn sell_with_kills(mut postgres: Option<PostgresServer>, victims: &[&str])
     let report = read("crowd.out");
     assert!(crowd.0.wait().unwrap().success(), "{report} {}", read("crowd.err"));
     check_report(&report.parse().unwrap(), STOCK + u64::from(RESTOCK) * victims.len() as u64);
+}
+
+fn shorten_holds(settings: &ShopSettings) {
+    let sluice = |words: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-shop"));
+        command.arg("sluice").args(words).args(["--deadline=60s", "--server", &settings.engine]);
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let file = settings.data.join("short.toml");
+    fs::write(&file, sluice(&["drop", "export", SALE]).replace("\"1h\"", "\"6s\"")).unwrap();
+    sluice(&["apply", "--yes", "--overwrite", file.to_str().unwrap()]);
 }
 
 /// Checks that the run has had something to audit.

@@ -186,6 +186,12 @@ function problemsOf({ stats, reports, isConnected, hasLeader, leaderError }) {
   if (ledger.unknown_payments > 0) {
     warn(`Staff must decide ${plural(ledger.unknown_payments, "payment")}. See Customers.`);
   }
+  if (ledger.unread_offers > 0) {
+    warn(`Your shop has not read ${plural(ledger.unread_offers, "offer")} to waiting carts. Ask your engineers.`);
+  }
+  if (ledger.undrawn_raffles > 0) {
+    warn(`Nobody can buy in ${plural(ledger.undrawn_raffles, "drop")}, because the raffle is not drawn.`);
+  }
   // The leader of an older release sends no warnings.
   stats.warnings?.forEach(warn);
   if (ledger.warning) warn(ledger.warning);

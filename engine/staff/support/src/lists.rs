@@ -66,9 +66,9 @@ pub fn explain_list_obstacle(obstacle: ListObstacle) -> &'static str {
             "An order system lags, the ledger or a disk is full, or a restore is not complete. \
              Ask an operator."
         }
-        ListObstacle::TooLate => "The round ends before the time to answer would be over.",
+        ListObstacle::TooLate => "The product has closed.",
         ListObstacle::NoUnits => "Too few units are free in the stock or in the quota.",
-        ListObstacle::Promised => "The waiting room has promised the free units.",
+        ListObstacle::Promised => "Visitors of the waiting room come first for the free units.",
     }
 }
 
@@ -103,10 +103,12 @@ impl EndedWait {
             ListStep::Offered => "The cart then got its offer",
             ListStep::Withdrawn => "The cart was withdrawn, or got its units in another way",
             ListStep::CalledOff => "The drop was called off",
-            ListStep::Banned => "At its turn, the customer or a key such as the card was banned",
-            ListStep::LimitReached => "At its turn, the cart would have exceeded a limit",
+            ListStep::Banned => {
+                "When it was next, the customer or a key such as the card was banned"
+            }
+            ListStep::LimitReached => "When it was next, the cart would have exceeded a limit",
             ListStep::Forgotten => "The customer was forgotten",
-            _ => "The list ended before the cart had its turn",
+            _ => "The list ended before the cart got an offer",
         };
         Ok(format!(
             "Waited for {} × {product} in {} until {}. {end}.",

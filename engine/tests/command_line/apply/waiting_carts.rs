@@ -57,10 +57,11 @@ fn a_list_is_exported_merged_checked_and_removed_only_on_request() {
 
     let room = "[waiting_room]\nlist_closes = '5m'\nbeacon = 'drand-quicknet'";
     assert_says(&apply(&shop, &format!("{file}{room}"), "", "usage"), "message", "one beacon");
+    let both = apply(&shop, &format!("{file}[waiting_room]"), "--dry-run", "differs");
+    assert_says(&both, "problems", "raffle_before_room");
     let late = apply(&shop, &file.replace("30000d", "5m"), "", "usage");
     assert_says(&late, "message", "closes 5m before");
     let slots = apply(&shop, &format!("slots = ['every 1h']\n{file}"), "--dry-run", "differs");
-    assert_says(&slots, "problems", "answer_after_close");
     assert_says(&slots, "problems", "raffle_shortened");
 
     edit(&shop, "size = 3", "size = 4");

@@ -7,6 +7,7 @@ use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::text::TextFields;
+use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
@@ -248,6 +249,9 @@ impl ModelApplier<'_> {
             .is_some_and(|it| it.1.notes.is_offer && it.1.user != plan.user)
         {
             return Err(InvalidCause::WaitingUser.answer(self.at, 0));
+        }
+        if self.takes_tier_of_other(plan, reserve.id) {
+            return Err(Answer::bad_ticket(self.at, TicketFault::WrongUser));
         }
         let must_wait = |id| self.has_to_wait(id) && plan.growth(|line| line.product == id) > 0;
         if plan.lines.iter().any(|line| must_wait(line.product)) {

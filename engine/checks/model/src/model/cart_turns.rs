@@ -295,3 +295,22 @@ impl ModelApplier<'_> {
         line.cart_turns.push(ModelCartTurn { cart, holder, tier: begun.tier, ends_ms });
     }
 }
+
+impl ModelApplier<'_> {
+    /// Whether another user has come through a room with a tier that the hold with this id, or its
+    /// turn, would give to the user of the plan.
+    pub(super) fn takes_tier_of_other(&self, plan: &OrderPlan, id: u128) -> bool {
+        let has_room = |name| self.drops().all.get(name).is_some_and(|it| it.terms.room.is_some());
+        let owner = self.shop().lines(id).first().map(|line| line.1.user);
+        let with_tier = plan.lines.iter().filter(|line| line.tier != 0 && !line.is_drawn);
+        let mut sales = with_tier.filter_map(|line| line.sale.as_ref()).filter(|it| has_room(*it));
+        self.format >= 6
+            && !self.state.restore.is_paused
+            && sales.any(|name| {
+                let is_held = plan.old.lines.iter().any(|line| line.sale == Some(*name));
+                let is_shopping = plan.turns.get(name).is_some_and(|turn| turn.with_ticket == 0);
+                let giver = if is_held { owner } else { plan.last_user.filter(|_| is_shopping) };
+                giver.is_some_and(|user| user != plan.user)
+            })
+    }
+}

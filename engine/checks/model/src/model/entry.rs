@@ -42,14 +42,19 @@ impl ModelApplier<'_> {
         if format >= 4 {
             state.let_orders_last();
         }
+        let before_ms = state.now_ms;
         advance(state, changed, payload.proposer_time_ms.into(), payload.grace_ms.into());
 
         let mut applier = ModelApplier { format, ..ModelApplier::new(state, changed, index) };
         let refuses_buyers = applier.state.restore.is_paused
             || payload.batches.iter().any(|it| matches!(it, ArchivedCommandBatch::PauseLines));
         applier.changed.pauses_lines = refuses_buyers && applier.protects_buyers();
+        if format >= 6 && !applier.drops().has_one_queue {
+            applier.drops_mut().has_one_queue = true;
+        }
         applier.advance_drops();
         applier.step_lines();
+        applier.prolong_offers(before_ms);
         let mut answers = Vec::new();
         for (batch, commands) in payload.batches.iter().zip(commands_in(payload)) {
             if matches!(batch, ArchivedCommandBatch::Claim(_) | ArchivedCommandBatch::Wish(_)) {
@@ -63,6 +68,7 @@ impl ModelApplier<'_> {
         applier.delete_ended_bans();
         applier.cancel_revoked_holds();
         applier.serve_lists();
+        applier.note_undrawn_raffles();
         applier.fit_tiers_to_rounds();
         applier.forget_old_outcomes();
         Ok(Some(answers))

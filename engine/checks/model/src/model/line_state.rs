@@ -286,8 +286,13 @@ impl ModelLine {
         now_ms - self.stepped_ms >= STEP_MS || self.deadline_ms().is_some_and(|ms| ms <= now_ms)
     }
 
-    /// `grant` turns wishes into applicants.
-    pub(super) fn step(&mut self, stock: &LineStock, now_ms: u64, grant: impl Fn(&mut Self)) {
+    /// `grant` turns wishes into applicants, and returns the position that the wave must pass.
+    pub(super) fn step(
+        &mut self,
+        stock: &LineStock,
+        now_ms: u64,
+        grant: impl Fn(&mut Self) -> u64,
+    ) {
         // A takeover changes a drop at an earlier time.
         self.off_since_ms = self.off_since_ms.or(Some(now_ms)).filter(|_| stock.is_off);
         let now_ms = now_ms.max(self.stepped_ms);
@@ -314,11 +319,11 @@ impl ModelLine {
         let is_blocked = stock.is_shut || stock.is_disk_full;
         self.is_paused = self.is_drawn() && (is_blocked || stock.delays_buyers && stock.has_units);
         if !self.is_paused && self.wave.ends_ms.is_some_and(|ms| ms <= now_ms) {
-            if self.wishes.is_empty() {
-                self.issue_tickets(now_ms);
+            if self.wishes.is_empty() && !stock.has_rival_carts {
+                self.issue_tickets(now_ms, 0);
             } else {
-                grant(self);
-                self.issue_wished_tickets(stock, now_ms);
+                let passed_below = grant(self);
+                self.issue_wished_tickets(stock, now_ms, passed_below);
             }
         }
         for tier in stock.common.keys() {

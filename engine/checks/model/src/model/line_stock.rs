@@ -32,6 +32,8 @@ pub(super) struct LineStock {
     pub(super) is_shut: bool,
     /// Whether an order system lags, the ledger is full, or waiting carts come first.
     pub(super) delays_buyers: bool,
+    /// Whether carts wait for the same units.
+    pub(super) has_rival_carts: bool,
     /// Whether any unit is free or held.
     pub(super) has_units: bool,
     /// Whether the line shows that each product of the sale has closed.

@@ -93,6 +93,7 @@ impl ModelApplier<'_> {
             delays_buyers: is_full
                 || self.is_list_first(sale.name)
                 || products.iter().any(|id| self.has_to_wait(*id)),
+            has_rival_carts: self.rival_carts(sale.name).is_some(),
             has_units: products.iter().any(has_units) && self.shared_units(sale).1 > 0,
             have_products_closed: self.keeps_places()
                 && products.is_empty()

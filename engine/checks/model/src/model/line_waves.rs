@@ -143,10 +143,10 @@ impl ModelLine {
         self.public.settings.tickets_per_wave().min((LINE_TICKETS_MAX - tickets) as u64)
     }
 
-    /// Ends the wave. It passes the called places up to its last applicant.
-    pub(super) fn issue_tickets(&mut self, now_ms: u64) {
+    /// Ends the wave. It passes the called places up to its last applicant, or `passed_below`.
+    pub(super) fn issue_tickets(&mut self, now_ms: u64, passed_below: u64) {
         let winners: Vec<_> = self.applicants().copied().collect();
-        let after_last = winners.iter().map(|winner| winner.position + 1).max().unwrap_or(0);
+        let after_last = winners.iter().map(|it| it.position + 1).fold(passed_below, u64::max);
         let (settings, crowd) = (self.public.settings, self.public.crowd);
         for progress in &mut self.public.tiers {
             let came = winners.iter().filter(|winner| winner.tier == progress.tier).count();
@@ -171,9 +171,9 @@ impl ModelLine {
     }
 
     /// Ends a wave with wishes. If it leaves units and tickets, the next one expects fewer users.
-    pub(super) fn issue_wished_tickets(&mut self, stock: &LineStock, now_ms: u64) {
+    pub(super) fn issue_wished_tickets(&mut self, stock: &LineStock, now_ms: u64, below: u64) {
         let has_capacity = (self.applicants().count() as u64) < self.capacity();
-        self.issue_tickets(now_ms);
+        self.issue_tickets(now_ms, below);
         self.wishes.retain(|wish| self.promises.iter().all(|it| it.user != wish.user()));
         for tier in stock.common.keys() {
             if has_capacity && stock.spare(self, *tier) != (0, 0) {

@@ -8,6 +8,7 @@ use sluice_protocol::line::{WantedUnits, WishObstacle};
 
 use super::access::ModelSale;
 use super::applier::ModelApplier;
+use super::drops::lists::CARTS;
 use super::line_state::{ModelLine, ModelPromise, ModelWish, REACTION_MS, UnitsByProduct};
 use super::line_stock::LineStock;
 use super::room_debts::{RoomDebts, unnamed_units};
@@ -79,7 +80,15 @@ impl ModelApplier<'_> {
     }
 
     /// Goes through the applicants and the wishes of a wave that ends, in the order of the line.
-    pub(super) fn grant_wishes(&self, line: &mut ModelLine, sale: &ModelSale, stock: &LineStock) {
+    /// Returns the place of the last waiting cart to which it leaves units, or 0.
+    pub(super) fn grant_wishes(
+        &self,
+        line: &mut ModelLine,
+        sale: &ModelSale,
+        stock: &LineStock,
+    ) -> u64 {
+        let (stock, mut carts) = (&mut stock.clone(), self.rival_carts(sale.name));
+        let mut last_cart = 0;
         let patience_ms = REACTION_MS + u64::from(line.public.settings.wave_ms);
         let mut turns: BTreeMap<_, _> =
             line.applicants().map(|it| ((it.position, it.user), (*it, None))).collect();
@@ -92,6 +101,10 @@ impl ModelApplier<'_> {
         for (mut promise, wish) in turns.into_values() {
             if promise.position >= line.progress_mut(promise.tier).called_below {
                 continue;
+            }
+            if let Some(carts) = &mut carts {
+                let place = self.leave_units_to_carts(carts, promise.position, (line, sale), stock);
+                last_cart = place.unwrap_or(last_cart);
             }
             if let Some(wish) = wish {
                 let (own, common) = stock.spare(line, promise.tier);
@@ -112,6 +125,16 @@ impl ModelApplier<'_> {
             line.promises.push(promise);
             line.keep_within_limits(stock);
         }
+        line.named.remove(&CARTS);
+        last_cart
+    }
+
+    /// Whether a wish could have free units if its place were called for all of them.
+    pub(super) fn could_grant(&self, line: &ModelLine, sale: &ModelSale, wish: &ModelWish) -> bool {
+        let mut line = line.clone();
+        line.wave.common_below = u64::MAX;
+        let (units, _) = self.grant(&line, sale, wish, self.shared_units(sale).0);
+        wish.command.wanted.items().next().is_none() || units >= wish.command.claim.quantity.into()
     }
 
     /// [`RoomDebts::kept_units`] for the line of a sale.

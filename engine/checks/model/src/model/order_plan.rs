@@ -54,6 +54,8 @@ pub(super) struct OrderPlan {
     /// The key of a cart and a number in it, if the lines get a reference and a note of their own.
     pub(super) purchase: Option<(u128, u16)>,
     pub(super) turns: BTreeMap<SaleName, PlannedTurn>,
+    /// The user of the cart's last order.
+    pub(super) last_user: Option<u64>,
     /// The products that ask for the deal. `None` unless the request is a purchase.
     pub(super) asking: Option<Vec<u64>>,
     /// The products that it holds on other terms than it wants. All their units are further ones.
@@ -204,6 +206,7 @@ impl OrderPlan {
         if plan.has_mixed_terms(shop) {
             return Err(InvalidCause::MixedTerms.answer(shop.at(), 2));
         }
+        plan.last_user = cart.last.as_ref().map(|order| order.first().user);
         plan.find_turns(shop, cart, items);
         plan.with_tiers_and_keys(shop, items, request.texts[0].fields().keys, format)
     }

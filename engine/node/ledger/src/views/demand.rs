@@ -7,6 +7,7 @@ use sluice_protocol::Answer;
 use sluice_protocol::deal::Binding;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::text::BuyerKey;
 
 use crate::state::catalogue::{LedgerSale, NO_ROUND, NO_SALE, ProductState};
@@ -98,6 +99,8 @@ pub(crate) struct DemandingCart {
     pub(crate) key: u128,
     /// Whether its last order is unpaid, so that it is still the same purchase.
     pub(crate) is_continued: bool,
+    /// Whether that order has another user than the request.
+    pub(crate) changes_user: bool,
 }
 
 /// A turn that a cart has in a sale, or that its ticket begins.
@@ -198,11 +201,14 @@ pub(crate) struct LimitScope {
 }
 
 impl TierOffer {
-    /// Applies what a sale demands of this user: its tickets, its pause, and its trial.
+    /// Applies what a sale demands of this user: its tickets, its pause, its raffle and its trial.
     #[inline]
     pub fn obey(&mut self, sale: &LedgerSale, user: u64) {
         self.requires_ticket = sale.settings().requires_ticket;
         self.is_paused = sale.pause.is_some();
+        if sale.awaits_raffle {
+            self.state.opens_ms = NOT_SCHEDULED;
+        }
         if let Some(marks) = &sale.marks
             && !marks.testers.is_empty()
             && !marks.testers.contains(&user.into())

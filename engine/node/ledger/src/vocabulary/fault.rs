@@ -156,6 +156,8 @@ mutants! {
     CartOfferedTwice = "cart_offered_twice", Proves("comparison::drops");
     /// A newcomer takes the units that an entry has freed, before the list is served.
     NewcomerPassesList = "newcomer_passes_list", Proves("comparison::drops");
+    /// A late cart of a list gets units for which earlier visitors of the room wait.
+    ListPassesVisitors = "list_passes_visitors", Proves("comparison::drops");
     /// The event of an ended hold lacks its texts.
     EventLosesTexts = "event_loses_texts", Proves("texts");
     /// The next page of a lookup starts one row too late.

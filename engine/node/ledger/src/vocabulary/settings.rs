@@ -42,6 +42,18 @@ pub const RANKED_CARTS_PER_ENTRY: usize = 4096;
 /// The waiting carts that have their turns in one entry. Each costs about as much as two holds.
 pub const LIST_TURNS_PER_ENTRY: usize = 512;
 
+/// The waiting carts to which one wave of a room leaves units.
+pub const CARTS_PER_WAVE_MAX: usize = 4096;
+
+/// How often the ledger looks for offers that nobody can answer, in milliseconds.
+pub const OFFER_CHECK_MS: u64 = 250;
+
+/// The portions of such offers that get more time in one entry.
+pub const PROLONGED_PORTIONS_PER_ENTRY: usize = 512;
+
+/// The longest time for which an offer waits until its event is read, in milliseconds.
+pub const UNREAD_OFFER_MS_MAX: u64 = 24 * 3_600_000;
+
 /// The carts of ended lists that get their events in one entry.
 pub const ENDED_CARTS_PER_ENTRY: usize = 1024;
 

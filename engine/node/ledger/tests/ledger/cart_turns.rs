@@ -182,6 +182,20 @@ fn the_winners_of_a_presale_keep_ticket_and_turn_in_a_pause_past_the_public_star
 }
 
 #[test]
+fn the_cart_of_a_member_passes_to_no_other_account() {
+    let sale = &mut SaleWithLine::of_drop(&with_turns(presale_for(&[1])));
+    let ada = Buyer { ticket: TicketVerdict::Valid(1), ..ADA };
+    let friend = Buyer { user: 9, ..ada };
+    sale.go_to(OPENS_MS - MINUTE);
+    ada.enter(sale);
+    assert_eq!(ada.hold(sale, &[(SHIRT, 1)]), Reserved);
+    assert_eq!(friend.ask(sale, &[(SHIRT, 1)]).ticket_fault(), Some(TicketFault::WrongUser));
+    ada.hold(sale, &[]);
+    assert_eq!(friend.ask(sale, &[(SHIRT, 1)]).ticket_fault(), Some(TicketFault::WrongUser));
+    assert_eq!(ada.hold(sale, &[(SHIRT, 1)]), Reserved);
+}
+
+#[test]
 fn the_line_and_the_turns_stay_within_a_shared_quota() {
     for names_product in [false, true] {
         let mut change = with_turns(plain_drop());

@@ -299,6 +299,10 @@ metrics! {
     pause_steps_left: UnsignedGauge = "sluice_restore_steps_left",
     /// Payments that have got `unknown`, and that staff must decide.
     unknown_payments: UnsignedGauge = "sluice_payments_unknown",
+    /// Offers to waiting carts that a consumer has left unread for a minute.
+    unread_offers: UnsignedGauge = "sluice_offers_unread",
+    /// Drops that have started, and sell nothing because their raffles are not drawn.
+    undrawn_raffles: UnsignedGauge = "sluice_raffles_undrawn",
     /// The time from which the last restore may lack sales, since 1970. 0 if it lacks none.
     missing_from: UnsignedGauge = "sluice_restore_missing_from_seconds",
     /// 1 while this cluster is fenced, or sells although a node of the old cluster answers.

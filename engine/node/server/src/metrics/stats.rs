@@ -158,6 +158,12 @@ stats! {
         /// Payments that have got `unknown`, and that staff must decide.
         #[serde(default)]
         unknown_payments: u64 = metrics.unknown_payments.get();
+        /// Offers to waiting carts that a consumer has left unread for a minute.
+        #[serde(default)]
+        unread_offers: u64 = metrics.unread_offers.get();
+        /// Drops that have started, and sell nothing because their raffles are not drawn.
+        #[serde(default)]
+        undrawn_raffles: u64 = metrics.undrawn_raffles.get();
         /// The entries that the log of a backup has lacked at its last report. `None` without one.
         #[serde(default)]
         backup_lag_entries: Option<u64> = metrics.backup_lag.get();

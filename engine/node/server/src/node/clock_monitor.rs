@@ -55,6 +55,8 @@ impl ClockMonitor {
             .pause_steps_left
             .set(u64::from(ledger.is_paused()) + u64::from(ledger.awaits_takeover()));
         metrics.unknown_payments.set(ledger.unknown_payments().iter().count() as u64);
+        metrics.unread_offers.set(ledger.unread_offers());
+        metrics.undrawn_raffles.set(ledger.undrawn_raffles());
         let restore = ledger.restore_status().filter(|it| !it.is_lossless());
         metrics.missing_from.set(restore.map_or(0, |it| it.missing_from_ms() / 1000));
         match update(&mut self.is_own_clock_wrong, status.own_offset_ms) {

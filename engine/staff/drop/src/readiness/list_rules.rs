@@ -11,11 +11,11 @@ const CART_BYTES: u64 = 250;
 
 pub(super) const LIST_RULES: &[ReadinessRule<DropCatalogue>] = &[
     ReadinessRule {
-        severity: ProblemSeverity::Error,
-        code: "answer_after_close",
-        message: "A product closes before the time to answer would be over, so no waiting cart \
-            can get it. Shorten the time to answer, or close later.",
-        applies: closes_too_early,
+        severity: ProblemSeverity::Hint,
+        code: "raffle_before_room",
+        message: "The raffle comes before the waiting room, so visitors get only the units that no \
+            entrant wants. Tell them to enter the raffle, or leave one of the two out.",
+        applies: |drop| drop.has_raffle() && drop.terms.room.is_some(),
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
@@ -69,13 +69,3 @@ pub(super) const LIST_RULES: &[ReadinessRule<DropCatalogue>] = &[
         },
     },
 ];
-
-fn closes_too_early(drop: &DropCatalogue) -> bool {
-    let Some(round) = drop.round().filter(|round| round.opens_ms != NEVER) else { return false };
-    let round_ms = round.closes_ms.saturating_sub(round.opens_ms);
-    drop.offers().filter(|(product, _)| !product.is_capacity).any(|(_, offer)| {
-        let end_ms = offer.closes_after_ms.unwrap_or(NEVER).min(round_ms);
-        let open_ms = end_ms.saturating_sub(offer.opens_after_ms);
-        (1..=drop.terms.added.list.answer_ms.into()).contains(&open_ms)
-    })
-}

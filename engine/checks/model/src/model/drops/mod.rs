@@ -22,7 +22,7 @@ mod draws;
 mod edits;
 mod journal;
 mod kept_keys;
-mod lists;
+pub(super) mod lists;
 mod notices;
 mod offers;
 mod orders;

@@ -200,6 +200,9 @@ impl dyn ShopState + '_ {
         let drops = &self.access().drops;
         let drop = drops.owner(round);
         offer.is_paused = self.access().sales[&drops.drop_name(round)].pause.is_some();
+        if drops.undrawn.contains(&drops.drop_name(round)) {
+            offer.opens_ms = NEVER;
+        }
         if !drop.lets_in(user) {
             offer.opens_ms = offer.opens_ms.max(drops.rounds[&drop.round].opens_ms);
         }

@@ -35,6 +35,10 @@ pub(in crate::model) struct ModelDrops {
     pub(super) kept_keys: Vec<KeptKey>,
     /// By id. One that has ended stays until each of its carts has its event.
     pub(super) lists: BTreeMap<u64, Arc<ModelList>>,
+    /// Whether an entry has had the format in which carts and visitors share one order.
+    pub(in crate::model) has_one_queue: bool,
+    /// The drops that had started without their raffles after the last entry.
+    pub(super) undrawn: Vec<SaleName>,
     /// For each product, the round whose offer a new order meets.
     pub(in crate::model) present: BTreeMap<u64, RoundId>,
     /// The bytes of each staged change, and the time of its last part.
@@ -213,7 +217,7 @@ impl ModelApplier<'_> {
         &self.state.access.drops
     }
 
-    pub(super) fn drops_mut(&mut self) -> &mut ModelDrops {
+    pub(in crate::model) fn drops_mut(&mut self) -> &mut ModelDrops {
         &mut Arc::make_mut(&mut self.state.access).drops
     }
 

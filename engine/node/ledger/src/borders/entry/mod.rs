@@ -65,11 +65,12 @@ impl Ledger {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }
         self.adopt_rules(rules);
+        let before_ms = self.log.now_ms();
         if self.log.advance_time(payload.proposer_time_ms.into(), payload.grace_ms.into()) {
             self.publish_grace();
         }
         let entry = &mut EntryState::new(&self.log, effects);
-        let commands = with_all_parts!(EntryApplier, self, entry).apply_entry(payload);
+        let commands = with_all_parts!(EntryApplier, self, entry).apply_entry(payload, before_ms);
         Ok(ApplyResult { voided: false, commands })
     }
 }

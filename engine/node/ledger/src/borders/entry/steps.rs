@@ -22,13 +22,17 @@ use crate::vocabulary::command::{
 };
 use crate::vocabulary::outcome::{Decision, Outcome, ToAnswer};
 use crate::vocabulary::running_entry;
-use crate::vocabulary::settings::TIME_SWEEPS_PER_ENTRY_MAX;
+use crate::vocabulary::settings::{OFFER_CHECK_MS, TIME_SWEEPS_PER_ENTRY_MAX};
 
 impl<'a> EntryApplier<'_, 'a> {
     /// Advances the rooms, executes the commands, expires due holds, cancels revoked holds, serves
-    /// the lists, and forgets old outcomes. Returns the number of commands.
-    pub(super) fn apply_entry(mut self, payload: &'a ArchivedEntryPayload) -> u32 {
+    /// the lists, and forgets old outcomes. Returns the number of commands. `before_ms` is the
+    /// ledger time of the entry before.
+    pub(super) fn apply_entry(mut self, payload: &'a ArchivedEntryPayload, before_ms: u64) -> u32 {
         self.planning().step_rooms(payload);
+        if before_ms / OFFER_CHECK_MS != self.log.now_ms() / OFFER_CHECK_MS {
+            self.purchases().prolong_offers(before_ms);
+        }
         running_entry::reach_fail_point(self.log.at_ms(), &[]);
         let mut commands = 0;
         for batch in payload.batches.as_slice() {

@@ -117,6 +117,8 @@ impl Ledger {
         ledger.groups.set_skipped(&restore.skipped);
         ledger.log.load_restores(restore);
         ledger.limits.adopt_padded_users(padded.finish()?);
+        let Self { lists, log, drops, sales, stock, .. } = &mut ledger;
+        lists.shut_undrawn_sales(log, drops, sales, stock);
         Ok(ledger)
     }
 

@@ -70,6 +70,7 @@ impl Ledger {
             }
             (Some(DropSubject::Status), _) => self.drop_status(sale).pack_for(item),
             (Some(DropSubject::Draws), _) => self.drop_draws(sale).to_packed(),
+            (Some(DropSubject::Lots), _) if from > 0 => self.rooms.lot_page(sale, from).to_packed(),
             (Some(DropSubject::Lots), _) => self.rooms.lot_summary(sale).to_packed(),
             (_, None) => return Err(DropRefusal::from(DropFault::NotADrop).answer(at)),
             (Some(DropSubject::Lists), _) => self.list_summaries(sale.id).to_packed(),

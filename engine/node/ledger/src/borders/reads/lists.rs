@@ -17,6 +17,16 @@ use crate::views::demand::BasketDemand;
 const SEARCHED_CARTS_MAX: usize = 65_536;
 
 impl Ledger {
+    /// The number of drops that sell nothing, because their raffles are not drawn.
+    pub fn undrawn_raffles(&self) -> u64 {
+        self.lists.undrawn_raffles() as u64
+    }
+
+    /// The number of offers whose events a consumer has left unread for a minute.
+    pub fn unread_offers(&self) -> u64 {
+        self.lists.unread_offers
+    }
+
     /// The reply to QueryCart, if the cart waits.
     pub(crate) fn waiting_reply(
         &self,
@@ -91,7 +101,7 @@ impl Ledger {
         let obstacle = obstacle.or(is_held_up.then_some(ListObstacle::HeldUp));
         let own_obstacle = |slot| {
             let (units, _) = list.queues.of_product(slot).next()?;
-            self.market().check_fit(state.round, (slot, units), &mut BasketDemand::default()).err()
+            self.market().check_next(list, (slot, units), &mut BasketDemand::default()).err()
         };
         let offers = &self.drops.get(state.sale).expect("a list ends with its drop").offers;
         let sums = list.queues.sums().iter().filter(|(slot, _)| offers.contains_key(slot));

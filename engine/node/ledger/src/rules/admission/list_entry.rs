@@ -45,7 +45,8 @@ impl Market<'_> {
     /// Whether the list would take the cart of a new user, for a product without times of its own.
     pub(crate) fn takes_entries(&self, list: &ListState) -> bool {
         let closes_ms = self.drops.round(list.round).map_or(0, |round| round.closes_ms);
-        let last_ms = closes_ms.saturating_sub(self.terms_of(list).answer_ms.into());
+        let last_ms =
+            closes_ms.saturating_sub(self.time_for_offer_ms(self.terms_of(list).answer_ms));
         (self.entries_open_ms(list)..=last_ms).contains(&self.log.now_ms())
             && self.has_space(list)
             && !self.sells_by_ticket(list)
@@ -91,6 +92,7 @@ impl Market<'_> {
     ) -> Result<(), Refusal> {
         if !self.sells_by_ticket(list)
             || self.check_fit(list.round, (cart.product, cart.quantity), demand).is_err()
+            || self.room_check().has_promised(list.sale, demand)
         {
             return Ok(());
         }

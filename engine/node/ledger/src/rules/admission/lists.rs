@@ -32,23 +32,29 @@ impl Market<'_> {
         }
     }
 
-    /// The time to answer an offer of this product. `None` if the product closes earlier.
+    /// The time to answer an offer of this product. `None` if it is too late for one.
     pub(crate) fn answer_ms(&self, round: u32, product: u32) -> Option<u32> {
         let offer = self.shelf().offer_of_round(round, product);
         let drop = self.drops.get(offer.sale)?;
         let answer_ms = drop.terms.added.list.answer_ms;
         let from_ms = offer.schedule.opening().time_ms().unwrap_or(0).max(self.log.now_ms());
         let left_ms = offer.schedule.closing_ms().map_or(u64::MAX, |it| it.saturating_sub(from_ms));
-        let needed_ms = if round == drop.trial { 1 } else { answer_ms };
-        let is_in_time = left_ms >= needed_ms.into() && !self.stock.get(product).is_retired();
-        is_in_time.then(|| left_ms.min(answer_ms.into()) as u32)
+        let is_trial = round == drop.trial;
+        let needed_ms = if is_trial { 1 } else { self.time_for_offer_ms(answer_ms) };
+        let is_in_time = left_ms >= needed_ms && !self.stock.get(product).is_retired();
+        is_in_time.then(|| if is_trial { left_ms.min(answer_ms.into()) as u32 } else { answer_ms })
     }
 
-    /// The list of a round, if it is not ordered yet, or one of its carts fits.
+    /// How long a product must still be open for an offer. Older formats end no offer after that.
+    pub(super) fn time_for_offer_ms(&self, answer_ms: u32) -> u64 {
+        if self.log.reached_rules().one_queue { 1 } else { answer_ms.into() }
+    }
+
+    /// The list of a round, if it is not ordered yet, or one of its carts is next.
     pub(super) fn claiming_list(&self, round: u32) -> Option<&CartList> {
         let list = self.lists.started(round, self.drops, self.log.now_ms())?;
         let mut demand = BasketDemand::default();
-        let fits = |key| self.check_fit(round, key, &mut demand).is_ok();
+        let fits = |key| self.check_next(list, key, &mut demand).is_ok();
         (!list.is_ordered() || self.likely_queues(list).any(fits)).then_some(list)
     }
 
@@ -59,8 +65,26 @@ impl Market<'_> {
             .filter(|(slot, units)| self.stock.get(*slot).selling_free() >= (*units).into())
     }
 
-    /// Whether the carts of a queue could have their units, whoever their users are.
-    pub(crate) fn check_fit(
+    /// Whether the first cart of a queue can have its units now, whoever its user is.
+    pub(crate) fn check_next(
+        &self,
+        list: &CartList,
+        key: QueueKey,
+        demand: &mut BasketDemand,
+    ) -> Result<(), ListObstacle> {
+        let ListState { sale, round, .. } = list.state;
+        self.check_fit(round, key, demand)?;
+        let is_room_first = if self.log.reached_rules().one_queue {
+            let (position, _) = list.queues.first_of(key).expect("no queue is empty");
+            self.room_check().is_before_cart(&list.state, position, demand)
+        } else {
+            self.room_check().has_promised(sale, demand)
+        };
+        ensure(!is_room_first, ListObstacle::Promised)
+    }
+
+    /// Whether the units for the carts of a queue are free and on sale. The demand gets them.
+    pub(super) fn check_fit(
         &self,
         round: u32,
         (slot, units): QueueKey,
@@ -68,13 +92,12 @@ impl Market<'_> {
     ) -> Result<(), ListObstacle> {
         self.answer_ms(round, slot).ok_or(ListObstacle::TooLate)?;
         let offer = self.stock.get(slot).offer().filter(|offer| offer.round == round);
-        let offer = offer.filter(|offer| offer.schedule.has_opened(self.log.now_ms()));
-        let sale = offer.ok_or(ListObstacle::NotOpen)?.sale;
+        let has_opened = offer.is_some_and(|offer| offer.schedule.has_opened(self.log.now_ms()));
+        ensure(has_opened, ListObstacle::NotOpen)?;
         self.describe_waiting(round, slot, units.into(), demand).or(Err(ListObstacle::NoUnits))?;
         let own = demand.products[0].scope();
         let is_short = |part: &ProductDemand| part.lacks_units() || part.scope().excludes(own);
-        ensure(!demand.products.iter().any(is_short), ListObstacle::NoUnits)?;
-        ensure(!self.room_check().has_promised(sale, demand), ListObstacle::Promised)
+        ensure(!demand.products.iter().any(is_short), ListObstacle::NoUnits)
     }
 
     /// The ordering key of a list whose draw can take place.

@@ -15,6 +15,7 @@
 //! - `acked_ranges`: the single acknowledgements of a pool
 //! - `binding`: the destination of a group
 //! - `consent`: whether a group understands exchanges and transfers
+//! - `offer_readers`: the groups for which the offers of a list wait
 //! - `dead_letters`: dead letters
 //! - `image_section`: encodes groups for images, and decodes them
 //!
@@ -28,6 +29,7 @@ mod consent;
 mod dead_letters;
 mod group;
 mod image_section;
+mod offer_readers;
 mod partitions;
 mod settings_rules;
 

@@ -6,6 +6,7 @@
 
 use sluice_protocol::InvalidCause;
 use sluice_protocol::text::{BuyerKey, TextFields};
+use sluice_protocol::ticket::TicketFault;
 
 use super::Checkout;
 use crate::rules::admission::Market;
@@ -190,6 +191,24 @@ impl Checkout<'_, '_> {
         (head, Outcome::Reserved { sequence, deadline_ms: terms.deadline_ms, is_forgotten_early })
     }
 
+    /// Whether a user would get the tier with which another one has come through a room. That one
+    /// could join again, and so buy without a limit.
+    #[inline(never)]
+    fn passes_tier_on(&self, user: u64, old: &[OldPortion], demand: &BasketDemand) -> bool {
+        let is_of_other = |sale| match old.iter().find(|portion| portion.sale == sale) {
+            Some(portion) => self.orders.get(portion.slot).user != user,
+            None => {
+                demand.turn_in(sale).is_some_and(|turn| turn.covered == 0)
+                    && demand.cart.is_some_and(|cart| cart.changes_user)
+            }
+        };
+        let mut with_tier = demand.ordered().iter().filter(|wanted| wanted.tier != 0);
+        // A catch-up repeats the moves that a lost cluster has allowed.
+        self.log.rules().tiers_keep_users
+            && !self.log.is_paused()
+            && with_tier.any(|it| self.drops.room_terms(it.sale).is_some() && is_of_other(it.sale))
+    }
+
     /// The last checks of a basket whose units are available. Their refusals are not stored.
     pub(crate) fn check_new_portions(
         &self,
@@ -201,6 +220,9 @@ impl Checkout<'_, '_> {
         if old.first().is_some_and(|it| self.orders.is_offer_to_other(it.slot, first.reserve.user))
         {
             return Err(Refusal::invalid(InvalidCause::WaitingUser, 0).into());
+        }
+        if self.rooms.has_rooms() && self.passes_tier_on(first.reserve.user, old, demand) {
+            return Err(Refusal::BadTicket { fault: TicketFault::WrongUser }.into());
         }
         for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
             self.market().check_lag(wanted.product)?;

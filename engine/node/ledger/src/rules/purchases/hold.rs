@@ -284,7 +284,9 @@ pub(super) fn describe_cart(
     demand.deals.extend(asking.map(|it| it.item.reserve.product));
     if market.rooms.has_rooms() {
         let is_continued = cart.last.as_ref().is_some_and(|order| order.state != Confirmed);
-        demand.cart = Some(DemandingCart { key: cart.row.key, is_continued });
+        let user = request.items[0].item.reserve.user;
+        let changes_user = cart.last_head().is_some_and(|it| market.orders.get(it).user != user);
+        demand.cart = Some(DemandingCart { key: cart.row.key, is_continued, changes_user });
         add_lent_tickets(request, market, demand);
     }
 }

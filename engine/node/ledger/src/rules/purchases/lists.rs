@@ -28,6 +28,9 @@ impl Purchases<'_, '_> {
         if self.lists.has_lists() && !self.market().are_lists_halted() {
             self.serve_each_list();
         }
+        if self.lists.has_lists() || self.lists.undrawn_raffles() > 0 {
+            self.lists.shut_undrawn_sales(self.log, self.drops, self.sales, self.stock);
+        }
     }
 
     /// Call it before the claims of a room, which would get the units that this entry has freed.
@@ -88,7 +91,6 @@ impl Purchases<'_, '_> {
     /// Returns whether it has served each cart that fits.
     fn give_turns(&mut self, id: u64) -> bool {
         let list = self.lists.list(id);
-        let round = list.state.round;
         let with_position = |key| Some((list.queues.first_of(key)?.0, key));
         let mut fronts: BTreeSet<_> =
             self.market().likely_queues(list).filter_map(with_position).collect();
@@ -96,7 +98,7 @@ impl Purchases<'_, '_> {
         let mut demand = BasketDemand::default();
         while let Some((_, key)) = fronts.pop_first() {
             // An offer frees no units, so this queue will not fit after the others either.
-            if self.market().check_fit(round, key, &mut demand).is_err() {
+            if self.market().check_next(self.lists.list(id), key, &mut demand).is_err() {
                 continue;
             }
             let (_, slot) = self.lists.list(id).queues.first_of(key).expect("no queue is empty");
@@ -136,7 +138,8 @@ impl Purchases<'_, '_> {
     ) -> u32 {
         let before = earlier.map(|slot| self.take_cart(slot)).filter(|it| it.list == cart.list);
         cart.sequence = self.log.sequence() + 1;
-        let step = self.lists.place(&mut cart, before);
+        let visitors = self.room_check().late_visitors(&self.lists.list(cart.list).state);
+        let step = self.lists.place(&mut cart, before, visitors);
         self.limits.adopt_secret(texts.keys);
         self.emit_step(&cart, step.detail(cart.list), texts);
         self.lists.insert(cart, texts)

@@ -5,7 +5,8 @@
 //! - `settle`: sold, refund or unknown; `late`: a payment whose hold has ended or changed
 //! - `notice`: keeps the goods while a payment is under way; `returns`: takes sold units back
 //! - `tickets`: what a hold needs of tickets and turns
-//! - `waiting`: a cart that waits, and its offer; `lists`: whose turn it is
+//! - `waiting`: a cart that waits, and its offer; `lists`: which cart is next
+//! - `offer_time`: keeps the offers that nobody can answer
 //! - `listed`: a payment from a provider's list, after a restore; `lost_hold`: takes its goods
 //!   again; `lost_offers`: the offers whose events a restore has lost
 //! - `older_carts`: the clocks and revisions of older carts, and of a purchase with a revision
@@ -19,6 +20,7 @@ mod lists;
 mod lost_hold;
 mod lost_offers;
 mod notice;
+mod offer_time;
 mod older_carts;
 mod returns;
 mod settle;

@@ -156,6 +156,7 @@ impl Purchases<'_, '_> {
         self.orders.update_cart(cart, row_while_waiting(row, &own));
         self.orders.follow_in_cart(cart.last_head(), head);
         self.orders.change_mark(head, |state| state.is_offer = true);
+        self.list_among_own_deadlines(head);
         self.end_with_offer(slot, head);
         Ok(())
     }

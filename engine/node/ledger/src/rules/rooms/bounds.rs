@@ -1,6 +1,8 @@
 //! What limits the units of one product for one user: its stock, that of its components, the user's
 //! limits, and the promises of a room. Nothing here reads a whole sale.
 
+use std::collections::BTreeMap;
+
 use sluice_protocol::ProductId;
 use sluice_protocol::limits::QUANTITY_MAX;
 
@@ -167,12 +169,33 @@ impl<'p> RoomCheck<'p> {
         })
     }
 
-    /// The units of a wish that a room can promise now.
-    pub(super) fn grantable_units(&self, room: &LedgerRoom, wish: &RoomWish) -> u32 {
+    /// The units of a wish that a room can promise now, beside those that it leaves to carts.
+    pub(super) fn grantable_units(
+        &self,
+        room: &LedgerRoom,
+        wish: &RoomWish,
+        of_carts: &BTreeMap<u64, u64>,
+    ) -> u32 {
+        // A user who is called only for set-aside units must leave the others to earlier users.
+        self.free_units_of(room, wish, wish.position >= room.state.wave.common_below, of_carts)
+    }
+
+    /// Whether the next wave could grant a wish. Call it only while some unit is free.
+    pub(super) fn has_units_for(&self, room: &LedgerRoom, wish: &RoomWish) -> bool {
+        let free = || self.free_units_of(room, wish, false, &BTreeMap::new()).into();
+        !wish.names_products()
+            || self.shared_room(room.state.sale).min(free()) >= wish.units_min.into()
+    }
+
+    fn free_units_of(
+        &self,
+        room: &LedgerRoom,
+        wish: &RoomWish,
+        is_too_far: bool,
+        of_carts: &BTreeMap<u64, u64>,
+    ) -> u32 {
         let sale = room.state.sale;
         let settings = self.settings_of_sale(sale);
-        // A user who is called only for set-aside units must leave the others to earlier users.
-        let is_too_far = wish.position >= room.state.wave.common_below;
         let free = wish.wanted.count_within(|id| {
             let product = self.unclosed_product(sale, id);
             let product = product.filter(|product| self.is_open_for(product, settings, wish.tier));
@@ -181,6 +204,7 @@ impl<'p> RoomCheck<'p> {
             let mut has_set_aside = false;
             for part in self.parts_of(product, wish.tier) {
                 let (own, common) = self.unpromised_units(room, part.product, part.tier);
+                let common = common.saturating_sub(*of_carts.get(&part.product.id).unwrap_or(&0));
                 let space = if is_too_far && own > 0 { own } else { own + common };
                 bounds.push((part.product.id, part.each, space.min(QUANTITY_MAX.into())));
                 has_set_aside |= own > 0;
@@ -241,7 +265,12 @@ impl<'p> RoomCheck<'p> {
     }
 
     /// The free units of a product that no ticket names: those of this tier, and the common ones.
-    fn unpromised_units(&self, room: &LedgerRoom, product: &LedgerProduct, tier: u8) -> (u64, u64) {
+    pub(super) fn unpromised_units(
+        &self,
+        room: &LedgerRoom,
+        product: &LedgerProduct,
+        tier: u8,
+    ) -> (u64, u64) {
         let free = self.free_for(product, 0);
         let mut own = self.free_for(product, tier) - free;
         let mut common = free;

@@ -7,7 +7,7 @@ use sluice_protocol::InvalidCause;
 use sluice_protocol::drops::AddedRoom;
 use sluice_protocol::limits::ADDRESS_BANS_MAX;
 use sluice_protocol::line::JoinOnceItem;
-use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, LotSummary};
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, LotPage, LotSummary};
 use sluice_protocol::text::TextFields;
 
 use super::lots::AddressLots;
@@ -128,6 +128,10 @@ impl Rooms {
     pub(crate) fn lot_summary(&self, sale: &LedgerSale) -> LotSummary {
         let found = self.lots(sale).zip(sale.line_key);
         found.map(|(lots, key)| lots.summary(key.line_id)).unwrap_or_default()
+    }
+
+    pub(crate) fn lot_page(&self, sale: &LedgerSale, from: u64) -> LotPage {
+        self.lots(sale).map(|lots| lots.page(from)).unwrap_or_default()
     }
 
     pub(crate) fn ban_address(&mut self, sale: &LedgerSale, item: &AddressBanItem) -> Decision {

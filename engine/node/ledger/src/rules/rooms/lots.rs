@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use sluice_protocol::drops::Packed;
 use sluice_protocol::limits::{ADDRESS_BANS_MAX, LINE_LOTS_MAX};
-use sluice_protocol::lots::LotSummary;
+use sluice_protocol::lots::{LotPage, LotSummary};
 
 /// With fewer, a join would copy and move more lots.
 const PARTS: u64 = 1021;
@@ -19,6 +19,9 @@ const COUNTED_LOTS_MAX: usize = 10_000;
 
 /// The number of addresses with the most lots that a summary names.
 const LEADING_LEN: usize = 10;
+
+/// A page ends with the part in which it gets this many addresses.
+const PAGE_LEN: usize = 2048;
 
 /// An address, and a guest.
 type Lot = (u64, u64);
@@ -106,6 +109,19 @@ impl AddressLots {
             leading: leading.into_iter().map(|(count, address)| (address, count.0)).collect(),
             banned: self.banned.iter().map(|address| (*address, self.count(*address))).collect(),
         }
+    }
+
+    /// `from` is the number of its first part plus 1.
+    pub(super) fn page(&self, from: u64) -> LotPage {
+        let mut page = LotPage::default();
+        for (number, part) in self.parts.range(from - 1..) {
+            if page.addresses.len() >= PAGE_LEN {
+                return LotPage { next: Some(number + 1), ..page };
+            }
+            let addresses = part.chunk_by(|a, b| a.0 == b.0);
+            page.addresses.extend(addresses.map(|lots| (lots[0].0, lots.len() as u32)));
+        }
+        page
     }
 
     fn of_address(&self, address: u64) -> &[Lot] {

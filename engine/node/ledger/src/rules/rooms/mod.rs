@@ -14,6 +14,7 @@
 //! - `supply`: the units that the tiers may buy; `bounds`: those that one user may have
 //! - `promises`: keeps other orders away from promised units
 //! - `wishes`: the users who wait for certain products; `wish_rules`: keeps and grants them
+//! - `list_order`: one order for its users and the carts of a list
 //! - `turns`: the passed places that can return; `absences`: forgives them
 //! - `cart_turns`: the carts that have used a ticket; `shopping`: lets them grow
 //! - `standstill`: an outage of the shop, and a room that is off
@@ -33,6 +34,7 @@ mod door_joins;
 mod draws;
 mod givers;
 mod later;
+mod list_order;
 mod lost_places;
 mod lots;
 mod moved_places;

@@ -42,11 +42,25 @@ impl RoomCheck<'_> {
 
     /// Whether the room of a sale needs units of this demand, which has no ticket.
     pub(crate) fn has_promised(&self, sale: u64, demand: &BasketDemand) -> bool {
-        let Some(room) = self.rooms.present.get(&sale) else { return false };
+        let room = self.rooms.present.get(&sale).filter(|room| self.keeps_promises(room));
+        room.is_some_and(|room| self.needs_units(room, &self.taken_by(demand), None))
+    }
+
+    /// The same for its tickets and applicants alone, without the users who only wish for units.
+    pub(super) fn has_promised_to_admitted(&self, sale: u64, demand: &BasketDemand) -> bool {
+        let room = self.rooms.present.get(&sale).filter(|room| self.keeps_promises(room));
+        room.filter(|room| room.admissions.iter().next().is_some()).is_some_and(|room| {
+            let taken = self.taken_by(demand);
+            let unnamed = |slot| self.unpromised_units(room, self.stock.get(slot), 0).1;
+            taken.values().any(|((slot, _), units)| unnamed(*slot) < *units)
+                || self.further_lack(room, &taken) > 0
+        })
+    }
+
+    fn taken_by(&self, demand: &BasketDemand) -> TakenUnits {
         let parts =
             demand.products.iter().map(|it| (it.product, ((it.known_slot(), 0), it.units())));
-        let taken = parts.filter(|(_, ((slot, _), _))| !self.stock.get(*slot).sells_unlimited());
-        self.keeps_promises(room) && self.needs_units(room, &taken.collect(), None)
+        parts.filter(|(_, ((slot, _), _))| !self.stock.get(*slot).sells_unlimited()).collect()
     }
 
     pub(crate) fn breaks_promise(&self, holds: &[OutcomeRecord]) -> bool {

@@ -25,7 +25,7 @@ use crate::vocabulary::outcome::Refusal;
 const CLAIM_PRODUCTS_MAX: usize = 16;
 
 /// The parts of the state of a sale on which its room depends.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct SaleSupply {
     pub(super) rules: Rules,
     /// The earliest time at which the sale opens for any tier.

@@ -82,7 +82,7 @@ impl LedgerRoom {
         self.state.is_paused = is_paused;
         if !is_paused && (1..=room_ms).contains(&self.state.wave.ends_ms) {
             let tickets = match self.wishes.len() {
-                0 => self.end_wave(room_ms),
+                0 if check.list_beside(self).is_none() => self.end_wave(room_ms, 0),
                 _ => self.end_wave_with_wishes(check, supply),
             };
             if forgives {
@@ -305,9 +305,9 @@ impl LedgerRoom {
         check: &RoomCheck<'_>,
         supply: &SaleSupply,
     ) -> Vec<RoomAdmission> {
-        self.grant_wishes(check, supply);
+        let passed_below = self.grant_wishes(check, supply);
         let is_full = self.admissions.applicants() >= self.applicants_max();
-        let tickets = self.end_wave(self.room_ms());
+        let tickets = self.end_wave(self.room_ms(), passed_below);
         self.settle_wishes();
         // Fewer users want the units that are left than those that this wave has promised. Far
         // fewer want them if some users have got nothing.
@@ -322,8 +322,9 @@ impl LedgerRoom {
         tickets
     }
 
-    /// Gives all applicants their tickets, raises the thresholds, and returns these applicants.
-    fn end_wave(&mut self, room_ms: u64) -> Vec<RoomAdmission> {
+    /// Gives all applicants their tickets, and returns them. It raises the thresholds beyond them,
+    /// and at least to `passed_below`.
+    fn end_wave(&mut self, room_ms: u64, passed_below: u64) -> Vec<RoomAdmission> {
         let settings = self.settings();
         let crowd = self.state.early_list.crowd();
         let expires_ms = room_ms.saturating_add(settings.ticket_ms.into()).min(u64::MAX - 1);
@@ -332,7 +333,7 @@ impl LedgerRoom {
             self.state.tiers.iter().filter_map(|cursor| self.admissions.last_of(cursor.tier));
         let ends =
             lasts.filter(RoomAdmission::is_applicant).map(|last| last.position.saturating_add(1));
-        let end = ends.max().unwrap_or(0);
+        let end = ends.fold(passed_below, u64::max);
         let mut tickets = Vec::new();
         for cursor in &mut self.state.tiers {
             let mut admitted = 0;

@@ -3,11 +3,14 @@
 //! A claim only stores its wish, and reads no other product. The end of a wave grants the wishes in
 //! the order of their positions, so no wish has to be displaced by an earlier one.
 
+use std::collections::BTreeMap;
+
 use sluice_protocol::limits::{LINE_TICKETS_MAX, LINE_WISHES_MAX};
 use sluice_protocol::line::WishObstacle;
 
 use super::RoomCheck;
 use super::admissions::{ProductPromise, RoomAdmission};
+use super::list_order::CartShare;
 use super::room::LedgerRoom;
 use super::supply::SaleSupply;
 use super::wishes::RoomWish;
@@ -32,7 +35,8 @@ impl LedgerRoom {
             return Err(WishObstacle::NoStock);
         }
         ensure(is_stored, WishObstacle::Outnumbered)?;
-        ensure(check.grantable_units(self, &wish) >= wish.units_min, WishObstacle::AllTaken)?;
+        let free = check.grantable_units(self, &wish, &BTreeMap::new());
+        ensure(free >= wish.units_min, WishObstacle::AllTaken)?;
         self.start_wave_if_open(check.log.now_ms());
         Ok(())
     }
@@ -84,8 +88,10 @@ impl LedgerRoom {
         }
     }
 
-    /// Chooses the applicants of a wave that ends anew, from its applicants and the wishes.
-    pub(super) fn grant_wishes(&mut self, check: &RoomCheck<'_>, supply: &SaleSupply) {
+    /// Chooses the applicants of a wave that ends anew, from its applicants and the wishes. Returns
+    /// the position below which the wave passes all places, because a later cart gets units.
+    pub(super) fn grant_wishes(&mut self, check: &RoomCheck<'_>, supply: &SaleSupply) -> u64 {
+        let mut carts = CartShare::new(check.list_beside(self), supply);
         let since_ms = self.present_since_ms();
         let applicants = self.admissions.iter().filter(|it| it.is_applicant());
         let mut candidates: Vec<_> = applicants.copied().collect();
@@ -96,13 +102,17 @@ impl LedgerRoom {
         candidates.sort_unstable_by_key(|it| (it.position, it.user));
         for candidate in candidates {
             if candidate.position < self.cursor(candidate.tier).called_below {
+                if !carts.add_carts_before(candidate.position, self, check) {
+                    break;
+                }
                 match self.wishes.get(candidate.user).copied() {
-                    Some(wish) => self.grant(&wish, check, supply),
+                    Some(wish) => self.grant(&wish, check, &carts),
                     None => self.admissions.put(candidate),
                 }
-                self.trim(supply);
+                self.trim(&carts.supply);
             }
         }
+        carts.passed_below
     }
 
     /// Removes the wishes that have become tickets, and marks those that the wave has passed.
@@ -163,8 +173,8 @@ impl LedgerRoom {
         }
     }
 
-    fn grant(&mut self, wish: &RoomWish, check: &RoomCheck<'_>, all: &SaleSupply) {
-        let (own, common) = self.spare_units(all, self.tier_index(wish.tier));
+    fn grant(&mut self, wish: &RoomWish, check: &RoomCheck<'_>, carts: &CartShare<'_>) {
+        let (own, common) = self.spare_units(&carts.supply, self.tier_index(wish.tier));
         let spare = own.saturating_add(common);
         if spare == 0 || self.has_too_many_promises() {
             return self.stop_calling_at(wish.tier, wish.position);
@@ -173,7 +183,7 @@ impl LedgerRoom {
             let units = spare.min(wish.units_min.into()) as u32;
             return self.admissions.put(wish.applicant(units));
         }
-        let units = spare.min(check.grantable_units(self, wish).into()) as u32;
+        let units = spare.min(check.grantable_units(self, wish, &carts.units).into()) as u32;
         if units >= wish.units_min {
             self.admissions.put_named(wish.applicant(units), check.promises_for(wish, units));
         }

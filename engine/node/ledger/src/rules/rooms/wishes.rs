@@ -105,6 +105,11 @@ impl RoomWishes {
         self.iter().chain(self.places.values())
     }
 
+    /// The first one of all equal wishes.
+    pub(super) fn first_of_each_kind(&self) -> impl Iterator<Item = &RoomWish> {
+        self.queues.values().filter_map(|ranks| self.by_rank.get(ranks.first()?))
+    }
+
     /// The number of wishes that want units.
     pub(super) fn len(&self) -> usize {
         self.by_rank.len()

@@ -77,6 +77,9 @@ pub struct LedgerSale {
     /// Present if it is the sale of a drop.
     #[rkyv(with = Skip)]
     pub marks: Option<DropMarks>,
+    /// Whether it has started, and its raffle is not drawn.
+    #[rkyv(with = Skip)]
+    pub(crate) awaits_raffle: bool,
 }
 
 /// What net threads and lines must know about a drop. It is not part of an image.
@@ -118,6 +121,7 @@ impl LedgerSale {
             key_limits: Vec::new(),
             pause: None,
             marks: None,
+            awaits_raffle: false,
         }
     }
 

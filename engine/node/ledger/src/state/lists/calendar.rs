@@ -8,7 +8,8 @@ use sluice_protocol::response::LedgerPosition;
 
 use super::list::{CartList, ListState};
 use super::table::WaitLists;
-use crate::state::catalogue::Sales;
+use crate::state::applied_log::AppliedLog;
+use crate::state::catalogue::{LedgerSale, Sales, Stock};
 use crate::state::drops::{Drops, LedgerDrop};
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal};
 
@@ -107,6 +108,32 @@ impl WaitLists {
         for list in self.lists.values_mut().filter(|list| list.state.listed_ms.is_none()) {
             list.state.keyed_ms = now_ms.max(list.state.keyed_ms.saturating_add(1));
         }
+    }
+
+    /// Shuts each sale whose raffle is overdue, and opens the others again. So net threads refuse
+    /// its buyers at once, who would otherwise wait for the draw up to their deadlines.
+    pub(crate) fn shut_undrawn_sales(
+        &mut self,
+        log: &AppliedLog,
+        drops: &Drops,
+        sales: &mut Sales,
+        stock: &mut Stock,
+    ) {
+        let started = self.open_rounds().filter_map(|it| self.started(it, drops, log.now_ms()));
+        let undrawn = started.filter(|list| list.state.drawn_key.is_none());
+        let undrawn =
+            undrawn.filter(|_| log.reached_rules().one_queue).map(|it| it.state.sale).collect();
+        let before = std::mem::replace(&mut self.undrawn_sales, undrawn);
+        for id in before.symmetric_difference(&self.undrawn_sales) {
+            let Some(sale) = sales.get(*id) else { continue };
+            sales
+                .put(LedgerSale { awaits_raffle: !before.contains(id), ..LedgerSale::clone(sale) });
+            sales.products(*id).values().for_each(|slot| stock.mark_changed(*slot));
+        }
+    }
+
+    pub(crate) fn undrawn_raffles(&self) -> usize {
+        self.undrawn_sales.len()
     }
 
     /// The list of a round that has opened, if it has carts.

@@ -9,7 +9,7 @@ use sluice_protocol::line::{LinePhase, LineSettings, LineSettingsRecord, LineVie
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::waiting::ListStep;
 
-use super::queues::{CartQueues, WaitingCart};
+use super::queues::{CartQueues, WaitingCart, without_visitors};
 use crate::state::early_list::EarlyList;
 use crate::vocabulary::command::WireBytes;
 
@@ -154,7 +154,8 @@ impl CartList {
             return None;
         }
         // Each new cart asks, and needs no counting.
-        if self.state.late_joins > 0 && cart.position == late_position(self.state.late_joins) {
+        let late_joins = self.state.late_joins;
+        if late_joins > 0 && without_visitors(cart.position) == late_position(late_joins) {
             return Some((self.queues.sums()[&cart.product].carts - 1).into());
         }
         Some(self.queues.count_ahead(cart))

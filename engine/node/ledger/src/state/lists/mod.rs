@@ -17,6 +17,6 @@ mod sections;
 mod table;
 
 pub(crate) use self::list::{CartList, ListState};
-pub(crate) use self::queues::{QueueKey, UNRANKED, WaitingCart};
+pub(crate) use self::queues::{QueueKey, UNRANKED, WaitingCart, place_in_room};
 pub(crate) use self::sections::FrozenLists;
 pub(crate) use self::table::{ListHashes, ListKeys, WaitLists};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use rkyv::{Archive, Deserialize, Serialize};
-use sluice_protocol::line::order::EARLY_END;
+use sluice_protocol::line::order::{EARLY_END, late_position};
 
 /// The position of a cart in the raffle, until the draw has reached it.
 pub(crate) const UNRANKED: u64 = u64::MAX;
@@ -14,6 +14,11 @@ pub(crate) const UNRANKED: u64 = u64::MAX;
 /// The raffle has this many blocks, and each later block this many positions. Counting the carts
 /// ahead reads the sums of the earlier blocks, and the carts of one.
 const BLOCK_FACTOR: u64 = 1024;
+
+/// The lower bits of a late position count the entries of the list. The upper ones have the number
+/// of late visitors who were in the room before the cart.
+const ENTRY_BITS: u32 = 27;
+const VISITORS_MAX: u64 = 1 << 24;
 
 /// A waiting cart, without its texts.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug)]
@@ -42,6 +47,16 @@ pub(crate) type QueueKey = (u32, u8);
 pub(crate) struct WaitingSum {
     pub(crate) carts: u32,
     pub(crate) units: u64,
+}
+
+/// The first position of the room that is behind the cart with this position.
+pub(crate) fn place_in_room(position: u64) -> u64 {
+    position.checked_sub(EARLY_END).map_or(0, |late| EARLY_END + (late >> ENTRY_BITS))
+}
+
+/// The position that a cart would have in a drop without a room.
+pub(super) fn without_visitors(position: u64) -> u64 {
+    position - (place_in_room(position).saturating_sub(EARLY_END) << ENTRY_BITS)
 }
 
 /// It has the slots of the carts. No queue and no sum is empty.
@@ -121,6 +136,19 @@ impl CartQueues {
         self.ranked.get(&key)?.first_key_value().map(|(position, slot)| (*position, *slot))
     }
 
+    /// The position of the next cart in a queue.
+    pub(crate) fn position_after(&self, key: QueueKey, position: u64) -> Option<u64> {
+        self.ranked.get(&key)?.range(position + 1..).next().map(|(position, _)| *position)
+    }
+
+    /// The position of the late entry with this number. It is behind all carts, even if the room
+    /// was reset, and so counts fewer `visitors` than before.
+    pub(super) fn late_position(&self, number: u64, visitors: u64) -> u64 {
+        let lasts = self.ranked.values().filter_map(|queue| queue.last_key_value());
+        let before = lasts.map(|(position, _)| place_in_room(*position)).fold(EARLY_END, u64::max);
+        late_position(number) + (visitors.min(VISITORS_MAX).max(before - EARLY_END) << ENTRY_BITS)
+    }
+
     /// The next cart to leave a list that has ended.
     pub(crate) fn first(&self) -> Option<u32> {
         self.unranked().next().or_else(|| Some(self.first_of(self.keys().next()?)?.1))
@@ -142,7 +170,10 @@ impl CartQueues {
     pub(super) fn count_ahead(&self, cart: &WaitingCart) -> u64 {
         let block @ (product, start) = block_of(cart);
         let earlier: u32 = self.blocks.range((product, 0)..block).map(|(_, carts)| carts).sum();
-        let near = self.of_product(product).flat_map(|(_, it)| it.range(start..cart.position));
+        let near = self.of_product(product).flat_map(|(_, queue)| {
+            let before = queue.range(..cart.position).rev();
+            before.take_while(move |(position, _)| without_visitors(**position) >= start)
+        });
         u64::from(earlier) + near.count() as u64
     }
 
@@ -156,5 +187,5 @@ impl CartQueues {
 
 fn block_of(cart: &WaitingCart) -> (u32, u64) {
     let width = if cart.position < EARLY_END { EARLY_END / BLOCK_FACTOR } else { BLOCK_FACTOR };
-    (cart.product, cart.position & !(width - 1))
+    (cart.product, without_visitors(cart.position) & !(width - 1))
 }

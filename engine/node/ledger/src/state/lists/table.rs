@@ -1,10 +1,10 @@
 //! All lists and their carts. The rows have no gaps: the last one takes the slot of a cart that
 //! leaves. So a slot is valid only until the next removal, and an ended list frees its rows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rkyv::{Archive, Serialize};
-use sluice_protocol::line::order::{Draw, late_position};
+use sluice_protocol::line::order::Draw;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{Texts, UserId};
@@ -43,6 +43,10 @@ pub(crate) struct WaitLists {
     hashes: ListHashes,
     /// Whether the last entry has left work. It is not part of an image.
     pub(super) has_work: bool,
+    /// The sales whose raffles are overdue, as of the last entry. No image has them.
+    pub(super) undrawn_sales: BTreeSet<u64>,
+    /// The offers that have long waited for a consumer, as of the last check. No image has them.
+    pub(crate) unread_offers: u64,
     /// The oldest is first.
     pub(super) forgettings: Vec<NotedForgetting>,
 }
@@ -106,6 +110,8 @@ impl WaitLists {
             index: ShardedTable::with_capacity(SHARD_BITS, 0, hash_key),
             hashes: ListHashes::new(hash_key),
             has_work: false,
+            undrawn_sales: BTreeSet::new(),
+            unread_offers: 0,
             forgettings: Vec::new(),
         }
     }
@@ -319,12 +325,14 @@ impl WaitLists {
     }
 
     /// Gives a cart its lot or its position. `before` is the cart as it has waited in this list.
+    /// `visitors` have joined the room of its round late.
     pub(crate) fn place(
         &mut self,
         cart: &mut WaitingCart,
         before: Option<WaitingCart>,
+        visitors: u64,
     ) -> ListStep {
-        let list = &mut self.list_mut(cart.list).state;
+        let CartList { state: list, queues, .. } = self.list_mut(cart.list);
         let step = match before {
             Some(_) => ListStep::Changed,
             None if list.listed_ms.is_none() => ListStep::EnteredRaffle,
@@ -336,7 +344,7 @@ impl WaitLists {
             cart.position = before.position;
         } else {
             list.late_joins += 1;
-            cart.position = late_position(list.late_joins);
+            cart.position = queues.late_position(list.late_joins, visitors);
         }
         step
     }

@@ -131,6 +131,13 @@ rules! {
     follows_exchanges: 6,
     /// Refunds give way while memory is short.
     sheds_refunds: 6,
+    /// The carts of a list and the users of a room have one order, and offers are made up to the
+    /// end of a round. A sale stays shut until its raffle is drawn.
+    one_queue: 6,
+    /// An offer does not run out in a pause, or before its event is read.
+    offers_wait: 6,
+    /// A hold with a tier of a room keeps its user.
+    tiers_keep_users: 6,
 }
 
 impl Rules {

@@ -1,6 +1,8 @@
 //! Carts that wait: their order, their offers, who must wait for them, and how they end.
 
 mod found_bugs;
+mod offer_time;
+mod one_queue;
 mod shop;
 
 use sluice_ledger::command::{
@@ -78,11 +80,14 @@ fn the_raffle_has_the_proven_order_and_each_cart_gets_one_offer_or_one_loss() {
     shop.go_to(OPENS_MS + ANSWER_MS);
     assert_eq!(shop.steps(), [(drawn[3], Offered)]);
 
-    shop.go_to(OPENS_MS + HOUR - ANSWER_MS + 1);
-    assert_eq!(shop.summary().products[0].obstacle, Some(ListObstacle::TooLate));
-    assert_eq!(shop.send(&[wait(21, 1), hold(20, 1)]), ["closed", "reserved"]);
+    shop.go_to(OPENS_MS + HOUR - 1);
+    assert_eq!(shop.steps(), [(drawn[4], Offered)]);
+    assert_eq!(shop.send(&[wait(21, 1), hold(20, 1)]), ["waiting", "insufficient"]);
     shop.go_to(OPENS_MS + HOUR);
-    assert_eq!(shop.steps(), Vec::from_iter(drawn[4..].iter().chain(&[9]).map(|it| (*it, Lost))));
+    let losers = drawn[5..].iter().chain(&[9, 21]);
+    assert_eq!(shop.steps(), Vec::from_iter(losers.map(|it| (*it, Lost))));
+    shop.go_to(OPENS_MS + HOUR + ANSWER_MS - 2);
+    assert_eq!(shop.pay_after(&[], drawn[4]), "sold");
 
     let view = shop.sale.all_draws().remove(0);
     let joins =
@@ -201,7 +206,7 @@ fn a_cart_that_has_missed_its_offer_can_enter_again() {
 }
 
 #[test]
-fn the_list_comes_after_the_tickets_of_a_room_and_before_its_other_users() {
+fn the_raffle_comes_before_the_draw_of_a_room_and_later_carts_after_it() {
     let mut change = raffle_of(2);
     change.terms.room = plain_drop().terms.room;
     let mut shop = ListShop::new(&change);
@@ -217,8 +222,10 @@ fn the_list_comes_after_the_tickets_of_a_room_and_before_its_other_users() {
     let mut batches = batches_of(&[release(1)]);
     batches.push(Batch::Claim(places.iter().map(|it| shop.sale.claim_command(it, 1)).collect()));
     shop.apply(batches);
-    assert_eq!(shop.steps(), [(2, Offered)]);
+    assert_eq!(shop.steps(), []);
     assert_eq!(shop.sale.reserve(&places[admitted], 1).status(), Some(Status::Reserved));
+    assert_eq!(shop.sale.run_wave(&places).len(), 1);
+    assert_eq!(shop.ahead(2), Some(0));
 }
 
 #[test]
@@ -241,9 +248,12 @@ fn a_raffle_closes_before_its_beacon_and_waits_for_the_value() {
     shop.send(&crowd(1..9));
     assert_eq!(shop.apply(value())[0].status(), Some(Status::WrongPhase));
     shop.sale.go_to(OPENS_MS);
-    assert_eq!(shop.send(&[hold(20, 1), wait(9, 1)]), ["busy", "waiting"]);
+    assert_eq!(shop.send(&[hold(20, 1), wait(9, 1)]), ["not_open", "waiting"]);
     assert_eq!(shop.summary().obstacle, Some(ListObstacle::AwaitsBeacon));
+    assert_eq!(shop.sale.observed.ledger.undrawn_raffles(), 1);
     shop.apply(value());
+    assert_eq!(shop.sale.observed.ledger.undrawn_raffles(), 0);
+    assert_eq!(shop.send(&[hold(20, 1)]), ["insufficient"]);
     assert_eq!((shop.steps(), shop.ahead(9)), (vec![(shop.drawn(1..9)[0], Offered)], Some(7)));
     let view = shop.sale.all_draws().remove(0);
     assert_eq!((view.listed_ms, view.beacon_value), (OPENS_MS - MINUTE, Some(item.value)));

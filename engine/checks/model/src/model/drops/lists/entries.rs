@@ -81,6 +81,7 @@ impl dyn ShopState + '_ {
             lots: Vec::new(),
             sequence: old.map_or(0, |old| old.sequence),
             position: old.and_then(|old| old.position),
+            room_place: old.map_or(0, |old| old.room_place),
         })
     }
 
@@ -190,7 +191,7 @@ impl ModelApplier<'_> {
     fn check_entry(&mut self, new: &ModelWaitingCart) -> Result<(), Answer> {
         let list = self.drops().lists[&new.list].clone();
         let sale = self.state.access.sales[&list.name.drop].clone();
-        if sale.settings.requires_ticket && self.fits(new) {
+        if sale.settings.requires_ticket && self.has_units_for(new, false) {
             if sale.pause.is_some() {
                 return Err(Answer::paused(self.at));
             }

@@ -49,6 +49,8 @@ pub(in crate::model) struct ModelWaitingCart {
     pub(super) sequence: u64,
     /// `None` while it is in the raffle.
     pub(super) position: Option<u64>,
+    /// The users of the room with a lower position come first. 0 for a cart of the raffle.
+    pub(super) room_place: u64,
 }
 
 impl ModelList {

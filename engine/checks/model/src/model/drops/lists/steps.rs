@@ -56,6 +56,7 @@ impl ModelApplier<'_> {
         };
         self.take_key_units(new.texts.fields().keys, new.product, 0);
         let sequence = self.record_step(&new, step.detail(new.list), &[]);
+        let room_place = self.place_of_late_cart(new.list);
         let list = self.list_mut(new.list);
         if step == ListStep::EnteredRaffle {
             if list.raffle_users.is_empty() {
@@ -64,10 +65,11 @@ impl ModelApplier<'_> {
             list.raffle_users.push(new.user);
             list.view.early_joins += 1;
             list.view.last_sequence = sequence;
-            new.position = None;
+            (new.position, new.room_place) = (None, 0);
         } else if !keeps_place {
             list.view.late_joins += 1;
             new.position = Some(late_position(list.view.late_joins));
+            new.room_place = room_place;
         }
         list.carts.push(ModelWaitingCart { sequence, ..new });
     }

@@ -43,13 +43,14 @@ impl dyn ShopState + '_ {
         self.search_cart(1, |it| cart.order_id(it)).expect("no test uses up a cart")
     }
 
-    /// Whether a product closes before the time to answer would be over.
+    /// Whether a product has closed. In older formats, it must last for the time to answer.
     pub(super) fn is_too_late(&self, round: RoundId, product: u64) -> bool {
         let drops = &self.access().drops;
         let offer = self.offer_of_round(Some(round), product, 0).expect("the product exists");
         let from_ms =
             self.at().time_ms.max(if offer.opens_ms == NEVER { 0 } else { offer.opens_ms });
-        let end_ms = from_ms + u64::from(drops.list_terms(round).answer_ms);
+        let needed_ms = if drops.has_one_queue { 1 } else { drops.list_terms(round).answer_ms };
+        let end_ms = from_ms + u64::from(needed_ms);
         offer.closed_answer(self.at()).is_some()
             || ((1..end_ms).contains(&offer.closes_ms) && !drops.rounds[&round].name.is_trial)
     }
@@ -130,7 +131,13 @@ impl ModelApplier<'_> {
         if self.are_offers_due(round) { Err(Answer::busy(DEFERRED_MS)) } else { Ok(()) }
     }
 
-    pub(super) fn fits(&mut self, cart: &ModelWaitingCart) -> bool {
+    fn fits(&mut self, cart: &ModelWaitingCart) -> bool {
+        let has_one_queue = self.drops().has_one_queue;
+        self.has_units_for(cart, has_one_queue) && !(has_one_queue && self.awaits_visitors(cart))
+    }
+
+    /// With `ignores_wishes`, only tickets and applicants keep units from the cart.
+    pub(super) fn has_units_for(&mut self, cart: &ModelWaitingCart, ignores_wishes: bool) -> bool {
         let shop = self.shop();
         let round = self.drops().lists[&cart.list].round;
         let Ok(plan) = shop.plan_of_offer(cart) else { return false };
@@ -145,10 +152,20 @@ impl ModelApplier<'_> {
         }
         let contested = plan.lines.iter().filter(|it| self.is_contested(it.round, it.product));
         let parts = Vec::from_iter(contested.map(|it| (it.product, 0, it.units)));
-        !self.are_units_promised(&parts)
+        let name = self.drops().drop_name(round);
+        let wishes =
+            self.state.lines.get(&name).filter(|_| ignores_wishes).map(|it| it.wishes.clone());
+        if wishes.is_some() {
+            self.line_mut(name).wishes.clear();
+        }
+        let is_promised = self.are_units_promised(&parts);
+        if let Some(wishes) = wishes {
+            self.line_mut(name).wishes = wishes;
+        }
+        !is_promised
     }
 
-    fn started_list(&self, round: RoundId) -> Option<&ModelList> {
+    pub(super) fn started_list(&self, round: RoundId) -> Option<&ModelList> {
         let list = self.drops().list_of(round).filter(|list| !list.carts.is_empty())?;
         (self.drops().rounds[&round].opens_ms <= self.at.time_ms).then_some(list)
     }
@@ -215,7 +232,10 @@ impl ModelApplier<'_> {
         let answer_ms = u64::from(self.drops().list_terms(round).answer_ms);
         let mut shared = self.new_record(RecordKind::Reservation, 0, cart.user, 0);
         shared.began_ms = now_ms;
-        shared.deadline_ms = self.drops().rounds[&round].closes_ms.min(now_ms + answer_ms);
+        shared.deadline_ms = now_ms + answer_ms;
+        if self.drops().rounds[&round].name.is_trial {
+            shared.deadline_ms = shared.deadline_ms.min(self.drops().rounds[&round].closes_ms);
+        }
         shared.is_final = self.forbids_late_confirms(&plan);
         plan.purchase = Some((cart.key, known.number));
         let order = cart.order_id(known.number);
@@ -231,6 +251,11 @@ impl ModelApplier<'_> {
         };
         self.move_cart_on(known, cart.stamped(row), order);
         self.record_mut(order).notes.is_offer = true;
+        for (id, line) in
+            self.shop().lines(order).into_iter().filter(|_| self.format >= 6).collect::<Vec<_>>()
+        {
+            self.move_deadline(id, line);
+        }
 
         let reference = self.state.texts(self.state.records[&order].texts).payment.to_vec();
         self.take_from_list(cart.key);
