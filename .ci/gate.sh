@@ -16,7 +16,7 @@ gate() {
     side_by_side build "tools scripts install_clients install_platforms spring_starter dependencies"
     side_by_side "tests doc_tests other_packages" "after_tests_have_begun lint lint_demo"
     side_by_side "long_tests tests_with_tools" instructions
-    side_by_side "twins demo" "door_twins client_scenarios"
+    side_by_side "twins demo" "door_twins scarcity_twin client_scenarios"
 }
 
 # For daily work. It needs only Rust.
@@ -133,6 +133,8 @@ twins() { twins_with_seeds 1 && payment_twins 1 --twins first aged released post
 
 # The same buyers shop with and without a door. They mostly wait.
 door_twins() { python3 -B engine/tests/twins/run_door.py "$built"/sluice --brief; }
+
+scarcity_twin() { python3 -B engine/tests/twins/run_scarcity.py "$built"/sluice "$@"; }
 
 payment_twins() { python3 -B engine/tests/twins/run_payments.py "$built"/sluice "$@"; }
 

@@ -32,7 +32,7 @@ jobs:
           - name: clusters
             checks: compilers tools build long_tests instructions demo
           - name: twins
-            checks: compilers tools build twins door_twins
+            checks: compilers tools build twins door_twins scarcity_twin
           - name: clients
             checks: compilers tools build install_clients client_scenarios
     steps:

@@ -41,7 +41,7 @@ impl Client {
         }
     }
 
-    /// Sets how long a line keeps the turn of an absent user, up to an hour.
+    /// Sets how long a line keeps the place of an absent user, up to an hour.
     ///
     /// # Errors
     /// As [`Client::put_sale`]. [`Error::NeedsUpgrade`] if a node runs an older release.
@@ -94,7 +94,7 @@ impl Client {
         self.decide(RequestItems::ReportOutage(&item)).await
     }
 
-    /// Like [`Client::join_line`], with a proof that is worth one turn, such as a solved puzzle.
+    /// Like [`Client::join_line`], with a proof that is worth one place, such as a solved puzzle.
     /// `None` if the user has got a ticket since the ledger time `since_ms`, or has given a place
     /// away. The line remembers a ticket for at least ten minutes. While a node runs an older
     /// release, this is a plain join. A drop with `login`, `captcha`, `list_opens` or

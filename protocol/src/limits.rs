@@ -221,7 +221,7 @@ limits! {
     /// The longest wave and the longest life of a ticket in a line, in milliseconds: one day.
     pub const LINE_PERIOD_MS_MAX: u32 = 24 * 3600 * 1000;
 
-    /// How long a line keeps the turn of an absent user by default, in milliseconds.
+    /// How long a line keeps the place of an absent user by default, in milliseconds.
     pub const LINE_ABSENCE_MS_DEFAULT: u32 = 5 * 60 * 1000;
 
     /// The longest such time, in milliseconds: one hour.

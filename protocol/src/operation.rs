@@ -291,7 +291,7 @@ operations! {
     /// Adds a user to a line, and returns a place. Like a ticket, this decides who may buy.
     JoinLine = 0x54, since 1: [JoinLineItem], LINE_ITEMS_MAX => SignedReply, Each;
         [Issue], Write(AllRequests), texts TRACED_USER => NONE;
-    /// Presents a place, and returns a ticket if it is the user's turn.
+    /// Presents a place, and returns a ticket if the user is admitted.
     ClaimTicket = 0x55, since 1: [ClaimItem], LINE_ITEMS_MAX => SignedReply, Each;
         [Buy], Write(AllRequests);
     /// Like ClaimTicket, for units of certain products.

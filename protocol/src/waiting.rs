@@ -27,13 +27,13 @@ byte_enum! {
         Offered = 3,
         /// It was released, or has got a hold in another way.
         Withdrawn = 4,
-        /// Its list has ended before its turn.
+        /// Its list has ended before it was served.
         Lost = 5,
         /// Its drop was called off.
         CalledOff = 6,
-        /// Its user or a key was banned at its turn.
+        /// Its user or a key was banned when it was served.
         Banned = 7,
-        /// Its units would have exceeded a limit at its turn.
+        /// Its units would have exceeded a limit when it was served.
         LimitReached = 8,
         /// Its user was forgotten.
         Forgotten = 9,

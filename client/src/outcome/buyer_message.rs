@@ -47,8 +47,8 @@ pub(crate) fn for_entrant(mut report: Report) -> Report {
 /// A cart without a place can have missed the raffle, so the sentence promises no lot.
 pub(crate) fn waiting_sentence(has_place: bool) -> &'static str {
     match has_place {
-        true => "You are on the waiting list. We will tell you if your turn comes.",
-        false => "We have your entry. We will tell you if your turn comes.",
+        true => "You are on the waiting list. We will tell you if we have it for you.",
+        false => "We have your entry. We will tell you if you win.",
     }
 }
 

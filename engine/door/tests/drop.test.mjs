@@ -109,7 +109,7 @@ it("returns nobody in vain in a drop without turns", LIMIT, async (test) => {
   const page = await visit("/checkout");
   await inShop(page);
   await returnToRoom(page, "again#/checkout");
-  await reads(page, "at most 1 in one turn");
+  await reads(page, "at most 2 in one turn");
   await inspect(page, "door-refused");
   await button(page, "Back to the shop").click();
   await page.waitForURL(({ pathname }) => pathname === "/");
@@ -148,11 +148,44 @@ it("leads to the shop's form for the waiting list when no unit is free", LIMIT, 
   const reference = await hold(sluice, await visit("/checkout"), "cart", "SNK-42 SNK-43");
   const late = await visit("/checkout");
   await button(late, "Join the waiting list").waitFor();
-  await reads(late, "the waiting list gets it first");
+  await reads(late, "served after the visitors who are here now");
   await sluice(`payment settle ${reference} pay-1`);
   await sees(late, "Sold out");
-  await reads(late, "the waiting list gets it first");
+  await reads(late, "served after the visitors who are here now");
   await inspect(late, "door-waiting-list");
   await button(late, "Join the waiting list").click();
   await late.waitForURL((url) => url.pathname + url.search === "/waitlist?a=1&b=2");
+});
+
+it("takes the sizes and the quantity from the drop, and tells in the room that a size is gone", LIMIT, async (test) => {
+  const { sluice, visit } = await startDrop(test, { room: `turn = "10m"`, each: "stock = 2" });
+  const ada = await visit("/checkout");
+  await choose(ada, /Size 42/);
+  await reads(ada, "How many do you want?");
+  await reads(ada, /you have 60 min to put the first item into the cart.*10 min to add more/);
+  await inspect(ada, "door-sizes");
+  await sluice("drop start drop --yes");
+  await sluice(`payment settle ${await hold(sluice, ada, "pair", "SNK-42=2")} pay-1`);
+  const bob = await visit("/_sluice/rooms/drop/state");
+  await waitUntil("the door knows that the size is gone", async () =>
+    (await (await bob.reload()).json()).products.some(({ stock }) => stock === "sold_out"));
+  await returnToRoom(bob);
+  await sees(bob, "Please choose");
+  await inspect(bob, "door-undecided");
+  await choose(bob, /Size 42/);
+  await sees(bob, "Size 42 · Sold out");
+  await inspect(bob, "door-size-gone");
+  await choose(bob, /Size 43/);
+  await hold(sluice, bob, "other", "SNK-43=2");
+});
+
+it("says that the raffle comes first, and leads to its form", LIMIT, async (test) => {
+  const room = `[waiting_list]\nraffle_opens = "3d"\nanswer_time = "1h"\nform = "/enter"`;
+  const { sluice, visit } = await startDrop(test, { top: "", room });
+  await sluice("drop postpone drop --until +30m --yes");
+  const page = await visit("/checkout");
+  await reads(page, /A raffle comes first.*You can enter it until/);
+  await inspect(page, "door-raffle");
+  await button(page, "Enter the raffle").click();
+  await page.waitForURL(({ pathname }) => pathname === "/enter");
 });

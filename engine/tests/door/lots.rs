@@ -131,12 +131,32 @@ fn a_ban_outlasts_the_doors_and_makes_the_lots_of_guests_worthless() {
 
     site.open_in(0);
     let [mut script, mut ada, ..] = guests.map(|guest| guest.at(door.address));
-    script.wait_for("banned");
+    script.wait_for("login");
+    assert_state(&script.me(), "login", "address_banned");
     log_in(&mut ada, "ada", 0, SECRET);
     ada.wait_for("admitted");
     assert_eq!(site.ok(&format!("door unban drop {OFFICE}"))["changed"], true);
     script.wait_for("admitted");
     assert_eq!(insist(&mut door.visitor(OFFICE), None)["state"], "waiting");
+}
+
+#[test]
+fn staff_see_and_ban_the_prefix_that_has_many_lots() {
+    let site = GuardedShop::before_the_drop(TWO_LOTS);
+    let door = site.door(&[]);
+    let address = |number: u8| format!("2001:db8:0:1{number:02x}::1");
+    for number in [0, 0, 1, 1, 255] {
+        assert_eq!(door.visitor(&address(number)).join()["state"], "waiting");
+    }
+    let prefix = "2001:db8:0:100::/56";
+    let shown = &site.ok("door show drop")["prefixes"][0];
+    assert_eq!((&shown["address"], &shown["lots"]), (&json!(prefix), &json!(5)), "{shown}");
+
+    assert_eq!(site.ok(&format!("door ban drop {prefix}"))["changed"], true);
+    assert_state(&insist(&mut door.visitor(&address(7)), None), "blocked", "address_banned");
+    assert_eq!(door.visitor("2001:db8:0:200::1").join()["state"], "waiting");
+    assert_eq!(site.ok(&format!("door unban drop {prefix}"))["changed"], true);
+    assert_eq!(insist(&mut door.visitor(&address(7)), None)["state"], "waiting");
 }
 
 #[test]

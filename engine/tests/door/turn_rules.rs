@@ -76,7 +76,7 @@ fn the_page_and_the_rule_follow_a_turn_to_its_payment() {
 #[test]
 fn without_turns_the_page_learns_why_a_return_is_in_vain() {
     let site = GuardedShop::without_sale().with_room("drop", "ticket_time = '1h'");
-    let door = site.door(&[]);
+    let door = site.door(&["--units", "1"]);
     let mut ada = door.admitted("192.0.2.1");
     let tickets = ada.tickets("GET /checkout");
     assert!(tickets.starts_with("drop=") && !site.holds("drop", 2, &tickets));

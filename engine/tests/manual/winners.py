@@ -9,7 +9,7 @@ from sluice.shop import CartOffered
 
 def handle(event):
     if isinstance(event, CartOffered):
-        print(f"To {event.user}: It is your turn.")
+        print(f"To {event.user}: You have won.")
 
 
 token = Path(os.environ["SLUICE_TOKEN_FILE"]).read_text().strip()

@@ -66,7 +66,7 @@ packed! {
         /// How long before its draw the early list closes.
         pub list_lead_ms: u64,
         pub beacon: Option<BeaconTerms>,
-        /// How long the line keeps the turn of an absent user.
+        /// How long the line keeps the place of an absent user.
         pub absence_ms: u32,
     }
 

@@ -29,7 +29,7 @@ byte_enum! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RoomStatus {
-    /// How long the line keeps the turn of an absent user, in milliseconds.
+    /// How long the line keeps the place of an absent user, in milliseconds.
     pub absence_ms: u32,
     /// Why the line stands still, if it does.
     pub standstill: Option<Standstill>,
@@ -59,7 +59,7 @@ layouts! {
         reserved: [u8; 4] as WireForm::Reserved,
     }
 
-    /// Adds a user to a line, with a proof that is worth one turn.
+    /// Adds a user to a line, with a proof that is worth one place.
     pub struct JoinOnceItem: Debug, RequestItem {
         /// The join.
         pub join: JoinLineItem,

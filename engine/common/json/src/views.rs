@@ -268,7 +268,7 @@ views! {
         used: i64 = count(line.state.used),
         /// The progress of each tier whose users have joined.
         tiers: Vec<LineTierJson> = line.state.tiers.iter().map(Into::into).collect(),
-        /// The time for which an absent user keeps the turn.
+        /// The time for which an absent user keeps the place.
         #[serde(skip_serializing_if = "Option::is_none")]
         absence_ms: Option<u32> = None,
         /// Why the line stands still: `paused`, `shop_down` or `held_up`.

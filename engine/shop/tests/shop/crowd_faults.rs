@@ -89,7 +89,7 @@ async fn sell_with_kills(mut postgres: Option<PostgresServer>, victims: &[&str])
     let mode = std::os::unix::fs::MetadataExt::mode(&fs::metadata(&settings.data).unwrap());
     assert_eq!(mode & 0o777, 0o700, "the directory contains secrets");
     let client = settings.connect("test").await.unwrap().with_deadline(TIMEOUT);
-    let other_order = open_and_hold_one_unit(&client).await;
+    let other_order = open_and_hold_one_unit(&settings, &client).await;
     shorten_holds(&settings);
     let terms = TermsChange { hold_ms: Some(6000), ..TermsChange::default() };
     assert!(client.change_terms(SOCKS_SKU, terms).await.unwrap().is_done());
@@ -132,17 +132,19 @@ async fn sell_with_kills(mut postgres: Option<PostgresServer>, victims: &[&str])
     check_report(&report.parse().unwrap(), STOCK + u64::from(RESTOCK) * victims.len() as u64);
 }
 
+fn sluice(settings: &ShopSettings, words: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-shop"));
+    command.arg("sluice").args(words).args(["--deadline=60s", "--server", &settings.engine]);
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
 fn shorten_holds(settings: &ShopSettings) {
-    let sluice = |words: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-shop"));
-        command.arg("sluice").args(words).args(["--deadline=60s", "--server", &settings.engine]);
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
     let file = settings.data.join("short.toml");
-    fs::write(&file, sluice(&["drop", "export", SALE]).replace("\"1h\"", "\"6s\"")).unwrap();
-    sluice(&["apply", "--yes", "--overwrite", file.to_str().unwrap()]);
+    let text = sluice(settings, &["drop", "export", SALE]);
+    fs::write(&file, text.replace("\"1h\"", "\"6s\"")).unwrap();
+    sluice(settings, &["apply", "--yes", "--overwrite", file.to_str().unwrap()]);
 }
 
 /// Checks that the run has had something to audit.
@@ -162,11 +164,11 @@ fn check_report(report: &Value, stock: u64) {
     }
 }
 
-async fn open_and_hold_one_unit(client: &Client) -> ReservationId {
+async fn open_and_hold_one_unit(settings: &ShopSettings, client: &Client) -> ReservationId {
     const USER: u64 = 7;
     let join = async || client.join_line(SALE, USER, 0).await.unwrap().place();
     let mut place = join().await.unwrap();
-    assert!(client.open_sale(SALE).await.unwrap().is_done());
+    sluice(settings, &["drop", "start", SALE, "--yes"]);
     let mut order = None;
     until("the hold of the other user", async || {
         match client.claim_ticket(SALE, USER, &place, 1).await.unwrap() {
@@ -222,7 +224,7 @@ mod thorough {
 
     #[tokio::test]
     #[ignore = "lets a buyer wait"]
-    async fn a_buyer_waits_until_the_door_shows_a_restock() {
+    async fn a_buyer_gets_a_unit_that_arrives_after_the_sell_out() {
         let folder = memory_dir();
         let folder = folder.path();
         let flags = "--json --listen 127.0.0.1:0 --stock 4 --opens-in 1h --wave 1s --work 20";
@@ -231,7 +233,7 @@ mod thorough {
         for (sku, _) in settings.skus() {
             assert!(client.write_off(sku, 1).await.unwrap().is_done());
         }
-        assert!(client.open_sale(SALE).await.unwrap().is_done());
+        sluice(&settings, &["drop", "start", SALE, "--yes"]);
         let http = JsonClient::new(None);
         until("the door to say sold out", async || {
             let room = http.send(settings.local, "/_sluice/state", &[], None).await.unwrap();
@@ -239,14 +241,9 @@ mod thorough {
         })
         .await;
 
-        // The line ignores a product outside its sale, so the door lags as long as the test wants.
-        let size = [client.product(SKU).await.unwrap().unwrap().id];
-        assert!(client.remove_sale_products(SALE, &size).await.remove(0).unwrap().is_done());
         assert!(client.restock(SKU, 1).await.unwrap().is_done());
         let mut crowd =
             ShopProcess::start(folder, "crowd", "crowd --json --buyers 1 --bots 0", &[]);
-        tokio::time::sleep(Duration::from_secs(4)).await;
-        assert!(client.add_sale_products(SALE, &size).await.remove(0).unwrap().is_done());
         until("the end of the crowd", async || !crowd.is_running()).await;
         let report: Value = fs::read_to_string(folder.join("crowd.out")).unwrap().parse().unwrap();
         assert_eq!(report["ok"], true, "{report}");

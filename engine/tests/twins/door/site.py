@@ -25,23 +25,39 @@ async def await_page(url: str) -> None:
             await asyncio.sleep(0.1)
 
 
-class ShopSite(AsyncExitStack):
-    def __init__(self, sluice: Path, folder: Path, drops: Drops, has_door: bool) -> None:
+class Programs(AsyncExitStack):
+    def __init__(self, sluice: Path, folder: Path) -> None:
         super().__init__()
         self.sluice = sluice
         self.folder = folder
-        self.drops = drops
-        self.has_door = has_door
         self.native = free_address()
         self.http = free_address()
 
-    async def open(self, adapter: Adapter) -> None:
-        """No drop has begun afterwards. Buyers use `url`."""
+    async def start_node(self) -> None:
         self.folder.mkdir()
         ports = [f"--listen={self.native}", f"--http-listen={self.http}"]
         ports.append(f"--ops-listen={free_address()}")
         self.start("serve", f"--data={self.folder}/data", *ports, *SETTINGS.split())
         await await_page(f"http://{self.http}/v1/sales")
+
+    async def command(self, *words: str) -> None:
+        flags = [f"--server={self.native}", "--deadline=60s"]
+        await asyncio.to_thread(output, [self.sluice, *words, *flags])
+
+    def start(self, command: str, *flags: str) -> None:
+        process = start([self.sluice, command, *flags], self.folder / f"{command}.log")
+        self.callback(stop, process, signal.SIGKILL)
+
+
+class ShopSite(Programs):
+    def __init__(self, sluice: Path, folder: Path, drops: Drops, has_door: bool) -> None:
+        super().__init__(sluice, folder)
+        self.drops = drops
+        self.has_door = has_door
+
+    async def open(self, adapter: Adapter) -> None:
+        """No drop has begun afterwards. Buyers use `url`."""
+        await self.start_node()
         shop = adapter.running(f"http://{self.http}", self.drops.all_products())
         self.relay = Relay(await self.enter_async_context(shop))
         server = await asyncio.start_server(self.relay.serve, "127.0.0.1")
@@ -81,11 +97,3 @@ class ShopSite(AsyncExitStack):
         node = Browser(f"http://{self.http}", "127.0.0.1")
         page = await node.send("GET", f"/v1/{route}", headers={"Accept": "application/json"})
         return dict(page.json())
-
-    async def command(self, *words: str) -> None:
-        flags = [f"--server={self.native}", "--deadline=60s"]
-        await asyncio.to_thread(output, [self.sluice, *words, *flags])
-
-    def start(self, command: str, *flags: str) -> None:
-        process = start([self.sluice, command, *flags], self.folder / f"{command}.log")
-        self.callback(stop, process, signal.SIGKILL)

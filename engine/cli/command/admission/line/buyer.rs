@@ -79,7 +79,7 @@ impl LineJoinArgs {
     }
 }
 
-/// Present a place, and print the ticket if it is the user's turn.
+/// Present a place, and print the ticket if the user is admitted.
 #[derive(Debug, Args)]
 #[command(after_help = CLAIM_HELP)]
 pub struct LineClaimArgs {

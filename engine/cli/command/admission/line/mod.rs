@@ -49,7 +49,7 @@ pub enum LineSubcommand {
     Value(LineValueArgs),
     /// Add a user to a waiting room, and print the place
     Join(LineJoinArgs),
-    /// Present a place, and print the ticket if it is the user's turn
+    /// Present a place, and print the ticket if the user is admitted
     Claim(Box<LineClaimArgs>),
     /// Move an unused ticket to a user, and print the ticket of this user
     Bind(Box<LineBindArgs>),

@@ -58,7 +58,7 @@ pub struct LinePutArgs {
     /// Time in which a user must use a ticket [default: 2m]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     ticket_time: Option<Duration>,
-    /// Time for which an absent user keeps the turn, up to 1h [default: 5m]
+    /// Time for which an absent user keeps the place, up to 1h [default: 5m]
     #[arg(long, value_name = "TIME", value_parser = parse_absence)]
     absence: Option<Duration>,
     /// When the early list closes, such as +10m or 2026-11-27T19:55Z [default: start]

@@ -77,7 +77,7 @@ pub struct LineChangeInput {
     ticket_ms: Option<MillisValue<LINE_PERIOD_MS_MIN, LINE_PERIOD_MS_MAX>>,
     /// When and how the order is drawn. It replaces the whole earlier announcement.
     announcement: Option<AnnouncementInput>,
-    /// The time for which an absent user keeps the turn.
+    /// The time for which an absent user keeps the place.
     absence_ms: Option<MillisValue<0, LINE_ABSENCE_MS_MAX>>,
 }
 
