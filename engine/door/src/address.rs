@@ -79,8 +79,8 @@ impl FromStr for Subscriber {
     }
 }
 
-/// What staff can ban: one address, or all with a *prefix*. That is the first 24 bits of IPv4, or the
-/// first 56 of IPv6, which a provider often gives to one customer.
+/// What staff can ban: one address, or all with a *prefix*. That is the first 24 bits of IPv4, or
+/// the first 56 of IPv6, which a provider often gives to one customer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AddressRange {
     first: Subscriber,

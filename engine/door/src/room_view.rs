@@ -205,7 +205,8 @@ impl RoomLines {
         let list = terms.list().filter(|list| list.opens_lead_ms > 0)?;
         let start_ms = Opening::from_field(self.all.last()?.line.state.start_ms).time_ms();
         let before = |lead_ms| start_ms.map(|it| it.saturating_sub(lead_ms));
-        let (opens_ms, closes_ms) = (before(list.opens_lead_ms), before(list.closes_lead_ms));
+        let opens_ms = before(list.opens_lead_ms);
+        let closes_ms = before(list.closes_lead_ms);
         Some(json!({ "opens_ms": opens_ms, "closes_ms": closes_ms }))
     }
 

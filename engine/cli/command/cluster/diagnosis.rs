@@ -205,7 +205,8 @@ fn unknown_payments(count: u64) -> Option<StatusProblem> {
 }
 
 fn list_problems(stats: &Stats) -> impl Iterator<Item = StatusProblem> {
-    let (offers, raffles) = (stats.ledger.unread_offers, stats.ledger.undrawn_raffles);
+    let offers = stats.ledger.unread_offers;
+    let raffles = stats.ledger.undrawn_raffles;
     let unread = format!(
         "No consumer has read {} to waiting carts. An offer waits for up to a day, and then its \
          winner loses it. Start the consumer of the events `joined`.",

@@ -36,7 +36,7 @@ impl RoomVisit<'_> {
         limit.filter(|_| self.visit.room.options().units.is_none())
     }
 
-    /// The cookies of the page are only for the folder of its room, so the shop's paths need copies.
+    /// The page's cookies are only for the folder of its room, so the shop's paths need copies.
     pub(super) fn with_choice(&self, mut response: DoorResponse) -> DoorResponse {
         let room = self.visit.room;
         if room.label.is_none() {

@@ -357,6 +357,8 @@ export type LedgerStats = {
   restore_steps_left: number;
   missing_from_seconds: number;
   unknown_payments: number;
+  unread_offers: number;
+  undrawn_raffles: number;
   backup_lag_entries: number | null;
   warning: string | null;
   products: number;

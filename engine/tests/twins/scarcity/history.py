@@ -11,7 +11,7 @@ from door.room import Room
 from programs import DEADLINE_S
 from sluice.shop import Held, WaitingCart
 
-from .people import FALSE, UNSOLD, Crowd, Person
+from .people import FALSE, UNGUARDED, UNSOLD, Crowd, Person
 from .queue import Queue, Wish
 from .site import ANSWER_S, Site
 
@@ -27,6 +27,8 @@ class History:
         self.tasks = tasks
         self.running: list[asyncio.Task[None]] = []
         self.people: list[Person] = []
+        self.has_begun = False
+        self.winners: list[str] = []
         self.sizes = list(site.terms["products"])
         each = site.terms.get("each_product", {})
         set_aside = each.get("tiers", {}).get("1", {}).get("set_aside", 0)
@@ -83,17 +85,21 @@ class History:
 
         await self.until(is_drawn, lambda: (UNSOLD, f"the draw has given {places}"))
         self.queue.wishes.sort(key=lambda wish: (not wish.is_cart, places[wish.name] or 0))
-        winners = self.queue.serve(may_leave=True)
+        self.winners += self.queue.serve(may_leave=True)
+        self.has_begun = True
         await self.site.command("drop", "resume", self.site.drop)
-        await self.compare(winners)
+        await self.compare()
 
     async def arrive(self, size: str, is_cart: bool = False, is_member: bool = False) -> Person:
         units = 1 if is_member or self.site.is_deal else self.chance.choice([1, 2, 2])
+        # The page leads to the list only while her units are taken.
+        is_cart &= not self.has_begun or self.queue.free[size] < units
         kind = "entrant" if is_cart else "member" if is_member else "visitor"
         wish = Wish(f"{kind}-{len(self.people)}", size, units, is_cart, is_member)
         person = Person(self.crowd, wish, len(self.people) + 1)
         self.people.append(person)
         self.queue.wishes.append(wish)
+        self.winners += self.queue.serve(may_leave=False) if self.has_begun else []
         if is_cart:
             await person.enter()
         else:
@@ -104,30 +110,32 @@ class History:
     async def arrive_late(self, size: str) -> None:
         kinds = [False] * 3 + [not self.site.is_deal] * 3
         for is_cart in self.chance.sample(kinds, len(kinds)):
-            assert self.queue.free[size] == 0, "the history must keep units scarce"
             await self.arrive(size, is_cart)
+            await self.compare()
 
     def wanted(self, size: str) -> int:
         return sum(wish.units for wish in self.queue.wishes if wish.size == size)
 
     async def deliver(self, units: dict[str, int], may_leave: bool = True) -> None:
-        await self.compare(await self.add(units, may_leave))
+        await self.add(units, may_leave)
+        await self.compare()
 
-    async def add(self, units: dict[str, int], may_leave: bool) -> list[str]:
+    async def add(self, units: dict[str, int], may_leave: bool) -> None:
         self.queue.free.update(units)
-        winners = self.queue.serve(may_leave)
+        self.winners += self.queue.serve(may_leave)
         for size in filter(units.get, units):
             await self.site.add_units(size, units[size])
-        return winners
 
     async def outlast_outages(self) -> None:
         """An offer meets a consumer that has stopped, and then a pause."""
         size = self.sizes[0]
         await self.deliver({size: self.wanted(size)}, may_leave=False)
+        while self.queue.free[size]:
+            await self.arrive(size)
+            await self.compare()
+        entrants = [await self.arrive(size, is_cart=True) for _ in range(3)]
         self.consumer.cancel()
-        left = self.queue.free[size]
-        entrants = [await self.arrive(size, is_cart=True) for _ in range(left + 3)]
-        winners = await self.add({size: entrants[0].wish.units}, may_leave=False)
+        await self.add({size: entrants[0].wish.units}, may_leave=False)
 
         async def has_offer() -> bool:
             return not isinstance(await self.site.shop.show(entrants[0].name), WaitingCart)
@@ -138,15 +146,15 @@ class History:
         await asyncio.sleep(2 * ANSWER_S)
         await self.site.command("drop", "resume", self.site.drop)
         self.start_consumer()
-        await self.compare(winners)
+        await self.compare()
 
     def start_consumer(self) -> None:
         self.consumer = self.tasks.create_task(self.site.shop.consume("raffle", self.crowd.handle))
         self.running.append(self.consumer)
 
-    async def compare(self, winners: list[str]) -> None:
+    async def compare(self) -> None:
         def waiting() -> list[str]:
-            return [name for name in winners if name not in self.crowd.got]
+            return [name for name in self.winners if name not in self.crowd.got]
 
         async def all_have_theirs() -> bool:
             return not waiting()
@@ -166,11 +174,11 @@ class History:
     async def until(
         self, holds: Callable[[], Awaitable[bool]], finding: Callable[[], tuple[str, str]]
     ) -> None:
-        """After the first finding, the queue no longer says what is right."""
+        """After a wrong sale, the queue no longer says what is right."""
         end = time.monotonic() + DEADLINE_S
         while not await holds():
             if time.monotonic() > end:
                 self.crowd.findings.append(finding())
-            if self.crowd.findings:
+            if any(rule != UNGUARDED for rule, _ in self.crowd.findings):
                 raise Stuck
             await asyncio.sleep(0.2)

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from door.browser import Browser, SentToRoom
 from door.room import Room, solve
 from programs import Json
-from sluice.shop import CartOffered, Held, Refused, ShopEvent, Sold, Waiting
+from sluice.shop import CartOffered, Held, HeldCart, Refused, ShopEvent, Sold, Waiting
 
 from .queue import Queue, Share, Wish
 from .site import Site
@@ -17,6 +17,7 @@ from .site import Site
 UNSOLD = "a unit that a present buyer wants is not sold"
 PASSED = "somebody has passed an earlier buyer"
 OVER_LIMIT = "a person or a membership has more than its limit"
+UNGUARDED = "the form of the list passes the door"
 FALSE = "somebody reads something false"
 
 
@@ -81,7 +82,7 @@ class Person:
 
     async def enter(self) -> None:
         if await self.opens_form():
-            self.crowd.findings.append((PASSED, f"{self.name} opens the form without a place"))
+            self.crowd.findings.append((UNGUARDED, f"{self.name} opens the form without a place"))
         await self.join()
         if not await self.opens_form():
             self.crowd.findings.append((UNSOLD, f"{self.name} has a place, but gets no form"))
@@ -144,6 +145,8 @@ class Person:
             await self.site.shop.release(self.name, self.name)
         else:
             self.crowd.seen["a turn runs out"] += 1
+            while isinstance(await self.site.shop.show(self.name), HeldCart):
+                await asyncio.sleep(0.5)
 
     async def pay_as_friend(self, held: Held) -> None:
         """A member tries to keep her own account clean, so that she can buy again."""

@@ -2,8 +2,8 @@
 //! and then visitors and entries as they have arrived.
 //!
 //! A late cart knows how many visitors were there before it. It waits until the room has called all
-//! of them for a wave, and while one of them wishes for free units. In turn, a wave leaves the units
-//! of earlier carts free, and the list makes their offers in the same entry.
+//! of them for a wave, and while one of them wishes for free units. A wave leaves the units of
+//! earlier carts free, and the list makes their offers in the same entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 

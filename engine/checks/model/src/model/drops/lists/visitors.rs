@@ -35,8 +35,8 @@ impl ModelApplier<'_> {
         Some(RivalCarts(carts))
     }
 
-    /// Takes the units of the carts before a user from the stock of a wave. Returns the place of the
-    /// last one that gets any.
+    /// Takes the units of the carts before a user from the stock of a wave. Returns the place of
+    /// the last one that gets any.
     pub(in crate::model) fn leave_units_to_carts(
         &self,
         RivalCarts(carts): &mut RivalCarts,
