@@ -23,6 +23,8 @@ from scarcity.history import History
 from scarcity.people import Crowd
 from scarcity.site import Site, deal_terms, raffle_terms
 
+# These seeds have all of the cases.
+SEEDS = [1, 2]
 CASES = {
     "a card is declined",
     "a member tries a second account",
@@ -51,7 +53,7 @@ async def main() -> None:
         description=__doc__, formatter_class=argparse.RawTextHelpFormatter
     )
     parser.add_argument("sluice", type=Path, help="the program")
-    parser.add_argument("seeds", type=int, nargs="*", default=[1, 2], help="they run at once")
+    parser.add_argument("seeds", type=int, nargs="*", default=SEEDS, help="they run at once")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     sales = [sell(options.sluice, raffle_terms(), seed) for seed in options.seeds]
@@ -59,7 +61,8 @@ async def main() -> None:
     if any(crowd.findings for crowd in crowds):
         sys.exit(1)
     seen: Counter[str] = sum((crowd.seen for crowd in crowds), Counter())
-    assert CASES <= seen.keys(), f"the histories lack {CASES - seen.keys()}"
+    if options.seeds == SEEDS:
+        assert CASES <= seen.keys(), f"the histories lack {CASES - seen.keys()}"
 
 
 if __name__ == "__main__":

@@ -166,7 +166,7 @@ class History:
         async def page_is_true() -> bool:
             page.update(await self.room.ask("state"))
             if len(self.sizes) == 1:
-                return (page["phase"] == "sold_out") == bool(gone)
+                return bool(page["phase"] == "sold_out") == bool(gone)
             return {it["name"] for it in page["products"] if it["stock"] == "sold_out"} == gone
 
         await self.until(page_is_true, lambda: (FALSE, f"{gone} are gone, but the page has {page}"))

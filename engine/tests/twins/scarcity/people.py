@@ -3,8 +3,12 @@
 import asyncio
 from collections import Counter
 from dataclasses import dataclass, field
-from http.cookiejar import Cookie
-from urllib.parse import urlsplit
+from email.message import Message
+from http.client import HTTPResponse
+from io import BytesIO
+from typing import cast
+from urllib.request import Request
+from urllib.response import addinfourl
 
 from door.browser import Browser, SentToRoom
 from door.room import Room, solve
@@ -66,9 +70,10 @@ class Person:
         self.set_cookie("sluice_units", str(wish.units))
 
     def set_cookie(self, name: str, value: str) -> None:
-        domain = (urlsplit(self.site.url).hostname or "", False, False)
-        rest = (False, None, True, None, None, {})
-        self.browser.jar.set_cookie(Cookie(0, name, value, None, False, *domain, "/", True, *rest))
+        header = Message()
+        header["Set-Cookie"] = f"{name}={value}; Path=/"
+        response = addinfourl(BytesIO(), header, self.site.url)
+        self.browser.jar.extract_cookies(cast(HTTPResponse, response), Request(self.site.url))
 
     async def join(self) -> Json:
         me = await self.room.ask("me?again")
