@@ -231,7 +231,8 @@ function waitingView(me, situation) {
     // The styles of a template know both as a countdown.
     const heading = { name: "countdown", title: say(`${name}.title`) };
     const others = { ...presaleHint(situation), ...raffleOffer(situation) };
-    return { ...view, ...heading, text, waits, figures: opening(situation), ...others };
+    const hint = [others.hint, view.hint].filter(Boolean).join(" ");
+    return { ...view, ...heading, text, waits, figures: opening(situation), ...others, hint };
   }
   if (mustChoose(situation.draw)) {
     const hint = absence ? say("choose_within", allowedTime(absence)) : "";

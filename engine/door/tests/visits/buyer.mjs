@@ -63,7 +63,8 @@ export class Buyer {
       history.checkView(this, view);
     });
     await this.context.addInitScript(watchRoom);
-    if (habits.namesSize) await this.setCookie("sluice_item", "SNK-AIR-43");
+    // One size is gone, so the page would ask a buyer who has not chosen "Any".
+    await this.setCookie("sluice_item", habits.namesSize ? "SNK-AIR-43" : "");
     this.page = await this.context.newPage();
   }
 

@@ -18,6 +18,8 @@ const FLAGS = [
 ];
 const LIMIT = { timeout: 10 * DEADLINE_MS };
 const SHOE = "HERON-ONE-41";
+// No drop has this product, so it has a limit of its own.
+const SOCKS = "HERON-SOCKS";
 
 let shop;
 /** The id of the node that serves the page. */
@@ -163,14 +165,14 @@ const STEPS = {
       ["rates", "Change the admissions", "Customers admitted", "/min"],
       ["rates", "Limit the requests", "Requests of each customer", "/s"],
     ]) {
-      await visit(address, { sku: SHOE });
+      await visit(address, { sku: opener === "Restock" ? SHOE : SOCKS });
       await refusal(opener, { [label]: `1.000${unit}` }, /"1\.000.*it is unclear/);
       await refusal(opener, { [label]: `1,5${unit}` }, /"1,5.*this is a fraction/);
     }
     assert.equal((await shoe()).stock, 50);
-    await visit("product", { sku: SHOE });
+    await visit("product", { sku: SOCKS });
     await change("Change the limit", { "Most for each customer": " 1,000 " }, "limit of 1,000.");
-    assert.equal((await shoe()).per_user_limit, 1000);
+    assert.equal((await sluice("product", "show", SOCKS)).per_user_limit, 1000);
   },
 
   async "changes the rates"() {
