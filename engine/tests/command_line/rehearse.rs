@@ -234,5 +234,5 @@ fn waiting_carts_get_the_units_that_others_have_left() {
         assert!(offers.contains(&report["waiting_list"]["offers"].as_u64().unwrap()), "{report}");
     }
     assert_verdict(&format!("{raffle}size = 50"), ALL_PAY, &["list_full"]);
-    assert_verdict(&list.replace("'1h'", "'1d'"), ALL_PAY, &["not_ready"]);
+    assert_verdict(&list.replace("'1h'", "'1d'"), ALL_PAY, &[]);
 }

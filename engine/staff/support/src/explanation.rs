@@ -245,10 +245,7 @@ impl JudgedPurchase<'_> {
         let verdict = reply.verdict;
         let product = self.product.key();
         Ok(Some(match verdict.status() {
-            Some(Status::Done) => {
-                let Some(obstacle) = self.late_draw else { return Ok(None) };
-                format!("Waiting carts come first. {}", explain_list_obstacle(obstacle))
-            }
+            Some(Status::Done) => return Ok(self.raffle()),
             Some(Status::Banned) => {
                 let until_ms = verdict.banned_until_ms();
                 let terms =
@@ -259,7 +256,10 @@ impl JudgedPurchase<'_> {
                 format!("{product} is a capacity, which is sold only as a part of other products.")
             }
             Some(Status::NotOpen) if verdict.is_paused() => self.pause(),
-            Some(Status::NotOpen) => self.foreign_part().await?.unwrap_or_else(|| self.opening()),
+            Some(Status::NotOpen) => {
+                let cause = self.foreign_part().await?.or_else(|| self.raffle());
+                cause.unwrap_or_else(|| self.opening())
+            }
             Some(Status::Closed) if self.product.retired => format!("{product} is no longer sold."),
             Some(Status::Closed) => self.closing(),
             Some(Status::LimitReached) => self.limit(&self.refusing_product().await?, orders),
@@ -272,6 +272,10 @@ impl JudgedPurchase<'_> {
             Some(Status::Invalid) => "No order can have this many units.".to_owned(),
             _ => "Sluice sells to nobody at the moment. Ask an operator to check it.".to_owned(),
         }))
+    }
+
+    fn raffle(&self) -> Option<String> {
+        Some(format!("Waiting carts come first. {}", explain_list_obstacle(self.late_draw?)))
     }
 
     fn pause(&self) -> String {

@@ -36,6 +36,8 @@ pub(in crate::model) struct PaymentNotes {
     pub(in crate::model) is_cancelled_by_staff: bool,
     /// A list has offered it, so it keeps its user.
     pub(in crate::model) is_offer: bool,
+    /// Its time runs only while its winner can answer.
+    pub(in crate::model) awaits_answer: bool,
     pub(in crate::model) has_had_notice: bool,
     /// Whether any hold of its cart has waited for a slow payment.
     pub(super) has_waited: bool,
@@ -102,6 +104,7 @@ impl ModelApplier<'_> {
                 self.record_mut(id).notes.slow = SlowTimes::default();
             }
             notes.is_offer = first.notes.is_offer;
+            notes.awaits_answer = first.notes.awaits_answer;
             notes.has_had_notice = first.notes.has_had_notice;
             notes.awaited = first.notes.awaited.filter(|_| self.state.are_same_goods(old, &new));
         }

@@ -21,7 +21,10 @@ impl Purchases<'_, '_> {
                 self.orders.named_cart(key, &[]).ok().and_then(|it| it.head_if(Held))
             && (restore.last_known + 1..sequence).contains(&self.orders.get(hold).sequence)
         {
-            self.orders.change_mark(hold, |state| state.is_offer = true);
+            self.orders.change_mark(hold, |state| {
+                state.is_offer = true;
+                state.awaits_answer = true;
+            });
         }
         self.lists.repeat_end(key, sequence)
     }

@@ -99,7 +99,7 @@ impl Purchases<'_, '_> {
     fn is_offer_of(&self, drop: &LedgerDrop, slot: u32) -> bool {
         let round = || self.drops.round(self.limit_check().round_of(slot));
         self.orders.head_of(slot) == slot
-            && self.orders.mark_state(slot).is_offer
+            && self.orders.mark_state(slot).awaits_answer
             && round().is_some_and(|it| it.sale == drop.sale && !it.name().is_trial)
     }
 

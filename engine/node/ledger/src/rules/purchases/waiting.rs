@@ -155,7 +155,11 @@ impl Purchases<'_, '_> {
         let row = CartRow { revision, ..cart.row.for_order(id.number, now_ms) };
         self.orders.update_cart(cart, row_while_waiting(row, &own));
         self.orders.follow_in_cart(cart.last_head(), head);
-        self.orders.change_mark(head, |state| state.is_offer = true);
+        let awaits_answer = self.log.rules().offers_wait;
+        self.orders.change_mark(head, |state| {
+            state.is_offer = true;
+            state.awaits_answer = awaits_answer;
+        });
         self.list_among_own_deadlines(head);
         self.end_with_offer(slot, head);
         Ok(())

@@ -26,6 +26,8 @@ pub(crate) struct MarkState {
     pub(crate) has_waited: bool,
     /// A list has offered it, so it keeps its user.
     pub(crate) is_offer: bool,
+    /// Its time runs only while its winner can answer. An offer from before format 6 lacks this.
+    pub(crate) awaits_answer: bool,
     /// The sequence in the reference of that payment, while the hold has its goods. Otherwise 0.
     pub(crate) awaited: u64,
     pub(crate) slow: SlowTimes,
@@ -55,6 +57,7 @@ impl MarkState {
             is_announced: flags & 4 != 0,
             has_waited: flags & 8 != 0,
             is_offer: flags & 16 != 0,
+            awaits_answer: flags & 32 != 0,
             awaited: number(0),
             slow: SlowTimes {
                 sells_until_ms: number(1),
@@ -69,7 +72,8 @@ impl MarkState {
             | u8::from(self.is_cancelled) << 1
             | u8::from(self.is_announced) << 2
             | u8::from(self.has_waited) << 3
-            | u8::from(self.is_offer) << 4;
+            | u8::from(self.is_offer) << 4
+            | u8::from(self.awaits_answer) << 5;
         let SlowTimes { sells_until_ms, kept_until_ms, queued_ms } = self.slow;
         let numbers = [self.awaited, sells_until_ms, kept_until_ms, queued_ms];
         let count = if self.slow == SlowTimes::default() { 1 } else { numbers.len() };
@@ -142,6 +146,7 @@ impl Orders {
             state.is_announced = earlier.is_announced && is_same_hold;
             state.has_waited = earlier.has_waited;
             state.is_offer = earlier.is_offer && is_same_hold;
+            state.awaits_answer = earlier.awaits_answer && is_same_hold;
             state.awaited = if keeps_goods { earlier.awaited } else { 0 };
             state.slow.kept_until_ms = earlier.slow.kept_until_ms;
         });

@@ -17,7 +17,7 @@ impl ModelApplier<'_> {
         let mut extensions = Vec::new();
         for &(deadline_ms, product_number, order, id) in &self.state.holds_by_deadline {
             let hold = &self.state.records[&id];
-            if hold.notes.is_offer
+            if hold.notes.awaits_answer
                 && deadline_ms > before_ms.min(self.state.cutoff_ms)
                 && let Some((drop_id, later_ms)) = self.later_deadline(id, hold)
             {

@@ -251,6 +251,7 @@ impl ModelApplier<'_> {
         };
         self.move_cart_on(known, cart.stamped(row), order);
         self.record_mut(order).notes.is_offer = true;
+        self.record_mut(order).notes.awaits_answer = self.format >= 6;
         for (id, line) in
             self.shop().lines(order).into_iter().filter(|_| self.format >= 6).collect::<Vec<_>>()
         {
