@@ -1,7 +1,8 @@
 //! The requests that set the stock or the unsold units of products.
 
+use sluice_protocol::ReservationKey;
 use sluice_protocol::operation::RequestItems;
-use sluice_protocol::stock::CountItem;
+use sluice_protocol::stock::{CountItem, DeliveryItem};
 use sluice_protocol::{ProductKey, RefusedField, ReservationId};
 
 use crate::client::Client;
@@ -48,6 +49,33 @@ impl Client {
         match self.number_of(&product).await? {
             Ok(id) => self.preview_counts(&[count.to_preview(id)?]).await.remove(0),
             Err(unknown) => CountReport::from_answer(&unknown).ok_or(Error::Unanswered),
+        }
+    }
+
+    /// Adds the units of deliveries. Each product gets those of one delivery once, however late the
+    /// repeat is. A repeat with other units gets `IdConflict`.
+    pub async fn deliver(&self, items: &[DeliveryItem]) -> Vec<Result<StockChangeOutcome, Error>> {
+        let answers = self.answer_each(RequestItems::Deliver(items), self.deadline()).await;
+        let decode = |(item, answer): (&DeliveryItem, Result<_, Error>)| {
+            StockChangeOutcome::from_answer_about(item.delivery(), &answer?)
+                .ok_or(Error::Unanswered)
+        };
+        items.iter().zip(answers).map(decode).collect()
+    }
+
+    /// Like [`Client::deliver`], for one product. `delivery` is such as the number of its note.
+    ///
+    /// # Errors
+    /// The cluster does not answer, or some of its nodes are of an earlier release.
+    pub async fn deliver_product(
+        &self,
+        delivery: &ReservationKey,
+        product: &ProductKey,
+        units: u32,
+    ) -> Result<StockChangeOutcome, Error> {
+        match self.number_of(product).await? {
+            Ok(id) => self.deliver(&[DeliveryItem::new(delivery.id(), id, units)]).await.remove(0),
+            Err(unknown) => StockChangeOutcome::from_answer(&unknown).ok_or(Error::Unanswered),
         }
     }
 

@@ -1,11 +1,11 @@
 //! Changes, steers and reads drops, for the programs of Sluice. This module is internal.
 
 use sluice_protocol::drops::{
-    ADDED_SETTINGS_FROM, CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DropChange, DropDraws,
-    DropFault, DropHistory, DropPartItem, DropPieceReply, DropProduct, DropRefusal, DropStatus,
-    DropSubject, EndedDrop, ListSummary, MemoPage, PARTS_PER_FRAME_MAX, Packed, ProductPage,
-    ReadDropItem, RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem, TitlePage,
-    WaitingCartView,
+    ADDED_SETTINGS_FROM, CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DoorCensus, DropChange,
+    DropDraws, DropFault, DropHistory, DropPartItem, DropPieceReply, DropProduct, DropRefusal,
+    DropStatus, DropSubject, EndedDrop, ListSummary, MemoPage, PARTS_PER_FRAME_MAX, Packed,
+    ProductPage, ReadDropItem, RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem,
+    TitlePage, WaitingCartView,
 };
 use sluice_protocol::limits::is_time_ms;
 use sluice_protocol::lots::{LotPage, LotSummary};
@@ -162,6 +162,14 @@ impl DropCalls<'_> {
         match self.read(DropSubject::Refusals(round), 0).await {
             Err(Error::NeedsUpgrade) => Ok(None),
             read => Ok(read?.and_then(|(buyers, _)| buyers)),
+        }
+    }
+
+    /// `None` if the leader is of a release that does not count them.
+    pub async fn doors(self) -> Result<Option<DoorCensus>, Error> {
+        match self.read(DropSubject::Doors, 0).await {
+            Err(Error::NeedsUpgrade) => Ok(None),
+            read => Ok(read?.map(|(census, _)| census)),
         }
     }
 

@@ -1,10 +1,10 @@
 //! What the doors of a sale tell each other through the leader. It needs version 3 of the protocol.
 //!
-//! The leader keeps the newest *bulletins* in its memory, and never reads them. They cost no log
-//! entry, and a new leader has none. This module is internal to Sluice.
+//! The leader keeps the newest *bulletins* in its memory, and reads only their signs of life. They
+//! cost no log entry, and a new leader has none. This module is internal to Sluice.
 
-use zerocopy::FromZeros;
 use zerocopy::little_endian::{U32, U64};
+use zerocopy::{FromBytes, FromZeros};
 
 use crate::request::RequestItem;
 use crate::response::Answer;
@@ -31,6 +31,33 @@ pub const PERIOD_KEYS: usize = PAST_KEYS + 2;
 
 /// The bytes of one bulletin.
 pub type BulletinBytes = [u8; BULLETIN_LEN];
+
+/// The kind of the bulletin with which a door shows twice a second that it runs.
+pub const SIGN_OF_LIFE: u8 = 1;
+
+/// The abilities in a sign of life. The doors of earlier releases have none.
+pub const CHECKS_JOINS: u8 = 1;
+pub const HAS_CAPTCHA: u8 = 2;
+pub const HAS_LOGIN_PAGE: u8 = 4;
+
+/// The start of each bulletin.
+#[derive(Clone, Copy, Debug, FromBytes)]
+#[repr(C)]
+pub struct BulletinHead {
+    pub kind: u8,
+    /// In a sign of life, the abilities of the door.
+    pub level: u8,
+    reserved: [u8; 2],
+    pub sender: U32,
+    /// By the cluster's clock.
+    pub time_ms: U64,
+}
+
+impl BulletinHead {
+    pub fn of(bulletin: &BulletinBytes) -> Self {
+        Self::read_from_prefix(bulletin).expect("a bulletin is longer than its head").0
+    }
+}
 
 /// The note of each hold with which a door counts a visitor.
 pub const SEAT_NOTE: &str = "sluice:visitor";

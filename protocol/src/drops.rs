@@ -55,6 +55,6 @@ pub use self::terms::{
     SLOT_SERIES_MAX, StockChange, TITLE_MAX,
 };
 pub use self::views::{
-    DropProduct, DropResults, DropStatus, DropUnits, MemoPage, ProductPage, RefusedBuyers,
-    RoundPage, RoundView, SalePause, TitlePage,
+    DoorCensus, DropProduct, DropResults, DropStatus, DropUnits, MemoPage, ProductPage,
+    RefusedBuyers, RoundPage, RoundView, SalePause, TitlePage,
 };

@@ -276,3 +276,6 @@ pub const TIME_UNIT_HINT: &str =
 pub fn is_time_ms(ms: u64) -> bool {
     ms < 1_000_000_000 || TIME_RANGES_MS.iter().any(|range| range.contains(&ms))
 }
+
+/// The most deliveries that the ledger remembers. Each product of a delivery counts as one.
+pub const DELIVERIES_MAX: usize = 1 << 20;

@@ -13,7 +13,7 @@ mod declaration;
 use self::declaration::Effect::{Read, ReadStream, Write};
 use self::declaration::ReplyLength::{Delivery, Each, Page};
 use self::declaration::Role::{
-    Buy, Consume, Issue, Observe, Operate, Returns, Sign, Stock, Support,
+    Buy, Consume, Issue, Merchandise, Observe, Operate, Returns, Sign, Stock, Support,
 };
 use self::declaration::WriteLevel::{AllRequests, ExistingReservations, GroupCommands};
 use self::declaration::operations;
@@ -67,7 +67,7 @@ use crate::staff::{
     PURCHASES_MAX, PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, USER_REFUSALS_MAX,
     USER_VISITS_MAX, VisitReply,
 };
-use crate::stock::{BuyerItem, CountItem, ListReservationsItem, SetStockItem};
+use crate::stock::{BuyerItem, CountItem, DeliveryItem, ListReservationsItem, SetStockItem};
 use crate::ticket::{SignTicketItem, TicketReserveItem};
 use crate::tier::{PutTierItem, TierReply};
 
@@ -100,12 +100,12 @@ operations! {
         [Buy, Support, Returns], Read, texts ID => STORED;
     /// Takes sold units of a purchase back.
     ReturnPurchase = 0x0D, since 5: [PurchaseReturnItem], ITEMS_MAX => Answer, Each;
-        [Returns], Write(AllRequests), texts PURCHASE_RETURN => NONE;
+        [Returns, Support], Write(AllRequests), texts PURCHASE_RETURN => NONE;
     /// Reads what has become of the last ticket that a line has given to a user.
     QueryTurn = 0x0E, since 5: [TurnItem], LINE_ITEMS_MAX => Answer, Each; [Buy, Support], Read;
     /// Like QueryAvailability, with the running or next deal of the product.
     QueryDeal = 0x0F, since 5: [ProductIdItem], AVAILABILITIES_MAX => DealReply, Each;
-        [Buy, Support], Read, texts PRODUCT => NONE;
+        [Buy, Support, Merchandise], Read, texts PRODUCT => NONE;
     /// Reserves units.
     Reserve = 0x10, since 1: [ReserveItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -114,7 +114,7 @@ operations! {
         [Buy], Write(ExistingReservations), texts CONFIRM => NONE;
     /// Cancels a reservation. If no reservation has this id, the id becomes a tombstone.
     Cancel = 0x12, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
+        [Buy, Support], Write(ExistingReservations), texts TRACED_ID => NONE;
     /// Returns the outcome of an id. If it has none, the id becomes a tombstone.
     Resolve = 0x13, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations), texts ID => NONE;
@@ -123,7 +123,7 @@ operations! {
         [Buy, Support], Read, texts ID => STORED;
     /// Reads a product.
     QueryProduct = 0x15, since 1: [ProductIdItem], ITEMS_MAX => ProductReply, Each;
-        [Buy, Support, Stock], Read, texts PRODUCT => PRODUCT;
+        [Buy, Support, Stock, Merchandise], Read, texts PRODUCT => PRODUCT;
     /// Reserves units with a ticket.
     ReserveWithTicket = 0x16, since 1: [TicketReserveItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -132,7 +132,7 @@ operations! {
         [Buy], Write(AllRequests), texts REQUEST => NONE;
     /// Moves the deadline of a hold to a later time.
     Extend = 0x18, since 2: [ExtendItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
+        [Buy, Support], Write(ExistingReservations), texts TRACED_ID => NONE;
     /// Reads a page of the reservations of a user or of a product.
     ListReservations = 0x19, since 2: ListReservationsItem, 1 => ReservationReply, Page(ITEMS_MAX);
         [Buy, Support], Read, texts USER => STORED;
@@ -147,10 +147,10 @@ operations! {
         [Buy], Write(ExistingReservations), texts CONFIRM => NONE;
     /// Gives a hold to another user, with its units and its deadline.
     MoveHold = 0x1D, since 3: [MoveHoldItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts TRACED_OWNER => NONE;
+        [Buy, Support], Write(AllRequests), texts TRACED_OWNER => NONE;
     /// Takes sold units back, and sells a new order in their place: an exchange or a transfer.
     ReplaceOrder = 0x1E, since 3: [ReplaceItem], ITEMS_MAX => Answer, Each;
-        [Returns], Write(AllRequests), texts REPLACEMENT => NONE;
+        [Returns, Support], Write(AllRequests), texts REPLACEMENT => NONE;
 
     /// Creates a product, or changes its terms.
     PutProduct = 0x20, since 1: [PutProductItem], ITEMS_MAX => Answer, Each;
@@ -165,7 +165,7 @@ operations! {
     Seal = 0x23, since 1: [ProductIdItem], ITEMS_MAX => Answer, Each; [Operate], Write(AllRequests);
     /// Reads a page of products, sorted by id.
     ListProducts = 0x24, since 1: ListProductsItem, 1 => ProductReply, Page(ITEMS_MAX);
-        [Buy, Stock], Read, texts NONE => PRODUCT;
+        [Buy, Stock, Support, Merchandise], Read, texts NONE => PRODUCT;
     /// Retires a product: closes it permanently, and frees its records.
     Retire = 0x25, since 1: [ProductIdItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests);
@@ -182,12 +182,12 @@ operations! {
         [Operate], Write(AllRequests), texts PRODUCT => NONE;
     /// Takes sold units back.
     Return = 0x2A, since 2: [ReturnItem], ITEMS_MAX => Answer, Each;
-        [Returns], Write(AllRequests), texts RETURN => NONE;
+        [Returns, Support], Write(AllRequests), texts RETURN => NONE;
     /// Sets the products on which a product draws.
     SetDraws = 0x2B, since 2: DrawsItem, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Reads the products on which a product draws.
     ListDraws = 0x2C, since 2: ProductIdItem, 1 => ProductReply, Page(PRODUCT_DRAWS_MAX);
-        [Buy], Read, texts NONE => PRODUCT;
+        [Buy, Support, Merchandise], Read, texts NONE => PRODUCT;
 
     /// Reads the last restore of the cluster, and what it has added to a product, which may be 0.
     QueryRestore = 0x2D, since 2: [ProductIdItem], LINE_ITEMS_MAX => RestoreReply, Each; [], Read;
@@ -202,7 +202,7 @@ operations! {
     RemoveGroup = 0x31, since 1: GroupNameItem, 1 => Answer, Each; [Operate], Write(GroupCommands);
     /// Reads one consumer group, or all of them.
     ListGroups = 0x32, since 1: GroupNameItem, 1 => GroupReply, Page(GROUPS_MAX);
-        [Consume, Observe, Buy], Read;
+        [Consume, Observe, Buy, Merchandise], Read;
     /// Reads the members of a consumer group.
     ListMembers = 0x33, since 1: GroupNameItem, 1 => MemberReply, Page(GROUP_MEMBERS_MAX);
         [Consume, Observe], Read;
@@ -240,14 +240,15 @@ operations! {
     /// Creates a sale, or changes its settings.
     PutSale = 0x40, since 1: PutSaleItem, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Opens a sale now.
-    OpenSale = 0x41, since 1: SaleName, 1 => Answer, Each; [Operate], Write(AllRequests);
+    OpenSale = 0x41, since 1: SaleName, 1 => Answer, Each; [Merchandise], Write(AllRequests);
     /// Closes a sale now.
-    CloseSale = 0x42, since 1: SaleName, 1 => Answer, Each; [Operate], Write(ExistingReservations);
+    CloseSale = 0x42, since 1: SaleName, 1 => Answer, Each;
+        [Merchandise], Write(ExistingReservations);
     /// Removes a sale with its keys.
     RemoveSale = 0x43, since 1: SaleName, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Reads a page of sales, sorted by name.
     ListSales = 0x44, since 1: SalePageItem, 1 => SaleReply, Page(SALES_PAGE_MAX);
-        [Buy, Support], Read;
+        [Buy, Support, Merchandise], Read;
     /// Adds a product to a sale.
     AddSaleProduct = 0x45, since 1: [SaleProductItem], SALE_PRODUCTS_PER_FRAME_MAX => Answer, Each;
         [Operate], Write(AllRequests);
@@ -256,7 +257,7 @@ operations! {
         => Answer, Each; [Operate], Write(AllRequests);
     /// Reads a page of the products of a sale, sorted by id.
     ListSaleProducts = 0x47, since 1: SalePageItem, 1 => ProductReply, Page(ITEMS_MAX);
-        [Buy], Read, texts NONE => PRODUCT;
+        [Buy, Support, Merchandise], Read, texts NONE => PRODUCT;
     /// Adds a ticket key to a sale.
     AddSaleKey = 0x48, since 1: SaleKeyItem, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Removes a ticket key from a sale.
@@ -265,16 +266,17 @@ operations! {
     PutTier = 0x4A, since 1: [PutTierItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests);
     /// Reads the tiers of a product.
-    ListTiers = 0x4B, since 1: ProductIdItem, 1 => TierReply, Page(PRODUCT_TIERS_MAX); [Buy], Read;
+    ListTiers = 0x4B, since 1: ProductIdItem, 1 => TierReply, Page(PRODUCT_TIERS_MAX);
+        [Buy, Support, Merchandise], Read;
     /// Bans a user.
     AddBan = 0x4C, since 1: [AddBanItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts USER => NONE;
+        [Support], Write(AllRequests), texts USER => NONE;
     /// Removes the ban of a user.
     RemoveBan = 0x4D, since 1: [UserIdItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests);
+        [Support], Write(AllRequests);
     /// Reads a page of bans, sorted by user.
     ListBans = 0x4E, since 1: ListBansItem, 1 => BanReply, Page(ITEMS_MAX);
-        [Operate], Read, texts NONE => USER;
+        [Support], Read, texts NONE => USER;
     /// Sets the most units that one user may have of all products of a sale.
     SetSaleLimit = 0x4F, since 2: SaleLimitItem, 1 => Answer, Each; [Operate], Write(AllRequests);
 
@@ -287,7 +289,7 @@ operations! {
         [Operate], Write(ExistingReservations);
     /// Reads the public state of a line.
     QueryLine = 0x53, since 1: SaleName, 1 => LineReply, Each;
-        [Buy, Consume, Support], Read;
+        [Buy, Consume, Support, Merchandise], Read;
     /// Adds a user to a line, and returns a place. Like a ticket, this decides who may buy.
     JoinLine = 0x54, since 1: [JoinLineItem], LINE_ITEMS_MAX => SignedReply, Each;
         [Issue], Write(AllRequests), texts TRACED_USER => NONE;
@@ -343,10 +345,12 @@ operations! {
     ListPending = 0x65, since 2: SelectionItem, 1 => PendingReply, Page(ITEMS_MAX);
         [Consume, Observe], ReadStream, texts NOTE => NOTE;
 
+    /// Adds the units of a delivery, unless the product has got them already.
+    Deliver = 0x66, since 6: [DeliveryItem], ITEMS_MAX => Answer, Each; [Stock], Write(AllRequests);
     /// Reads the units and the terms that a new order of a product would meet.
     QueryAvailability = 0x67, since 4: [ProductIdItem], AVAILABILITIES_MAX
         => AvailabilityReply, Each;
-        [Buy, Support], Read, texts PRODUCT => NONE;
+        [Buy, Support, Merchandise], Read, texts PRODUCT => NONE;
     /// Makes the hold of a cart equal to its lines.
     HoldCart = 0x68, since 4: [CartItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -361,25 +365,28 @@ operations! {
         [Stock], Write(AllRequests), texts ID => NONE;
     /// Stores parts of the change of a drop. They have no effect before CommitDrop.
     StageDrop = 0x6C, since 4: [DropPartItem], PARTS_PER_FRAME_MAX => Answer, Each;
-        [Operate], Write(AllRequests);
+        [Merchandise], Write(AllRequests);
     /// Creates or changes a drop, whole or not at all.
-    CommitDrop = 0x6D, since 4: CommitDropItem, 1 => Answer, Each; [Operate], Write(AllRequests);
+    CommitDrop = 0x6D, since 4: CommitDropItem, 1 => Answer, Each;
+        [Merchandise], Write(AllRequests);
     /// Pauses or resumes a sale, steers its waiting room, tries a drop, or calls it off.
     SteerSale = 0x6E, since 4: SteerSaleItem, 1 => Answer, Each;
-        [Operate], Write(ExistingReservations);
+        [Merchandise], Write(ExistingReservations);
     /// Reads the state, the terms, the rounds or the results of a drop.
     ReadDrop = 0x6F, since 4: ReadDropItem, 1 => DropPieceReply, Page(PIECES_MAX);
-        [Buy, Consume, Support], Read;
+        [Buy, Consume, Support, Merchandise], Read;
 
     /// Changes the return period of a product, and whether it allows unverified returns.
     SetReturnTerms = 0x70, since 3: [ReturnTermsItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests);
     /// Reads the return terms of a product.
-    QueryReturnTerms = 0x71, since 3: [ProductIdItem], ITEMS_MAX => Answer, Each; [Buy], Read;
+    QueryReturnTerms = 0x71, since 3: [ProductIdItem], ITEMS_MAX => Answer, Each;
+        [Buy, Support, Merchandise], Read;
     /// Replaces the destination of a consumer group.
     BindGroup = 0x72, since 3: BindGroupItem, 1 => Answer, Each; [Consume], Write(GroupCommands);
     /// Reads the destination of a consumer group.
-    QueryBinding = 0x73, since 3: GroupNameItem, 1 => BindingReply, Each; [Consume, Observe], Read;
+    QueryBinding = 0x73, since 3: GroupNameItem, 1 => BindingReply, Each;
+        [Consume, Observe, Merchandise], Read;
     /// Asks whether the nodes still run that a paused cluster replaces. It can take 2 s.
     CheckOldNodes = 0x74, since 3: CheckOldNodesItem, 1 => OldNodeReply, Page(OLD_NODES_MAX);
         [Operate], Read;
@@ -401,10 +408,10 @@ operations! {
     SetKeyLimit = 0x7B, since 3: KeyLimitItem, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Reads the limits of a sale for buyer keys.
     ListKeyLimits = 0x7C, since 3: SaleName, 1 => KeyLimitReply, Page(KEY_LIMITS_MAX);
-        [Buy, Support], Read;
+        [Buy, Support, Merchandise], Read;
     /// Removes the name, the notes and the keys of a user from the ledger.
     ForgetUser = 0x7D, since 3: UserIdItem, 1 => Answer, Each;
-        [Operate], Write(ExistingReservations), texts USER => NONE;
+        [Support], Write(ExistingReservations), texts USER => NONE;
     /// Reads what the node still knows about a user in the lines.
     ListVisits = 0x7E, since 4: UserIdItem, 1 => VisitReply, Page(USER_VISITS_MAX);
         [Buy, Support], Read;

@@ -432,9 +432,13 @@ impl Report {
     }
 
     pub(crate) fn with_schedule(self, opens_ms: u64) -> Self {
-        let detail = "the drop has no opening time yet: ignore opens_in_ms";
-        let report = self.scheduled(opens_ms != NOT_SCHEDULED);
-        if opens_ms == NOT_SCHEDULED { report.detail(detail) } else { report }
+        if opens_ms != NOT_SCHEDULED {
+            return self.scheduled(true);
+        }
+        Self {
+            opens_in_ms: None,
+            ..self.scheduled(false).detail("the drop has no opening time yet")
+        }
     }
 
     pub(crate) fn with_advice_for(self, fault: TicketFault) -> Self {

@@ -92,6 +92,21 @@ layouts! {
         stock: U64 => u64,
     }
 
+    /// Adds units to a product once. The ledger remembers the newest `DELIVERIES_MAX` such items,
+    /// however old they are.
+    pub struct DeliveryItem: Debug, RequestItem {
+        /// The id of the delivery, which is the same for all its products. Not 0.
+        delivery: U128 => ReservationId,
+        /// The product.
+        product: U64 => ProductId,
+        /// The number of units: 1 to `QUANTITY_MAX`.
+        quantity: U32 => u32,
+        flags: U32 {
+            /// It gets the answer of this delivery, and changes nothing.
+            const FLAG_PREVIEW: u32 = 1;
+        },
+    }
+
     /// Says how many units of a product a user has bought in another system.
     pub struct BuyerItem: Debug, RequestItem {
         /// A product without unsold units.
@@ -121,6 +136,25 @@ layouts! {
             const FLAG_BY_USER: u8 = 1;
         },
         reserved: [u8; 6] as WireForm::Reserved,
+    }
+}
+
+impl DeliveryItem {
+    /// Creates the item.
+    pub fn new(delivery: ReservationId, product: ProductId, quantity: u32) -> Self {
+        let delivery = delivery.0.into();
+        Self { delivery, product: product.0.into(), quantity: quantity.into(), flags: 0.into() }
+    }
+
+    /// The item that gets the same answer, and changes nothing.
+    #[must_use]
+    pub fn preview(self) -> Self {
+        Self { flags: FLAG_PREVIEW.into(), ..self }
+    }
+
+    /// Whether it changes nothing.
+    pub fn is_preview(&self) -> bool {
+        self.flags.get() & FLAG_PREVIEW != 0
     }
 }
 

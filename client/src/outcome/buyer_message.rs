@@ -21,7 +21,6 @@ pub(crate) const UNKNOWN_PRODUCT: &str = "This item is not for sale.";
 pub fn for_buyer(mut report: Report) -> Report {
     if report.scheduled == Some(false) {
         report.opens_ms = None;
-        report.opens_in_ms = None;
         report.detail = report.detail.filter(|_| report.paused.is_some());
     }
     if report.message.is_none() && (!report.is_success || report.status == Is::Sold) {

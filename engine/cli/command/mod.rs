@@ -187,7 +187,8 @@ pub enum SluiceCommand {
     Resolve(stock::reservation::ResolveArgs),
     /// Show an order with its items
     Show(stock::reservation::ReservationArgs),
-    /// List the reservations of a user or of a product
+    /// List the held and the paid orders of a product or a customer
+    #[command(name = "orders", alias = "reservations")]
     Reservations(stock::lookup::ReservationsArgs),
     /// Find a customer, a cart, an order, a reference or a payment
     Find(stock::find::FindArgs),
@@ -290,13 +291,23 @@ impl SluiceCli {
         }
     }
 
+    /// The commands as the manual describes them.
+    pub fn documented() -> clap::Command {
+        overview::with_successors(Self::command())
+    }
+
     fn parse_with_old_names(words: &[OsString]) -> Result<Self, clap::Error> {
         let sluice = first_release::accept_old_names(Self::command());
+        let sluice = overview::without_settings(overview::with_successors(sluice));
+        if words.get(1..).is_some_and(|rest| rest == ["help", "commands"]) {
+            let help = overview::with_groups(sluice).try_get_matches_from(["sluice", "--help"]);
+            return Err(help.expect_err("clap returns a help as an error"));
+        }
         // Preparing all subcommands and their overview would take longer than parsing.
         let chosen = words.get(1).and_then(|word| sluice.find_subcommand(word));
         let parser = match chosen.map(|command| command.get_name().to_owned()) {
             Some(name) => sluice.mut_subcommand(name, read_paths),
-            None => overview::with_groups(read_paths(sluice)),
+            None => overview::with_first_page(read_paths(sluice)),
         };
         let matches = parser.try_get_matches_from(words)?;
         let mut cli = Self::from_arg_matches(&matches)?;
@@ -320,7 +331,7 @@ mod tests {
     }
 
     fn command() -> Command {
-        let mut command = overview::with_groups(SluiceCli::command());
+        let mut command = overview::with_groups(overview::with_successors(SluiceCli::command()));
         command.build();
         command
     }

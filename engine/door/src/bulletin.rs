@@ -4,20 +4,15 @@
 //! a door ignores kinds that it does not know.
 
 use sluice_client::{Client, Error, SaleName};
-use sluice_protocol::door::{BulletinBytes, ExchangeItem, ExchangeReply};
+use sluice_protocol::door::{BulletinBytes, ExchangeItem, ExchangeReply, SIGN_OF_LIFE};
 use zerocopy::little_endian::{U32, U64, U128};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes};
-
-/// The bits in the `level` of a sign of life. The doors of earlier releases set none.
-pub(crate) const CHECKS_JOINS: u8 = 1;
-pub(crate) const HAS_CAPTCHA: u8 = 2;
-pub(crate) const HAS_LOGIN_PAGE: u8 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::FromRepr)]
 #[repr(u8)]
 pub(crate) enum BulletinKind {
     /// The door runs, and takes a share of the shop's rate.
-    Alive = 1,
+    Alive = SIGN_OF_LIFE,
     /// The sender is new, and asks for all bans.
     Hello = 2,
     /// The door has taken `amount` tokens from the bucket of `subject` whose kind is `level`.

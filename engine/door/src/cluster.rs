@@ -9,13 +9,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Error, ReservationId, SaleName, ServerAttempt, ServerFailure};
-use sluice_protocol::door::BULLETINS_MAX;
+use sluice_protocol::door::{BULLETINS_MAX, CHECKS_JOINS, HAS_CAPTCHA, HAS_LOGIN_PAGE};
 use tokio::time::sleep;
 
-use crate::bulletin::{
-    Bulletin, BulletinKind, BulletinReader, CHECKS_JOINS, Exchanged, HAS_CAPTCHA, HAS_LOGIN_PAGE,
-    new_sender,
-};
+use crate::bulletin::{Bulletin, BulletinKind, BulletinReader, Exchanged, new_sender};
 use crate::door::Door;
 use crate::limits::AddressBan;
 use crate::room::{Room, RoomFacts, RoomPhase, RoomView};

@@ -8,14 +8,12 @@ use sluice_client::{
     Client, Count, Error, LineChange, LineOutcome, Product, ProductPut, RateLimit, SaleChange,
     SaleName, TermsChange, UserKey,
 };
-use sluice_protocol::door::BULLETINS_MAX;
+use sluice_protocol::door::{BULLETINS_MAX, CHECKS_JOINS, HAS_CAPTCHA, HAS_LOGIN_PAGE};
 use sluice_protocol::limits::LINE_PERIOD_MS_MAX;
 use tokio::time::{Instant, sleep};
 
 use crate::address::Subscriber;
-use crate::bulletin::{
-    Bulletin, BulletinKind, BulletinReader, CHECKS_JOINS, HAS_CAPTCHA, HAS_LOGIN_PAGE,
-};
+use crate::bulletin::{Bulletin, BulletinKind, BulletinReader};
 use crate::cluster::EXCHANGE_INTERVAL;
 use crate::error::DoorError;
 pub use crate::limits::AddressBan;

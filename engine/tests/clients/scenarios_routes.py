@@ -190,6 +190,13 @@ async def each_route_has_a_call(stage: Stage) -> None:
     # A released package lacks later calls, so make those after this point.
     if stage.driver.release:
         return
+    for repeated in (False, True):
+        reply = await shop.deliver("done", product="cap", delivery="note-1", quantity=2)
+        assert reply["repeated"] == repeated
+    file = "drop = 'filed'\nproducts.filed.stock = 7"
+    plan = await shop.apply_drop(file=file, dry_run=True)
+    assert (plan["changed"], plan["effects"][0]["code"]) == (False, "added")
+    assert (await shop.apply_drop(file=file))["changed"]
     request = wire.message("GET /openapi.json HTTP/1.1\r\nHost: localhost", "")
     description = wire.document(await wire.Http(stage.nodes[0].http).exchange(request))
     sent = [message.split(b" HTTP/")[0].split(b"?")[0].decode() for message in stage.proxy.messages]

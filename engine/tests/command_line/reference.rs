@@ -29,7 +29,7 @@ const PEER_METRICS: &str = "sluice_peer_";
 
 #[test]
 fn the_page_of_commands_is_current() {
-    check_page("Commands", &commands_page(&output_of(&["--help"])));
+    check_page("Commands", &commands_page(&output_of(&["help", "commands"])));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use clap::{Arg, Command, CommandFactory};
+use clap::{Arg, Command};
 use sluice_engine::command::SluiceCli;
 
 const INTRODUCTION: &str = "\
@@ -24,9 +24,9 @@ struct CommandsPage {
     described: HashMap<String, String>,
 }
 
-/// `help` is the output of `sluice --help`, whose groups must have each command once.
+/// `help` is the output of `sluice help commands`, whose groups must have each command once.
 pub fn commands_page(help: &str) -> String {
-    let mut sluice = SluiceCli::command().disable_help_subcommand(true);
+    let mut sluice = SluiceCli::documented().disable_help_subcommand(true);
     sluice.build();
     // This command has no flag of its own.
     let shared: Vec<_> = flags(sluice.find_subcommand("show").unwrap()).map(flag_line).collect();

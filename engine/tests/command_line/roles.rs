@@ -16,7 +16,7 @@ use sluice_testkit::process::{FREE_PORTS, ServingProcess};
 use sluice_testkit::{MysqlFlavour, MysqlServer, NatsServer, PostgresServer, until};
 
 /// What an account can have, in the words of the table, with the role and the group.
-const GRANTS: [(&str, Role, Option<&str>); 9] = [
+const GRANTS: [(&str, Role, Option<&str>); 11] = [
     ("`buy`", Role::Buy, None),
     ("`issue`", Role::Issue, None),
     ("`observe`", Role::Observe, None),
@@ -24,6 +24,8 @@ const GRANTS: [(&str, Role, Option<&str>); 9] = [
     ("`consume` with the group `*`", Role::Consume, Some("*")),
     ("`returns`", Role::Returns, None),
     ("`stock`", Role::Stock, None),
+    ("`merchandise`", Role::Merchandise, None),
+    ("`support`", Role::Support, None),
     ("`operate`", Role::Operate, None),
     ("`backup`", Role::Backup, None),
 ];
@@ -31,9 +33,9 @@ const GRANTS: [(&str, Role, Option<&str>); 9] = [
 /// Sets of [`GRANTS`] have one bit for each. There is an account for each set.
 const OWN_GROUP: u16 = 1 << 3;
 const ALL_GROUPS: u16 = 1 << 4;
-const OPERATE: u16 = 1 << 7;
+const OPERATE: u16 = 1 << 9;
 /// It includes other grants, as `operate` does. Its only account has nothing else.
-const BACKUP: u16 = 1 << 8;
+const BACKUP: u16 = 1 << 10;
 
 /// One use of each command, in an order in which they succeed. `?` marks those whose answer may be
 /// no. `$id`, `$place`, `$ticket` and `$reference` are the last values of these fields.
@@ -54,7 +56,7 @@ const EXAMPLES: &str = "
     group create orders
     reserve 1 --user 7
     show $id
-    reservations --user 7
+    orders --user 7
     explain 1 --user 7
     position orders $id
     extend $id --until +16m
@@ -130,6 +132,8 @@ const EXAMPLES: &str = "
     door on room
     apply drop.toml
     drop show filed
+    ? find ada
+    drop export filed
     drop try filed --tester ada
     drop pause filed
     drop resume filed
@@ -167,9 +171,7 @@ const DROP_FILE: &str = "drop = 'filed'\nopens = '2097-01-15T10:00Z'\nproducts.A
 const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
 
 /// The commands that need two roles together.
-const TWO_ROLE_EXAMPLES: [&str; 6] = [
-    "find room",
-    "drop export room",
+const TWO_ROLE_EXAMPLES: [&str; 4] = [
     "sale export room",
     "door show room",
     "door unban room 192.0.2.1",

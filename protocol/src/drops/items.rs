@@ -154,6 +154,8 @@ pub enum DropSubject {
     FirstCarts,
     /// The waiting carts of the user `from`, in all drops. It needs no name.
     CartsOfUser,
+    /// The doors that have lately shown that they run.
+    Doors,
 }
 
 fn padded(piece: &[u8]) -> (U32, [u8; PIECE_LEN]) {
@@ -295,6 +297,7 @@ impl ReadDropItem {
             DropSubject::Lists => (16, 0),
             DropSubject::FirstCarts => (17, 0),
             DropSubject::CartsOfUser => (18, 0),
+            DropSubject::Doors => (19, 0),
             DropSubject::Refusals(None) => (10, 0),
             DropSubject::Refusals(Some(round)) => (11 + u8::from(round.is_trial), round.slot_ms),
             DropSubject::Products(None) => (4, 0),
@@ -334,6 +337,7 @@ impl ReadDropItem {
             16 => Some(DropSubject::Lists),
             17 => Some(DropSubject::FirstCarts),
             18 => Some(DropSubject::CartsOfUser),
+            19 => Some(DropSubject::Doors),
             _ => None,
         }
     }

@@ -148,6 +148,19 @@ pub enum StockChange {
     Total { from: u64, to: u64 },
     /// Sets the unsold units like `SetCount`.
     Count { units: u32, taken_ms: u64 },
+    /// Adds units like `Deliver`, unless the product has got them already. From ledger format 6.
+    Delivery { id: u128, units: u32, creates: bool },
+}
+
+impl StockChange {
+    /// The stock with which it creates its product, if it does. A delivery comes on top.
+    pub fn created_stock(self) -> Option<Option<u64>> {
+        match self {
+            Self::Create(stock) => Some(stock),
+            Self::Delivery { creates, .. } => creates.then_some(Some(0)),
+            Self::Total { .. } | Self::Count { .. } => None,
+        }
+    }
 }
 
 impl Packed for StockChange {
@@ -156,6 +169,9 @@ impl Packed for StockChange {
             Self::Create(stock) => (0_u8, stock).pack(out),
             Self::Total { from, to } => (1_u8, (from, to)).pack(out),
             Self::Count { units, taken_ms } => (2_u8, (units, taken_ms)).pack(out),
+            Self::Delivery { id, units, creates } => {
+                (3_u8, (((id >> 64) as u64, id as u64), (units, creates))).pack(out);
+            }
         }
     }
 
@@ -164,6 +180,11 @@ impl Packed for StockChange {
             0 => Packed::unpack(bytes).map(Self::Create),
             1 => Packed::unpack(bytes).map(|(from, to)| Self::Total { from, to }),
             2 => Packed::unpack(bytes).map(|(units, taken_ms)| Self::Count { units, taken_ms }),
+            3 => {
+                let (high, low) = <(u64, u64)>::unpack(bytes)?;
+                let id = u128::from(high) << 64 | u128::from(low);
+                Packed::unpack(bytes).map(|(units, creates)| Self::Delivery { id, units, creates })
+            }
             _ => None,
         }
     }

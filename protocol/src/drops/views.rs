@@ -112,6 +112,13 @@ packed! {
         pub by_status: BTreeMap<u8, u64>,
     }
 
+    pub struct DoorCensus {
+        /// For each door of the sale's room, the bits of what it can check.
+        pub abilities: Vec<u8>,
+        /// Whether any door runs, also for another room.
+        pub has_doors: bool,
+    }
+
     pub struct MemoPage {
         pub bytes: Vec<u8>,
         pub next: Option<u64>,

@@ -72,16 +72,17 @@ impl Declaration {
 
     /// Whether the request is a change that a buyer causes.
     pub fn is_from_buyer(&self) -> bool {
-        matches!((self.effect, self.roles), (Effect::Write(_), [Role::Buy | Role::Issue]))
+        matches!((self.effect, self.roles), (Effect::Write(_), [Role::Buy | Role::Issue, ..]))
     }
 
-    /// Whether the audit log records the request: it is a return, a change of stock, a change by an
-    /// operator, or one that changes what a consumer group receives.
+    /// Whether the audit log records the request: it is a return, a change of stock, a change by
+    /// staff, or one that changes what a consumer group receives.
     pub fn is_audited(&self) -> bool {
+        use Role::{Merchandise, Operate, Returns, Stock, Support};
         matches!(
             (self.effect, self.roles),
             (Effect::Write(WriteLevel::GroupCommands), _)
-                | (Effect::Write(_), [Role::Operate | Role::Returns | Role::Stock])
+                | (Effect::Write(_), [Operate | Returns | Stock | Merchandise | Support, ..])
         )
     }
 }
@@ -146,10 +147,9 @@ pub enum Role {
     Observe,
     /// Everything.
     Operate,
-    /// In the console: prepare and steer drops, and read their results.
+    /// Prepare and steer drops, and read their results.
     Merchandise,
-    /// In the console: find customers, and change their orders and bans. On the other ports: read
-    /// what is needed to explain a refusal.
+    /// Find customers, and change their orders and bans.
     Support,
     /// Take sold units back, also in an exchange or a transfer.
     Returns,

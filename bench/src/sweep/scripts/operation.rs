@@ -12,7 +12,7 @@ use sluice_protocol::request::{ListProductsItem, ProductIdItem, StockChangeItem}
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SalePageItem, SaleProductItem};
 use sluice_protocol::staff::SaleLockItem;
-use sluice_protocol::stock::{BuyerItem, CountItem, SetStockItem};
+use sluice_protocol::stock::{BuyerItem, CountItem, DeliveryItem, SetStockItem};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
@@ -53,6 +53,7 @@ pub(super) fn manage_products(shop: &mut SweepShop) -> SweepResult {
 pub(super) fn change_stock(shop: &mut SweepShop) -> SweepResult {
     let [added, removed, set, counted] = [(); 4].map(|()| shop.new_id());
     shop.time_done(R::Restock(&[StockChangeItem::new(added, HOT, 1)]))?;
+    shop.time_done(R::Deliver(&[DeliveryItem::new(added, HOT, 1)]))?;
     shop.time_done(R::WriteOff(&[StockChangeItem::new(removed, HOT, 1)]))?;
     shop.time_done(R::SetStock(&[SetStockItem::new(set, HOT, u64::from(PLENTY) - 1)]))?;
     shop.time_done(R::SetCount(&[CountItem::new(counted, HOT, PLENTY, 0)]))?;

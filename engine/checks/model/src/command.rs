@@ -14,7 +14,7 @@ use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::PUT_MUST_EXIST;
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
-use sluice_protocol::stock::{BuyerItem, CountItem, SetStockItem};
+use sluice_protocol::stock::{BuyerItem, CountItem, DeliveryItem, SetStockItem};
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Texts, UserId};
 use zerocopy::{IntoBytes, transmute};
@@ -73,6 +73,8 @@ pub enum ModelCommand {
     Count(CountItem),
     /// Sets the stock.
     SetStock(SetStockItem),
+    /// Adds the units of a delivery.
+    Deliver(DeliveryItem),
     /// Seals a product.
     Seal(u64),
     /// Retires a product.
@@ -168,6 +170,7 @@ impl ModelCommand {
             }
             Self::Seal(product) => LogCommand::new(Kind::Seal, (*product).into(), []),
             Self::Retire(product) => LogCommand::new(Kind::Retire, (*product).into(), []),
+            Self::Deliver(item) => hashed(Kind::Deliver, item.as_bytes()),
             Self::SetDraws(item) => hashed(Kind::SetDraws, item.as_bytes()),
             Self::SetReturnTerms(item) => hashed(Kind::SetReturnTerms, item.as_bytes()),
             Self::ImportBuyer(item) => hashed(Kind::ImportBuyer, item.as_bytes()),
@@ -263,6 +266,7 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
         Batch::WriteOff(all) => texts.each(all, |it| Command::WriteOff(stock_change(it))),
         Batch::SetCount(all) => texts.each(all, |it| Command::Count(transmute!(*it))),
         Batch::SetStock(all) => texts.each(all, |it| Command::SetStock(transmute!(*it))),
+        Batch::Deliver(all) => texts.each(all, |it| Command::Deliver(transmute!(*it))),
         Batch::Seal(all) => texts.each(all, |id| Command::Seal(id.into())),
         Batch::Retire(all) => texts.each(all, |id| Command::Retire(id.into())),
         Batch::SetDraws(all) => texts.each(all, |it| Command::SetDraws(transmute!(*it))),

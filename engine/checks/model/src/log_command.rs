@@ -57,6 +57,8 @@ pub enum CommandKind {
     Count,
     /// Sets the stock.
     SetStock,
+    /// Adds the units of a delivery.
+    Deliver,
     /// Adds stock.
     Restock,
     /// Removes free stock.

@@ -19,7 +19,9 @@ use sluice_protocol::request::{
 };
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
-use sluice_protocol::stock::{BuyerItem, CountItem, ListReservationsItem, SetStockItem};
+use sluice_protocol::stock::{
+    BuyerItem, CountItem, DeliveryItem, ListReservationsItem, SetStockItem,
+};
 use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 
 use crate::access_operation::{AccessOperation, AccessQuery};
@@ -79,6 +81,8 @@ pub enum RecordedRequest {
     SetCount(CountItem),
     /// Sets the stock.
     SetStock(SetStockItem),
+    /// Adds the units of a delivery.
+    Deliver(DeliveryItem),
     /// Add stock.
     Restock(StockChangeItem),
     /// Remove free stock.
@@ -190,6 +194,7 @@ impl RecordedRequest {
             Self::SetStock(item) => Command::SetStock(*item),
             Self::Seal(item) => Command::Seal(item.product().0),
             Self::Retire(item) => Command::Retire(item.product().0),
+            Self::Deliver(item) => Command::Deliver(*item),
             Self::SetDraws(item) => Command::SetDraws(*item),
             Self::SetReturnTerms(item) => Command::SetReturnTerms(*item),
             Self::ImportBuyer(item) => Command::ImportBuyer(*item),
@@ -313,6 +318,7 @@ impl RecordedRequest {
             Self::PutHoldAge(item) | Self::ReuseName(item) => Some(item.put.product().0),
             Self::SetCount(item) => Some(item.product().0),
             Self::SetStock(item) => Some(item.product().0),
+            Self::Deliver(item) => Some(item.product().0),
             Self::Restock(item) | Self::WriteOff(item) => Some(item.product().0),
             Self::PutProduct(item) => Some(item.product().0),
             Self::Seal(item) | Self::Retire(item) | Self::QueryProduct(item) => {
@@ -345,6 +351,7 @@ impl RecordedRequest {
             Self::ReuseName(_) => CommandKind::ReuseName,
             Self::SetCount(_) => CommandKind::Count,
             Self::SetStock(_) => CommandKind::SetStock,
+            Self::Deliver(_) => CommandKind::Deliver,
             Self::Restock(_) => CommandKind::Restock,
             Self::WriteOff(_) => CommandKind::WriteOff,
             Self::Seal(_) => CommandKind::Seal,

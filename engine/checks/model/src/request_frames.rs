@@ -42,6 +42,7 @@ impl RecordedRequest {
             Self::PutHoldAge(item) => encode(R::PutProductWithHoldAge(&[item])),
             Self::ReuseName(item) => encode(R::ReuseName(&[item])),
             Self::SetCount(item) => encode(R::SetCount(&[item])),
+            Self::Deliver(item) => encode(R::Deliver(&[item])),
             Self::SetStock(item) => encode(R::SetStock(&[item])),
             Self::ListReservations(item) => encode(R::ListReservations(&item)),
             Self::Confirm(item) => encode(R::Confirm(&[item])),

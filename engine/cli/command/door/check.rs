@@ -4,11 +4,21 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
-use sluice_door::check::{CheckPlan, CheckResult, DoorCheckReport, check};
+use sluice_client::Client;
+use sluice_door::check::{
+    CheckAdvice, CheckFinding, CheckPlan, CheckResult, DoorCheckReport, check,
+};
 use sluice_door::{PathPattern, SiteUrl};
+use sluice_drop::{ProblemSeverity, RoomDoors, SaleReadiness};
 
 use crate::command::admission::SaleNameArgs;
-use crate::command::output::{CommandOutput, Exit, layout, printer};
+use crate::command::admission::drop::state::is_drop;
+use crate::command::admission::sale::readiness::problem_sentences;
+use crate::command::output::{CommandError, CommandOutput, Exit, layout, printer};
+
+/// The findings of a drop that concern its waiting room, beside those of its doors.
+const ROOM_CODES: [&str; 5] =
+    ["secret_lost", "beacon_value_missing", "wave_after_close", "no_turn", "turn_above_hold"];
 
 #[derive(Debug, Args)]
 pub(super) struct DoorCheckArgs {
@@ -51,7 +61,9 @@ impl DoorCheckArgs {
             trust: self.site_trust.clone(),
         };
         remote.run_lines(async |client| {
-            let DoorCheckReport { findings, advice } = check(&client, &plan).await?;
+            let mut report = check(&client, &plan).await?;
+            add_drop_findings(&client, name, &mut report).await?;
+            let DoorCheckReport { findings, advice } = report;
             let has_problem = findings.iter().any(|it| it.result == CheckResult::Problem);
             if remote.is_json() {
                 let fields = json!({ "sale": name, "findings": findings, "advice": advice });
@@ -74,6 +86,35 @@ impl DoorCheckArgs {
             Ok(printer::print(&text, if has_problem { Exit::Refused } else { Exit::Done }))
         })
     }
+}
+
+/// Adds what `sluice drop check` finds about the room, and each of its other errors.
+async fn add_drop_findings(
+    client: &Client,
+    name: &str,
+    report: &mut DoorCheckReport,
+) -> Result<(), CommandError> {
+    let Some(sale) = client.sale(name).await? else { return Ok(()) };
+    if !is_drop(client, &sale).await? {
+        return Ok(());
+    }
+    for problem in SaleReadiness::read(client, &sale).await?.problems {
+        let code = problem.code;
+        let message = problem_sentences(&problem);
+        let is_of_room = RoomDoors::has_rule(code) || ROOM_CODES.contains(&code);
+        match (problem.severity, is_of_room) {
+            (ProblemSeverity::Error, true) => {
+                report.findings.push(CheckFinding { code, result: CheckResult::Problem, message });
+            }
+            // People check their doors long before the drop has its start or its stock.
+            (ProblemSeverity::Error, false) => {
+                report.advice.push(CheckAdvice { code, message: format!("Not ready: {message}") });
+            }
+            (ProblemSeverity::Hint, true) => report.advice.push(CheckAdvice { code, message }),
+            (ProblemSeverity::Hint, false) => {}
+        }
+    }
+    Ok(())
 }
 
 fn labelled(label: &str, message: &str) -> String {

@@ -6,7 +6,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, CommandFactory, ValueHint};
+use clap::{Args, ValueHint};
 use clap_mangen::Man;
 
 use crate::command::SluiceCli;
@@ -42,7 +42,7 @@ impl ManualArgs {
 fn main_page() -> String {
     let mut page = Vec::new();
     // There is no page for the subcommand `help`.
-    let command = SluiceCli::command().disable_help_subcommand(true);
+    let command = SluiceCli::documented().disable_help_subcommand(true);
     Man::new(command).render(&mut page).expect("writing to memory does not fail");
     String::from_utf8(page).expect("the page consists of help texts")
 }
@@ -50,7 +50,7 @@ fn main_page() -> String {
 /// Writes the page of each command. Creates the directory if it does not exist.
 fn write_pages(dir: &Path) -> io::Result<()> {
     std::fs::create_dir_all(dir)?;
-    clap_mangen::generate_to(SluiceCli::command(), dir)
+    clap_mangen::generate_to(SluiceCli::documented(), dir)
 }
 
 #[cfg(test)]

@@ -1,14 +1,53 @@
-//! `sluice --help`: the commands in groups, by who uses them.
+//! `sluice --help` with the commands of the first week, and `sluice help commands` with all.
 //!
-//! clap has only one heading for subcommands, so the list is a part of the template. The manual
-//! pages and the completions do not use it.
+//! clap has only one heading for subcommands, so the lists are a part of the template. The manual
+//! pages and the completions do not use them.
 
 use clap::Command;
 
+use crate::command::output::EXIT_HELP;
 use crate::command::output::layout::wrap_after;
 
 /// The column in which the description of a command starts.
 const DESCRIPTION_COLUMN: usize = 17;
+
+/// Each heading of the first page, with one line for each command.
+const FIRST_PAGE: &[(&str, &[(&str, &str)])] = &[
+    (
+        "Sell",
+        &[
+            ("demo", "Run a flash sale on this machine, and check every answer"),
+            ("serve", "Run a server, with the console for staff"),
+            ("apply", "Create or change a drop from its file, or from a sheet"),
+            ("rehearse", "Try that file with a simulated crowd"),
+            ("drop", "Check, start, pause and end a drop, and read its results"),
+            ("product", "Show the stock, and enter deliveries and counts"),
+            ("door", "Run a waiting room in front of the shop"),
+        ],
+    ),
+    (
+        "Help a customer",
+        &[
+            ("find", "Find a customer, a cart, an order or a payment"),
+            ("orders", "List the held and the paid orders of a product or a customer"),
+            ("explain", "Say whether a customer can buy a product now, and why not"),
+            ("cart", "Hold the items of a cart, or show it"),
+            ("payment", "Decide a payment, and take a paid order back"),
+        ],
+    ),
+    (
+        "Run it",
+        &[
+            ("prepare", "Write all files of a secure cluster"),
+            ("status", "Show whether all is well, or ready for a drop"),
+            ("backup", "Keep a backup of a running cluster"),
+        ],
+    ),
+];
+
+const FURTHER_PAGES: &str = "\
+`sluice apply --help` shows a first drop, and each command has such a page.
+`sluice help commands` lists all commands, and the exit codes.";
 
 /// Each heading with its commands. The test of the generated reference requires that each command
 /// is in exactly one group.
@@ -17,9 +56,9 @@ const GROUPS: &[(&str, &str)] = &[
     ("Commands for those who prepare a drop", "rehearse product door room ban"),
     (
         "Commands for support staff",
-        "find show reservations explain extend cancel return exchange transfer staff-order forget",
+        "find show orders explain extend cancel return exchange transfer staff-order forget",
     ),
-    ("Commands for a shop's developers", "confirm move resolve watch key"),
+    ("Commands for a shop's developers", "move resolve watch key"),
     (
         "Commands for those who run an order system",
         "postgres-sink mysql-sink relay tail group dead position reconcile",
@@ -30,31 +69,97 @@ const GROUPS: &[(&str, &str)] = &[
          completions man",
     ),
     ("Commands for backups and disasters", "backup drill restore recover resume"),
-    ("Commands that `apply` and `cart` replace", "sale reserve basket change"),
+    ("Commands that newer ones replace", "sale reserve basket change confirm"),
 ];
 
-const EXAMPLES: &str = "\
-A first drop, while `sluice serve` runs (`sluice apply --help` shows the file):
-  sluice apply drop.toml
-  sluice drop start sneakers
-  sluice cart hold cart-1 SNK-AIR-42 --user ada --one-purchase
-  sluice payment settle REFERENCE pay-1";
+/// Each older command, with the one that does its job today.
+const SUCCESSORS: &[(&str, &str)] = &[
+    ("sale", "`sluice apply` and `sluice drop`"),
+    ("reserve", "`sluice cart hold`"),
+    ("basket", "`sluice cart hold`"),
+    ("change", "`sluice cart hold`"),
+    ("confirm", "`sluice payment settle`"),
+    ("cart confirm", "`sluice payment settle`"),
+    ("product set-stock", "`sluice product count`"),
+    ("product draw", "`contains` in the file of a drop"),
+    ("product tier", "`tiers` in the file of a drop"),
+    ("room put", "`[waiting_room]` in the file of a drop"),
+];
 
-/// Replaces the flat list of commands in the help.
+/// The commands that take the settings of `serve`, and leave their list to it.
+const WITH_SETTINGS: [&str; 4] = ["check-config", "init", "join", "node add"];
+
+/// Replaces the flat list of commands in the help with the first page.
+pub(crate) fn with_first_page(sluice: Command) -> Command {
+    let lists = FIRST_PAGE
+        .iter()
+        .map(|(heading, commands)| list(&sluice, heading, commands.iter().copied()));
+    let lists: String = lists.collect();
+    sluice.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{lists}{FURTHER_PAGES}"
+    ))
+}
+
+/// The same with all commands.
 pub(crate) fn with_groups(sluice: Command) -> Command {
-    let heading_style = sluice.get_styles().get_header();
-    let mut template = format!("{{about}}\n\n{{usage-heading}} {{usage}}\n\n{EXAMPLES}\n\n");
+    let mut template = "{usage-heading} {usage}\n\n".to_owned();
     for (heading, names) in GROUPS {
-        template += &format!("{heading_style}{heading}:{heading_style:#}\n");
-        for name in names.split(' ') {
-            let about = sluice.find_subcommand(name).and_then(Command::get_about);
-            let about = about.expect("a group has only described commands").to_string();
-            let start = format!("  {name:width$}", width = DESCRIPTION_COLUMN - 2);
-            template += &wrap_after(&start, &about, DESCRIPTION_COLUMN);
-            template.push('\n');
-        }
-        template.push('\n');
+        let about = |name| sluice.find_subcommand(name).and_then(Command::get_about);
+        let about = |name| about(name).expect("a group has only described commands").to_string();
+        template += &list(&sluice, heading, names.split(' ').map(|name| (name, about(name))));
     }
-    template += &format!("{heading_style}Options:{heading_style:#}\n{{options}}{{after-help}}");
+    let style = sluice.get_styles().get_header();
+    template += &format!("{style}Options:{style:#}\n{{options}}\n\n{EXIT_HELP}");
     sluice.help_template(template)
+}
+
+/// Lets each older command name its successor.
+pub(crate) fn with_successors(sluice: Command) -> Command {
+    SUCCESSORS.iter().fold(sluice, |sluice, (path, successor)| {
+        change_command(sluice, path, &|command| {
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            command.about(format!("{about}. Prefer {successor}"))
+        })
+    })
+}
+
+/// Only for the help. The manual pages and the completions still have each setting.
+pub(crate) fn without_settings(sluice: Command) -> Command {
+    WITH_SETTINGS.iter().fold(sluice, |sluice, path| {
+        change_command(sluice, path, &|command| {
+            let own = command.get_after_help().map(|it| format!("\n\n{it}")).unwrap_or_default();
+            let command = command.mut_args(|flag| {
+                let is_setting = flag.get_help_heading().is_some_and(|it| it.starts_with('['));
+                if is_setting { flag.hide(true) } else { flag }
+            });
+            command.after_help(format!("It also takes each setting in `sluice serve --help`.{own}"))
+        })
+    })
+}
+
+/// A small build lacks some commands.
+fn change_command(parent: Command, path: &str, change: &dyn Fn(Command) -> Command) -> Command {
+    let (name, rest) = path.split_once(' ').unwrap_or((path, ""));
+    if parent.find_subcommand(name).is_none() {
+        return parent;
+    }
+    parent.mut_subcommand(name, |command| match rest {
+        "" => change(command),
+        _ => change_command(command, rest, change),
+    })
+}
+
+fn list<'a>(
+    sluice: &Command,
+    heading: &str,
+    commands: impl Iterator<Item = (&'a str, impl AsRef<str>)>,
+) -> String {
+    let style = sluice.get_styles().get_header();
+    let mut text = format!("{style}{heading}:{style:#}\n");
+    for (name, about) in commands {
+        let start = format!("  {name:width$}", width = DESCRIPTION_COLUMN - 2);
+        text += &wrap_after(&start, about.as_ref(), DESCRIPTION_COLUMN);
+        text.push('\n');
+    }
+    text + "\n"
 }

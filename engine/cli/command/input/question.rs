@@ -5,8 +5,9 @@ use std::io::{self, IsTerminal, Write};
 use clap::Args;
 use rustix::process::getpid;
 use rustix::termios::tcgetpgrp;
+use sluice_drop::StockLoss;
 
-use crate::command::output::{CommandError, Exit, printer};
+use crate::command::output::{CommandError, Exit, count_of, printable, printer};
 
 /// The flag of commands that ask in a terminal.
 #[derive(Debug, Args)]
@@ -28,11 +29,21 @@ impl QuestionArgs {
     /// States the effect of a change and asks, if [`Self::must_ask`]. Fails unless the answer is
     /// yes.
     pub(crate) fn ask(&self, effect: &str) -> Result<(), CommandError> {
+        self.ask_with(effect, "Continue?")
+    }
+
+    /// A large loss has a question of its own, so that no yes to another one includes it.
+    pub(crate) fn ask_about_loss(&self, loss: &StockLoss) -> Result<(), CommandError> {
+        let Some(effect) = loss.sentence().filter(|_| loss.is_large()) else { return Ok(()) };
+        self.ask_with(&printable(effect), &format!("Write off {}?", count_of(loss.units, "unit")))
+    }
+
+    fn ask_with(&self, effect: &str, question: &str) -> Result<(), CommandError> {
         if !self.must_ask() {
             return Ok(());
         }
         printer::report(effect);
-        let _ = write!(io::stderr(), "This cannot be undone. Continue? [y/N] ");
+        let _ = write!(io::stderr(), "This cannot be undone. {question} [y/N] ");
         let mut answer = String::new();
         let is_read = io::stdin().read_line(&mut answer).is_ok();
         if is_read && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {

@@ -31,9 +31,7 @@ Exit codes:
    2  the command line or the configuration is wrong
    3  no final answer: the message says whether anything was done
    4  the data directory cannot be used: the message says what to do
-  70  internal error, or an error of the disk
-
-Every command has its own help, such as `sluice cart hold --help`.";
+  70  internal error, or an error of the disk";
 
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {

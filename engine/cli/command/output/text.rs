@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::command_output::{CommandOutput, OutputFields};
 use super::layout::{TableCell, WIDTH, table, wrap, wrap_after};
-use super::units::{drop_word, format_cell, format_value, label};
+use super::units::{drop_word, format_cell, format_value, label, staff_word};
 
 impl CommandOutput {
     /// A table without other fields is printed without the outcome, unless it explains a refusal.
@@ -22,7 +22,7 @@ impl CommandOutput {
             "reserved" | "confirmed" if !self.is_success() => {
                 format!("not done: {} before", self.outcome)
             }
-            outcome => drop_word(outcome).replace('_', " "),
+            outcome => staff_word(drop_word(outcome)).replace('_', " "),
         }
     }
 

@@ -80,6 +80,20 @@ pub(super) fn label(name: &str) -> String {
     }
 }
 
+/// JSON has the words of the API. The commands with which staff read orders have the console's.
+pub(crate) fn staff_word(name: &str) -> &str {
+    let word = match name {
+        "reservation" => "order",
+        "reserved" => "held",
+        "confirmed" => "paid",
+        _ => return name,
+    };
+    let typed: Vec<_> = std::env::args_os().skip(1).take(2).collect();
+    let is_for_staff =
+        typed == ["cart", "show"] || typed.first().is_some_and(|it| it == "orders" || it == "show");
+    if is_for_staff { word } else { name }
+}
+
 /// JSON has the names from before drops. The text keeps them only for those who type the older
 /// commands and flags.
 pub(super) fn drop_word(name: &str) -> &str {
@@ -101,6 +115,9 @@ pub(super) fn drop_word(name: &str) -> &str {
 /// Formats a field of an object. `now_ms` is ledger time, because holds expire by this clock.
 pub(super) fn format_value(object: &OutputFields, name: &str, now_ms: Option<u64>) -> String {
     let value = object.get(name).unwrap_or(&Json::Null);
+    if let Some(state) = value.as_str().filter(|_| name == "state") {
+        return printable(staff_word(state));
+    }
     let Some(number) = value.as_u64() else { return format_other(value) };
     if let Some(word) = word_for(object, name, number) {
         return word.to_owned();

@@ -40,6 +40,21 @@ pub(super) async fn with_bindings(
     with_advice(output, product, &bindings)
 }
 
+/// After a restock: says if a quota keeps the new units from buyers. This read may fail too.
+pub(super) async fn with_quota_note(
+    client: &Client,
+    product: &ProductKey,
+    output: CommandOutput,
+) -> CommandOutput {
+    let mut bindings = Box::pin(read_bindings(client, product)).await.unwrap_or_default();
+    bindings.retain(|it| matches!(it, Binding::Quota | Binding::SharedQuota));
+    let offer = client.known_availability(std::slice::from_ref(product)).await;
+    match offer.ok().and_then(|mut offers| offers.pop()?).filter(|_| !bindings.is_empty()) {
+        Some(offer) => with_advice(output.field("available", offer.available), product, &bindings),
+        None => output,
+    }
+}
+
 fn with_advice(output: CommandOutput, product: &ProductKey, bindings: &[Binding]) -> CommandOutput {
     let Some(first) = bindings.first() else { return output };
     let notes =

@@ -12,6 +12,7 @@ use sluice_client::{
 use sluice_input::trim;
 use sluice_protocol::report::Report;
 
+use super::bindings::with_quota_note;
 use super::product_output::as_stored;
 use crate::command::input::arguments::{
     parse_product_key, parse_quantity, parse_reservation_key, parse_stock,
@@ -54,7 +55,7 @@ impl StockRequestArgs {
     }
 }
 
-/// Arguments of `restock` and `write-off`.
+/// Arguments of `write-off`, which `restock` has too.
 #[derive(Debug, Args)]
 pub struct ProductStockArgs {
     #[command(flatten)]
@@ -66,14 +67,36 @@ pub struct ProductStockArgs {
     remote: ServerArgs,
 }
 
-impl ProductStockArgs {
-    pub(super) fn restock(&self) -> Exit {
-        self.remote.run(async |client| {
-            let result = client.restock_with(self.change()).await;
-            self.output(&client, "product restock", result).await
+/// Arguments of `restock`.
+#[derive(Debug, Args)]
+pub struct RestockArgs {
+    #[command(flatten)]
+    change: ProductStockArgs,
+    /// Id of the delivery, such as the number of its note. The product gets it once, however late a
+    /// repeat is
+    #[arg(long, value_name = "ID", value_parser = parse_reservation_key, conflicts_with = "id")]
+    delivery: Option<ReservationKey>,
+}
+
+impl RestockArgs {
+    pub(super) fn run(&self) -> Exit {
+        let ProductStockArgs { request, quantity, remote } = &self.change;
+        remote.run(async |client| {
+            let result = match &self.delivery {
+                Some(id) => client.deliver_product(id, &request.product, *quantity).await,
+                None => client.restock_with(self.change.change()).await,
+            };
+            let is_done = result.as_ref().is_ok_and(StockChangeOutcome::is_done);
+            let output = self.change.output(&client, "product restock", result).await?;
+            Ok(match is_done {
+                true => with_quota_note(&client, &request.product, output).await,
+                false => output,
+            })
         })
     }
+}
 
+impl ProductStockArgs {
     pub(super) fn write_off(&self) -> Exit {
         self.remote.run(async |client| {
             let result = client.write_off_with(self.change()).await;

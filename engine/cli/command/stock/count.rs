@@ -4,6 +4,7 @@ use clap::Args;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Count, CountReport, Error, Product, ReservationState};
+use sluice_drop::StockLoss;
 use sluice_json::views::count_report;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
@@ -93,19 +94,24 @@ impl ProductCountArgs {
         self.output(client, client.set_count_with_report(count).await).await
     }
 
-    /// Asks a person before sold units can become free. The returned count has its moment, so that
-    /// the sales during the question are subtracted. One with an id cannot use this moment, because
-    /// its repeat would have another.
+    /// Asks a person before sold units can become free, or many are lost. The returned count has its
+    /// moment, so that the sales during the question are subtracted. One with an id cannot use this
+    /// moment, because its repeat would have another.
     async fn ask(&self, client: &Client, count: Count) -> Result<Count, CommandError> {
         if !self.question.must_ask() || self.earlier_outcome(client).await?.is_some() {
             return Ok(count);
         }
-        let (report, _) = match client.preview_count(count).await {
+        let preview = match client.preview_count(count).await {
             Err(Error::NeedsUpgrade) => return Ok(count),
-            preview => self.complete(client, preview?).await,
+            preview => preview?,
         };
-        let Some(warning) = warning(&report, ADVICE_BEFORE) else { return Ok(count) };
-        self.question.ask(&warning)?;
+        let (report, product) = self.complete(client, preview).await;
+        let loss = product.zip(preview.effect).map(|(it, effect)| StockLoss::of_count(&it, effect));
+        match (warning(&report, ADVICE_BEFORE), loss.filter(StockLoss::is_large)) {
+            (Some(warning), _) => self.question.ask(&warning)?,
+            (None, Some(loss)) => self.question.ask_about_loss(&loss)?,
+            (None, None) => return Ok(count),
+        }
         Ok(match self.taken_at {
             Some(TimeArg::At(_)) => count,
             _ => count.taken_at(report.at.map(|at| at.time_ms + 1)),

@@ -1,4 +1,4 @@
-//! `sluice reservations`: lists the reservations of a user or of a product.
+//! `sluice orders`: lists the reservations of a user or of a product.
 //!
 //! Each page is printed when it arrives, so the memory does not grow with the list.
 
@@ -21,10 +21,12 @@ use crate::command::input::arguments::{
     parse_number, parse_product_key, parse_sale, parse_user_key,
 };
 use crate::command::output::layout::wrap;
-use crate::command::output::{CommandError, CommandOutput, Exit, count_of, printable, printer};
+use crate::command::output::{
+    CommandError, CommandOutput, Exit, count_of, printable, printer, staff_word,
+};
 use crate::command::server_client::ServerArgs;
 
-/// The end of `sluice reservations --help`.
+/// The end of `sluice orders --help`.
 const EXAMPLES: &str = "\
 The list has no particular order, and no refused requests. It ends with how far
 back the ledger remembers. With --json, the command prints one object for each
@@ -32,16 +34,16 @@ reservation, and then one with the outcome `listed`. Each item of a cart has
 a row, which the text shows under the id of its order.
 
 Examples:
-  sluice reservations --user ann@example.com
-  sluice reservations --product SNK-42 --drop friday --state confirmed --csv";
+  sluice orders --user ann@example.com
+  sluice orders --product SNK-42 --drop friday --state paid --csv";
 
 const TABLE_COLUMNS: [&str; 6] = ["id", "state", "product", "user", "quantity", "end of hold"];
 
-/// List the reservations of a user or of a product.
+/// List the orders of a user or of a product.
 #[derive(Debug, Args)]
 #[command(
     after_help = EXAMPLES,
-    override_usage = "sluice reservations <--user <USER>|--product <PRODUCT>> [OPTIONS]",
+    override_usage = "sluice orders <--user <USER>|--product <PRODUCT>> [OPTIONS]",
     group = ArgGroup::new("subject").args(["user", "product"]).required(true).multiple(true)
 )]
 pub struct ReservationsArgs {
@@ -57,7 +59,7 @@ pub struct ReservationsArgs {
     /// List only those in this state [default: all]
     #[arg(long, value_name = "STATE", ignore_case = true)]
     state: Option<ListedState>,
-    /// Maximum number of reservations to list [default: all]
+    /// Maximum number of rows to list [default: all]
     #[arg(long, value_name = "N", value_parser = parse_list_limit)]
     limit: Option<u64>,
     /// Print CSV for a spreadsheet instead of text
@@ -71,6 +73,7 @@ pub struct ReservationsArgs {
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum ListedState {
     Held,
+    #[value(name = "paid", alias = "confirmed")]
     Confirmed,
     Cancelled,
     Expired,
@@ -243,7 +246,8 @@ impl ReservationsArgs {
             true => " Space was short, so paid orders may be missing within their return period.",
             false => "",
         };
-        let summary = format!("{}{more}. {memory}{early}", count_of(listed, "reservation"));
+        let summary =
+            format!("{}{more}. {memory}{early}", count_of(listed, staff_word("reservation")));
         if self.csv {
             printer::report(&summary);
             return Exit::Done;

@@ -9,7 +9,7 @@
 //! - `replacement`: `sluice move`, `exchange`, `transfer` and `staff-order`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
-//! - `lookup`: `sluice reservations`; `explain`: `sluice explain`; `find`: `sluice find`
+//! - `lookup`: `sluice orders`; `explain`: `sluice explain`; `find`: `sluice find`
 //! - `single_use`: the warning that a ticket is used up
 //! - `reservation`: `sluice reserve`, `extend`, `confirm`, `cancel`, `resolve` and `show`
 //! - `open_products`: `sluice product open` and `close`, and the warning about open products

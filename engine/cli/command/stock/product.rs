@@ -14,7 +14,7 @@ use sluice_json::views::{DrawListJson, ProductJson};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 
 use super::bindings::with_bindings;
-use super::change::{ProductStockArgs, SetStockArgs};
+use super::change::{ProductStockArgs, RestockArgs, SetStockArgs};
 use super::checkout::ProductDrawArgs;
 use super::count::ProductCountArgs;
 use super::export::ProductExportArgs;
@@ -60,8 +60,8 @@ pub enum ProductCommand {
     Show(ProductIdArgs),
     /// List products: first those with numbers, then those with names by age
     List(ProductListArgs),
-    /// Add units to the stock
-    Restock(ProductStockArgs),
+    /// Add units that have arrived
+    Restock(RestockArgs),
     /// Remove free units from the stock, for example because they are damaged
     WriteOff(ProductStockArgs),
     /// Restock or write off, so that the free, held and sold units add up to a number
@@ -74,7 +74,7 @@ pub enum ProductCommand {
     Close(ProductIdArgs),
     /// Show or change how long returns are checked against their orders
     Returns(ProductReturnsArgs),
-    /// Create the products of a stock file, and set their counts
+    /// Enter the counts or the delivery of a stock file
     Import(ProductImportArgs),
     /// Take over the stock and the buyers of a sale that runs in Redis
     ImportRedis(Box<RedisImportArgs>),
@@ -113,7 +113,7 @@ impl ProductCommand {
             Self::Export(args) => args.run(),
             Self::Tier(command) => command.run(),
             Self::List(args) => args.run(),
-            Self::Restock(args) => args.restock(),
+            Self::Restock(args) => args.run(),
             Self::WriteOff(args) => args.write_off(),
             Self::SetStock(args) => args.run(),
             Self::Count(args) => args.run(),

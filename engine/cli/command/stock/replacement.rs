@@ -195,7 +195,7 @@ pub(super) async fn tell_replacements(
 }
 
 const FIND_THE_ORDER: &str =
-    "The order of the cart A has an id such as A#1. `sluice reservations --user USER` lists them.";
+    "The order of the cart A has an id such as A#1. `sluice orders --user USER` lists them.";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum NewOrderCommand {

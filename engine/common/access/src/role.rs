@@ -21,10 +21,12 @@ pub enum Permission<'a> {
     Issue,
     /// Read metrics and the status of the cluster.
     Observe,
-    /// Prepare and steer drops in the console.
+    /// Prepare and steer drops.
     Merchandise,
-    /// Find customers in the console, and change their orders and bans.
+    /// Find customers, and change their orders and bans.
     Support,
+    /// Take sold units back, also those of a payment that has failed.
+    Returns,
     /// Take backups, and read the events that follow them.
     Backup,
     /// Create products, and change their stock.
@@ -79,6 +81,15 @@ impl Account {
         }
     }
 
+    /// Whether support makes a change that is usually a shop's. The audit log records that too.
+    #[inline]
+    pub fn acts_for_buyer(&self, operation: Operation) -> bool {
+        self.roles.contains(&Role::Support)
+            && operation.declaration().is_from_buyer()
+            && !self.roles.contains(&Role::Buy)
+            && !self.roles.contains(&Role::Issue)
+    }
+
     /// Checks that the account has a permission.
     ///
     /// # Errors
@@ -91,6 +102,7 @@ impl Account {
             Permission::Observe => (Role::Observe, ALL_GROUPS),
             Permission::Merchandise => (Role::Merchandise, ALL_GROUPS),
             Permission::Support => (Role::Support, ALL_GROUPS),
+            Permission::Returns => (Role::Returns, ALL_GROUPS),
             Permission::Backup => (Role::Backup, ALL_GROUPS),
             Permission::Stock => (Role::Stock, ALL_GROUPS),
             Permission::Operate => (Role::Operate, ALL_GROUPS),

@@ -8,6 +8,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value as Json};
 use sluice_access::role::{Account, Permission, PermissionError};
+use sluice_drop::SENT_SHEET_BYTES_MAX;
 
 use crate::customers::{changes, reads, search};
 use crate::desk::StaffDesk;
@@ -20,7 +21,7 @@ use crate::products::{listing, released, shelves, stock, titles};
 use crate::{bans, payments, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
-pub(crate) const LARGE_BODY_BYTES_MAX: usize = upload::FILE_BYTES_MAX / 3 * 4 + (64 << 10);
+pub(crate) const LARGE_BODY_BYTES_MAX: usize = SENT_SHEET_BYTES_MAX / 3 * 4 + (64 << 10);
 
 /// Whether this account may send a body of up to [`LARGE_BODY_BYTES_MAX`] to this call.
 pub(crate) fn takes_large_body(call: &str, account: &Account) -> bool {
@@ -87,7 +88,7 @@ calls! {
     "orders": staff_or_watcher => orders::list,
     "books": staff_or_watcher => books::read,
     "waiting-carts": staff_or_watcher => waiting::first_carts,
-    "titles": staff_or_watcher => titles::read,
+    "titles": any_staff => titles::read,
 
     "search": support_or_watcher => search::find,
     "story": support_or_watcher => search::tell,
@@ -99,13 +100,13 @@ calls! {
     "bans": support => bans::list,
     "unknown-payments": support_or_watcher => payments::unknown,
 
-    "products": staff_or_watcher => listing::list,
-    "stock": staff_or_watcher => listing::read,
+    "products": any_staff => listing::list,
+    "stock": any_staff => listing::read,
     "product": staff_or_watcher => released::product,
     "rates": watcher => rates::list,
 
-    "prepare-stock": operate => stock::prepare,
-    "change-stock": operate => stock::change,
+    "prepare-stock": warehouse => stock::prepare,
+    "change-stock": warehouse => stock::change,
     "product-limit": operate => stock::set_limit,
     "outside-drops": operate => stock::set_outside_drops,
     "ticket-key": operate => check::add_key,
@@ -124,6 +125,10 @@ fn support(account: &Account) -> Result<(), PermissionError> {
     account.check(Permission::Support)
 }
 
+fn warehouse(account: &Account) -> Result<(), PermissionError> {
+    account.check(Permission::Stock)
+}
+
 fn operate(account: &Account) -> Result<(), PermissionError> {
     account.check(Permission::Operate)
 }
@@ -140,6 +145,10 @@ fn support_or_watcher(account: &Account) -> Result<(), PermissionError> {
 
 fn staff_or_watcher(account: &Account) -> Result<(), PermissionError> {
     support_or_watcher(account).or(merchandise(account))
+}
+
+fn any_staff(account: &Account) -> Result<(), PermissionError> {
+    warehouse(account).or(staff_or_watcher(account))
 }
 
 fn schema_of_reply<Input, Reply: JsonSchema, Call: Future<Output = ConsoleResult<Reply>>>(

@@ -37,6 +37,14 @@ impl StaffDesk<'_> {
         self.title_cache.read(self.client).await
     }
 
+    /// The moment of a count that the person has taken at this time, or else now.
+    pub(crate) async fn count_moment(&self, time: Option<&str>) -> ConsoleResult<u64> {
+        let taken_ms = time.map(|time| self.zone.read(time)).transpose();
+        let now_ms = self.client.stream_bounds().await?.at.time_ms;
+        sluice_stock_file::count_moment(taken_ms.map_err(ConsoleError::invalid)?, now_ms)
+            .ok_or_else(|| ConsoleError::invalid("The time of the count is in the future."))
+    }
+
     /// Logs a change before it is made, so that a crash cannot hide it, and again with its result.
     pub(crate) async fn audited<T>(
         &self,

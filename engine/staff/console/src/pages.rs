@@ -52,6 +52,7 @@ pub const CONSOLE_FILES: &[(&str, &str, &str)] = &[
     ("/server-samples.js", SCRIPT, include_str!("../web/server-samples.js")),
     ("/server-traffic.js", SCRIPT, include_str!("../web/server-traffic.js")),
     ("/servers.js", SCRIPT, include_str!("../web/servers.js")),
+    ("/stock-words.js", SCRIPT, include_str!("../web/stock-words.js")),
     ("/titles.js", SCRIPT, include_str!("../web/titles.js")),
     ("/upload-choices.js", SCRIPT, include_str!("../web/upload-choices.js")),
     ("/upload.js", SCRIPT, include_str!("../web/upload.js")),

@@ -4,10 +4,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use sluice_access::role::{Account, Permission};
+use sluice_drop::SENT_SHEET_BYTES_MAX;
 use sluice_support::BanReasons;
 
 use crate::desk::StaffDesk;
-use crate::drops::upload;
 use crate::error::ConsoleResult;
 
 /// The reply to the call `session`.
@@ -16,6 +16,7 @@ pub(crate) struct StaffSession {
     name: String,
     may_merchandise: bool,
     may_support: bool,
+    may_stock: bool,
     may_observe: bool,
     may_read: bool,
     may_operate: bool,
@@ -39,11 +40,12 @@ impl StaffSession {
             name: account.name.clone(),
             may_merchandise: may(Permission::Merchandise),
             may_support: may(Permission::Support),
+            may_stock: may(Permission::Stock),
             may_observe: may(Permission::Observe),
             may_read: may(Permission::Read),
             may_operate: may(Permission::Operate),
             ban_reasons: reasons.collect(),
-            file_bytes_max: upload::FILE_BYTES_MAX,
+            file_bytes_max: SENT_SHEET_BYTES_MAX,
         }
     }
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import {
-  button, confirm, dialog, field, fillIn, inspect, link, page, sees, shop, sluice, testSteps, visit,
+  button, confirm, dialog, field, fillIn, inspect, moreSettings, link, page, sees, shop, sluice, testSteps, visit,
 } from "./staff.mjs";
 
 const USUAL = "Go on selling on the usual terms";
@@ -22,6 +22,7 @@ async function buy(product, quantity) {
 }
 
 async function type(fields) {
+  await moreSettings();
   for (const [label, text] of Object.entries(fields)) await field(label).fill(text);
 }
 

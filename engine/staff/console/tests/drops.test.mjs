@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { waitUntil } from "../../../tests/browser/programs.mjs";
 import {
-  HOSTILE, button, confirm, dialog, field, fillIn, hold, inspect, link, node, openTab, page, paid,
+  HOSTILE, button, confirm, dialog, field, fillIn, hold, inspect, moreSettings, link, node, openTab, page, paid,
   passNight, pay, sees, shop, sku, sluice, testSteps,
 } from "./staff.mjs";
 
@@ -31,9 +31,9 @@ testSteps("the drops of the console", {
     const chooser = page.waitForEvent("filechooser");
     await button("Upload a stock file").click();
     await (await chooser).setFiles({ name: "stock.csv", mimeType: "text/csv", buffer });
-    await sees("Choose the two columns above");
+    await sees("Choose the columns");
     await field("Column with the SKUs").selectOption("Hausnummer");
-    await field("Column with the units").selectOption("Für den Drop");
+    await field("Column with a count").selectOption("Für den Drop");
     await sees("200 products with 20,100 unsold units");
     await page.getByText("More options").click();
     await sees("Row 202");
@@ -89,6 +89,7 @@ testSteps("the drops of the console", {
     const other = await openTab("/console#edit?sale=summer");
     await field(`Count of ${sku(1)}`, other).fill("77");
     await link("Edit").click();
+    await moreSettings();
     await field("Minutes to pay").fill("20");
     await button("Review and save", other).click();
     await button("Save the drop", other).waitFor();
@@ -141,7 +142,7 @@ testSteps("the drops of the console", {
     await link("Orders").click();
     await sees("Größe 5");
     await inspect("orders");
-    await link("In carts").click();
+    await link("Held").click();
     await link("buyer0@example.com").click();
     await button("Forget").waitFor();
   },
@@ -167,6 +168,7 @@ testSteps("the drops of the console", {
     assert.equal((await hold("late", sku(99), "zoe@example.com")).status, "closed");
     await link("Repeat").click();
     assert.equal(await field("Name").inputValue(), "summer-2");
+    await moreSettings();
     const days = (Date.parse(`${await field("Start").inputValue()}Z`) - (await opening())) / 864e5;
     assert.equal(Math.round(days), 7);
     for (const [label, text] of Object.entries({
@@ -255,6 +257,7 @@ testSteps("the drops of the console", {
   async "a new waiting room has turns and lots, and an edit keeps its settings"() {
     await link("Edit").click();
     await page.getByLabel("Let customers wait in a fair line").check();
+    await moreSettings();
     await field("Title for customers").fill("Caps & more");
     await field("Minutes to join before the start").fill("90");
     await page.getByLabel("Everybody must log in").check();

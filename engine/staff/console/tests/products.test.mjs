@@ -96,7 +96,7 @@ testSteps("the console with 5,000 products", {
     await sees("No SKU begins like this");
     await find(` ${sku(4321).toLowerCase()} `);
     await link(sku(4321)).click();
-    await sees(/Free17of 40In carts12.*Sold11/);
+    await sees(/Free17of 40Held12.*Sold11/);
     await inspect("product");
     await link("Paid orders").click();
     await link("buyer22@example.com").click();
@@ -106,7 +106,7 @@ testSteps("the console with 5,000 products", {
   async "sets a count, and shows its shortfall first"() {
     await visit("product", { sku: sku(77) });
     await change("Count", { "Counted units": "3" }, "The count of 3 units is done.");
-    await sees(/Shortfall of 1.*Free0.*In carts4.*last counted on/);
+    await sees(/Shortfall of 1.*Free0.*Held4.*last counted on/);
     await inspect("shortfall");
     await link("Products").click();
     await waitUntil("the shortfall comes first", async () => (await listed())[0] === sku(77));
@@ -170,7 +170,7 @@ testSteps("the console with 5,000 products", {
       await link(shown).click();
       await hasTitle(shown);
       await inspect("odd-product");
-      await link("Unpaid carts").click();
+      await link("Held orders").click();
       await page.locator("main a[href^='#order?']").click();
       await sees(`Order ${shown}`);
       await change("Ban", {}, "is banned");

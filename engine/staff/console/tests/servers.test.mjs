@@ -86,7 +86,7 @@ async function buy(name, pays) {
 const STEPS = {
   async "the released address opens the servers"() {
     await page.goto(new URL("/dashboard", page.url()).href);
-    await reads("Stock check", "160 units = 160 free + 0 in carts + 0 sold");
+    await reads("Stock check", "160 units = 160 free + 0 held + 0 sold");
     assert.match(page.url(), /\/console#servers$/);
   },
 
@@ -106,7 +106,7 @@ const STEPS = {
     await link("Servers").click();
     assert.equal(await rise("Units", 2), 0);
     await Promise.all(Array.from({ length: 12 }, (_, n) => buy(`buyer ${n}`, n < 8)));
-    await reads("Stock check", "Balanced160 units = 148 free + 4 in carts + 8 sold");
+    await reads("Stock check", "Balanced160 units = 148 free + 4 held + 8 sold");
     await reads("Funnel of all drops", /Work verified\d+Joined[1-9]\d+.*Asked.*Refused.*carts.*Paid/);
     await waitUntil("the holds have an age", async () => {
       const cells = await card("Unpaid items by age").locator("b").allTextContents();
@@ -116,7 +116,7 @@ const STEPS = {
     await link("Rate limits").click();
     await reads("drop", "of whom 12 ordered");
     await visit("product", { sku: SHOE });
-    await sees(/Free13of 25In carts4.*Sold8/);
+    await sees(/Free13of 25Held4.*Sold8/);
     await link("Paid orders").click();
     await link(/^C-/).click();
     await sees(/note: buyer \d/);

@@ -115,6 +115,11 @@ export function sluice(command) {
   execFileSync(process.env.SLUICE_BINARY, [...command.split(" "), ...flags]);
 }
 
+/** Unfolds the rest of the editor. */
+export async function moreSettings(where = page) {
+  await where.locator("details:has(> summary:text('More settings'))").evaluate((it) => (it.open = true));
+}
+
 export const confirm = (opener, name = opener) => fillIn(opener, name, {});
 
 export async function fillIn(opener, name, fields) {

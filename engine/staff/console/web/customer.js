@@ -29,7 +29,7 @@ import {
 
 /** @type {Record<string, Level>} The other labels are about exchanges and transfers. */
 const LEVELS = {
-  "In the cart": "warn",
+  Held: "warn",
   Paid: "good",
   Cancelled: "quiet",
   "Not paid": "quiet",

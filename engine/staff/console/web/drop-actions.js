@@ -189,13 +189,20 @@ function postponement(drop, opensMs) {
   const isSlot = drop.has_slots;
   const value = toInput(new Date(opensMs).toJSON() ?? undefined, zone());
   const start = h("input", { type: "datetime-local", required: true, value });
+  const entries =
+    drop.has_early_entries &&
+    banner(
+      "warn",
+      "Entries move with the start",
+      h("p", {}, "If customers can enter or join now, they cannot until the same time before the new start."),
+    );
   return {
     action: "postpone",
     verb: isSlot ? "Postpone the slot" : "Postpone",
     confirm: isSlot ? "Postpone the slot" : undefined,
     effect: `It keeps its planned length, and its presale moves with it.${isSlot ? " All other slots stay." : ""}`,
     done: "The start has moved.",
-    content: [begunWarning(drop), field("New start", start, `In ${zone()}.`)],
+    content: [begunWarning(drop), entries, field("New start", start, `In ${zone()}.`)],
     input: () => ({ start: fromInput(start.value) }),
   };
 }

@@ -12,7 +12,7 @@ const PHASES = {
   awaiting_draw: "The early list is closed, and the order is drawn at the start.",
   admitting: "Customers are being admitted.",
   paused: "Nobody is admitted at the moment, and everybody keeps their place.",
-  all_taken: "All units are in carts. Customers keep their places, because some can come back.",
+  all_taken: "All units are held. Customers keep their places, because some can come back.",
   no_stock: "All units are sold.",
   closed: "It has closed.",
 };

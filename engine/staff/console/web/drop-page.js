@@ -180,7 +180,7 @@ function summary(results) {
       count(drop.sold),
       drop.returned > 0 ? `without ${plural(drop.returned, "unit")} taken back` : limit,
     ],
-    ["In carts", count(drop.held), "waiting for payment"],
+    ["Held", count(drop.held), "waiting for payment"],
     isEarlier(results)
       ? [freeTitle(results), "–", "it has ended with its slot or trial"]
       : [freeTitle(results), free, `in ${plural(drop.products, "product")}`],
@@ -207,7 +207,7 @@ function sellOut(results) {
       "from the first order to the last payment",
     ];
   }
-  if (drop.free === 0) return ["Nearly", "the last units are in carts"];
+  if (drop.free === 0) return ["Nearly", "the last units are held"];
   if (drop.state !== "open" || drop.sold + drop.held === 0) return ["–", `${plural(drop.free, "unit")} left`];
   const restMs = (drop.free * (drop.now_ms - course.from_ms)) / (drop.sold + drop.held);
   return knowsPace ? [`${duration(restMs)} more`, "at the pace so far"] : ["–", "not sold out"];
@@ -285,7 +285,7 @@ function productTable(results) {
         ["Product"],
         ["", "optional"],
         ["Sold", "number"],
-        ["In carts", "number"],
+        ["Held", "number"],
         [freeTitle(results), "number"],
         ["Sold out in", "number optional"],
       ],

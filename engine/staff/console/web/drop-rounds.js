@@ -39,7 +39,7 @@ function begunSlots(sale, { rounds, now_ms }) {
   });
   return [
     stackedTable(
-      [["When"], ["Sold", "number"], ["In carts", "number"], ["Taken back", "number"]],
+      [["When"], ["Sold", "number"], ["Held", "number"], ["Taken back", "number"]],
       rows,
     ),
     note(

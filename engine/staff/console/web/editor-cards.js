@@ -54,7 +54,7 @@ export function forAll(products, path, placeholder, read, write) {
   );
 }
 
-/** @param {Form} form @param {boolean} isNew */
+/** With the products, it has all that a plain deal needs. @param {Form} form @param {boolean} isNew */
 export function scheduleCard(form, isNew) {
   const name = bound(
     ["drop"],
@@ -62,7 +62,6 @@ export function scheduleCard(form, isNew) {
     (text) => (form.drop = (text ?? "").toLowerCase().replaceAll(/\s+/g, "-")),
   );
   name.addEventListener("change", () => (name.value = nameOf(form)));
-  const title = bound(["title"], { value: form.title }, (text) => (form.title = text));
   /** @param {"opens" | "closes"} key */
   function time(key) {
     // Without a value, the node keeps the time that the drop has.
@@ -78,22 +77,36 @@ export function scheduleCard(form, isNew) {
       (text) => (form[key] = text === undefined ? cleared : fromInput(text)),
     );
   }
-  const zones = select(zoneChoices(form.time_zone), form.time_zone);
-  zones.addEventListener("change", () => setZone((form.time_zone = zones.value)));
+  const limit = bound(["limit"], { ...NUMBER, value: form.limit }, (text) => (form.limit = text));
   return card(
     isNew ? "Name and schedule" : "Schedule",
     h(
       "div",
       { class: "fields" },
       isNew && field("Name", name, "Letters, digits and hyphens. It cannot change later."),
-      field(
-        "Start",
-        time("opens"),
-        isNew ? "Leave it empty to decide later." : `In ${form.time_zone}.`,
-      ),
+      field("Start", time("opens"), `In ${form.time_zone}.${isNew ? " Leave it empty to decide later." : ""}`),
       field("End", time("closes"), "Without one, no later drop can have its products."),
-      isNew && field("Time zone", zones, "The console then shows all times in this zone."),
+      field("Most units", limit, "For each customer. All products count together."),
+    ),
+  );
+}
+
+/** @param {Form} form @param {boolean} isNew @param {HTMLElement} schedule The card that names the zone. */
+export function slotsCard(form, isNew, schedule) {
+  const title = bound(["title"], { value: form.title }, (text) => (form.title = text));
+  const zones = select(zoneChoices(form.time_zone), form.time_zone);
+  zones.addEventListener("change", () => {
+    for (const hint of schedule.querySelectorAll(".note"))
+      hint.textContent = hint.textContent?.replace(form.time_zone, zones.value) ?? "";
+    setZone((form.time_zone = zones.value));
+  });
+  return card(
+    "Title and slots",
+    h(
+      "div",
+      { class: "fields" },
       isDrop(form) && field("Title for customers", title, "The waiting page shows it."),
+      isNew && field("Time zone", zones, "The console then shows all times in this zone."),
       isDrop(form) && keepField(form),
     ),
     isDrop(form) && slotFields(form),
@@ -183,7 +196,7 @@ function paymentFields(form) {
 
 /** @param {Form} form @param {ProductEditor} products */
 export function limitsCard(form, products) {
-  const number = (/** @type {"limit" | "limit_in_all_slots" | "unpaid_holds"} */ key) =>
+  const number = (/** @type {"limit_in_all_slots" | "unpaid_holds"} */ key) =>
     bound([key], { ...NUMBER, value: form[key] }, (text) => (form[key] = text));
   const hold = forAll(
     products,
@@ -197,7 +210,6 @@ export function limitsCard(form, products) {
   slows.addEventListener("change", () => (form.user_rate = slows.checked ? firstRate : undefined));
   return card(
     "For each customer",
-    field("Most units", number("limit"), "All products of the drop count together."),
     isDrop(form) &&
       field("Most units in all slots", number("limit_in_all_slots"), "No new slot renews this limit."),
     keyLimitFields(form, "user", "Most units a day", "Days follow the clocks of the drop's zone."),

@@ -81,12 +81,13 @@ export class ProductEditor {
       session,
       () => this.#products.size,
       this.#isDrop,
-      (file, takenMs, replaces) => this.#take(file, takenMs, replaces),
+      (file, terms) => this.#take(file, terms),
     );
     this.element = card(
       "Products",
       h("div", { class: "line spread" }, upload, this.#filter),
       this.#rows,
+      stock.element,
       h(
         "div",
         { class: "inline" },
@@ -206,16 +207,22 @@ export class ProductEditor {
     this.#turnTo(Math.max(0, [...this.#products.keys()].indexOf(sku)));
   }
 
-  /** @param {import("./replies.js").UploadedStock} file @param {number} takenMs @param {boolean} replaces */
-  #take({ products: rows, titles }, takenMs, replaces) {
-    for (const [sku, stock] of rows) {
-      if (stock === "unlimited") this.#stock.entries.delete(sku);
-      else this.#stock.entries.set(sku, { count: stock, takenMs });
-    }
+  /** @param {import("./replies.js").UploadedStock} file @param {import("./upload.js").Terms} terms */
+  #take({ meaning, products: rows, titles, quotas, limits }, { takenMs, deliveryId, replaces }) {
     const uploaded = new Map(
-      rows.map(([sku, stock], nth) => {
+      rows.map(([sku, number], nth) => {
         const product = this.#products.get(sku) ?? structuredClone(this.template);
-        return [sku, Object.assign(product, { stock, title: titles[nth] ?? product.title })];
+        product.title = titles[nth] ?? product.title;
+        product.limit = limits[nth]?.toString() ?? product.limit;
+        if (quotas[nth]) product.quota = quotas[nth] === "none" ? undefined : quotas[nth];
+        if (meaning === "delivery_column") {
+          delete product.stock;
+          this.#stock.entries.set(sku, { delivery: number, deliveryId });
+        } else if (meaning === "count_column") {
+          product.stock = number;
+          this.#stock.entries.set(sku, number === "unlimited" ? {} : { count: number, takenMs });
+        }
+        return [sku, product];
       }),
     );
     // A stock file cannot name a bundle.
@@ -244,7 +251,7 @@ export class ProductEditor {
       return fill(
         this.#rows,
         note(
-          "Upload a CSV or Excel file with a column of SKUs and one of units, or add products one by one.",
+          "Upload a CSV or Excel file with SKUs and their quotas, limits, deliveries or counts. Or add products one by one.",
         ),
       );
     }
@@ -267,7 +274,7 @@ export class ProductEditor {
       this.#opener(),
       hasShelves &&
         note(
-          "A delivery adds units. A count replaces the unsold units, with those in carts, and later sales come off it. Leave both empty to keep the stock.",
+          "A delivery adds units. A count replaces the unsold units, with the held ones. Below it, enter how many of the counted units are sold but not shipped. Leave all empty to keep the stock.",
         ),
       stackedTable(
         [
@@ -315,8 +322,9 @@ export class ProductEditor {
   #unsold(sku) {
     const shelf = this.#stock.shelves.get(sku);
     if (shelf) return shelf.unsold === null ? "unlimited" : count(shelf.unsold);
-    const counted = this.#stock.entries.get(sku)?.count;
-    return counted && count(Number(counted));
+    const entry = this.#stock.entries.get(sku);
+    const units = entry?.count ?? entry?.delivery;
+    return units && count(Number(units));
   }
 
   /**
@@ -324,7 +332,7 @@ export class ProductEditor {
    * @param {string} sku @param {Product} product @param {HTMLInputElement} quota
    */
   #stockInputs(sku, product, quota) {
-    const [delivery, counted] = this.#stock.inputs(sku);
+    const [delivery, counted, unshipped] = this.#stock.inputs(sku);
     let proposed = delivery.value;
     delivery.addEventListener("input", () => {
       const isChosen = this.#form.quota || !["", proposed].includes(quota.value);
@@ -333,7 +341,7 @@ export class ProductEditor {
       product.quota = proposed || undefined;
     });
     for (const input of [delivery, counted]) input.addEventListener("input", () => this.onChange());
-    return [delivery, counted];
+    return [delivery, h("div", { class: "stack" }, counted, unshipped)];
   }
 
   /** @param {string} sku @param {Product} product */

@@ -1,12 +1,14 @@
 // The stock in the editor. A new product gets its units. One that exists gets a delivery or a count,
 // because a total would undo what others have sold, added or written off.
 
-import { CallError, call } from "./api.js";
+import { CallError, call, zone } from "./api.js";
 import { bound } from "./editor-cards.js";
+import { DELIVERY_HINT } from "./stock-words.js";
+import { field, h } from "./view.js";
 
 /**
  * @import {ShelfFacts} from "./replies.js"
- * @typedef {{delivery?: string, count?: string, takenMs?: number}} Entry
+ * @typedef {{delivery?: string, deliveryId?: string, count?: string, unshipped?: string, takenMs?: number, isTyped?: boolean}} Entry
  */
 
 export class StockEditor {
@@ -15,12 +17,28 @@ export class StockEditor {
   /** @type {Map<string, Entry>} */
   entries = new Map();
 
+  /** These two apply to what is typed. An upload has its own. */
+  #countedAt = bound(["taken_at"], { type: "datetime-local" }, () => {});
+  #deliveryId = bound(["delivery_id"], {}, () => {});
+  /** @type {number | undefined} */
+  #countedMs;
+  #countField = field("Counted at", this.#countedAt, `In ${zone()}. Empty means when you typed the count.`);
+  #deliveryField = field("Number of the delivery note", this.#deliveryId, DELIVERY_HINT);
+  /** Each of these fields appears with the first number that needs it. */
+  element = h("div", { class: "fields" }, this.#deliveryField, this.#countField);
+
+  constructor() {
+    this.#countField.hidden = this.#deliveryField.hidden = true;
+  }
+
   /** Finds out which of these products exist, and dates the new counts. @param {string[]} products */
   async lookUp(products) {
-    const { shelves, taken_ms } = await call("shelves", { products });
+    const taken_at = this.#countedAt.value || undefined;
+    const { shelves, taken_ms } = await call("shelves", { products, taken_at });
     for (const [sku, shelf] of shelves) this.shelves.set(sku, shelf);
+    this.#countedMs = taken_at ? (taken_ms ?? undefined) : undefined;
     for (const entry of this.entries.values()) {
-      if (entry.count !== undefined) entry.takenMs ??= taken_ms ?? undefined;
+      if (entry.count !== undefined && !taken_at) entry.takenMs ??= taken_ms ?? undefined;
     }
   }
 
@@ -40,17 +58,26 @@ export class StockEditor {
   inputs(sku) {
     const entry = this.entries.get(sku) ?? {};
     this.entries.set(sku, entry);
-    const input = (/** @type {"delivery" | "count"} */ key, /** @type {string} */ label) =>
+    const input = (/** @type {"delivery" | "count" | "unshipped"} */ key, /** @type {string} */ label) =>
       bound(
         ["products", sku, key],
         { value: entry[key], inputmode: "numeric", "aria-label": `${label} of ${sku}` },
         (text) => (entry[key] = text),
       );
     const counted = input("count", "Count");
-    counted.addEventListener("input", () => delete entry.takenMs);
+    const unshipped = input("unshipped", "Sold but unshipped units");
+    unshipped.placeholder = "Unshipped";
+    unshipped.hidden = entry.count === undefined;
+    counted.addEventListener("input", () => {
+      delete entry.takenMs;
+      entry.isTyped = true;
+      unshipped.hidden = this.#countField.hidden = false;
+    });
+    const delivery = input("delivery", "Delivery");
+    delivery.addEventListener("input", () => (this.#deliveryField.hidden &&= entry.deliveryId !== undefined));
     // The review asks again, and reports a failure.
     counted.addEventListener("change", () => this.lookUp([]).catch(() => {}));
-    return [input("delivery", "Delivery"), counted];
+    return [delivery, counted, unshipped];
   }
 
   /** Throws if a field has a mistake. @param {string[]} products */
@@ -58,15 +85,19 @@ export class StockEditor {
     const deliveries = [];
     const counts = [];
     for (const product of products) {
-      const { delivery, count, takenMs } = this.entries.get(product) ?? {};
+      const { delivery, deliveryId, count, unshipped = "0", takenMs, isTyped } = this.entries.get(product) ?? {};
       const text = delivery ?? count;
       if (text === undefined) continue;
       const path = ["products", product, delivery ? "delivery" : "count"];
       if (delivery && count) throw new CallError(400, "Enter a delivery or a count, not both", path);
       if (!/^\d{1,9}$/.test(text)) throw new CallError(400, "Enter only digits, such as 1200", path);
       const units = Number(text);
-      if (count) counts.push({ product, units, taken_ms: takenMs });
-      else if (units > 0) deliveries.push({ product, units });
+      if (count && !(/^\d{1,9}$/.test(unshipped) && Number(unshipped) <= units))
+        throw new CallError(400, "Enter how many of the counted units are sold", ["products", product, "unshipped"]);
+      const taken_ms = (isTyped && this.#countedMs) || takenMs;
+      const id = deliveryId ?? (this.#deliveryId.value.trim() || undefined);
+      if (count) counts.push({ product, units: units - Number(unshipped), taken_ms });
+      else if (units > 0 || !this.shelves.has(product)) deliveries.push({ product, units, id });
     }
     return { deliveries, counts };
   }

@@ -3,7 +3,7 @@
 import { CallError, zone } from "./api.js";
 import { tell } from "./dialog.js";
 import { capacityEditor } from "./editor-capacities.js";
-import { USER_RATE, limitsCard, roomCard, scheduleCard } from "./editor-cards.js";
+import { USER_RATE, limitsCard, roomCard, scheduleCard, slotsCard } from "./editor-cards.js";
 import { earlySales, quotaCard } from "./editor-deal.js";
 import { listCard } from "./editor-list.js";
 import { ProductEditor } from "./editor-products.js";
@@ -78,26 +78,41 @@ async function edit(root, visit, draft) {
   const products = new ProductEditor(form, stock, visit.session, touch);
   const capacities = capacityEditor(form, products, touch);
   const submit = h("button", { class: "primary" }, "Review and save");
+  const schedule = scheduleCard(form, !isEdit);
+  const hasMore = form.slots ?? form.quota ?? form.waiting_room ?? form.waiting_list ?? form.capacities;
+  const more = h(
+    "details",
+    { open: hasMore !== undefined },
+    h("summary", {}, "More settings: daily slots, limits, quotas, waiting room, raffle and members"),
+    h(
+      "div",
+      { class: "stack" },
+      isDrop(form) && slotsCard(form, !isEdit, schedule),
+      h(
+        "div",
+        { class: "columns" },
+        limitsCard(form, products),
+        h(
+          "div",
+          { class: "stack" },
+          isDrop(form) && [quotaCard(form, products, !isEdit), capacities.element],
+          roomCard(form),
+          isDrop(form) && listCard(form),
+        ),
+      ),
+      tierEditor(form, products, touch),
+    ),
+  );
+  // A browser cannot show its own complaint about a field that is folded away.
+  more.addEventListener("invalid", () => (more.open = true), { capture: true });
   const page = h(
     "form",
     { class: "stack", oninput: touch },
     heading({ title, back }),
     draft.notice,
-    scheduleCard(form, !isEdit),
+    schedule,
     products.element,
-    h(
-      "div",
-      { class: "columns" },
-      limitsCard(form, products),
-      h(
-        "div",
-        { class: "stack" },
-        isDrop(form) && [quotaCard(form, products, !isEdit), capacities.element],
-        roomCard(form),
-        isDrop(form) && listCard(form),
-      ),
-    ),
-    tierEditor(form, products, touch),
+    more,
     h(
       "div",
       { class: "buttons savebar" },
@@ -173,6 +188,7 @@ function showMistake(page, products, error) {
       "The drop cannot be saved yet",
       path.length > 0 ? `${path.join(" › ")}: ${sentence(error)}` : error,
     );
+  input.closest("details")?.setAttribute("open", "");
   input.setAttribute("aria-invalid", "true");
   const mistake = h("p", { class: "mistake", role: "alert" }, sentence(error));
   if (input.type === "checkbox") input.parentElement?.append(mistake);

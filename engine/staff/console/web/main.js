@@ -70,8 +70,8 @@ try {
 
 /** @param {Session} session */
 function start(session) {
-  if (!session.may_merchandise && !session.may_support && !session.may_observe) {
-    const roles = "needs the role merchandise, support or observe";
+  if (!session.may_merchandise && !session.may_support && !session.may_stock && !session.may_observe) {
+    const roles = "needs the role merchandise, support, stock or observe";
     return signIn(hasToken() ? `The account ${session.name} ${roles}.` : "");
   }
   addEventListener("hashchange", ({ oldURL }) => {
@@ -109,16 +109,17 @@ async function show(session) {
 }
 
 /** @param {Session} session */
-function homeOf({ may_merchandise, may_support }) {
+function homeOf({ may_merchandise, may_support, may_stock }) {
   if (may_merchandise) return "drops";
-  return may_support ? "search" : "servers";
+  if (may_support) return "search";
+  return may_stock ? "products" : "servers";
 }
 
 /** @param {Session} session @param {string} section */
 function drawFrame(session, section) {
   const entry = (/** @type {string} */ page, /** @type {string} */ text) =>
     h("a", { href: `#${page}`, "aria-current": page === section && "page" }, text);
-  const maySeeProducts = session.may_merchandise || maySeeCustomers(session);
+  const maySeeProducts = session.may_merchandise || session.may_stock || maySeeCustomers(session);
   fill(
     part("nav"),
     session.may_merchandise && entry("drops", "Drops"),

@@ -13,7 +13,7 @@ import { address, buttons, card, fill, h, heading, link, name, note, stackedTabl
 /** Each state with its name, and that of its time. */
 const STATES = [
   ["confirmed", "Paid", "Paid at"],
-  ["held", "In carts", "To pay until"],
+  ["held", "Held", "To pay until"],
   ["returned", "Taken back", "Paid at"],
   ["expired", "Not paid in time", "Expired at"],
   ["cancelled", "Cancelled", "Cancelled at"],

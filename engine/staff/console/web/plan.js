@@ -3,8 +3,9 @@
 import { CallError, call } from "./api.js";
 import { ask } from "./dialog.js";
 import { nameOf } from "./form.js";
-import { count, some } from "./format.js";
+import { count, plural, some } from "./format.js";
 import { problemList } from "./problems.js";
+import { lossBanner } from "./stock-words.js";
 import { titled } from "./titles.js";
 import { banner, button, fill, h, name, note, toast } from "./view.js";
 
@@ -12,7 +13,7 @@ import { banner, button, fill, h, name, note, toast } from "./view.js";
  * `loaded` is the revision on which the form is based, and null for a new drop.
  * @typedef {{
  *   form: import("./form.js").Form, loaded: string | null, restocked: string[],
- *   counts?: import("./form.js").Count[], deliveries?: {product: string, units: number}[],
+ *   counts?: import("./form.js").Count[], deliveries?: {product: string, units: number, id?: string}[],
  * }} Edited
  * @typedef {import("./replies.js").ReviewBlock} Block
  * @typedef {import("./replies.js").ReviewedPlan} Plan
@@ -104,6 +105,7 @@ function planContent(plan, zone) {
   const errors = plan.problems.filter((problem) => problem.is_error);
   const hints = plan.problems.filter((problem) => !problem.is_error);
   return [
+    effects(plan),
     plan.opens_now &&
       banner(
         "warn",
@@ -128,6 +130,13 @@ function planContent(plan, zone) {
     plan.notes.length > 0 && banner("quiet", "This stays as it is", blocks(plan.notes)),
     hints.length > 0 && banner("quiet", "Good to know", problemList(hints)),
   ];
+}
+
+/** @param {Plan} plan */
+function effects({ effects: sentences, large_loss }) {
+  if (large_loss) return lossBanner(sentences, `Write off ${plural(large_loss, "unit")}`);
+  const texts = sentences.map((text) => h("p", {}, text));
+  return sentences.length > 0 && banner("info", "What this does", texts);
 }
 
 /** @param {Block[]} list */

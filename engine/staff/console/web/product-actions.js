@@ -1,11 +1,12 @@
-// An operator's changes of one product.
+// The changes of one product.
 //
 // A second id would change the stock twice. So the tab keeps a change, even over a reload, until it
 // has an outcome, and offers no other one meanwhile.
 
-import { CallError, call } from "./api.js";
+import { CallError, call, zone } from "./api.js";
 import { ask, tell } from "./dialog.js";
 import { count, plural } from "./format.js";
+import { DELIVERY_HINT, lossBanner } from "./stock-words.js";
 import { banner, button, choice, field, fill, h, textInput, toast } from "./view.js";
 
 /**
@@ -34,7 +35,7 @@ const WORDS = {
     noun: "count",
     label: "Counted units",
     confirm: "Set the count",
-    effect: "Count the units in carts too, or the last payments are refused.",
+    effect: "Count the held units too, or the last payments are refused.",
   },
 };
 
@@ -42,8 +43,8 @@ const WORDS = {
 const REFUSED = [400, 409];
 const FORGOTTEN = 410;
 
-/** @param {Shelf} shelf */
-export function productActions(shelf) {
+/** @param {Shelf} shelf @param {boolean} mayOperate */
+export function productActions(shelf, mayOperate) {
   const { state, free, is_sealed, is_in_drop, number, sells_outside_drops } = shelf.product;
   if (state === "retired") return [];
   const edit = (/** @type {StockEditKind} */ kind) =>
@@ -52,8 +53,9 @@ export function productActions(shelf) {
     !is_sealed && edit("restock"),
     edit("write_off"),
     edit("count"),
-    !is_in_drop && button("Change the limit", () => editLimit(shelf)),
-    state !== "capacity" &&
+    mayOperate && !is_in_drop && button("Change the limit", () => editLimit(shelf)),
+    mayOperate &&
+      state !== "capacity" &&
       button(switchName(!sells_outside_drops), () => switchOutside(shelf, !sells_outside_drops)),
   ];
 }
@@ -82,17 +84,25 @@ async function editStock(shelf, wanted) {
   const { verb, label, confirm, effect } = WORDS[kind];
   const units = numberInput({ required: true, value: earlier?.units });
   const unshipped = numberInput({ value: earlier?.unshipped });
+  const takenAt = h("input", { type: "datetime-local" });
+  const delivery = textInput({ value: earlier?.delivery ?? undefined });
+  const inputs = [units, unshipped, takenAt, delivery];
   const warning = h("div", { role: "alert" });
-  const lock = () => (units.disabled = unshipped.disabled = stored(number) !== null);
+  const lock = (isLocked = stored(number) !== null) => inputs.forEach((it) => (it.disabled = isLocked));
   /** @type {StockEdit | null} A count that has caused a warning keeps its moment. */
   let warned = null;
 
   async function prepare() {
-    const typed = { units: units.value, unshipped: unshipped.value.trim() || undefined };
-    const { edit, risk } = await call("prepare-stock", { kind, number, ...typed });
-    if (!risk) return edit;
+    const typed = {
+      units: units.value,
+      unshipped: unshipped.value.trim() || undefined,
+      taken_at: takenAt.value || undefined,
+      delivery: delivery.value.trim() || undefined,
+    };
+    const { edit, risk, large_loss } = await call("prepare-stock", { kind, number, ...typed });
+    if (!risk && !large_loss) return edit;
     warned = edit;
-    fill(warning, riskBanner(risk));
+    fill(warning, risk ? riskBanner(risk) : lossBanner(large_loss ?? "", "The count is right"));
     return null;
   }
 
@@ -102,7 +112,7 @@ async function editStock(shelf, wanted) {
   }
 
   async function act() {
-    units.disabled = unshipped.disabled = true;
+    lock(true);
     try {
       const edit = stored(number) ?? warned ?? (await prepare());
       if (!edit) return false;
@@ -114,14 +124,18 @@ async function editStock(shelf, wanted) {
   }
 
   lock();
-  const now = `Now ${count(free ?? 0)} are free, ${count(held)} in carts and ${count(sold)} sold.`;
+  const now = `Now ${count(free ?? 0)} are free, ${count(held)} held and ${count(sold)} sold.`;
   const content = [
     h("p", {}, `${effect} ${now}`),
     field(label, units),
-    kind === "count" && field("Of these, sold but not shipped", unshipped),
+    kind === "count" && [
+      field("Of these, sold but not shipped", unshipped),
+      field("Counted at", takenAt, `In ${zone()}. Later sales come off the units. Empty means now.`),
+    ],
+    kind === "restock" && field("Number of the delivery note", delivery, DELIVERY_HINT),
     warning,
   ];
-  for (const input of [units, unshipped]) input.addEventListener("input", dropWarning);
+  for (const input of inputs) input.addEventListener("input", dropWarning);
   await ask({ title: `${verb} ${product}`, content, confirm, act }).closed;
   await refresh(shelf);
 }
@@ -131,9 +145,10 @@ async function send(edit) {
   const key = storageKey(edit.number);
   sessionStorage.setItem(key, JSON.stringify(edit));
   try {
-    const { free } = await call("change-stock", edit);
+    const { free, was_delivered } = await call("change-stock", edit);
     sessionStorage.removeItem(key);
-    toast(`The ${nameOf(edit)} is done.${free ? ` ${freeUnits(...free)}.` : ""}`);
+    const done = `The ${nameOf(edit)} is done.${free ? ` ${freeUnits(...free)}.` : ""}`;
+    toast(was_delivered ? "The product has got this delivery already, so its stock stays." : done);
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     if (![...REFUSED, FORGOTTEN].includes(error.status)) throw new CallError(0, error.message);

@@ -16,7 +16,7 @@ const STATES = {
   paused: ["warn", "Paused"],
   scheduled: ["info", "Scheduled"],
   on_sale: ["good", "On sale"],
-  in_carts: ["warn", "All in carts"],
+  in_carts: ["warn", "All held"],
   quota_taken: ["info", "Quota taken"],
   kept: ["info", "Kept for a drop"],
   sold_out: ["info", "Sold out"],
@@ -24,7 +24,7 @@ const STATES = {
 };
 
 const ORDER =
-  "Up to 30 busy products come first: those with a shortfall, then by their units in carts, then by their sold units.";
+  "Up to 30 busy products come first: those with a shortfall, then by their held units, then by their sold units.";
 
 /** @param {StockedProduct} product */
 export const productBadge = ({ state, shortfall }) =>
@@ -86,7 +86,7 @@ function productTable(products) {
       ["Product", "main"],
       ["Taken", "optional"],
       ["Sold", "number"],
-      ["In carts", "number"],
+      ["Held", "number"],
       ["Free", "number"],
     ],
     rows,

@@ -1,6 +1,6 @@
 // The page of a product: its units in all drops together, and the terms of a new order.
 
-import { call } from "./api.js";
+import { call, maySeeCustomers } from "./api.js";
 import { bindingBanners } from "./bindings.js";
 import { count, duration, moment, plural } from "./format.js";
 import { keepCurrent, update } from "./live.js";
@@ -25,6 +25,7 @@ import {
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
 export async function productPage(root, { session, query, left }) {
   const read = () => call("stock", { product: query.get("sku") });
+  const maySeeOrders = session.may_merchandise || maySeeCustomers(session);
   const top = h("div", { class: "stack" });
   const warning = h("div", { role: "alert" });
   const body = h("div", { class: "stack" });
@@ -43,14 +44,14 @@ export async function productPage(root, { session, query, left }) {
     const { product } = shelf;
     const below = product.title !== null && note(product.title);
     const words = { title: product.product, state: productBadge(product), below };
-    const actions = session.may_operate && productActions(shelf);
+    const actions = session.may_stock && productActions(shelf, session.may_operate);
     update(
       top,
       heading({ ...words, back: ["Products", "#products"] }, actions),
-      session.may_operate && unfinishedEdit(shelf),
+      session.may_stock && unfinishedEdit(shelf),
       product.shortfall > 0 && shortfall(product),
     );
-    const cards = h("div", { class: "columns" }, terms(product, session), orders(product));
+    const cards = h("div", { class: "columns" }, terms(product, session), maySeeOrders && orders(product));
     update(body, units(product), limits(product), cards);
   }
 
@@ -79,7 +80,7 @@ function units({ free, held, sold, limit, sale_limit, is_bundle }) {
   const uncounted = is_bundle ? "As its parts" : "Unlimited";
   return tiles([
     free === null ? ["Free", uncounted] : ["Free", count(free), `of ${count(free + held + sold)}`],
-    ["In carts", count(held), "waiting for payment"],
+    ["Held", count(held), "waiting for payment"],
     ["Sold", count(sold), "in and outside drops"],
     [
       "Most for each customer",
@@ -123,7 +124,7 @@ function orders({ product }) {
   return card(
     "Who has its units",
     buttons(
-      buttonLink("Unpaid carts", address("orders", { product, state: "held" })),
+      buttonLink("Held orders", address("orders", { product, state: "held" })),
       buttonLink("Paid orders", address("orders", { product, state: "confirmed" })),
     ),
   );

@@ -49,7 +49,7 @@ export function stockCheck({ stats, isLive }) {
       {},
       [term(ledger.stock, "units"), ledger.conservation_error === 0 ? " = " : " ≠ "],
       [term(ledger.free, "free"), " + "],
-      [term(ledger.held, "in carts"), " + "],
+      [term(ledger.held, "held"), " + "],
       term(ledger.sold, "sold"),
     ),
     note(

@@ -33,7 +33,7 @@ export function charts({ isLive }) {
   ]);
   const units = recentChart(isLive, count, [
     ["Free", (sample) => sample.figures.stats.ledger.free],
-    ["In carts", (sample) => sample.figures.stats.ledger.held],
+    ["Held", (sample) => sample.figures.stats.ledger.held],
     ["Sold", (sample) => sample.figures.stats.ledger.sold],
   ]);
   const times = recentChart(isLive, latency, [

@@ -22,26 +22,40 @@ const ENCODINGS = [
   ["euc-kr", "Korean"],
 ];
 
+/** The choice for each meaning of a column, with its label and its hint. */
+const MEANINGS = [
+  ["quota_column", "Column with the quotas", "The most units that this drop sells. The stock stays."],
+  ["limit_column", "Column with the limits", "The most units for one customer."],
+  ["delivery_column", "Column with a delivery", "Units that have arrived. They are added."],
+  ["count_column", "Column with a count", "All unsold units. They replace the stock."],
+];
+
+/** @param {Choices} choices */
+export const hasMeaning = (choices) => MEANINGS.some(([key]) => choices[key]);
+
 /** @param {Preview} preview @param {Choices} choices @param {Chooser} choose */
 export function usualChoices(preview, choices, choose) {
   const { sheets, stock } = preview;
   const { list, box } = controls(choices, choose);
-  /** @param {string} label @param {string} key @param {string[] | undefined} found */
-  function column(label, key, found) {
-    const first = found && !choices[key] ? `Automatic: ${found.join(" + ")}` : "Choose a column";
-    return list(label, key, [["", first], ...same(headerOf(preview))]);
-  }
+  const columns = same(headerOf(preview));
+  /** @param {string} key @param {string[] | undefined} found @param {string} blank @returns {[string, string][]} */
+  const options = (key, found, blank) => [
+    ["", found && !choices[key] ? `Automatic: ${found.join(" + ")}` : blank],
+    ...columns,
+  ];
+  const meanings = MEANINGS.filter(([key]) => choices.reads_titles || key === "count_column");
+  const found = (/** @type {string} */ key) => (stock?.meaning === key ? stock.count_columns : undefined);
   return [
     h(
       "div",
       { class: "fields" },
       sheets.length > 1 && list("Sheet", "sheet", [["", "Automatic"], ...same(sheets)]),
-      column("Column with the SKUs", "key_column", stock?.key_columns),
-      column("Column with the units", "count_column", stock?.count_columns),
-      Boolean(choices.reads_titles) &&
-        column("Column with the titles", "title_column", stock ? [stock.title_column ?? "none"] : undefined),
-      countedAt(choices, choose),
-      sheets.length === 0 && list("Text encoding", "encoding", ENCODINGS),
+      list("Column with the SKUs", "key_column", options("key_column", stock?.key_columns, "Choose a column")),
+      meanings.map(([key, label, hint]) => list(label, key, options(key, found(key), "None"), hint)),
+      stock?.meaning === "count_column" && [
+        countedAt(choices, choose),
+        list("Column with sold, unshipped units", "unshipped_column", [["", "None"], ...columns], "They come off the count."),
+      ],
     ),
     Boolean(preview.has_repeats || choices.adds_rows) &&
       box("Add up the rows of one SKU", "adds_rows"),
@@ -52,10 +66,14 @@ export function usualChoices(preview, choices, choose) {
 export function rareChoices(preview, choices, choose) {
   const { list, box, names } = controls(choices, choose);
   const columns = same(headerOf(preview));
+  const title = choices.title_column ? "Automatic" : `Automatic: ${preview.stock?.title_column ?? "none"}`;
   return [
     h(
       "div",
       { class: "fields" },
+      Boolean(choices.reads_titles) &&
+        list("Column with the titles", "title_column", [["", title], ...columns]),
+      preview.sheets.length === 0 && list("Text encoding", "encoding", ENCODINGS),
       list("Column with the locations", "location_column", [["", "Automatic"], ...columns]),
       names("Only these locations", "locations", some(preview.stock?.locations ?? []) || "All"),
       names("Columns to ignore", "ignored_columns", "None"),
@@ -63,6 +81,7 @@ export function rareChoices(preview, choices, choose) {
       Boolean(choices.key_column) &&
         list("Second part of the SKUs", "second_key_column", [["", "None"], ...columns]),
     ),
+    !preview.has_repeats && !choices.adds_rows && box("Add up the rows of one SKU", "adds_rows"),
     box("Name the products that have no SKU", "makes_names"),
   ];
 }
@@ -83,11 +102,11 @@ function countedAt(choices, choose) {
 /** @param {Choices} choices @param {Chooser} choose */
 function controls(choices, choose) {
   return {
-    /** @param {string} label @param {string} key @param {[string, string][]} options */
-    list(label, key, options) {
+    /** @param {string} label @param {string} key @param {[string, string][]} options @param {string} [hint] */
+    list(label, key, options, hint) {
       const control = select(options, String(choices[key] ?? ""));
       control.addEventListener("change", () => choose(key, control.value || undefined));
-      return field(label, control);
+      return field(label, control, hint);
     },
     /** @param {string} label @param {string} key */
     box(label, key) {

@@ -3,13 +3,15 @@
 import { call } from "./api.js";
 import { ask, tell } from "./dialog.js";
 import { count, plural, sentence, some } from "./format.js";
-import { rareChoices, usualChoices } from "./upload-choices.js";
-import { banner, button, choice, fill, h, name, note } from "./view.js";
+import { DELIVERY_HINT } from "./stock-words.js";
+import { hasMeaning, rareChoices, usualChoices } from "./upload-choices.js";
+import { banner, button, choice, field, fill, h, name, note, textInput } from "./view.js";
 
 /**
  * @typedef {import("./replies.js").UploadRemarks} Remarks
  * @typedef {import("./replies.js").UploadPreview} Preview
- * @typedef {(stock: import("./replies.js").UploadedStock, takenMs: number, replaces: boolean) => void} Taker
+ * @typedef {{takenMs: number, deliveryId: string, replaces: boolean}} Terms
+ * @typedef {(stock: import("./replies.js").UploadedStock, terms: Terms) => void} Taker
  */
 
 /**
@@ -49,11 +51,20 @@ export function uploadButton({ file_bytes_max }, present, reads_titles, take) {
 async function showPreview(file, present, choices, take) {
   const base64 = await toBase64(file);
   let preview = await call("upload", { base64, ...choices });
+  const uploadedMs = preview.taken_ms;
+  if (preview.proposed.length > 0) {
+    Object.assign(choices, Object.fromEntries(preview.proposed));
+    preview = await call("upload", { base64, ...choices });
+  }
   let asked = 0;
   const replaces = h("input", { type: "checkbox" });
-  const uploadedMs = preview.taken_ms;
-  const takenMs = () => (choices.taken_at ? preview.taken_ms : uploadedMs);
-  const act = () => preview.stock && take(preview.stock, takenMs(), replaces.checked);
+  const deliveryId = textInput({ required: true, pattern: ".*\\S.*" });
+  const terms = () => ({
+    takenMs: choices.taken_at ? preview.taken_ms : uploadedMs,
+    deliveryId: deliveryId.value.trim(),
+    replaces: replaces.checked,
+  });
+  const act = () => preview.stock && take(preview.stock, terms());
   const more = h("details", {});
   const dialog = ask({
     title: `Products from ${file.name}`,
@@ -66,9 +77,12 @@ async function showPreview(file, present, choices, take) {
   /** @type {import("./upload-choices.js").Chooser} */
   async function choose(key, value) {
     if (choices[key] === value) return;
-    if (key === "sheet" || key === "encoding")
-      for (const use of ["key", "count", "title", "location"]) delete choices[`${use}_column`];
+    // A column has one meaning, and another sheet has other columns.
+    const isOtherTable = key === "sheet" || key === "encoding";
+    for (const other of Object.keys(choices).filter((it) => it.endsWith("_column")))
+      if (isOtherTable || (key.endsWith("_column") && choices[other] === value)) delete choices[other];
     choices[key] = value;
+    if (hasMeaning(choices) && !choices.count_column) delete choices.unshipped_column;
     if (!choices.key_column) choices.second_key_column = undefined;
     dialog.submit.disabled = true;
     const nth = ++asked;
@@ -101,15 +115,18 @@ async function showPreview(file, present, choices, take) {
     );
     fill(
       dialog.body,
-      usualChoices(preview, choices, choose),
-      more,
       firstRows(preview),
+      question(preview),
+      usualChoices(preview, choices, choose),
+      stock?.meaning === "delivery_column" &&
+        field("Number of the delivery note", deliveryId, DELIVERY_HINT),
+      more,
       findings(preview),
       mayReplace &&
         choice(
           "Remove the products that the file lacks",
           replaces,
-          `The drop has ${plural(present, "product")}. Those in the file get its units in any case.`,
+          `The drop has ${plural(present, "product")}. Those in the file get its numbers in any case.`,
         ),
     );
     const skipping = stock?.skipped_rows ? ", and skip the rest" : "";
@@ -142,26 +159,44 @@ function firstRows({ first_rows, stock }) {
 }
 
 /** @param {Preview} preview */
+function question({ fault, open_column }) {
+  const harm = "The same number can be a quota, a delivery or a count, and a count replaces the stock.";
+  if (open_column)
+    return banner("info", `What are the numbers in “${open_column}”?`, h("p", {}, `Choose this column below. ${harm}`));
+  return (
+    lacksColumns(fault) &&
+    banner("info", "Choose the columns", h("p", {}, `Say below which column has the SKUs, and what the numbers are. ${harm}`))
+  );
+}
+
+/** @param {string | null | undefined} fault */
+const lacksColumns = (fault) => Boolean(fault?.startsWith("no header has"));
+
+/** @param {import("./replies.js").UploadedStock} stock */
+function summary({ meaning, products }) {
+  const units = products.reduce((sum, [, number]) => sum + (Number(number) || 0), 0);
+  const numbers = {
+    count_column: `with ${plural(units, "unsold unit")}`,
+    delivery_column: `with ${plural(units, "delivered unit")}`,
+    quota_column: `with quotas of ${plural(units, "unit")}`,
+  }[meaning];
+  return `${plural(products.length, "product")} ${numbers ?? "with limits"}`;
+}
+
+/** @param {Preview} preview */
 function findings({ fault, bad_rows, stock }) {
-  const units = stock?.products.reduce((sum, [, number]) => sum + (Number(number) || 0), 0) ?? 0;
   const skus = stock?.products.map(([sku]) => sku) ?? [];
   const byLetters = Map.groupBy(skus, (sku) => sku.toLowerCase());
   const twins = [...byLetters.values()].filter((group) => group.length > 1).flat();
-  const asksForColumns = fault?.startsWith("no header has");
   return [
-    asksForColumns &&
-      banner(
-        "info",
-        "Choose the two columns above",
-        h("p", {}, "Sluice cannot tell which column has the SKUs, and which has the units."),
-      ),
+    stock?.warnings.map((text) => banner("warn", "Check this first", h("p", {}, text))),
     fault &&
-      !asksForColumns &&
+      !lacksColumns(fault) &&
       banner("bad", "The file cannot be used like this", h("p", {}, sentence(fault))),
     stock &&
       banner(
         "good",
-        `${plural(stock.products.length, "product")} with ${plural(units, "unsold unit")}`,
+        summary(stock),
         stock.notes.map((text) => h("p", {}, text)),
       ),
     twins.length > 0 &&

@@ -1,7 +1,7 @@
 //! How many units of each product a drop can still take, and when. With this, the check of one drop
 //! sees all others.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, Error, ProductKey, SaleName};
@@ -19,6 +19,11 @@ pub(crate) struct DropAppetite {
     has_slots: bool,
     /// The public starts of its rounds, from the present one on.
     starts_ms: Vec<u64>,
+    ends_ms: Vec<u64>,
+    has_usual_orders: bool,
+    /// The products that it offers, and those that its bundles contain.
+    offered: HashSet<ProductKey>,
+    parts: HashSet<ProductKey>,
     shared: QuotaUse,
     products: HashMap<ProductKey, QuotaUse>,
 }
@@ -91,12 +96,16 @@ impl DropAppetite {
             *used =
                 QuotaUse { quota: own.quota.min(shared.quota.saturating_add(used.quota)), ..*own };
         }
-        let rounds = terms.calendar.rounds_from(now_ms).take(ROUNDS_MAX);
+        let rounds = Vec::from_iter(terms.calendar.rounds_from(now_ms).take(ROUNDS_MAX));
         Self {
             id: status.map_or(u64::MAX, |status| status.id),
             keeps_back: terms.added.keeps_back,
             has_slots: !terms.calendar.slots.is_empty(),
-            starts_ms: rounds.map(|round| round.opens_ms).collect(),
+            starts_ms: rounds.iter().map(|round| round.opens_ms).collect(),
+            ends_ms: rounds.iter().map(|round| round.closes_ms).collect(),
+            has_usual_orders: terms.added.has_usual_orders,
+            offered: offers.iter().map(|(key, ..)| (*key).clone()).collect(),
+            parts: offers.iter().flat_map(|(.., parts)| *parts).map(|it| it.0.clone()).collect(),
             shared,
             products,
         }
@@ -115,6 +124,22 @@ impl DropAppetite {
     /// The same for its present round and all products, if they share a quota.
     pub(crate) fn shared_need(&self) -> Option<u64> {
         Some(self.shared.left_in(1)).filter(|units| *units < NO_QUOTA)
+    }
+
+    /// The units of a product that it keeps from usual orders at this time.
+    pub(crate) fn kept_at(&self, time_ms: u64, key: &ProductKey) -> u64 {
+        let is_running = self.starts_ms.first().is_some_and(|start_ms| *start_ms <= time_ms);
+        if self.keeps_back || is_running { self.need(key) } else { 0 }
+    }
+
+    /// The parts of the other drop's bundles that nobody gets while this one runs.
+    pub(crate) fn stopped_parts<'a>(&'a self, other: &'a Self) -> Vec<&'a ProductKey> {
+        let overlaps = self.starts_ms.iter().zip(&self.ends_ms).any(|(start_ms, end_ms)| {
+            let next = other.ends_ms.partition_point(|other_ms| other_ms <= start_ms);
+            other.starts_ms.get(next).is_some_and(|other_ms| other_ms < end_ms)
+        });
+        let parts = other.parts.intersection(&self.offered);
+        parts.filter(|_| overlaps && !self.has_usual_orders).collect()
     }
 
     pub(crate) fn has_later_slots(&self) -> bool {

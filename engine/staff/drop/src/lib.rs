@@ -8,6 +8,7 @@
 //! - `rules`: the terms of a drop as a shop says them; `groups`: its consumer groups
 //! - `presale`: a number or a share; `appetite`: what a drop can still take of the stock
 //! - `outside`: whether a product sells outside drops; `binding`: what limits its units
+//! - `loss`: what counts write off; `entries`: when a later start shuts a raffle
 //! - `wanted`: what a file asks for; `memo`: what it said last; `catalogue`: what the cluster has
 //! - `file`: reads a file, and writes one from a catalogue
 //! - `readiness`: what is missing in a catalogue; `refusal`: the ledger's refusals in words
@@ -26,10 +27,12 @@ mod catalogue;
 mod clock;
 mod dates;
 mod demand;
+mod entries;
 mod error;
 mod file;
 mod groups;
 mod history;
+mod loss;
 mod memo;
 mod outside;
 mod plan;
@@ -54,12 +57,18 @@ mod wanted;
 pub use binding::read_bindings;
 pub use catalogue::DropCatalogue;
 pub use demand::DropDemand;
+pub use entries::describe_shut_entries;
 pub use error::DropError;
-pub use file::{ROUND_GAP_MS, drop_schema, read_drop_text, write_drop_file};
+pub use file::{
+    JsonFileError, ROUND_GAP_MS, SENT_SHEET_BYTES_MAX, drop_schema, read_as_json, read_drop_text,
+    read_sent_drop, sent_sheet_options, write_drop_file,
+};
 pub use history::describe_edit;
+pub use loss::StockLoss;
 pub use outside::{outside_drops, sells_outside_drops};
-pub use plan::DropPlan;
+pub use plan::{DropPlan, PlanEffect};
 pub use problems::{ProblemSeverity, SaleProblem, SaleReadiness};
+pub use readiness::RoomDoors;
 pub use refusal::explain_refusal;
 pub use remarks::{PlanOptions, PlanRemark, PlanSubject, RemarkBlock};
 pub use renewal::{read_renewal, read_renewal_at, renewal_hour};

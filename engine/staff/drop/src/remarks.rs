@@ -52,6 +52,19 @@ pub enum PlanSubject {
 }
 
 impl PlanSubject {
+    /// The name of its kind in JSON.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Drop => "drop",
+            Self::Sale => "sale",
+            Self::WaitingRoom => "waiting_room",
+            Self::WaitingList => "waiting_list",
+            Self::StockFile => "stock_file",
+            Self::Product(_) => "product",
+            Self::Group(_) => "group",
+        }
+    }
+
     pub(crate) fn remark(&self, text: impl Into<String>) -> PlanRemark {
         PlanRemark { subject: self.clone(), text: text.into() }
     }
@@ -128,4 +141,16 @@ pub(crate) fn yes_or_no(is_so: bool) -> String {
 
 pub(crate) fn units(count: u64) -> String {
     format!("{count} unit{}", if count == 1 { "" } else { "s" })
+}
+
+/// A number with commas between its thousands.
+pub(crate) fn grouped(number: u64) -> String {
+    match number {
+        ..1000 => number.to_string(),
+        _ => format!("{},{:03}", grouped(number / 1000), number % 1000),
+    }
+}
+
+pub(crate) fn count_of(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
 }

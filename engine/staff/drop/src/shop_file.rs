@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::error::DropError;
-use crate::file::{has_older_form, read_drop, read_text};
+use crate::file::{SheetSource, has_older_form, read_drop, read_text};
 use crate::sale::{WantedSale, read_sale};
 use crate::wanted::WantedDrop;
 
@@ -26,6 +26,6 @@ pub fn read_shop_file(path: &Path) -> Result<ShopFile, DropError> {
     if has_older_form(&text) {
         read_sale(&text, path.parent()).map(ShopFile::Sale)
     } else {
-        read_drop(&text, path.parent()).map(ShopFile::Drop)
+        read_drop(&text, SheetSource::of_folder(path.parent())).map(ShopFile::Drop)
     }
 }

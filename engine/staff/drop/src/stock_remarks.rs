@@ -9,6 +9,9 @@ use crate::remarks::{PlanRemark, PlanSubject};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StockRemarks {
     pub(crate) notes: Vec<PlanRemark>,
+    pub(crate) warnings: Vec<PlanRemark>,
+    /// The question for a column that was read as a count, although nothing says that it is one.
+    pub(crate) assumption: Option<PlanRemark>,
     /// Whether its header says that the counts lack the sold units.
     pub(crate) says_free_units: bool,
     pub(crate) titles: HashMap<ProductKey, String>,

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use sluice_client::{ProductKey, SaleName};
+use sluice_client::{Client, Error, ProductKey, ReservationKey, SaleName};
 use sluice_protocol::drops::{DropTerms, OfferTerms, Packed};
 use sluice_protocol::packed;
 
@@ -25,11 +25,18 @@ pub struct WantedDrop {
     pub(crate) products: Vec<WantedProduct>,
     /// Uploaded counts, which replace the stock of their products.
     pub(crate) counts: HashMap<ProductKey, WantedStock>,
-    /// The units that staff add to existing products.
-    pub(crate) deliveries: HashMap<ProductKey, u32>,
+    /// The units that arrive. The ledger remembers them, so the memo does not.
+    pub(crate) deliveries: HashMap<ProductKey, WantedDelivery>,
     pub(crate) groups: Vec<WantedGroup>,
     pub(crate) stock_file: StockRemarks,
     pub(crate) notes: Vec<PlanRemark>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct WantedDelivery {
+    /// Without one, only the revision of the drop keeps it from counting twice.
+    pub(crate) id: Option<ReservationKey>,
+    pub(crate) units: u32,
 }
 
 packed! {
@@ -84,9 +91,21 @@ impl WantedDrop {
         self.counts.insert(product.clone(), WantedStock::Count { units, taken_ms });
     }
 
-    /// Adds units to an existing product, whatever its stock is by then.
-    pub fn set_delivery(&mut self, product: &ProductKey, units: u32) {
-        self.deliveries.insert(product.clone(), units);
+    /// Adds units to a product, whatever its stock is by then.
+    pub fn set_delivery(&mut self, product: &ProductKey, units: u32, id: Option<ReservationKey>) {
+        self.deliveries.insert(product.clone(), WantedDelivery { id, units });
+    }
+
+    /// See [`StockRemarks::keep_earlier_names`].
+    pub(crate) async fn keep_earlier_names(&mut self, client: &Client) -> Result<(), Error> {
+        let deliveries =
+            Vec::from_iter(self.products.iter().map(|it| self.deliveries.remove(&it.key)));
+        let keys = self.products.iter_mut().map(|product| &mut product.key).collect();
+        self.stock_file.keep_earlier_names(client, keys).await?;
+        let renamed = self.products.iter().zip(deliveries);
+        self.deliveries =
+            renamed.filter_map(|(it, delivery)| Some((it.key.clone(), delivery?))).collect();
+        Ok(())
     }
 
     /// The file with numbers in place of shares, for a ledger that cannot store a share.

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use sluice_input::{quote, trim};
 
 use crate::header::HeaderNames;
+use crate::meaning::{MEANING_QUESTION, advise_meanings};
 use crate::shop::{ShopFormat, ShopRules};
 use crate::side_columns::SideColumns;
 use crate::stock::StockOptions;
@@ -78,6 +79,8 @@ pub(crate) struct HeaderSearch {
     widest: Option<(usize, String)>,
     /// Whether this row has a column for products.
     has_key: bool,
+    /// The way out for each of its columns whose header names other numbers than counts.
+    advice: Vec<String>,
 }
 
 impl HeaderSearch {
@@ -87,17 +90,26 @@ impl HeaderSearch {
             Some(_) => format!(" (you have named {})", quote_all(named.map(|name| &name[..]))),
             None => String::new(),
         };
+        let numbers = options.meaning.plural();
         match (self.cause, self.widest, self.damage) {
             (Some(cause), ..) | (None, None, Some(cause)) => cause,
             (None, None, None) => "it is empty".to_owned(),
+            (None, Some((_, widest)), _)
+                if self.has_key && wanted.is_empty() && !self.advice.is_empty() =>
+            {
+                format!(
+                    "no header has a column for counts, and {widest}. {}",
+                    self.advice.join(". ")
+                )
+            }
             (None, Some((2.., widest)), _) if self.has_key => format!(
-                "no header has a column for counts{wanted}, and {widest}. Name the column with \
-                 --count-column, or export the stock too. If each store has one, name them all"
+                "no header has a column for {numbers}{wanted}, and {widest}. {MEANING_QUESTION}. \
+                 If each store has a count, name them all"
             ),
             (None, Some((_, widest)), _) => format!(
-                "no header has a column for products and one for counts{wanted}, and {widest}. \
-                 Name the columns with --key-column and --count-column, or add a header such as \
-                 `sku,stock`"
+                "no header has a column for products and one for {numbers}{wanted}, and {widest}. \
+                 Name the products with --key-column, or add a header such as `sku,stock`. \
+                 {MEANING_QUESTION}"
             ),
         }
     }
@@ -122,6 +134,7 @@ pub(crate) fn find_header(
             let cells = quote_all(row.cells.iter().map(|(_, cell)| &*cell.text));
             search.widest = Some((row.cells.len(), format!("row {} has {cells}", row.number)));
             search.has_key = find_keys(&names, options).is_ok_and(|keys| !keys.is_empty());
+            search.advice = advise_meanings(row.cells.iter().map(|(_, cell)| &*cell.text));
         }
         title_rows.push(row.number);
     }
@@ -185,7 +198,8 @@ fn read_layout(
     let headers = (0..width).map(|column| names.row.text(column).to_owned()).collect();
     let taken = keys.iter().chain(&counts).chain(&location).copied();
     let count = (!has_location_headers || adds_columns).then_some(counts[0]);
-    let side = SideColumns::new(names, &shop, taken, count, options);
+    let unshipped = find_unshipped(names, options, has_location_headers)?;
+    let side = SideColumns::new(names, &shop, taken, [count, unshipped], options);
     Ok(Some(TableLayout {
         shop,
         titles: TitleColumn::find(names, &keys, location, options)?,
@@ -316,6 +330,20 @@ fn find_location_headers(names: &HeaderNames<'_>) -> Result<Vec<usize>, String> 
 /// Words such as those of `West End` only show a term in a header like `sale_end`.
 fn is_term(header: &str, name: &str) -> bool {
     find_term_flags(if header.contains('_') { header } else { "" }, name).is_some()
+}
+
+fn find_unshipped(
+    names: &HeaderNames<'_>,
+    options: &StockOptions,
+    has_location_headers: bool,
+) -> Result<Option<usize>, String> {
+    let Some(name) = &options.unshipped_column else { return Ok(None) };
+    if has_location_headers {
+        return Err("unshipped units cannot come off several columns: write one count in each row"
+            .to_owned());
+    }
+    let missing = || format!("it has no column {}: correct --unshipped-column", quote(name));
+    names.only(&names.all_named(name), "--unshipped-column")?.ok_or_else(missing).map(Some)
 }
 
 fn find_location(names: &HeaderNames<'_>, options: &StockOptions) -> Result<Option<usize>, String> {

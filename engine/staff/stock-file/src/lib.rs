@@ -8,7 +8,7 @@
 //! - `xml`: the elements and texts of such a part
 //! - `number_format`: how a sheet shows a product; `unformatted`: the product of its bare value
 //! - `words`: the words for sums, for units that are not for sale, and for terms
-//! - `header`: the names of the columns
+//! - `header`: the names of the columns; `meaning`: what their numbers are
 //! - `layout`: finds the header, and the columns with products, counts and locations
 //! - `shop`: the rules of each shop's export
 //! - `side_columns`: the other columns that lower a count, or seem to have an effect
@@ -33,6 +33,7 @@ mod family;
 mod header;
 mod layout;
 mod locations;
+mod meaning;
 mod moment;
 mod number_format;
 pub mod orders;
@@ -57,6 +58,7 @@ use std::io::Read;
 use std::path::Path;
 
 pub use header::column_choices;
+pub use meaning::{ColumnMeaning, MEANING_QUESTION};
 pub use moment::count_moment;
 pub use stock::{
     FILE_BYTES_MAX, FILE_PRODUCTS_MAX, FILE_ROWS_MAX, LeftOutRows, RowRemarks, StockFile,
@@ -87,6 +89,12 @@ pub fn read_stock_file(
     let mut bytes = Vec::new();
     input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     check_size(bytes.len() as u64)?;
+    meaning::read_columns(options, |options, is_last| {
+        read_column(if is_last { std::mem::take(&mut bytes) } else { bytes.clone() }, options)
+    })
+}
+
+fn read_column(bytes: Vec<u8>, options: &StockOptions) -> Result<StockFile, StockFileError> {
     let records = match bytes[..] {
         [b'P', b'K', 3, 4, ..] => workbook::read_workbook(&bytes, options)?,
         [0xD0, 0xCF, 0x11, 0xE0, ..] => {

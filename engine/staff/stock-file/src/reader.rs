@@ -8,6 +8,7 @@ use sluice_protocol::ProductKey;
 
 use crate::family::ProductFamilies;
 use crate::layout::TableLayout;
+use crate::meaning::ColumnMeaning;
 use crate::records::{RowFault, StockRecord, StockRecords};
 use crate::shop::{RowRule, ShopFormat};
 use crate::side_columns::SideValues;
@@ -126,12 +127,14 @@ impl RecordReader<'_> {
             Ok(_) if self.repeats_store_view(row, cell) => Ok(RowRule::Skip("another store view")),
             rule => rule,
         };
+        let is_count = self.options.meaning == ColumnMeaning::Count;
         let record = match rule {
             Ok(RowRule::Skip(kind)) => {
                 self.records.left_out.push(row.number, kind);
                 None
             }
             _ if row.is_hidden => Some(self.push(row, location, Err(HIDDEN.into()))),
+            _ if !is_count => Some(self.push_number(row, column, location)),
             rule => {
                 let counted = rule.and_then(|rule| self.apply_rule(row, column, rule));
                 Some(self.push(row, location, counted.map_err(Into::into)))
@@ -140,6 +143,34 @@ impl RecordReader<'_> {
         let layout = &self.records.layout;
         let key = row.text_of(layout.keys.first().copied());
         self.families.add(&layout.shop, row, [key, cell], record);
+    }
+
+    /// Another number than a count stands as it is written, whatever a shop's columns say.
+    fn push_number(&mut self, row: &TableRow<'_>, column: usize, location: usize) -> usize {
+        use ColumnMeaning::{Delivery, Limit};
+        let meaning = self.options.meaning;
+        let count = row.value(column).and_then(|cell| {
+            let is_none = ["none", "unlimited"].iter().any(|it| cell.eq_ignore_ascii_case(it));
+            match meaning {
+                Limit if is_none || cell.is_empty() => Ok(None),
+                _ if cell.is_empty() => {
+                    Err("the number is missing: write one, or delete the row".to_owned())
+                }
+                Delivery if is_none => Err("a delivery is a number of units".to_owned()),
+                _ if is_none => Ok(None),
+                _ => match self.read_cell(cell)? {
+                    Some(WrittenCount::Negative) => {
+                        Err("the number is negative: correct it".to_owned())
+                    }
+                    Some(WrittenCount::Units(0)) if meaning == Limit => {
+                        Err("a limit is at least 1: leave the cell empty for none".to_owned())
+                    }
+                    count => Ok(count),
+                },
+            }
+        });
+        let counted = count.map(|count| RowCount { count, ..RowCount::default() });
+        self.push(row, location, counted.map_err(Into::into))
     }
 
     fn apply_rule(

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sluice_input::quote;
 
 use crate::header::HeaderNames;
+use crate::meaning::ColumnMeaning;
 use crate::shop::{ShopFormat, ShopRules};
 use crate::stock::StockOptions;
 use crate::table::{TableRow, flag_with};
@@ -62,12 +63,12 @@ pub(crate) struct SideColumns {
 
 impl SideColumns {
     /// `taken` has the columns of products, counts and locations. `count` is `None` if each
-    /// location has a column, which is one of units for sale.
+    /// location has a column, which is one of units for sale. `unshipped` is always subtracted.
     pub(crate) fn new(
         names: &HeaderNames<'_>,
         shop: &ShopRules,
         taken: impl Iterator<Item = usize>,
-        count: Option<usize>,
+        [count, unshipped]: [Option<usize>; 2],
         options: &StockOptions,
     ) -> Self {
         let taken: BTreeSet<usize> = taken.chain(shop.columns()).collect();
@@ -79,6 +80,8 @@ impl SideColumns {
         let mut side = Self { is_net, ..Self::default() };
         for (column, name) in names.folded.iter().filter(|(column, _)| !taken.contains(column)) {
             let role = match &name[..] {
+                _ if options.meaning != ColumnMeaning::Count => None,
+                _ if unshipped == Some(*column) => Some(ColumnRole::Withheld),
                 name if is_withheld(name) && is_net => None,
                 name if is_withheld(name) && is_gross_wanted => Some(ColumnRole::NotSubtracted),
                 name if is_withheld(name) => Some(ColumnRole::Withheld),
@@ -156,7 +159,13 @@ impl SideColumns {
                     note(&|| unpublished_note(row, text));
                 }
                 ColumnRole::Term(flags) if has_term(header, text) => {
-                    note(&|| format!("is ignored. Use {flags}, for all products of a file"));
+                    note(&|| match ColumnMeaning::of_header(header) {
+                        Some(meaning @ ColumnMeaning::Limit) => format!(
+                            "is ignored. Name it with {}. An import has {flags}, for all its products",
+                            meaning.naming()
+                        ),
+                        _ => format!("is ignored. Use {flags}, for all products of a file"),
+                    });
                 }
                 _ => {}
             }

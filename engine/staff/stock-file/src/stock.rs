@@ -6,6 +6,8 @@ use std::io;
 use sluice_input::TextEncoding;
 use sluice_protocol::ProductKey;
 
+use crate::meaning::ColumnMeaning;
+
 /// The largest file. The whole file is in memory.
 pub const FILE_BYTES_MAX: u64 = 256 << 20;
 
@@ -29,6 +31,16 @@ pub struct StockOptions {
     pub key_columns: Vec<String>,
     /// The column with the counts, or one for each location.
     pub count_columns: Vec<String>,
+    /// The column with those of the counted units that are sold and not yet shipped.
+    pub unshipped_column: Option<String>,
+    /// The column with units that have arrived. With it, the file has no counts.
+    pub delivery_column: Option<String>,
+    /// The column with quotas. With it, the file has counts only if their column is named.
+    pub quota_column: Option<String>,
+    /// The same for the limits of each customer.
+    pub limit_column: Option<String>,
+    /// What `count_columns` have, while one of these columns is read in their place.
+    pub(crate) meaning: ColumnMeaning,
     /// Whether the products get their titles.
     pub reads_titles: bool,
     /// The column with these titles.
@@ -85,8 +97,12 @@ pub struct StockRow {
     /// The product that earlier releases have read, if the format of its cell adds to the value.
     /// See [`StockFile::keep_unformatted`].
     pub unformatted: Option<ProductKey>,
-    /// Its units.
+    /// Its number in the column that has the [`StockFile::meaning`].
     pub supply: Supply,
+    /// Its quota, if the file has quotas.
+    pub quota: Option<Supply>,
+    /// Its limit for each customer, if the file has one for it.
+    pub limit: Option<u32>,
     /// Its title, with [`StockOptions::reads_titles`].
     pub title: Option<Box<str>>,
 }
@@ -99,8 +115,14 @@ pub struct StockFile {
     pub format: &'static str,
     /// The headers of the columns that name the products.
     pub key_columns: Vec<String>,
-    /// The headers of the columns with the counts.
+    /// The headers of the columns with the numbers in [`StockRow::supply`].
     pub count_columns: Vec<String>,
+    /// What these numbers are. If the file has units, they are these.
+    pub meaning: ColumnMeaning,
+    /// Whether they only count as counts because neither the options nor the file say otherwise.
+    pub is_meaning_assumed: bool,
+    /// Sentences about what may be a mistake, which a person should read before any change.
+    pub warnings: Vec<String>,
     /// The header of the column with the titles, if they were read.
     pub title_column: Option<String>,
     /// Whether the file itself says that its counts lack the sold units, as `Available` does.

@@ -7,6 +7,7 @@ use sluice_input::quote;
 use sluice_protocol::ProductKey;
 use sluice_protocol::limits::QUANTITY_MAX;
 
+use crate::meaning::ColumnMeaning;
 use crate::records::{StockRecord, StockRecords};
 use crate::shop::ShopFormat;
 use crate::stock::{FILE_PRODUCTS_MAX, LeftOutRows, RowRemarks, StockOptions, StockRow, Supply};
@@ -22,6 +23,8 @@ pub(crate) struct StockTotals {
     pub(crate) faults: RowRemarks,
     /// The rows with a fault, and the other rows of their products.
     pub(crate) unclear: LeftOutRows,
+    /// If rows are added up: those with as many units as the others of their product together.
+    pub(crate) possible_sums: Vec<u32>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +43,7 @@ pub(crate) fn add_up(
     let mut adder = RecordAdder {
         records,
         adds_rows: options.adds_rows,
+        meaning: options.meaning,
         mark: options.decimal_mark.or(match records.marks[..] {
             [mark] => Some(mark),
             _ => None,
@@ -52,6 +56,9 @@ pub(crate) fn add_up(
         return Err(format!("it has more than the {FILE_PRODUCTS_MAX} products of a ledger"));
     }
     let mut totals = StockTotals::default();
+    if options.adds_rows {
+        totals.possible_sums = find_possible_sums(&records.list, &results);
+    }
     let mut last_unclear = 0;
     for (record, result) in records.list.iter().zip(results) {
         let sum = record.product.as_ref().ok().and_then(|product| adder.sums.get_mut(product));
@@ -74,6 +81,20 @@ pub(crate) fn add_up(
         totals.join_parts();
     }
     Ok(totals)
+}
+
+/// Some exports have a row for a listing with the sum of its variations, all under one SKU.
+fn find_possible_sums(records: &[StockRecord], results: &[Result<NetCount, String>]) -> Vec<u32> {
+    let rows = records.iter().zip(results).filter_map(|(record, result)| {
+        let units = result.as_ref().ok()?.supply.units().filter(|units| *units > 0)?;
+        Some(((record.product.as_ref().ok()?, record.location), u64::from(units), record.row))
+    });
+    let mut sums = HashMap::<_, u64>::new();
+    rows.clone().for_each(|(place, units, _)| *sums.entry(place).or_default() += units);
+    let halves = rows.filter(|(place, units, _)| {
+        sums.get(place) == Some(&(2 * units)) && sums.remove(place).is_some()
+    });
+    halves.map(|(.., row)| row).collect()
 }
 
 impl StockTotals {
@@ -99,6 +120,8 @@ impl StockTotals {
                 product: key.clone(),
                 unformatted,
                 supply,
+                quota: None,
+                limit: None,
                 title: record.title.clone(),
             });
         }
@@ -133,6 +156,7 @@ struct NetCount {
 struct RecordAdder<'a> {
     records: &'a StockRecords,
     adds_rows: bool,
+    meaning: ColumnMeaning,
     mark: Option<char>,
     sums: HashMap<&'a ProductKey, ProductSum>,
     /// The last row of each product at each location, and why no row can be added to it.
@@ -173,7 +197,10 @@ impl<'a> RecordAdder<'a> {
             // It may be a correction of another row, so 0 would invent units.
             NetCount { note, .. } => note.map(|_| "has less than 0 units"),
         };
-        let earlier = self.rows.insert((product, record.location), (record.row, doubt));
+        // Only units are at locations.
+        let has_units = matches!(self.meaning, ColumnMeaning::Count | ColumnMeaning::Delivery);
+        let location = if has_units { record.location } else { 0 };
+        let earlier = self.rows.insert((product, location), (record.row, doubt));
         let Some((earlier, earlier_doubt)) = earlier else { return Ok(count) };
         if !self.adds_rows {
             return Err(self.describe_repeat(product, record, earlier));

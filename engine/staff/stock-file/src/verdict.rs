@@ -6,6 +6,7 @@ use sluice_input::quote;
 use sluice_protocol::ProductKey;
 
 use crate::header::column_choices;
+use crate::meaning::{ColumnMeaning, doubt_counts};
 use crate::records::StockRecords;
 use crate::shop::ShopFormat;
 use crate::stock::{RowRemarks, StockFile, StockFileError, StockOptions, UnclearRows};
@@ -42,7 +43,7 @@ pub(crate) fn judge(
         let note = check_locations(&totals, &records)?;
         records.file_notes.extend(note);
     }
-    Ok(accept(records, totals))
+    Ok(accept(records, totals, options))
 }
 
 /// Names each record that has no usable SKU, or shares it with another variant. Returns their
@@ -91,10 +92,16 @@ fn refuse(
             products(clear)
         ));
     }
-    let has_repeats = !options.adds_rows
+    let mut has_repeats = false;
+    if !options.adds_rows
         && records.layout.shop.format == ShopFormat::Table
-        && add_up(&records, &StockOptions { adds_rows: true, ..options.clone() })?.faults.count
-            < faults.count;
+        && options.meaning != ColumnMeaning::Limit
+    {
+        let added = add_up(&records, &StockOptions { adds_rows: true, ..options.clone() })?;
+        let question = doubt_sums(&added.possible_sums);
+        has_repeats = added.faults.count < faults.count && question.is_none();
+        ways_out.extend(question.map(|it| format!("{it} Leave one row for each product.")));
+    }
     if has_repeats {
         ways_out.push(
             "If each row has other units, such as a delivery, add them up with --add-rows.".into(),
@@ -117,7 +124,20 @@ fn refuse(
     Ok(StockFileError::Rows(UnclearRows { rows: faults, ways_out, has_repeats }))
 }
 
-fn accept(records: StockRecords, mut totals: StockTotals) -> StockFile {
+fn doubt_sums(rows: &[u32]) -> Option<String> {
+    let more = match rows.len() {
+        0 => return None,
+        1 => String::new(),
+        len => format!(", and so have {} more rows", len - 1),
+    };
+    Some(format!(
+        "Row {} has as many units as the other rows of its product together{more}. It may be \
+        their sum, which must not be added.",
+        rows[0]
+    ))
+}
+
+fn accept(records: StockRecords, mut totals: StockTotals, options: &StockOptions) -> StockFile {
     forget_shared(&mut totals.products);
     let StockRecords { layout, locations, left_out, mut file_notes, .. } = records;
     let choices = column_choices(&layout.headers);
@@ -149,11 +169,24 @@ fn accept(records: StockRecords, mut totals: StockTotals) -> StockFile {
     if let Some(list) = names.find(|name| is_table && name.contains(',')) {
         file_notes.push(format!("A cell with commas, such as {}, is one product.", quote(list)));
     }
+    let is_named = !options.count_columns.is_empty();
+    let mut warnings = Vec::from_iter(doubt_sums(&totals.possible_sums));
+    let mut is_meaning_assumed = false;
+    if is_table && options.meaning == ColumnMeaning::Count && !count_columns.is_empty() {
+        let doubts = doubt_counts(&count_columns, &unread_columns, is_named);
+        let says_count = layout.has_location_headers
+            || ColumnMeaning::of_header(&count_columns[0]) == Some(ColumnMeaning::Count);
+        is_meaning_assumed = !is_named && (!says_count || !doubts.is_empty());
+        warnings.extend(doubts);
+    }
     let counted = locations.all.into_iter().filter(|it| it.exclusion.is_none());
     StockFile {
         format: layout.shop.format.name(),
         key_columns: headers(&layout.keys),
         count_columns,
+        meaning: options.meaning,
+        is_meaning_assumed,
+        warnings,
         title_column,
         says_free_units: !is_table || layout.side.is_net || layout.side.subtracts(),
         unread_columns,

@@ -176,7 +176,7 @@ fn labels(trails: &[ItemTrail]) -> Vec<String> {
         (Some(origin), _) => Some(format!("Got by {}", origin.kind.name())),
         _ if first.staff_reason().is_some() => None,
         (_, ReservationState::Confirmed) => has_units.then(|| "Paid".to_owned()),
-        (_, ReservationState::Held) => Some("In the cart".to_owned()),
+        (_, ReservationState::Held) => Some("Held".to_owned()),
         (_, ReservationState::Expired) => Some("Not paid".to_owned()),
         _ if first.item.reason == REASON_RELEASED => Some("Released by the buyer".to_owned()),
         _ => Some("Cancelled".to_owned()),

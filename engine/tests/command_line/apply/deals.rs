@@ -189,7 +189,7 @@ fn a_delivery_adds_to_the_stock_as_it_is_by_then() {
     apply(&shop, LIVE, "", "applied");
     let mut form = read_drop_text(&shop.run("sluice drop export drop")).unwrap();
     shop.run("sluice product write-off A 30");
-    form.set_delivery(&"A".into(), 20);
+    form.set_delivery(&"A".into(), 20, None);
     with_drop(&shop, "drop", async |drop| {
         let options = PlanOptions { is_by_staff: true, ..PlanOptions::default() };
         let plan = DropPlan::read(drop.client, &form, &options).await.unwrap();

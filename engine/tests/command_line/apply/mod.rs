@@ -3,6 +3,8 @@
 //! - `reading`: all keys, mistakes, and the export
 //! - `weeks`: several drops of one product; `slots`: slots on the clocks of a zone
 //! - `staff`: changes from both sides; `counts`: stock files
+//! - `sheets`: quotas, deliveries and large losses; `route`: the same over HTTP
+//! - `effects`: each first sentence of a plan comes true, and none is missing
 //! - `deals`: everyday products, what binds them, and advice that is followed
 //! - `promises`: what the check and an old file mean as time passes, on a node in memory
 //! - `waiting_carts`: the table `[waiting_list]`, and what staff see of its carts
@@ -12,9 +14,12 @@
 
 mod counts;
 mod deals;
+pub mod effects;
 mod older_form;
 mod promises;
 mod reading;
+mod route;
+mod sheets;
 mod slots;
 mod staff;
 mod surprises;

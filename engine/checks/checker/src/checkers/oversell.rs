@@ -171,6 +171,16 @@ impl OversellChecker {
                 RecordedRequest::SetStock(item) => {
                     totals.entry(item.product().0).or_default().restocked += item.stock();
                 }
+                RecordedRequest::Deliver(item)
+                    if counted_restocks.insert((
+                        item.delivery(),
+                        item.product(),
+                        item.quantity(),
+                    )) =>
+                {
+                    totals.entry(item.product().0).or_default().restocked +=
+                        u64::from(item.quantity());
+                }
                 RecordedRequest::SetCount(item)
                     if counted_restocks.insert((item.id(), item.product(), item.units())) =>
                 {

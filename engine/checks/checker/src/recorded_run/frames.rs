@@ -84,6 +84,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::Restock(items) => each(items, texts, Call::Restock),
         R::WriteOff(items) => each(items, texts, Call::WriteOff),
         R::SetCount(items) => each(items, texts, Call::SetCount),
+        R::Deliver(items) => each(items, texts, Call::Deliver),
         R::SetStock(items) => each(items, texts, Call::SetStock),
         R::Seal(items) => each(items, texts, Call::Seal),
         R::Retire(items) => each(items, texts, Call::Retire),

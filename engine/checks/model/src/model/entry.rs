@@ -101,6 +101,7 @@ impl ModelApplier<'_> {
             Command::WriteOff(change) => Ok(self.write_off(change)),
             Command::Count(item) => Ok(self.count(item)),
             Command::SetStock(item) => self.set_stock(item),
+            Command::Deliver(item) => Ok(self.deliver(item)),
             Command::Seal(product) => Ok(self.seal(*product)),
             Command::Retire(product) => self.retire(*product),
             Command::SetDraws(item) => self.set_draws(item),

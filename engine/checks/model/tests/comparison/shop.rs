@@ -20,7 +20,7 @@ use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::listed::ListedHead;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SaleName, SaleProductItem};
-use sluice_protocol::stock::{BuyerItem, CountItem, SetStockItem};
+use sluice_protocol::stock::{BuyerItem, CountItem, DeliveryItem, SetStockItem};
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
@@ -289,6 +289,11 @@ impl RandomShop {
         let target = SetStockItem::new(id.into(), product.into(), self.pick(&[2, 12, 40, 40]));
         match self.random.u32(..14) {
             10.. => Batch::SetStock(vec![target]),
+            // Few ids and quantities, so that deliveries are repeated.
+            3 if quantity < 7 => {
+                let item = DeliveryItem::new((id % 3).into(), product.into(), quantity % 3);
+                Batch::Deliver(vec![item.preview(), item])
+            }
             0..4 => Batch::Restock(vec![StockChangeCommand { id, product, quantity }]),
             4..7 => Batch::WriteOff(vec![StockChangeCommand { id, product, quantity }]),
             _ => self.count(product),

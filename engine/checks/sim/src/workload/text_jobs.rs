@@ -11,8 +11,10 @@ use sluice_protocol::request::{
     ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem,
 };
 use sluice_protocol::response::ProductView;
-use sluice_protocol::stock::{CountItem, ListReservationsItem, REASON_SHORTFALL, SetStockItem};
-use sluice_protocol::{Answer, ProductId, ReservationState, Status, UserId};
+use sluice_protocol::stock::{
+    CountItem, DeliveryItem, ListReservationsItem, REASON_SHORTFALL, SetStockItem,
+};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
 use super::choices::{SECOND_US, draw_start, follow_up_requests};
 use super::client_job::{ClientJob, JobRequest, JobSteps};
@@ -161,7 +163,16 @@ impl ShopUser<'_> {
     fn set_stock(&mut self) -> JobSteps {
         let id = self.plan.new_id(&mut self.random, self.at_us);
         let product = ProductId(self.random.between(1, self.plan.products));
-        let request = Request::SetStock(SetStockItem::new(id, product, self.random.below(300)));
+        let units = self.random.below(300);
+        let request = match units % 3 {
+            // Few ids, so that the same delivery comes again, also with other units.
+            0 => Request::Deliver(DeliveryItem::new(
+                ReservationId(1 + u128::from(units % 4)),
+                product,
+                1 + units as u32 / 150,
+            )),
+            _ => Request::SetStock(SetStockItem::new(id, product, units)),
+        };
         vec![(0, request), (self.random.log_uniform(100, SECOND_US), request)]
     }
 

@@ -6,8 +6,8 @@ use clap::{ArgGroup, Args};
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, DropSlot, Opening, Utc};
-use sluice_drop::{NewStart, move_start};
-use sluice_protocol::drops::{DropStatus, PAUSE_MESSAGE_MAX};
+use sluice_drop::{NewStart, ShopZone, describe_shut_entries, move_start};
+use sluice_protocol::drops::{DropStatus, NEVER, PAUSE_MESSAGE_MAX};
 
 use super::DropNameArgs;
 use super::state::with_new_state;
@@ -48,9 +48,9 @@ pub(super) fn resume(DropNameArgs { name, remote }: &DropNameArgs) -> Exit {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("start").required(true).args(["until", "delay"])))]
 pub struct PostponeArgs {
-    /// Start at this time, such as +2h or 2026-11-27T20:00+01:00
-    #[arg(long, value_name = "WHEN", value_parser = parse_time)]
-    until: Option<TimeArg>,
+    /// Start at this time, such as +2h, or "2026-11-27 20:00" in the zone of the drop
+    #[arg(long, value_name = "WHEN")]
+    until: Option<String>,
 
     /// Start later by this time, such as 30m. A repeated command moves it again
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
@@ -65,7 +65,9 @@ impl PostponeArgs {
         let ConfirmedDropArgs { question, drop } = &self.confirmed;
         drop.run_on_drop("sluice sale put --opens", async |client, status, at| {
             let now_ms = now_ms();
-            let start = match self.until.map(|until| until.resolve_ms(now_ms)) {
+            let terms = status.terms.as_ref().expect("it is a drop");
+            let until = self.until.as_deref().map(|text| read_start(text, &terms.zone));
+            let start = match until.transpose()?.map(|until| until.resolve_ms(now_ms)) {
                 Some(time_ms) if time_ms > now_ms => NewStart::At(time_ms),
                 Some(_) => {
                     return Err(usage_error(
@@ -85,9 +87,28 @@ impl PostponeArgs {
                     drop.name
                 ))?;
             }
-            move_round(client, "postponed", &status, start).await
+            let opens_ms = status.round.as_ref().map_or(NEVER, |round| round.opens_ms);
+            let new_ms = match start {
+                NewStart::At(time_ms) => time_ms,
+                NewStart::Later(delay_ms) => opens_ms.saturating_add(delay_ms),
+                NewStart::Now => opens_ms,
+            };
+            let shut = describe_shut_entries((terms, opens_ms), (terms, new_ms), at.time_ms);
+            shut.iter().try_for_each(|effect| question.ask(effect))?;
+            let output = move_round(client, "postponed", &status, start).await?;
+            Ok(shut.into_iter().fold(output, CommandOutput::note))
         })
     }
+}
+
+/// A time without an offset is in the zone of the drop, if its file has named one.
+fn read_start(text: &str, zone: &str) -> Result<TimeArg, CommandError> {
+    let zone = zone.parse::<ShopZone>().ok().filter(|_| !["", "UTC"].contains(&zone));
+    let time = parse_time(text).or_else(|why| match zone {
+        Some(zone) => zone.read(text).map(TimeArg::At),
+        None => Err(why),
+    });
+    time.map_err(|why| usage_error(format!("--until: {why}")))
 }
 
 /// Arguments of the commands that ask before they change a drop.

@@ -134,7 +134,7 @@ impl TrialArgs {
         if kept > 0 && !self.keep_orders {
             return Ok(CommandOutput::refusal("not_all_returned", fields).note(
                 "The trial has ended, but some of its units are still sold. Find their orders with \
-                 `sluice reservations`, and use `sluice return`.",
+                 `sluice orders`, and use `sluice return`.",
             ));
         }
         let outcome =

@@ -90,9 +90,14 @@ impl ApplyArgs {
         if self.dry_run {
             return Ok(self.finish(&view, false));
         }
-        if !plan.changes.is_empty() && (self.is_forced() || !plan.warnings.is_empty()) {
+        let stops_sales =
+            plan.effects.iter().any(|it| !["added", "written_off", "kept"].contains(&it.code));
+        if !plan.changes.is_empty()
+            && (self.is_forced() || stops_sales || !plan.warnings.is_empty())
+        {
             self.question.ask(EFFECT)?;
         }
+        self.question.ask_about_loss(&plan.loss)?;
         plan.apply(client, |stage| report_stage(&view, stage)).await.map_err(|error| {
             let result = match error {
                 DropError::Cluster(_) => {

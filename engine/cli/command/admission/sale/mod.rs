@@ -5,13 +5,12 @@
 //! - `products`: adds, removes and lists the products of a sale
 //! - `keys`: adds and removes ticket keys, and issues a ticket
 //! - `key_file`: the file with the secret of a key
-//! - `readiness`: what is missing in a sale; `doors`: what its doors lack
+//! - `readiness`: what is missing in a sale
 //!
 //! Commands that remove something require `--yes`.
 
 pub(crate) mod apply;
 pub(crate) mod convert;
-pub(crate) mod doors;
 pub(super) mod export;
 mod key_file;
 mod key_limits;
@@ -218,10 +217,7 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
 
 pub(super) async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };
-    let mut readiness = SaleReadiness::read(client, &sale).await?;
-    readiness.problems.retain(|problem| problem.code != "doors_not_checked");
-    readiness.problems.extend(doors::door_problems(client, name).await?);
-    readiness.problems.sort_by_key(|problem| problem.severity);
+    let readiness = SaleReadiness::read(client, &sale).await?;
     let output = if readiness.is_ready() {
         CommandOutput::success("ready", json!({}))
     } else {

@@ -3,7 +3,8 @@
 use serde_json::{Value as Json, json};
 use sluice_client::SaleName;
 use sluice_drop::{
-    DropPlan, PlanRemark, PlanSubject, RemarkBlock, SalePlan, SaleProblem, SaleReadiness, ShopZone,
+    DropPlan, PlanEffect, PlanRemark, PlanSubject, RemarkBlock, SalePlan, SaleProblem,
+    SaleReadiness, ShopZone,
 };
 
 use super::readiness::{problem_text, readiness_json};
@@ -18,6 +19,8 @@ pub(super) struct PlanView<'a> {
     /// The key of the file that has the name.
     kind: &'static str,
     name: SaleName,
+    effects: &'a [PlanEffect],
+    large_loss: Option<u64>,
     pub(super) changes: &'a [PlanRemark],
     pub(super) differences: &'a [PlanRemark],
     notes: &'a [PlanRemark],
@@ -33,6 +36,8 @@ impl<'a> PlanView<'a> {
         Self {
             kind: "drop",
             name,
+            effects: &plan.effects,
+            large_loss: plan.loss.is_large().then_some(plan.loss.units),
             changes,
             differences,
             notes,
@@ -48,6 +53,8 @@ impl<'a> PlanView<'a> {
         Self {
             kind: "sale",
             name,
+            effects: &[],
+            large_loss: None,
             changes,
             differences: &[],
             notes,
@@ -73,7 +80,9 @@ impl<'a> PlanView<'a> {
                 None => checked.push(format!("  {}", problem_text(problem))),
             }
         }
+        let effects = self.effects.iter().map(|effect| format!("  {}", printable(&effect.text)));
         let sections = [
+            ("Effect", effects.collect()),
             (changes.as_str(), changed),
             ("Differences from the file that stay", remark_lines(self.differences)),
             ("Notes", remark_lines(self.notes)),
@@ -88,6 +97,8 @@ impl<'a> PlanView<'a> {
     pub(super) fn json(&self) -> Json {
         let own = json!({
             self.kind: self.name.as_str(),
+            "effects": self.effects,
+            "large_loss": self.large_loss,
             "changes": list_json(self.changes),
             "differences": list_json(self.differences),
             "notes": list_json(self.notes),
@@ -161,15 +172,12 @@ fn heading(subjects: &[&PlanSubject]) -> String {
 }
 
 fn remark_json(PlanRemark { subject, text }: &PlanRemark) -> Json {
+    let code = subject.code();
     match subject {
-        PlanSubject::Drop => json!({ "subject": "drop", "text": text }),
-        PlanSubject::Sale => json!({ "subject": "sale", "text": text }),
-        PlanSubject::WaitingRoom => json!({ "subject": "waiting_room", "text": text }),
-        PlanSubject::WaitingList => json!({ "subject": "waiting_list", "text": text }),
-        PlanSubject::StockFile => json!({ "subject": "stock_file", "text": text }),
         PlanSubject::Product(key) => {
-            json!({ "subject": "product", "product": product_json(key), "text": text })
+            json!({ "subject": code, "product": product_json(key), "text": text })
         }
-        PlanSubject::Group(name) => json!({ "subject": "group", "group": name, "text": text }),
+        PlanSubject::Group(name) => json!({ "subject": code, "group": name, "text": text }),
+        _ => json!({ "subject": code, "text": text }),
     }
 }

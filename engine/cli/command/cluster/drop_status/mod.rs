@@ -17,13 +17,12 @@ use std::time::Instant;
 
 use clap::Args;
 use sluice_client::{Client, Sale};
-use sluice_drop::{DropDemand, ProblemSeverity, SaleReadiness};
+use sluice_drop::{DropDemand, ProblemSeverity, RoomDoors, SaleReadiness};
 use sluice_server::metrics::services::ServiceStats;
 
 use self::nodes::ClusterSetup;
 use self::report::{DropCheck, DropFinding, DropReport};
 use super::survey::NodeSurvey;
-use crate::command::admission::sale::readiness::problem_sentences;
 use crate::command::input::arguments::{parse_number, parse_sale};
 use crate::command::output::{CommandError, Exit, printer};
 use crate::command::server_client::ServerArgs;
@@ -98,7 +97,7 @@ impl DropStatusArgs {
         let findings = sink::check(client, sale.name, &demand, services).await;
         report.add(DropCheck::Sink, findings.unwrap_or_else(failed));
         if report.wants(DropCheck::Door) {
-            let findings = door::check(client, name, &demand, services).await;
+            let findings = door::check(client, sale.name, &demand, services).await;
             report.add(DropCheck::Door, findings.unwrap_or_else(failed));
         }
         Ok(Some(sale))
@@ -136,21 +135,14 @@ fn unread_drop(error: CommandError) -> DropFinding {
     DropFinding::failed(&error)
 }
 
-/// What `sluice sale check` finds. The check of the sink says more about the consumer groups.
+/// What `sluice drop check` finds. The checks of the sink and the door have their part of it.
 fn drop_findings(readiness: &SaleReadiness) -> Vec<DropFinding> {
-    let mut findings = Vec::new();
-    if readiness.is_ready() {
-        findings.push(DropFinding::ok("Its rules and its stock let buyers order."));
-    }
     let of_other_checks = ["no_consumer_group", "offers_unread", "doors_not_checked"];
-    for problem in readiness.problems.iter().filter(|it| !of_other_checks.contains(&it.code)) {
-        let text = problem_sentences(problem);
-        findings.push(match problem.severity {
-            ProblemSeverity::Error => DropFinding::error(problem.code, text),
-            ProblemSeverity::Hint => DropFinding::hint(problem.code, text),
-        });
-    }
-    findings
+    let own = readiness.problems.iter();
+    let own = own.filter(|it| !of_other_checks.contains(&it.code) && !RoomDoors::has_rule(it.code));
+    let is_ready = own.clone().all(|it| it.severity != ProblemSeverity::Error);
+    let ready = is_ready.then(|| DropFinding::ok("Its rules and its stock let buyers order."));
+    ready.into_iter().chain(own.map(DropFinding::of_problem)).collect()
 }
 
 fn parse_holds(text: &str) -> Result<u64, String> {

@@ -5,7 +5,9 @@ use std::fmt::Display;
 
 use clap::ValueEnum;
 use serde_json::{Value as Json, json};
+use sluice_drop::{ProblemSeverity, SaleProblem};
 
+use crate::command::admission::sale::readiness::problem_sentences;
 use crate::command::output::layout::{wrap, wrap_after};
 use crate::command::output::{CommandError, Exit, printable, printer};
 
@@ -65,6 +67,13 @@ impl FindingKind {
 }
 
 impl DropFinding {
+    pub(super) fn of_problem(problem: &SaleProblem) -> Self {
+        match problem.severity {
+            ProblemSeverity::Error => Self::error(problem.code, problem_sentences(problem)),
+            ProblemSeverity::Hint => Self::hint(problem.code, problem_sentences(problem)),
+        }
+    }
+
     pub(super) fn ok(text: impl Into<String>) -> Self {
         Self { kind: FindingKind::Ok, code: "ok".into(), text: text.into() }
     }

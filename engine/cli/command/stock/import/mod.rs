@@ -1,4 +1,5 @@
-//! `sluice product import`: creates the products of a stock file, and sets their counts.
+//! `sluice product import`: creates the products of a stock file, and sets their counts. Or it adds
+//! the units of a `delivery`.
 //!
 //! - `attempt`: the id and the moment of an import, which a repeat keeps
 //! - `target`: the sale and the terms that the products get
@@ -13,6 +14,7 @@
 
 mod attempt;
 mod changes;
+mod delivery;
 mod file_report;
 mod flags;
 mod plan;
@@ -27,7 +29,7 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::Args;
-use sluice_client::Client;
+use sluice_client::{Client, ReservationKey};
 use sluice_input::TextEncoding;
 use sluice_stock_file::{
     StockFile, StockFileError, StockOptions, open_stock_file, parse_decimal_mark, read_stock_file,
@@ -37,6 +39,7 @@ use self::attempt::{AttemptOrigin, ImportAttempt, read_ledger_time};
 use self::file_report::with_file_report;
 use self::flags::{ImportTargetArgs, parse_import_id};
 use super::change::parse_moment;
+use crate::command::input::arguments::parse_reservation_key;
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
 use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::{TimeArg, now_ms};
@@ -45,7 +48,8 @@ use crate::command::server_client::ServerArgs;
 
 /// The end of `sluice product import --help`.
 const EXAMPLES: &str = "\
-A drop names its stock file in `[stock_file]`, and needs no import.
+The numbers are counts of all unsold units, unless you name a delivery. Quotas
+and limits belong into `[stock_file]` in the file of a drop.
 
 It knows the exports of Shopify, WooCommerce, Magento, Etsy and Wix, and headers
 such as `sku,stock`. If a row is unclear, nothing changes, and the message names
@@ -55,7 +59,8 @@ and its moment, so nothing sold comes back.
 Examples:
   sluice product import inventory.csv --dry-run
   sluice product import inventory.csv --taken-at 2026-11-27T06:00Z
-  sluice product import lager.csv --key-column Artikel --count-column Bestand";
+  sluice product import lager.csv --key-column Artikel --count-column Bestand
+  sluice product import note.csv --delivery-column Quantity --delivery DN-4711";
 
 /// Arguments of `sluice product import`.
 #[derive(Debug, Args)]
@@ -82,6 +87,16 @@ pub struct ProductImportArgs {
     /// flag to add up several stores
     #[arg(long, value_name = "HEADER")]
     count_column: Vec<String>,
+    /// Subtract this column from the counts: the units that are sold and not yet shipped
+    #[arg(long, value_name = "HEADER")]
+    unshipped_column: Option<String>,
+    /// Add the units in this column, which have arrived. The file then has no counts
+    #[arg(long, value_name = "HEADER", requires = "delivery")]
+    #[arg(conflicts_with_all = ["count_column", "unshipped_column", "taken_at", "id", "ImportTargetArgs"])]
+    delivery_column: Option<String>,
+    /// Id of that delivery, such as the number of its note. Each product gets it once
+    #[arg(long, value_name = "ID", value_parser = parse_reservation_key, requires = "delivery_column")]
+    delivery: Option<ReservationKey>,
     /// Read the locations from this column
     #[arg(long, value_name = "HEADER")]
     location_column: Option<String>,
@@ -143,12 +158,22 @@ impl ProductImportArgs {
         let start_ms = read_ledger_time(client).await?;
         let mut file = self.read_file().await?;
         let name = printable(input_name(&self.file));
+        file.warnings.iter().for_each(|warning| printer::warn(warning));
+        if !file.warnings.is_empty() && !self.dry_run {
+            self.question.ask("The stock would get the numbers as they are.")?;
+        }
+        if let Some(id) = &self.delivery {
+            plan::keep_unformatted(client, &mut file).await?;
+            let output = delivery::import(client, (&name, &file), id, self.dry_run).await?;
+            return Ok((with_file_report(output, &file), None));
+        }
         let attempt =
             ImportAttempt::find(client, &file, start_ms, self.id.as_deref(), self.taken_at)?;
         let target = self.target.resolve(attempt.started_ms)?;
         plan::keep_unformatted(client, &mut file).await?;
         let plan = plan::check(client, &file, &attempt, target).await?;
         let mut plan = plan.map_err(|rows| summary::refusal(&name, &rows, Some(&attempt)))?;
+        let loss = summary::warn_of_loss(&plan, &file);
         summary::warn_of_open_products(&plan, now_ms());
         if self.taken_at.is_none() && attempt.origin == AttemptOrigin::New {
             summary::warn_of_missing_moment(&plan);
@@ -158,7 +183,9 @@ impl ProductImportArgs {
             let output = summary::dry_run(&file, &plan, &attempt, self.remote.is_json());
             return Ok((with_file_report(output, &file), None));
         }
+        summary::ask_about_second_counts(&plan, &attempt, &self.question)?;
         summary::warn(&plan, &self.question)?;
+        self.question.ask_about_loss(&loss)?;
         attempt.save()?;
         printer::report(&attempt.announcement());
         let result = steps::apply(client, &mut plan, &attempt).await;
@@ -172,6 +199,8 @@ impl ProductImportArgs {
         let mut options = StockOptions::default();
         options.key_columns.clone_from(&self.key_column);
         options.count_columns.clone_from(&self.count_column);
+        options.unshipped_column.clone_from(&self.unshipped_column);
+        options.delivery_column.clone_from(&self.delivery_column);
         options.location_column.clone_from(&self.location_column);
         options.locations.clone_from(&self.location);
         options.ignored_columns.clone_from(&self.ignore_column);

@@ -1,8 +1,9 @@
 //! What an import prints: its sums, the products of a dry run, and the remarks about rows.
 
 use serde_json::{Value as Json, json};
+use sluice_drop::StockLoss;
 use sluice_protocol::report::NumberOrText;
-use sluice_stock_file::{RowRemarks, StockFile};
+use sluice_stock_file::{MEANING_QUESTION, RowRemarks, StockFile};
 
 use super::attempt::{AttemptOrigin, ImportAttempt};
 use super::changes::{ChangeSums, with_actions};
@@ -10,7 +11,7 @@ use super::plan::{ImportPlan, ProductStep};
 use super::steps::ImportResult;
 use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
-use crate::command::output::{CommandError, CommandOutput, count_of, grouped, printer};
+use crate::command::output::{CommandError, CommandOutput, count_of, grouped, printable, printer};
 use crate::command::stock::open_products::warn_of;
 
 /// A dry run lists unchanged products until it has this many rows, as text and as JSON.
@@ -26,6 +27,38 @@ const ADVICE: &str = "If the file is older than these sales, import it with --ta
 /// Tells the operator if the import can bring sold units back. Call it before the first change.
 pub(super) fn warn(plan: &ImportPlan<'_>, question: &QuestionArgs) -> Result<(), CommandError> {
     change_sums(plan).warn(question, ADVICE)
+}
+
+/// Says what the import writes off, if that is much.
+pub(super) fn warn_of_loss(plan: &ImportPlan<'_>, file: &StockFile) -> StockLoss {
+    let mut loss = StockLoss::default();
+    for step in &plan.steps {
+        let before = step.known.filter(|_| step.units.is_some()).map_or(0, |it| it.unsold);
+        loss.add(&step.row.product, before, before.saturating_add_signed(step.effect.change()));
+    }
+    if let Some(effect) = loss.sentence().filter(|_| loss.is_large()) {
+        let question = file.is_meaning_assumed.then(|| format!(" {MEANING_QUESTION}."));
+        printer::warn(&(printable(effect) + &question.unwrap_or_default()));
+    }
+    loss
+}
+
+/// The same moment with other numbers is right for a corrected file, and wrong for a newer one.
+pub(super) fn ask_about_second_counts(
+    plan: &ImportPlan<'_>,
+    attempt: &ImportAttempt,
+    question: &QuestionArgs,
+) -> Result<(), CommandError> {
+    let is_second = |step: &&ProductStep<'_>| {
+        step.effect.change() != 0 && step.known.is_some_and(|it| it.counted_ms == attempt.moment_ms)
+    };
+    let products @ 1.. = plan.steps.iter().filter(is_second).count() as u64 else { return Ok(()) };
+    printer::warn(&format!(
+        "there is another count for the same moment, of {}. A newer file needs its own \
+         --taken-at, or all changes since then apply twice",
+        count_of(products, "product")
+    ));
+    question.ask("Go on only to correct a mistake.")
 }
 
 /// Names the products that the import opens, although it has neither a sale nor a time for them.

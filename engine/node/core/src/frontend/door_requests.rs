@@ -3,6 +3,8 @@
 use std::hash::BuildHasher;
 
 use sluice_protocol::door::{ExchangeItem, ExchangeReply};
+use sluice_protocol::drops::{DropPieceReply, Packed};
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketKey;
 use sluice_protocol::{Answer, Status};
 
@@ -48,5 +50,15 @@ impl Frontend {
             }
         }
         self.replies.push(FrameReply { target, items: ReplyItems::from_rows([reply]) });
+    }
+
+    pub(super) fn count_doors(&mut self, target: ReplyTarget, name: SaleName, now: Moment) {
+        let published = &self.published;
+        let sale = published.sales.pin().get(&name).map(|sale| sale.id);
+        let mut census = published.bulletins.census(sale, published.ledger_clock_ms(now));
+        census.has_doors |= !published.unknown_room_names(now.mono_ms).is_empty();
+        let packed = census.to_packed();
+        let rows = DropPieceReply::split(Answer::done(published.applied(), 0), &packed);
+        self.replies.push(FrameReply { target, items: ReplyItems::from_rows(rows) });
     }
 }

@@ -41,6 +41,7 @@ impl Frontend {
             | PutProductWithHoldAge(_)
             | ReuseName(_)
             | Restock(_)
+            | Deliver(_)
             | WriteOff(_)
             | SetCount(_)
             | SetStock(_)

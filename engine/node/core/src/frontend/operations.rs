@@ -85,6 +85,7 @@ impl Frontend {
             R::WriteOff(items) => Commands(Batch::WriteOff(each(items, stock_change))),
             R::SetCount(items) => Commands(Batch::SetCount(items.to_vec())),
             R::SetStock(items) => Commands(Batch::SetStock(items.to_vec())),
+            R::Deliver(items) => Commands(Batch::Deliver(items.to_vec())),
             R::Seal(items) => Commands(Batch::Seal(each(items, |item| item.product().0))),
             R::Retire(items) => Commands(Batch::Retire(each(items, |item| item.product().0))),
             R::QueryProduct(ids) => ReplicaOperation::ReadProducts(each(ids, |id| id.product())),
@@ -139,6 +140,7 @@ impl Frontend {
                 Some(DropSubject::Refusals(round)) => {
                     return self.read_refused_buyers(target, item.name, round);
                 }
+                Some(DropSubject::Doors) => return self.count_doors(target, item.name, now),
                 _ => ReplicaOperation::ReadDrop(*item),
             },
 

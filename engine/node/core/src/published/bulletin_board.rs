@@ -1,10 +1,11 @@
 //! The newest bulletins of the doors of all sales. They are only in the memory of this process.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use sluice_protocol::door::{BULLETINS_MAX, BulletinBytes};
+use sluice_protocol::door::{BULLETINS_MAX, BulletinBytes, BulletinHead, SIGN_OF_LIFE};
+use sluice_protocol::drops::DoorCensus;
 
 /// The number of bulletins that the board keeps at least. They need 3 MiB. A door that falls
 /// further behind misses some.
@@ -12,6 +13,9 @@ const BULLETINS_KEPT: usize = 65_536;
 
 /// A post copies the last page, and the list of the others.
 const PAGE_LEN: usize = 256;
+
+/// A door counts as running for this many milliseconds after a sign of life.
+const LIFE_MS: u64 = 1500;
 
 /// All net threads share it. A post replaces it as a whole, so no thread waits for another.
 #[derive(Debug, Default)]
@@ -48,6 +52,20 @@ impl BulletinBoard {
             next += 1;
         }
         (found, posted.dropped + next as u64)
+    }
+
+    /// The doors that run, by their signs of life.
+    pub(crate) fn census(&self, sale: Option<u64>, now_ms: u64) -> DoorCensus {
+        let mut doors = BTreeMap::new();
+        let mut has_doors = false;
+        for (owner, bulletin) in self.0.load().pages.iter().flat_map(|page| page.iter()) {
+            let head = BulletinHead::of(bulletin);
+            if head.kind == SIGN_OF_LIFE && head.time_ms.get().abs_diff(now_ms) < LIFE_MS {
+                has_doors = true;
+                doors.extend((sale == Some(*owner)).then_some((head.sender.get(), head.level)));
+            }
+        }
+        DoorCensus { abilities: doors.into_values().collect(), has_doors }
     }
 }
 

@@ -17,9 +17,14 @@ use crate::context::AdapterContext;
 
 impl AdapterCommand {
     /// Whether the audit log records the command.
-    pub(crate) fn is_audited(&self) -> bool {
-        self.basis().operation().is_some_and(|operation| operation.declaration().is_audited())
-            || matches!(self, Self::Settle(input) if input.is_anew())
+    pub(crate) fn is_audited(&self, account: &Account) -> bool {
+        match self {
+            Self::Settle(input) => input.is_anew(),
+            Self::ApplyDrop(input) => !input.is_dry_run(),
+            _ => self.basis().operation().is_some_and(|operation| {
+                operation.declaration().is_audited() || account.acts_for_buyer(operation)
+            }),
+        }
     }
 }
 
@@ -42,7 +47,7 @@ async fn execute_with(
         return forbidden;
     }
     // The first message remains if this node fails after the leader has executed the change.
-    let is_logged = command.is_audited() && !context.node.access.accounts.is_open();
+    let is_logged = command.is_audited(account) && !context.node.access.accounts.is_open();
     let account = &account.name;
     let change = is_logged.then(|| audit_text(command));
     if let Some(command) = &change {
@@ -81,6 +86,14 @@ pub(crate) fn authorize(
         }
         (AdapterCommand::PutProduct(input), _) if !input.has_terms() => {
             account.check(Permission::Stock)
+        }
+        (AdapterCommand::ReturnPurchase(input), _) if input.failed_payment.is_some() => {
+            account.check(Permission::Returns)
+        }
+        (AdapterCommand::ListProductReservations(_), _)
+            if account.check(Permission::Merchandise).is_ok() =>
+        {
+            Ok(())
         }
         (_, CommandBasis::Sends(operation)) => account.check_request(operation, command.group()),
         (_, CommandBasis::IssuesTicket) => account.check(Permission::Issue),

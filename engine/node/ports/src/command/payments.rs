@@ -50,7 +50,7 @@ pub struct PurchaseReturnInput {
     items: Option<ItemsValue>,
     /// The id of its payment, if this has failed after the sale. The return then has no `items`,
     /// and its id is replaced.
-    failed_payment: Option<PaymentValue>,
+    pub(super) failed_payment: Option<PaymentValue>,
     /// Whether the units leave the stock, instead of being sold again.
     write_off: Option<FlagValue>,
     /// Whether the units still count towards the limits of the buyer.

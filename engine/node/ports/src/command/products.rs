@@ -94,6 +94,22 @@ impl StockChangeInput {
     }
 }
 
+/// The units of one product in a delivery.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct DeliveryInput {
+    product: ProductValue,
+    /// The id of the delivery, such as the number of its note.
+    delivery: IdValue,
+    quantity: QuantityValue,
+}
+
+impl DeliveryInput {
+    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
+        let units = self.quantity.get();
+        Ok(client.deliver_product(&self.delivery.0, &self.product.0, units).await?.report().into())
+    }
+}
+
 /// The stock that a product gets.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct SetStockInput {

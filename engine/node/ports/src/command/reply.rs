@@ -28,6 +28,7 @@ use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use sluice_protocol::{Answer, FrameKind, RefusedField};
 use sluice_support::PurchaseExplanation;
 
+use super::drop_plan::DropPlanJson;
 use super::refusal_texts::SharedRefusal;
 
 /// The `message` of [`BatchReply::Sold`].
@@ -150,6 +151,7 @@ pub(super) enum ReplyView {
     Sales(SaleListJson),
     Drop(DropStateJson),
     DropSales(DropSalesJson),
+    DropPlan(Box<DropPlanJson>),
     Turn(TurnJson),
     KeyLimits(KeyLimitListJson),
     Ticket(IssuedTicketJson),

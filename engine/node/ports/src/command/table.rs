@@ -213,6 +213,11 @@ with_consumer_rows! { |context, client, it|
         http "POST /v1/products/{product}/restock" => SEQUENCE;
         redis "PRODUCT product RESTOCK id quantity";
         call client.restock_with(it.to_change()).await?.report();
+    /// Add the units of a delivery, unless the product has ever got them
+    Deliver(DeliveryInput): Sends(Op::Deliver);
+        http "POST /v1/products/{product}/deliver" => SEQUENCE;
+        redis "PRODUCT product DELIVER delivery quantity";
+        call it.send(client).await?;
     /// Remove free units
     WriteOff(StockChangeInput): Sends(Op::WriteOff);
         http "POST /v1/products/{product}/write-off" => SEQUENCE;
@@ -300,6 +305,10 @@ with_consumer_rows! { |context, client, it|
         redis "DROP drop TURN user";
         subject WaitingUser(it.user.0.id());
         call it.read(client).await?;
+    /// Make the cluster match the file of a drop, or only return the plan
+    ApplyDrop(Box<DropFileInput>): Sends(Op::CommitDrop);
+        http "POST /v1/drop-files" => view::<DropPlanJson>();
+        call it.send(client).await?;
     /// Stop the new orders of a drop or a sale
     PauseDrop(PauseInput): Sends(Op::SteerSale);
         http "POST /v1/drops/{drop}/pause" => CHANGED;

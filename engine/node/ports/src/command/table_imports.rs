@@ -29,6 +29,8 @@ pub(super) use super::declaration::CommandSubject::{self, Figures, Reservation, 
 pub(super) use super::declaration::ReplyDelivery::{Cacheable, Streamed};
 pub(super) use super::declaration::{CommandColumns, ReplyShape, commands, first, report, view};
 pub(super) use super::direct::DirectCommand;
+pub(super) use super::drop_file::DropFileInput;
+pub(super) use super::drop_plan::DropPlanJson;
 pub(super) use super::drops::*;
 pub(super) use super::explanation::ExplanationInput;
 pub(super) use super::groups::*;

@@ -11,6 +11,7 @@ use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode};
 use sluice_access::RECHECK_INTERVAL;
 use sluice_access::accounts::Login;
+use sluice_access::role::Permission;
 use sluice_access::web_guard::{WebGuardError, WebRequest};
 use sluice_protocol::report::ReportStatus;
 
@@ -23,7 +24,8 @@ use super::released_carts::HttpCaller;
 use super::request::{body_text, find_route, parse_request};
 use super::{event_stream, lookup_csv};
 use crate::command::{
-    AdapterCommand, AdapterReply, ReplyDelivery, authorize_again, execute, execute_batch,
+    AdapterCommand, AdapterReply, DROP_FILE_BODY_BYTES_MAX, DROP_FILE_PATH, ReplyDelivery,
+    authorize_again, execute, execute_batch,
 };
 use crate::context::AdapterContext;
 
@@ -57,6 +59,16 @@ pub(super) async fn respond_on_port(
     response
 }
 
+/// The limit for the body of a request, if it is higher than usual. Only staff can fill the memory.
+pub(super) fn large_body_limit(context: &AdapterContext, head: &Parts) -> Option<usize> {
+    if head.uri.path() != DROP_FILE_PATH {
+        return None;
+    }
+    let token = bearer_token(head.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes))?;
+    let login = context.node.access.accounts.log_in(token).ok()?;
+    login.account().check(Permission::Merchandise).is_ok().then_some(DROP_FILE_BODY_BYTES_MAX)
+}
+
 async fn try_respond(
     context: Arc<AdapterContext>,
     head: Parts,
@@ -76,7 +88,10 @@ async fn try_respond(
     let route = find_route(&head)?;
     let login = log_in(&context, &head)?;
     require_json(is_json)?;
-    let command = parse_request(route, &head, &body)?;
+    let mut command = parse_request(route, &head, &body)?;
+    if let AdapterCommand::ApplyDrop(input) = &mut command {
+        input.sender = Some(login.account().clone());
+    }
     if let AdapterCommand::StreamEvents(input) = command {
         return event_stream::open(context, login, input).await;
     }
@@ -188,7 +203,7 @@ async fn run(context: Arc<AdapterContext>, login: Login, command: &AdapterComman
     if matches!(command, AdapterCommand::Poll(_) | AdapterCommand::TakeEvents(_)) {
         return poll(&context, &login, command).await;
     }
-    if !command.is_audited() {
+    if !command.is_audited(login.account()) {
         return execute(&context, login.account(), command).await;
     }
     let command = command.clone();

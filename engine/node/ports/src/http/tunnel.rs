@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWrite, DuplexStream};
 use tokio::task::JoinHandle;
 
 use super::connection::{self, PORT_RULES, WhenIdle};
-use super::handler::respond_on_port;
+use super::handler::{large_body_limit, respond_on_port};
 use crate::link::PortLink;
 use crate::session::{SessionInput, SessionNeed};
 
@@ -42,8 +42,8 @@ impl HyperTunnel {
         let task = worker.runtime.spawn(async move {
             let limits = (context.node.limits.request_timeout, deadline);
             let answer = |head, body| respond_on_port(&context, is_late, head, body);
-            connection::serve(&PORT_RULES, far_end, limits, WhenIdle::GiveBack, |_| None, answer)
-                .await
+            let limit = |head: &mut _| large_body_limit(&context, head);
+            connection::serve(&PORT_RULES, far_end, limits, WhenIdle::GiveBack, limit, answer).await
         });
         Self { stream, task, waker }
     }

@@ -7,6 +7,7 @@
 //! The items are logged with `Debug`, which must hide their secrets and quote their names.
 
 use sluice_access::AUDIT_TARGET;
+use sluice_access::role::Account;
 use sluice_adapter::audit_text;
 use sluice_core::frontend::{FrameReply, ReplyTarget};
 use sluice_core::request::FrameTexts;
@@ -25,16 +26,18 @@ impl ChangeAudit {
     /// Logs the frame if it is a change.
     pub(super) fn record_request(
         &mut self,
-        account: &str,
+        account: &Account,
         target: ReplyTarget,
         items: RequestItems<'_>,
         texts: &FrameTexts,
     ) {
         // Each sink repeats this request every few seconds, and it only adds detail to the events.
         let is_routine = matches!(items, RequestItems::RecordCatalogue(_));
-        if is_routine || !(is_change(items) || settles_anew(items)) {
+        let is_logged = is_change(items) || account.acts_for_buyer(items.operation());
+        if is_routine || !(is_logged || settles_anew(items)) {
             return;
         }
+        let account = &account.name;
         let ReplyTarget { connection, correlation, operation, .. } = target;
         let steering = steering_text(items);
         // A takeover has millions of orders, with the names and notes of their buyers.

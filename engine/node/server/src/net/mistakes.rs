@@ -51,9 +51,9 @@ pub(super) fn refuse_mistakes(
         HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) | QueryTurn(_) => None,
         AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => None,
         MoveHold(_) | ReplaceOrder(_) | AcceptReplacements(_) => None,
-        SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetStock(_) | Seal(_)
-        | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_) | QueryReturnTerms(_)
-        | QueryAvailability(_) | QueryDeal(_) => None,
+        SetDraws(_) | SetReturnTerms(_) | Restock(_) | Deliver(_) | WriteOff(_) | SetStock(_)
+        | Seal(_) | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_)
+        | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_) => None,
         OpenSale(_) | CloseSale(_) | RemoveSale(_) | SetSaleLimit(_) | AddSaleProduct(_)
         | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_) | SignTicket(_)
         | ListSales(_) | ListSaleProducts(_) => None,

@@ -9,8 +9,10 @@ use sluice_core::published::PublishedState;
 use sluice_core::request::FrameTexts;
 use sluice_core::session::RequestItems;
 use sluice_protocol::consumer_request::DeadLetterItem;
+use sluice_protocol::drops::{SteerAction, SteerSaleItem};
 use sluice_protocol::group::{GROUP_KEEP_SETTINGS, GroupName, PutGroupItem};
 use sluice_protocol::request::{PUT_KEEP_TERMS, PutProductItem};
+use sluice_protocol::stock::DeliveryItem;
 use sluice_protocol::{Answer, Status};
 
 use crate::metrics::services::ServiceReport;
@@ -35,10 +37,13 @@ pub(super) fn check_frame(
 ) -> FrameVerdict {
     use RequestItems::*;
     let consumes = |name: GroupName| may_consume(account, name);
+    let is_merchandiser = || account.roles.contains(&Role::Merchandise);
     let is_allowed = match items {
         // A shop needs the id of one group to ask for a queue position, but not all groups.
         ListGroups(item) if !item.name().is_valid() => {
-            consumes(GroupName::NONE) || account.check(Permission::Observe).is_ok()
+            consumes(GroupName::NONE)
+                || account.check(Permission::Observe).is_ok()
+                || is_merchandiser()
         }
         CreatePool(item) if item.settings().admission_lag_max != 0 => {
             account.roles.contains(&Role::Operate)
@@ -48,12 +53,23 @@ pub(super) fn check_frame(
         {
             account.roles.contains(&Role::Operate)
         }
+        // The console can neither switch a room nor say that a payment has failed.
+        SteerSale(item) if switches_room(item) => account.roles.contains(&Role::Operate),
+        ReturnPurchase(items) if (0..items.len()).any(|nth| !texts.get(nth).note.is_empty()) => {
+            account.check(Permission::Returns).is_ok()
+        }
         _ if account.check_request(items.operation(), ALL_GROUPS).is_ok() => true,
+        // The plan of a drop needs these previews.
+        SetCount(items) => {
+            items.iter().all(|it| it.previewed_units().is_some()) && is_merchandiser()
+        }
+        Deliver(items) => items.iter().all(DeliveryItem::is_preview) && is_merchandiser(),
+        ListReservations(item) => item.user().is_none() && is_merchandiser(),
         PutProduct(items) => items.iter().all(only_creates) && account.roles.contains(&Role::Stock),
-        // With both values 0, an import reads how much space is left.
+        // With both values 0, an import or a plan reads how much space is left.
         RaiseLimits(item) => {
             (item.records_max(), item.retention_ms()) == (0, 0)
-                && account.roles.contains(&Role::Stock)
+                && (account.roles.contains(&Role::Stock) || is_merchandiser())
         }
         ReportHealth(item) => ServiceReport::from_item(item)
             .is_some_and(|report| account.check(report.id.permission()).is_ok()),
@@ -88,16 +104,15 @@ pub(super) fn check_frame(
         // Some groups are not enough for these.
         Ping(()) => false,
         Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
-        | Cancel(_) | Resolve(_) | Extend(_) | Return(_) | QueryReservation(_)
-        | ListReservations(_) => false,
+        | Cancel(_) | Resolve(_) | Extend(_) | Return(_) | QueryReservation(_) => false,
         ReserveBasket(_) | ReserveBasketWithTicket(_) | MoveHold(_) | ReplaceOrder(_) => false,
         HoldCart(_) | HoldCartWithTicket(_) | ConfirmCart(_) => false,
         HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) | QueryTurn(_) => false,
         AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => false,
         PutProductWithHoldAge(_) | ReuseName(_) => false,
-        SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetCount(_) | SetStock(_)
-        | Seal(_) | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_)
-        | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_) => false,
+        SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetStock(_) | Seal(_)
+        | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_) | QueryReturnTerms(_)
+        | QueryAvailability(_) | QueryDeal(_) => false,
         PutSale(_) | OpenSale(_) | CloseSale(_) | RemoveSale(_) | SetSaleLimit(_)
         | AddSaleProduct(_) | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_)
         | SignTicket(_) | ListSales(_) | ListSaleProducts(_) => false,
@@ -119,6 +134,10 @@ pub(super) fn check_frame(
 fn may_consume(account: &Account, name: GroupName) -> bool {
     let name = if name.is_valid() { name.as_str() } else { ALL_GROUPS };
     account.check(Permission::Consume(name)).is_ok()
+}
+
+fn switches_room(item: &SteerSaleItem) -> bool {
+    matches!(item.action(), Some(SteerAction::RoomOff | SteerAction::RoomOn))
 }
 
 /// Whether the item leaves an existing product as it is.

@@ -175,7 +175,7 @@ impl RequestExchange {
         if let Some(audit) = self.audit.as_mut()
             && !login.is_node()
         {
-            audit.record_request(&account.name, target, items, &texts);
+            audit.record_request(account, target, items, &texts);
         }
         if let RequestItems::ReportHealth(item) = items {
             self.record_health(item);

@@ -9,16 +9,15 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use sluice_client::ProductKey;
-use sluice_drop::{DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema, sale_schema};
+use sluice_drop::{
+    DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema, read_as_json, sale_schema,
+};
 
 use crate::desk::parsed;
 use crate::error::{ConsoleError, ConsoleResult};
 
 /// The consumer groups belong to the order systems, so a merchandiser cannot change them.
 const OPERATORS_TABLE: &str = "groups";
-
-/// Each line repeats its keys, so a small form could become a huge text.
-const TEXT_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Serialize)]
 pub(super) struct DropForm(Json);
@@ -58,21 +57,23 @@ pub(super) struct UploadedCount {
     pub(super) taken_ms: u64,
 }
 
-/// Units that have arrived for an existing product of the form.
+/// Units that have arrived for a product of the form.
 #[derive(Deserialize)]
 pub(super) struct TypedDelivery {
     #[serde(deserialize_with = "parsed")]
     pub(super) product: ProductKey,
     pub(super) units: u32,
+    /// Such as the number of the delivery note.
+    pub(super) id: Option<String>,
 }
 
 impl EditedDrop {
-    /// A delivery counts once: a save that has added it has also changed the revision.
+    /// A delivery without an id counts once too: a save that has added it has changed the revision.
     pub(super) fn check_deliveries(&self, revision: &str) -> Option<PlanRemark> {
         let loaded = self.loaded.as_deref().filter(|it| !it.is_empty()).unwrap_or("0");
         let text = "has changed since you opened it, so your delivery may be in the stock already. \
             Load it again, and check the unsold units";
-        (loaded != revision && !self.deliveries.is_empty())
+        (loaded != revision && self.deliveries.iter().any(|it| it.id.is_none() || self.is_sale()))
             .then(|| PlanRemark { subject: PlanSubject::Drop, text: text.to_owned() })
     }
 
@@ -132,59 +133,7 @@ pub(super) fn read_form<T>(
     if form.contains_key(OPERATORS_TABLE) {
         return Err(ConsoleError::forbidden("Only an operator can change consumer groups."));
     }
-    let mut file = FormFile::default();
-    file.add_table(&mut Vec::new(), form)?;
-    read(&file.text).map_err(|error| {
-        let field = match &error {
-            DropError::File { line: Some(line), .. } => file.fields.get(line - 1),
-            _ => None,
-        };
-        let field = field.into_iter().flatten().map(|key| (*key).to_owned()).collect();
-        ConsoleError::from(error).at(field)
-    })
-}
-
-/// A file with one line for each value.
-#[derive(Default)]
-struct FormFile<'a> {
-    text: String,
-    /// The keys that lead to the value of each line.
-    fields: Vec<Vec<&'a str>>,
-}
-
-impl<'a> FormFile<'a> {
-    fn add_table(
-        &mut self,
-        path: &mut Vec<&'a str>,
-        table: &'a Map<String, Json>,
-    ) -> ConsoleResult<()> {
-        for (key, value) in table {
-            if self.text.len() > TEXT_BYTES_MAX {
-                return Err(ConsoleError::invalid(
-                    "The drop is too large for the console. Apply it as a file.",
-                ));
-            }
-            path.push(key);
-            match value {
-                Json::Object(inner) if inner.is_empty() => self.add_line(path, "{}"),
-                Json::Object(inner) => self.add_table(path, inner)?,
-                Json::String(text) => self.add_line(path, &quoted(text)),
-                Json::Array(list) if list.iter().all(Json::is_string) => {
-                    let texts: Vec<_> = list.iter().filter_map(Json::as_str).map(quoted).collect();
-                    self.add_line(path, &format!("[{}]", texts.join(", ")));
-                }
-                _ => return Err(ConsoleError::invalid("A form has only texts, lists and tables.")),
-            }
-            path.pop();
-        }
-        Ok(())
-    }
-
-    fn add_line(&mut self, path: &[&'a str], value: &str) {
-        let keys: Vec<_> = path.iter().map(|key| quoted(key)).collect();
-        self.text += &format!("{} = {value}\n", keys.join("."));
-        self.fields.push(path.to_vec());
-    }
+    read_as_json(form, read).map_err(|it| ConsoleError::from(it.error).at(it.field))
 }
 
 /// Adds a part of the schema of a file to that of a form, in which each single value is a text.
@@ -207,11 +156,6 @@ fn add_schema(form: &mut Json, part: &Json, file: &Json) {
     } else {
         form["type"] = "string".into();
     }
-}
-
-/// A string of JSON is one of TOML too, unless it contains the character DEL.
-fn quoted(text: &str) -> String {
-    Json::from(text).to_string().replace('\x7f', "\\u007f")
 }
 
 fn to_json(value: toml::Value) -> Json {

@@ -63,6 +63,8 @@ pub(super) struct DropOverview {
     binds: Vec<&'static str>,
     is_drop: bool,
     has_slots: bool,
+    /// Whether a raffle or a waiting room opens some time before the start, and so moves with it.
+    has_early_entries: bool,
     /// As its file has them, on the clocks of its zone.
     slots: Vec<String>,
     zone: Option<String>,
@@ -168,6 +170,10 @@ pub(super) fn summary(shown: &ShownDrop, figures: &DropFigures) -> DropOverview 
         zone: status.and_then(|status| Some(status.terms.as_ref()?.zone.clone())),
         is_drop: shown.is_drop(),
         has_slots: shown.has_slots(),
+        has_early_entries: status.and_then(|status| status.terms.as_ref()).is_some_and(|terms| {
+            terms.added.list.opens_lead_ms > 0
+                || terms.room.is_some_and(|it| it.added.list_opens_ms > 0)
+        }),
         revision: status.map_or(0, |status| status.revision),
         state,
         pause_message: pause.map(|pause| pause.message.clone()),

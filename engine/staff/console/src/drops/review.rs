@@ -18,6 +18,9 @@ pub(crate) struct ReviewedPlan {
     pub(super) pauses_buyers: bool,
     pub(super) opens_now: bool,
     pub(super) closes_now: bool,
+    pub(super) effects: Vec<String>,
+    /// The units that it writes off, if the person must agree to this by itself.
+    pub(super) large_loss: Option<u64>,
     pub(super) changes: Vec<ReviewBlock>,
     pub(super) notes: Vec<ReviewBlock>,
     pub(super) warnings: Vec<ReviewBlock>,

@@ -9,7 +9,8 @@ use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Count, Product, ProductKey, Sale, SaleName, StockChange};
 use sluice_drop::{
-    PlanRemark, PlanSubject, SaleCatalogue, SalePlan, WantedSale, read_sale_text, write_sale_file,
+    PlanRemark, PlanSubject, SaleCatalogue, SalePlan, StockLoss, WantedSale, read_sale_text,
+    write_sale_file,
 };
 use sluice_protocol::staff::{SALE_LOCK_MS_MAX, SaleLockItem};
 use sluice_protocol::stock::CountItem;
@@ -47,7 +48,8 @@ pub(super) async fn plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleRe
     }
     // These warn that a file undoes the work of staff. Here, staff make the change themselves.
     plan.warnings.clear();
-    plan_counts(desk.client, edited, &mut plan).await?;
+    let mut loss = StockLoss::default();
+    plan_counts(desk.client, edited, &mut plan, &mut loss).await?;
     plan_deliveries(edited, &mut plan);
     Ok(ReviewedPlan {
         planned: plan.revision(),
@@ -55,6 +57,8 @@ pub(super) async fn plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleRe
         pauses_buyers: plan.pauses_buyers(),
         opens_now: plan.opens_now(),
         closes_now: plan.closes_now(),
+        effects: Vec::from_iter(loss.sentence()),
+        large_loss: loss.is_large().then_some(loss.units),
         changes: review_blocks(&plan.changes),
         notes: review_blocks(&plan.notes),
         warnings: review_blocks(&plan.warnings),
@@ -82,7 +86,7 @@ async fn save_locked(
 ) -> ConsoleResult<bool> {
     let options = edited.options();
     let mut plan = SalePlan::read(desk.client, wanted, &options).await?;
-    let counts = plan_counts(desk.client, edited, &mut plan).await?;
+    let counts = plan_counts(desk.client, edited, &mut plan, &mut StockLoss::default()).await?;
     plan_deliveries(edited, &mut plan);
     check_reviewed(edited, &plan.revision(), &plan.obstacles)?;
     let changes = json!(review_blocks(&plan.changes));
@@ -94,7 +98,7 @@ async fn save_locked(
                 return Err(interrupted(report.explanation()));
             }
         }
-        for TypedDelivery { product, units } in &edited.deliveries {
+        for TypedDelivery { product, units, .. } in &edited.deliveries {
             let result = desk.client.restock_with(StockChange::new(product, *units)).await;
             let report = result.map_err(interrupted)?.report();
             if !report.is_success {
@@ -132,7 +136,7 @@ async fn read_wanted(client: &Client, edited: &EditedDrop) -> ConsoleResult<Want
 
 fn plan_deliveries(edited: &EditedDrop, plan: &mut SalePlan) {
     plan.obstacles.extend(edited.check_deliveries(&plan.sale_revision().unwrap_or_default()));
-    for TypedDelivery { product, units } in &edited.deliveries {
+    for TypedDelivery { product, units, .. } in &edited.deliveries {
         let subject = PlanSubject::Product(product.clone());
         plan.changes.push(PlanRemark { subject, text: format!("delivery: {units}") });
     }
@@ -153,6 +157,7 @@ async fn plan_counts(
     client: &Client,
     edited: &EditedDrop,
     plan: &mut SalePlan,
+    loss: &mut StockLoss,
 ) -> ConsoleResult<Vec<Count>> {
     let known = existing_counts(client, edited).await?;
     let previews =
@@ -166,6 +171,7 @@ async fn plan_counts(
             plan.obstacles.push(remark(preview.report().explanation().to_owned()));
             continue;
         };
+        loss.add_count(&product, effect);
         if effect.change() != 0 {
             plan.changes
                 .push(remark(format!("free units: {} → {}", effect.free_before, effect.free)));

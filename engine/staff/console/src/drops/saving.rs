@@ -81,6 +81,8 @@ pub(crate) async fn plan(desk: &StaffDesk<'_>, edited: EditedDrop) -> ConsoleRes
         pauses_buyers: false,
         opens_now: plan.opens_now(),
         closes_now: plan.closes_now(),
+        effects: plan.effects.iter().map(|effect| effect.text.clone()).collect(),
+        large_loss: plan.loss.is_large().then_some(plan.loss.units),
         changes: review_blocks(&plan.changes),
         notes: review_blocks(&plan.notes),
         warnings: review_blocks(&plan.warnings),
@@ -110,7 +112,9 @@ async fn read_plan(
         wanted.set_count(&count.product, count.units, Some(count.taken_ms));
     }
     for delivery in &edited.deliveries {
-        wanted.set_delivery(&delivery.product, delivery.units);
+        let id =
+            delivery.id.as_deref().map(str::parse).transpose().map_err(ConsoleError::invalid)?;
+        wanted.set_delivery(&delivery.product, delivery.units, id);
     }
     let options = PlanOptions { author: desk.account.name.clone(), ..edited.options() };
     let mut plan = DropPlan::read(desk.client, &wanted, &options).await?;

@@ -5,20 +5,16 @@ use std::collections::HashSet;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sluice_drop::sent_sheet_options;
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_stock_file::{
-    RowRemarks, StockFile, StockFileError, StockOptions, column_choices, count_moment,
+    ColumnMeaning, RowRemarks, StockFile, StockFileError, Supply, column_choices,
     glance_at_stock_file, parse_decimal_mark, read_stock_file,
 };
 
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::wording::without_commands;
-
-/// These limits are lower than those of the command line, because the node needs its memory.
-pub(crate) const FILE_BYTES_MAX: usize = 16 << 20;
-const UNPACKED_BYTES_MAX: u64 = 64 << 20;
-const ROWS_MAX: usize = 200_000;
 
 /// A file, and what the person has chosen in its preview.
 #[derive(Default, Deserialize)]
@@ -29,7 +25,12 @@ pub(crate) struct StockUpload {
     /// The SKU is the first column, a slash, and this one.
     second_key_column: Option<String>,
     count_column: Option<String>,
+    unshipped_column: Option<String>,
+    delivery_column: Option<String>,
+    quota_column: Option<String>,
+    limit_column: Option<String>,
     title_column: Option<String>,
+    /// Only a drop has titles, and other numbers than counts.
     reads_titles: bool,
     location_column: Option<String>,
     locations: Vec<String>,
@@ -50,6 +51,11 @@ pub(crate) struct UploadPreview {
     column_choices: Vec<Vec<String>>,
     taken_ms: u64,
     has_repeats: bool,
+    /// If the person has chosen no column with numbers: each choice that a header makes, with it.
+    proposed: Vec<(&'static str, String)>,
+    /// The column whose numbers may be anything, so that the person must say what they are.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    open_column: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     bad_rows: Option<UploadRemarks>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -64,12 +70,17 @@ struct UploadedStock {
     count_columns: Vec<String>,
     title_column: Option<String>,
     locations: Vec<String>,
-    /// Each SKU with its units.
+    /// The choice that has the numbers in `products`.
+    meaning: &'static str,
+    /// Each SKU with its number.
     products: Vec<(String, String)>,
-    /// In the order of the products.
+    /// These three are in the order of the products.
+    quotas: Vec<Option<String>>,
+    limits: Vec<Option<u32>>,
     titles: Vec<Option<Box<str>>>,
     skipped_rows: usize,
     notes: Vec<String>,
+    warnings: Vec<String>,
     row_notes: UploadRemarks,
 }
 
@@ -83,11 +94,8 @@ pub(crate) async fn preview(
     desk: &StaffDesk<'_>,
     upload: StockUpload,
 ) -> ConsoleResult<UploadPreview> {
-    let taken_ms = upload.taken_at.as_ref().map(|time| desk.zone.read(time)).transpose();
-    let taken_ms = taken_ms.map_err(ConsoleError::invalid)?;
     // What is sold from this moment on comes off the counts, however long the review takes.
-    let taken_ms = count_moment(taken_ms, desk.client.stream_bounds().await?.at.time_ms)
-        .ok_or_else(|| ConsoleError::invalid("The time of the count is in the future."))?;
+    let taken_ms = desk.count_moment(upload.taken_at.as_deref()).await?;
     let read = tokio::task::spawn_blocking(move || upload.read());
     let (mut preview, file) = read.await.map_err(ConsoleError::unavailable)??;
     preview.taken_ms = taken_ms;
@@ -108,9 +116,13 @@ impl StockUpload {
     /// Returns the preview without the products, and the file if it can be used.
     fn read(self) -> ConsoleResult<(UploadPreview, Option<StockFile>)> {
         let bytes = BASE64_STANDARD.decode(self.base64).map_err(ConsoleError::invalid)?;
-        let mut options = StockOptions::default();
+        let mut options = sent_sheet_options();
         options.key_columns.extend(self.key_column.into_iter().chain(self.second_key_column));
         options.count_columns.extend(self.count_column);
+        options.unshipped_column = self.unshipped_column;
+        options.delivery_column = self.delivery_column;
+        options.quota_column = self.quota_column;
+        options.limit_column = self.limit_column;
         options.title_column = self.title_column;
         options.reads_titles = self.reads_titles;
         options.location_column = self.location_column;
@@ -123,8 +135,6 @@ impl StockUpload {
         options.sheet = self.sheet;
         options.encoding =
             self.encoding.map(|it| it.parse()).transpose().map_err(ConsoleError::invalid)?;
-        options.rows_max = Some(ROWS_MAX);
-        options.unpacked_bytes_max = Some(UNPACKED_BYTES_MAX);
 
         let glance = glance_at_stock_file(&bytes, &options);
         let mut preview = UploadPreview {
@@ -140,7 +150,19 @@ impl StockUpload {
             options.skips_unclear = true;
             result = read_stock_file(&mut &bytes[..], &options);
         }
+        let named = [&options.delivery_column, &options.quota_column, &options.limit_column];
+        let is_export = result.as_ref().is_ok_and(|file| file.format != "table");
+        if self.reads_titles
+            && !is_export
+            && options.count_columns.is_empty()
+            && named == [&None; 3]
+        {
+            preview.proposed = propose_columns(&preview.column_choices);
+        }
         match result {
+            Ok(file) if file.is_meaning_assumed => {
+                preview.open_column = file.count_columns.into_iter().next();
+            }
             Ok(file) if file.products.len() > SALE_PRODUCTS_MAX => {
                 let products = file.products.len();
                 preview.fault = Some(format!(
@@ -157,7 +179,34 @@ impl StockUpload {
     }
 }
 
+/// Empty unless a header names quotas or a delivery, or both counts and limits.
+fn propose_columns(rows: &[Vec<String>]) -> Vec<(&'static str, String)> {
+    let header = rows.iter().rev().max_by_key(|row| row.iter().filter(|it| !it.is_empty()).count());
+    let only = |meaning| {
+        let mut columns = header?.iter().filter(|it| ColumnMeaning::of_header(it) == Some(meaning));
+        Some((choice_of(meaning), columns.next()?.clone())).filter(|_| columns.next().is_none())
+    };
+    let units = [ColumnMeaning::Quota, ColumnMeaning::Delivery].map(only);
+    let limit = only(ColumnMeaning::Limit);
+    // Beside quotas or a delivery, a stock is usually there for the eye, and may be old.
+    let count = only(ColumnMeaning::Count).filter(|_| units == [None, None]);
+    if units == [None, None] && (count.is_none() || limit.is_none()) {
+        return Vec::new();
+    }
+    units.into_iter().chain([count, limit]).flatten().collect()
+}
+
+fn choice_of(meaning: ColumnMeaning) -> &'static str {
+    match meaning {
+        ColumnMeaning::Count => "count_column",
+        ColumnMeaning::Delivery => "delivery_column",
+        ColumnMeaning::Quota => "quota_column",
+        ColumnMeaning::Limit => "limit_column",
+    }
+}
+
 fn uploaded_stock(file: StockFile) -> UploadedStock {
+    let quota = |quota: Supply| quota.units().map_or("none".to_owned(), |units| units.to_string());
     let products = file.products.iter().map(|row| {
         let units = row.supply.units().map_or("unlimited".to_owned(), |units| units.to_string());
         (row.product.to_string(), units)
@@ -171,7 +220,11 @@ fn uploaded_stock(file: StockFile) -> UploadedStock {
         key_columns: file.key_columns,
         count_columns: file.count_columns,
         locations: file.locations,
+        meaning: choice_of(file.meaning),
         products: products.collect(),
+        quotas: file.products.iter().map(|row| row.quota.map(quota)).collect(),
+        limits: file.products.iter().map(|row| row.limit).collect(),
+        warnings: file.warnings.iter().map(|it| without_commands(it)).collect(),
         title_column: file.title_column,
         titles: file.products.into_iter().map(|row| row.title).collect(),
         skipped_rows: file.unclear_rows.count(),

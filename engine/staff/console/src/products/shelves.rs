@@ -4,7 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::{Product, ProductAvailability, ProductKey};
 use sluice_drop::sells_outside_drops;
-use sluice_stock_file::count_moment;
 
 use crate::desk::StaffDesk;
 use crate::error::ConsoleResult;
@@ -12,13 +11,15 @@ use crate::error::ConsoleResult;
 #[derive(Deserialize)]
 pub(crate) struct ShelfQuery {
     products: Vec<String>,
+    /// When the person has counted, if that was earlier.
+    taken_at: Option<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct ShelfList {
     /// The products that exist.
     shelves: Vec<(String, ShelfFacts)>,
-    /// The moment of a count of now.
+    /// The moment of a count.
     taken_ms: Option<u64>,
 }
 
@@ -42,7 +43,7 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ShelfQuery) -> ConsoleResu
         Some((sku, ShelfFacts::new(&product?, offer.as_ref())))
     });
     let shelves = shelves.collect();
-    let taken_ms = count_moment(None, desk.client.stream_bounds().await?.at.time_ms);
+    let taken_ms = Some(desk.count_moment(query.taken_at.as_deref()).await?);
     Ok(ShelfList { shelves, taken_ms })
 }
 

@@ -1,4 +1,4 @@
-//! An operator's changes of one product.
+//! The changes of one product: its stock, and what only an operator may change.
 //!
 //! A change of the stock takes two calls. The first changes nothing, and returns the change with an
 //! id and a moment. The page stores it, and sends it until it has seen an outcome. So a repeat
@@ -7,10 +7,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::{
-    Client, Count, Error, ProductId, ReservationKey, StockChange, TermsChange, new_reservation_id,
+    Client, Count, Error, ProductId, ReservationKey, StockChange, StockChangeOutcome, TermsChange,
+    new_reservation_id,
 };
-use sluice_drop::outside_drops;
-use sluice_stock_file::count_moment;
+use sluice_drop::{StockLoss, outside_drops};
 
 use super::listing::existing;
 use crate::desk::{StaffDesk, parsed};
@@ -32,6 +32,10 @@ pub(crate) struct TypedStockEdit {
     number: ProductId,
     units: String,
     unshipped: Option<String>,
+    /// When the units were counted, if that was earlier.
+    taken_at: Option<String>,
+    /// The id of a delivery, such as the number of its note.
+    delivery: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -42,12 +46,15 @@ pub(crate) struct StockEdit {
     unshipped: u32,
     id: String,
     taken_ms: Option<u64>,
+    delivery: Option<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct PreparedStockEdit {
     edit: StockEdit,
     risk: Option<RecountRisk>,
+    /// The sentence about a loss to which the person must agree.
+    large_loss: Option<String>,
 }
 
 /// A count would free units, although some of them may be sold and not yet shipped.
@@ -62,6 +69,8 @@ struct RecountRisk {
 pub(crate) struct StockEditResult {
     /// The free units before and after a count, unless it is a repeat.
     free: Option<(u64, u64)>,
+    /// Whether the product has got this delivery before.
+    was_delivered: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -87,17 +96,19 @@ pub(crate) async fn prepare(
     desk: &StaffDesk<'_>,
     typed: TypedStockEdit,
 ) -> ConsoleResult<PreparedStockEdit> {
+    let taken_ms = desk.count_moment(typed.taken_at.as_deref()).await?;
     let edit = StockEdit {
         kind: typed.kind,
         number: typed.number.0.to_string(),
         units: read_units(&typed.units)?,
         unshipped: typed.unshipped.as_deref().map_or(Ok(0), read_units)?,
         id: new_reservation_id().to_string(),
-        taken_ms: count_moment(None, desk.client.stream_bounds().await?.at.time_ms),
+        taken_ms: Some(taken_ms),
+        delivery: typed.delivery.filter(|_| typed.kind == StockEditKind::Restock),
     };
     let product = existing(desk, &typed.number.into()).await?;
     if edit.kind != StockEditKind::Count {
-        return Ok(PreparedStockEdit { edit, risk: None });
+        return Ok(PreparedStockEdit { edit, risk: None, large_loss: None });
     }
     let preview = desk.client.preview_count(edit.to_count(product.id)).await?;
     ConsoleError::check(&preview)?;
@@ -107,7 +118,9 @@ pub(crate) async fn prepare(
         may_be_sold: effect.may_be_sold(product.sold.saturating_sub(edit.unshipped.into())),
     });
     let risk = risk.filter(|risk| risk.may_be_sold > 0);
-    Ok(PreparedStockEdit { edit, risk })
+    let loss = preview.effect.map(|effect| StockLoss::of_count(&product, effect));
+    let large_loss = loss.filter(StockLoss::is_large).and_then(|loss| loss.sentence());
+    Ok(PreparedStockEdit { edit, risk, large_loss })
 }
 
 pub(crate) async fn change(
@@ -144,6 +157,20 @@ impl StockEdit {
 
     async fn send(&self, client: &Client) -> ConsoleResult<StockEditResult> {
         let product: ProductId = self.number.parse().map_err(ConsoleError::invalid)?;
+        if let Some(delivery) = &self.delivery {
+            let delivery = delivery.parse().map_err(ConsoleError::invalid)?;
+            return match client.deliver_product(&delivery, &product.into(), self.units).await? {
+                StockChangeOutcome::IdConflict { .. } => Err(ConsoleError::refused(
+                    "The product has got this delivery already, with other units. To correct the \
+                    stock, enter a count.",
+                )),
+                outcome => ConsoleError::check(&outcome).map(|()| {
+                    let was_delivered =
+                        matches!(outcome, StockChangeOutcome::Done { repeated: true, .. });
+                    StockEditResult { free: None, was_delivered }
+                }),
+            };
+        }
         let id: ReservationKey = self.id.parse().map_err(ConsoleError::invalid)?;
         let change = StockChange::new(product, self.units).with_key(&id);
         let result = match self.kind {
@@ -161,7 +188,8 @@ impl StockEdit {
         }
         let (outcome, effect) = result?;
         ConsoleError::check(&outcome)?;
-        Ok(StockEditResult { free: effect.map(|effect| (effect.free_before, effect.free)) })
+        let free = effect.map(|effect| (effect.free_before, effect.free));
+        Ok(StockEditResult { free, was_delivered: false })
     }
 }
 

@@ -166,18 +166,29 @@ pub(crate) struct TierTable {
     pub(crate) set_aside_for: FileField,
 }
 
-#[derive(Deserialize, JsonSchema)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a table, such as { path = \"stock.csv\" }")]
 pub(crate) struct StockFileTable {
     /// A CSV or xlsx file. A relative path starts in the folder of this file.
-    #[schemars(with = "String")]
-    pub(crate) path: FileValue,
+    #[schemars(with = "Option<String>")]
+    pub(crate) path: FileField,
     /// The columns that name a product, if the header does not show them.
     #[serde(default)]
     pub(crate) key_columns: Vec<String>,
-    /// The column with the units, if the header does not show it. Those of a list are added up.
+    /// The column with all unsold units. Those of a list are added up.
     #[schemars(with = "Option<ColumnsSchema>")]
     pub(crate) count_column: FileField,
+    /// The column with those of the counted units that are sold and not yet shipped.
+    pub(crate) unshipped_column: Option<String>,
+    /// The column with units that have arrived. It needs `delivery_id`.
+    pub(crate) delivery_column: Option<String>,
+    /// The id of that delivery, such as the number of its note. Each id counts once.
+    #[schemars(with = "Option<String>")]
+    pub(crate) delivery_id: FileField,
+    /// The column with the most units that each round sells.
+    pub(crate) quota_column: Option<String>,
+    /// The column with the most units for one customer.
+    pub(crate) limit_column: Option<String>,
     /// The column with the titles of a drop's products, if the header does not show it.
     pub(crate) title_column: Option<String>,
     /// The column with the locations.

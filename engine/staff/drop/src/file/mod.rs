@@ -4,11 +4,13 @@
 //! - `fields`: reads one value, and names its line if it is wrong
 //! - `tables`, `stock_file`, `products`, `read`: turn a file into a `WantedDrop`
 //! - `list`: reads and writes `[waiting_list]`; `beacon`: the keys that it shares with the room
+//! - `json`: the same file as JSON
 //! - `writer`: writes values; `write`: turns a catalogue into a file
 
 mod beacon;
 pub(crate) mod fields;
 pub(crate) mod format;
+mod json;
 mod list;
 mod products;
 mod read;
@@ -25,8 +27,11 @@ use sluice_input::decode;
 use toml::de::DeTable;
 
 pub use self::format::drop_schema;
+pub use self::json::{JsonFileError, read_as_json};
 pub(crate) use self::read::read_drop;
-pub use self::read::read_drop_text;
+pub use self::read::{read_drop_text, read_sent_drop};
+pub(crate) use self::stock_file::{ListedProducts, SheetSource};
+pub use self::stock_file::{SENT_SHEET_BYTES_MAX, sent_sheet_options};
 pub use self::write::write_drop_file;
 
 /// A chosen round of a beacon is at least this many milliseconds after the end of the early list.

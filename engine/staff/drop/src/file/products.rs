@@ -1,21 +1,22 @@
-//! Reads the products and the capacities of a file, with the counts of its stock file.
+//! Reads the products and the capacities of a file, with the numbers of its stock file.
 
 use std::collections::{BTreeMap, HashMap};
-use std::path::Path;
 
 use sluice_client::ProductKey;
 use sluice_protocol::drops::{AddedOffer, NEVER, NO_QUOTA, OfferTerms, OfferTier, TITLE_MAX};
 use sluice_protocol::limits::{
     HOLD_MS_MAX, PRODUCT_DRAWS_MAX, PRODUCT_TIERS_MAX, QUANTITY_MAX, SALE_PRODUCTS_MAX, STOCK_MAX,
 };
+use sluice_stock_file::{ColumnMeaning, StockRow, Supply};
 use toml::{Spanned, Value};
 
 use super::fields::{EARLY_MS_MAX, FieldReader, parse_count, parse_supply};
 use super::format::{DropFileTable, FileField, FileValue, ProductTable, TierTable};
+use super::stock_file::{ListedProducts, SheetSource};
 use crate::error::DropError;
 use crate::presale::{PresalePart, SHARE_OF_UNLIMITED};
 use crate::stock_remarks::StockRemarks;
-use crate::wanted::{WantedProduct, WantedStock};
+use crate::wanted::{WantedDelivery, WantedProduct, WantedStock};
 
 /// The tables from which a product has its terms.
 #[derive(Clone, Copy)]
@@ -30,12 +31,43 @@ impl<'a> ProductTables<'a> {
     }
 }
 
+/// What the row of a stock file says about a product.
+#[derive(Clone, Copy, Default)]
+struct ListedNumbers {
+    count: Option<WantedStock>,
+    has_delivery: bool,
+    quota: Option<Supply>,
+    limit: Option<u32>,
+}
+
+impl ListedNumbers {
+    fn of(row: &StockRow, meaning: ColumnMeaning, taken_ms: Option<u64>) -> Self {
+        let count = match row.supply.units() {
+            Some(units) => WantedStock::Count { units, taken_ms },
+            None => WantedStock::Unlimited,
+        };
+        Self {
+            count: (meaning == ColumnMeaning::Count).then_some(count),
+            has_delivery: meaning == ColumnMeaning::Delivery,
+            quota: row.quota,
+            limit: row.limit,
+        }
+    }
+}
+
+/// The products of a file, and what only its stock file says.
+pub(super) struct FileProducts {
+    pub(super) products: Vec<WantedProduct>,
+    pub(super) deliveries: HashMap<ProductKey, WantedDelivery>,
+    pub(super) remarks: StockRemarks,
+}
+
 impl FieldReader<'_> {
     pub(super) fn products(
         &self,
         file: &DropFileTable,
-        folder: Option<&Path>,
-    ) -> Result<(Vec<WantedProduct>, StockRemarks), DropError> {
+        source: SheetSource<'_>,
+    ) -> Result<FileProducts, DropError> {
         let each = &file.each_product;
         let empty = &ProductTable::default();
         if let Some(part) = each.contains.keys().next() {
@@ -44,23 +76,19 @@ impl FieldReader<'_> {
         if let Some(title) = &each.title {
             return Err(self.error(title, "only a single product can have a title"));
         }
-        let (rows, mut remarks) =
-            self.stock_rows(file.stock_file.as_ref(), folder, &file.products)?;
-        let taken_ms =
-            file.stock_file.as_ref().map_or(Ok(None), |it| self.time(&it.taken_at, NEVER))?;
-        let count = |units: Option<u32>| {
-            units.map_or(WantedStock::Unlimited, |units| WantedStock::Count { units, taken_ms })
-        };
-        let mut counts: HashMap<_, _> = rows.iter().map(|(key, it)| (key, count(*it))).collect();
+        let table = file.stock_file.as_ref();
+        let id = table.map_or(Ok(None), |it| self.delivery_id(it))?;
+        let ListedProducts { rows, meaning, mut remarks } =
+            self.stock_rows(table, source, &file.products)?;
+        let taken_ms = table.map_or(Ok(None), |it| self.time(&it.taken_at, NEVER))?;
+        let numbers =
+            rows.iter().map(|row| (&row.product, ListedNumbers::of(row, meaning, taken_ms)));
+        let mut listed: HashMap<_, _> = numbers.collect();
         let mut products = Vec::new();
         for (name, own) in &file.products {
             let key = self.key(name)?;
-            products.push(self.product(
-                &key,
-                name,
-                ProductTables { own, each },
-                counts.remove(&key),
-            )?);
+            let numbers = listed.remove(&key).unwrap_or_default();
+            products.push(self.product(&key, name, ProductTables { own, each }, numbers)?);
         }
         for (name, value) in &file.capacities {
             if file.products.contains_key(name) {
@@ -68,17 +96,14 @@ impl FieldReader<'_> {
             }
             let key = self.key(name)?;
             let tables = ProductTables { own: &self.capacity(value)?, each: empty };
-            let product = self.product(&key, name, tables, counts.remove(&key))?;
+            let product =
+                self.product(&key, name, tables, listed.remove(&key).unwrap_or_default())?;
             products.push(WantedProduct { is_capacity: true, ..product });
         }
-        let at = file.stock_file.as_ref().map_or(&file.drop, |table| &table.path);
-        for (key, count) in rows.iter().filter_map(|(key, _)| Some((key, *counts.get(key)?))) {
-            products.push(self.product(
-                key,
-                at,
-                ProductTables { own: empty, each },
-                Some(count),
-            )?);
+        let at = table.and_then(|it| it.path.as_ref()).unwrap_or(&file.drop);
+        for StockRow { product: key, .. } in &rows {
+            let Some(numbers) = listed.get(key) else { continue };
+            products.push(self.product(key, at, ProductTables { own: empty, each }, *numbers)?);
         }
         if products.len() > SALE_PRODUCTS_MAX {
             let message = format!("a drop has at most {SALE_PRODUCTS_MAX} products: divide them");
@@ -87,7 +112,13 @@ impl FieldReader<'_> {
         for product in products.iter_mut().filter(|product| product.title.is_none()) {
             product.title = remarks.titles.remove(&product.key);
         }
-        Ok((products, remarks))
+        let delivered = rows.iter().filter(|_| id.is_some()).filter_map(|row| {
+            Some((
+                row.product.clone(),
+                WantedDelivery { id: id.clone(), units: row.supply.units()? },
+            ))
+        });
+        Ok(FileProducts { products, deliveries: delivered.collect(), remarks })
     }
 
     fn capacity(&self, value: &FileValue) -> Result<ProductTable, DropError> {
@@ -102,25 +133,37 @@ impl FieldReader<'_> {
         Ok(ProductTable { quota, stock, limit, ..ProductTable::default() })
     }
 
-    /// `count` comes from the stock file. An error about the whole product is at `at`.
+    /// An error about the whole product is at `at`.
     fn product<T>(
         &self,
         key: &ProductKey,
         at: &Spanned<T>,
         tables: ProductTables<'_>,
-        count: Option<WantedStock>,
+        listed: ListedNumbers,
     ) -> Result<WantedProduct, DropError> {
         let fault = |why: &str| Err(self.error(at, format!("{:?} {why}", key.to_string())));
         let own = tables.own;
-        if let Some(stock) = own.stock.as_ref().filter(|_| count.is_some()) {
-            return Err(self.error(stock, "the stock file has this product too: keep one stock"));
+        let count = listed.count;
+        for (field, is_listed, what) in [
+            (&own.stock, count.is_some(), "stock"),
+            (&own.quota, listed.quota.is_some(), "quota"),
+            (&own.limit, listed.limit.is_some(), "limit"),
+        ] {
+            if let Some(at) = field.as_ref().filter(|_| is_listed) {
+                return Err(
+                    self.error(at, format!("the stock file has this product too: keep one {what}"))
+                );
+            }
         }
         // The products in a bundle limit it.
         let field = if own.contains.is_empty() { tables.get(|it| &it.stock) } else { &own.stock };
         let supply = self.field(field, parse_supply)?;
+        if let Some(at) = field.as_ref().filter(|_| listed.has_delivery) {
+            return Err(self.error(at, format!("{key} gets a delivery, so remove this total")));
+        }
         let stock =
             count.or(supply.map(|it| it.map_or(WantedStock::Unlimited, WantedStock::Total)));
-        let offer = self.offer(tables, stock.and_then(WantedStock::units))?;
+        let offer = self.offer(tables, listed, stock.and_then(WantedStock::units))?;
         if offer.closes_after_ms.is_some_and(|closes_ms| closes_ms <= offer.opens_after_ms) {
             return fault("closes before it opens");
         }
@@ -149,9 +192,11 @@ impl FieldReader<'_> {
     fn offer(
         &self,
         tables: ProductTables<'_>,
+        listed: ListedNumbers,
         stock: Option<u64>,
     ) -> Result<OfferTerms, DropError> {
         let quota = self.field(tables.get(|it| &it.quota), parse_quota)?.flatten();
+        let quota = listed.quota.map_or(quota, |it| it.units().map(u64::from));
         // The parts of a bundle have their own shares.
         let inherits_share = tables.own.contains.is_empty() || quota.or(stock).is_some();
         let presale =
@@ -166,7 +211,7 @@ impl FieldReader<'_> {
             added: AddedOffer::default(),
             quota: defaults.quota,
             presale: None,
-            limit: self.limit(tables.get(|it| &it.limit), u32::MAX)?.unwrap_or(0),
+            limit: listed.limit.or(self.limit(tables.get(|it| &it.limit), u32::MAX)?).unwrap_or(0),
             hold_ms: hold_ms.unwrap_or(defaults.hold_ms),
             allows_late_confirms: self.flag(tables.get(|it| &it.late_confirms))?.unwrap_or(true),
             opens_after_ms: opens_after_ms.unwrap_or(0),

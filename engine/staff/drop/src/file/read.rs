@@ -1,7 +1,6 @@
 //! Reads a whole file, and checks each value that the ledger would refuse in any state.
 
 use std::collections::{BTreeMap, HashMap};
-use std::path::Path;
 
 use sluice_input::parse_line_rate;
 use sluice_protocol::drops::{AddedCalendar, AddedRoom, AddedTerms, NEVER, NO_QUOTA, RoomTerms};
@@ -14,7 +13,8 @@ use toml::Value;
 use super::beacon::BeaconKeys;
 use super::fields::{EARLY_MS_MAX, FieldReader, parse_count};
 use super::format::{DropFileTable, FileValue, RoomTable};
-use super::products::{parse_presale, parse_quota, parse_title};
+use super::products::{FileProducts, parse_presale, parse_quota, parse_title};
+use super::stock_file::SheetSource;
 use crate::error::DropError;
 use crate::presale::PresalePart;
 use crate::remarks::PlanSubject;
@@ -31,17 +31,25 @@ const LASTING_KEY: &str = "limit_in_all_slots";
 /// # Errors
 /// [`DropError::File`] with the first mistake.
 pub fn read_drop_text(text: &str) -> Result<WantedDrop, DropError> {
-    read_drop(text, None)
+    read_drop(text, SheetSource::Sent(None))
 }
 
-pub(crate) fn read_drop(text: &str, folder: Option<&Path>) -> Result<WantedDrop, DropError> {
+/// Like [`read_drop_text`], with the contents of its stock file.
+///
+/// # Errors
+/// As [`read_drop_text`].
+pub fn read_sent_drop(text: &str, sheet: &[u8]) -> Result<WantedDrop, DropError> {
+    read_drop(text, SheetSource::Sent(Some(sheet)))
+}
+
+pub(crate) fn read_drop(text: &str, source: SheetSource<'_>) -> Result<WantedDrop, DropError> {
     let mut reader = FieldReader { text, zone: None };
     let file: DropFileTable = toml::from_str(text).map_err(|error| reader.syntax_error(&error))?;
     reader.zone = reader.field(&file.time_zone, str::parse)?;
     let name = reader.name(&file.drop)?;
     let rules = reader.rules(&file)?;
     let notes = reader.zoneless_limits(&file.key_limits, &rules.key_limits)?;
-    let (products, stock_file) = reader.products(&file, folder)?;
+    let FileProducts { products, deliveries, remarks } = reader.products(&file, source)?;
     reader.check_quotas(&file, &rules.added, &products)?;
     let groups = file.groups.iter().map(|(name, table)| reader.group(name, table));
     Ok(WantedDrop {
@@ -50,9 +58,9 @@ pub(crate) fn read_drop(text: &str, folder: Option<&Path>) -> Result<WantedDrop,
         names_opening: file.opens.is_some(),
         products,
         counts: HashMap::new(),
-        deliveries: HashMap::new(),
+        deliveries,
         groups: groups.collect::<Result<_, _>>()?,
-        stock_file,
+        stock_file: remarks,
         notes: notes.iter().map(|text| PlanSubject::Drop.remark(text)).collect(),
         zone: reader.zone.unwrap_or_default(),
     })

@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
-use sluice_client::ProductKey;
-use sluice_input::{TextEncoding, read_path};
+use sluice_client::{ProductKey, ReservationKey};
+use sluice_input::{TextEncoding, quote, read_path};
 use sluice_stock_file::{
-    StockFile, StockFileError, StockOptions, open_stock_file, parse_decimal_mark,
+    ColumnMeaning, MEANING_QUESTION, StockFile, StockFileError, StockOptions, StockRow,
+    open_stock_file, parse_decimal_mark, read_stock_file,
 };
 
 use super::fields::FieldReader;
@@ -19,7 +20,10 @@ use crate::stock_remarks::StockRemarks;
 const ROWS_NAMED_MAX: usize = 10;
 
 /// The keys of `[stock_file]` for the flags that the reader of stock files advises.
-const KEYS_OF_FLAGS: [(&str, &str); 11] = [
+const KEYS_OF_FLAGS: [(&str, &str); 14] = [
+    (" in the file of a drop", ""),
+    ("--delivery-column", "delivery_column"),
+    ("--unshipped-column", "unshipped_column"),
     ("--key-column", "key_columns"),
     ("--count-column", "count_column"),
     ("--location-column", "location_column"),
@@ -33,57 +37,134 @@ const KEYS_OF_FLAGS: [(&str, &str); 11] = [
     ("--decimal-mark", "decimal_mark"),
 ];
 
-/// Each product with its unsold units. `None` if they are unlimited.
-type ListedUnits = Vec<(ProductKey, Option<u32>)>;
+/// These limits are lower than those of the command line, because a node needs its memory.
+pub const SENT_SHEET_BYTES_MAX: usize = 16 << 20;
+const SENT_UNPACKED_BYTES_MAX: u64 = 64 << 20;
+const SENT_ROWS_MAX: usize = 200_000;
+
+/// The options for a sheet that a node reads.
+pub fn sent_sheet_options() -> StockOptions {
+    let mut options = StockOptions::default();
+    options.rows_max = Some(SENT_ROWS_MAX);
+    options.unpacked_bytes_max = Some(SENT_UNPACKED_BYTES_MAX);
+    options
+}
+
+/// Where the stock file of a drop's file is.
+#[derive(Clone, Copy)]
+pub(crate) enum SheetSource<'a> {
+    /// Its path starts here.
+    Folder(&'a Path),
+    /// A request has it, whatever its path is. A node reads none of its own files.
+    Sent(Option<&'a [u8]>),
+}
+
+impl<'a> SheetSource<'a> {
+    pub(crate) fn of_folder(folder: Option<&'a Path>) -> Self {
+        folder.map_or(Self::Sent(None), Self::Folder)
+    }
+}
+
+/// The products of a stock file.
+#[derive(Default)]
+pub(crate) struct ListedProducts {
+    pub(crate) rows: Vec<StockRow>,
+    /// What the `supply` of each row is.
+    pub(crate) meaning: ColumnMeaning,
+    pub(crate) remarks: StockRemarks,
+}
 
 impl FieldReader<'_> {
     /// `named` is the table `[products]`, which may have a product under its earlier name.
     pub(crate) fn stock_rows<T>(
         &self,
         table: Option<&StockFileTable>,
-        folder: Option<&Path>,
+        source: SheetSource<'_>,
         named: &FileMap<T>,
-    ) -> Result<(ListedUnits, StockRemarks), DropError> {
-        let Some(table) = table else { return Ok(Default::default()) };
-        let folder = folder.ok_or_else(|| self.error(&table.path, "upload the file instead"))?;
-        let mut file = self.stock_file(table, folder)?;
+    ) -> Result<ListedProducts, DropError> {
+        let blank = StockFileTable::default();
+        let is_sent = matches!(source, SheetSource::Sent(Some(_)));
+        let Some(table) = table.or(is_sent.then_some(&blank)) else {
+            return Ok(Default::default());
+        };
+        let mut file = self.stock_file(table, source)?;
         file.keep_unformatted(|key: &ProductKey| named.contains_key(key.to_string().as_str()));
-        let notes = summarise(&file);
+        let assumption = file.is_meaning_assumed.then(|| {
+            let column = quote(&file.count_columns[0]);
+            with_keys(format!(
+                "Nothing says that the column {column} has counts. {MEANING_QUESTION}"
+            ))
+        });
+        // No release has taken a sheet in a request, so nobody relies on a guess there.
+        if let Some(question) = assumption.as_ref().filter(|_| is_sent) {
+            return Err(self.sheet_error(table, question));
+        }
+        let remark = |text: &String| PlanSubject::StockFile.remark(with_keys(text.clone()));
         let rows = file.products.iter();
         let formatted =
             rows.clone().filter_map(|it| Some([it.product.clone(), it.unformatted.clone()?]));
-        let titles =
-            rows.clone().filter_map(|it| Some((it.product.clone(), it.title.clone()?.into())));
+        let titles = rows.filter_map(|it| Some((it.product.clone(), it.title.clone()?.into())));
         let remarks = StockRemarks {
-            notes: notes.iter().map(|text| PlanSubject::StockFile.remark(text)).collect(),
+            notes: summarise(&file).iter().map(remark).collect(),
+            warnings: file.warnings.iter().map(remark).collect(),
+            assumption: assumption.as_ref().map(remark),
             says_free_units: file.says_free_units,
             formatted: formatted.collect(),
             titles: titles.collect(),
         };
-        Ok((rows.map(|row| (row.product.clone(), row.supply.units())).collect(), remarks))
+        Ok(ListedProducts { rows: file.products, meaning: file.meaning, remarks })
     }
 
-    fn stock_file(&self, table: &StockFileTable, folder: &Path) -> Result<StockFile, DropError> {
-        let path = self.value(&table.path, |text| {
+    /// The id that `[stock_file]` gives its delivery, if it has one.
+    pub(super) fn delivery_id(
+        &self,
+        table: &StockFileTable,
+    ) -> Result<Option<ReservationKey>, DropError> {
+        let id = self.field(&table.delivery_id, |text| {
+            text.trim().parse::<ReservationKey>().map_err(|error| error.to_string())
+        })?;
+        if id.is_some() != table.delivery_column.is_some() {
+            let why = "a delivery has a `delivery_column`, and a `delivery_id` such as the number \
+                of its note, so that it counts once";
+            return Err(self.sheet_error(table, why));
+        }
+        Ok(id)
+    }
+
+    /// A mistake in the stock file, or in the table that names it.
+    pub(crate) fn sheet_error(&self, table: &StockFileTable, why: impl Into<String>) -> DropError {
+        match &table.path {
+            Some(path) => self.error(path, why.into()),
+            None => {
+                DropError::File { line: None, message: format!("the stock file: {}", why.into()) }
+            }
+        }
+    }
+
+    fn stock_file(
+        &self,
+        table: &StockFileTable,
+        source: SheetSource<'_>,
+    ) -> Result<StockFile, DropError> {
+        let path = self.field(&table.path, |text| {
             read_path(Path::new(text)).map_err(|error| error.explain("expected a path"))
         })?;
-        let mut options = StockOptions::default();
-        options.key_columns.clone_from(&table.key_columns);
-        options.reads_titles = true;
-        options.title_column.clone_from(&table.title_column);
-        options.count_columns = self.texts(&table.count_column)?;
-        options.location_column.clone_from(&table.location_column);
-        options.locations.clone_from(&table.locations);
-        options.ignored_columns.clone_from(&table.ignored_columns);
-        options.sheet.clone_from(&table.sheet);
-        options.encoding = self.field(&table.encoding, |text| {
-            text.parse::<TextEncoding>().map_err(|error| error.to_string())
-        })?;
-        options.skips_unclear = self.flag(&table.skip_unclear)?.unwrap_or(false);
-        options.makes_names = self.flag(&table.make_names)?.unwrap_or(false);
-        options.adds_rows = self.flag(&table.add_rows)?.unwrap_or(false);
-        options.decimal_mark = self.field(&table.decimal_mark, parse_decimal_mark)?;
-        open_stock_file(&folder.join(&path), &options).map_err(|error| {
+        let result = match (source, &path) {
+            (SheetSource::Sent(None), _) => {
+                return Err(self.sheet_error(table, "upload the file instead"));
+            }
+            (SheetSource::Folder(_), None) => {
+                return Err(self.sheet_error(table, "it needs a `path`"));
+            }
+            (SheetSource::Sent(Some(mut bytes)), _) => {
+                read_stock_file(&mut bytes, &self.stock_options(table, sent_sheet_options())?)
+            }
+            (SheetSource::Folder(folder), Some(path)) => open_stock_file(
+                &folder.join(path),
+                &self.stock_options(table, StockOptions::default())?,
+            ),
+        };
+        result.map_err(|error| {
             let cause = match error {
                 StockFileError::File(cause) => cause,
                 StockFileError::Rows(unclear) => {
@@ -95,9 +176,36 @@ impl FieldReader<'_> {
                     format!("correct its unclear rows ({}):{rows}{ways}", unclear.rows.count)
                 }
             };
-            let cause = with_keys(cause);
-            self.error(&table.path, format!("{}: {cause}", path.display()))
+            let name = path.map(|path| format!("{}: ", path.display())).unwrap_or_default();
+            self.sheet_error(table, name + &with_keys(cause))
         })
+    }
+
+    fn stock_options(
+        &self,
+        table: &StockFileTable,
+        mut options: StockOptions,
+    ) -> Result<StockOptions, DropError> {
+        options.key_columns.clone_from(&table.key_columns);
+        options.reads_titles = true;
+        options.title_column.clone_from(&table.title_column);
+        options.count_columns = self.texts(&table.count_column)?;
+        options.unshipped_column.clone_from(&table.unshipped_column);
+        options.delivery_column.clone_from(&table.delivery_column);
+        options.quota_column.clone_from(&table.quota_column);
+        options.limit_column.clone_from(&table.limit_column);
+        options.location_column.clone_from(&table.location_column);
+        options.locations.clone_from(&table.locations);
+        options.ignored_columns.clone_from(&table.ignored_columns);
+        options.sheet.clone_from(&table.sheet);
+        options.encoding = self.field(&table.encoding, |text| {
+            text.parse::<TextEncoding>().map_err(|error| error.to_string())
+        })?;
+        options.skips_unclear = self.flag(&table.skip_unclear)?.unwrap_or(false);
+        options.makes_names = self.flag(&table.make_names)?.unwrap_or(false);
+        options.adds_rows = self.flag(&table.add_rows)?.unwrap_or(false);
+        options.decimal_mark = self.field(&table.decimal_mark, parse_decimal_mark)?;
+        Ok(options)
     }
 }
 
@@ -130,5 +238,5 @@ fn summarise(file: &StockFile) -> Vec<String> {
             file.unclear_rows.count()
         ));
     }
-    notes.into_iter().map(with_keys).collect()
+    notes
 }

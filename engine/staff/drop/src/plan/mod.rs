@@ -2,9 +2,12 @@
 //!
 //! - `merge`: decides one setting from the file, the memo and the ledger, and says so
 //! - `terms`, `slots`, `list`, `products`: do this for each setting
-//! - `stock`: totals and counts, which belong to the product and so need more care
+//! - `stock`, `deliveries`: units, which belong to the product and so need more care
+//! - `effects`: what the whole plan does to the shop
 //! - `ended`: what has ended stays as it was
 
+mod deliveries;
+mod effects;
 mod ended;
 mod list;
 mod merge;
@@ -22,24 +25,37 @@ use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Error, ProductKey};
 use sluice_protocol::drops::{DropChange, DropFault, DropRefusal};
 
+use self::deliveries::PlannedDelivery;
+pub use self::effects::PlanEffect;
 use crate::catalogue::DropCatalogue;
 use crate::error::DropError;
 use crate::groups::{GroupChanges, plan_groups};
 use crate::history::summarise;
+use crate::loss::StockLoss;
 use crate::memo::FileMemo;
 use crate::problems::SaleReadiness;
 use crate::refusal::explain_refusal;
 use crate::remarks::{PlanOptions, PlanRemark, PlanSubject};
+use crate::stock_remarks::StockRemarks;
 use crate::values::ShopZone;
 use crate::wanted::WantedDrop;
 
 /// The problems with which a drop harms the everyday business of its shop, or is harmed by it.
-const HARMS: [&str; 4] =
-    ["shelf_off_sale", "quota_not_kept", "capacity_as_quota", "takes_from_other_drop"];
+const HARMS: [&str; 5] = [
+    "shelf_off_sale",
+    "quota_not_kept",
+    "capacity_as_quota",
+    "takes_from_other_drop",
+    "stops_other_bundle",
+];
 
 /// What a file would change.
 #[derive(Debug)]
 pub struct DropPlan {
+    /// What it does to the stock and to the sales. A person reads this first.
+    pub effects: Vec<PlanEffect>,
+    /// The units that it writes off.
+    pub loss: StockLoss,
     /// The changes.
     pub changes: Vec<PlanRemark>,
     /// What others have made different from the file, and what stays so.
@@ -53,7 +69,7 @@ pub struct DropPlan {
     before: DropCatalogue,
     after: DropCatalogue,
     change: DropChange,
-    deliveries: HashMap<ProductKey, u32>,
+    deliveries: HashMap<ProductKey, PlannedDelivery>,
     zone: ShopZone,
     options: PlanOptions,
 }
@@ -83,14 +99,15 @@ impl DropPlan {
     ) -> Result<Self, DropError> {
         // This changes nothing. It needs the role of the changes, and has the time of the ledger.
         let at = client.raise_limits(0, Duration::ZERO).await?.report().at;
-        let keys = wanted.products.iter_mut().map(|product| &mut product.key).collect();
-        wanted.stock_file.keep_earlier_names(client, keys).await?;
+        wanted.keep_earlier_names(client).await?;
         let parts = wanted.products.iter().flat_map(|it| &it.contains).map(|(key, _)| key);
         let keys: Vec<_> = wanted.products.iter().map(|it| &it.key).chain(parts).cloned().collect();
         let mut before = DropCatalogue::read_with(client, wanted.name, Some(&keys)).await?;
         before.now_ms = at.ok_or(Error::Unanswered)?.time_ms;
         let said = FileMemo::from_bytes(&std::mem::take(&mut before.memo));
         let mut plan = Self {
+            effects: Vec::new(),
+            loss: StockLoss::default(),
             changes: Vec::new(),
             differences: Vec::new(),
             notes: [&wanted.notes[..], &wanted.stock_file.notes].concat(),
@@ -108,6 +125,8 @@ impl DropPlan {
             return Ok(plan);
         }
         plan.use_stored_keys(&mut wanted);
+        plan.preview_deliveries(client).await?;
+        plan.hint_at_spellings(client, &wanted).await?;
         let counts = plan.preview_counts(client, &wanted, &said).await?;
         let products = plan.plan_products(&wanted, &said, &counts);
         let rules = plan.plan_terms(&wanted, said.rules.as_ref());
@@ -193,6 +212,11 @@ impl DropPlan {
         hash.as_ref()[..16].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
+    /// Whether it creates or changes a consumer group, which needs the role `operate`.
+    pub fn changes_groups(&self) -> bool {
+        !self.groups().changes().is_empty()
+    }
+
     fn groups(&self) -> GroupChanges<'_> {
         GroupChanges::new(self.before.groups.as_deref(), self.after.groups.as_deref())
     }
@@ -219,6 +243,8 @@ impl DropPlan {
         if self.before.is_paused() {
             self.notes.push(drop.remark("is paused, and stays so until you resume it"));
         }
+        self.describe_effects();
+        self.doubt_sheet(&wanted.stock_file);
         self.describe_sharing();
         self.plan_memory();
         plan_groups(self.after.groups.get_or_insert_default(), &wanted.groups);
@@ -227,6 +253,16 @@ impl DropPlan {
         for remarks in [&mut self.changes, &mut self.differences, &mut self.obstacles] {
             let first = [&drop, &PlanSubject::WaitingRoom, &PlanSubject::WaitingList];
             remarks.sort_by_key(|it| first.map(|subject| it.subject != *subject));
+        }
+    }
+
+    /// A file that has always been applied like this is not asked about each night.
+    fn doubt_sheet(&mut self, sheet: &StockRemarks) {
+        if self.change.products.iter().any(|it| it.stock.is_some()) {
+            self.warnings.extend_from_slice(&sheet.warnings);
+        }
+        if self.loss.is_large() {
+            self.warnings.extend(sheet.assumption.clone());
         }
     }
 

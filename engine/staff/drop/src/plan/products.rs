@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use sluice_client::ProductKey;
+use sluice_client::{Client, Error, ProductKey};
 use sluice_input::trim;
 use sluice_protocol::drops::{NO_QUOTA, OfferTerms, OfferTier, ProductChange};
 
 use super::DropPlan;
 use super::merge::{MergeSides, SettingMerge};
 use super::stock::CountPreviews;
-use crate::catalogue::CatalogueProduct;
+use crate::catalogue::{CHUNK_LEN, CatalogueProduct};
 use crate::memo::{FileMemo, MemoProduct};
 use crate::presale::{PresalePart, SHARE_OF_UNLIMITED};
 use crate::remarks::{NOT_IN_FILE, PlanSubject, limit, units, yes_or_no};
@@ -27,13 +27,45 @@ impl DropPlan {
             product.stock = wanted.counts.remove(&product.key).or(product.stock);
             let delivery = wanted.deliveries.remove(&product.key);
             product.key = stored(&product.key);
-            self.deliveries.extend(delivery.map(|units| (product.key.clone(), units)));
+            self.deliveries.extend(delivery.map(|it| (product.key.clone(), it.into())));
             product.contains.iter_mut().for_each(|(part, _)| *part = stored(part));
             product.contains.sort_by_key(|(part, _)| part.to_string());
         }
         if let Some(keys) = &mut self.options.changes_stock {
             *keys = keys.iter().map(stored).collect();
         }
+    }
+
+    /// A new SKU that differs from an existing one only in capitals is usually that one.
+    pub(super) async fn hint_at_spellings(
+        &mut self,
+        client: &Client,
+        wanted: &WantedDrop,
+    ) -> Result<(), Error> {
+        let keys = wanted.products.iter().map(|product| &product.key);
+        let new = keys.filter(|key| self.before.find(key).is_none());
+        let mut known: HashMap<String, ProductKey> = HashMap::new();
+        let mut spellings = Vec::new();
+        for sku in new.clone().filter_map(ProductKey::text) {
+            let others = [sku.to_uppercase(), sku.to_lowercase()];
+            spellings.extend(others.into_iter().filter(|it| it != sku).map(ProductKey::from));
+        }
+        let small = |key: &ProductKey| key.to_string().to_lowercase();
+        known.extend(self.before.products.iter().map(|it| (small(&it.key), it.key.clone())));
+        for chunk in spellings.chunks(CHUNK_LEN) {
+            let found = client.find_products(chunk).await?.into_iter().flatten();
+            known.extend(found.filter(|it| !it.retired).map(|it| (small(&it.key()), it.key())));
+        }
+        for key in new {
+            let other = known.entry(small(key)).or_insert_with(|| key.clone());
+            if other != key {
+                let text = format!(
+                    "is new, and differs from {other} only in capitals. Did you mean {other}?"
+                );
+                self.warnings.push(PlanSubject::Product(key.clone()).remark(text));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the products for the memo.

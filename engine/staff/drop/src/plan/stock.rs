@@ -20,6 +20,10 @@ use crate::wanted::{WantedDrop, WantedProduct, WantedStock};
 const ABOUT_TOTALS: &str = "exists already, so `stock` is its total with all that was ever sold. \
     Remove the key. Write a `quota`, or use `sluice product restock` or `sluice product count`";
 
+const SECOND_COUNT: &str = "has two different counts for one moment. Go on only to correct a \
+    mistake. A newer count needs its own moment, or all changes since then apply twice. Set it in \
+    `taken_at` of the file";
+
 /// The counts that are new to the file, by their existing products.
 pub(super) type CountPreviews = HashMap<ProductKey, CountVerdict>;
 
@@ -46,6 +50,7 @@ impl DropPlan {
     ) -> Result<CountPreviews, Error> {
         let mut verdicts = HashMap::new();
         let mut due = Vec::new();
+        let mut second_counts = Vec::new();
         for WantedProduct { key, stock, .. } in &wanted.products {
             let Some(WantedStock::Count { units, taken_ms }) = *stock else { continue };
             let Some(moment_ms) = sluice_stock_file::count_moment(taken_ms, self.before.now_ms)
@@ -60,6 +65,9 @@ impl DropPlan {
             let said = said.products.get(key).filter(|_| !self.options.is_by_staff);
             if said.is_some_and(|said| has_applied(said, units, taken_ms)) {
                 continue;
+            }
+            if taken_ms.is_some_and(|ms| ms == stored.counted_ms || Some(ms) == said_moment(said)) {
+                second_counts.push(key);
             }
             if taken_ms.is_some() || self.is_count_fresh(&stored, said) {
                 due.push((key, CountItem::preview(stored.id, units, moment_ms)));
@@ -81,6 +89,12 @@ impl DropPlan {
                 verdicts.insert((*key).clone(), verdict);
             }
         }
+        for key in second_counts {
+            if matches!(verdicts.get(key), Some(CountVerdict::Applies { effect, .. }) if effect.change() != 0)
+            {
+                self.warnings.push(PlanSubject::Product(key.clone()).remark(SECOND_COUNT));
+            }
+        }
         Ok(verdicts)
     }
 
@@ -95,8 +109,8 @@ impl DropPlan {
         let said_stock = said.and_then(|said| said.wanted.stock);
         let mut memo = MemoProduct { wanted: wanted.clone(), stock_since_ms: 0 };
         let change = match (wanted.stock, product.stock) {
-            _ if product.stored.is_none() => Some(self.plan_creation(wanted, product)),
             _ if self.deliveries.contains_key(&product.key) => self.plan_delivery(wanted, product),
+            _ if product.stored.is_none() => Some(self.plan_creation(wanted, product)),
             (None, _) | (Some(WantedStock::Unlimited), None) => None,
             (Some(WantedStock::Total(to)), Some(from)) => {
                 let change = self.plan_total(product, [from, to], said_stock);
@@ -147,24 +161,6 @@ impl DropPlan {
         let stock = product.stock.map_or("unlimited units".to_owned(), units);
         self.changes.push(subject_of(product).remark(format!("new, with {stock}")));
         StockChange::Create(product.stock)
-    }
-
-    fn plan_delivery(
-        &mut self,
-        wanted: &WantedProduct,
-        product: &mut CatalogueProduct,
-    ) -> Option<StockChange> {
-        let is_counted = matches!(wanted.stock, Some(WantedStock::Count { .. }));
-        let Some(from) = product.stock.filter(|_| !is_counted) else {
-            self.refuse(&product.key, "is unlimited or has a count, so it cannot get a delivery");
-            return None;
-        };
-        let added = u64::from(self.deliveries[&product.key]);
-        let to = from + added;
-        product.stock = Some(to);
-        let text = format!("delivery: {}, so {} are unsold", units(added), product.unsold());
-        self.changes.push(subject_of(product).remark(text));
-        Some(StockChange::Total { from, to })
     }
 
     fn plan_total(
@@ -280,6 +276,13 @@ impl DropPlan {
 fn has_applied(said: &MemoProduct, counted: u32, moment_ms: Option<u64>) -> bool {
     let Some(WantedStock::Count { units, taken_ms }) = said.wanted.stock else { return false };
     units == counted && moment_ms.or(taken_ms) == taken_ms
+}
+
+fn said_moment(said: Option<&MemoProduct>) -> Option<u64> {
+    match said?.wanted.stock? {
+        WantedStock::Count { taken_ms, .. } => taken_ms,
+        WantedStock::Unlimited | WantedStock::Total(_) => None,
+    }
 }
 
 fn subject_of(product: &CatalogueProduct) -> PlanSubject {

@@ -133,6 +133,16 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
+        code: "turn_above_hold",
+        message: "A turn is longer than the time to pay, so a cart can expire while its customer \
+            still shops. Shorten `turn` in the file, or lengthen `hold`.",
+        applies: |drop| {
+            let turn_ms = drop.terms.room.map_or(0, |room| room.added.turn_ms);
+            drop.offers().any(|(product, offer)| !product.is_capacity && offer.hold_ms < turn_ms)
+        },
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
         code: "no_beacon",
         message: "The waiting room has no beacon, so its order cannot be proven. To prove it, set \
             `beacon`.",

@@ -2,7 +2,9 @@
 //!
 //! - `drop_rules`, `list_rules`, `offer_rules`: the problems, with their codes and their advice
 //! - `sharing_rules`: those that come from usual orders and from other drops
+//! - `door_rules`: those of the doors, which no plan can foresee
 
+mod door_rules;
 mod drop_rules;
 mod list_rules;
 mod offer_rules;
@@ -10,6 +12,7 @@ mod sharing_rules;
 
 use sluice_client::{Client, KeyKind, Sale};
 
+pub use self::door_rules::RoomDoors;
 use self::drop_rules::DROP_RULES;
 use self::list_rules::LIST_RULES;
 use self::offer_rules::{OFFER_RULES, OfferFacts};
@@ -28,15 +31,24 @@ const NOTHING_TO_BUY_RULE: ReadinessRule<bool> = ReadinessRule {
 };
 
 impl SaleReadiness {
-    /// Checks a drop, or any other sale.
+    /// Checks a drop with its doors, or any other sale. All commands and pages show this check.
     ///
     /// # Errors
     /// As [`DropCatalogue::read`].
     pub async fn read(client: &Client, sale: &Sale) -> Result<Self, DropError> {
-        Ok(match DropCatalogue::read(client, sale.name).await? {
-            Some(drop) => drop.readiness(),
-            None => Self::of(&SaleCatalogue::read(client, sale).await?),
-        })
+        let Some(drop) = DropCatalogue::read(client, sale.name).await? else {
+            return Ok(Self::of(&SaleCatalogue::read(client, sale).await?));
+        };
+        let mut readiness = drop.readiness();
+        if drop.terms.room.is_some()
+            && drop.round().is_some()
+            && let Some(doors) = RoomDoors::read(client, sale.name).await?
+        {
+            readiness.problems.retain(|problem| problem.code != "doors_not_checked");
+            readiness.problems.extend(doors.problems());
+            readiness.problems.sort_by_key(|problem| problem.severity);
+        }
+        Ok(readiness)
     }
 }
 

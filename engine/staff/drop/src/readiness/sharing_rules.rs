@@ -1,7 +1,7 @@
 //! The rules for a product that a drop shares with usual orders, other drops or bundles. They name
 //! each way in which the drop can sell less than its plan says.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use sluice_client::ProductKey;
 use sluice_protocol::drops::{NEVER, NO_QUOTA, OfferTerms};
@@ -134,7 +134,32 @@ pub(super) fn sharing_problems(drop: &DropCatalogue) -> Vec<SaleProblem> {
         let products = affected.map(|facts| (facts.product.key.clone(), None)).collect();
         SaleProblem { severity: ProblemSeverity::Hint, code, message, products }
     };
-    SHARING_RULES.iter().map(problem).filter(|it| !it.products.is_empty()).collect()
+    let problems = SHARING_RULES.iter().map(problem).chain(stopped_bundles(drop, own));
+    problems.filter(|it| !it.products.is_empty()).collect()
+}
+
+/// Both sides of a bundle whose part another drop has for itself.
+fn stopped_bundles(drop: &DropCatalogue, own: &DropAppetite) -> [SaleProblem; 2] {
+    let taken: HashSet<_> = drop.others.iter().flat_map(|it| it.stopped_parts(own)).collect();
+    let bundles =
+        drop.offers().filter(|(it, _)| it.contains.iter().any(|it| taken.contains(&it.0)));
+    let parts: HashSet<_> = drop.others.iter().flat_map(|it| own.stopped_parts(it)).collect();
+    [
+        SaleProblem {
+            severity: ProblemSeverity::Error,
+            code: "part_in_other_drop",
+            message: "Another drop has one of its parts, so this bundle does not sell while that \
+                drop runs. Give that drop usual orders, or another time.",
+            products: bundles.map(|(it, _)| (it.key.clone(), None)).collect(),
+        },
+        SaleProblem {
+            severity: ProblemSeverity::Hint,
+            code: "stops_other_bundle",
+            message: "It is a part of a bundle in another drop, which does not sell while this \
+                drop runs. To prevent this, set `usual_orders = true` in the file.",
+            products: parts.into_iter().map(|key| (key.clone(), None)).collect(),
+        },
+    ]
 }
 
 impl<'a> SharingFacts<'a> {

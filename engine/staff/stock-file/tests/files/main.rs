@@ -4,9 +4,11 @@
 #![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
 
 mod invented_units;
+mod meanings;
 mod shops;
 mod tables;
 mod titles;
+mod warehouse;
 mod ways_out;
 mod workbooks;
 
@@ -29,6 +31,10 @@ fn try_read(bytes: impl AsRef<[u8]>, flags: &str) -> Result<StockFile, StockFile
         match flag {
             "key" => options.key_columns.push(value),
             "count" => options.count_columns.push(value),
+            "unshipped" => options.unshipped_column = Some(value),
+            "delivery" => options.delivery_column = Some(value),
+            "quota" => options.quota_column = Some(value),
+            "limit" => options.limit_column = Some(value),
             "locations" => options.location_column = Some(value),
             "location" => options.locations.push(value),
             "ignore" => options.ignored_columns.push(value),

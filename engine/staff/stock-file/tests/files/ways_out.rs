@@ -75,9 +75,9 @@ fn a_repeated_product_is_named_as_written_with_advice_that_fits() {
 
 #[test]
 fn the_rows_of_a_product_are_added_only_if_each_has_its_own_units() {
-    let file = "sku,location,day,qty\nA,N,Mon,1\nA,N,Tue,2\nA,N,Wed,3\nB,N,,2\nB,N,,1\nB,S,,1";
+    let file = "sku,location,day,qty\nA,N,Mon,1\nA,N,Tue,2\nA,N,Wed,4\nB,N,,2\nB,N,,1\nB,S,,1";
     assert!(ways_out(file, "").contains("--add-rows"));
-    assert_eq!(read(file, "rows=add"), "A=6 B=4");
+    assert_eq!(read(file, "rows=add"), "A=7 B=4");
     for (rows, cause) in [
         ("A,Mon,5\nA,Tue,-2", "less than 0"),
         ("A,Mon,-2\nA,Tue,5", "less than 0"),
@@ -87,6 +87,14 @@ fn the_rows_of_a_product_are_added_only_if_each_has_its_own_units() {
         let file = format!("sku,day,qty\n{rows}");
         assert_unclear(file, "rows=add", &[(3, cause)]);
     }
+}
+
+#[test]
+fn a_row_that_may_be_the_sum_of_the_others_gets_no_advice_to_add_it() {
+    let file = "sku,variation,qty\nA,,7\nA,S,3\nA,L,4\nB,,2";
+    let advice = ways_out(file, "");
+    assert!(advice.contains("Row 2 has as many units") && !advice.contains("add-rows"), "{advice}");
+    assert!(try_read(file, "rows=add").unwrap().warnings[0].starts_with("Row 2 has as many"));
 }
 
 #[test]

@@ -5,6 +5,7 @@
 //!    deals as usual orders, and lacks those that the drops keep by the shop's own books.
 //! 2. A round sells its quota if a plan has called it ready, and has named no risk.
 //! 3. What has ended stays as it was, until the ledger forgets it.
+//! 4. What a plan says first is what happens, and ordinary buyers lose nothing without it.
 //!
 //! - `drops`: the files and the books; `shop`: the days, with these checks
 
@@ -36,6 +37,8 @@ const HAPPENINGS: &[&str] = &[
     "outside: LimitReached",
     "outside: Reserved beside kept units",
     "outside: Reserved",
+    "plan: kept",
+    "plan: off_sale",
     "promise of black",
     "promise of daily",
     "promise of shoes",

@@ -11,6 +11,7 @@ use sluice_json::drops::AvailableJson;
 use sluice_protocol::report::{Report, ReportStatus};
 
 use super::drops::{BLACK_FRIDAY, EverydayDrop, PRODUCTS};
+use crate::apply::effects::apply_watched;
 use crate::year::server::YearServer;
 use crate::year::steps::{DAY, FIRST_DAY_MS, HOUR};
 
@@ -136,7 +137,8 @@ impl EverydayShop {
             let wanted = read_drop_text(&drop.file).unwrap();
             let plan = DropPlan::read(client, &wanted, &options).await.unwrap();
             assert!(plan.obstacles.is_empty(), "day {}, {name}: {:?}", self.day, plan.obstacles);
-            plan.apply(client, |_| {}).await.unwrap();
+            let effects = apply_watched(client, &plan, &PRODUCTS).await?;
+            self.happenings.extend(effects.iter().map(|code| format!("plan: {code}")));
             let check = plan.readiness();
             let has_risk = check.problems.iter().any(|it| self.habits.risks.contains(&it.code));
             drop.is_promised |= check.is_ready() && !has_risk;

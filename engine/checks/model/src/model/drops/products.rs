@@ -6,10 +6,13 @@ use sluice_ledger::command::PutProductCommand;
 use sluice_protocol::basket::DrawsItem;
 use sluice_protocol::drops::{DropFault, NEVER, ProductChange, StockChange};
 use sluice_protocol::folded::hash_words;
-use sluice_protocol::limits::QUANTITY_MAX;
+use sluice_protocol::limits::{QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::request::ProductTerms;
+use sluice_protocol::stock::DeliveryItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{ProductId, ProductKey, Status, Texts};
+use sluice_protocol::{
+    Answer, ProductId, ProductKey, RefusedField, ReservationId, ReservationState, Status, Texts,
+};
 
 use crate::model::applier::ModelApplier;
 use crate::model::record::RecordKind;
@@ -38,9 +41,12 @@ impl ModelApplier<'_> {
         let mut numbers_first: Vec<_> = changes.iter().enumerate().collect();
         numbers_first.sort_by_key(|(_, change)| change.product.text().is_some());
         for (nth, change) in numbers_first {
-            if let Some(StockChange::Create(stock)) = change.stock {
-                self.create_for_drop(&change.product, stock, before).map_err(|it| (nth, it))?;
-            }
+            let stock = match change.stock {
+                Some(StockChange::Create(stock)) => stock,
+                Some(StockChange::Delivery { creates: true, .. }) => Some(0),
+                _ => continue,
+            };
+            self.create_for_drop(&change.product, stock, before).map_err(|it| (nth, it))?;
         }
         self.shed_capacities(changes);
         let mut named = BTreeSet::new();
@@ -50,7 +56,9 @@ impl ModelApplier<'_> {
             if !named.insert(id) {
                 return Err((nth, DropFault::Twice));
             }
-            if let Some(stock) = change.stock.filter(|_| before.products.contains_key(&id)) {
+            if let Some(stock) = change.stock.filter(|stock| {
+                before.products.contains_key(&id) || matches!(stock, StockChange::Delivery { .. })
+            }) {
                 self.change_stock_for_drop(id, stock).map_err(|fault| (nth, fault))?;
             }
             if change.is_capacity.is_some_and(|it| it != self.state.products[&id].is_capacity) {
@@ -107,10 +115,56 @@ impl ModelApplier<'_> {
         (answer.status() == Some(Status::Done)).then_some(()).ok_or(DropFault::BadStock)
     }
 
+    pub(in crate::model) fn deliver(&mut self, item: &DeliveryItem) -> Answer {
+        let at = self.at;
+        let (delivery, id, units) = (item.delivery().0, item.product().0, item.quantity());
+        let invalid = self.invalid_request(delivery, 1, units);
+        if let Some(answer) = invalid.or_else(|| self.invalid_request(1, id, 1)) {
+            return answer;
+        }
+        let Some(product) = self.state.products.get(&id).copied() else {
+            return Answer::status_only(at, Status::UnknownProduct);
+        };
+        let stock = product.stock + u64::from(units);
+        match self.drops().delivered.get(&(delivery, id)) {
+            Some(earlier) if *earlier == units => {
+                Answer::already(at, ReservationState::Applied, 0, 0)
+            }
+            Some(_) => Answer::status_only(at, Status::IdConflict),
+            None if product.retired => Answer::status_only(at, Status::Retired),
+            None if product.terms.unlimited => {
+                Answer::invalid(at, RefusedField::Unlimited, units.into(), 0, 0)
+            }
+            None if product.sealed => Answer::status_only(at, Status::Sealed),
+            None if stock > STOCK_MAX => {
+                Answer::invalid(at, RefusedField::Stock, stock, 0, STOCK_MAX)
+            }
+            None if self.check_space(1).is_some() => self.full_answer(),
+            None if item.is_preview() => Answer::done(at, 0),
+            None => {
+                self.drops_mut().delivered.insert((delivery, id), units);
+                let record = self.new_record(RecordKind::Restock, id, 0, units);
+                self.apply_change(self.next_own_id(), record, stock)
+            }
+        }
+    }
+
+    fn next_own_id(&self) -> u128 {
+        hash_words(&[self.state.sequence, 0]) & !(0xF << 76) | 8 << 76
+    }
+
     fn change_stock_for_drop(&mut self, id: u64, change: StockChange) -> Result<(), DropFault> {
         let product = self.state.products[&id];
-        let change_id = hash_words(&[self.state.sequence, 0]) & !(0xF << 76) | 8 << 76;
+        let change_id = self.next_own_id();
         match change {
+            StockChange::Delivery { id: delivery, units, .. } => {
+                let item = DeliveryItem::new(ReservationId(delivery), id.into(), units);
+                match self.deliver(&item).status() {
+                    Some(Status::Done | Status::Full) => Ok(()),
+                    Some(Status::Already | Status::IdConflict) => Err(DropFault::StockChanged),
+                    _ => Err(DropFault::BadStock),
+                }
+            }
             _ if product.terms.unlimited => Err(DropFault::BadStock),
             StockChange::Total { from, .. } if from != product.sold + product.unsold() => {
                 Err(DropFault::StockChanged)

@@ -30,6 +30,8 @@ pub(in crate::model) struct ModelDrops {
     pub(super) rounds_made: u32,
     /// Each title that a change has set, with its product.
     pub(super) titles: Vec<(u64, String)>,
+    /// The units of each delivery and product. No test has so many that the ledger forgets one.
+    pub(super) delivered: BTreeMap<(u128, u64), u32>,
     /// Each line that a round has ever had. None is removed.
     pub(super) lines: RoundLines,
     pub(super) kept_keys: Vec<KeptKey>,

@@ -188,6 +188,11 @@ impl DropShop {
             let taken_ms =
                 self.pair.now_ms().saturating_add_signed(self.pick(&[-50, -5000, 999_999]));
             let stock = match self.random.u32(..8) {
+                7 => Some(StockChange::Delivery {
+                    id: (taken_ms % 3).into(),
+                    units: 1 + (from % 2) as u32,
+                    creates: view.is_none(),
+                }),
                 _ if view.is_none() => Some(StockChange::Create(self.pick(&[None, Some(30)]))),
                 0..3 => Some(StockChange::Total { from, to: self.pick(&[2, from, from + 20]) }),
                 3..5 => Some(StockChange::Count {

@@ -133,6 +133,7 @@ fn numbers_of(change: &mut DropChange) -> Vec<&mut u64> {
     for stock in change.products.iter_mut().filter_map(|product| product.stock.as_mut()) {
         numbers.extend(match stock {
             StockChange::Create(stock) => stock.as_mut(),
+            StockChange::Delivery { .. } => None,
             StockChange::Total { to: number, .. } | StockChange::Count { taken_ms: number, .. } => {
                 Some(number)
             }

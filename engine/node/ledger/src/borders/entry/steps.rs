@@ -185,6 +185,9 @@ impl<'a> EntryApplier<'_, 'a> {
             Batch::SetStock(items) => self.apply_with_texts(items, |it, item, texts| {
                 it.warehouse().set_stock(&read_item(item), texts)
             }),
+            Batch::Deliver(items) => {
+                self.apply_each(items, |it, item| it.warehouse().deliver(&read_item(item)))
+            }
             Batch::Seal(ids) => self.apply_each(ids, |it, id| it.warehouse().seal(id.to_native())),
             Batch::Retire(ids) => {
                 self.apply_each(ids, |it, id| it.warehouse().retire(id.to_native()))

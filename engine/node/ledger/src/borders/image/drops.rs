@@ -1,6 +1,7 @@
 //! The drops in an image. Each section has one packed value: first a summary, and then each drop,
-//! each round, each draft, each later room, what format 3 lacks of each room, the titles, and the
-//! names of ended drops. A ledger without any of these and without pauses has none.
+//! each round, each draft, each later room, what format 3 lacks of each room, the titles, the
+//! names of ended drops, and the deliveries. A ledger without any of these and without pauses has
+//! none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +16,9 @@ use crate::borders::Ledger;
 use crate::rules::planning::fault_of;
 use crate::rules::rooms::{AddedState, LaterRoomRow};
 use crate::state::catalogue::{LedgerSale, NO_ROUND};
-use crate::state::drops::{DropRows, Drops, EndedNames, LedgerDrop, LedgerRound, leads_of};
+use crate::state::drops::{
+    DeliveryTable, DropRows, Drops, EndedNames, LedgerDrop, LedgerRound, leads_of,
+};
 use crate::state::limits::Tally;
 use crate::vocabulary::image_parts::{
     ArchivedRowSection, IMAGE_COUNTER_MAX, ImageError, check_section_position,
@@ -57,7 +60,9 @@ pub(crate) struct DropLoader(Vec<Vec<u8>>);
 impl FrozenDrops {
     /// The contents of the sections.
     pub(crate) fn into_values(self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
-        let summary = Some(self.summary).filter(|summary| *summary != DropSummary::default());
+        let lacks_deliveries = self.rows.deliveries.is_empty();
+        let is_empty = lacks_deliveries && self.summary == DropSummary::default();
+        let summary = (!is_empty).then_some(self.summary);
         let archive = |line| rkyv::to_bytes::<Failure>(&line).expect("memory has space").to_vec();
         (summary.into_iter().map(|summary| summary.to_packed()))
             .chain(self.rows.drops.into_iter().map(|drop| drop.to_packed()))
@@ -66,7 +71,8 @@ impl FrozenDrops {
             .chain(self.later_rooms.into_iter().map(archive))
             .chain(self.rooms.into_iter().map(|room| room.to_packed()))
             .chain(self.rows.titles.into_iter().map(|chunk| chunk.to_packed()))
-            .chain(self.rows.ended.to_section())
+            .chain(self.rows.ended.to_section(lacks_deliveries))
+            .chain(self.rows.deliveries.into_iter().map(|chunk| chunk.to_packed()))
     }
 
     /// The secret of each drop, and then the ordering key of each later room.
@@ -184,15 +190,14 @@ impl Ledger {
         if let Some(section) = values.next() {
             rows.ended = EndedNames::from_section(section)?;
         }
+        rows.deliveries = values.map(DeliveryTable::chunk_of_section).collect::<Option<_>>()?;
         self.drops = Drops::from_rows(rows)?;
         for (id, pause) in summary.pauses {
             let sale = LedgerSale::clone(self.sales.get(id)?);
             self.sales.put(LedgerSale { pause: Some(pause), ..sale });
         }
         self.limits.continue_tally_sweep(summary.unswept_tallies);
-        let is_whole =
-            summary.tallies == self.limits.tallies().rows().len() && values.next().is_none();
-        is_whole.then_some(())
+        (summary.tallies == self.limits.tallies().rows().len()).then_some(())
     }
 
     fn is_valid_drop(&self, drop: &LedgerDrop) -> bool {

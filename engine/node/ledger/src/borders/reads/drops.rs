@@ -56,11 +56,11 @@ impl Ledger {
         let sale = sale.ok_or(Answer::status_only(at, Status::UnknownSale))?;
         let drop = self.drops.get(sale.id);
         let packed = match (item.subject(), drop) {
-            // Only the net threads know the refusals.
+            // Only the net threads know the refusals and the doors.
             (
                 None
                 | Some(DropSubject::Titles | DropSubject::Format | DropSubject::Refusals(_))
-                | Some(DropSubject::CartsOfUser),
+                | Some(DropSubject::CartsOfUser | DropSubject::Doors),
                 _,
             ) => {
                 return Err(DropRefusal::from(DropFault::Malformed).answer(at));

@@ -67,6 +67,7 @@ impl EntryApplier<'_, '_> {
             | Batch::SetDraws(_)
             | Batch::SetReturnTerms(_)
             | Batch::Restock(_)
+            | Batch::Deliver(_)
             | Batch::WriteOff(_)
             | Batch::SetCount(_)
             | Batch::Sales(_)

@@ -42,7 +42,8 @@ impl ProductPlan<'_> {
 
     /// The records that it needs.
     pub(crate) fn records(&self) -> usize {
-        self.changes.iter().filter(|change| change.stock.is_some()).count() - self.created.len()
+        let stocks = self.changes.iter().filter_map(|change| change.stock);
+        stocks.filter(|stock| !matches!(stock, StockChange::Create(_))).count()
     }
 }
 
@@ -95,36 +96,39 @@ impl Warehouse<'_, '_> {
     }
 
     fn change_stock_of(&mut self, slot: u32, change: Option<StockChange>) {
-        let payload = |applier: &Self, kind, user, quantity| {
-            let product = applier.stock.get(slot).id;
-            IdPayload { kind, id: applier.unused_id(), product, user, quantity }
-        };
         match change {
             Some(StockChange::Total { from, to }) if from != to => {
-                let units = to.cast_signed() - from.cast_signed();
-                self.apply_stock_change(
-                    &payload(self, IdUse::Stock, 0, 0),
-                    slot,
-                    units,
-                    &TextFields::NONE,
-                );
-                self.holds().replace_added_units(slot);
+                self.change_stock_without_id(slot, to.cast_signed() - from.cast_signed());
             }
+            Some(StockChange::Delivery { id, units, .. }) => _ = self.add_delivery(slot, id, units),
             Some(StockChange::Count { units, taken_ms }) => {
                 let checked = self.check_count(slot, units, taken_ms);
                 let (moment_ms, effect) = checked.expect("the count was checked");
-                let count = payload(self, IdUse::Count, taken_ms, units);
+                let count = IdPayload {
+                    user: taken_ms,
+                    quantity: units,
+                    ..self.own_request(IdUse::Count, slot)
+                };
                 self.apply_count(&count, slot, moment_ms, effect, &TextFields::NONE);
             }
             _ => {}
         }
     }
 
-    /// An id for the next event. It is a UUID of version 8, which has no time.
-    fn unused_id(&self) -> u128 {
+    /// A restock or a write-off. Returns the sequence of its event.
+    pub(super) fn change_stock_without_id(&mut self, slot: u32, units: i64) -> u64 {
+        let request = self.own_request(IdUse::Stock, slot);
+        let sequence = self.apply_stock_change(&request, slot, units, &TextFields::NONE);
+        self.holds().replace_added_units(slot);
+        sequence
+    }
+
+    /// A request for the next event. Its id is a UUID of version 8, which has no time.
+    fn own_request(&self, kind: IdUse, slot: u32) -> IdPayload {
         let id = |attempt| hash_words(&[self.log.sequence(), attempt]) & !(0xF << 76) | 8 << 76;
         let unused = (0..u64::MAX).map(id).find(|id| self.orders.find(*id).is_none());
-        unused.expect("the records are limited")
+        let id = unused.expect("the records are limited");
+        IdPayload { kind, id, product: self.stock.get(slot).id, user: 0, quantity: 0 }
     }
 
     pub(crate) fn plan_products<'c>(
@@ -157,8 +161,19 @@ impl Warehouse<'_, '_> {
     }
 
     fn check_stock(&self, slot: u32, change: Option<StockChange>) -> Result<(), DropFault> {
+        if let Some(StockChange::Delivery { id, units, .. }) = change
+            && (id == 0 || !(1..=QUANTITY_MAX).contains(&units))
+        {
+            return Err(DropFault::BadStock);
+        }
         let Some((product, change)) = self.stock.existing(slot).zip(change) else { return Ok(()) };
         match change {
+            StockChange::Delivery { id, units, .. } => {
+                if self.drops.deliveries.units(id, product.id).is_some() {
+                    return Err(DropFault::StockChanged);
+                }
+                self.check_delivery(slot, units).map_err(|_| DropFault::BadStock)
+            }
             StockChange::Total { from, to } if !product.is_unlimited() => {
                 if from != product.stock() - product.shortfall() {
                     return Err(DropFault::StockChanged);
@@ -190,7 +205,7 @@ impl Warehouse<'_, '_> {
         let (named, numbered): (Vec<_>, Vec<_>) =
             changes.partition(|(_, change)| change.product.text().is_some());
         for (nth, ProductChange { product: key, stock, .. }) in numbered.into_iter().chain(named) {
-            let Some(StockChange::Create(stock)) = *stock else { continue };
+            let Some(stock) = stock.and_then(StockChange::created_stock) else { continue };
             let slot = self.stock.len() + plan.created.len() as u32;
             let known = self.stock.slot_of(key).map(|slot| self.stock.get(slot));
             if known.is_some_and(|product| !product.is_retired()) {

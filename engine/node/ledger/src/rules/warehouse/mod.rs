@@ -2,10 +2,12 @@
 //!
 //! - `products`: put, restock, write-off, seal and retire; `terms`: tiers and components
 //! - `count`: sets the unsold units; `stock_target`: sets the stock with a restock or a write-off
+//! - `delivery`: adds units once for each id, however old it is
 //! - `imported_buyers`: units that users have bought in another system
 //! - `drop_products`: what the change of a drop does to its products
 
 mod count;
+mod delivery;
 mod drop_products;
 mod imported_buyers;
 mod products;

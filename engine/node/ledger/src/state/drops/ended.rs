@@ -34,16 +34,16 @@ impl EndedNames {
         self.0.iter().rfind(|(known, _)| *known == name).map(|(_, ended)| *ended)
     }
 
-    /// An empty list has no section, so the images of older formats keep their bytes.
-    pub(crate) fn to_section(&self) -> Option<Vec<u8>> {
-        (!self.0.is_empty()).then(|| self.0.to_packed())
+    /// An empty list has a section only before others, so that older images keep their bytes.
+    pub(crate) fn to_section(&self, is_last: bool) -> Option<Vec<u8>> {
+        (!self.0.is_empty() || !is_last).then(|| self.0.to_packed())
     }
 
     /// `None` if the section is invalid.
     pub(crate) fn from_section(bytes: &[u8]) -> Option<Self> {
         let names = Vec::<(SaleName, EndedDrop)>::from_packed(bytes)?;
-        let is_valid = (1..=ENDED_DROPS_MAX).contains(&names.len())
-            && names.iter().all(|(name, _)| name.is_valid());
+        let is_valid =
+            names.len() <= ENDED_DROPS_MAX && names.iter().all(|(name, _)| name.is_valid());
         is_valid.then(|| Self(Arc::new(names)))
     }
 }

@@ -9,9 +9,10 @@
 //! - `table`: drops and rounds; `sections`: as an image has them; `ended`: what remains of a drop
 //! - `calendar`: which round a drop has now; `terms`: what other rules ask about a drop
 //! - `offered`: which drops offer a product, and what they share
-//! - `drafts`: changes that are staged; `titles`: the titles of products
+//! - `drafts`: changes that are staged; `titles`, `deliveries`: those of products
 
 mod calendar;
+mod deliveries;
 mod drafts;
 mod ended;
 mod offered;
@@ -20,6 +21,7 @@ mod table;
 mod terms;
 mod titles;
 
+pub(crate) use self::deliveries::DeliveryTable;
 pub(crate) use self::ended::EndedNames;
 pub(crate) use self::offered::RoundRank;
 pub(crate) use self::sections::DropRows;

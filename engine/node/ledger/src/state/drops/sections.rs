@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use sluice_protocol::DropRound;
 
+use super::deliveries::{DeliveryChunk, DeliveryTable};
 use super::ended::EndedNames;
 use super::table::{DropDraft, Drops, LedgerDrop, LedgerRound};
 use super::titles::TitleChunk;
@@ -17,6 +18,7 @@ pub(crate) struct DropRows {
     pub(crate) titles: Vec<TitleChunk>,
     pub(crate) title_version: u64,
     pub(crate) ended: EndedNames,
+    pub(crate) deliveries: Vec<DeliveryChunk>,
     pub(crate) last_scope: u32,
 }
 
@@ -29,6 +31,7 @@ impl Drops {
             titles: self.titles.freeze(),
             title_version: self.titles.version,
             ended: self.ended.clone(),
+            deliveries: self.deliveries.freeze(),
             last_scope: self.last_scope,
         }
     }
@@ -37,7 +40,8 @@ impl Drops {
     /// checks the drops, and then indexes their offers.
     pub(crate) fn from_rows(rows: DropRows) -> Option<Self> {
         let DropRows { drafts, ended, last_scope, .. } = rows;
-        let mut table = Self { drafts, ended, last_scope, ..Self::default() };
+        let deliveries = DeliveryTable::from_chunks(&rows.deliveries);
+        let mut table = Self { drafts, ended, deliveries, last_scope, ..Self::default() };
         for drop in rows.drops {
             table.wakes.insert((drop.wakes_ms, drop.sale));
             table.drops.insert(drop.sale, drop).is_none().then_some(())?;

@@ -12,6 +12,7 @@ use sluice_protocol::text::KeyKind;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{DropRound, UserId, packed};
 
+use super::deliveries::DeliveryTable;
 use super::ended::EndedNames;
 use super::titles::TitleTable;
 use crate::state::catalogue::NO_ROUND;
@@ -121,6 +122,7 @@ pub(crate) struct Drops {
     /// The one that has waited longest for its next part is first.
     pub(super) drafts: Vec<Arc<DropDraft>>,
     pub(super) titles: TitleTable,
+    pub(crate) deliveries: DeliveryTable,
     pub(super) ended: EndedNames,
     pub(super) last_scope: u32,
     pub(super) rounds_by_name: BTreeMap<DropRound, u32>,
@@ -281,7 +283,8 @@ impl Drops {
         let drops = self.drops.values().map(|drop| drop.memory_bytes());
         let rounds = self.rounds.values().map(|round| round.memory_bytes());
         let drafts = self.drafts.iter().map(|draft| draft.bytes.capacity());
-        (drops.chain(rounds).chain(drafts).sum::<usize>() + self.titles.memory_bytes) as u64
+        let of_products = self.titles.memory_bytes + self.deliveries.memory_bytes();
+        (drops.chain(rounds).chain(drafts).sum::<usize>() + of_products) as u64
     }
 
     /// `None` for [`NO_ROUND`], and for a round that is forgotten.

@@ -12,7 +12,7 @@ use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, SettleItem};
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
-use sluice_protocol::stock::{BuyerItem, CountItem, SetStockItem};
+use sluice_protocol::stock::{BuyerItem, CountItem, DeliveryItem, SetStockItem};
 use sluice_protocol::tier::PutTierItem;
 
 use super::access_command::ArchivedSaleCommand;
@@ -103,6 +103,7 @@ command_lists! {
     PutProductWithHoldAge: Archived<(PutProductCommand, u32)>,
     SetCount: CountItem,
     SetStock: SetStockItem,
+    Deliver: DeliveryItem,
     StageDrop: DropPartItem,
     CommitDrop: CommitDropItem,
     SteerSale: SteerSaleItem,

@@ -111,6 +111,7 @@ impl CommandBatch {
                 Formats::PAYMENTS_FROM
             }
             Self::JoinAtDoor(_) => Formats::LOTS_FROM,
+            Self::Deliver(_) => Formats::DELIVERIES_FROM,
             Self::JoinLineOnce(_) => Formats::ABSENCES_FROM,
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }

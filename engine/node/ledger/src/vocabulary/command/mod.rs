@@ -42,7 +42,7 @@ use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, Replace
 use sluice_protocol::request::{PUT_UNLIMITED, PutProductItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
-use sluice_protocol::stock::{BuyerItem, CountItem, SetStockItem};
+use sluice_protocol::stock::{BuyerItem, CountItem, DeliveryItem, SetStockItem};
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
 
@@ -220,6 +220,8 @@ pub enum CommandBatch {
     ReturnPurchase(#[rkyv(with = Map<WireBytes<88>>)] Vec<PurchaseReturnItem>),
     /// Add the visitors of doors to lines.
     JoinAtDoor(#[rkyv(with = Map<WireBytes<80>>)] Vec<DoorJoinItem>),
+    /// Add the units of deliveries.
+    Deliver(#[rkyv(with = Map<WireBytes<32>>)] Vec<DeliveryItem>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.

@@ -119,6 +119,9 @@ impl Formats {
     /// The first format of entries with the attempts of holds, and with payments that have failed.
     pub const FAILED_PAYMENTS_FROM: u8 = 6;
 
+    /// The first format of entries and snapshots with deliveries.
+    pub const DELIVERIES_FROM: u8 = 6;
+
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {
         Self {

@@ -138,6 +138,8 @@ rules! {
     offers_wait: 6,
     /// A hold with a tier of a room keeps its user.
     tiers_keep_users: 6,
+    /// The change of a drop can have deliveries.
+    deliveries: 6,
 }
 
 impl Rules {

@@ -54,6 +54,7 @@ impl ToAnswer for Outcome {
                 let status = if is_unmet { Status::Insufficient } else { met };
                 Answer::stock_set(at, status, sequence, stock)
             }
+            Self::DeliveredEarlier => Answer::already(at, Applied, 0, 0),
             Self::ImportSwept { has_more } => Answer::import_swept(at, has_more),
             Self::UserForgotten { sequence, records, untold_group } => {
                 Answer::forgotten(at, sequence, records, untold_group)

@@ -22,43 +22,127 @@ pub(crate) type Decision = Result<Outcome, Refusal>;
 /// What a command has done. A `sequence` is that of its event, or 0 if it has none.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Outcome {
-    Done { sequence: u64 },
-    Stored { has_changed: bool },
+    Done {
+        sequence: u64,
+    },
+    Stored {
+        has_changed: bool,
+    },
 
     // Orders
-    Reserved { sequence: u64, deadline_ms: u64, is_forgotten_early: bool },
-    Moved { sequence: u64, deadline_ms: u64, version: u16 },
-    Confirmed { sequence: u64, is_forgotten_early: bool },
-    Cancelled { sequence: u64 },
-    Returned { sequence: u64, units: u64, is_unverified: bool },
-    Tombstone { doubt: IdDoubt },
+    Reserved {
+        sequence: u64,
+        deadline_ms: u64,
+        is_forgotten_early: bool,
+    },
+    Moved {
+        sequence: u64,
+        deadline_ms: u64,
+        version: u16,
+    },
+    Confirmed {
+        sequence: u64,
+        is_forgotten_early: bool,
+    },
+    Cancelled {
+        sequence: u64,
+    },
+    Returned {
+        sequence: u64,
+        units: u64,
+        is_unverified: bool,
+    },
+    Tombstone {
+        doubt: IdDoubt,
+    },
     CartWasEmpty,
-    CartWaits { sequence: u64, ahead: Option<u64> },
-    Refund { sequence: u64, cause: RefundCause },
+    CartWaits {
+        sequence: u64,
+        ahead: Option<u64>,
+    },
+    Refund {
+        sequence: u64,
+        cause: RefundCause,
+    },
 
     // Commands of the staff
-    ProductExisted { sequence: u64, current: CurrentStock },
-    Counted { sequence: u64, effect: CountEffect },
-    StockSet { sequence: u64, stock: u64, is_unmet: bool, is_repeat: bool },
-    ImportSwept { has_more: bool },
-    UserForgotten { sequence: u64, records: u64, untold_group: u32 },
-    LimitsRaised { records: u32, records_max: u32, retention_ms: u64 },
-    DropRevised { revision: u64 },
+    ProductExisted {
+        sequence: u64,
+        current: CurrentStock,
+    },
+    Counted {
+        sequence: u64,
+        effect: CountEffect,
+    },
+    StockSet {
+        sequence: u64,
+        stock: u64,
+        is_unmet: bool,
+        is_repeat: bool,
+    },
+    /// The product has got these units from this delivery already.
+    DeliveredEarlier,
+    ImportSwept {
+        has_more: bool,
+    },
+    UserForgotten {
+        sequence: u64,
+        records: u64,
+        untold_group: u32,
+    },
+    LimitsRaised {
+        records: u32,
+        records_max: u32,
+        retention_ms: u64,
+    },
+    DropRevised {
+        revision: u64,
+    },
 
     // Lines
-    JoinedLine { line_id: u64, number: u64, is_late: bool },
-    Admitted { line_id: u64, tier: u8, units: u32, latest_ms: u64 },
+    JoinedLine {
+        line_id: u64,
+        number: u64,
+        is_late: bool,
+    },
+    Admitted {
+        line_id: u64,
+        tier: u8,
+        units: u32,
+        latest_ms: u64,
+    },
 
     // Consumer groups
-    GroupStored { group: u32, cursor: u64 },
-    JoinedGroup { group: u32, epoch: u64, partitions: u64 },
-    AckedInPool { is_new: bool },
-    Retried { attempts: u32, retry_at_ms: u64 },
-    Parked { attempts: u32 },
+    GroupStored {
+        group: u32,
+        cursor: u64,
+    },
+    JoinedGroup {
+        group: u32,
+        epoch: u64,
+        partitions: u64,
+    },
+    AckedInPool {
+        is_new: bool,
+    },
+    Retried {
+        attempts: u32,
+        retry_at_ms: u64,
+    },
+    Parked {
+        attempts: u32,
+    },
 
     // Restores
-    TakenOver { has_changed: bool, is_split: bool, has_guessed_round: bool },
-    Standing { standing: OrderStanding, forgotten_ms: u64 },
+    TakenOver {
+        has_changed: bool,
+        is_split: bool,
+        has_guessed_round: bool,
+    },
+    Standing {
+        standing: OrderStanding,
+        forgotten_ms: u64,
+    },
 }
 
 impl Outcome {

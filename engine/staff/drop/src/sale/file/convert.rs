@@ -9,7 +9,7 @@ use toml_edit::{DocumentMut, InlineTable, Item, Key, TableLike, Value, table, va
 
 use super::read::read_sale;
 use crate::error::DropError;
-use crate::file::{ROUND_GAP_MS, has_older_form, read_drop, read_text};
+use crate::file::{ROUND_GAP_MS, SheetSource, has_older_form, read_drop, read_text};
 use crate::renewal::machine_ms;
 use crate::sale::wanted::{SaleProduct, WantedSale};
 use crate::values::{DAY_MS, WEEK_MS, format_span};
@@ -62,7 +62,7 @@ fn mistake(message: String) -> DropError {
 
 fn convert_text(old: String, folder: Option<&Path>) -> Result<ConvertedFile, DropError> {
     if !has_older_form(&old) {
-        read_drop(&old, folder)?;
+        read_drop(&old, SheetSource::of_folder(folder))?;
         return Ok(ConvertedFile { text: old, notes: vec!["It has the new form already.".into()] });
     }
     let sale = read_sale(&old, folder)?;
@@ -71,7 +71,7 @@ fn convert_text(old: String, folder: Option<&Path>) -> Result<ConvertedFile, Dro
     let mut converter = FileConverter { sale: &sale, opens_ms, notes: BTreeSet::new() };
     converter.convert(&mut file).map_err(mistake)?;
     let text = file.to_string();
-    if let Err(DropError::File { message, .. }) = read_drop(&text, folder) {
+    if let Err(DropError::File { message, .. }) = read_drop(&text, SheetSource::of_folder(folder)) {
         return Err(mistake(format!("a drop cannot say this, so change it first: {message}")));
     }
     let notes = GENERAL_NOTES.into_iter().chain(converter.notes).map(str::to_owned).collect();

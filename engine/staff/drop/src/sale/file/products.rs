@@ -12,6 +12,7 @@ use toml::Spanned;
 use super::format::{SaleFileTable, SaleProductTable, SaleTierTable};
 use crate::error::DropError;
 use crate::file::fields::{EARLY_MS_MAX, FieldReader, parse_count, parse_supply};
+use crate::file::{ListedProducts, SheetSource};
 use crate::sale::wanted::SaleProduct;
 use crate::stock_remarks::StockRemarks;
 
@@ -30,18 +31,31 @@ impl FieldReader<'_> {
             return Err(self.error(part, "only a single product can contain others"));
         }
         let mut products = Vec::new();
-        let (listed, remarks) =
-            self.stock_rows(file.stock_file.as_ref(), folder, &file.products)?;
         if let Some(table) = &file.stock_file {
-            if let Some(at) = &table.taken_at {
-                return Err(
-                    self.error(at, "this key needs the new form: see `sluice drop convert`")
-                );
+            let why = "this key needs the new form: see `sluice drop convert`";
+            if let Some(at) = table.taken_at.as_ref().or(table.delivery_id.as_ref()) {
+                return Err(self.error(at, why));
             }
-            for (key, units) in listed {
-                let supply = Some(units.map(u64::from));
-                products.push(self.sale_product(key, &table.path, each, each, supply)?);
+            if table
+                .delivery_column
+                .as_ref()
+                .or(table.quota_column.as_ref())
+                .or(table.limit_column.as_ref())
+                .is_some()
+            {
+                let why =
+                    "only the new form has other columns than counts: see `sluice drop convert`";
+                return Err(self.sheet_error(table, why));
             }
+        }
+        let table = file.stock_file.as_ref();
+        let ListedProducts { rows: listed, mut remarks, .. } =
+            self.stock_rows(table, SheetSource::of_folder(folder), &file.products)?;
+        remarks.notes.append(&mut remarks.warnings);
+        let at = table.and_then(|it| it.path.as_ref()).unwrap_or(&file.sale);
+        for row in listed {
+            let supply = Some(row.supply.units().map(u64::from));
+            products.push(self.sale_product(row.product, at, each, each, supply)?);
         }
         let rows = products.iter().enumerate().map(|(at, it)| (it.key.clone(), at));
         let rows: HashMap<ProductKey, usize> = rows.collect();

@@ -26,7 +26,7 @@ kinds! { BatchVariant of CommandBatch:
     Reserve, ReserveFor, Basket, Cart, CartWithTicketId, Confirm, ConfirmVersion, Cancel, Resolve,
     Extend, Return, MoveHold, ReplaceOrder, Settle, AnnouncePayment, ReturnPurchase,
     PutProduct, PutProductWithHoldAge, ReuseName, SetDraws, SetReturnTerms, Restock, WriteOff,
-    SetCount, SetStock, Seal, Retire,
+    SetCount, SetStock, Deliver, Seal, Retire,
     Sales, SetKeyLimit, ForgetUser, PutTier, AddBan, RemoveBan, ImportBuyers,
     StageDrop, CommitDrop, SteerSale,
     Lines, JoinLine, JoinLineOnce, JoinAtDoor, Claim, Wish, LeaveLine, MovePlace, BindTicket,

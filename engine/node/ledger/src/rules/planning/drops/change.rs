@@ -7,7 +7,7 @@ use std::sync::Arc;
 use sluice_protocol::DropRound;
 use sluice_protocol::drops::{
     ChangeHead, CommitDropItem, DropChange, DropFault, DropNotice, DropRefusal, DropTerms,
-    EditKind, NEVER, SUMMARY_MAX,
+    EditKind, NEVER, ProductChange, SUMMARY_MAX, StockChange,
 };
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_protocol::sale::{SaleName, SaleSettings};
@@ -190,6 +190,11 @@ impl Planning<'_, '_> {
         let format = self.log.rules().settings_format();
         let (head, mut change) =
             ChangeHead::unpack_change(bytes, format).ok_or(DropFault::Malformed)?;
+        let is_delivery =
+            |it: &ProductChange| matches!(it.stock, Some(StockChange::Delivery { .. }));
+        if !self.log.rules().deliveries && change.products.iter().any(is_delivery) {
+            return Err(DropFault::Malformed);
+        }
         if let Some(drop) = self.drop_named(item.name) {
             head.keep_later_settings(&mut change, &drop.terms, |key| {
                 drop.offers.get(&self.stock.slot_of(key)?)
