@@ -61,9 +61,9 @@ impl Client {
             request.user = Some(self.stored_user(user).await?);
         }
         let mut result = match self.decide_items(&request, &request.lines()).await {
-            // An exception by staff needs `operate`, as the change of a drop does.
+            // An exception by staff needs `operate`, as the terms of a product do.
             Err(Error::Forbidden { .. }) if request.staff_reason.is_some() => {
-                return Err(Error::forbidden(Operation::CommitDrop));
+                return Err(Error::forbidden(Operation::PutProduct));
             }
             result => result?,
         };

@@ -435,10 +435,16 @@ impl Report {
         if opens_ms != NOT_SCHEDULED {
             return self.scheduled(true);
         }
-        Self {
-            opens_in_ms: None,
-            ..self.scheduled(false).detail("the drop has no opening time yet")
+        self.scheduled(false).detail("the drop has no opening time yet")
+    }
+
+    /// Without an opening time, there is no time until it.
+    #[inline]
+    pub(crate) fn without_endless_wait(mut self) -> Self {
+        if self.scheduled == Some(false) {
+            self.opens_in_ms = None;
         }
+        self
     }
 
     pub(crate) fn with_advice_for(self, fault: TicketFault) -> Self {

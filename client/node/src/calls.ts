@@ -5,8 +5,9 @@ import type { Listing, Paging } from "./listing.js";
 import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
 import * as routes from "./routes.js";
 import type {
-  Announcement, Answer, Availability, Ban, Draw, DropResults, DropState, EventBatch, EventKind,
-  Group, KeyLimit, Line, Order, Product, Rate, Reservation, ReturnTerms, Sale, TakenEvents, Turn,
+  Announcement, Answer, Availability, Ban, Draw, DropPlan, DropResults, DropState, EventBatch,
+  EventKind, Group, KeyLimit, Line, Order, Product, Rate, Reservation, ReturnTerms, Sale,
+  TakenEvents, Turn,
 } from "./types.js";
 
 export interface ReserveOptions extends CallOptions {
@@ -230,6 +231,23 @@ export interface ShowDropResultsOptions extends CallOptions {
   slotMs?: number | undefined;
 }
 
+export interface ApplyDropOptions extends CallOptions {
+  /** Its stock file, of up to 16 MiB, in base64. */
+  sheetBase64?: string | undefined;
+  /** Only return the plan. */
+  dryRun?: boolean | undefined;
+  /** The units that the plan may write off, if it has a `large_loss`. */
+  acceptedLoss?: number | bigint | undefined;
+  /** Let the file undo the settings that staff have changed. */
+  overwrite?: boolean | undefined;
+  /** Remove the products, the waiting room and the waiting list that the file lacks. */
+  prune?: boolean | undefined;
+  /** Give existing products the stock of the file. A count without `taken_at` is then of now. */
+  changeStock?: boolean | undefined;
+  /** Change a drop that has ended, and open it again. */
+  reopen?: boolean | undefined;
+}
+
 export interface PauseDropOptions extends CallOptions {
   /** What buyers are told about the pause, in up to 200 bytes. */
   message?: string | undefined;
@@ -318,7 +336,7 @@ export interface PutLineOptions extends CallOptions {
   ticketMs?: number | undefined;
   /** When and how the order is drawn. It replaces the whole earlier announcement. */
   announcement?: Announcement | undefined;
-  /** The time for which an absent user keeps the turn. */
+  /** The time for which an absent user keeps the place. */
   absenceMs?: number | undefined;
 }
 
@@ -577,6 +595,16 @@ export abstract class Calls {
   }
 
   /**
+   * Add the units of a delivery, unless the product has ever got them.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   * @param delivery The id of the delivery, such as the number of its note.
+   * @param quantity A number of units.
+   */
+  deliver(product: Name, delivery: string, quantity: number, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.DELIVER, { product, delivery, quantity }, options);
+  }
+
+  /**
    * Remove free units.
    * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
    * @param quantity A number of units.
@@ -695,6 +723,14 @@ export abstract class Calls {
    */
   showTurn(drop: string, user: Name, options?: CallOptions): Promise<Turn | undefined> {
     return this.read("Turn", routes.SHOW_TURN, { drop, user }, options);
+  }
+
+  /**
+   * Make the cluster match the file of a drop, or only return the plan.
+   * @param file The file of a drop: a text of TOML or JSON, or an object with its keys.
+   */
+  applyDrop(file: string, options?: ApplyDropOptions): Promise<DropPlan> {
+    return this.record("DropPlan", routes.APPLY_DROP, { file }, options);
   }
 
   /**

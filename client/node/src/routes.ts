@@ -115,6 +115,10 @@ export const RESTOCK: Route = {
   operation: "restock", method: "POST", path: "/v1/products/{product}/restock", lane: "alone",
   takesId: true, query: [], waitMs: 0, isView: false,
 };
+export const DELIVER: Route = {
+  operation: "deliver", method: "POST", path: "/v1/products/{product}/deliver", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
 export const WRITE_OFF: Route = {
   operation: "writeOff", method: "POST", path: "/v1/products/{product}/write-off", lane: "alone",
   takesId: true, query: [], waitMs: 0, isView: false,
@@ -174,6 +178,10 @@ export const SHOW_DROP_RESULTS: Route = {
 export const SHOW_TURN: Route = {
   operation: "showTurn", method: "GET", path: "/v1/drops/{drop}/turns/{user}", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const APPLY_DROP: Route = {
+  operation: "applyDrop", method: "POST", path: "/v1/drop-files", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: true,
 };
 export const PAUSE_DROP: Route = {
   operation: "pauseDrop", method: "POST", path: "/v1/drops/{drop}/pause", lane: "alone",

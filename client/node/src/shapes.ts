@@ -51,6 +51,15 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
   Turn: {
     time_ms: Number,
   },
+  PlanEffect: {
+    product_count: BigInt, units: BigInt,
+  },
+  PlanRemark: {},
+  PlanProblem: {},
+  DropPlan: {
+    large_loss: BigInt, effects: "PlanEffect", changes: "PlanRemark", differences: "PlanRemark",
+    notes: "PlanRemark", warnings: "PlanRemark", obstacles: "PlanRemark", problems: "PlanProblem",
+  },
   Rate: {},
   SaleKey: {},
   Sale: {

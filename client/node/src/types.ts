@@ -368,6 +368,69 @@ export interface Turn {
   readonly timeMs?: number;
 }
 
+/** What a plan does to the stock or to the sales, with totals. */
+export interface PlanEffect {
+  /**
+   * `written_off`, `added`, `sold_out`, `kept`, `off_sale`, `only_quota`, `beyond_quota` or
+   * `entries_shut`.
+   */
+  readonly code: string;
+  /** The sentence. */
+  readonly text: string;
+  /** The number of products that it concerns. */
+  readonly productCount: bigint;
+  /** The units that it concerns. */
+  readonly units: bigint;
+}
+
+/** A text about one part of a drop. */
+export interface PlanRemark {
+  /** `drop`, `waiting_room`, `waiting_list`, `stock_file`, `product` or `group`. */
+  readonly subject: string;
+  /** The name of the product or of the group. */
+  readonly name?: string;
+  /** It follows the name of its subject. */
+  readonly text: string;
+}
+
+/** An error or a hint of the check of a drop. */
+export interface PlanProblem {
+  /** Its name for programs. */
+  readonly code: string;
+  /** Whether it makes the drop not ready. */
+  readonly isError: boolean;
+  /** What is wrong, and what to do. */
+  readonly message: string;
+  /** The products that it concerns. */
+  readonly products: readonly string[];
+}
+
+/** What the file of a drop changes. */
+export interface DropPlan {
+  /** The name of the drop. */
+  readonly drop: string;
+  /** Whether this request has changed anything. */
+  readonly changed: boolean;
+  /** Whether the check finds no error afterwards. It does not ask the doors. */
+  readonly ready: boolean;
+  /** The units that it writes off, if so many need `accepted_loss`. */
+  readonly largeLoss?: bigint;
+  /** What it does to the stock and to the sales. Show this first. */
+  readonly effects: readonly PlanEffect[];
+  /** Each change. */
+  readonly changes: readonly PlanRemark[];
+  /** What staff have made different from the file, and what stays so. */
+  readonly differences: readonly PlanRemark[];
+  /** What else is worth knowing. */
+  readonly notes: readonly PlanRemark[];
+  /** What a person should agree to first. */
+  readonly warnings: readonly PlanRemark[];
+  /** With any of these, it cannot be applied. */
+  readonly obstacles: readonly PlanRemark[];
+  /** What the check finds afterwards. */
+  readonly problems: readonly PlanProblem[];
+}
+
 /** A limit on requests. */
 export interface Rate {
   /** The requests in each period. */
@@ -515,7 +578,7 @@ export interface Line {
   readonly used: number;
   /** The progress of each tier whose users have joined. */
   readonly tiers: readonly LineTier[];
-  /** The time for which an absent user keeps the turn. */
+  /** The time for which an absent user keeps the place. */
   readonly absenceMs?: number;
   /** Why the line stands still: `paused`, `shop_down` or `held_up`. */
   readonly standstill?: string;

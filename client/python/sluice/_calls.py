@@ -452,6 +452,26 @@ class Calls(ABC, Generic[Result]):
         }
         return self._call(routes.RESTOCK, fields, timeout, traceparent)
 
+    def deliver(
+        self,
+        product: str | int,
+        delivery: str,
+        quantity: int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Add the units of a delivery, unless the product has ever got them.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param delivery: The id of the delivery, such as the number of its note.
+        :param quantity: A number of units.
+        """
+        fields: Fields = {
+            "product": product, "delivery": delivery, "quantity": quantity,
+        }
+        return self._call(routes.DELIVER, fields, timeout, traceparent)
+
     def write_off(
         self,
         product: str | int,
@@ -1087,7 +1107,7 @@ class Calls(ABC, Generic[Result]):
         :param ticket_ms: The time in which a user must use a ticket.
         :param announcement: When and how the order is drawn. It replaces the whole earlier
         announcement.
-        :param absence_ms: The time for which an absent user keeps the turn.
+        :param absence_ms: The time for which an absent user keeps the place.
         """
         fields: Fields = {
             "sale": sale, "rate_per_minute": rate_per_minute, "wave_ms": wave_ms,

@@ -12,6 +12,7 @@ from ._types import (
     Availability,
     Ban,
     Draw,
+    DropPlan,
     DropResults,
     DropState,
     EventBatch,
@@ -242,6 +243,41 @@ class Reads(ABC):
         }
         reply = self._read(routes.SHOW_TURN, fields, timeout, traceparent)
         return reply.record_or_none(Turn)
+
+    def apply_drop(
+        self,
+        file: str,
+        *,
+        sheet_base64: str | None = None,
+        dry_run: bool | None = None,
+        accepted_loss: int | None = None,
+        overwrite: bool | None = None,
+        prune: bool | None = None,
+        change_stock: bool | None = None,
+        reopen: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> DropPlan:
+        """Make the cluster match the file of a drop, or only return the plan.
+
+        :param file: The file of a drop: a text of TOML or JSON, or an object with its keys.
+        :param sheet_base64: Its stock file, of up to 16 MiB, in base64.
+        :param dry_run: Only return the plan.
+        :param accepted_loss: The units that the plan may write off, if it has a `large_loss`.
+        :param overwrite: Let the file undo the settings that staff have changed.
+        :param prune: Remove the products, the waiting room and the waiting list that the file
+        lacks.
+        :param change_stock: Give existing products the stock of the file. A count without
+        `taken_at` is then of now.
+        :param reopen: Change a drop that has ended, and open it again.
+        """
+        fields: Fields = {
+            "file": file, "sheet_base64": sheet_base64, "dry_run": dry_run,
+            "accepted_loss": accepted_loss, "overwrite": overwrite, "prune": prune,
+            "change_stock": change_stock, "reopen": reopen,
+        }
+        reply = self._read(routes.APPLY_DROP, fields, timeout, traceparent)
+        return reply.record(DropPlan)
 
     def list_sales(
         self,

@@ -88,6 +88,9 @@ SHOW_AVAILABLE = Route(
 RESTOCK = Route(
     "restock", "POST", "/v1/products/{product}/restock", "alone", takes_id=True
 )
+DELIVER = Route(
+    "deliver", "POST", "/v1/products/{product}/deliver", "alone"
+)
 WRITE_OFF = Route(
     "writeOff", "POST", "/v1/products/{product}/write-off", "alone", takes_id=True
 )
@@ -133,6 +136,9 @@ SHOW_DROP_RESULTS = Route(
 )
 SHOW_TURN = Route(
     "showTurn", "GET", "/v1/drops/{drop}/turns/{user}", "alone", is_view=True
+)
+APPLY_DROP = Route(
+    "applyDrop", "POST", "/v1/drop-files", "alone", is_view=True
 )
 PAUSE_DROP = Route(
     "pauseDrop", "POST", "/v1/drops/{drop}/pause", "alone"

@@ -403,6 +403,75 @@ class Turn(Record):
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
+class PlanEffect(Record):
+    """What a plan does to the stock or to the sales, with totals."""
+
+    code: str = ""
+    """`written_off`, `added`, `sold_out`, `kept`, `off_sale`, `only_quota`, `beyond_quota` or
+    `entries_shut`."""
+    text: str = ""
+    """The sentence."""
+    product_count: int = 0
+    """The number of products that it concerns."""
+    units: int = 0
+    """The units that it concerns."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class PlanRemark(Record):
+    """A text about one part of a drop."""
+
+    subject: str = ""
+    """`drop`, `waiting_room`, `waiting_list`, `stock_file`, `product` or `group`."""
+    name: str | None = None
+    """The name of the product or of the group."""
+    text: str = ""
+    """It follows the name of its subject."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class PlanProblem(Record):
+    """An error or a hint of the check of a drop."""
+
+    code: str = ""
+    """Its name for programs."""
+    is_error: bool = False
+    """Whether it makes the drop not ready."""
+    message: str = ""
+    """What is wrong, and what to do."""
+    products: tuple[str, ...] = ()
+    """The products that it concerns."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class DropPlan(Record):
+    """What the file of a drop changes."""
+
+    drop: str = ""
+    """The name of the drop."""
+    changed: bool = False
+    """Whether this request has changed anything."""
+    ready: bool = False
+    """Whether the check finds no error afterwards. It does not ask the doors."""
+    large_loss: int | None = None
+    """The units that it writes off, if so many need `accepted_loss`."""
+    effects: tuple[PlanEffect, ...] = ()
+    """What it does to the stock and to the sales. Show this first."""
+    changes: tuple[PlanRemark, ...] = ()
+    """Each change."""
+    differences: tuple[PlanRemark, ...] = ()
+    """What staff have made different from the file, and what stays so."""
+    notes: tuple[PlanRemark, ...] = ()
+    """What else is worth knowing."""
+    warnings: tuple[PlanRemark, ...] = ()
+    """What a person should agree to first."""
+    obstacles: tuple[PlanRemark, ...] = ()
+    """With any of these, it cannot be applied."""
+    problems: tuple[PlanProblem, ...] = ()
+    """What the check finds afterwards."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
 class Rate(Record):
     """A limit on requests."""
 
@@ -562,7 +631,7 @@ class Line(Record):
     tiers: tuple[LineTier, ...] = ()
     """The progress of each tier whose users have joined."""
     absence_ms: int | None = None
-    """The time for which an absent user keeps the turn."""
+    """The time for which an absent user keeps the place."""
     standstill: str | None = None
     """Why the line stands still: `paused`, `shop_down` or `held_up`."""
 

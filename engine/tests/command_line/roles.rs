@@ -31,11 +31,23 @@ const GRANTS: [(&str, Role, Option<&str>); 11] = [
 ];
 
 /// Sets of [`GRANTS`] have one bit for each. There is an account for each set.
+const OBSERVE: u16 = 1 << 2;
 const OWN_GROUP: u16 = 1 << 3;
 const ALL_GROUPS: u16 = 1 << 4;
+const STAFF: u16 = 0b11 << 7;
 const OPERATE: u16 = 1 << 9;
 /// It includes other grants, as `operate` does. Its only account has nothing else.
 const BACKUP: u16 = 1 << 10;
+
+/// The commands that two other grants allow together, as the text below the table says.
+const SECOND_WAYS: [(&str, u16); 6] = [
+    ("position", STAFF),
+    ("door", STAFF),
+    ("group list", STAFF),
+    ("find", OBSERVE | ALL_GROUPS),
+    ("drop export", OBSERVE | ALL_GROUPS),
+    ("sale export", OBSERVE | ALL_GROUPS),
+];
 
 /// One use of each command, in an order in which they succeed. `?` marks those whose answer may be
 /// no. `$id`, `$place`, `$ticket` and `$reference` are the last values of these fields.
@@ -112,6 +124,7 @@ const EXAMPLES: &str = "
     room join drop --user 3
     ? room value drop 00000000000000000000000000000000000000000000000000000000000000ff
     sale show drop
+    sale export drop
     ? sale check drop
     sale list
     sale open drop
@@ -171,8 +184,7 @@ const DROP_FILE: &str = "drop = 'filed'\nopens = '2097-01-15T10:00Z'\nproducts.A
 const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
 
 /// The commands that need two roles together.
-const TWO_ROLE_EXAMPLES: [&str; 4] = [
-    "sale export room",
+const TWO_ROLE_EXAMPLES: [&str; 3] = [
     "door show room",
     "door unban room 192.0.2.1",
     "door check room --protect /a --site http://$ops",
@@ -245,7 +257,9 @@ impl NodeWithAccounts {
     /// Checks that all grants together, except these and `operate`, do not allow a command.
     fn assert_needs(&self, grants: u16, line: &str) {
         let implied = if grants & OWN_GROUP == 0 { 0 } else { ALL_GROUPS };
-        let (code, json) = self.run_as((OPERATE - 1) & !(grants | implied), line);
+        let second_way = SECOND_WAYS.iter().find(|(name, _)| line.starts_with(name));
+        let readers = second_way.map_or(0, |(_, grants)| *grants);
+        let (code, json) = self.run_as((OPERATE - 1) & !(grants | implied | readers), line);
         assert!(code == 2 && json["error"] == "forbidden", "{line}: {code} {json}");
     }
 
@@ -269,10 +283,13 @@ fn each_command_needs_exactly_its_documented_roles() {
         let line = values.iter().fold(example.trim_start_matches("? ").to_owned(), fill);
         let grants = documented_grants(&line);
         node.assert_needs(grants, &line);
-        for grant in (0..GRANTS.len()).map(|bit| 1 << bit).filter(|grant| grants & grant != 0) {
+        let allowed = (0..GRANTS.len()).map(|bit| 1 << bit).filter(|grant| grants & grant != 0);
+        for (nth, grant) in allowed.enumerate() {
             let (code, json) = node.run_as(grant, &line);
-            assert!(code == 0 || code == 1 && example.starts_with('?'), "{line}: {code} {json}");
-            for (name, value) in &mut values {
+            // What one role has done, the next may find done.
+            let may_refuse = example.starts_with('?') || nth > 0;
+            assert!(code == 0 || code == 1 && may_refuse, "{line}: {code} {json}");
+            for (name, value) in values.iter_mut().filter(|_| nth == 0) {
                 *value = json[*name].as_str().unwrap_or(value).to_owned();
             }
         }

@@ -171,7 +171,7 @@ macro_rules! outcomes {
 
             fn report(&self) -> crate::report::Report {
                 match *self {
-                    $(Self::$variant { $($field,)* } => $report$(.$field($field))*,)*
+                    $(Self::$variant { $($field,)* } => $report$(.$field($field))*.without_endless_wait(),)*
                     Self::Invalid(invalid) => invalid.report(),
                 }
             }

@@ -283,7 +283,7 @@ fn table_lines(
 }
 
 fn table_cells(found: &NamedReservation, on_returns: Vec<String>) -> [String; TABLE_COLUMNS.len()] {
-    let state = found.state.name();
+    let state = staff_word(found.state.name());
     let remarks =
         [cause_of(found.reason).map(str::to_owned), found.is_drawn().then(|| "drawn".to_owned())];
     let remarks = remarks.into_iter().flatten().chain(on_returns).collect::<Vec<_>>().join(", ");

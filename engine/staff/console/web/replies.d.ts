@@ -205,6 +205,7 @@ export type DropOverview = {
   binds: Array<string>;
   is_drop: boolean;
   has_slots: boolean;
+  has_early_entries: boolean;
   slots: Array<string>;
   zone: string | null;
   revision: number;
@@ -482,6 +483,7 @@ export type OrderOwner = {
 export type PreparedStockEdit = {
   edit: StockEdit;
   risk: RecountRisk | null;
+  large_loss: string | null;
 };
 
 export type ProductCursor = {
@@ -692,6 +694,8 @@ export type ReviewedPlan = {
   pauses_buyers: boolean;
   opens_now: boolean;
   closes_now: boolean;
+  effects: Array<string>;
+  large_loss: number | null;
   changes: Array<ReviewBlock>;
   notes: Array<ReviewBlock>;
   warnings: Array<ReviewBlock>;
@@ -834,6 +838,7 @@ export type StaffSession = {
   name: string;
   may_merchandise: boolean;
   may_support: boolean;
+  may_stock: boolean;
   may_observe: boolean;
   may_read: boolean;
   may_operate: boolean;
@@ -874,12 +879,14 @@ export type StockEdit = {
   unshipped: number;
   id: string;
   taken_ms: number | null;
+  delivery: string | null;
 };
 
 export type StockEditKind = "restock" | "write_off" | "count";
 
 export type StockEditResult = {
   free: [number, number] | null;
+  was_delivered: boolean;
 };
 
 export type StockedProduct = {
@@ -976,6 +983,8 @@ export type UploadPreview = {
   column_choices: Array<Array<string>>;
   taken_ms: number;
   has_repeats: boolean;
+  proposed: Array<[string, string]>;
+  open_column?: string | null;
   bad_rows?: UploadRemarks | null;
   fault?: string | null;
   stock?: UploadedStock | null;
@@ -991,10 +1000,14 @@ export type UploadedStock = {
   count_columns: Array<string>;
   title_column: string | null;
   locations: Array<string>;
+  meaning: string;
   products: Array<[string, string]>;
+  quotas: Array<string | null>;
+  limits: Array<number | null>;
   titles: Array<string | null>;
   skipped_rows: number;
   notes: Array<string>;
+  warnings: Array<string>;
   row_notes: UploadRemarks;
 };
 

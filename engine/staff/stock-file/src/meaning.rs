@@ -103,7 +103,8 @@ pub(crate) fn doubt_counts(counts: &[String], unread: &[String], is_named: bool)
     };
     let rivals = unread.iter().filter(names_units).filter(|_| !is_named);
     let advice = advise_meanings(counts.iter().chain(rivals).map(String::as_str));
-    let read = format!("The column {} is read as all unsold units", quote(&counts[0]));
+    let Some(first) = counts.first() else { return Vec::new() };
+    let read = format!("The column {} is read as all unsold units", quote(first));
     advice.into_iter().map(|advice| format!("{read}. {advice}.")).collect()
 }
 

@@ -25,6 +25,8 @@ pub(crate) struct StockTotals {
     pub(crate) unclear: LeftOutRows,
     /// If rows are added up: those with as many units as the others of their product together.
     pub(crate) possible_sums: Vec<u32>,
+    /// If rows are added up: whether a sum could hide among those of a product that is unclear.
+    pub(crate) may_hide_sums: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +60,7 @@ pub(crate) fn add_up(
     let mut totals = StockTotals::default();
     if options.adds_rows {
         totals.possible_sums = find_possible_sums(&records.list, &results);
+        totals.may_hide_sums = has_unclear_repeats(&records.list, &results);
     }
     let mut last_unclear = 0;
     for (record, result) in records.list.iter().zip(results) {
@@ -95,6 +98,15 @@ fn find_possible_sums(records: &[StockRecord], results: &[Result<NetCount, Strin
         sums.get(place) == Some(&(2 * units)) && sums.remove(place).is_some()
     });
     halves.map(|(.., row)| row).collect()
+}
+
+fn has_unclear_repeats(records: &[StockRecord], results: &[Result<NetCount, String>]) -> bool {
+    let mut is_unclear = HashMap::new();
+    records.iter().zip(results).any(|(record, result)| {
+        let Ok(product) = &record.product else { return false };
+        let earlier = is_unclear.insert((product, record.location), result.is_err());
+        earlier.is_some_and(|was_unclear| was_unclear || result.is_err())
+    })
 }
 
 impl StockTotals {

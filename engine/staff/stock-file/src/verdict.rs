@@ -92,16 +92,27 @@ fn refuse(
             products(clear)
         ));
     }
+    let layout = &records.layout;
+    let names =
+        |columns: &[usize]| Vec::from_iter(columns.iter().map(|it| layout.headers[*it].clone()));
+    // Advice about the rows of one column would be wrong for another.
+    let doubts = match options.count_columns.is_empty() && layout.shop.format == ShopFormat::Table {
+        true => doubt_counts(&names(&layout.counts), &names(&layout.side.unread), false),
+        false => Vec::new(),
+    };
     let mut has_repeats = false;
     if !options.adds_rows
+        && doubts.is_empty()
         && records.layout.shop.format == ShopFormat::Table
         && options.meaning != ColumnMeaning::Limit
     {
         let added = add_up(&records, &StockOptions { adds_rows: true, ..options.clone() })?;
         let question = doubt_sums(&added.possible_sums);
-        has_repeats = added.faults.count < faults.count && question.is_none();
+        has_repeats =
+            added.faults.count < faults.count && question.is_none() && !added.may_hide_sums;
         ways_out.extend(question.map(|it| format!("{it} Leave one row for each product.")));
     }
+    ways_out.extend(doubts);
     if has_repeats {
         ways_out.push(
             "If each row has other units, such as a delivery, add them up with --add-rows.".into(),

@@ -61,7 +61,10 @@ fn a_plan_foretells_the_check_and_an_export_rebuilds_the_drop() {
     assert_eq!(apply(&shop, WHOLE, "", "applied")["changes"], planned["changes"]);
     assert_says(&planned, "changes", "presale: 6 units");
     assert_says(&planned, "problems", "quota_above_stock");
-    assert_eq!(shop.expect("sluice sale check drop", 0, "ready")["problems"], planned["problems"]);
+    // Only the check asks the doors.
+    let mut checked = shop.expect("sluice sale check drop", 0, "ready");
+    assert_eq!(checked["problems"].as_array_mut().unwrap().pop().unwrap()["code"], "no_door");
+    assert_eq!(checked["problems"], planned["problems"]);
     assert!(terms(&shop).room.unwrap().beacon.unwrap().is_required);
     apply(&shop, WHOLE, "--dry-run", "unchanged");
 

@@ -80,7 +80,7 @@ fn a_delivery_counts_once_whoever_names_it_and_however_late() {
     apply(&shop, &file.replace("'drop'", "'copy'").replace("2090", "2091"), "", "applied");
     let import = "sluice product import sheet.csv --delivery-column Qty --delivery";
     assert_eq!(shop.expect(&format!("{import} 4711"), 0, "done")["delivered_earlier"], 2);
-    let single = shop.expect("sluice product restock A 20 --delivery 4711", 0, "done");
+    let single = shop.expect("sluice product restock A 20 --delivery 4711", 0, "unchanged");
     assert_eq!(single["repeated"], true);
     assert_eq!(["A", "B", "NEW"].map(|sku| free(&shop, sku)), [520, 500, 7]);
 
@@ -133,7 +133,7 @@ fn a_postponed_raffle_says_how_long_nobody_can_enter() {
     };
     let soon = Utc(sluice_client::new_reservation_id().created_ms().unwrap() + 86_400_000);
     apply(&shop, &file(&soon.to_string()), "", "applied");
-    let enter = |user| format!("sluice cart hold {user} A --user {user} --one-purchase --wait");
+    let enter = |user| format!("sluice cart hold {user} A --user {user} --one-purchase --enter");
     shop.expect(&enter("ada"), 0, "waiting");
     let sentence = "Nobody can enter the raffle from now until 2090-01-27 00:00.";
     let plan = apply(&shop, &file("2090-01-30 00:00"), "--dry-run", "differs");

@@ -6,7 +6,7 @@
 
 use std::fmt::{self, Display};
 
-use serde::de::value::SeqDeserializer;
+use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{
     self, Deserialize, DeserializeSeed, Deserializer, IntoDeserializer, MapAccess, SeqAccess,
     Visitor,
@@ -100,7 +100,7 @@ pub(crate) fn check_names<'a>(
 }
 
 impl<'a> Argument<'a> {
-    /// Gets a single value back from a deserialiser. A list or an object becomes an empty list.
+    /// Gets a single value back from a deserialiser. One that cannot be read becomes an empty list.
     pub(super) fn single(deserializer: impl Deserializer<'a>) -> Self {
         deserializer.deserialize_any(ArgumentVisitor).unwrap_or(Self::List(Vec::new()))
     }
@@ -146,14 +146,20 @@ impl<'de> Deserializer<'de> for &'de Argument<'de> {
     type Error = ArgumentError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ArgumentError> {
+        // Only a value of any shape, such as the file of a drop, takes a list or an object here.
+        let not_single = |_: ArgumentError| de::Error::custom(self.mismatch("a single value"));
         match self {
             Argument::Missing => visitor.visit_unit(),
             Argument::Word(word) => visitor.visit_borrowed_bytes(word),
             Argument::Text(text) => visitor.visit_borrowed_str(text),
             Argument::Number(number) => number.deserialize_any(visitor).map_err(de::Error::custom),
             Argument::Flag(flag) => visitor.visit_bool(*flag),
-            Argument::List(_) | Argument::Object(_) => {
-                Err(de::Error::custom(self.mismatch("a single value")))
+            Argument::List(values) => {
+                visitor.visit_seq(SeqDeserializer::new(values.iter())).map_err(not_single)
+            }
+            Argument::Object(fields) => {
+                let fields = fields.iter().map(|(name, value)| (*name, value));
+                visitor.visit_map(MapDeserializer::new(fields)).map_err(not_single)
             }
         }
     }

@@ -59,7 +59,8 @@ impl DropPlan {
             loss.add(&after.key, before.map_or(0, CatalogueProduct::unsold), after.unsold());
         }
         let lost = EffectSum { products: loss.products, units: loss.units };
-        let added = self.changed_stock().map(|(before, after)| {
+        let goods = self.changed_stock().filter(|(_, after)| !after.is_capacity);
+        let added = goods.map(|(before, after)| {
             after.unsold().saturating_sub(before.map_or(0, CatalogueProduct::unsold))
         });
         let emptied = self.changed_stock().filter(|(_, after)| after.free() == 0);
@@ -222,11 +223,21 @@ impl<'a> KeptUnits<'a> {
         own.map_or(0, |it| it.need(&product.key)).min(self.spare(product))
     }
 
+    /// Usual orders get no more of a product than they get of each of its parts.
     fn of(&self, product: &CatalogueProduct) -> UnitShares {
+        let parts = product.contains.iter().filter_map(|(key, units)| {
+            let part = self.drop.find(key).filter(|it| it.stock.is_some())?;
+            Some(self.usual(part) / u64::from(*units))
+        });
+        let usual = parts.fold(self.usual(product), u64::min);
+        UnitShares { kept: self.spare(product) - usual, usual }
+    }
+
+    fn usual(&self, product: &CatalogueProduct) -> u64 {
         let mut kept = self.needed(product);
         if let Some(shared) = self.appetite.as_ref().and_then(DropAppetite::shared_need) {
             kept = kept.min(shared.saturating_sub(self.covered.saturating_sub(kept)));
         }
-        UnitShares { kept, usual: self.spare(product) - kept }
+        self.spare(product) - kept
     }
 }

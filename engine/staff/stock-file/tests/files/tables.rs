@@ -120,7 +120,7 @@ fn a_file_that_is_no_stock_is_refused_as_a_whole() {
         ("sku,stock,name\nA,1,\"Mug\nB,2,\"Cup\"\n", "quote in row 2"),
         ("sku,stock,stock\nA,1,2", "--count-column 'stock#2'"),
         ("sku,stock\nA,1\nsku,incoming\nB,2", "row 3 is the header of another table"),
-        ("sku,North,South,Total\nA,5,6,11", "Name the column with --count-column"),
+        ("sku,North,South,Total\nA,5,6,11", "--count-column"),
         ("name,use_config_deferred_stock_update", "\"use_config_deferred_stock_update\""),
         ("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b", "may be a secret"),
         ("sluice_q1Zx-k3PbT_9aLm2Wc-Ye7uH_n4RsV0d", "may be a secret"),
@@ -187,7 +187,9 @@ fn a_column_that_looks_like_a_term_is_named_as_ignored() {
         {
             let file = format!("{start},{header}\n{row},{value}");
             assert_eq!(read(&file, ""), "TEE=5", "{file}");
-            assert!(file_notes(&file, "").contains(&format!("{header:?} is ignored. Use {flag}")));
+            let notes = file_notes(&file, "");
+            assert!(notes.contains(&format!("{header:?} is ignored.")), "{notes}");
+            assert!(notes.contains(flag), "{notes}");
         }
     }
     assert!(

@@ -81,7 +81,7 @@ impl RedisImportArgs {
     async fn import(&self, client: &Client) -> Result<CommandOutput, CommandError> {
         let layout = &self.layout;
         // This read needs the role `operate`, so even a dry run shows a wrong account.
-        client.list_bans(0_u64, 1).await?;
+        client.check_old_nodes().await?;
         let target = self.target.resolve(client.stream_bounds().await?.at.time_ms)?;
         let server = self.redis.server(self.remote.deadline())?;
         let mut redis = server.connect().await?;

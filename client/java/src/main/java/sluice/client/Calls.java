@@ -1457,6 +1457,42 @@ public abstract class Calls {
     }
 
     /**
+     * Add the units of a delivery, unless the product has ever got them.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param delivery The id of the delivery, such as the number of its note.
+     * @param quantity A number of units.
+     */
+    public Answer deliver(String product, String delivery, long quantity) {
+        return deliver(product, delivery, quantity, options -> {});
+    }
+
+    /** Add the units of a delivery, unless the product has ever got them. */
+    public Answer deliver(String product, String delivery, long quantity,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product).put("delivery", delivery).put("quantity", quantity);
+        return call(Routes.DELIVER, fields).answer();
+    }
+
+    /**
+     * Add the units of a delivery, unless the product has ever got them.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param delivery The id of the delivery, such as the number of its note.
+     * @param quantity A number of units.
+     */
+    public CompletableFuture<Answer> deliverAsync(String product, String delivery, long quantity) {
+        return deliverAsync(product, delivery, quantity, options -> {});
+    }
+
+    /** Add the units of a delivery, unless the product has ever got them. */
+    public CompletableFuture<Answer> deliverAsync(String product, String delivery, long quantity,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product).put("delivery", delivery).put("quantity", quantity);
+        return callAsync(Routes.DELIVER, fields, reply -> reply.answer());
+    }
+
+    /**
      * Remove free units.
      * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
      * @param quantity A number of units.
@@ -2209,6 +2245,108 @@ public abstract class Calls {
         var fields = CallOptions.of(options)
             .put("drop", drop).put("user", user);
         return callAsync(Routes.SHOW_TURN, fields, reply -> reply.recordIfAny(Turn::new));
+    }
+
+    /**
+     * Make the cluster match the file of a drop, or only return the plan.
+     * @param file The file of a drop: a text of TOML or JSON, or an object with its keys.
+     */
+    public DropPlan applyDrop(String file) {
+        return applyDrop(file, options -> {});
+    }
+
+    /** Make the cluster match the file of a drop, or only return the plan. */
+    public DropPlan applyDrop(String file,
+            Consumer<ApplyDropOptions> options) {
+        var fields = ApplyDropOptions.of(options)
+            .put("file", file);
+        return call(Routes.APPLY_DROP, fields).record(DropPlan::new);
+    }
+
+    /**
+     * Make the cluster match the file of a drop, or only return the plan.
+     * @param file The file of a drop: a text of TOML or JSON, or an object with its keys.
+     */
+    public CompletableFuture<DropPlan> applyDropAsync(String file) {
+        return applyDropAsync(file, options -> {});
+    }
+
+    /** Make the cluster match the file of a drop, or only return the plan. */
+    public CompletableFuture<DropPlan> applyDropAsync(String file,
+            Consumer<ApplyDropOptions> options) {
+        var fields = ApplyDropOptions.of(options)
+            .put("file", file);
+        return callAsync(Routes.APPLY_DROP, fields, reply -> reply.record(DropPlan::new));
+    }
+
+    /** The options of {@link Calls#applyDrop}. */
+    public static final class ApplyDropOptions {
+        private final Fields fields = new Fields();
+
+        ApplyDropOptions() {}
+
+        /** Its stock file, of up to 16 MiB, in base64. */
+        public ApplyDropOptions sheetBase64(String sheetBase64) {
+            fields.put("sheet_base64", sheetBase64);
+            return this;
+        }
+
+        /** Only return the plan. */
+        public ApplyDropOptions dryRun(boolean dryRun) {
+            fields.put("dry_run", dryRun);
+            return this;
+        }
+
+        /** The units that the plan may write off, if it has a {@code large_loss}. */
+        public ApplyDropOptions acceptedLoss(long acceptedLoss) {
+            fields.put("accepted_loss", acceptedLoss);
+            return this;
+        }
+
+        /** Let the file undo the settings that staff have changed. */
+        public ApplyDropOptions overwrite(boolean overwrite) {
+            fields.put("overwrite", overwrite);
+            return this;
+        }
+
+        /** Remove the products, the waiting room and the waiting list that the file lacks. */
+        public ApplyDropOptions prune(boolean prune) {
+            fields.put("prune", prune);
+            return this;
+        }
+
+        /**
+         * Give existing products the stock of the file. A count without {@code taken_at} is then of
+         * now.
+         */
+        public ApplyDropOptions changeStock(boolean changeStock) {
+            fields.put("change_stock", changeStock);
+            return this;
+        }
+
+        /** Change a drop that has ended, and open it again. */
+        public ApplyDropOptions reopen(boolean reopen) {
+            fields.put("reopen", reopen);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ApplyDropOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ApplyDropOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        static Fields of(Consumer<ApplyDropOptions> options) {
+            var chosen = new ApplyDropOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
     }
 
     /**
@@ -3530,7 +3668,7 @@ public abstract class Calls {
             return this;
         }
 
-        /** The time for which an absent user keeps the turn. */
+        /** The time for which an absent user keeps the place. */
         public PutLineOptions absenceMs(long absenceMs) {
             fields.put("absence_ms", absenceMs);
             return this;

@@ -95,7 +95,7 @@ public final class Line extends View {
     /** The progress of each tier whose users have joined. */
     public List<LineTier> tiers() { return list("tiers", LineTier::new); }
 
-    /** The time for which an absent user keeps the turn. */
+    /** The time for which an absent user keeps the place. */
     public Long absenceMs() { return number("absence_ms"); }
 
     /** Why the line stands still: {@code paused}, {@code shop_down} or {@code held_up}. */

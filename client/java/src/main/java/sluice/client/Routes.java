@@ -91,6 +91,9 @@ final class Routes {
     static final Route RESTOCK = new Route(
         "restock", "POST", "/v1/products/{product}/restock", Route.Kind.ALONE,
         true, List.of(), 0, false);
+    static final Route DELIVER = new Route(
+        "deliver", "POST", "/v1/products/{product}/deliver", Route.Kind.ALONE,
+        false, List.of(), 0, false);
     static final Route WRITE_OFF = new Route(
         "writeOff", "POST", "/v1/products/{product}/write-off", Route.Kind.ALONE,
         true, List.of(), 0, false);
@@ -135,6 +138,9 @@ final class Routes {
         false, List.of("slot_ms"), 0, true);
     static final Route SHOW_TURN = new Route(
         "showTurn", "GET", "/v1/drops/{drop}/turns/{user}", Route.Kind.ALONE,
+        false, List.of(), 0, true);
+    static final Route APPLY_DROP = new Route(
+        "applyDrop", "POST", "/v1/drop-files", Route.Kind.ALONE,
         false, List.of(), 0, true);
     static final Route PAUSE_DROP = new Route(
         "pauseDrop", "POST", "/v1/drops/{drop}/pause", Route.Kind.ALONE,
