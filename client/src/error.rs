@@ -15,9 +15,10 @@ use crate::utc::Utc;
 
 /// [`Error::Forbidden`] can name only the frozen kinds of version 1, and none of their requests
 /// needs the roles of these. So the reply to a similar request stands for them.
-const LATER_ROLES: [(Operation, FrameKind); 3] = [
+const LATER_ROLES: [(Operation, FrameKind); 4] = [
     (Operation::Return, FrameKind::RestockReply),
     (Operation::QueryCart, FrameKind::QueryReservationReply),
+    (Operation::QueryBinding, FrameKind::ListGroupsReply),
     (Operation::SignTicket, FrameKind::AddSaleKeyReply),
 ];
 

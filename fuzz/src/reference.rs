@@ -198,7 +198,7 @@ pub fn parse_hello(body: &[u8]) -> Result<String, u16> {
         return Err(BAD_LENGTH);
     }
     let name = String::from_utf8(body[8..8 + name_len].to_vec()).map_err(|_| BAD_TEXT)?;
-    if !(body[0]..=body[1]).any(|version| (1..=5).contains(&version)) {
+    if !(body[0]..=body[1]).any(|version| (1..=6).contains(&version)) {
         return Err(NO_COMMON_VERSION);
     }
     Ok(name)
@@ -240,7 +240,7 @@ pub fn parse_stream(bytes: &[u8]) -> Vec<(usize, ClientMessage)> {
             Ok(Some((len, message))) => {
                 if version == 0 {
                     // The message is a hello. Its second byte is the client's highest version.
-                    version = bytes[at + HEADER_LEN + 1].min(5);
+                    version = bytes[at + HEADER_LEN + 1].min(6);
                 }
                 at += len;
                 messages.push((at, message));

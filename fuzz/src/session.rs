@@ -64,7 +64,7 @@ enum StreamPiece {
     AnyBytes(Vec<u8>),
     /// A valid hello frame that offers version 2.
     NewerHello,
-    /// A request of version 2 or 5 with items of zeros, their texts, and any further bytes.
+    /// A request of version 2 or 6 with items of zeros, their texts, and any further bytes.
     WithTexts { kind: u8, texts: Vec<[Vec<u8>; 5]>, rest: Option<Vec<u8>> },
 }
 
@@ -199,7 +199,7 @@ fn encode_with_texts(kind: u8, texts: &[[Vec<u8>; 5]], rest: Option<&[u8]>) -> V
         }
     }
     frame.extend(rest.unwrap_or_default());
-    let version = if operation.declaration().since >= 4 { 5 } else { 2 };
+    let version = if operation.declaration().since >= 4 { 6 } else { 2 };
     complete_frame(&mut frame, FrameType::Request(operation), version, texts.len() as u16, 0, 1);
     frame
 }
@@ -393,7 +393,7 @@ impl<'a> ObservedSession<'a> {
 /// follows a fault.
 fn check_sent_frames(mut bytes: &[u8], expected: &[FrameSummary]) {
     let mut frames = Vec::new();
-    while let Some(header) = reference::parse_header(bytes, 5).expect("the header is valid") {
+    while let Some(header) = reference::parse_header(bytes, 6).expect("the header is valid") {
         let (frame, rest) = bytes.split_at(reference::HEADER_LEN + header.length);
         assert_eq!(reference::check_body(&header, frame), Ok(()));
         frames.push((header.row.kind, header.correlation, header.count));
@@ -408,9 +408,9 @@ fn check_sent_frames(mut bytes: &[u8], expected: &[FrameSummary]) {
 }
 
 #[test]
-fn the_reference_and_the_session_accept_each_request_of_versions_4_and_5() {
+fn the_reference_and_the_session_accept_each_request_of_versions_4_to_6() {
     let mut plan = SessionPlan::arbitrary(&mut Unstructured::new(&[])).expect("it has defaults");
-    plan.pieces.push(StreamPiece::AnyHello { body: vec![1, 5, 0, 0, 0, 0, 0, 0] });
+    plan.pieces.push(StreamPiece::AnyHello { body: vec![1, 6, 0, 0, 0, 0, 0, 0] });
     for (kind, operation) in (0..).zip(&Operation::ALL[1..]) {
         if operation.declaration().since >= 4 {
             let [has_product, _, has_id, ..] = reference::texts::allowed(*operation as u8);
@@ -418,7 +418,7 @@ fn the_reference_and_the_session_accept_each_request_of_versions_4_and_5() {
             let mut frame = encode_with_texts(kind, &[texts.map(Vec::from)], None);
             if !has_id && !has_product {
                 frame.truncate(HEADER_LEN + operation.declaration().item_len);
-                complete_frame(&mut frame, FrameType::Request(*operation), 5, 1, 0, 1);
+                complete_frame(&mut frame, FrameType::Request(*operation), 6, 1, 0, 1);
             }
             plan.pieces.push(StreamPiece::AnyBytes(frame));
         }

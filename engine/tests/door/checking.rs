@@ -150,7 +150,7 @@ fn long_before_a_drop_the_check_finds_a_gateway_that_goes_around_the_door() {
     assert_found(&output, "ok", "A badge opens /cart?drop=air.");
     assert_found(&output, "ok", "No rule of a drop stops /cart.");
     assert_eq!(problems_in(&output), ["address"], "this door trusts the test as its proxy");
-    assert_eq!(advice_in(&output), ["logins"]);
+    assert_eq!(advice_in(&output), ["logins", "no_turn"]);
 
     let upstream = door.address;
     let gateway = start_server(move |head| match head.contains(" /_sluice/") {

@@ -275,17 +275,25 @@ const KINDS_OF_VERSION_5: [KindRow; 22] = [
     row(0x8f, 216, (1, 512), REPLY_BODY_MAX, &[]),
 ];
 
+/// The kinds that version 6 adds.
+const KINDS_OF_VERSION_6: [KindRow; 2] = [
+    row(0x66, 32, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0xe6, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+];
+
 /// Returns the specification of a kind in a version of the protocol.
 pub fn kind(number: u8, version: u8) -> Option<KindRow> {
     let second = KINDS_OF_VERSION_2.into_iter().filter(|_| version >= 2);
     let third = KINDS_OF_VERSION_3.into_iter().filter(|_| version >= 3);
     let fourth = KINDS_OF_VERSION_4.into_iter().filter(|_| version >= 4);
     let fifth = KINDS_OF_VERSION_5.into_iter().filter(|_| version >= 5);
+    let sixth = KINDS_OF_VERSION_6.into_iter().filter(|_| version >= 6);
     KINDS
         .into_iter()
         .chain(second)
         .chain(third)
         .chain(fourth)
         .chain(fifth)
+        .chain(sixth)
         .find(|row| row.kind == number)
 }

@@ -49,9 +49,12 @@ pub fn collect(binary: &Path, expected: &Items) -> Items {
 
 /// Adds the items of a command and of its subcommands. Returns whether the command exists.
 fn read_help(binary: &Path, command: &str, items: &mut Items) -> bool {
-    let (exists, help) = run(binary, &format!("{command} --help"));
+    let (exists, mut help) = run(binary, &format!("{command} --help"));
     if !exists {
         return false;
+    }
+    if command == "sluice" && help.contains("sluice help commands") {
+        help = run(binary, "sluice help commands").1;
     }
     items.insert(format!("command {command}"));
     let mut position = 0;

@@ -49,6 +49,7 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
         "putProduct" | "restock" | "writeOff" | "setStock" | "setCount" | "previewCount" => {
             &["stock"]
         }
+        "deliver" => &["stock"],
         "showReturnTerms" | "explainPurchase" | "moveHold" | "listKeyLimits" => &["buy"],
         "settle" | "announcePayment" => &["buy"],
         "showCart" => &["buy", "returns"],
@@ -74,7 +75,7 @@ fn each_route_needs_a_token_and_its_role() {
         "units": 1, "deadline_ms": "4000000000000", "place": format!("gQ{}", "A".repeat(148)),
         "items": [{ "product": "1", "quantity": 1 }], "version": 2, "order": "1",
         "new_items": [{ "product": "1", "quantity": 1 }], "to": "2", "limit": 1,
-        "staff_reason": "goodwill",
+        "staff_reason": "goodwill", "delivery": "4711", "file": "drop = 'd'",
         "reference": "rAQAAAAAAAAAAAAAAAAAAAAEAAAAAAAAAAQABAL-Qx7s", "payment": "1",
         "per_user_limit": 1, "sequences": ["1"], "ticket": format!("AQ{}", "A".repeat(148)),
     });

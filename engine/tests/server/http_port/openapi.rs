@@ -26,7 +26,8 @@ fn responses_allow_unknown_fields_and_names_and_requests_do_not() {
     let is_request = |path: &str| path.contains("/requestBody") || path.contains("/parameters");
     let (mut open_lists, mut closed_lists) = (Vec::new(), Vec::new());
     for (path, schema) in objects("", &openapi) {
-        if schema["type"] == "object" {
+        // The reader of a drop's file checks its keys.
+        if schema["type"] == "object" && !path.ends_with("/properties/file/anyOf/1") {
             let expected = if is_request(&path) { json!(false) } else { Value::Null };
             assert_eq!(schema["additionalProperties"], expected, "{path}");
         }

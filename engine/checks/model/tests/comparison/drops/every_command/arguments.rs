@@ -119,7 +119,7 @@ impl DropShop {
                 vec![Batch::PutProductWithHoldAge(vec![(put, 5000)])]
             }
             Kind::SetReturnTerms => vec![return_periods(self.pick(&[0, 1500, 200_000]))],
-            Kind::Restock | Kind::WriteOff | Kind::SetCount | Kind::SetStock => {
+            Kind::Restock | Kind::WriteOff | Kind::SetCount | Kind::SetStock | Kind::Deliver => {
                 self.first_with(kind, |shop| vec![shop.change_stock()])
             }
 
