@@ -231,7 +231,7 @@ fn valid_arguments_of_sales_tiers_and_bans_are_accepted_and_others_refused() {
 
 #[test]
 fn the_help_lists_the_exit_codes() {
-    let output = sluice(&["--help"]);
+    let output = sluice(&["help", "commands"]);
     assert_eq!(output.status.code(), Some(0));
     for line in ["Exit codes:", "   1  refused", "   3  no final answer", "  70  internal error"] {
         assert!(out(&output).contains(line), "{}", out(&output));
@@ -240,7 +240,7 @@ fn the_help_lists_the_exit_codes() {
 
 #[test]
 fn the_help_lists_the_flags_of_the_settings() {
-    let output = sluice(&["check-config", "--help"]);
+    let output = sluice(&["serve", "--help"]);
     for flag in
         ["--listen <HOST:PORT>", "--idle-timeout <TIME>", "--reply-bytes-max <SIZE>", "[limits]:"]
     {

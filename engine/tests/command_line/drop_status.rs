@@ -141,10 +141,10 @@ fn what_cannot_be_read_is_never_ready() {
         serde_json::from_str::<Value>(&shop.run(&format!("{add} --json"))).unwrap()["token"].take()
     });
     let shop = shop.restart_with(&["--accounts", "accounts"]);
-    for (token, check) in tokens.iter().zip(["drop", "door"]) {
-        shop.write("token", token.as_str().unwrap());
-        expect_status(&shop, &only(check, "shoes --token-file token"), 3, &["forbidden"]);
-    }
+    shop.write("token", tokens[0].as_str().unwrap());
+    expect_status(&shop, &only("drop", "shoes --token-file token"), 3, &["forbidden"]);
+    shop.write("token", tokens[1].as_str().unwrap());
+    expect_status(&shop, &only("door", "shoes --token-file token"), 1, &["no_door"]);
 }
 
 #[test]

@@ -121,6 +121,9 @@ fn sluice(words: &[&str]) -> Option<String> {
         command.build();
         command
     });
+    if words == ["help", "commands"] {
+        return None;
+    }
     let mut at = &*SLUICE;
     for word in words {
         match at.find_subcommand(word) {

@@ -32,6 +32,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     (
         "sluice-adapter",
         &[
+            "sluice-os",
             "sluice-protocol",
             "sluice-client",
             "sluice-json",

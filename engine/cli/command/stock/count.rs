@@ -94,9 +94,9 @@ impl ProductCountArgs {
         self.output(client, client.set_count_with_report(count).await).await
     }
 
-    /// Asks a person before sold units can become free, or many are lost. The returned count has its
-    /// moment, so that the sales during the question are subtracted. One with an id cannot use this
-    /// moment, because its repeat would have another.
+    /// Asks a person before sold units can become free, or many are lost. The returned count has
+    /// its moment, so that the sales during the question are subtracted. One with an id cannot use
+    /// this moment, because its repeat would have another.
     async fn ask(&self, client: &Client, count: Count) -> Result<Count, CommandError> {
         if !self.question.must_ask() || self.earlier_outcome(client).await?.is_some() {
             return Ok(count);

@@ -8,7 +8,7 @@
 //! - `xml`: the elements and texts of such a part
 //! - `number_format`: how a sheet shows a product; `unformatted`: the product of its bare value
 //! - `words`: the words for sums, for units that are not for sale, and for terms
-//! - `header`: the names of the columns; `meaning`: what their numbers are
+//! - `header`: the names of the columns; `meaning`: what their numbers are; `columns`: several
 //! - `layout`: finds the header, and the columns with products, counts and locations
 //! - `shop`: the rules of each shop's export
 //! - `side_columns`: the other columns that lower a count, or seem to have an effect
@@ -28,6 +28,7 @@
 #![forbid(unsafe_code)]
 
 mod archive;
+mod columns;
 mod delimited;
 mod family;
 mod header;
@@ -89,7 +90,7 @@ pub fn read_stock_file(
     let mut bytes = Vec::new();
     input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     check_size(bytes.len() as u64)?;
-    meaning::read_columns(options, |options, is_last| {
+    columns::read_columns(options, |options, is_last| {
         read_column(if is_last { std::mem::take(&mut bytes) } else { bytes.clone() }, options)
     })
 }

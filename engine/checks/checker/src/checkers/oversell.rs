@@ -9,7 +9,7 @@ use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest, reserv
 use sluice_model::violation::Violation;
 use sluice_protocol::event::{Event, EventType};
 use sluice_protocol::response::ProductView;
-use sluice_protocol::{ProductId, ReservationState, Status};
+use sluice_protocol::{ProductId, ReservationId, ReservationState, Status};
 
 use super::setup::violation;
 
@@ -142,52 +142,18 @@ impl OversellChecker {
                     product.initial_max = product.initial_max.max(item.stock().unwrap_or(0));
                     product.is_unlimited |= item.terms().unlimited;
                 }
-                // A refused restock has added nothing. Any other restock may have been executed. If
-                // clients sent different quantities with the same id, each quantity is added once,
-                // because any of them may have been the executed one.
-                RecordedRequest::Restock(item)
-                    if !is_refusal(status)
-                        && counted_restocks.insert((
-                            item.id(),
-                            item.product(),
-                            item.quantity(),
-                        )) =>
-                {
-                    totals.entry(item.product().0).or_default().restocked +=
-                        u64::from(item.quantity());
-                }
-                // An order of a lost cluster gets its units even if the stock lacks them.
-                RecordedRequest::TakeOver(item)
-                    if !is_refusal(status)
-                        && counted_restocks.insert((
-                            item.id(),
-                            item.product(),
-                            item.quantity(),
-                        )) =>
-                {
-                    totals.entry(item.product().0).or_default().restocked +=
-                        u64::from(item.quantity());
-                }
                 RecordedRequest::SetStock(item) => {
                     totals.entry(item.product().0).or_default().restocked += item.stock();
                 }
-                RecordedRequest::Deliver(item)
-                    if counted_restocks.insert((
-                        item.delivery(),
-                        item.product(),
-                        item.quantity(),
-                    )) =>
-                {
-                    totals.entry(item.product().0).or_default().restocked +=
-                        u64::from(item.quantity());
+                // If clients sent different quantities with the same id, each quantity is added
+                // once, because any of them may have been the executed one.
+                request => {
+                    if let Some(change @ (_, product, units)) = added_units(request, status)
+                        && counted_restocks.insert(change)
+                    {
+                        totals.entry(product.0).or_default().restocked += u64::from(units);
+                    }
                 }
-                RecordedRequest::SetCount(item)
-                    if counted_restocks.insert((item.id(), item.product(), item.units())) =>
-                {
-                    totals.entry(item.product().0).or_default().restocked +=
-                        u64::from(item.units());
-                }
-                _ => {}
             }
         }
         let reserve_requests = reserve_requests_by_id(calls);
@@ -207,6 +173,25 @@ impl OversellChecker {
             }
         }
         Ok(())
+    }
+}
+
+/// The id, the product and the most units that a request may have added.
+fn added_units(
+    request: &RecordedRequest,
+    status: Option<Status>,
+) -> Option<(ReservationId, ProductId, u32)> {
+    match request {
+        RecordedRequest::Restock(item) if !is_refusal(status) => {
+            Some((item.id(), item.product(), item.quantity()))
+        }
+        // An order of a lost cluster gets its units even if the stock lacks them.
+        RecordedRequest::TakeOver(item) if !is_refusal(status) => {
+            Some((item.id(), item.product(), item.quantity()))
+        }
+        RecordedRequest::Deliver(item) => Some((item.delivery(), item.product(), item.quantity())),
+        RecordedRequest::SetCount(item) => Some((item.id(), item.product(), item.units())),
+        _ => None,
     }
 }
 

@@ -94,7 +94,7 @@ impl DropFinding {
     pub(super) fn failed(error: &CommandError) -> Self {
         let text = format!("Not checked: {}.", error.line().trim_end_matches('.'));
         if error.is("forbidden") {
-            let advice = "Use an account with operate, or with observe, buy and issue.";
+            let advice = "Use an account with operate, or with observe and buy.";
             return Self::unknown("forbidden", format!("{text} {advice}"));
         }
         Self::unknown("no_answer", text)
