@@ -2,7 +2,7 @@
 
 use sluice_protocol::ReservationKey;
 use sluice_protocol::operation::RequestItems;
-use sluice_protocol::stock::{CountItem, DeliveryItem};
+use sluice_protocol::stock::{CountItem, DeliveryItem, delivery_id};
 use sluice_protocol::{ProductKey, RefusedField, ReservationId};
 
 use crate::client::Client;
@@ -74,7 +74,9 @@ impl Client {
         units: u32,
     ) -> Result<StockChangeOutcome, Error> {
         match self.number_of(product).await? {
-            Ok(id) => self.deliver(&[DeliveryItem::new(delivery.id(), id, units)]).await.remove(0),
+            Ok(id) => {
+                self.deliver(&[DeliveryItem::new(delivery_id(delivery), id, units)]).await.remove(0)
+            }
             Err(unknown) => StockChangeOutcome::from_answer(&unknown).ok_or(Error::Unanswered),
         }
     }

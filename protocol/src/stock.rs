@@ -3,6 +3,7 @@
 
 use zerocopy::little_endian::{U32, U64, U128};
 
+use crate::ReservationKey;
 use crate::limits::QUANTITY_MAX;
 use crate::request::RequestItem;
 use crate::response::LedgerPosition;
@@ -137,6 +138,12 @@ layouts! {
         },
         reserved: [u8; 6] as WireForm::Reserved,
     }
+}
+
+/// The id of a delivery with this name. People type it, so capitals and outer spaces do not count.
+pub fn delivery_id(name: &ReservationKey) -> ReservationId {
+    let folded = name.text().and_then(|text| text.trim().to_lowercase().parse().ok());
+    folded.as_ref().unwrap_or(name).id()
 }
 
 impl DeliveryItem {

@@ -26,6 +26,7 @@ mod admission;
 mod cluster;
 #[cfg(feature = "full")]
 mod connector;
+mod console_client;
 mod credentials;
 pub mod demo;
 #[cfg(feature = "full")]

@@ -144,6 +144,7 @@ fn response_error(address: &str, status: u16, body: &Json) -> CommandError {
         .unwrap_or("the response contains no reason; the node may run an older version");
     let (exit, code) = match (body["code"].as_str(), status) {
         (Some("not_reached"), _) => (Exit::Unavailable, "not_reached"),
+        (Some("not_found"), _) => (Exit::Refused, "not_found"),
         (Some("not_retained"), _) => (Exit::Refused, "not_retained"),
         (Some("too_many_changes"), _) => (Exit::Refused, "too_many_changes"),
         (Some("damaged"), _) => (Exit::Refused, "damaged"),

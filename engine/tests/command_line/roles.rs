@@ -40,10 +40,11 @@ const OPERATE: u16 = 1 << 9;
 const BACKUP: u16 = 1 << 10;
 
 /// The commands that two other grants allow together, as the text below the table says.
-const SECOND_WAYS: [(&str, u16); 6] = [
+const SECOND_WAYS: [(&str, u16); 7] = [
     ("position", STAFF),
     ("door", STAFF),
     ("group list", STAFF),
+    ("drop payments", OBSERVE),
     ("find", OBSERVE | ALL_GROUPS),
     ("drop export", OBSERVE | ALL_GROUPS),
     ("sale export", OBSERVE | ALL_GROUPS),
@@ -155,6 +156,7 @@ const EXAMPLES: &str = "
     door ban filed 192.0.2.1
     room reset filed --yes
     drop results filed
+    drop payments filed
     ? drop waiting filed
     drop list
     ? drop check filed

@@ -1,18 +1,11 @@
 //! `sluice find`: tells the story of the customer to whom any text leads. The console of the node
 //! writes the sentences, so both say the same.
 
-use std::io::{BufReader, Read};
-
 use clap::Args;
 use serde_json::{Value as Json, json};
-use sluice_drop::ShopZone;
 
-use crate::command::input::arguments::{OpsAddress, parse_ops_address};
-use crate::command::ops_client::OpsClient;
+use crate::command::console_client::ConsoleArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, layout, printable, printer};
-use crate::command::server_client::ServerArgs;
-
-const RESPONSE_BYTES_MAX: u64 = 16 << 20;
 
 const EXAMPLES: &str = "\
 It prints what the console shows: the orders of the customer, and each payment
@@ -32,22 +25,8 @@ const NOTHING: &str = "Sluice knows no such customer, cart, order, reference or 
 pub struct FindArgs {
     /// A whole name or id
     text: String,
-    /// Write the times in this zone, such as Europe/Berlin
-    #[arg(long, value_name = "ZONE", default_value = "UTC")]
-    time_zone: ShopZone,
-    /// Ops ports of one or more nodes, separated by commas. The first that serves is asked
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        env = "SLUICE_OPS",
-        hide_env_values = true,
-        default_value = "127.0.0.1:7480",
-        value_delimiter = ',',
-        value_parser = parse_ops_address
-    )]
-    ops: Vec<OpsAddress>,
     #[command(flatten)]
-    remote: ServerArgs,
+    console: ConsoleArgs,
 }
 
 /// Headings, each with its sentences.
@@ -55,7 +34,7 @@ type Paragraphs = Vec<(String, Vec<String>)>;
 
 impl FindArgs {
     pub(crate) fn run(&self) -> Exit {
-        let is_json = self.remote.is_json();
+        let is_json = self.console.remote.is_json();
         let (paragraphs, json) = match self.ask() {
             Ok(reply) => reply,
             Err(error) => return printer::print_result(Err(error), is_json),
@@ -72,19 +51,17 @@ impl FindArgs {
     }
 
     fn ask(&self) -> Result<(Paragraphs, Json), CommandError> {
-        let node = OpsClient::choose(&self.ops, self.remote.credentials(), self.remote.deadline())?;
-        let question = json!({ "text": self.text, "zone": self.time_zone.name() });
-        let body = node.post("/console/api/story", &question)?.take(RESPONSE_BYTES_MAX);
-        let json: Json =
-            serde_json::from_reader(BufReader::new(body)).map_err(|it| node.unavailable(it))?;
+        let node = self.console.connect()?;
+        let json = node.call("story", json!({ "text": self.text }))?;
         let paragraphs = serde_json::from_value(json["paragraphs"].clone());
-        Ok((paragraphs.map_err(|it| node.unavailable(it))?, json))
+        Ok((paragraphs.map_err(|error| node.unreadable(error))?, json))
     }
 
     fn text_of(&self, found: &Json, paragraphs: &Paragraphs) -> String {
         let mut lines = vec![match (found["customer"].as_str(), found["is_found"] == true) {
             (Some(customer), _) => {
-                printable(format!("Customer {customer}, with times in {}", self.time_zone.name()))
+                let zone = self.console.time_zone.name();
+                printable(format!("Customer {customer}, with times in {zone}"))
             }
             (None, true) => "Sluice no longer knows the customer.".to_owned(),
             (None, false) => NOTHING.to_owned(),

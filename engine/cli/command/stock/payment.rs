@@ -128,6 +128,7 @@ impl PaymentSettleArgs {
 #[derive(Debug, Args)]
 pub struct PaymentReturnArgs {
     /// Reference that was paid
+    #[arg(value_parser = parse_paid_reference)]
     reference: Reference,
     /// What comes back as PRODUCT=UNITS, together with --id [default: all that is left]
     #[arg(value_name = "ITEM", value_parser = parse_item, requires = "id")]
@@ -168,4 +169,11 @@ impl PaymentReturnArgs {
             CommandOutput::of("return", fields, &report)
         })
     }
+}
+
+/// Staff often have only the id of the payment.
+fn parse_paid_reference(text: &str) -> Result<Reference, String> {
+    text.parse().map_err(|error| {
+        format!("{error}. `sluice find` shows the order of a payment, and `sluice return` takes it")
+    })
 }

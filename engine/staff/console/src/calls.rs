@@ -1,6 +1,6 @@
 //! All calls of the pages, with the role that each needs. A call takes a JSON object, and returns
 //! one. Only the pages of the same binary use them, so they can change in any release. The
-//! exception is `story`, which `sluice find` calls.
+//! exceptions are `story` and `books`, which the command line calls.
 //!
 //! `web/replies.d.ts` is generated from the types that the functions return.
 
@@ -17,7 +17,7 @@ use crate::drops::{
     waiting, winners,
 };
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::products::{listing, released, shelves, stock, titles};
+use crate::products::{listing, released, sheet, shelves, stock, titles};
 use crate::{bans, payments, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
@@ -25,8 +25,12 @@ pub(crate) const LARGE_BODY_BYTES_MAX: usize = SENT_SHEET_BYTES_MAX / 3 * 4 + (6
 
 /// Whether this account may send a body of up to [`LARGE_BODY_BYTES_MAX`] to this call.
 pub(crate) fn takes_large_body(call: &str, account: &Account) -> bool {
-    matches!(call, "upload" | "plan" | "save" | "drop-file" | "shelves")
-        && account.check(Permission::Merchandise).is_ok()
+    match call {
+        "plan" | "save" | "drop-file" | "shelves" => merchandise(account).is_ok(),
+        "stock-sheet" => warehouse(account).is_ok(),
+        "upload" => uploader(account).is_ok(),
+        _ => false,
+    }
 }
 
 /// The JSON Schema of each type in a reply, by its name. `Replies` has the reply of each call.
@@ -74,7 +78,7 @@ calls! {
     "steer": merchandise => steering::steer,
     "drop-form": merchandise => saving::load,
     "drop-file": merchandise => saving::export,
-    "upload": merchandise => upload::preview,
+    "upload": uploader => upload::preview,
     "plan": merchandise => saving::plan,
     "save": merchandise => saving::save,
     "results": merchandise => results::read,
@@ -107,6 +111,7 @@ calls! {
 
     "prepare-stock": warehouse => stock::prepare,
     "change-stock": warehouse => stock::change,
+    "stock-sheet": warehouse => sheet::enter,
     "product-limit": operate => stock::set_limit,
     "outside-drops": operate => stock::set_outside_drops,
     "ticket-key": operate => check::add_key,
@@ -127,6 +132,10 @@ fn support(account: &Account) -> Result<(), PermissionError> {
 
 fn warehouse(account: &Account) -> Result<(), PermissionError> {
     account.check(Permission::Stock)
+}
+
+fn uploader(account: &Account) -> Result<(), PermissionError> {
+    warehouse(account).or(merchandise(account))
 }
 
 fn operate(account: &Account) -> Result<(), PermissionError> {

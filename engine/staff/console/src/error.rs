@@ -20,7 +20,7 @@ pub(crate) struct ConsoleError {
     pub(crate) status: u16,
     code: &'static str,
     #[serde(rename = "error")]
-    message: String,
+    pub(crate) message: String,
     /// The keys that lead to the wrong value in the form of a drop.
     field: Vec<String>,
 }

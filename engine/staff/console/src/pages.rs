@@ -45,6 +45,7 @@ pub const CONSOLE_FILES: &[(&str, &str, &str)] = &[
     ("/problems.js", SCRIPT, include_str!("../web/problems.js")),
     ("/product-actions.js", SCRIPT, include_str!("../web/product-actions.js")),
     ("/product-list.js", SCRIPT, include_str!("../web/product-list.js")),
+    ("/product-sheet.js", SCRIPT, include_str!("../web/product-sheet.js")),
     ("/product.js", SCRIPT, include_str!("../web/product.js")),
     ("/rates.js", SCRIPT, include_str!("../web/rates.js")),
     ("/search.js", SCRIPT, include_str!("../web/search.js")),

@@ -97,4 +97,37 @@ testSteps("the sheets of the console", {
     await button("Set the count").click();
     await sees("Free units: 3,130 → 313");
   },
+
+  async "a count can be typed into the editor"() {
+    await visit("edit", { sale: "friday" });
+    await field(`Count of ${sku(1)}`).fill("19");
+    await field(`Sold but unshipped units of ${sku(1)}`).fill("1");
+    await inspect("typed-count");
+    await button("Review and save").click();
+    await save();
+    assert.equal(await free(1), 18);
+  },
+
+  async "the warehouse enters sheets without a drop"() {
+    await visit("products");
+    await upload(`SKU,Stock\n${sku(PRODUCTS)},7\n${sku(1997)},31`);
+    await button("Take 2 products").click();
+    await sees("Creates 1 product, on sale at once and all year.");
+    await inspect("warehouse");
+    await field("The counts are right").check();
+    await button("Save the stock").click();
+    await sees("The count is entered.");
+    assert.deepEqual([await free(PRODUCTS), await free(1997)], [7, 31]);
+    for (const [note, effect] of [["DN-18", "Adds 5 units."], ["dn-18", "No units change."]]) {
+      await upload(`SKU,Delivered\n${sku(PRODUCTS)},5`);
+      await field("Number of the delivery note", dialog()).fill(note);
+      await button("Take 1 product").click();
+      await sees(effect);
+      await button("Save the stock").click();
+      await dialog().waitFor({ state: "detached" });
+    }
+    assert.equal(await free(PRODUCTS), 12);
+    await sees("2,001 products, with");
+    await inspect("products");
+  },
 });

@@ -101,7 +101,11 @@ async function showCustomer(root, { session }, customer, marked) {
       story.gaps.map((gap) => note(gap)),
     );
     const attempts = h("div", { class: "columns" }, refusalsCard(story), waitingCard(story));
-    fill(past, orders, paymentsCard(story.payments), waitingCartsCard(story), !isKey && attempts);
+    // A payment that has bought nothing is usually why the customer writes.
+    const hasBoughtNothing = story.payments.some(({ answer }) => answer !== "sold");
+    const payments = paymentsCard(story.payments);
+    if (hasBoughtNothing && payments) top.append(payments);
+    fill(past, orders, !hasBoughtNothing && payments, waitingCartsCard(story), !isKey && attempts);
     return story;
   }
 

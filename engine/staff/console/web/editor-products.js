@@ -80,7 +80,7 @@ export class ProductEditor {
     const upload = uploadButton(
       session,
       () => this.#products.size,
-      this.#isDrop,
+      { reads_titles: this.#isDrop },
       (file, terms) => this.#take(file, terms),
     );
     this.element = card(

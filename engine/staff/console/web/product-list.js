@@ -1,9 +1,10 @@
 // The list of all products, and the words for the state of one.
 
 import { call } from "./api.js";
-import { count } from "./format.js";
+import { count, plural } from "./format.js";
 import { keepCurrent, update } from "./live.js";
 import { pager } from "./pager.js";
+import { sheetButton } from "./product-sheet.js";
 import { address, badge, bar, fill, h, heading, link, name, note, table, textInput } from "./view.js";
 
 /** @import {ProductCursor, SellingState, StockedProduct} from "./replies.js" */
@@ -31,14 +32,16 @@ export const productBadge = ({ state, shortfall }) =>
   shortfall > 0 ? badge("bad", `Shortfall of ${count(shortfall)}`) : badge(...STATES[state]);
 
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
-export async function productListPage(root, { query, left }) {
+export async function productListPage(root, { query, left, session }) {
   const text = query.get("text") ?? "";
   async function load(/** @type {ProductCursor | undefined} */ from) {
-    const { products, next, is_partial } = await call("products", { text, from });
+    const { products, next, is_partial, totals } = await call("products", { text, from });
     const none = text
       ? "No SKU begins like this, and no title has these words."
-      : "There is no product yet. A new drop creates its products.";
+      : "There is no product yet. A new drop creates its products, and the role stock can upload those that sell all year.";
+    const all = `${count(totals.free)} free, ${count(totals.held)} held and ${count(totals.sold)} sold`;
     const content = [
+      !text && products.length > 0 && h("p", {}, `${plural(totals.products, "product")}, with ${all}.`),
       products.length > 0 ? productTable(products) : h("p", {}, none),
       !text && products.length > 0 && note(ORDER),
       is_partial && note("There may be more. A whole SKU is always found."),
@@ -51,7 +54,8 @@ export async function productListPage(root, { query, left }) {
   if (left.aborted) return;
   const warning = h("div", { role: "alert" });
   const body = h("div", { class: "card" }, list.element);
-  fill(root, heading({ title: "Products" }, filter(text)), warning, body);
+  const upload = session.may_stock && sheetButton(session, list.reload);
+  fill(root, heading({ title: "Products" }, [upload, filter(text)]), warning, body);
   await keepCurrent(left, warning, list.reload);
 }
 

@@ -501,6 +501,7 @@ export type ProductListPage = {
   products: Array<StockedProduct>;
   next: ProductCursor | null;
   is_partial: boolean;
+  totals: ShopTotals;
 };
 
 export type ProductResult = {
@@ -652,6 +653,7 @@ export type Replies = {
   rates: RateListPage;
   "prepare-stock": PreparedStockEdit;
   "change-stock": StockEditResult;
+  "stock-sheet": SheetEffect;
   "product-limit": NewProductLimit;
   "outside-drops": null;
   "ticket-key": null;
@@ -792,6 +794,15 @@ export type SharedTier = {
   products: number;
 };
 
+export type SheetEffect = {
+  created: number;
+  added_units: number;
+  delivered_earlier: number;
+  may_be_sold: number;
+  loss: string | null;
+  is_large_loss: boolean;
+};
+
 export type ShelfFacts = {
   unsold: number | null;
   sells_outside_drops: boolean;
@@ -801,6 +812,13 @@ export type ShelfFacts = {
 export type ShelfList = {
   shelves: Array<[string, ShelfFacts]>;
   taken_ms: number | null;
+};
+
+export type ShopTotals = {
+  products: number;
+  free: number;
+  held: number;
+  sold: number;
 };
 
 export type ShownDeal = {

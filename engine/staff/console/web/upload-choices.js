@@ -43,7 +43,8 @@ export function usualChoices(preview, choices, choose) {
     ["", found && !choices[key] ? `Automatic: ${found.join(" + ")}` : blank],
     ...columns,
   ];
-  const meanings = MEANINGS.filter(([key]) => choices.reads_titles || key === "count_column");
+  const meanings = MEANINGS.filter(([key]) =>
+    choices.reads_titles || key === "count_column" || (choices.reads_deliveries && key === "delivery_column"));
   const found = (/** @type {string} */ key) => (stock?.meaning === key ? stock.count_columns : undefined);
   return [
     h(

@@ -11,16 +11,16 @@ import { banner, button, choice, field, fill, h, name, note, textInput } from ".
  * @typedef {import("./replies.js").UploadRemarks} Remarks
  * @typedef {import("./replies.js").UploadPreview} Preview
  * @typedef {{takenMs: number, deliveryId: string, replaces: boolean}} Terms
- * @typedef {(stock: import("./replies.js").UploadedStock, terms: Terms) => void} Taker
+ * @typedef {(stock: import("./replies.js").UploadedStock, terms: Terms) => unknown} Taker
  */
 
 /**
  * @param {import("./api.js").Session} session
  * @param {() => number} present The number of products that the editor has.
- * @param {boolean} reads_titles
+ * @param {{reads_titles?: boolean, reads_deliveries?: boolean}} reads
  * @param {Taker} take
  */
-export function uploadButton({ file_bytes_max }, present, reads_titles, take) {
+export function uploadButton({ file_bytes_max }, present, reads, take) {
   const picker = h("input", { type: "file", accept: ".csv,.tsv,.txt,.xlsx", hidden: true });
   const opener = button("Upload a stock file", () => picker.click());
   picker.addEventListener("change", async () => {
@@ -31,9 +31,9 @@ export function uploadButton({ file_bytes_max }, present, reads_titles, take) {
     try {
       if (file.size > file_bytes_max)
         throw new Error(
-          `It has more than ${file_bytes_max >> 20} MiB. Export only the products of this drop`,
+          `It has more than ${file_bytes_max >> 20} MiB. Export only the products that you need`,
         );
-      await showPreview(file, present(), { reads_titles }, take);
+      await showPreview(file, present(), { ...reads }, take);
     } catch (error) {
       tell(`${file.name} cannot be read`, error);
     }

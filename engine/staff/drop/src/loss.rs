@@ -66,7 +66,7 @@ impl StockLoss {
             products => format!(
                 "Writes off {lost} of {} products, which is {} % of the {} that were unsold. {example}.",
                 grouped(products),
-                self.units * 100 / self.unsold,
+                (self.units * 100 + self.unsold / 2) / self.unsold,
                 grouped(self.unsold)
             ),
         })

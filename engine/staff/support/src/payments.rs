@@ -53,7 +53,7 @@ impl KnownRefund {
     pub fn why(&self) -> &'static str {
         match self.cause {
             RefundCause::PaidTwice => "another payment had bought the cart",
-            RefundCause::SoldOut => "the hold had ended, and its units were gone",
+            RefundCause::SoldOut => "the hold had ended, and its units or its quota were gone",
             RefundCause::LimitReached => "the order would have exceeded a limit",
             RefundCause::Banned => "the customer or the card was banned",
             RefundCause::Cancelled => "the order was cancelled, or an earlier payment had failed",

@@ -111,7 +111,7 @@ impl OrderTeller<'_> {
                     false => "A late payment still buys it if enough units are free.",
                 };
                 vec![
-                    format!("Had {items} in the cart, and did not pay by {ended}."),
+                    format!("Had {items} in the cart, and no payment had arrived by {ended}."),
                     late.to_owned(),
                 ]
             }

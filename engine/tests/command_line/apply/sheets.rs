@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 use sluice_client::Utc;
+use sluice_testkit::harness::run;
+use sluice_testkit::until;
 
 use super::{apply, assert_says, buy, free, with_drop};
 use crate::aged_shop::aged_shop;
@@ -92,6 +94,8 @@ fn a_delivery_counts_once_whoever_names_it_and_however_late() {
     shop.expect(&format!("{import} 4712"), 0, "done");
     let shop = shop.kill_and_restart();
     shop.expect(&format!("{import} 4712"), 0, "done");
+    shop.expect("sluice product restock NEW 2 --delivery DN-5", 0, "done");
+    shop.expect("sluice product restock NEW 2 --delivery dn-5", 0, "unchanged");
     assert_eq!([free(&shop, "A"), free(&shop, "B")], [541, 501]);
 }
 
@@ -152,6 +156,32 @@ fn a_new_sku_in_other_capitals_gets_a_hint_and_a_pause_no_time() {
     shop.run("sluice drop pause drop");
     let refusal = shop.expect("sluice reserve mug --user ada", 1, "not_open");
     assert!(refusal.get("opens_in_ms").is_none(), "{refusal}");
+}
+
+#[test]
+fn a_sheet_or_the_id_of_a_payment_in_the_wrong_place_gets_the_way_out() {
+    let shop = TestShop::start();
+    shop.write("friday.csv", "SKU,Quantity\nA,5");
+    let message = |line, error| shop.expect(line, 2, error)["message"].to_string();
+    assert!(message("sluice apply friday.csv", "usage").contains("quota_column"));
+    assert!(message("sluice payment return pi_1", "usage").contains("sluice return"));
+}
+
+#[test]
+fn the_accountant_gets_her_list_in_the_terminal() {
+    let shop = everyday_shop(TestShop::start());
+    apply(&shop, "drop = 'drop'\nopens = '2020-01-01T00:00Z'\nproducts.A = {}", "", "applied");
+    let held = shop.expect("sluice cart hold C A --user ada --one-purchase", 0, "reserved");
+    let settle = format!("sluice payment settle {}", held["reference"].as_str().unwrap());
+    shop.run(&format!("{settle} pay-1"));
+    shop.expect(&format!("{settle} pay-2"), 1, "refund");
+    let line = format!("sluice drop payments drop --ops {}", shop.node.ops);
+    run(until("the refund", async || shop.run(&line).contains("pay-2")));
+    let csv = shop.run(&line);
+    let row = |payment| csv.lines().find(|row| row.contains(payment)).unwrap();
+    assert!(row("pay-1").starts_with("sale,") && row("pay-2").starts_with("refund,"), "{csv}");
+    assert!(row("pay-1").contains(",ada,A,1,") && row("pay-2").contains(",ada,A,0,"), "{csv}");
+    shop.expect(&line.replace("payments drop", "payments typo"), 1, "not_found");
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! - `steering`: pauses, another start, ending and calling off
 //! - `trial`: a round for testers; `waiting`: the carts that wait
 
+mod payments;
 mod results;
 pub(crate) mod state;
 mod steering;
@@ -36,6 +37,8 @@ pub enum DropSubcommand {
     Show(DropNameArgs),
     /// Show what a drop has sold
     Results(results::DropResultsArgs),
+    /// Print its sales and refunds with their payments, as CSV for an accountant
+    Payments(payments::DropPaymentsArgs),
     /// Show the carts that wait for each product, and why they get no offer
     Waiting(waiting::DropWaitingArgs),
     /// Stop the new orders of a drop. Its schedule, places and tickets stay
@@ -77,6 +80,7 @@ impl DropSubcommand {
             Self::Check(args) => args.remote.run(async |client| check(&client, &args.name).await),
             Self::Show(args) => args.remote.run(async |client| state::show(&client, args).await),
             Self::Results(args) => args.run(),
+            Self::Payments(args) => args.run(),
             Self::Waiting(args) => args.run(),
             Self::Pause(args) => args.run(),
             Self::Resume(args) => steering::resume(args),

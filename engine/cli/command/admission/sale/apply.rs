@@ -24,6 +24,10 @@ A file:
   limit = 2
   products.SNK-AIR-42.stock = 100
 
+For a deal on everyday stock, with a sheet of quotas, replace its last line:
+  usual_orders = true
+  stock_file = { path = \"friday.csv\", quota_column = \"Quantity\" }
+
 Exit codes:
    0  the file is applied, apart from the notes and what staff have changed
    1  it differs: after --dry-run, or because somebody else has changed it

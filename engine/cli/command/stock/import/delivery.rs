@@ -4,7 +4,7 @@
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, ReservationKey, StockChangeOutcome};
-use sluice_protocol::stock::DeliveryItem;
+use sluice_protocol::stock::{DeliveryItem, delivery_id};
 use sluice_stock_file::{RowRemarks, StockFile};
 
 use super::progress::{CHUNK_LEN, ImportProgress};
@@ -64,7 +64,7 @@ async fn find_rows(
             match (product, row.supply.units().unwrap_or(0)) {
                 (_, 0) => {}
                 (Some(product), units) => {
-                    rows.push((row.row, DeliveryItem::new(id.id(), product.id, units)));
+                    rows.push((row.row, DeliveryItem::new(delivery_id(id), product.id, units)));
                 }
                 (None, _) => faults.push(
                     row.row,

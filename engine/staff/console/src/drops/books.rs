@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Lookup, NamedReservation, ProductId, ReservationState};
+use sluice_client::{Error, Lookup, NamedReservation, ProductId, ReservationKey, ReservationState};
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
 use sluice_protocol::DropRound;
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
@@ -128,18 +128,36 @@ impl BookReader<'_> {
     async fn read_refunds(&mut self, from: u32) -> ConsoleResult<Option<u32>> {
         self.part.gaps.extend(gap_in_refunds(self.desk).await?.map(str::to_owned));
         let Some(index) = self.desk.index else { return Ok(None) };
-        let refunds = index.refunds();
-        let own = refunds.iter().filter(|refund| match &refund.hold {
+        let is_own = |refund: &&KnownRefund| match &refund.hold {
             Some(hold) if self.shown.is_drop() => self.covers(hold.round),
             Some(hold) => self.covers(hold.round) && self.products.contains(&hold.product.0),
             None => refund.time_ms >= self.shown.begins_ms(),
-        });
-        let mut rest = own.skip(from as usize);
-        let rows: Vec<_> =
-            rest.by_ref().take(self.rows_per_read as usize).map(refund_row).collect();
-        let next = rest.next().map(|_| from + self.rows_per_read);
-        self.part.rows.extend(rows);
-        Ok(next)
+        };
+        let len = self.rows_per_read as usize;
+        let refunds: Vec<_> = index
+            .refunds()
+            .iter()
+            .filter(is_own)
+            .skip(from as usize)
+            .take(len + 1)
+            .cloned()
+            .collect();
+        for refund in refunds.iter().take(len) {
+            let mut row = refund_row(refund);
+            // Only the ledger has the name of a person.
+            if let Ok(order) = row.order.parse::<ReservationKey>() {
+                match self.desk.client.order(&order).await {
+                    Ok(Some(item)) => {
+                        row.customer = item.user_key().to_string();
+                        row.product = item.product_key().to_string();
+                    }
+                    Ok(None) | Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => {}
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            self.part.rows.push(row);
+        }
+        Ok((refunds.len() > len).then_some(from + self.rows_per_read))
     }
 
     /// Returns where the further sales of the product are, if it has any.

@@ -1,4 +1,4 @@
-//! Reads an uploaded stock file for the editor. It changes nothing, and the node keeps no copy.
+//! Reads an uploaded stock file for a page. It changes nothing, and the node keeps no copy.
 
 use std::collections::HashSet;
 
@@ -32,6 +32,8 @@ pub(crate) struct StockUpload {
     title_column: Option<String>,
     /// Only a drop has titles, and other numbers than counts.
     reads_titles: bool,
+    /// Without a drop, the numbers can still be a delivery.
+    reads_deliveries: bool,
     location_column: Option<String>,
     locations: Vec<String>,
     ignored_columns: Vec<String>,
@@ -152,12 +154,13 @@ impl StockUpload {
         }
         let named = [&options.delivery_column, &options.quota_column, &options.limit_column];
         let is_export = result.as_ref().is_ok_and(|file| file.format != "table");
-        if self.reads_titles
+        if (self.reads_titles || self.reads_deliveries)
             && !is_export
             && options.count_columns.is_empty()
             && named == [&None; 3]
         {
             preview.proposed = propose_columns(&preview.column_choices);
+            preview.proposed.retain(|(key, _)| self.reads_titles || *key == "delivery_column");
         }
         match result {
             Ok(file) if file.is_meaning_assumed => {

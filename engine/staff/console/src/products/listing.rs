@@ -43,6 +43,23 @@ pub(crate) struct ProductListPage {
     next: Option<ProductCursor>,
     /// Whether the text may match products that no page lists.
     is_partial: bool,
+    totals: ShopTotals,
+}
+
+/// All products, and the units of those with a limited stock. They can be a moment old.
+#[derive(Serialize, JsonSchema)]
+struct ShopTotals {
+    products: u64,
+    free: u64,
+    held: u64,
+    sold: u64,
+}
+
+impl ShopTotals {
+    fn read(desk: &StaffDesk<'_>) -> Self {
+        let all = desk.metrics.totals.get();
+        Self { products: all.products, free: all.free, held: all.held, sold: all.sold }
+    }
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -146,7 +163,12 @@ async fn list_all(desk: &StaffDesk<'_>, from: ProductCursor) -> ConsoleResult<Pr
     let rank = from.rank + ranked.len();
     let number = others.next().map(|product| product.id.0.to_string());
     let next = (rank < busiest.len() || number.is_some()).then_some(ProductCursor { rank, number });
-    Ok(ProductListPage { products: describe(desk, &products).await?, next, is_partial: false })
+    Ok(ProductListPage {
+        products: describe(desk, &products).await?,
+        next,
+        is_partial: false,
+        totals: ShopTotals::read(desk),
+    })
 }
 
 async fn list_matching(
@@ -170,7 +192,7 @@ async fn list_matching(
     let rank = rank + shown.len();
     let next = (rank < keys.len()).then_some(ProductCursor { rank, number: None });
     let products = describe(desk, &read_each(desk, &shown).await?).await?;
-    Ok(ProductListPage { products, next, is_partial })
+    Ok(ProductListPage { products, next, is_partial, totals: ShopTotals::read(desk) })
 }
 
 /// The ledger finds a whole SKU even while the index lags or is off.

@@ -4,7 +4,7 @@
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Error, ProductKey, StockChangeOutcome};
 use sluice_protocol::drops::StockChange;
-use sluice_protocol::stock::DeliveryItem;
+use sluice_protocol::stock::{DeliveryItem, delivery_id};
 
 use super::DropPlan;
 use crate::catalogue::{CHUNK_LEN, CatalogueProduct};
@@ -28,7 +28,7 @@ impl DropPlan {
     pub(super) async fn preview_deliveries(&mut self, client: &Client) -> Result<(), Error> {
         let known = self.before.products.iter().filter_map(|product| {
             let WantedDelivery { id, units } = &self.deliveries.get(&product.key)?.wanted;
-            let item = DeliveryItem::new(id.as_ref()?.id(), product.stored?.id, *units);
+            let item = DeliveryItem::new(delivery_id(id.as_ref()?), product.stored?.id, *units);
             (*units > 0 && product.stock.is_some()).then(|| (product.key.clone(), item.preview()))
         });
         let (keys, items): (Vec<_>, Vec<_>) = known.unzip();
@@ -87,7 +87,9 @@ impl DropPlan {
             false => format!("delivery: {}, so {} are unsold", units(added), product.unsold()),
         }));
         Some(match delivery.id.as_ref().filter(|_| added > 0) {
-            Some(id) => StockChange::Delivery { id: id.id().0, units: delivery.units, creates },
+            Some(id) => {
+                StockChange::Delivery { id: delivery_id(id).0, units: delivery.units, creates }
+            }
             None if creates => StockChange::Create(Some(added)),
             None => StockChange::Total { from, to: from + added },
         })

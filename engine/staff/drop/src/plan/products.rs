@@ -19,6 +19,9 @@ use crate::wanted::{WantedDrop, WantedProduct};
 /// Only the first obstacles get a similar SKU, because each search reads all products.
 const SEARCHES_MAX: usize = 10;
 
+/// A plan for more products does not say the stock of each that joins.
+const STOCKS_NAMED_MAX: usize = 20;
+
 impl DropPlan {
     /// Spells each SKU as the ledger does, and gives the uploaded counts to their products.
     pub(super) fn use_stored_keys(&mut self, wanted: &mut WantedDrop) {
@@ -118,8 +121,9 @@ impl DropPlan {
                 return said.clone();
             }
         } else if before.offer.is_none() && before.stored.is_some() {
-            let stock =
-                before.stock.map(|_| format!(", and has {} unsold", units(before.unsold())));
+            // Different stocks would split a long list, and so hide the product that differs.
+            let stock = before.stock.filter(|_| self.before.products.len() <= STOCKS_NAMED_MAX);
+            let stock = stock.map(|_| format!(", and has {} unsold", units(before.unsold())));
             self.changes
                 .push(subject.remark(format!("joins the drop{}", stock.unwrap_or_default())));
         }
