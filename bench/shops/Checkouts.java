@@ -65,6 +65,20 @@ final class Checkouts {
         }
     }
 
+    private record BatchedStock(BatchedValkey valkey) implements Stock {
+        @Override
+        public Object hold(boolean hasFutures, String cart, String user, String product) {
+            var result = valkey.call("h", cart, user, product);
+            return hasFutures ? result : result.join();
+        }
+
+        @Override
+        public Object settle(boolean hasFutures, String cart, Object held) {
+            var result = valkey.call("s", cart, "pi_" + cart, "");
+            return hasFutures ? result : result.join();
+        }
+    }
+
     private static final List<String> PRODUCTS =
         IntStream.range(0, 10).mapToObj(it -> "SNK-AIR-" + it).toList();
     private static final long HOLD_MS = 900_000;
@@ -85,9 +99,11 @@ final class Checkouts {
     }
 
     public static void main(String[] args) {
-        Stock stock = args[1].equals("sluice")
-            ? new SluiceStock(new Shop(args[2]))
-            : new LettuceStock(RedisClient.create(args[2]).connect(), args[3], args[4]);
+        Stock stock = switch (args[1]) {
+            case "sluice" -> new SluiceStock(new Shop(args[2]));
+            case "durable" -> new BatchedStock(new BatchedValkey(args[2]));
+            default -> new LettuceStock(RedisClient.create(args[2]).connect(), args[3], args[4]);
+        };
         var threads = Executors.newCachedThreadPool();
         try {
             var input = new BufferedReader(new InputStreamReader(System.in));

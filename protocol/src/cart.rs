@@ -16,7 +16,15 @@ use crate::{Answer, ReservationId, ReservationKey, ReservationState, Status};
 /// The id of the order with this number in a cart.
 pub fn cart_order_id(cart: &str, number: u16) -> ReservationKey {
     // Each request for a cart needs the first id, and `format!` would allocate twice.
-    if number == 1 { [cart, "#1"].concat() } else { format!("{cart}#{number}") }.into()
+    let text = if number == 1 {
+        let mut text = String::with_capacity(cart.len() + 2);
+        text.push_str(cart);
+        text.push_str("#1");
+        text
+    } else {
+        format!("{cart}#{number}")
+    };
+    text.into()
 }
 
 /// The name of the cart and the number, if the text of an id has the form of [`cart_order_id`].

@@ -111,11 +111,12 @@ impl CheckoutPlan {
         format!("{}, {} {callers}", self.runtime_name(), self.callers)
     }
 
-    /// Only Node has a client that sends batches to Valkey.
+    /// Only Node and Java have a client that sends batches to Valkey.
     pub(super) fn peers(self) -> &'static [CheckoutPeer] {
         match self.runtime {
             Node => &[CheckoutPeer::Durable, CheckoutPeer::Tuned, CheckoutPeer::Usual],
-            Java | Asyncio | Python => &[CheckoutPeer::Usual],
+            Java => &[CheckoutPeer::Durable, CheckoutPeer::Usual],
+            Asyncio | Python => &[CheckoutPeer::Usual],
         }
     }
 

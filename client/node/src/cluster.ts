@@ -90,6 +90,10 @@ export class Cluster {
     };
   }
 
+  get isWell(): boolean {
+    return !this.isClosed && this.#nodes.outage === undefined;
+  }
+
   failFast({ id }: Outgoing): void {
     const cause = this.#nodes.outage?.cause;
     if (cause) throw unavailable(`no node answers: ${cause}`, id);

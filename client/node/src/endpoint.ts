@@ -2,6 +2,7 @@ import type { SecureContext } from "node:tls";
 
 import { Addresses } from "./addresses.js";
 import { Connection } from "./connection.js";
+import { HoldGroup } from "./hold_group.js";
 import type { Response } from "./http.js";
 import { failureOfResponse } from "./proxy.js";
 import { decode, type Failure, type Reply } from "./reply.js";
@@ -88,20 +89,14 @@ export class Endpoint {
       return undefined;
     }
     if (requests.length > 1 && code === 200) {
-      const answers: unknown = document?.answers;
-      const isComplete = Array.isArray(answers) && answers.length === requests.length;
-      return requests.map((request, index) => {
-        const answer = isComplete ? documentOf(answers, index, request) : null;
-        // The `status` of a problem is its HTTP status.
-        const ownCode = typeof answer?.status === "number" ? answer.status : 200;
-        return decode(ownCode, answer, request) ?? failureOfResponse(response);
-      });
+      return decodeBatch(document?.answers, requests, response);
     }
     const problem = typeof document?.status === "number" ? document.code : undefined;
     const isRefused = code >= 400 && code < 500 && code !== 429;
-    if (requests.length > 1 && isRefused && !REFUSALS_OF_CALLS.includes(problem)) {
+    const isGroup = requests[0] instanceof HoldGroup;
+    if ((requests.length > 1 || isGroup) && isRefused && !REFUSALS_OF_CALLS.includes(problem)) {
       this.#batchesFrom = performance.now() + UPGRADE_MS;
-      if (problem === "invalid") return undefined;
+      if (problem === "invalid") return isGroup ? [{ cause: "it takes no batch", wasSent: false }] : undefined;
       return requests.map(() => ({ cause: `a proxy has answered a batch with HTTP ${code}`, wasSent: true }));
     }
     return requests.map((request) => decode(code, document, request) ?? failureOfResponse(response));
@@ -113,14 +108,23 @@ export class Endpoint {
   }
 }
 
-/** The answer to a short call can be an array, or the index of an equal refusal. */
-function documentOf(answers: readonly unknown[], index: number, request: Outgoing): Fields | null {
+function decodeBatch(answers: unknown, requests: readonly Outgoing[], response: Response): (Reply | Failure)[] {
+  if (!Array.isArray(answers) || answers.length !== requests.length) return requests.map(() => failureOfResponse(response));
+  const results: (Reply | Failure)[] = [];
+  for (const request of requests) results.push(decodeAnswer(answers, results.length, results, request) ?? failureOfResponse(response));
+  return results;
+}
+
+/** The answer to a short call can be the index of an equal refusal, whose result it then shares, or an array. */
+export function decodeAnswer(answers: readonly unknown[], index: number, earlier: readonly (Reply | Failure)[], request: Outgoing): Reply | Failure | undefined {
   const answer = answers[index];
-  if (!(request instanceof ShortCall)) return answer as Fields | null;
-  if (Array.isArray(answer)) return request.expand(answer);
-  if (typeof answer !== "number") return answer as Fields | null;
-  const refusal = answers[answer] as Fields | null | undefined;
-  return typeof refusal?.status === "number" ? refusal : null;
+  const isShort = request instanceof ShortCall;
+  if (isShort && typeof answer === "number") {
+    return typeof (answers[answer] as Fields | null | undefined)?.status === "number" ? earlier[answer] : undefined;
+  }
+  const document = isShort && Array.isArray(answer) ? request.expand(answer) : (answer as Fields | null);
+  // The `status` of a problem is its HTTP status.
+  return decode(typeof document?.status === "number" ? document.status : 200, document, request);
 }
 
 function parse(body: string): Fields | null {

@@ -5,6 +5,7 @@
 
 import { randomBytes } from "node:crypto";
 
+import { HoldGroup } from "./hold_group.js";
 import type { Outgoing } from "./request.js";
 import { HOLD_CART } from "./routes.js";
 import { ShortCall } from "./short_calls.js";
@@ -24,6 +25,7 @@ export function attemptHeaders(attempts: readonly { request: Outgoing }[]): stri
   let attempt = "";
   let givenUp: Set<string> | undefined;
   for (const { request: hold } of attempts) {
+    if (hold instanceof HoldGroup) hold.attempt = attempt ||= nextNumber();
     if (hold.route !== HOLD_CART || !(hold instanceof ShortCall)) continue;
     hold.attempt = attempt ||= nextNumber();
     if (unanswered.size > 0) {
@@ -34,6 +36,11 @@ export function attemptHeaders(attempts: readonly { request: Outgoing }[]): stri
   }
   const header = attempt && `sluice-attempt: ${attempt}\r\n`;
   return givenUp ? `${header}sluice-given-up: ${[...givenUp].join(",")}\r\n` : header;
+}
+
+/** Whether the next request for this cart must give attempts up. */
+export function hasGivenUp(cart: string): boolean {
+  return unanswered.size > 0 && unanswered.has(cart);
 }
 
 export function noteFailure(hold: Outgoing, wasSent: boolean): void {

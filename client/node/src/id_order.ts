@@ -1,3 +1,4 @@
+import { KeySet, slotOf } from "./key_set.js";
 import { type Terms, Turn } from "./waiting.js";
 
 /** What a call waits for, at the index of each key that has an earlier call. */
@@ -5,8 +6,9 @@ export type Turns = (Turn | undefined)[];
 
 /** Lets the calls for one id run one after the other. */
 export class IdOrder {
-  /** For each id with a running call, the later calls. */
-  readonly #later = new Map<string, Turn[] | null>();
+  readonly #running = new KeySet();
+  /** For each running id, the later calls. Nearly always it is empty, and costs no lookup. */
+  readonly #later = new Map<string, Turn[]>();
 
   /** Returns nothing if the call need not wait. Pass the result to `leave`. */
   enter(keys: readonly string[], terms: Terms): Turns | undefined {
@@ -19,25 +21,31 @@ export class IdOrder {
   }
 
   leave(keys: readonly string[], turns: Turns | undefined): void {
-    for (let index = 0; index < keys.length; index++) this.#leave(keys[index]!, turns?.[index]);
+    for (let index = 0; index < keys.length; index++) this.leaveOne(keys[index]!, turns?.[index]);
+  }
+
+  /** Returns false, and does nothing, if the call would have to wait. */
+  enterIfFree(key: string, slot = slotOf(key)): boolean {
+    return this.#running.add(key, slot);
   }
 
   #enter(key: string, terms: Terms): Turn | undefined {
+    if (this.enterIfFree(key)) return undefined;
     const later = this.#later.get(key);
-    if (later === undefined) return void this.#later.set(key, null);
     const turn = new Turn(terms);
     if (later) later.push(turn);
     else this.#later.set(key, [turn]);
     return turn;
   }
 
-  #leave(key: string, turn: Turn | undefined): void {
+  leaveOne(key: string, turn: Turn | undefined, slot = slotOf(key)): void {
     if (turn && !turn.hasCome) return turn.giveUp();
-    const later = this.#later.get(key);
+    const later = this.#later.size > 0 ? this.#later.get(key) : undefined;
     let next = later?.shift();
     while (next?.isDone) next = later?.shift();
-    if (next) next.come();
-    else this.#later.delete(key);
+    if (next) return next.come();
+    this.#running.delete(key, slot);
+    if (later) this.#later.delete(key);
   }
 }
 

@@ -7,6 +7,7 @@ import { Alarm } from "./alarm.js";
 import type { Connection } from "./connection.js";
 import type { Endpoint } from "./endpoint.js";
 import { attemptHeaders } from "./given_up.js";
+import { HoldGroup } from "./hold_group.js";
 import type { Nodes } from "./nodes.js";
 import { failureOfError } from "./proxy.js";
 import type { Failure, Reply } from "./reply.js";
@@ -19,7 +20,7 @@ const BATCHES_MAX = 4;
 const SINGLES_MAX = 256;
 /** The limit of the server, and a length that fits into the usual buffer of a load balancer. */
 const BATCH_CALLS_MAX = 256;
-const BATCH_LENGTH_MAX = 14_000;
+export const BATCH_LENGTH_MAX = 14_000;
 /** An idle lane sends this many attempts at once. The node works on them while other callers run. */
 const EARLY_BATCH = 24;
 /** The same for a cluster, where each further batch costs a sync on every node. */
@@ -29,6 +30,8 @@ const EARLY_BATCH_IN_CLUSTER = 96;
  * would otherwise leave too late for its answer, and so have an unknown outcome.
  */
 const TIME_LEFT_MIN = 0.1;
+/** Fewer calls in a request are no rush. */
+const RUSH_CALLS_MIN = 8;
 /** For this many attempts that wait, two checks of the deadlines are one more millisecond apart. */
 const CHECKS_PER_MS = 2000;
 
@@ -100,6 +103,8 @@ class Queue {
 export class Lane {
   /** The calls that have begun and not ended. */
   calls = 0;
+  /** Whether the last request had many calls, and most were refused. */
+  isInRush = false;
   readonly #firstAttempts = new Queue();
   readonly #laterAttempts = new Queue();
   #waiting = 0;
@@ -123,6 +128,19 @@ export class Lane {
     const isReady = isLarge || !this.#wasCrowded;
     if (isReady && this.#flights.length === 0) this.#flush();
     else this.#planFlush();
+  }
+
+  /** The attempt of a `HoldGroup` is a whole batch, and so waits for no others. */
+  sendGroup(attempt: Attempt): void {
+    this.#firstAttempts.push(attempt);
+    this.#alarm.set(attempt.terms.deadline + GRACE_MS);
+    this.#waiting++;
+    this.#flush();
+  }
+
+  noteRefusals(refusals: number, calls: number): void {
+    // A small batch can be the rest of a large one.
+    if (calls >= RUSH_CALLS_MIN || this.#flights.length === 0) this.isInRush = refusals >= RUSH_CALLS_MIN && 2 * refusals > calls;
   }
 
   #planFlush(): void {
@@ -153,8 +171,9 @@ export class Lane {
       const { deadline, timeoutMs } = attempt.terms;
       if (attempt.isFirst && deadline - now < TIME_LEFT_MIN * timeoutMs) attempt.giveUp();
       if (!attempt.isDone) {
-        if (callsMax > 1) attempt.call = attempt.request.asCall();
-        length += attempt.call.length;
+        const isGroup = attempt.request instanceof HoldGroup;
+        if (callsMax > 1 && !isGroup) attempt.call = attempt.request.asCall();
+        length += isGroup ? Infinity : attempt.call.length;
         if (attempts.length > 0 && length > BATCH_LENGTH_MAX) break;
         attempt.stage = "connecting";
         attempts.push(attempt);
@@ -173,7 +192,7 @@ export class Lane {
     let results: (Reply | Failure)[] | undefined;
     let connection: Connection | undefined;
     let leader: string | undefined;
-    this.#wasCrowded = this.#flights.length > 0 || attempts.length > 1;
+    this.#wasCrowded = this.#flights.length > 0 || attempts.length > 1 || request instanceof HoldGroup;
     this.#flights.push(boarded);
     try {
       connection = endpoint.connection(now);
@@ -216,17 +235,20 @@ export class Lane {
   }
 
   #land(node: number, attempts: readonly Attempt[], results: readonly (Reply | Failure)[]): void {
+    let refusals = 0;
     for (let index = 0; index < attempts.length; index++) {
       const attempt = attempts[index]!;
       const result = results[index]!;
       if ("answer" in result) {
         this.nodes.outage = undefined;
         attempt.finish(result);
+        if (result.refusal) refusals++;
       } else {
         this.nodes.moveFrom(node);
         attempt.finish({ ...result, cause: `${this.nodes.endpoints[node]!.name}: ${result.cause}` });
       }
     }
+    if (!(attempts[0]?.request instanceof HoldGroup)) this.noteRefusals(refusals, attempts.length);
   }
 
   #queueAgain(attempts: readonly Attempt[]): void {
@@ -243,6 +265,7 @@ function depart(endpoint: Endpoint, attempts: readonly Attempt[]): string {
   for (const attempt of attempts) attempt.stage = "sent";
   const { request } = attempts[0]!;
   const headers = attemptHeaders(attempts);
+  if (request instanceof HoldGroup) return endpoint.encodeBatch(request.route.lane, [request.asCall()], headers);
   if (attempts.length === 1) return endpoint.encodeAlone(request.alone(), headers);
   return endpoint.encodeBatch(request.route.lane, attempts.map(({ call }) => call), headers);
 }

@@ -62,6 +62,28 @@ export function send<T>(
   return new Promise((resolve) => new Call(cluster, lane, request, keys, terms, isOwnId, read, resolve).start());
 }
 
+/** Goes on with a call that counts in its lane, has its keys, and has made its first attempt. */
+export function resume<T>(
+  cluster: Cluster,
+  prepare: () => Outgoing,
+  keys: readonly string[],
+  terms: Terms,
+  resultOf: (request: Outgoing) => Reply | Failure,
+  read: (reply: Reply) => T,
+  resolve: (result: T | Promise<T>) => void,
+): void {
+  const lane = cluster.lanes.take;
+  let request: Outgoing;
+  try {
+    request = prepare();
+  } catch (error) {
+    lane.calls--;
+    cluster.idOrder.leave(keys, undefined);
+    return resolve(Promise.reject(error as Error));
+  }
+  new Call(cluster, lane, request, keys, terms, false, read, resolve).receive(resultOf(request));
+}
+
 /** Waits for the earlier calls with its keys, and then goes to its lane. Most calls cost only the promise of their caller. */
 class Call<T> {
   private turns: Turns | undefined = undefined;

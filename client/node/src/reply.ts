@@ -2,6 +2,7 @@
 
 import type { Fields, Outgoing } from "./request.js";
 import { CONFIRM, CONFIRM_CART, HOLD_CART, RESERVE, SET_STOCK } from "./routes.js";
+import type { Refused } from "./shop_results.js";
 import { SHAPES } from "./shapes.js";
 import type { Answer, Status } from "./types.js";
 
@@ -18,6 +19,8 @@ export interface Reply {
   readonly document: Fields;
   /** Whether an earlier copy of the request may have arrived, or may still arrive. */
   inDoubt: boolean;
+  /** What a `Shop` has made of it, if it is a refusal. */
+  refusal?: Refused | undefined;
 }
 
 /** An attempt without an answer. */
@@ -43,7 +46,7 @@ export function decode(code: number, json: unknown, request: Outgoing): Reply | 
     // The error of a gateway can also have a code, such as `expired`.
     if (typeof status !== "string" || (code !== 200 && typeof document.status !== "number")) return undefined;
     const bare = request.isOfShop && code < 500 && (code === 200 ? SHOP_SUCCESSES : SHOP_REFUSALS).get(status);
-    if (bare) return { code, answer: bare, document, inDoubt: false };
+    if (bare) return { code, answer: bare, document, inDoubt: false, refusal: undefined };
     const fields = convert("Answer", code === 200 && request.route.isView ? {} : document);
     fields.status = status;
     fields.ok = code === 200 && status !== "queueing";

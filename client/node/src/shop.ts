@@ -8,6 +8,7 @@ import { send } from "./outcome.js";
 import type { Reply } from "./reply.js";
 import { type CallOptions, type Fields, type Item, type Name, type Outgoing, Request, type Route, textJson } from "./request.js";
 import { ANNOUNCE_PAYMENT, RETURN_PURCHASE, SHOW_AVAILABLE, SHOW_CART } from "./routes.js";
+import { Rush } from "./rush.js";
 import { readCart, readEvent, readHold, readNotice, readOffer, readRelease, readReturn, readSettlement } from "./shop_replies.js";
 import type * as Result from "./shop_results.js";
 import { hasUnits, shortHold, shortSettle } from "./short_calls.js";
@@ -67,6 +68,7 @@ export class Shop {
   readonly client: Client;
   readonly #ownsClient: boolean;
   readonly #cluster: Cluster;
+  readonly #rush: Rush;
 
   /** @param nodes The URLs of the HTTP ports, as a list or with commas. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
@@ -77,6 +79,7 @@ export class Shop {
     this.client = source instanceof Client ? source : new Client(source, options);
     this.#ownsClient = this.client !== source;
     this.#cluster = clusterOf(this.client);
+    this.#rush = new Rush(this.#cluster);
   }
 
   /** Says what a product's page shows. The figures can be a second old. */
@@ -92,6 +95,11 @@ export class Shop {
   /** Lets a cart wait for its units. Start its payment only after the event `cart_offered`. */
   hold(cart: string, user: Name, items: readonly Item[], options?: WaitOptions): Promise<Result.Held | Result.Waiting | Result.Paid | Result.Refused>;
   hold(cart: string, user: Name, items: readonly Item[], options?: WaitOptions): Promise<Result.Held | Result.Waiting | Result.Paid | Result.Refused> {
+    const inRush = options === undefined && this.#rush.hold(cart, user, items);
+    return inRush || this.#hold(cart, user, items, options);
+  }
+
+  #hold(cart: string, user: Name, items: readonly Item[], options: WaitOptions | undefined): Promise<ReturnType<typeof readHold>> {
     const prepare = () => {
       if (!hasAnyUnits(items)) throw new TypeError("a hold needs a list of items with units: call release to empty a cart");
       return shortHold(cart, user, items, options);

@@ -43,6 +43,7 @@ export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
 }
 
 export function readHold(reply: Reply): Result.Held | Result.Waiting | Result.Paid | Result.Refused {
+  if (reply.refusal) return copyOf(reply.refusal);
   if (reply.answer.status === "waiting") return { kind: "waiting", ahead: numberOf(reply.document.ahead), message: reply.document.message as string };
   const { reference, order, deadline_ms: deadline, turn_ends_ms: turnEnds } = reply.document;
   if (reply.answer.status !== "reserved" || typeof reference !== "string") return paidOrRefused(reply);
@@ -129,7 +130,21 @@ function paidOrRefused(reply: Reply): Result.Paid | Result.Refused {
   return reply.answer.status === "paid" ? { kind: "paid", message: reply.document.message as string } : refused(reply);
 }
 
+/** Many calls of a batch can have one reply. Each gets a result of its own, which it may change. */
 function refused(reply: Reply): Result.Refused {
+  return copyOf((reply.refusal ??= readRefusal(reply)));
+}
+
+export function copyOf({ kind, reason, message, items, opensMs, retryAfterMs, room, waitPath }: Result.Refused): Result.Refused {
+  const copies = items.length === 1 ? [copyOfItem(items[0]!)] : items.map(copyOfItem);
+  return { kind, reason, message, items: copies, opensMs, retryAfterMs, room, waitPath };
+}
+
+function copyOfItem({ product, reason, free, limit, binds }: Result.RefusedItem): Result.RefusedItem {
+  return { product, reason, free, limit, binds };
+}
+
+function readRefusal(reply: Reply): Result.Refused {
   const { answer, document } = reply;
   if (answer.ok || answer.status === "key_missing" || answer.status === "secret_changed") throw unexpected(reply);
   const reason = document.paused ? "paused" : answer.status;

@@ -267,6 +267,47 @@ test("a buyer whose payment has failed can try again", async () => {
   await expect("sold", shop.settle(second.reference, "pi_2"));
 });
 
+test("each hold of a rush gets the result that it would get alone", async () => {
+  const [gone, left] = [await drop("rush-gone"), await drop("rush-left")];
+  for (const cart of ["won-1", "won-2"]) await expect("held", shop.hold(cart, cart, gone));
+  const alone = await expect("refused", shop.hold("rush", "ada", gone));
+  const port = Number(new URL(server.url).port);
+  let lost = "";
+  const proxy = createServer((outer) => {
+    const inner = connect(port, "127.0.0.1");
+    inner.pipe(outer);
+    outer.on("data", (bytes) => (!lost && bytes.includes("lost") ? ((lost = String(bytes)), outer.destroy()) : inner.write(bytes)));
+    outer.on("close", () => inner.destroy());
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const rushed = new Shop(`http://127.0.0.1:${Object(proxy.address()).port}`, { timeoutMs: 60_000 });
+  let carts = 0;
+  const crowd = (size) => Array.from({ length: size }, () => rushed.hold(`rush-${carts++}`, `buyer-${carts}`, gone));
+  /** Sends the calls among refused ones, after a wave that has shown the rush. */
+  async function amid(makeCalls) {
+    await Promise.all(crowd(100));
+    const [before, own, after] = [crowd(20), makeCalls(), crowd(20)];
+    const [first, results, last] = await Promise.all([Promise.all(before), Promise.allSettled(own), Promise.all(after)]);
+    assert.deepEqual([...first, ...last], Array(40).fill(alone));
+    assert.ok(last[0] !== last[1] && last[0].items !== last[1].items && last[0].items[0] !== last[1].items[0]);
+    return results.map((it) => it.value?.kind ?? it.reason.name);
+  }
+
+  const names = ['a","b",["rush-left",1]],["hold","c', "é\n\\", "\ud800", "x".repeat(123)];
+  assert.deepEqual(await amid(() => names.map((name) => rushed.hold(name, "ada", gone))), ["refused", "refused", "RangeError", "RejectedError"]);
+  const edits = () => [rushed.hold("won-1", "won-1", gone), rushed.hold("e", "ada", left), rushed.show("e"), rushed.release("e", "ada"), rushed.show("e")];
+  assert.deepEqual(await amid(edits), ["held", "held", "held_cart", "released", "empty_cart"]);
+
+  assert.deepEqual(await amid(() => [rushed.hold("lost", "ada", left), rushed.release("lost", "ada")]), ["held", "released"]);
+  const late = connect(port, "127.0.0.1");
+  late.write(lost);
+  await once(late, "data");
+  await expect("empty_cart", shop.show("lost"));
+  late.destroy();
+  rushed.close();
+  proxy.close();
+});
+
 test("a delayed attempt undoes no later edit", async () => {
   const one = await drop("delayed");
   const port = Number(new URL(server.url).port);

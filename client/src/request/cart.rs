@@ -44,10 +44,23 @@ impl Cart {
     /// Creates an empty cart. Its name has 1 to 122 bytes, and stays when its user changes.
     #[inline]
     pub fn new(name: impl Into<String>, user: impl Into<UserKey>) -> Self {
+        Self::empty(&name.into(), user.into())
+    }
+
+    /// The purchase of one item that a port passes on. The quantity must not be 0.
+    #[doc(hidden)]
+    #[inline]
+    pub fn passed_on_purchase(name: &str, user: UserKey, item: (ProductKey, u32)) -> Self {
+        let items = SmallVec::from_buf([item]);
+        Self { items, is_passed_on: true, is_purchase: true, ..Self::empty(name, user) }
+    }
+
+    #[inline]
+    fn empty(name: &str, user: UserKey) -> Self {
         Self {
-            first: cart_order_id(&name.into(), 1),
+            first: cart_order_id(name, 1),
             last: None,
-            user: user.into(),
+            user,
             items: SmallVec::new(),
             deals: Vec::new(),
             deal_items: Vec::new(),

@@ -51,6 +51,10 @@ impl Answer {
     /// other cause has this wait.
     pub const DISK_FULL_RETRY_MS: u32 = 1000;
 
+    /// The same if the request has kept the answers of others waiting. Only a port gets it.
+    #[doc(hidden)]
+    pub const PUT_OFF_RETRY_MS: u32 = 1;
+
     /// Adds whether a late confirm is impossible. This has an effect only on the state `Expired`.
     #[must_use]
     pub fn with_final_expiry(mut self, is_final: bool) -> Self {

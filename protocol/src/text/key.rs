@@ -99,8 +99,12 @@ macro_rules! key {
         }
 
         impl From<String> for $name {
+            #[inline]
             fn from(text: String) -> Self {
-                text.as_str().into()
+                match $plain(&text) {
+                    Some(id) => id.into(),
+                    None => Self { id: $of_text(&text), text: Some(text.into()) },
+                }
             }
         }
 

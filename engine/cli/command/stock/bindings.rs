@@ -69,7 +69,9 @@ fn words(binding: Binding) -> &'static str {
         Binding::SharedQuota => "a shared quota. Raise the `quota` at the top of the drop's file",
         Binding::Presale => "the presale. Wait for the public start, or raise `presale`",
         Binding::Capacity => "a capacity. Raise it in `[capacities]` of the drop's file",
-        Binding::Kept => "what a drop keeps for its deal. To sell more, lower its `quota`, or restock",
+        Binding::Kept => {
+            "what a drop keeps for its deal. Lower its `quota`, or restock, to sell more"
+        }
         Binding::SetAside => "units that are set aside for a tier or for called buyers",
         other => other.name(),
     }

@@ -256,8 +256,8 @@ testSteps("the drops of the console", {
 
   async "a new waiting room has turns and lots, and an edit keeps its settings"() {
     await link("Edit").click();
-    await page.getByLabel("Let customers wait in a fair line").check();
     await moreSettings();
+    await page.getByLabel("Let customers wait in a fair line").check();
     await field("Title for customers").fill("Caps & more");
     await field("Minutes to join before the start").fill("90");
     await page.getByLabel("Everybody must log in").check();

@@ -105,7 +105,12 @@ testSteps("the console with 5,000 products", {
 
   async "sets a count, and shows its shortfall first"() {
     await visit("product", { sku: sku(77) });
-    await change("Count", { "Counted units": "3" }, "The count of 3 units is done.");
+    await button("Count").click();
+    await field("Counted units").fill("3");
+    await button("Set the count").click();
+    await field("The count is right").check();
+    await button("Set the count").click();
+    await sees("The count of 3 units is done.");
     await sees(/Shortfall of 1.*Free0.*Held4.*last counted on/);
     await inspect("shortfall");
     await link("Products").click();

@@ -49,6 +49,8 @@ export function ask({ title, content, confirm, act, cancel = "Cancel", isDangero
   });
   document.body.append(dialog);
   dialog.showModal();
+  // A long text without a control must be scrollable by keyboard too.
+  if (body.scrollHeight > body.clientHeight) body.tabIndex = 0;
   return { body, submit, closed, close: () => dialog.close() };
 }
 

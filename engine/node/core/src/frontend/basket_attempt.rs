@@ -1,5 +1,6 @@
 //! A basket or a cart from its arrival until it is decided, which can take several attempts.
 
+use sluice_protocol::cart::CartItem;
 use sluice_protocol::ticket::Ticket;
 
 use super::access::ReserveAttempt;
@@ -19,6 +20,8 @@ pub(super) struct BasketAttempt {
     pub(super) picks: Vec<TicketPick>,
     /// The applied index at which its refusal has lacked only the ReadIndex.
     pub(super) unconfirmed_at: Option<u64>,
+    /// Its only item, if it is a purchase whose refusal other carts of its frame may get.
+    pub(super) purchase: Option<CartItem>,
 }
 
 /// The ticket that a purchase uses for one of its products.
@@ -50,6 +53,7 @@ impl BasketAttempt {
         self.deals.clear();
         self.cart = None;
         self.unconfirmed_at = None;
+        self.purchase = None;
     }
 
     #[inline]

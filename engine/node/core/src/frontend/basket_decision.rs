@@ -7,56 +7,30 @@
 
 use std::sync::Arc;
 
-use sluice_ledger::JointUnits;
 use sluice_protocol::Answer;
 use sluice_protocol::ticket::{Ticket, TicketFault};
 
 use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
 use super::basket_attempt::{BasketAttempt, TicketPick};
-use super::published_view::{PublishedView, may_have_units, published_offer, skip_limits_if_short};
+use super::published_view::{
+    PublishedView, may_have_units, published_offer, reaches_limits, skip_limits_if_short,
+};
 use super::reserve_decision::{DecisionContext, ReserveDecision, leaves_set_aside};
-use crate::gate::{Gate, LentTokens, ProductGate, ProductRules, PublishedProductState};
+use super::seen_products::{ProductCache, SeenProduct};
+use crate::gate::{Gate, LentTokens};
 use crate::ledger::admission::check_basket;
 use crate::ledger::command::TicketVerdict;
 use crate::ledger::demand::{BasketDemand, ProductDemand};
 use crate::ledger::outcome::{Refusal, ToAnswer};
 
-/// The number of product gates that a net thread finds without a hash.
-const CACHED_GATES: usize = 256;
-
 /// In a cluster, each refused basket keeps its attempt while it waits for the ReadIndex.
 const SPARE_ATTEMPTS_MAX: usize = 512;
-
-/// What a net thread has read about one product.
-#[derive(Debug)]
-struct SeenProduct {
-    gate: Arc<ProductGate>,
-    rules: Option<Arc<ProductRules>>,
-    state: PublishedProductState,
-    /// Whether the rules and the state are those of a deal that other items do not get.
-    is_deal: bool,
-}
-
-impl SeenProduct {
-    fn joint(&self) -> Option<JointUnits> {
-        self.rules.as_ref()?.joint
-    }
-
-    fn lender(&self) -> &Arc<ProductGate> {
-        self.gate.lender_for(self.is_deal)
-    }
-
-    fn is_in_sale_of(&self, ticket: &Ticket) -> bool {
-        let sale = self.rules.as_ref().and_then(|rules| rules.sale.as_ref());
-        sale.is_some_and(|sale| sale.source.name == ticket.claims().sale)
-    }
-}
 
 /// The memory that the decisions of one net thread reuse while its gate is open.
 #[derive(Debug, Default)]
 pub(super) struct BasketScratch {
     demand: BasketDemand,
-    gates: Vec<Option<(u64, Arc<ProductGate>)>>,
+    pub(super) products: ProductCache,
     /// In the order of the demand. `None` for an unknown product.
     seen: Vec<Option<SeenProduct>>,
     /// The tokens of the baskets that are decided, but not sent to the replica yet.
@@ -84,24 +58,22 @@ impl BasketScratch {
         self.demand.products.first().filter(|_| self.demand.is_purchase)
     }
 
-    /// The slot of a product that a recent basket had.
-    pub(super) fn cached_slot(&self, product: u64) -> Option<u32> {
-        let (cached, gate) = self.gates.get(product as usize % CACHED_GATES)?.as_ref()?;
-        (*cached == product).then(|| gate.state.slot)
-    }
-
-    fn read_product(&mut self, gate: &Gate, product: u64, asks_deal: bool) -> Option<SeenProduct> {
-        let cached = &mut self.gates[product as usize % CACHED_GATES];
-        if cached.as_ref().is_none_or(|(cached, _)| *cached != product) {
-            *cached = gate.product_gate(product.into()).map(|gate| (product, gate));
-        }
-        let (_, gate) = cached.clone()?;
-        let mut rules = None;
-        let state = gate.state.read_with_rules(&mut rules);
-        if asks_deal && let Some(deal) = rules.as_ref().and_then(|rules| rules.deal.clone()) {
-            return Some(SeenProduct { gate, state: deal.state, rules: Some(deal), is_deal: true });
-        }
-        Some(SeenProduct { gate, rules, state, is_deal: false })
+    /// The product of the last decision, if that has one, and refuses it whoever the user is.
+    pub(super) fn impersonal_refusal(&self) -> Option<(&SeenProduct, &ProductDemand)> {
+        use Refusal::{Closed, Insufficient, LimitReached, NotOpen, Paused, SoldOut};
+        let ([Some(product)], [wanted]) = (&self.seen[..], &self.demand.products[..]) else {
+            return None;
+        };
+        let is_impersonal = matches!(
+            wanted.refusal?,
+            Insufficient { .. }
+                | SoldOut { .. }
+                | LimitReached { .. }
+                | NotOpen { .. }
+                | Paused
+                | Closed { .. }
+        );
+        (is_impersonal && !product.has_testers()).then_some((product, wanted))
     }
 }
 
@@ -257,7 +229,6 @@ impl BasketDecision<'_> {
     /// Starts the demand, and reads the ordered products and then their components.
     fn read_products(&mut self, gate: &Gate) {
         let scratch = &mut *self.scratch;
-        scratch.gates.resize(CACHED_GATES, None);
         scratch.seen.clear();
         scratch.refusals.clear();
         scratch.demand.is_purchase = self.basket.cart.is_some_and(|cart| cart.terms.is_purchase());
@@ -269,11 +240,11 @@ impl BasketDecision<'_> {
         scratch.demand.begin(reserves.map(|it| (it.product, it.quantity, TicketVerdict::Absent)));
         while let Some(wanted) = scratch.demand.products.get(scratch.seen.len()) {
             let nth = scratch.seen.len();
-            let product = scratch.read_product(gate, wanted.product, wanted.asks_deal);
+            let product = scratch.products.read(gate, wanted.product, wanted.asks_deal);
             if let Some(product) = &product {
-                scratch.demand.products[nth].slot = Some(product.gate.state.slot);
+                scratch.demand.products[nth].slot = Some(product.slot());
             }
-            if let Some(SeenProduct { rules: Some(rules), .. }) = &product {
+            if let Some(rules) = product.as_ref().and_then(SeenProduct::rules) {
                 scratch.demand.products[nth].sale = rules.sale_id();
                 scratch.demand.products[nth].round = rules.round;
                 for (source, units) in &rules.components {
@@ -297,8 +268,7 @@ impl BasketDecision<'_> {
             let Some(product) = product else { continue };
             let own = self.basket.tickets.iter().find(|ticket| product.is_in_sale_of(ticket));
             let Some(&ticket) = own else { continue };
-            let access =
-                self.context.access_check(product.rules.as_deref(), Some(&ticket), applied);
+            let access = self.context.access_check(product.rules(), Some(&ticket), applied);
             let lender = published.lender_of(&ticket, user);
             let attempt = self.basket.attempt_in(wanted.sale, self.whole);
             attempt.borrows_ticket = lender.is_some();
@@ -354,8 +324,7 @@ impl BasketDecision<'_> {
                 Some(pick) => Some(&pick.ticket),
                 None => single.filter(|it| applies_to_all || product.is_in_sale_of(it)),
             };
-            let access =
-                self.context.access_check(product.rules.as_deref(), ticket, self.context.applied);
+            let access = self.context.access_check(product.rules(), ticket, self.context.applied);
             check(&access, self.basket.attempt_in(wanted.sale, self.whole), wanted)?;
         }
         Ok(())
@@ -398,11 +367,11 @@ impl BasketDecision<'_> {
         let time_ms = self.context.applied.time_ms;
         let BasketScratch { demand, seen, .. } = &mut *self.scratch;
         for (nth, product) in seen.iter().enumerate() {
-            let Some(SeenProduct { rules, state, .. }) = product else { continue };
+            let Some(seen) = product else { continue };
             let ProductDemand { product, sale, round, .. } = demand.products[nth];
             let buyer = (self.whole.command.user, demand.ticket_tier(nth));
             let mut offer =
-                published_offer(product.into(), state, rules.as_deref(), buyer, time_ms);
+                published_offer(product.into(), &seen.state, seen.rules(), buyer, time_ms);
             if is_like_reserve && !self.basket.waits() {
                 skip_limits_if_short(&mut offer, demand.products[nth].units());
             }
@@ -419,16 +388,8 @@ impl BasketDecision<'_> {
     /// Whether the user may have units that count towards a limit, or the id may have an outcome.
     /// Only the ledger knows.
     fn needs_ledger(&self) -> bool {
-        let reaches_limits = |wanted: &ProductDemand| match wanted.refusal {
-            Some(Refusal::Closed { .. } | Refusal::Paused | Refusal::NotOpen { .. }) => {
-                wanted.as_component > 0
-            }
-            Some(refusal) if refusal.denies_access() => wanted.as_component > 0,
-            _ => true,
-        };
         let all = self.scratch.demand.products.iter().zip(&self.scratch.seen);
-        let known =
-            all.filter_map(|(wanted, seen)| Some((wanted, seen.as_ref()?.rules.as_deref())));
+        let known = all.filter_map(|(wanted, seen)| Some((wanted, seen.as_ref()?.rules())));
         let mut limited = known.filter(|(wanted, _)| reaches_limits(wanted));
         let DecisionContext { keys, buyer_keys, .. } = self.context;
         limited.any(|wanted| may_have_units(keys, wanted, self.whole.command.user, buyer_keys))

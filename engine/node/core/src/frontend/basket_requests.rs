@@ -2,6 +2,7 @@
 //! goes to the replica without the others.
 
 use sluice_protocol::basket::{BasketItem, split_run};
+use sluice_protocol::cart::CartItem;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
@@ -12,13 +13,13 @@ use sluice_protocol::{Answer, Status};
 use super::access::ReserveAttempt;
 use super::basket_attempt::BasketAttempt;
 use super::basket_decision::BasketDecision;
+use super::deferred::{DeferredRequest, FrameArrival};
 use super::pending_frames::{NewFrame, PendingFrame};
 use super::reserve_decision::{DecisionContext, ReserveDecision, to_attempt};
-use super::reserve_requests::DeferredRequest;
 use super::routing::RoutedRequests;
 use super::{BUSY_RETRY_MS, Frontend};
 use crate::ledger::command::{BasketCommand, CommandBatch, ReserveCommand, TicketVerdict};
-use crate::published::PublishedState;
+use crate::published::{ItemBuyer, PublishedState};
 use crate::request::{FrameTexts, ReplicaOperation};
 use crate::time::Moment;
 
@@ -29,6 +30,10 @@ pub(super) trait RunItem: Sized {
     fn reserve(&self) -> &ReserveItem;
 
     fn to_command(&self, operation: Operation) -> Self::Command;
+
+    fn as_cart(&self) -> Option<&CartItem> {
+        None
+    }
 
     /// The number of items in the run from `start` on, and their answer if they are invalid.
     fn check_run(
@@ -74,18 +79,13 @@ impl Frontend {
         parts: impl Fn(&Item) -> (&Line, Option<&Ticket>),
         now: Moment,
     ) {
-        // The order is that of `submit_reserves`.
-        let read_index = self.published.read_indexes.next_number();
-        let is_confirmed = read_index <= self.published.read_indexes.last_confirmed();
-        let applied = self.published.applied();
+        let mut arrival =
+            self.begin_frame(frame, items.iter().map(|it| parts(it).0.reserve()), now);
+        let FrameArrival { frame: key, applied, is_confirmed, .. } = arrival;
+        let frame = &self.pending_frames[key as usize];
         let texts = frame.texts.clone();
         let operation = frame.target.operation;
-        let term = self.gate.as_ref().map_or(0, |gate| gate.term());
-        let serial = self.next_serial();
-        let mut frame = PendingFrame::new(frame, serial, items.len());
-        frame.buyers = self.buyers_of(items.iter().map(|item| parts(item).0.reserve().into()));
-        frame.has_baskets = true;
-        let key = self.pending_frames.insert(frame) as u32;
+        let may_share = operation == Operation::HoldPurchase && items.len() > 1;
         let mut routed = RoutedRequests::new(Some(key), applied);
         let commands: Vec<_> =
             items.iter().map(|item| parts(item).0.to_command(operation)).collect();
@@ -96,14 +96,23 @@ impl Frontend {
             let (first, ticket) = parts(&items[start]);
             let item_index = start as u16;
             start += len;
-            for later in items[start..].iter().take(len) {
-                self.prefetch_buyer(parts(later).0.reserve());
-            }
             if let Some(answer) = invalid {
                 self.pending_frames[key as usize].set_answers(item_index, len, answer);
                 continue;
             }
+            let alone = first.as_cart().filter(|_| may_share && len == 1);
+            if let Some(item) = alone.filter(|_| !self.shared_refusals.is_empty()) {
+                let ids = items[start - 1..].iter().map(|it| parts(it).0.reserve().id().0);
+                self.prefetch_crowd(&mut arrival, item_index, ids);
+                if self.join_crowd(&mut arrival, item, item_index, texts.get(item_index)) {
+                    continue;
+                }
+            }
+            for later in items[start..].iter().take(len) {
+                self.prefetch_buyer(parts(later).0.reserve());
+            }
             let mut basket = self.basket_scratch.empty_attempt();
+            basket.purchase = alone.copied();
             if operation == Operation::HoldPurchaseWithTicket {
                 let own = &items[item_index.into()..start];
                 basket.tickets.extend(own.iter().filter_map(|item| parts(item).1));
@@ -111,20 +120,14 @@ impl Frontend {
             let run = self.answer_carriers::<Line>(key, item_index, run, applied);
             let len = run.len();
             let run = ItemRun { first, commands: run, ticket, texts: &texts, start: item_index };
-            let mut request = DeferredRequest {
-                frame: key,
-                item_index,
-                attempt: Line::begin_attempt(run, &mut basket, &self.published),
-                ticket: ticket.copied().map(Box::new),
-                basket: Some(basket),
-                read_index,
-                term,
-                arrival: (applied.index, now.mono_ms),
-            };
+            let attempt = Line::begin_attempt(run, &mut basket, &self.published);
+            let mut request = arrival.request(item_index, attempt);
+            request.ticket = ticket.copied().map(Box::new);
+            request.basket = Some(basket);
             if self.try_basket(&mut request, &mut routed, is_confirmed, now) {
                 continue;
             }
-            if self.deferred_items < self.limits.deferred_max {
+            if self.deferred_items + arrival.crowd.len() < self.limits.deferred_max {
                 self.counts.deferred += len as u64;
                 self.defer(request);
             } else {
@@ -132,7 +135,38 @@ impl Frontend {
                 self.pending_frames[key as usize].set_answers(item_index, len, busy);
             }
         }
+        self.defer_crowd(arrival);
         self.dispatch(&mut routed, key);
+    }
+
+    #[inline]
+    fn begin_frame<'a>(
+        &mut self,
+        frame: NewFrame,
+        items: impl ExactSizeIterator<Item = &'a ReserveItem>,
+        now: Moment,
+    ) -> FrameArrival {
+        // The order is that of `submit_reserves`.
+        let read_index = self.published.read_indexes.next_number();
+        let is_confirmed = read_index <= self.published.read_indexes.last_confirmed();
+        let applied = self.published.applied();
+        self.shared_refusals.begin_pass(applied);
+        let term = self.gate.as_ref().map_or(0, |gate| gate.term());
+        let serial = self.next_serial();
+        let mut frame = PendingFrame::new(frame, serial, items.len());
+        frame.buyers = self.buyers_of(items.map(ItemBuyer::from));
+        frame.has_baskets = true;
+        let frame = self.pending_frames.insert(frame) as u32;
+        FrameArrival {
+            frame,
+            read_index,
+            term,
+            is_confirmed,
+            applied,
+            now,
+            crowd: Vec::new(),
+            prefetched: 0,
+        }
     }
 
     /// Answers the items of a valid run that only carry a ticket, and returns the others.
@@ -176,8 +210,21 @@ impl Frontend {
         let texts = self.pending_frames[frame].texts.clone();
         let credentials = (ticket.as_deref(), texts.get(*item_index).keys);
         match self.decide_basket((attempt, basket), credentials, applied, is_confirmed, now) {
-            ReserveDecision::Defer => return false,
+            ReserveDecision::Defer => {
+                if let Some(item) = &basket.purchase
+                    && !is_confirmed
+                    && basket.unconfirmed_at == Some(applied.index)
+                {
+                    self.share_refusal(item, texts.get(*item_index), applied, None);
+                }
+                return false;
+            }
             ReserveDecision::Refuse(whole) => {
+                if let (Some(item), &[answer]) =
+                    (&basket.purchase, &self.basket_scratch.refusals[..])
+                {
+                    self.share_refusal(item, texts.get(*item_index), applied, Some(answer));
+                }
                 self.counts.refused += basket.items.len() as u64;
                 for nth in 0..basket.items.len() {
                     let answer = self.basket_scratch.refusals.get(nth).copied().unwrap_or(whole);
@@ -246,7 +293,7 @@ impl Frontend {
                 keys.prefetch_tallies(last.round, std::iter::once(later.user().0));
             }
         }
-        if let Some(slot) = self.basket_scratch.cached_slot(later.product().0) {
+        if let Some(slot) = self.basket_scratch.products.slot_of(later.product().0) {
             keys.prefetch_buyers(slot, std::iter::once(later.user().0));
         }
     }

@@ -47,6 +47,10 @@ impl RunItem for CartItem {
         &self.reserve
     }
 
+    fn as_cart(&self) -> Option<&CartItem> {
+        Some(self)
+    }
+
     fn to_command(&self, operation: Operation) -> CartCommand {
         let reserve = to_reserve(&self.reserve);
         let item = BasketCommand {

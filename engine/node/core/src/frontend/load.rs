@@ -23,6 +23,8 @@ pub struct FrontendCounts {
     pub admitted: u64,
     /// Reserve requests that this frontend refused from committed state.
     pub refused: u64,
+    /// Those of them that have got the refusal of another cart.
+    pub refused_alike: u64,
     /// Reserve requests that were deferred at least once.
     pub deferred: u64,
     /// Reserve requests that the replica had to check in the ledger, because the user may have

@@ -2,11 +2,12 @@
 //! possible from published state. It sends the other requests to the replica, keeps those that it
 //! must defer, and puts the answers of each frame together.
 //!
-//! - `reserve_requests`: takes reserve requests, and defers those that cannot be decided yet
+//! - `reserve_requests`: takes reserve requests; `deferred`: those that cannot be decided yet
 //! - `reserve_decision`: decides one reserve request
 //! - `access`: checks its ticket, the ban of its user, and the rate limits
 //! - `published_view`: what the rule of admission sees of the published state
 //! - `basket_requests`, `basket_decision`, `basket_attempt`: the same for baskets and changes
+//! - `seen_products`: what they read; `crowds`: the purchases that share one refusal
 //! - `join_requests`: decides which joins reach the log
 //! - `line_requests`: places, and claims of tickets; `door_requests`: bulletins of doors
 //! - `event_fetches`: fetches that wait for events
@@ -43,6 +44,8 @@ mod basket_decision;
 mod basket_requests;
 pub mod buffer_budget;
 mod cart_requests;
+mod crowds;
+mod deferred;
 mod door_requests;
 mod event_fetches;
 pub mod fair_queue;
@@ -58,6 +61,7 @@ mod published_view;
 mod reserve_decision;
 mod reserve_requests;
 mod routing;
+mod seen_products;
 mod staff_requests;
 
 use std::collections::VecDeque;
@@ -72,6 +76,8 @@ use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, ProductId, Status};
 
 use self::basket_decision::BasketScratch;
+use self::crowds::SharedRefusals;
+use self::deferred::DeferredRequest;
 use self::event_fetches::EventFetches;
 pub use self::event_fetches::{
     EVENTS_PER_FILE_READ_MAX, EventFileRead, EventFileReadFailure, EventFileReadResult,
@@ -81,7 +87,6 @@ pub use self::load::{FrontendCounts, FrontendLimits};
 use self::operations::leads_to_sales;
 pub use self::pending_frames::{FrameReply, ReplyTarget};
 use self::pending_frames::{NewFrame, PendingFrame};
-use self::reserve_requests::DeferredRequest;
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
 use crate::ledger::key_reader::KeyReader;
 use crate::ledger::settings::FULL_RETRY_MS;
@@ -113,6 +118,7 @@ pub struct Frontend {
     deferred: VecDeque<DeferredRequest>,
     deferred_items: usize,
     basket_scratch: BasketScratch,
+    shared_refusals: SharedRefusals,
     /// Whether the replica knows that the first deferred request has waited long.
     has_long_wait: bool,
     event_fetches: EventFetches,
@@ -150,6 +156,7 @@ impl Frontend {
             deferred: VecDeque::new(),
             deferred_items: 0,
             basket_scratch: BasketScratch::default(),
+            shared_refusals: SharedRefusals::default(),
             has_long_wait: false,
             refusal_counter: RefusalCounter::new(false),
             deal_refusal_counter: RefusalCounter::new(true),
@@ -483,6 +490,7 @@ impl Frontend {
         if !is_same {
             self.last_product_gate = None;
             self.basket_scratch = BasketScratch::default();
+            self.shared_refusals = SharedRefusals::default();
             self.keys = gate.as_ref().and_then(|_| self.published.key_reader());
             self.gate = gate;
         }

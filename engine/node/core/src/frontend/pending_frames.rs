@@ -22,6 +22,12 @@ pub struct ReplyTarget {
     pub arrived_us: u64,
 }
 
+impl ReplyTarget {
+    /// The connection of a frame that Redis connections and HTTP connections share. No real
+    /// connection has this id.
+    pub const SHARED: u64 = u64::MAX;
+}
+
 /// The complete answers to one frame.
 #[derive(Debug)]
 pub struct FrameReply {
@@ -105,6 +111,10 @@ impl PendingFrame {
         if let Some(buyer) = self.buyers.get_mut(usize::from(item_index)) {
             buyer.product = product;
         }
+    }
+
+    pub(super) fn has_answers(&self) -> bool {
+        self.unanswered < self.answers.len()
     }
 
     pub(super) fn is_complete(&self) -> bool {

@@ -106,6 +106,18 @@ pub(super) fn skip_limits_if_short(offer: &mut TierOffer, units: u64) {
     }
 }
 
+/// Whether the rule of admission has come as far as the limits of this product.
+#[inline]
+pub(super) fn reaches_limits(wanted: &ProductDemand) -> bool {
+    match wanted.refusal {
+        Some(Refusal::Closed { .. } | Refusal::Paused | Refusal::NotOpen { .. }) => {
+            wanted.as_component > 0
+        }
+        Some(refusal) if refusal.denies_access() => wanted.as_component > 0,
+        _ => true,
+    }
+}
+
 /// Whether the user or a key may have units that count towards a limit of this known product.
 #[inline(always)]
 pub(super) fn may_have_units(

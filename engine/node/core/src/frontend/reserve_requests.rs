@@ -1,7 +1,8 @@
 //! Reserve requests in the frontend. Each request is decided from published state. The frontend
 //! answers it, sends it to the replica, or defers it until it can be decided.
 //!
-//! Deliberately not here: the decision about one request (`reserve_decision`).
+//! Deliberately not here: the decision about one request (`reserve_decision`), and the queue of
+//! the deferred ones (`deferred`).
 
 use sluice_protocol::hold::ReserveForItem;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
@@ -12,20 +13,15 @@ use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::{Answer, ProductId, ProductKey};
 
 use super::access::ReserveAttempt;
-use super::basket_attempt::BasketAttempt;
+use super::deferred::DeferredRequest;
 use super::pending_frames::{NewFrame, PendingFrame};
 use super::reserve_decision::{self, DecisionContext, ReserveDecision};
 use super::routing::{RoutedItems, RoutedRequests};
 use super::{BUSY_RETRY_MS, Frontend};
-use crate::fault::mutant;
 use crate::gate::LentTokens;
 use crate::ledger::prefetch_batch::PREFETCH_BATCH;
 use crate::request::{FrameTexts, ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
 use crate::time::Moment;
-
-/// A deferred request has waited long after this many applied entries and milliseconds. Normally
-/// the entries that were in flight at its arrival decide it.
-const LONG_WAIT: (u64, u64) = (4, 20);
 
 /// An item of a frame that reserves units.
 pub(super) trait ReserveRequest {
@@ -59,90 +55,9 @@ impl ReserveRequest for TicketReserveItem {
     }
 }
 
-/// A reserve or a basket that will be decided again later.
-#[derive(Debug)]
-pub(super) struct DeferredRequest {
-    pub(super) frame: u32,
-    pub(super) item_index: u16,
-    pub(super) attempt: ReserveAttempt,
-    pub(super) ticket: Option<Box<Ticket>>,
-    pub(super) basket: Option<Box<BasketAttempt>>,
-    /// The number of the ReadIndex that must be confirmed before this request can be refused. The
-    /// number is valid only in the Raft term `term`.
-    pub(super) read_index: u64,
-    pub(super) term: u64,
-    /// The applied index and the monotonic clock when the request arrived.
-    pub(super) arrival: (u64, u64),
-}
-
-impl DeferredRequest {
-    fn items(&self) -> usize {
-        self.basket.as_ref().map_or(1, |basket| basket.items.len())
-    }
-}
-
 impl Frontend {
-    /// Decides all deferred requests again, and tries the waiting fetches again.
-    pub fn recheck(&mut self, now: Moment) {
-        if !self.event_fetches.is_empty() {
-            self.refresh_gate();
-            self.retry_fetches(now, false);
-        }
-        if self.deferred.is_empty() {
-            return;
-        }
-        // Load the gate last. If a new term started after the gate was loaded, a ReadIndex of the
-        // new term could be used for product states from the gate of the old term.
-        let confirmed = self.published.read_indexes.last_confirmed();
-        let applied = self.published.applied();
-        self.refresh_gate();
-        let mut routed = RoutedRequests::new(None, applied);
-        for _ in 0..self.deferred.len() {
-            let mut deferred =
-                self.deferred.pop_front().expect("the deferred requests were counted before");
-            if routed.frame != Some(deferred.frame) {
-                self.dispatch(&mut routed, deferred.frame);
-            }
-            self.deferred_items -= deferred.items();
-            let frame = &mut self.pending_frames[deferred.frame as usize];
-            let Some(gate) = &self.gate else {
-                let answer = self.published.gate_shut_answer();
-                frame.set_answers(deferred.item_index, deferred.items(), answer);
-                continue;
-            };
-            if deferred.term != gate.term() {
-                deferred.term = gate.term();
-                deferred.read_index = self.published.read_indexes.request();
-            }
-            if frame.deadline_ms <= now.mono_ms {
-                let answer = Answer::busy(BUSY_RETRY_MS);
-                frame.set_answers(deferred.item_index, deferred.items(), answer);
-                continue;
-            }
-            let is_confirmed = deferred.read_index <= confirmed;
-            let is_decided = match deferred.basket {
-                Some(_) => self.try_basket(&mut deferred, &mut routed, is_confirmed, now),
-                None => self.try_reserve(&mut deferred, &mut routed, applied, is_confirmed, now),
-            };
-            if !is_decided {
-                self.defer(deferred);
-            }
-        }
-        if let Some(frame) = routed.frame {
-            self.dispatch(&mut routed, frame);
-        }
-        let has_long_wait = self.deferred.front().is_some_and(|first| {
-            let (index, mono_ms) = first.arrival;
-            applied.index >= index + LONG_WAIT.0 && now.mono_ms >= mono_ms + LONG_WAIT.1
-        });
-        mutant!(ReturnsNeverPause => return);
-        if std::mem::replace(&mut self.has_long_wait, has_long_wait) != has_long_wait {
-            self.published.count_long_wait(has_long_wait);
-        }
-    }
-
     /// Answers a deferred reserve or adds it to `routed`. Returns `false` if it must wait again.
-    fn try_reserve(
+    pub(super) fn try_reserve(
         &mut self,
         deferred: &mut DeferredRequest,
         routed: &mut RoutedRequests,
@@ -165,12 +80,6 @@ impl Frontend {
             self.pending_frames[*frame as usize].set_answer(*item_index, answer);
         }
         true
-    }
-
-    pub(super) fn defer(&mut self, request: DeferredRequest) {
-        self.published.read_indexes.request_number(request.read_index);
-        self.deferred_items += request.items();
-        self.deferred.push_back(request);
     }
 
     /// Decides each reserve request of a frame.
@@ -221,6 +130,7 @@ impl Frontend {
                         attempt,
                         ticket: ticket.copied().map(Box::new),
                         basket: None,
+                        crowd: Vec::new(),
                         read_index,
                         term,
                         arrival: (applied.index, now.mono_ms),

@@ -83,6 +83,20 @@ impl ProductStateCell {
         }
         rules.as_ref().map_or(state, |rules| rules.state)
     }
+
+    /// What [`Self::read_with_rules`] would return, if it would leave these rules as they are.
+    #[inline]
+    pub(crate) fn read_if_current(
+        &self,
+        rules: Option<&ProductRules>,
+    ) -> Option<PublishedProductState> {
+        let words = self.state.read();
+        let state = PublishedProductState::from_words(words);
+        match rules {
+            Some(rules) => (rules.state.index >= state.index).then_some(rules.state),
+            None => (words[FLAGS_WORD] & HAS_RULES == 0).then_some(state),
+        }
+    }
 }
 
 /// The position up to which the ledger has applied the log.

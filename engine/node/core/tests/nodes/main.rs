@@ -13,6 +13,7 @@ mod access;
 mod baskets;
 mod carts;
 mod clocks;
+mod crowds;
 mod deals;
 mod digests;
 mod drops;

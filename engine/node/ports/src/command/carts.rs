@@ -11,7 +11,7 @@ use sluice_json::carts::cart_view;
 use sluice_json::views::with_cause;
 use sluice_protocol::Answer;
 use sluice_protocol::cart::cart_order_id;
-use sluice_protocol::limits::{BASKET_LINES_MAX, QUANTITY_MAX};
+use sluice_protocol::limits::{BASKET_LINES_MAX, CART_NAME_MAX, QUANTITY_MAX};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::report::{ReportStatus, refusal};
 use sluice_protocol::text::TextFields;
@@ -183,6 +183,25 @@ impl HoldCartInput {
             traceparent: options.trace.unwrap_or(TraceValue(None)),
         })
         .ok()
+    }
+
+    /// What [`Self::from_short_call`] gives for one item and no options, if that is a hold.
+    #[inline]
+    pub(crate) fn of_one_item(
+        [cart, user, product]: [&str; 3],
+        quantity: u32,
+    ) -> Option<Box<Self>> {
+        if !(1..=CART_NAME_MAX).contains(&cart.len()) || !(1..=QUANTITY_MAX).contains(&quantity) {
+            return None;
+        }
+        let item = (product.parse().ok().filter(|_| product != "0")?, quantity);
+        let user = user.parse().ok()?;
+        Some(Box::new(Self {
+            cart: Cart::passed_on_purchase(cart, user, item),
+            traceparent: TraceValue(None),
+            conflict: None,
+            lacks_purchase: None,
+        }))
     }
 
     /// Reads the elements of a short call after `"hold"`.

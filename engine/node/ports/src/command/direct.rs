@@ -67,6 +67,8 @@ impl<'a> AnswerTexts<'a> {
 pub(crate) enum CommandProgress {
     /// This node has done nothing.
     Open,
+    /// The same, because it has waited for units while other commands had their answers.
+    PutOff,
     /// An attempt may have been executed, or may still be.
     InDoubt,
     /// The items have these final answers, but the reply needs a read.
@@ -75,11 +77,24 @@ pub(crate) enum CommandProgress {
 }
 
 impl CommandProgress {
+    /// Lets the answers of a batch leave without the commands that were put off, whose callers then
+    /// send them again. Without any answer, nothing is gained.
+    pub(crate) fn release_answers(batch: &mut [Self]) {
+        if !batch.iter().any(|it| matches!(it, Self::Answered(_))) {
+            return;
+        }
+        let detail = "its units are in flight, and nothing was done: send the same call again";
+        for progress in batch.iter_mut().filter(|it| matches!(it, Self::PutOff)) {
+            let reply = AdapterReply::error(ReportStatus::Unavailable, detail);
+            *progress = Self::Answered(BatchReply::Other(reply));
+        }
+    }
+
     #[inline]
     pub(crate) fn into_reply(self) -> Option<BatchReply> {
         match self {
             Self::Answered(reply) => Some(reply),
-            Self::Open | Self::InDoubt | Self::NeedsRead(_) => None,
+            Self::Open | Self::PutOff | Self::InDoubt | Self::NeedsRead(_) => None,
         }
     }
 }
@@ -150,7 +165,8 @@ impl DirectCommand<'_> {
     ) -> CommandProgress {
         let status = answers[0].status();
         if matches!(status, Some(Status::Busy | Status::Full | Status::NotLeader)) {
-            return CommandProgress::Open;
+            let is_put_off = answers[0] == Answer::busy(Answer::PUT_OFF_RETRY_MS);
+            return if is_put_off { CommandProgress::PutOff } else { CommandProgress::Open };
         }
         if matches!(status, Some(Status::OutcomeUnknown) | None) {
             return CommandProgress::InDoubt;
@@ -247,5 +263,22 @@ fn visit_texts(id: &IdValue, product: Option<&ProductValue>, visit: impl FnOnce(
     };
     if let (Ok(id), Ok(product)) = (id.0.checked_bytes(), product) {
         visit(TextFields { id, product, ..TextFields::NONE });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::CommandProgress::{Answered, PutOff};
+    use super::*;
+
+    #[test]
+    fn a_call_that_was_put_off_is_unavailable_only_if_another_has_its_answer() {
+        let mut batch = [PutOff, PutOff];
+        CommandProgress::release_answers(&mut batch);
+        assert!(matches!(batch, [PutOff, PutOff]));
+        batch[1] = Answered(BatchReply::Confirmed { sequence: 1 });
+        CommandProgress::release_answers(&mut batch);
+        let statuses = batch.map(|it| AdapterReply::from(it.into_reply().unwrap()).report.status);
+        assert_eq!(statuses, [ReportStatus::Unavailable, ReportStatus::Confirmed]);
     }
 }

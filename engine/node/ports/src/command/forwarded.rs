@@ -10,7 +10,7 @@ use sluice_client::Error;
 use sluice_protocol::Answer;
 use sluice_protocol::report::{ReportStatus, StatusClass};
 
-use super::direct::CommandProgress::{self, Answered, InDoubt, NeedsRead, Open};
+use super::direct::CommandProgress::{self, Answered, InDoubt, NeedsRead, Open, PutOff};
 use super::drops::with_message;
 use super::execute::execute_all;
 use super::{AdapterCommand, AdapterReply, BatchReply};
@@ -52,7 +52,7 @@ impl ForwardedBatch {
             {
                 *progress = Answered(BatchReply::Other(Error::Unanswered.into()));
             }
-            if matches!(progress, Open | InDoubt) {
+            if matches!(progress, Open | PutOff | InDoubt) {
                 unfinished.push(command.clone());
             }
         }
@@ -62,7 +62,7 @@ impl ForwardedBatch {
         let mut replies = Vec::new();
         for (command, progress) in self.commands.iter().zip(self.progress) {
             replies.push(match progress {
-                Open => Left(ready(next_retried())),
+                Open | PutOff => Left(ready(next_retried())),
                 InDoubt => Left(ready(after_doubt(next_retried()))),
                 Answered(reply) => Left(ready(reply)),
                 NeedsRead(answers) => Right(Box::pin(read_rest(context, command, answers))),

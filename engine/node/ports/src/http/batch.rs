@@ -11,6 +11,7 @@ use std::collections::{HashSet, VecDeque};
 use std::ops::Range;
 use std::sync::LazyLock;
 
+use foldhash::fast::RandomState;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -24,7 +25,7 @@ use super::problem::{HttpProblem, frequent_conflict, problem_of};
 use super::released_carts::HttpCaller;
 use super::request::parse_body;
 use super::routes::{HttpRoute, ROUTES, TRACE_HEADER};
-use super::short_calls::{ShortAnswers, parse_short_call, read_short_call};
+use super::short_calls::{ShortAnswers, parse_short_call, read_plain_hold, read_short_call};
 use crate::command::{
     AdapterCommand, AdapterReply, Argument, ArgumentError, BatchReply, CommandSubject, check_names,
 };
@@ -157,6 +158,12 @@ impl CallBatch {
 
     /// Returns the text after the call. `None` unless the text starts with a value of JSON.
     fn add_first_call<'a>(&mut self, text: &'a str) -> Option<&'a str> {
+        if let Some((command, rest)) = read_plain_hold(text) {
+            self.commands.push(command);
+            self.short_indexes.push(Some(self.call_count));
+            self.call_count += 1;
+            return Some(rest);
+        }
         let (command, is_short, rest) = match first_value::<Argument<'_>>(text) {
             Some((Argument::List(call), rest)) => {
                 (read_short_call(&call).map_err(HttpProblem::from), true, rest)
@@ -246,7 +253,7 @@ impl CallBatch {
     fn start_group(&mut self) {
         let start = self.group.end;
         let rest = &self.commands[start..];
-        let mut ids = HashSet::with_capacity(rest.len());
+        let mut ids = HashSet::with_capacity_and_hasher(rest.len(), RandomState::default());
         let is_repeated = |command| ids_of(command).into_iter().flatten().any(|id| !ids.insert(id));
         // The two ids of a return can be equal, and a group must not be empty.
         let len = rest.iter().position(is_repeated).map_or(rest.len(), |len| len.max(1));

@@ -183,8 +183,15 @@ impl<'a> PortConnection<'a> {
         if self.unanswered > 0 {
             return;
         }
-        if !self.progress.iter().all(|it| matches!(it, CommandProgress::Answered(_))) {
-            return self.forward(context);
+        let lacks_answer = |it: &CommandProgress| !matches!(it, CommandProgress::Answered(_));
+        if self.progress.iter().any(lacks_answer) {
+            // Redis libraries repeat no command.
+            if matches!(self.port, AdapterPort::Http) {
+                CommandProgress::release_answers(&mut self.progress);
+            }
+            if self.progress.iter().any(lacks_answer) {
+                return self.forward(context);
+            }
         }
         let mut progress = std::mem::take(&mut self.progress);
         context.direct_replies += progress.len() as u64;

@@ -15,13 +15,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use sluice_adapter::ports::{PortFrontend, PortLoop};
-use sluice_core::frontend::FrameReply;
+use sluice_core::frontend::{FrameReply, ReplyTarget};
 use sluice_os::sockets::SocketInterest;
 use sluice_protocol::FaultCode;
 
 use super::admission::ConnectionAdmission;
 use super::connection::{ClientConnection, NetContext};
-use super::requests::{RequestExchange, SHARED_FRAME};
+use super::requests::RequestExchange;
 use super::session::ConnectionSession;
 use crate::config::LimitsConfig;
 use crate::shared::NodeShared;
@@ -147,7 +147,7 @@ impl EventLoop {
         let mut replies = std::mem::take(&mut self.replies);
         let has_replica_work = self.context.requests.flush(&mut replies);
         for reply in replies.drain(..) {
-            if reply.target.connection == SHARED_FRAME {
+            if reply.target.connection == ReplyTarget::SHARED {
                 let number = reply.target.correlation;
                 reply.items.visit_answers(|all| ports.answered(number, all, reply.items.texts()));
                 continue;

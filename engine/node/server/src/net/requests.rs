@@ -37,10 +37,6 @@ use crate::shared::{NetHandle, NodeShared};
 /// applied entry.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(2);
 
-/// The connection in the target of a frame that Redis connections and HTTP connections share. No
-/// real connection has this id.
-pub(super) const SHARED_FRAME: u64 = u64::MAX;
-
 /// The frontend of one net thread, connected to the queues of the node. Connections pass their
 /// requests to [`Self::submit`]. In each turn, the event loop calls [`Self::collect`] and
 /// [`Self::flush`].
@@ -383,8 +379,12 @@ impl PortFrontend for RequestExchange {
         self.count_frame(items.len());
         let operation = items.operation();
         let arrived_us = self.now_us();
-        let target =
-            ReplyTarget { connection: SHARED_FRAME, correlation: number, operation, arrived_us };
+        let target = ReplyTarget {
+            connection: ReplyTarget::SHARED,
+            correlation: number,
+            operation,
+            arrived_us,
+        };
         let now = self.shared.clock.now();
         self.frontend.submit_with_texts(target, (items, texts.into()), budget_ms, now);
     }

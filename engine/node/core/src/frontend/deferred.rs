@@ -1,0 +1,170 @@
+//! The requests that cannot be decided yet, in the order of their arrival.
+
+use sluice_protocol::Answer;
+use sluice_protocol::cart::CartItem;
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::ticket::Ticket;
+
+use super::access::ReserveAttempt;
+use super::basket_attempt::BasketAttempt;
+use super::pending_frames::{PendingFrame, ReplyTarget};
+use super::routing::RoutedRequests;
+use super::{BUSY_RETRY_MS, Frontend};
+use crate::fault::mutant;
+use crate::time::Moment;
+
+/// A deferred request has waited long after this many applied entries and milliseconds. Normally
+/// the entries that were in flight at its arrival decide it.
+const LONG_WAIT: (u64, u64) = (4, 20);
+
+/// The answers in a shared frame wait this long for a request that has its ReadIndex, and is still
+/// deferred. That is many commits.
+const PUT_OFF_AFTER_MS: u64 = 25;
+
+/// When a frame of baskets has arrived, and which ReadIndex its refusals need.
+pub(super) struct FrameArrival {
+    pub(super) frame: u32,
+    pub(super) read_index: u64,
+    pub(super) term: u64,
+    pub(super) is_confirmed: bool,
+    pub(super) applied: LedgerPosition,
+    pub(super) now: Moment,
+    /// Its carts that will wait together.
+    pub(super) crowd: Vec<(u16, CartItem)>,
+    /// The ids of the items before this one are prefetched.
+    pub(super) prefetched: u16,
+}
+
+impl FrameArrival {
+    #[inline]
+    pub(super) fn request(&self, item_index: u16, attempt: ReserveAttempt) -> DeferredRequest {
+        DeferredRequest {
+            frame: self.frame,
+            item_index,
+            attempt,
+            ticket: None,
+            basket: None,
+            crowd: Vec::new(),
+            read_index: self.read_index,
+            term: self.term,
+            arrival: (self.applied.index, self.now.mono_ms),
+        }
+    }
+}
+
+/// A reserve, a basket or a crowd that will be decided again later.
+#[derive(Debug)]
+pub(super) struct DeferredRequest {
+    pub(super) frame: u32,
+    pub(super) item_index: u16,
+    pub(super) attempt: ReserveAttempt,
+    pub(super) ticket: Option<Box<Ticket>>,
+    pub(super) basket: Option<Box<BasketAttempt>>,
+    /// The carts of a crowd, each with its index in the frame.
+    pub(super) crowd: Vec<(u16, CartItem)>,
+    /// The number of the ReadIndex that must be confirmed before this request can be refused. The
+    /// number is valid only in the Raft term `term`.
+    pub(super) read_index: u64,
+    pub(super) term: u64,
+    /// The applied index and the monotonic clock when the request arrived.
+    pub(super) arrival: (u64, u64),
+}
+
+impl DeferredRequest {
+    fn items(&self) -> usize {
+        self.basket.as_ref().map_or(self.crowd.len().max(1), |basket| basket.items.len())
+    }
+
+    fn answer(&self, frame: &mut PendingFrame, answer: Answer) {
+        if self.crowd.is_empty() {
+            frame.set_answers(self.item_index, self.items(), answer);
+        }
+        self.crowd.iter().for_each(|(item_index, _)| frame.set_answer(*item_index, answer));
+    }
+
+    /// Whether it keeps the answers of other callers from leaving.
+    fn delays_others(&self, frame: &PendingFrame, now: Moment) -> bool {
+        now.mono_ms >= self.arrival.1 + PUT_OFF_AFTER_MS
+            && frame.target.connection == ReplyTarget::SHARED
+            && frame.has_answers()
+    }
+}
+
+impl Frontend {
+    /// Decides all deferred requests again, and tries the waiting fetches again.
+    pub fn recheck(&mut self, now: Moment) {
+        if !self.event_fetches.is_empty() {
+            self.refresh_gate();
+            self.retry_fetches(now, false);
+        }
+        if self.deferred.is_empty() {
+            return;
+        }
+        // Load the gate last. If a new term started after the gate was loaded, a ReadIndex of the
+        // new term could be used for product states from the gate of the old term.
+        let confirmed = self.published.read_indexes.last_confirmed();
+        let applied = self.published.applied();
+        self.refresh_gate();
+        self.shared_refusals.begin_pass(applied);
+        let mut routed = RoutedRequests::new(None, applied);
+        for _ in 0..self.deferred.len() {
+            let mut deferred =
+                self.deferred.pop_front().expect("the deferred requests were counted before");
+            if routed.frame != Some(deferred.frame) {
+                self.dispatch(&mut routed, deferred.frame);
+            }
+            self.deferred_items -= deferred.items();
+            let frame = &mut self.pending_frames[deferred.frame as usize];
+            let Some(gate) = &self.gate else {
+                deferred.answer(frame, self.published.gate_shut_answer());
+                continue;
+            };
+            if deferred.term != gate.term() {
+                deferred.term = gate.term();
+                deferred.read_index = self.published.read_indexes.request();
+            }
+            if frame.deadline_ms <= now.mono_ms {
+                deferred.answer(frame, Answer::busy(BUSY_RETRY_MS));
+                continue;
+            }
+            let is_confirmed = deferred.read_index <= confirmed;
+            let is_decided = match deferred.basket {
+                Some(_) => self.try_basket(&mut deferred, &mut routed, is_confirmed, now),
+                None if deferred.crowd.is_empty() => {
+                    self.try_reserve(&mut deferred, &mut routed, applied, is_confirmed, now)
+                }
+                None if is_confirmed => {
+                    self.decide_crowd(&deferred, &mut routed, now);
+                    true
+                }
+                None => false,
+            };
+            if is_decided {
+                continue;
+            }
+            let frame = &mut self.pending_frames[deferred.frame as usize];
+            if is_confirmed && deferred.delays_others(frame, now) {
+                deferred.answer(frame, Answer::busy(Answer::PUT_OFF_RETRY_MS));
+            } else {
+                self.defer(deferred);
+            }
+        }
+        if let Some(frame) = routed.frame {
+            self.dispatch(&mut routed, frame);
+        }
+        let has_long_wait = self.deferred.front().is_some_and(|first| {
+            let (index, mono_ms) = first.arrival;
+            applied.index >= index + LONG_WAIT.0 && now.mono_ms >= mono_ms + LONG_WAIT.1
+        });
+        mutant!(ReturnsNeverPause => return);
+        if std::mem::replace(&mut self.has_long_wait, has_long_wait) != has_long_wait {
+            self.published.count_long_wait(has_long_wait);
+        }
+    }
+
+    pub(super) fn defer(&mut self, request: DeferredRequest) {
+        self.published.read_indexes.request_number(request.read_index);
+        self.deferred_items += request.items();
+        self.deferred.push_back(request);
+    }
+}
