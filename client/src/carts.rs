@@ -181,7 +181,7 @@ pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> 
     let shows_time = match answers[0].status() {
         _ if answers[0].cart().is_some() || cart.items.is_empty() => return false,
         _ if cart.waits && needs_item(&answers[0]) => return false,
-        Some(Status::NotOpen) => true,
+        Some(Status::NotOpen | Status::BadTicket) => true,
         Some(Status::Insufficient | Status::SoldOut | Status::LimitReached | Status::Closed) => {
             false
         }

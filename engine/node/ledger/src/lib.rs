@@ -38,7 +38,7 @@ pub use borders::reads::{
 };
 pub use containers::{bulk_load, hash_key, join, prefetch_batch};
 pub use rules::holds::FOLDED_PORTION_BYTES;
-pub use rules::rooms::{JoinRules, PlaceGivers};
+pub use rules::rooms::{HolderNews, HolderStanding, JoinRules, PlaceGivers, RoomSummary};
 pub use rules::{admission, groups};
 pub use state::applied_log::{OldNode, UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments};
 pub use state::catalogue::{DealMarks, DropMarks, LedgerSale, ProductState, ProductTiers};

@@ -41,7 +41,7 @@ pub(super) struct ReserveAttempt {
     /// The key in the refusal memory, if the request is unmarked and has no single-use ticket.
     pub(super) copy_key: Option<CopyKey>,
     /// The fingerprint of the key with which the signature was checked, and whether it matched.
-    signature: Option<(u64, bool)>,
+    pub(super) signature: Option<(u64, bool)>,
     has_user_token: bool,
     pub(super) has_sale_token: bool,
 }
@@ -229,8 +229,8 @@ impl AccessCheck<'_> {
         if self.sale.is_none_or(|sale| sale.source.name != claims.sale) {
             return Err(TicketFault::WrongSale);
         }
-        let is_lent = || attempt.borrows_ticket && self.published.line(claims.sale).is_some();
-        if !self.published.is_same_user(claims.user, command.user.into()) && !is_lent() {
+        let is_lent = attempt.borrows_ticket && self.sale.is_some_and(|it| it.tickets.is_some());
+        if !is_lent && !self.published.is_same_user(claims.user, command.user.into()) {
             return Err(TicketFault::WrongUser);
         }
         if claims.reservation.is_some_and(|id| id != ReservationId(command.id) && !attempt.is_cart)

@@ -31,7 +31,9 @@ pub(super) struct TicketPick {
     /// The user whose ticket a line must have.
     pub(super) holder: u64,
     pub(super) ticket: Ticket,
-    /// Only the ledger knows whether the ticket of a line is spent, and which cart has its turn.
+    /// The ids of its sale and line, if the log can check that their key still counts.
+    pub(super) line: Option<(u64, u64)>,
+    /// Whether it is of a line, and the log cannot check this.
     pub(super) needs_ledger: bool,
 }
 

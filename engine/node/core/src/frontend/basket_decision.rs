@@ -8,14 +8,15 @@
 use std::sync::Arc;
 
 use sluice_protocol::Answer;
-use sluice_protocol::ticket::{Ticket, TicketFault};
+use sluice_protocol::ticket::Ticket;
 
-use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
-use super::basket_attempt::{BasketAttempt, TicketPick};
+use super::access::{AccessRejection, ReserveAttempt};
+use super::basket_attempt::BasketAttempt;
 use super::published_view::{
     PublishedView, may_have_units, published_offer, reaches_limits, skip_limits_if_short,
 };
 use super::reserve_decision::{DecisionContext, ReserveDecision, leaves_set_aside};
+use super::room_passage::RoomPassage;
 use super::seen_products::{ProductCache, SeenProduct};
 use crate::gate::{Gate, LentTokens};
 use crate::ledger::admission::check_basket;
@@ -29,10 +30,12 @@ const SPARE_ATTEMPTS_MAX: usize = 512;
 /// The memory that the decisions of one net thread reuse while its gate is open.
 #[derive(Debug, Default)]
 pub(super) struct BasketScratch {
-    demand: BasketDemand,
+    pub(super) demand: BasketDemand,
     pub(super) products: ProductCache,
     /// In the order of the demand. `None` for an unknown product.
-    seen: Vec<Option<SeenProduct>>,
+    pub(super) seen: Vec<Option<SeenProduct>>,
+    /// By the number of the ordered product. Empty without a ticket.
+    pub(super) passages: Vec<(u64, RoomPassage)>,
     /// The tokens of the baskets that are decided, but not sent to the replica yet.
     pub(super) tokens: LentTokens,
     /// If single items have caused the last refusal, the answer to each item.
@@ -58,21 +61,23 @@ impl BasketScratch {
         self.demand.products.first().filter(|_| self.demand.is_purchase)
     }
 
-    /// The product of the last decision, if that has one, and refuses it whoever the user is.
+    /// The product of the last decision, if that has one, and refuses each user alike who has the
+    /// same passage.
     pub(super) fn impersonal_refusal(&self) -> Option<(&SeenProduct, &ProductDemand)> {
-        use Refusal::{Closed, Insufficient, LimitReached, NotOpen, Paused, SoldOut};
+        use Refusal::{BadTicket, Closed, Insufficient, LimitReached, NotOpen, Paused, SoldOut};
         let ([Some(product)], [wanted]) = (&self.seen[..], &self.demand.products[..]) else {
             return None;
         };
-        let is_impersonal = matches!(
-            wanted.refusal?,
-            Insufficient { .. }
-                | SoldOut { .. }
-                | LimitReached { .. }
-                | NotOpen { .. }
-                | Paused
-                | Closed { .. }
-        );
+        let is_impersonal =
+            matches!(
+                wanted.refusal?,
+                Insufficient { .. }
+                    | SoldOut { .. }
+                    | LimitReached { .. }
+                    | NotOpen { .. }
+                    | Paused
+                    | Closed { .. }
+            ) || matches!((wanted.refusal?, &self.passages[..]), (BadTicket { .. }, [_]));
         (is_impersonal && !product.has_testers()).then_some((product, wanted))
     }
 }
@@ -129,11 +134,15 @@ impl BasketDecision<'_> {
             return self.leave_to_replica();
         }
         let ban = self.read_credentials()?;
+        if self.ticket.is_some() && !self.basket.waits() {
+            self.pass_rooms();
+        }
         self.add_offers();
         if self.basket.waits() {
             return self.decide_entry(ban.is_some());
         }
-        let view = PublishedView { at, clock_ms: self.context.clock_ms(), ban };
+        let passages = &self.scratch.passages;
+        let view = PublishedView { at, clock_ms: self.context.clock_ms(), ban, passages };
         check_basket(&view, &mut self.scratch.demand)
             .map_err(|banned| AccessRejection::Refusal(banned.to_answer(at)))?;
         if !self.scratch.demand.is_met() {
@@ -205,14 +214,14 @@ impl BasketDecision<'_> {
 
     /// A basket of one item without components is refused like a reserve: for any reason that
     /// applies, and with as few lookups. Each item of another basket gets its first reason.
-    fn is_like_reserve(&self) -> bool {
+    pub(super) fn is_like_reserve(&self) -> bool {
         self.basket.items.len() == 1 && self.scratch.demand.products.len() == 1
     }
 
     /// Applies only the rate limits to a basket that the published state cannot decide.
     fn leave_to_replica(&mut self) -> Result<ReserveDecision, AccessRejection> {
         // The verdict on the ticket needs the newest keys.
-        if self.ticket.is_some() && !self.context.is_confirmed {
+        if self.ticket.is_some() && !self.context.is_confirmed && !self.has_checked_keys() {
             return Ok(ReserveDecision::Defer);
         }
         self.for_ordered(|access, attempt, _| access.take_user_token(attempt))?;
@@ -231,6 +240,7 @@ impl BasketDecision<'_> {
         let scratch = &mut *self.scratch;
         scratch.seen.clear();
         scratch.refusals.clear();
+        scratch.passages.clear();
         scratch.demand.is_purchase = self.basket.cart.is_some_and(|cart| cart.terms.is_purchase());
         scratch.demand.deals.clear();
         for nth in &self.basket.deals {
@@ -252,112 +262,6 @@ impl BasketDecision<'_> {
                 }
             }
             scratch.seen.push(product);
-        }
-    }
-
-    /// Gives each product of a purchase the first ticket of its sale. A sale that requires none
-    /// takes only a valid one, for its tier. The log has the id of only one single-use ticket.
-    #[inline(never)]
-    fn pick_tickets(&mut self) {
-        let BasketScratch { demand, seen, .. } = &*self.scratch;
-        let DecisionContext { published, applied, .. } = self.context;
-        let user = self.whole.command.user;
-        let mut single_use = None;
-        self.basket.picks.clear();
-        for (wanted, product) in demand.ordered().iter().zip(seen) {
-            let Some(product) = product else { continue };
-            let own = self.basket.tickets.iter().find(|ticket| product.is_in_sale_of(ticket));
-            let Some(&ticket) = own else { continue };
-            let access = self.context.access_check(product.rules(), Some(&ticket), applied);
-            let lender = published.lender_of(&ticket, user);
-            let attempt = self.basket.attempt_in(wanted.sale, self.whole);
-            attempt.borrows_ticket = lender.is_some();
-            access.record_verdict(attempt);
-            let fault = attempt.command.ticket.fault(false);
-            if fault.is_some() && !access.sale.is_some_and(|sale| sale.settings.requires_ticket) {
-                continue;
-            }
-            if ticket.claims().reservation.is_some() && *single_use.get_or_insert(ticket) != ticket
-            {
-                continue;
-            }
-            let needs_ledger = matches!(fault, None | Some(TicketFault::Expired))
-                && published.line(ticket.claims().sale).is_some();
-            let holder = lender.unwrap_or(user);
-            self.basket.picks.push(TicketPick {
-                product: wanted.product,
-                holder,
-                ticket,
-                needs_ledger,
-            });
-        }
-        let cart = self.basket.cart.as_mut().expect("a purchase is a cart");
-        cart.terms.ticket_id =
-            single_use.and_then(|it| it.claims().reservation).map_or(0, |id| id.0);
-    }
-
-    /// Calls `check` for each known and ordered product that has a sale, or to which the ticket
-    /// applies. The products of one sale share their attempt, so they pay its rate limits once.
-    fn for_ordered(
-        &mut self,
-        mut check: impl FnMut(
-            &AccessCheck<'_>,
-            &mut ReserveAttempt,
-            &mut ProductDemand,
-        ) -> Result<(), AccessRejection>,
-    ) -> Result<(), AccessRejection> {
-        let BasketScratch { demand, seen, .. } = &mut *self.scratch;
-        let ordered = &seen[..demand.ordered().len()];
-        // Outside purchases, a ticket applies to the products in its sale, or else to all.
-        let single = self.ticket.filter(|_| self.basket.tickets.is_empty());
-        let applies_to_all = single.is_some_and(|ticket| {
-            !ordered.iter().flatten().any(|product| product.is_in_sale_of(ticket))
-        });
-        for (wanted, product) in demand.products.iter_mut().zip(ordered) {
-            let Some(product) = product else { continue };
-            if wanted.sale == 0 && !applies_to_all {
-                continue;
-            }
-            let pick =
-                self.basket.picks.iter().find(|pick| pick.product == wanted.product).copied();
-            let ticket = match &pick {
-                Some(pick) => Some(&pick.ticket),
-                None => single.filter(|it| applies_to_all || product.is_in_sale_of(it)),
-            };
-            let access = self.context.access_check(product.rules(), ticket, self.context.applied);
-            check(&access, self.basket.attempt_in(wanted.sale, self.whole), wanted)?;
-        }
-        Ok(())
-    }
-
-    /// Sets the verdict on the ticket of each ordered product. Returns the ban of the user.
-    fn read_credentials(&mut self) -> Result<Option<Refusal>, AccessRejection> {
-        let mut ban = None;
-        self.for_ordered(|access, attempt, wanted| {
-            let credentials = access.read_credentials(attempt)?;
-            wanted.ticket = credentials.ticket;
-            ban = ban.or(credentials.ban);
-            Ok(())
-        })?;
-        if ban.is_some() {
-            return Ok(ban);
-        }
-        let has_bad_ticket = self.scratch.demand.products[0].ticket.fault(false).is_some();
-        if has_bad_ticket && self.is_like_reserve() {
-            return Ok(None);
-        }
-        Ok(self.context.access_check(None, None, self.context.applied).ban(self.whole))
-    }
-
-    fn record_verdicts(&mut self) {
-        let result = self.for_ordered(|access, attempt, wanted| {
-            access.record_verdict(attempt);
-            wanted.ticket = attempt.command.ticket;
-            Ok(())
-        });
-        result.expect("recording a verdict rejects nothing");
-        for (nth, item) in self.basket.items.iter_mut().enumerate() {
-            item.reserve.ticket = self.scratch.demand.of_item(nth).ticket;
         }
     }
 
@@ -385,8 +289,8 @@ impl BasketDecision<'_> {
         }
     }
 
-    /// Whether the user may have units that count towards a limit, or the id may have an outcome.
-    /// Only the ledger knows.
+    /// Whether the user may have units that count towards a limit, the id may have an outcome, or
+    /// units may be promised to others. Only the ledger knows.
     fn needs_ledger(&self) -> bool {
         let all = self.scratch.demand.products.iter().zip(&self.scratch.seen);
         let known = all.filter_map(|(wanted, seen)| Some((wanted, seen.as_ref()?.rules())));
@@ -394,6 +298,7 @@ impl BasketDecision<'_> {
         let DecisionContext { keys, buyer_keys, .. } = self.context;
         limited.any(|wanted| may_have_units(keys, wanted, self.whole.command.user, buyer_keys))
             || self.context.may_be_repeated(self.whole)
+            || (self.ticket.is_some() && self.has_room_doubts())
     }
 
     /// The decision about a basket of which the rule has refused an item in the published view.
@@ -409,8 +314,10 @@ impl BasketDecision<'_> {
             return ReserveDecision::CheckLedger;
         }
         let at = self.context.applied;
-        let BasketScratch { demand, seen, refusals, .. } = &mut *self.scratch;
-        if seen.iter().flatten().any(|product| product.state.index > at.index) {
+        let BasketScratch { demand, seen, passages, refusals, .. } = &mut *self.scratch;
+        if seen.iter().flatten().any(|product| product.state.index > at.index)
+            || passages.iter().any(|(_, passage)| passage.is_newer)
+        {
             return ReserveDecision::Defer;
         }
         // The item may pass after the sweep of a due hold.

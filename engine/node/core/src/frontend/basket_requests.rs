@@ -13,6 +13,7 @@ use sluice_protocol::{Answer, Status};
 use super::access::ReserveAttempt;
 use super::basket_attempt::BasketAttempt;
 use super::basket_decision::BasketDecision;
+use super::crowds::CrowdCart;
 use super::deferred::{DeferredRequest, FrameArrival};
 use super::pending_frames::{NewFrame, PendingFrame};
 use super::reserve_decision::{DecisionContext, ReserveDecision, to_attempt};
@@ -85,7 +86,8 @@ impl Frontend {
         let frame = &self.pending_frames[key as usize];
         let texts = frame.texts.clone();
         let operation = frame.target.operation;
-        let may_share = operation == Operation::HoldPurchase && items.len() > 1;
+        let has_tickets = operation == Operation::HoldPurchaseWithTicket;
+        let may_share = (has_tickets || operation == Operation::HoldPurchase) && items.len() > 1;
         let mut routed = RoutedRequests::new(Some(key), applied);
         let commands: Vec<_> =
             items.iter().map(|item| parts(item).0.to_command(operation)).collect();
@@ -104,7 +106,8 @@ impl Frontend {
             if let Some(item) = alone.filter(|_| !self.shared_refusals.is_empty()) {
                 let ids = items[start - 1..].iter().map(|it| parts(it).0.reserve().id().0);
                 self.prefetch_crowd(&mut arrival, item_index, ids);
-                if self.join_crowd(&mut arrival, item, item_index, texts.get(item_index)) {
+                let cart = CrowdCart::new(item_index, item, ticket);
+                if self.join_crowd(&mut arrival, cart, texts.get(item_index)) {
                     continue;
                 }
             }
@@ -113,7 +116,7 @@ impl Frontend {
             }
             let mut basket = self.basket_scratch.empty_attempt();
             basket.purchase = alone.copied();
-            if operation == Operation::HoldPurchaseWithTicket {
+            if has_tickets {
                 let own = &items[item_index.into()..start];
                 basket.tickets.extend(own.iter().filter_map(|item| parts(item).1));
             }
@@ -215,7 +218,12 @@ impl Frontend {
                     && !is_confirmed
                     && basket.unconfirmed_at == Some(applied.index)
                 {
-                    self.share_refusal(item, texts.get(*item_index), applied, None);
+                    self.share_refusal(
+                        (item, credentials.0),
+                        texts.get(*item_index),
+                        applied,
+                        None,
+                    );
                 }
                 return false;
             }
@@ -223,7 +231,8 @@ impl Frontend {
                 if let (Some(item), &[answer]) =
                     (&basket.purchase, &self.basket_scratch.refusals[..])
                 {
-                    self.share_refusal(item, texts.get(*item_index), applied, Some(answer));
+                    let cart = (item, credentials.0);
+                    self.share_refusal(cart, texts.get(*item_index), applied, Some(answer));
                 }
                 self.counts.refused += basket.items.len() as u64;
                 for nth in 0..basket.items.len() {

@@ -3,7 +3,7 @@
 //! The first such cart is decided like any other, so there is only one rule of admission. If its
 //! refusal says nothing about its user, the others need only their own checks. In a cluster they
 //! wait for their ReadIndex as one *crowd*. A cart that fails one of its own checks is decided
-//! alone.
+//! alone. Carts with the ticket of a room share a refusal only if the room says the same to them.
 //!
 //! A *pass* is one submitted frame, or one look at the deferred requests. It loads the confirmed
 //! ReadIndex first. So a refusal that was decided in a pass is new enough for each cart whose
@@ -15,6 +15,7 @@ use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
+use sluice_protocol::ticket::Ticket;
 
 use super::Frontend;
 use super::access::ReserveAttempt;
@@ -22,6 +23,7 @@ use super::basket_requests::{ItemRun, RunItem, to_reserve};
 use super::deferred::{DeferredRequest, FrameArrival};
 use super::published_view::{may_have_units, reaches_limits};
 use super::reserve_decision::DecisionContext;
+use super::room_passage::{RoomPassage, TicketedUnits};
 use super::routing::RoutedRequests;
 use super::seen_products::SeenProduct;
 use crate::ledger::command::CartCommand;
@@ -40,6 +42,22 @@ struct WantedGoods {
     product: u64,
     quantity: u32,
     asks_deal: bool,
+    has_ticket: bool,
+}
+
+/// A cart that may get the refusal of another.
+#[derive(Debug)]
+pub(super) struct CrowdCart {
+    pub(super) item_index: u16,
+    item: CartItem,
+    ticket: Option<Box<CrowdTicket>>,
+}
+
+#[derive(Debug)]
+struct CrowdTicket {
+    ticket: Ticket,
+    /// As in a [`ReserveAttempt`].
+    signature: Option<(u64, bool)>,
 }
 
 /// The refusals of one net thread that other carts can get too.
@@ -48,6 +66,8 @@ pub(super) struct SharedRefusals {
     goods: Vec<WantedGoods>,
     /// In the same order.
     refusals: Vec<SharedRefusal>,
+    /// The position of all of them.
+    applied: LedgerPosition,
 }
 
 #[derive(Debug)]
@@ -55,16 +75,17 @@ struct SharedRefusal {
     name: Box<[u8]>,
     product: SeenProduct,
     demand: ProductDemand,
-    at: LedgerPosition,
+    /// `None` without a ticket.
+    passage: Option<RoomPassage>,
     /// `None` unless it was decided in this pass, after a ReadIndex.
     answer: Option<Answer>,
 }
 
 impl WantedGoods {
     /// `None` unless this valid item is a whole purchase that may be new, and has nothing but its
-    /// id and its user that could change the refusal of its goods.
+    /// id, its user and a ticket that could change the refusal of its goods.
     #[inline]
-    fn of(item: &CartItem, texts: TextFields<'_>) -> Option<Self> {
+    fn of(item: &CartItem, has_ticket: bool, texts: TextFields<'_>) -> Option<Self> {
         let quantity = item.reserve.quantity();
         let is_plain = matches!(item.reserve.attempt, 0 | ATTEMPT_UNMARKED)
             && quantity > 0
@@ -73,7 +94,7 @@ impl WantedGoods {
             && CartCommand::names_first_order(texts);
         let mix = |hash: u64, byte: &u8| hash.wrapping_mul(31).wrapping_add((*byte).into());
         let product = texts.product.iter().fold(item.reserve.product().0, mix);
-        is_plain.then_some(Self { product, quantity, asks_deal: item.asks_deal() })
+        is_plain.then_some(Self { product, quantity, asks_deal: item.asks_deal(), has_ticket })
     }
 }
 
@@ -81,11 +102,16 @@ impl SharedRefusals {
     /// Call it after loading the confirmed ReadIndex, and then the applied index.
     #[inline]
     pub(super) fn begin_pass(&mut self, applied: LedgerPosition) {
-        if self.refusals.iter().any(|it| it.at.index != applied.index) {
+        self.move_to(applied);
+        self.refusals.iter_mut().for_each(|it| it.answer = None);
+    }
+
+    #[inline]
+    fn move_to(&mut self, applied: LedgerPosition) {
+        if std::mem::replace(&mut self.applied, applied).index != applied.index {
             self.goods.clear();
             self.refusals.clear();
         }
-        self.refusals.iter_mut().for_each(|it| it.answer = None);
     }
 
     #[inline]
@@ -93,19 +119,75 @@ impl SharedRefusals {
         self.goods.is_empty()
     }
 
+    /// The refusal of a cart like this one.
     #[inline]
-    fn find(&self, goods: WantedGoods, name: &[u8]) -> Option<usize> {
-        let nth = self.goods.iter().position(|it| *it == goods)?;
-        (*self.refusals[nth].name == *name).then_some(nth)
+    fn find(
+        &self,
+        cart: &mut CrowdCart,
+        texts: TextFields<'_>,
+        context: &DecisionContext<'_>,
+    ) -> Option<&SharedRefusal> {
+        let goods = WantedGoods::of(&cart.item, cart.ticket.is_some(), texts)?;
+        let alike = self.goods.iter().zip(&self.refusals).filter(|(it, _)| **it == goods);
+        alike.map(|(_, refusal)| refusal).find(|refusal| {
+            *refusal.name == *texts.product
+                && (cart.ticket.is_none() || refusal.passage_of(cart, context) == refusal.passage)
+        })
+    }
+}
+
+impl CrowdCart {
+    #[inline]
+    pub(super) fn new(item_index: u16, item: &CartItem, ticket: Option<&Ticket>) -> Self {
+        let ticket = ticket.map(|&ticket| Box::new(CrowdTicket { ticket, signature: None }));
+        Self { item_index, item: *item, ticket }
+    }
+
+    #[inline]
+    fn ticket(&self) -> Option<&Ticket> {
+        self.ticket.as_ref().map(|it| &it.ticket)
+    }
+
+    #[inline]
+    fn attempt(&self, context: &DecisionContext<'_>) -> ReserveAttempt {
+        let mut attempt = ReserveAttempt::new(to_reserve(&self.item.reserve), false);
+        if let Some(CrowdTicket { ticket, signature }) = self.ticket.as_deref() {
+            attempt.is_cart = true;
+            attempt.signature = *signature;
+            attempt.borrows_ticket =
+                context.published.lender_of(ticket, attempt.command.user).is_some();
+        }
+        attempt
     }
 }
 
 impl SharedRefusal {
+    /// What the room of the product says to a cart. `None` unless its ticket is of this room.
+    #[inline(never)]
+    fn passage_of(
+        &self,
+        cart: &mut CrowdCart,
+        context: &DecisionContext<'_>,
+    ) -> Option<RoomPassage> {
+        let mut attempt = cart.attempt(context);
+        let CrowdTicket { ticket, signature } = cart.ticket.as_deref_mut()?;
+        if !self.product.has_room_for(ticket) {
+            return None;
+        }
+        let access = context.access_check(self.product.rules(), Some(ticket), context.applied);
+        access.record_verdict(&mut attempt);
+        *signature = attempt.signature;
+        let ProductDemand { product, ordered, .. } = self.demand;
+        let units =
+            TicketedUnits { product, of_product: ordered, of_sale: ordered, has_components: false };
+        Some(access.room_passage(&attempt, attempt.command.ticket, units))
+    }
+
     /// The checks that the decision about this cart alone would make besides. The last one takes a
     /// token of the user, so a cart that fails any has taken none.
     #[inline]
-    fn fits(&self, item: &CartItem, context: &DecisionContext<'_>) -> bool {
-        let mut attempt = ReserveAttempt::new(to_reserve(&item.reserve), false);
+    fn fits(&self, cart: &CrowdCart, context: &DecisionContext<'_>) -> bool {
+        let mut attempt = cart.attempt(context);
         let rules = self.product.rules();
         let may_be_at_limit = reaches_limits(&self.demand)
             && may_have_units(context.keys, (&self.demand, rules), attempt.command.user, &[]);
@@ -113,8 +195,8 @@ impl SharedRefusal {
         if may_be_at_limit || context.may_know_id(attempt.command.id) {
             return false;
         }
-        let credentials = context.access_check(rules, None, self.at).read_credentials(&mut attempt);
-        credentials.is_ok_and(|it| it.ban.is_none())
+        let access = context.access_check(rules, cart.ticket(), context.applied);
+        access.read_credentials(&mut attempt).is_ok_and(|it| it.ban.is_none())
     }
 }
 
@@ -123,21 +205,29 @@ impl Frontend {
     /// `answer` is `None` while it lacks its ReadIndex.
     pub(super) fn share_refusal(
         &mut self,
-        item: &CartItem,
+        (item, ticket): (&CartItem, Option<&Ticket>),
         texts: TextFields<'_>,
         at: LedgerPosition,
         answer: Option<Answer>,
     ) {
-        let Some(goods) = WantedGoods::of(item, texts) else { return };
+        let Some(goods) = WantedGoods::of(item, ticket.is_some(), texts) else { return };
         let Some((product, demand)) = self.basket_scratch.impersonal_refusal() else { return };
-        let shared = &mut self.shared_refusals;
-        let refusal =
-            |name| SharedRefusal { name, product: product.clone(), demand: *demand, at, answer };
-        if let Some(nth) = shared.find(goods, texts.product) {
-            shared.refusals[nth] = refusal(std::mem::take(&mut shared.refusals[nth].name));
-        } else if shared.goods.len() < GOODS_MAX && !shared.goods.contains(&goods) {
-            shared.goods.push(goods);
-            shared.refusals.push(refusal(texts.product.into()));
+        let passage = self.basket_scratch.passages.first().map(|(_, passage)| *passage);
+        if ticket.is_some_and(|it| passage.is_none() || !product.has_room_for(it)) {
+            return;
+        }
+        self.shared_refusals.move_to(at);
+        let SharedRefusals { goods: all, refusals, .. } = &mut self.shared_refusals;
+        let product = product.clone();
+        let refusal = |name| SharedRefusal { name, product, demand: *demand, passage, answer };
+        let is_same = |(own, it): (&WantedGoods, &SharedRefusal)| {
+            *own == goods && it.passage == passage && *it.name == *texts.product
+        };
+        if let Some(nth) = all.iter().zip(&*refusals).position(is_same) {
+            refusals[nth] = refusal(std::mem::take(&mut refusals[nth].name));
+        } else if all.len() < GOODS_MAX {
+            all.push(goods);
+            refusals.push(refusal(texts.product.into()));
         }
     }
 
@@ -162,32 +252,28 @@ impl Frontend {
     pub(super) fn join_crowd(
         &mut self,
         arrival: &mut FrameArrival,
-        item: &CartItem,
-        item_index: u16,
+        mut cart: CrowdCart,
         texts: TextFields<'_>,
     ) -> bool {
-        let goods = WantedGoods::of(item, texts);
-        let Some(nth) = goods.and_then(|it| self.shared_refusals.find(it, texts.product)) else {
-            return false;
-        };
         if arrival.is_confirmed {
-            return self.refuse_alike((arrival.frame, item_index), item, nth, arrival.now);
+            return self.refuse_alike(arrival.frame, &mut cart, texts, arrival.now);
         }
+        let context = self.crowd_context(arrival.now);
         // The replica decides a known cart, which needs no ReadIndex.
-        let keys = self.keys.as_ref().expect("requests are decided while the gate is open");
-        let joins = self.deferred_items + arrival.crowd.len() < self.limits.deferred_max
-            && !self.published.may_know_id(keys, item.reserve.id());
+        let joins = self.shared_refusals.find(&mut cart, texts, &context).is_some()
+            && self.deferred_items + arrival.crowd.len() < self.limits.deferred_max
+            && !context.may_know_id(cart.item.reserve.id().0);
         if joins {
-            arrival.crowd.push((item_index, *item));
+            arrival.crowd.push(cart);
         }
         joins
     }
 
     #[inline]
     pub(super) fn defer_crowd(&mut self, arrival: FrameArrival) {
-        let Some((item_index, first)) = arrival.crowd.first() else { return };
-        let attempt = ReserveAttempt::new(to_reserve(&first.reserve), false);
-        let request = arrival.request(*item_index, attempt);
+        let Some(first) = arrival.crowd.first() else { return };
+        let attempt = ReserveAttempt::new(to_reserve(&first.item.reserve), false);
+        let request = arrival.request(first.item_index, attempt);
         self.counts.deferred += arrival.crowd.len() as u64;
         self.defer(DeferredRequest { crowd: arrival.crowd, ..request });
     }
@@ -195,29 +281,28 @@ impl Frontend {
     /// Decides each cart of a crowd whose ReadIndex is confirmed. Some may be deferred alone.
     pub(super) fn decide_crowd(
         &mut self,
-        crowd: &DeferredRequest,
+        crowd: &mut DeferredRequest,
         routed: &mut RoutedRequests,
         now: Moment,
     ) {
         let texts = self.pending_frames[crowd.frame as usize].texts.clone();
-        for &(item_index, ref item) in &crowd.crowd {
-            let own = texts.get(item_index);
-            let goods = WantedGoods::of(item, own);
-            if let Some(nth) = goods.and_then(|it| self.shared_refusals.find(it, own.product))
-                && self.refuse_alike((crowd.frame, item_index), item, nth, now)
-            {
+        for cart in &mut std::mem::take(&mut crowd.crowd) {
+            let item_index = cart.item_index;
+            if self.refuse_alike(crowd.frame, cart, texts.get(item_index), now) {
                 continue;
             }
-            let commands = &[item.to_command(Operation::HoldPurchase)];
+            let commands = &[cart.item.to_command(Operation::HoldPurchase)];
+            let ticket = cart.ticket();
             let run =
-                ItemRun { first: item, commands, ticket: None, texts: &texts, start: item_index };
+                ItemRun { first: &cart.item, commands, ticket, texts: &texts, start: item_index };
             let mut basket = self.basket_scratch.empty_attempt();
-            basket.purchase = Some(*item);
+            basket.purchase = Some(cart.item);
+            basket.tickets.extend(ticket);
             let mut alone = DeferredRequest {
                 item_index,
                 attempt: CartItem::begin_attempt(run, &mut basket, &self.published),
                 basket: Some(basket),
-                ticket: None,
+                ticket: ticket.copied().map(Box::new),
                 crowd: Vec::new(),
                 ..*crowd
             };
@@ -227,38 +312,42 @@ impl Frontend {
         }
     }
 
-    /// Gives a cart whose ReadIndex is confirmed the shared refusal at this position. Returns
-    /// whether it has.
+    /// Gives a cart whose ReadIndex is confirmed a shared refusal. Returns whether it has.
     #[inline]
     fn refuse_alike(
         &mut self,
-        (frame, item_index): (u32, u16),
-        item: &CartItem,
-        nth: usize,
+        frame: u32,
+        cart: &mut CrowdCart,
+        texts: TextFields<'_>,
         now: Moment,
     ) -> bool {
-        let refusal = &self.shared_refusals.refusals[nth];
-        let Some(answer) = refusal.answer else { return false };
-        let context = DecisionContext {
-            published: &self.published,
-            keys: self.keys.as_ref().expect("requests are decided while the gate is open"),
-            buyer_keys: &[],
-            stripe: usize::from(self.thread),
-            applied: refusal.at,
-            is_confirmed: true,
-            now,
-        };
-        if !refusal.fits(item, &context) {
+        let context = self.crowd_context(now);
+        let Some(refusal) = self.shared_refusals.find(cart, texts, &context) else { return false };
+        let Some(answer) = refusal.answer.filter(|_| refusal.fits(cart, &context)) else {
             return false;
-        }
+        };
+        let product = refusal.demand.product;
         let frame = &mut self.pending_frames[frame as usize];
-        frame.set_product(item_index, refusal.demand.product);
-        frame.set_answer(item_index, answer);
-        if item.asks_deal() {
-            frame.deals.push(item_index);
+        frame.set_product(cart.item_index, product);
+        frame.set_answer(cart.item_index, answer);
+        if cart.item.asks_deal() {
+            frame.deals.push(cart.item_index);
         }
         self.counts.refused += 1;
         self.counts.refused_alike += 1;
         true
+    }
+
+    #[inline]
+    fn crowd_context(&self, now: Moment) -> DecisionContext<'_> {
+        DecisionContext {
+            published: &self.published,
+            keys: self.keys.as_ref().expect("requests are decided while the gate is open"),
+            buyer_keys: &[],
+            stripe: usize::from(self.thread),
+            applied: self.shared_refusals.applied,
+            is_confirmed: true,
+            now,
+        }
     }
 }

@@ -1,12 +1,12 @@
 //! The requests that cannot be decided yet, in the order of their arrival.
 
 use sluice_protocol::Answer;
-use sluice_protocol::cart::CartItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::Ticket;
 
 use super::access::ReserveAttempt;
 use super::basket_attempt::BasketAttempt;
+use super::crowds::CrowdCart;
 use super::pending_frames::{PendingFrame, ReplyTarget};
 use super::routing::RoutedRequests;
 use super::{BUSY_RETRY_MS, Frontend};
@@ -30,7 +30,7 @@ pub(super) struct FrameArrival {
     pub(super) applied: LedgerPosition,
     pub(super) now: Moment,
     /// Its carts that will wait together.
-    pub(super) crowd: Vec<(u16, CartItem)>,
+    pub(super) crowd: Vec<CrowdCart>,
     /// The ids of the items before this one are prefetched.
     pub(super) prefetched: u16,
 }
@@ -60,8 +60,7 @@ pub(super) struct DeferredRequest {
     pub(super) attempt: ReserveAttempt,
     pub(super) ticket: Option<Box<Ticket>>,
     pub(super) basket: Option<Box<BasketAttempt>>,
-    /// The carts of a crowd, each with its index in the frame.
-    pub(super) crowd: Vec<(u16, CartItem)>,
+    pub(super) crowd: Vec<CrowdCart>,
     /// The number of the ReadIndex that must be confirmed before this request can be refused. The
     /// number is valid only in the Raft term `term`.
     pub(super) read_index: u64,
@@ -79,7 +78,7 @@ impl DeferredRequest {
         if self.crowd.is_empty() {
             frame.set_answers(self.item_index, self.items(), answer);
         }
-        self.crowd.iter().for_each(|(item_index, _)| frame.set_answer(*item_index, answer));
+        self.crowd.iter().for_each(|cart| frame.set_answer(cart.item_index, answer));
     }
 
     /// Whether it keeps the answers of other callers from leaving.
@@ -134,7 +133,7 @@ impl Frontend {
                     self.try_reserve(&mut deferred, &mut routed, applied, is_confirmed, now)
                 }
                 None if is_confirmed => {
-                    self.decide_crowd(&deferred, &mut routed, now);
+                    self.decide_crowd(&mut deferred, &mut routed, now);
                     true
                 }
                 None => false,

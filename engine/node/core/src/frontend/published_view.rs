@@ -1,7 +1,7 @@
 //! The published state as a view for the rule of admission.
 //!
-//! A net thread knows neither the lines nor how many units a user has. So its view has no line, and
-//! each user in it has no units. If the user may have some, the replica checks the limits.
+//! A net thread knows neither how many units a user has, nor all promises of a room. So in its view
+//! each user has no units, and none are promised. If that may be wrong, the replica checks.
 
 use sluice_ledger::DropMarks;
 use sluice_protocol::ProductId;
@@ -9,6 +9,7 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
 
+use super::room_passage::RoomPassage;
 use crate::gate::{ProductRules, PublishedProductState};
 use crate::ledger::admission::AdmissionView;
 use crate::ledger::demand::{ProductDemand, TierOffer};
@@ -16,14 +17,16 @@ use crate::ledger::key_reader::KeyReader;
 use crate::ledger::outcome::Refusal;
 
 /// The published state as the request of one user meets it.
-pub(super) struct PublishedView {
+pub(super) struct PublishedView<'a> {
     pub(super) at: LedgerPosition,
     /// The ledger clock. It is at least the ledger time of `at`.
     pub(super) clock_ms: u64,
     pub(super) ban: Option<Refusal>,
+    /// By the number of the ordered product.
+    pub(super) passages: &'a [(u64, RoomPassage)],
 }
 
-impl AdmissionView for PublishedView {
+impl AdmissionView for PublishedView<'_> {
     #[inline]
     fn position(&self) -> LedgerPosition {
         self.at
@@ -40,8 +43,8 @@ impl AdmissionView for PublishedView {
     }
 
     #[inline]
-    fn line_fault(&self, _: &ProductDemand) -> Option<TicketFault> {
-        None
+    fn line_fault(&self, item: &ProductDemand) -> Option<TicketFault> {
+        self.passages.iter().find(|(product, _)| *product == item.product)?.1.fault
     }
 
     #[inline]

@@ -26,6 +26,7 @@ use sluice_protocol::{Answer, Status, limits};
 
 use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
 use super::published_view::{PublishedView, may_have_units, published_offer, skip_limits_if_short};
+use super::room_passage::TicketedUnits;
 use crate::fault::mutant;
 use crate::gate::{ProductGate, ProductRules, Tokens};
 use crate::ledger::admission::{NO_COMPONENTS, check_item};
@@ -173,8 +174,16 @@ impl DecisionContext<'_> {
         let sale = rules.map_or(0, ProductRules::sale_id);
         let mut item = ProductDemand::single(slot, sale, offer, quantity, credentials.ticket);
         item.round = rules.map_or(0, |rules| rules.round);
-        let view = PublishedView { at, clock_ms: access.clock_ms, ban: credentials.ban };
+        let passage = ticket.map(|_| {
+            let units = quantity.into();
+            let wanted =
+                TicketedUnits { product, of_product: units, of_sale: units, has_components: false };
+            (item.product, access.room_passage(attempt, credentials.ticket, wanted))
+        });
+        let passages = passage.as_slice();
+        let view = PublishedView { at, clock_ms: access.clock_ms, ban: credentials.ban, passages };
         match check_item(&view, &item, NO_COMPONENTS) {
+            Err(_) if passage.is_some_and(|(_, it)| it.is_newer) => return ReserveDecision::Defer,
             Err(refusal) if refusal.denies_access() => {
                 let answer = refusal.to_answer(at);
                 return self.reject(AccessRejection::Refusal(answer), &access, attempt);

@@ -138,10 +138,15 @@ impl RoutedItems {
                 for nth in &basket.deals {
                     self.carts[start + usize::from(*nth)].terms = terms.with_deal(true);
                 }
+                let names_lines = basket.picks.iter().any(|pick| pick.line.is_some());
                 for command in &mut self.carts[start..] {
                     let product = command.item.reserve.product;
-                    if let Some(pick) = basket.picks.iter().find(|pick| pick.product == product) {
+                    let pick = basket.picks.iter().find(|pick| pick.product == product);
+                    if let Some(pick) = pick {
                         command.terms.ticket_holder = pick.holder;
+                    }
+                    if names_lines {
+                        command.terms = command.terms.with_line(pick.and_then(|pick| pick.line));
                     }
                 }
             }

@@ -58,6 +58,14 @@ impl SeenProduct {
         sale.is_some_and(|sale| sale.source.name == ticket.claims().sale)
     }
 
+    /// Whether it needs this kind of ticket, from a room whose key the log checks.
+    pub(super) fn has_room_for(&self, ticket: &Ticket) -> bool {
+        let sale = self.rules().and_then(|rules| rules.sale.as_ref());
+        let tickets =
+            sale.filter(|it| it.settings.requires_ticket).and_then(|it| it.tickets.as_ref());
+        tickets.is_some_and(|it| it.summary().checks_keys) && self.is_in_sale_of(ticket)
+    }
+
     /// Whether it opens earlier for some users.
     pub(super) fn has_testers(&self) -> bool {
         self.rules().and_then(ProductRules::marks).is_some_and(|marks| !marks.testers.is_empty())

@@ -13,7 +13,7 @@
 //! A deal for which items must ask has tokens of its own, and so have [`JointUnits`].
 //!
 //! The folder also contains the state that the replica publishes: [`ProductStateCell`],
-//! [`AppliedCell`], the bans, and the buckets of the rate limits. All of it
+//! [`AppliedCell`], the bans, the tickets of rooms, and the buckets of the rate limits. All of it
 //! is lock-free and has no `unsafe` code. The test `interleavings` checks the tokens and the
 //! seqlocks with loom.
 //!
@@ -27,6 +27,7 @@ mod product_rules;
 pub mod product_state;
 mod published_line;
 mod rate_buckets;
+mod room_tickets;
 pub mod seqlock;
 mod state_cells;
 pub mod tokens;

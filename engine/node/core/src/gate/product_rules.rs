@@ -12,6 +12,7 @@ use sluice_protocol::ticket::TicketKey;
 
 use super::product_state::PublishedProductState;
 use super::rate_buckets::SaleBucket;
+use super::room_tickets::RoomTickets;
 use crate::hash_key::HashKey;
 use crate::ledger::{LedgerSale, ProductTiers};
 
@@ -63,10 +64,13 @@ pub(crate) struct PublishedSale {
     pub(crate) user_limit_id: u64,
     /// `None` if there is no limit for the whole sale.
     pub(crate) bucket: Option<Arc<SaleBucket>>,
+    /// `None` without a line.
+    pub(crate) tickets: Option<Arc<RoomTickets>>,
 }
 
 impl PublishedSale {
-    /// Prepares a sale. It keeps the bucket of its `previous` version if the limit is the same.
+    /// Prepares a sale. It keeps the bucket and the tickets of its `previous` version if the limit
+    /// and the line are the same.
     pub(crate) fn new(source: Arc<LedgerSale>, previous: Option<&Self>, hash_key: HashKey) -> Self {
         let settings = source.settings();
         let user_limit_id = hash_key.hash_one((source.id, settings.user_rate));
@@ -80,7 +84,12 @@ impl PublishedSale {
             .into_iter()
             .map(|key| (key.clone(), key.fingerprint()))
             .collect();
-        Self { source, settings, keys, user_limit_id, bucket }
+        let tickets = source.line_id().map(|line_id| {
+            let kept = previous.and_then(|sale| sale.tickets.clone());
+            let kept = kept.filter(|tickets| tickets.line_id == line_id);
+            kept.unwrap_or_else(|| Arc::new(RoomTickets::new(line_id, hash_key)))
+        });
+        Self { source, settings, keys, user_limit_id, bucket, tickets }
     }
 
     /// The key with this id, and its fingerprint.

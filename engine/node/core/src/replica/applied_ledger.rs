@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raft::prelude::{Entry, EntryType};
-use sluice_protocol::event::EventRecord;
+use sluice_protocol::event::{EventRecord, EventType};
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, ProductId, UserId};
 
@@ -116,6 +116,7 @@ impl AppliedLedger {
         let is_membership_change = entry.get_entry_type() != EntryType::EntryNormal;
         let data: &[u8] = if is_membership_change { &[] } else { &entry.data };
         debug_assert!(self.answers.is_empty(), "the requests of the last entry are answered");
+        let first_event = self.events.len();
         let mut collector = EffectCollector {
             published: self.publisher.published(),
             answers: &mut self.answers,
@@ -143,10 +144,27 @@ impl AppliedLedger {
         }
         if let Some(gate) = gate {
             self.publisher.credit(gate, &self.ledger, &mut self.credits);
+            if self.ledger.has_turns() {
+                self.watch_orders(first_event);
+            }
         }
         self.credits.clear();
         let has_changed = applied.commands > 0 || self.ledger.sequence() != previous_sequence;
         EntryChange { previous_ms, has_changed, has_refusals }
+    }
+
+    /// The net threads must learn whether the cart of a turn is paid. A new hold shows by itself.
+    fn watch_orders(&mut self, first_event: usize) {
+        for (nth, record) in self.events.iter().enumerate().skip(first_event) {
+            if record.kind_bit() & (EventType::Reserved.bit() | EventType::Joined.bit()) == 0
+                && let Some(event) = record.event()
+            {
+                let texts = self.event_texts.get(nth);
+                let order = texts.link().map(|(link, name)| (link.order(), name));
+                let (id, name) = order.unwrap_or((event.id, texts.id));
+                self.ledger.watch_order(id, name);
+            }
+        }
     }
 
     /// Distributes the answers of the last entry to its requests, in the order in which they were
@@ -202,8 +220,8 @@ impl AppliedLedger {
     }
 
     /// Creates and opens the gate for a term. No request may be in flight.
-    pub(super) fn open_gate(&self, term: u64) -> Arc<Gate> {
-        self.publisher.open_gate(term, &self.ledger)
+    pub(super) fn open_gate(&mut self, term: u64) -> Arc<Gate> {
+        self.publisher.open_gate(term, &mut self.ledger)
     }
 }
 

@@ -56,6 +56,8 @@ pub(super) struct Publisher {
     /// A reused buffer for the products that have changed.
     changed: Vec<ProductState>,
     stripes: usize,
+    /// Whether the tickets of the rooms follow the ledger. They do while the gate is open.
+    has_tickets: bool,
 }
 
 /// Collects the effects of one entry. The id horizon is published at once.
@@ -139,6 +141,7 @@ impl Publisher {
             sales: BTreeMap::new(),
             changed: Vec::new(),
             stripes,
+            has_tickets: false,
         };
         publisher.replace(ledger);
         publisher
@@ -147,6 +150,7 @@ impl Publisher {
     /// Publishes another ledger instead of the last one, and shuts the gate.
     pub(super) fn replace(&mut self, ledger: &mut Ledger) {
         self.published.set_gate(None);
+        self.stop_tickets();
         self.published.stream.recent.reset(ledger.sequence() + 1);
         self.published.stream.replace_groups(ledger.groups());
         self.published.set_keys(ledger);
@@ -176,7 +180,9 @@ impl Publisher {
     }
 
     /// Creates and opens the gate for a term. No request may be in flight.
-    pub(super) fn open_gate(&self, term: u64, ledger: &Ledger) -> Arc<Gate> {
+    pub(super) fn open_gate(&mut self, term: u64, ledger: &mut Ledger) -> Arc<Gate> {
+        self.stop_tickets();
+        self.publish_tickets(ledger, BTreeSet::new());
         let gate = Gate::new(term, self.stripes, self.published.hash_key());
         for (product, cell) in self.product_states.iter().flatten() {
             gate.add_within(*product, Arc::clone(cell), ledger.free_and_allowed(*product));
@@ -228,8 +234,15 @@ impl Publisher {
         self.changed = changed;
         let mut names = ledger.take_changed_sales();
         let changed_lines = ledger.take_changed_rooms();
-        names.extend(changed_lines.into_iter().filter_map(|id| Some(ledger.sale(id)?.name)));
-        names.into_iter().for_each(|name| self.publish_sale(name, ledger));
+        names.extend(changed_lines.iter().filter_map(|id| Some(ledger.sale(*id)?.name)));
+        names.iter().for_each(|name| self.publish_sale(*name, ledger));
+        if gate.is_none() {
+            self.stop_tickets();
+        } else if ledger.has_rooms() {
+            let changed = names.iter().filter_map(|name| Some(ledger.sale_named(*name)?.id));
+            let changed = changed.collect();
+            self.publish_tickets(ledger, changed);
+        }
         if let Some(settled) = ledger.settled_padded_users()
             && self
                 .published
@@ -335,6 +348,30 @@ impl Publisher {
         };
         let line = PublishedLine::new(self.published_sale(sale), view, ledger);
         self.published.lines.pin().insert(name, Arc::new(line));
+    }
+
+    /// Publishes the changed tickets and turns. `sales` have the rooms that have changed.
+    fn publish_tickets(&mut self, ledger: &mut Ledger, mut sales: BTreeSet<u64>) {
+        if std::mem::replace(&mut self.has_tickets, true) {
+            sales.extend(ledger.rooms_with_users());
+        } else {
+            sales.extend(self.sales.keys());
+        }
+        for id in sales {
+            if let Some(tickets) = self.sales.get(&id).and_then(|sale| sale.tickets.as_ref())
+                && let Some(news) = ledger.take_holder_news(id, tickets.is_outdated())
+            {
+                tickets.follow(&news, ledger.index());
+            }
+        }
+    }
+
+    /// A net thread can still use a gate that is shut, with a later applied index.
+    fn stop_tickets(&mut self) {
+        if std::mem::take(&mut self.has_tickets) {
+            let all = self.sales.values().filter_map(|sale| sale.tickets.as_ref());
+            all.for_each(|tickets| tickets.mark_outdated());
+        }
     }
 
     /// Returns this version of a sale, prepared for the net threads.

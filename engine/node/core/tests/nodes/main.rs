@@ -35,6 +35,7 @@ mod replication;
 mod requests;
 mod restart;
 mod returning_units;
+mod room_tickets;
 mod session;
 mod snapshot_transfer;
 mod stream;

@@ -185,19 +185,27 @@ impl HoldCartInput {
         .ok()
     }
 
-    /// What [`Self::from_short_call`] gives for one item and no options, if that is a hold.
+    /// What [`Self::from_short_call`] gives for one item and at most a ticket, if that is a hold.
     #[inline]
     pub(crate) fn of_one_item(
         [cart, user, product]: [&str; 3],
         quantity: u32,
+        ticket: Option<&str>,
     ) -> Option<Box<Self>> {
         if !(1..=CART_NAME_MAX).contains(&cart.len()) || !(1..=QUANTITY_MAX).contains(&quantity) {
             return None;
         }
         let item = (product.parse().ok().filter(|_| product != "0")?, quantity);
         let user = user.parse().ok()?;
+        let mut cart = Cart::passed_on_purchase(cart, user, item);
+        if let Some(text) = ticket {
+            cart = match TicketsValue::from_word(text.as_bytes())?.0 {
+                CartTickets::One(ticket) => cart.with_ticket(ticket),
+                CartTickets::List(list) => cart.with_tickets(&list),
+            };
+        }
         Some(Box::new(Self {
-            cart: Cart::passed_on_purchase(cart, user, item),
+            cart,
             traceparent: TraceValue(None),
             conflict: None,
             lacks_purchase: None,

@@ -1,19 +1,21 @@
 //! A batch that a net thread cannot complete. An adapter thread completes it with the client.
 
 use std::future::ready;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::Either::{Left, Right};
 use futures_util::future::join_all;
 use sluice_access::accounts::Login;
 use sluice_client::Error;
-use sluice_protocol::Answer;
+use sluice_client::passed_on::write_refusal_key;
 use sluice_protocol::report::{ReportStatus, StatusClass};
+use sluice_protocol::{Answer, Status};
 
 use super::direct::CommandProgress::{self, Answered, InDoubt, NeedsRead, Open, PutOff};
 use super::drops::with_message;
 use super::execute::execute_all;
-use super::{AdapterCommand, AdapterReply, BatchReply};
+use super::{AdapterCommand, AdapterReply, BatchReply, SharedRefusal};
 use crate::context::AdapterContext;
 
 /// The time for a last attempt, if the first one has used nearly all of the deadline.
@@ -59,6 +61,7 @@ impl ForwardedBatch {
         let mut retried =
             execute_all(context, &client, self.login.account(), &unfinished).await.into_iter();
         let mut next_retried = || retried.next().expect("each command has a reply");
+        self.explain_tickets(context).await;
         let mut replies = Vec::new();
         for (command, progress) in self.commands.iter().zip(self.progress) {
             replies.push(match progress {
@@ -69,6 +72,26 @@ impl ForwardedBatch {
             });
         }
         join_all(replies).await
+    }
+
+    /// Answers the purchases with a bad ticket. Those with the same refusal share its explanation.
+    async fn explain_tickets(&mut self, context: &AdapterContext) {
+        let mut known: Vec<(Vec<u8>, Arc<SharedRefusal>)> = Vec::new();
+        let mut key = Vec::new();
+        for (command, progress) in self.commands.iter().zip(&mut self.progress) {
+            key.clear();
+            if let (AdapterCommand::HoldCart(hold), NeedsRead(answers)) = (command, &progress)
+                && answers[0].status() == Some(Status::BadTicket)
+                && write_refusal_key(&hold.cart, answers, &mut key)
+            {
+                let nth = known.iter().position(|(own, _)| *own == key).unwrap_or(known.len());
+                if nth == known.len() {
+                    let reply = read_rest(context, command, answers.clone()).await;
+                    known.push((key.clone(), SharedRefusal::new(reply.into())));
+                }
+                *progress = Answered(BatchReply::Refused(Arc::clone(&known[nth].1)));
+            }
+        }
     }
 }
 

@@ -33,6 +33,12 @@ pub(crate) struct RefusalTexts {
     key: Vec<u8>,
 }
 
+impl SharedRefusal {
+    pub(super) fn new(reply: AdapterReply) -> Arc<Self> {
+        Arc::new(Self { reply, problem_document: OnceLock::new(), redis_array: OnceLock::new() })
+    }
+}
+
 impl RefusalTexts {
     /// Returns the reply of `build`, which it calls only for answers that it has not formatted yet.
     #[inline]
@@ -57,11 +63,7 @@ impl RefusalTexts {
             self.by_key.clear();
             self.key_bytes = 0;
         }
-        let refusal = Arc::new(SharedRefusal {
-            reply,
-            problem_document: OnceLock::new(),
-            redis_array: OnceLock::new(),
-        });
+        let refusal = SharedRefusal::new(reply);
         self.key_bytes += self.key.len();
         self.by_key.insert(self.key[..].into(), Arc::clone(&refusal));
         refusal

@@ -17,7 +17,7 @@ pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> boo
             sequence, deadline_ms, repeated, ..
         }) => write_start("reserved", sequence, Some(deadline_ms), repeated, body),
         BatchReply::Confirmed { sequence } => write_start("confirmed", sequence, None, false, body),
-        BatchReply::Cart(ref cart) if cart.turn_ends_ms.is_none() => {
+        BatchReply::Cart(ref cart) => {
             let Some(order) = cart.order.text().filter(|it| is_plain(it)) else { return false };
             let hold = cart.hold;
             write_start("reserved", hold.sequence, Some(hold.deadline_ms), hold.repeated, body);
@@ -26,6 +26,9 @@ pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> boo
             if let Some(reference) = cart.reference {
                 let mut text = [0; Reference::TEXT_LEN];
                 body.extend([r#","reference":""#, reference.write_text(&mut text), "\""]);
+            }
+            if let Some(time_ms) = cart.turn_ends_ms {
+                body.extend([r#","turn_ends_ms":""#, digits.format(time_ms), "\""]);
             }
             if !cart.items.is_empty() {
                 body.push_str(r#","items":"#);

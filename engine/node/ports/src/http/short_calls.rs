@@ -16,16 +16,24 @@ use crate::command::{
     SOLD_MESSAGE, SettleInput, SharedRefusal,
 };
 
-/// Reads the call that a rush consists of, `["hold","cart","user",["product",1]]`, and returns the
-/// text after it. After `None`, the general way reads the call, or says what is wrong.
+/// Reads the call that a rush consists of, `["hold","cart","user",["product",1]]`, also with a
+/// ticket, and returns the text after it. After `None`, the general way reads the call, or says
+/// what is wrong.
 #[inline]
 pub(super) fn read_plain_hold(text: &str) -> Option<(AdapterCommand, &str)> {
     let (cart, rest) = plain_text(text.strip_prefix(r#"["hold",""#)?)?;
     let (user, rest) = plain_text(rest.strip_prefix(r#"",""#)?)?;
     let (product, rest) = plain_text(rest.strip_prefix(r#"",[""#)?)?;
-    let [b'"', b',', digit @ b'1'..=b'9', b']', b']', ..] = *rest.as_bytes() else { return None };
-    let hold = HoldCartInput::of_one_item([cart, user, product], (digit - b'0').into())?;
-    Some((AdapterCommand::HoldCart(hold), &rest[5..]))
+    let [b'"', b',', digit @ b'1'..=b'9', b']', ..] = *rest.as_bytes() else { return None };
+    let (ticket, rest) = match rest[4..].strip_prefix(']') {
+        Some(rest) => (None, rest),
+        None => {
+            let (ticket, rest) = plain_text(rest[4..].strip_prefix(r#",{"ticket":""#)?)?;
+            (Some(ticket), rest.strip_prefix(r#""}]"#)?)
+        }
+    };
+    let hold = HoldCartInput::of_one_item([cart, user, product], (digit - b'0').into(), ticket)?;
+    Some((AdapterCommand::HoldCart(hold), rest))
 }
 
 /// Splits a text before its first quote, backslash or control character. It looks at eight bytes at
@@ -148,7 +156,9 @@ mod tests {
         let long = format!(r#"["hold","{}","{1}",["{1}",9]]"#, "c".repeat(122), "é".repeat(64));
         let calls =
             [r#"["hold","cart-1","ada@example.com",["SNK-42",1]]"#, r#"["hold","1","7",["9",2]]"#];
-        for call in calls.into_iter().chain([&long[..]]) {
+        let with = |ticket| format!(r#"["hold","c","u",["p",1],{{"ticket":"{ticket}"}}]"#);
+        let others = [long, with("A".repeat(150)), with(format!("air={}", "A".repeat(150)))];
+        for call in calls.into_iter().chain(others.iter().map(String::as_str)) {
             assert!(read_plain_hold(call).is_some_and(|(_, rest)| rest.is_empty()), "{call}");
             for (at, old) in call.char_indices() {
                 for new in

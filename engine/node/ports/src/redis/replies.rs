@@ -45,9 +45,7 @@ impl RespEncoder {
         match reply {
             BatchReply::Reserve(outcome) => self.reserve_outcome(outcome, form),
             BatchReply::Basket(basket) => self.held_basket(*basket, form),
-            BatchReply::Cart(cart) if form == ReplyForm::Array && cart.turn_ends_ms.is_none() => {
-                self.held_cart(cart);
-            }
+            BatchReply::Cart(cart) if form == ReplyForm::Array => self.held_cart(cart),
             BatchReply::Sold { sequence, repeated, order } if form == ReplyForm::Array => {
                 self.sold(*sequence, *repeated, order);
             }
@@ -151,7 +149,8 @@ impl RespEncoder {
     fn held_cart(&mut self, cart: &HeldCart) {
         let mut digits = itoa::Buffer::new();
         let has_items = !cart.items.is_empty();
-        self.array(13 + 2 * usize::from(cart.reference.is_some()) + 2 * usize::from(has_items));
+        let optional = [cart.reference.is_some(), cart.turn_ends_ms.is_some(), has_items];
+        self.array(13 + 2 * optional.into_iter().filter(|is_there| *is_there).count());
         self.bulk(ReportStatus::Reserved.name());
         self.pair("sequence", digits.format(cart.hold.sequence));
         self.pair("deadline_ms", digits.format(cart.hold.deadline_ms));
@@ -161,6 +160,9 @@ impl RespEncoder {
         self.pair("revision", digits.format(cart.revision));
         if let Some(reference) = cart.reference {
             self.pair("reference", reference.write_text(&mut [0; Reference::TEXT_LEN]));
+        }
+        if let Some(time_ms) = cart.turn_ends_ms {
+            self.pair("turn_ends_ms", digits.format(time_ms));
         }
         if has_items {
             let mut json = String::with_capacity(128 * cart.items.len());

@@ -16,7 +16,7 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
 
 use crate::borders::Ledger;
-use crate::rules::rooms::{JoinRules, PlaceGivers};
+use crate::rules::rooms::{HolderNews, JoinRules, PlaceGivers};
 use crate::state::catalogue::{LedgerSale, ProductState, ProductTiers};
 use crate::state::limits::PaddedUsers;
 use crate::views::book::IdLookup;
@@ -105,6 +105,8 @@ forward! { to rooms:
     fn has_rooms() -> bool;
     fn products_read_by_rooms() -> u64;
     fn has_running_room() -> bool;
+    fn has_turns() -> bool;
+    fn rooms_with_users() -> impl Iterator<Item = u64>;
     fn place_givers(sale: &LedgerSale) -> Vec<(u64, PlaceGivers)>;
 }
 
@@ -154,6 +156,17 @@ impl Ledger {
     /// The ids of the sales whose rooms have changed since the last call.
     pub fn take_changed_rooms(&mut self) -> BTreeSet<u64> {
         self.rooms.take_changed_rooms()
+    }
+
+    /// Notes an event about an order, for [`Self::take_holder_news`].
+    pub fn watch_order(&mut self, id: ReservationId, text: &[u8]) {
+        self.rooms.watch_order(id.0, text);
+    }
+
+    /// The tickets and turns of a sale's room that have changed since the last call, or all.
+    pub fn take_holder_news(&mut self, sale: u64, wants_all: bool) -> Option<HolderNews> {
+        let users = self.rooms.take_changed_holders(sale).filter(|_| !wants_all);
+        self.room_check().holder_news(sale, users)
     }
 
     /// The reply to QueryBinding.

@@ -2,7 +2,7 @@
 
 use super::hold::{HoldStep, describe_cart, plan_hold, round_of};
 use super::hold_request::HoldRequest;
-use super::tickets::{add_turn_end, judge_single_use};
+use super::tickets::{add_turn_end, check_lines, judge_single_use};
 use super::waiting::{WaitPlan, plan_wait};
 use crate::rules::admission::Market;
 use crate::views::book::OrderBook;
@@ -60,6 +60,9 @@ pub(crate) fn foresee_hold<'a>(
         }
         Ok(HoldStep::Keep(_) | HoldStep::Release) => ForeseenHold::Changes,
         Ok(HoldStep::Take { id, version }) => {
+            if let Err(stale) = check_lines(request, market.rooms) {
+                return ForeseenHold::Refused(stale);
+            }
             request.write_basket(id.id, version, basket);
             if let Some(ticket_id) = request.ticket_id {
                 judge_single_use(book.orders, ticket_id, basket);

@@ -10,7 +10,9 @@ use sluice_protocol::payment::REASON_RELEASED;
 use super::Purchases;
 use super::hold_request::HoldRequest;
 use super::older_carts::{OlderCart, judge_older_cart, stamped};
-use super::tickets::{TICKET_RECORDS, add_lent_tickets, add_turn_end, judge_single_use};
+use super::tickets::{
+    TICKET_RECORDS, add_lent_tickets, add_turn_end, check_lines, judge_single_use,
+};
 use crate::rules::admission::Market;
 use crate::rules::orders::BasketFailure;
 use crate::state::catalogue::Stock;
@@ -120,6 +122,7 @@ impl Purchases<'_, '_> {
         let old = self.market().old_portions(&basket[0]);
         let is_change = !old.is_empty();
         self.limit_check().check_secret(request.keys)?;
+        check_lines(request, self.rooms)?;
         let new_ticket = request.ticket_id.filter(|it| judge_single_use(self.orders, *it, basket));
         describe_cart(request, &self.market(), cart, demand);
         self.checkout().admit_basket((basket, request.keys), &old, demand)?;

@@ -62,7 +62,7 @@ impl<'a> HoldRequest<'a> {
             user_name: own.user,
             note: own.note,
             keys: own.keys,
-            ticket_id: Some(terms.ticket_id).filter(|id| *id != 0),
+            ticket_id: Some(terms.ticket_id).filter(|id| *id != 0 && !terms.names_lines()),
             is_purchase: terms.is_purchase(),
             waits: terms.waits(),
             lacks_list_memory: terms.lacks_list_memory(),

@@ -11,7 +11,7 @@ use sluice_protocol::ticket::TicketFault;
 use super::Purchases;
 use super::hold_request::HoldRequest;
 use crate::rules::admission::Market;
-use crate::rules::rooms::RoomCheck;
+use crate::rules::rooms::{RoomCheck, Rooms};
 use crate::state::records::{FoundCart, Orders, OutcomeRecord};
 use crate::views::demand::{BasketDemand, LentTicket};
 use crate::vocabulary::command::{BasketCommand, CartCommand, TicketVerdict};
@@ -43,6 +43,14 @@ impl Purchases<'_, '_> {
             }
         }
     }
+}
+
+/// A net thread verifies tickets without a ReadIndex, so another line can have replaced their key.
+/// The request must then be sent again.
+#[inline]
+pub(super) fn check_lines(request: &HoldRequest<'_>, rooms: &Rooms) -> Result<(), Refusal> {
+    let mut lines = request.items.iter().filter_map(|it| it.terms.line());
+    ensure(lines.all(|line| rooms.is_present(line)), Refusal::StaleLine)
 }
 
 /// Makes a ticket invalid for these items if something else than their order has used it.

@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rkyv::{Archive, Deserialize, Serialize};
 
+use super::watch::HolderWatch;
+
 /// The expiry of an applicant. It sorts after those of all tickets.
 pub(super) const NO_TICKET_YET: u64 = u64::MAX;
 
@@ -48,6 +50,7 @@ pub(super) struct RoomAdmissions {
     promises: BTreeMap<(u64, u64), ProductPromise>,
     /// Their sums, by product id and tier.
     promised: BTreeMap<(u64, u8), u64>,
+    pub(super) watch: HolderWatch,
 }
 
 /// The admissions of one tier.
@@ -106,7 +109,11 @@ impl RoomAdmissions {
 
     /// Whether the admission of a user names its products.
     pub(super) fn is_named(&self, user: u64) -> bool {
-        self.promises.range((user, 0)..=(user, u64::MAX)).next().is_some()
+        self.first_promise(user).is_some()
+    }
+
+    pub(super) fn first_promise(&self, user: u64) -> Option<&ProductPromise> {
+        self.promises.range((user, 0)..=(user, u64::MAX)).next().map(|(_, promise)| promise)
     }
 
     pub(super) fn promised_to(&self, user: u64, product: u64) -> u64 {
@@ -138,6 +145,7 @@ impl RoomAdmissions {
     /// Adds units of a product to an admission.
     pub(super) fn add_promise(&mut self, promise: ProductPromise) {
         let ProductPromise { user, product, units, tier } = promise;
+        self.watch.note(user);
         self.promises.entry((user, product)).and_modify(|it| it.units += units).or_insert(promise);
         *self.promised.entry((product, tier)).or_default() += u64::from(units);
     }
@@ -150,6 +158,9 @@ impl RoomAdmissions {
         of_tier.units += u64::from(admission.units);
         self.applicants += u64::from(admission.is_applicant());
         self.by_user.insert(admission.user, admission);
+        if !admission.is_applicant() {
+            self.watch.note(admission.user);
+        }
     }
 
     pub(super) fn remove(&mut self, user: u64) {
@@ -168,5 +179,8 @@ impl RoomAdmissions {
         of_tier.sorted.remove(&admission);
         of_tier.units -= u64::from(admission.units);
         self.applicants -= u64::from(admission.is_applicant());
+        if !admission.is_applicant() {
+            self.watch.note(user);
+        }
     }
 }

@@ -8,6 +8,8 @@ use sluice_protocol::drops::Packed;
 use sluice_protocol::limits::LINE_TICKETS_MAX;
 use sluice_protocol::packed;
 
+use super::watch::HolderWatch;
+
 /// How long after its end a room can say what has become of a turn. No badge of a door is older.
 const REMEMBERED_MS: u64 = 24 * 3_600_000;
 
@@ -37,6 +39,7 @@ pub(super) struct CartTurns {
     by_end: BTreeSet<(u64, u128)>,
     /// The purposes of the presales whose tickets the room has taken over, for their keys.
     pub(super) presales: Vec<Vec<u8>>,
+    pub(super) watch: HolderWatch,
 }
 
 impl CartTurn {
@@ -62,6 +65,16 @@ impl CartTurns {
         self.of_cart(*self.by_holder.get(&holder)?)
     }
 
+    /// The holders of the turns that end at this time or later.
+    pub(super) fn holders_from(&self, room_ms: u64) -> impl Iterator<Item = u64> {
+        self.by_end.range((room_ms, 0)..).map(|(_, cart)| self.by_cart[cart].holder)
+    }
+
+    /// Notes a change of a cart. Returns whether this has a turn.
+    pub(super) fn watch_cart(&mut self, cart: u128) -> bool {
+        self.by_cart.get(&cart).map(|turn| self.watch.note(turn.holder)).is_some()
+    }
+
     /// With too many turns, the one that ends first gives way.
     pub(super) fn put(&mut self, turn: CartTurn) {
         self.remove(turn.cart());
@@ -76,12 +89,14 @@ impl CartTurns {
         self.by_cart.insert(turn.cart(), turn);
         self.by_holder.insert(turn.holder, turn.cart());
         self.by_end.insert((turn.ends_ms, turn.cart()));
+        self.watch.note(turn.holder);
     }
 
     pub(super) fn remove(&mut self, cart: u128) {
         if let Some(turn) = self.by_cart.remove(&cart) {
             self.by_holder.remove(&turn.holder);
             self.by_end.remove(&(turn.ends_ms, cart));
+            self.watch.note(turn.holder);
         }
     }
 

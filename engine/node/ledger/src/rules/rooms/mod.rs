@@ -17,6 +17,7 @@
 //! - `list_order`: one order for its users and the carts of a list
 //! - `turns`: the passed places that can return; `absences`: forgives them
 //! - `cart_turns`: the carts that have used a ticket; `shopping`: lets them grow
+//! - `holders`: tickets and turns for the net threads; `watch`: which of them have changed
 //! - `standstill`: an outage of the shop, and a room that is off
 //! - `moved_places`: gives places to other users; `givers`: the users who have done so
 //! - `lost_places`: the places that the backup of a restored room lacks
@@ -33,6 +34,7 @@ mod commands;
 mod door_joins;
 mod draws;
 mod givers;
+mod holders;
 mod later;
 mod list_order;
 mod lost_places;
@@ -46,6 +48,7 @@ mod standstill;
 mod supply;
 mod turns;
 mod visits;
+mod watch;
 mod waves;
 mod wish_rules;
 mod wishes;
@@ -74,6 +77,7 @@ pub(crate) use self::later::LaterRoomRow;
 pub(crate) use self::room::{AddedState, RoomRow, check_room_settings};
 pub use door_joins::JoinRules;
 pub use givers::PlaceGivers;
+pub use holders::{HolderNews, HolderStanding, RoomSummary};
 
 borrower! {
     /// Says what a room has promised, and what it may promise.

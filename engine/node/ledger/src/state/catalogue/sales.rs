@@ -132,6 +132,11 @@ impl LedgerSale {
         self.keys.iter().map(|key| key.secret).chain(of_room)
     }
 
+    /// The id of its present line.
+    pub fn line_id(&self) -> Option<u64> {
+        self.line_key.map(|key| key.line_id)
+    }
+
     /// Whether this is its line, or that of a later draw.
     pub fn has_line(&self, line_id: u64) -> bool {
         self.line_keys().any(|key| key.line_id == line_id)

@@ -13,6 +13,7 @@ const ASKS_DEAL: u8 = 4;
 const WAITS: u8 = 8;
 const LACKS_LIST_MEMORY: u8 = 16;
 const IS_ATTEMPT: u8 = 32;
+const NAMES_LINES: u8 = 64;
 
 /// One item of a cart. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +33,7 @@ pub struct CartTerms {
     flags: u8,
     /// The user to whom a line has given the request's ticket, or else the user of the request.
     pub ticket_holder: u64,
-    /// The id in the request's ticket, if this is single-use. Otherwise 0.
+    /// The id in the request's ticket, if this is single-use, or else [`Self::line`]. 0 = neither.
     #[rkyv(with = Skip)]
     pub ticket_id: u128,
 }
@@ -72,6 +73,28 @@ impl CartTerms {
     #[must_use]
     pub fn without_list_memory(self) -> Self {
         Self { flags: self.flags | LACKS_LIST_MEMORY, ..self }
+    }
+
+    /// These terms for an item of a purchase without a single-use ticket. `line` has the ids of the
+    /// sale and of the line whose key has verified the item's ticket.
+    #[must_use]
+    pub fn with_line(self, line: Option<(u64, u64)>) -> Self {
+        let (sale, line_id) = line.unwrap_or_default();
+        let ticket_id = u128::from(sale) << 64 | u128::from(line_id);
+        Self { flags: self.flags | NAMES_LINES, ticket_id, ..self }
+    }
+
+    /// Whether the items of its request can have a [`Self::line`].
+    #[inline]
+    pub fn names_lines(&self) -> bool {
+        self.flags & NAMES_LINES != 0
+    }
+
+    /// The ids that [`Self::with_line`] has got.
+    #[inline]
+    pub fn line(&self) -> Option<(u64, u64)> {
+        let ids = ((self.ticket_id >> 64) as u64, self.ticket_id as u64);
+        (self.names_lines() && self.ticket_id != 0).then_some(ids)
     }
 
     /// Whether the request must not let a list grow.

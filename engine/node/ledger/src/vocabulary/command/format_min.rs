@@ -38,6 +38,12 @@ impl CommandBatch {
             Self::MovePlace(commands) if commands.iter().any(changes_tier) => {
                 Formats::ABSENCES_FROM
             }
+            Self::Cart(items) if items.iter().any(|it| it.terms.names_lines()) => {
+                Formats::TICKET_LINES_FROM
+            }
+            Self::CartWithTicketId(items) if items.iter().any(|it| it.0.terms.names_lines()) => {
+                Formats::TICKET_LINES_FROM
+            }
             Self::Cart(items) if items.iter().any(|it| it.terms.is_purchase()) => {
                 Formats::PAYMENTS_FROM
             }

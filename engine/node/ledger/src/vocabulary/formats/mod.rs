@@ -122,6 +122,9 @@ impl Formats {
     /// The first format of entries and snapshots with deliveries.
     pub const DELIVERIES_FROM: u8 = 6;
 
+    /// The first format of entries in which a purchase names the lines of its tickets.
+    pub const TICKET_LINES_FROM: u8 = 6;
+
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {
         Self {
