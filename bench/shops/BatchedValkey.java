@@ -18,8 +18,8 @@ import java.util.concurrent.CompletableFuture;
 /**
  * The durable Valkey that an expert would run: one call of batch.lua for all buyers who wait.
  *
- * <p>It follows the rule of Sluice's package: at most four batches of 256 are in flight. While a reply wakes its callers, a
- * batch leaves only if it has 96 calls.
+ * <p>It follows the rule of Sluice's package: at most four batches of 256 are in flight. While a reply
+ * wakes its callers, a batch leaves only if it has 96 calls.
  */
 final class BatchedValkey {
     private static final int BATCHES_MAX = 4;
@@ -38,7 +38,8 @@ final class BatchedValkey {
     }
 
     /** Its result is 1 for a yes, and -1 for "sold out". The texts of the benchmark need no escapes. */
-    private record Call(String kind, String cart, String who, String product, CompletableFuture<Long> result) {}
+    private record Call(String kind, String cart, String who, String product,
+        CompletableFuture<Long> result) {}
 
     private final Deque<StatefulRedisConnection<String, String>> idle = new ArrayDeque<>();
     private final Deque<Call> waiting = new ArrayDeque<>();
@@ -48,7 +49,8 @@ final class BatchedValkey {
 
     BatchedValkey(String url) {
         var client = RedisClient.create(url);
-        try (InputStream script = BatchedValkey.class.getResourceAsStream("batch.lua"); var first = client.connect()) {
+        try (InputStream script = BatchedValkey.class.getResourceAsStream("batch.lua");
+            var first = client.connect()) {
             digest = first.sync().scriptLoad(script.readAllBytes());
         } catch (IOException error) {
             throw new UncheckedIOException(error);
@@ -96,7 +98,8 @@ final class BatchedValkey {
         String deadline = Long.toString(System.currentTimeMillis() + HOLD_MS);
         var commands = redis.async();
         var letters =
-            commands.<String>evalsha(digest, ScriptOutputType.VALUE, new String[0], deadline, "1", json + "]");
+            commands.<String>evalsha(digest, ScriptOutputType.VALUE, new String[0],
+                deadline, "1", json + "]");
         // As in batched.mjs, WAIT asks first.
         commands.waitForReplication(1, WAIT_MS);
         var arguments = new CommandArgs<>(StringCodec.UTF8).add(1).add(1).add(WAIT_MS);

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use sluice_bench::catch_up::CatchUpArgs;
-use sluice_bench::checkouts::{CheckoutsArgs, RequestCostsArgs};
+use sluice_bench::checkouts::{CheckoutsArgs, RequestCostsArgs, TicketCostsArgs};
 use sluice_bench::compare::CompareCommand;
 use sluice_bench::compare::goals::GoalsArgs;
 use sluice_bench::connectors::{
@@ -83,6 +83,8 @@ enum BenchCommand {
     Checkouts(CheckoutsArgs),
     /// Measure the processor time and the memory that a request costs one node, and Valkey
     RequestCosts(RequestCostsArgs),
+    /// Measure what the ticket of a waiting room costs the leader of three nodes
+    TicketCosts(TicketCostsArgs),
     /// Compare waiting carts with holds on three nodes, and measure their draw
     Raffle(RaffleArgs),
     /// Measure the fairness and the costs of a waiting room
@@ -122,6 +124,7 @@ fn main() -> ExitCode {
         BenchCommand::Packages(args) => args.run(),
         BenchCommand::Checkouts(args) => args.run(),
         BenchCommand::RequestCosts(args) => args.run(),
+        BenchCommand::TicketCosts(args) => args.run(),
         BenchCommand::Raffle(args) => args.run(),
         BenchCommand::Line(command) => command.run(),
         BenchCommand::Door { command: Some(command), .. } => command.run(),

@@ -7,6 +7,7 @@
 //! - `servers`: the servers of each side
 //! - `report`: the results
 //! - `costs`: `sluice-bench request-costs`, which sends such holds to a single server
+//! - `ticket_costs`: `sluice-bench ticket-costs`, which sends them with and without a ticket
 //!
 //! The programs are in `bench/shops`. Each row has new servers. Every second round reverses
 //! the order of the sides. A ratio is the median of the ratios of the rounds, and is shown with the
@@ -17,6 +18,7 @@ mod plan;
 mod report;
 mod servers;
 mod side;
+mod ticket_costs;
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -30,6 +32,7 @@ use self::plan::{CheckoutJob, CheckoutPeer, CheckoutPlan, ROWS};
 use self::report::{CheckoutRow, CheckoutsReport};
 use self::servers::{PRODUCTS, SluiceNodes, ValkeyNodes, valkey_version};
 use self::side::{CheckoutSample, CheckoutSide};
+pub use self::ticket_costs::TicketCostsArgs;
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;

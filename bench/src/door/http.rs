@@ -209,11 +209,7 @@ impl DoorConnection {
                 Some(("HTTP/1.1", rest)) => status = rest[..3].parse().map_err(io::Error::other)?,
                 Some(("content-length:", it)) => length = it.parse().map_err(io::Error::other)?,
                 Some(("set-cookie:", value)) if let Some(cookies) = &mut cookies => {
-                    let cookie = value.split(';').next().unwrap_or_default();
-                    cookies.retain(|old| old.split('=').next() != cookie.split('=').next());
-                    if !cookie.ends_with('=') {
-                        cookies.push(cookie.to_owned());
-                    }
+                    keep_cookie(cookies, value);
                 }
                 Some(_) => {}
             }
@@ -222,6 +218,15 @@ impl DoorConnection {
         self.stream.read_exact(&mut self.body)?;
         self.requests += 1;
         Ok(status)
+    }
+}
+
+/// `header` is the value of a `Set-Cookie`.
+pub(super) fn keep_cookie(cookies: &mut Vec<String>, header: &str) {
+    let cookie = header.split(';').next().unwrap_or_default();
+    cookies.retain(|old| old.split('=').next() != cookie.split('=').next());
+    if !cookie.ends_with('=') {
+        cookies.push(cookie.to_owned());
     }
 }
 

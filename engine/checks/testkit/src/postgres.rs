@@ -212,6 +212,13 @@ impl PostgresServer {
         format!("postgres://{USER}@/postgres?host={folder}&port={port}")
     }
 
+    /// The ids of its present processes.
+    pub fn process_ids(&self) -> Vec<u32> {
+        let main = self.server.iter().map(Pid::from_child);
+        let all = main.flat_map(|pid| children(pid).into_iter().chain([pid]));
+        all.map(|pid| pid.as_raw_nonzero().get().unsigned_abs()).collect()
+    }
+
     /// The port of the server. Only a server with TLS listens on it.
     pub fn port(&self) -> u16 {
         self.port
