@@ -4,7 +4,7 @@
 const SLOTS = 1 << 13;
 
 export class KeySet {
-  readonly #slots = new Array<string | undefined>(SLOTS).fill(undefined);
+  readonly #slots = Array.from<string | undefined>({ length: SLOTS });
   /** The keys whose slot was taken, and their number for each slot. */
   readonly #spilled = new Set<string>();
   readonly #spills = new Uint32Array(SLOTS);

@@ -10,6 +10,7 @@ use sluice_client::{Client, Error, Product, ReservationId};
 use crate::bulletin::{Bulletin, BulletinKind};
 use crate::clock::DoorClock;
 use crate::error::DoorError;
+use crate::gathering::CallGathering;
 use crate::health::DoorHealth;
 use crate::limits::{DoorLimits, ShopPace};
 use crate::metrics::DoorMetrics;
@@ -35,6 +36,7 @@ pub(crate) struct Door {
     pub(crate) useless_shop_status: AtomicU16,
     pub(crate) limits: DoorLimits,
     pub(crate) pace: ShopPace,
+    pub(crate) gathering: CallGathering,
     pub(crate) captcha: Option<CaptchaChecker>,
     pub(crate) pages: DoorPages,
     pub(crate) metrics: DoorMetrics,
@@ -53,6 +55,7 @@ impl Door {
             useless_shop_status: AtomicU16::new(0),
             limits: DoorLimits::new(settings.limits),
             pace: ShopPace::new(settings.limits.shop),
+            gathering: CallGathering::new(),
             captcha: settings.captcha.as_ref().map(CaptchaChecker::new).transpose()?,
             pages: DoorPages::load(
                 &settings.page,

@@ -29,6 +29,7 @@ mod clock;
 mod cluster;
 mod door;
 mod error;
+mod gathering;
 mod health;
 mod host;
 mod http_client;

@@ -1,9 +1,12 @@
 //! The waiting page with its files, and the notices. All are built once, at the start.
 
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::path::Path;
 
 use bytes::Bytes;
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use sluice_input::{quote, read_text_file};
 
 use crate::error::DoorError;
@@ -17,9 +20,10 @@ const LANGUAGES: [(&str, &str); 2] =
     [("en", include_str!("../web/en.json")), ("zh", include_str!("../web/zh.json"))];
 
 /// The modules of the page, each after those that it imports.
-const MODULES: [&str; 7] = [
+const MODULES: [&str; 8] = [
     include_str!("../web/view.js"),
     include_str!("../web/timer.js"),
+    include_str!("../web/quiet.js"),
     include_str!("../web/calls.js"),
     include_str!("../web/proofs.js"),
     include_str!("../web/leaving.js"),
@@ -59,6 +63,8 @@ type PageTexts = BTreeMap<String, String>;
 pub(crate) struct PageFile {
     pub(crate) media_type: &'static str,
     pub(crate) bytes: Bytes,
+    /// `None` for a logo.
+    pub(crate) gzip: Option<Bytes>,
 }
 
 pub(crate) struct DoorPages {
@@ -135,7 +141,9 @@ impl DoorPages {
     }
 
     fn add(&mut self, name: &'static str, media_type: &'static str, bytes: impl Into<Bytes>) {
-        self.files.insert(name, PageFile { media_type, bytes: bytes.into() });
+        let bytes = bytes.into();
+        let gzip = media_type.starts_with("text/").then(|| compress(&bytes));
+        self.files.insert(name, PageFile { media_type, bytes, gzip });
     }
 
     /// It has all languages, so that a cache needs only one copy.
@@ -175,6 +183,11 @@ impl DoorPages {
         let mut known = tags.chain(["en"]).filter_map(|tag| self.languages.get_key_value(tag));
         known.next().expect("English is built in")
     }
+}
+
+fn compress(bytes: &[u8]) -> Bytes {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+    encoder.write_all(bytes).and_then(|()| encoder.finish()).expect("memory takes any bytes").into()
 }
 
 /// One file needs one request, and no cache can mix its parts with those of another release.

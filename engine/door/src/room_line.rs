@@ -5,10 +5,18 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use sluice_client::{Draw, Line, LinePhase, Opening, PlaceClaims, Product, WaitEstimate};
 use sluice_protocol::drops::{DropDraws, LISTED_OFFERS_MAX, OfferStock};
+use sluice_protocol::limits::SHORT_LINE_PLACES_MAX;
 use sluice_protocol::line::order::{EARLY_END, places_between};
 
 /// The door reads this many products of the sale. It offers them only if there are fewer.
 pub(crate) const PRODUCTS_MAX: u32 = LISTED_OFFERS_MAX as u32;
+
+/// The limits of the number of places that ask several times in each wave before they are called.
+const FRONT_PLACES_MIN: u64 = 32;
+const FRONT_PLACES_MAX: u64 = 2000;
+
+/// With more tiers, the public state would get long, and each visitor asks instead.
+const QUIET_TIERS_MAX: usize = 16;
 
 /// What the page says about the room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
@@ -46,6 +54,8 @@ impl RoomPhase {
 pub(crate) struct RoomLine {
     pub(crate) line: Line,
     draw: Option<Draw>,
+    /// For each tier, the first position that has nothing to ask.
+    quiet_from: Vec<(u8, u64)>,
     products: Vec<RoomProduct>,
     has_all_products: bool,
     /// `None` if the shop keeps its stock in Sluice.
@@ -67,13 +77,20 @@ impl RoomLine {
             stock: stock_of(product),
             has_held: product.held > 0,
         };
-        Self {
+        let room = Self {
             draw: line.state.draw(),
+            quiet_from: Vec::new(),
             line,
             products: products.iter().map(describe).collect(),
             has_all_products: products.len() < PRODUCTS_MAX as usize,
             seats,
+        };
+        let tiers = &room.line.state.tiers;
+        if room.draw.is_none() || seats.is_some() || tiers.len() > QUIET_TIERS_MAX {
+            return room;
         }
+        let quiet_from = tiers.iter().filter_map(|it| Some((it.tier, room.find_quiet(it.tier)?)));
+        Self { quiet_from: quiet_from.collect(), ..room }
     }
 
     /// In a drop, the quota and the times of the round count, and not those of a product.
@@ -99,6 +116,48 @@ impl RoomLine {
             }
             None => (None, state.estimate(place, at.time_ms)),
         }
+    }
+
+    pub(crate) fn is_in_front(&self, estimate: &WaitEstimate) -> bool {
+        let places = 2 * self.line.state.settings.tickets_per_wave();
+        let places = places.clamp(FRONT_PLACES_MIN, FRONT_PLACES_MAX);
+        estimate.ahead.is_some_and(|ahead| ahead < places)
+    }
+
+    pub(crate) fn quiet_from(&self, tier: u8) -> Option<u64> {
+        self.quiet_from.iter().find(|(own, _)| *own == tier).map(|(_, position)| *position)
+    }
+
+    /// The first position that is not called, not in front, and too far back for a likely wait.
+    fn find_quiet(&self, tier: u8) -> Option<u64> {
+        let Line { state, at } = &self.line;
+        let is_quiet = |position| {
+            let estimate = state.estimate_position(position, tier, at.time_ms);
+            !estimate.should_claim
+                && !self.is_in_front(&estimate)
+                && estimate.wait_ms_likely.is_none()
+        };
+        let mut near = 0;
+        let mut far = EARLY_END + state.late_joins + SHORT_LINE_PLACES_MAX;
+        if !is_quiet(far) {
+            return None;
+        }
+        while far - near > 1 {
+            let middle = near.midpoint(far);
+            *(if is_quiet(middle) { &mut far } else { &mut near }) = middle;
+        }
+        Some(far)
+    }
+
+    /// What a page needs to follow a quiet place.
+    fn quiet_json(&self) -> Option<Value> {
+        let state = &self.line.state;
+        let tiers = self.quiet_from.iter().filter_map(|&(tier, from)| {
+            let front = state.front(state.tier(tier)?);
+            Some((tier.to_string(), json!({ "front": front, "from": from })))
+        });
+        let seed = self.draw.as_ref()?.seed().to_string();
+        Some(json!({ "seed": seed, "crowd": state.crowd, "tiers": Value::Object(tiers.collect()) }))
     }
 
     /// Whether a newcomer can take a seat that no waiting visitor needs. Places whose owners have
@@ -144,6 +203,8 @@ impl RoomLine {
             "phase": <&str>::from(self.phase().unless_held_up(is_held_up)),
             "opens_ms": Opening::from_field(state.start_ms).time_ms(),
             "called_below": Value::Object(called.collect()),
+            "line_id": state.id,
+            "quiet": self.quiet_json(),
             "poll_ms": (state.settings.wave_ms / 4).clamp(250, 2000),
             "products": self.listed().filter_map(offer).collect::<Value>(),
         })

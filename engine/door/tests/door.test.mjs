@@ -43,6 +43,29 @@ it("leads from the countdown to the address that was asked for", LIMIT, async (t
   await inShop(next);
 });
 
+it("joins with two calls, and asks at the draw only if its turn is near", LIMIT, async (test) => {
+  const commands = [...ONE_SHOE, "line put drop --rate 1/s --wave 20s"];
+  const { sluice, node, visit } = await startSite(test, () => [], commands);
+  const post = { method: "POST", headers: { "content-type": "application/json" } };
+  const join = (user) => fetch(`${node.http}/v1/sales/drop/line/join`, { ...post, body: JSON.stringify({ user }) });
+  for (let user = 1; user < 1000; user += 50) await Promise.all(Array.from({ length: 50 }, (_, nth) => join(user + nth)));
+  const page = await visit("/");
+  const calls = [];
+  page.on("request", (request) => request.method() === "POST" && calls.push(request.url().match(/_sluice\/(\w+)/)[1]));
+  await page.goto(new URL("/checkout", page.url()).href);
+  await sees(page, "The sale opens soon");
+  await waitUntil("it has joined", () => calls.includes("join"));
+  await sluice("sale open drop");
+  await page.getByText("Ahead of you").or(page.getByText("The shop")).first().waitFor();
+  const asked = [...calls];
+  const me = await (await page.request.post(new URL("/_sluice/me", page.url()).href, { data: { follows_state: true } })).json();
+  assert.deepEqual(asked.slice(0, 3), me.is_quiet ? ["me", "join"] : ["me", "join", "me"]);
+  if (me.is_quiet) {
+    const shown = Number((await figure(page, "Ahead of you")).replace(/\D/g, ""));
+    assert.ok(Math.abs(shown - me.ahead) <= me.ahead / 10, `${shown} and ${me.ahead}`);
+  }
+});
+
 it("says that the sale is sold out, and goes on after a restock", LIMIT, async (test) => {
   const { sluice, visit } = await startSite(test, () => ["--offer-products"]);
   await sluice("product put BOOT --stock 0");

@@ -92,7 +92,7 @@ async function answer(request, response) {
 export async function startSite(test, flagsFor = () => [], commands = ONE_SHOE) {
   // These hooks run in their order. A page that outlives its door would log a failed request.
   test.after(() => Promise.all(browser.contexts().map((context) => context.close())));
-  const node = await startNode(test);
+  const node = await startNode(test, ["--http-listen", "127.0.0.1:0"]);
   const sluice = async (line) => {
     const words = [...line.split(" "), "--json", "--server", node.url];
     return JSON.parse((await promisify(execFile)(process.env.SLUICE_BINARY, words)).stdout);
@@ -106,7 +106,7 @@ export async function startSite(test, flagsFor = () => [], commands = ONE_SHOE) 
   flags.push("--protect", "/checkout", "--work", "500", ...flagsFor(upstream));
   const door = await startDoor(test, flags);
   const visit = (path, options) => openShop(test, browser, { url: door.url + path }, options);
-  return { sluice, door, flags, shop, visit };
+  return { sluice, node, door, flags, shop, visit };
 }
 
 export const inShop = (page) => sees(page, "The shop").then(() => page.locator("#visitor").textContent());

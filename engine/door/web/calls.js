@@ -2,6 +2,7 @@
 // The page's requests to the door, and the types of their answers. The addresses are relative,
 // because each room has a folder.
 
+import { canFollowState } from "./quiet.js";
 import { sleep } from "./timer.js";
 import { part, say, setText } from "./view.js";
 
@@ -19,6 +20,7 @@ import { part, say, setText } from "./view.js";
  * @property {Reason} [reason] Why it has a captcha.
  * @property {string} [login_page] The other way past that.
  * @property {boolean} has_badge
+ * @property {boolean} [may_join_first] Whether the door notices if another tab has joined.
  * @property {number} line_id
  *
  * @typedef {object} WaitingPlace
@@ -33,6 +35,8 @@ import { part, say, setText } from "./view.js";
  * @property {number} [units]
  * @property {number} [units_max]
  * @property {number} retry_after_ms
+ * @property {boolean} [is_quiet]
+ * @property {number[]} [lot]
  */
 
 /** The door's `VisitorState`. Only the page has `loading`.
@@ -53,6 +57,8 @@ import { part, say, setText } from "./view.js";
  * @property {number | null} [opens_ms]
  * @property {number | null} [list_opens_ms]
  * @property {Record<number, number>} [called_below]
+ * @property {number} [line_id]
+ * @property {{seed: string, crowd: number, tiers: Record<number, {front: number, from: number}>} | null} [quiet]
  * @property {number} [poll_ms]
  * @property {import("./view.js").Offer[]} [products]
  */
@@ -87,7 +93,7 @@ async function send(path, body) {
  * @returns {Promise<VisitorState | null>} `null` if the door has refused the proof of a join. */
 async function call(path, body) {
   for (let failures = 0; ; failures++) {
-    const { status, retryMs, answer } = await send(path, body);
+    const { status, retryMs, answer } = await send(path, { ...body, follows_state: canFollowState });
     if (answer?.error === "unknown_room") return { state: "closed", now_ms: 0 };
     if (answer?.state || answer?.error === "wrong_answer") {
       setText(part("warning"), "");
@@ -103,7 +109,7 @@ async function call(path, body) {
 export const askDoor = (query) =>
   /** @type {Promise<VisitorState>} */ (call(query ? `me?${query}` : "me", {}));
 
-/** @param {{puzzle: string, answer: number, captcha: string | null}} proof */
+/** @param {{puzzle: string, answer: number, captcha: string | null, is_first: boolean}} proof */
 export const sendJoin = (proof) => call("join", proof);
 
 /** @param {boolean} skipsCaches No cache answers a POST.

@@ -12,6 +12,7 @@ import { askDoor, readPublicState, sendJoin } from "./calls.js";
 import { captchaView, clickView, describe, isSaleOver, mustChoose } from "./describe.js";
 import { countReturn, goToShop } from "./leaving.js";
 import { passCaptcha, solve } from "./proofs.js";
+import { drawnPosition, quietAhead } from "./quiet.js";
 import { sleep, startBeat } from "./timer.js";
 import { part, render, say, setText } from "./view.js";
 
@@ -28,6 +29,7 @@ const BADGES_MAX = 3;
 
 const SHORT_PAUSE_MS = 2000;
 const IDLE_PAUSE_MS = 15_000;
+const QUIET_PAUSE_MS = 60_000;
 
 /** An older public state comes from a cache that keeps it too long. */
 const STATE_AGE_MS_MAX = 5000;
@@ -44,6 +46,7 @@ let clickReason = null;
 let clockOffset = 0;
 let askedAt = -Infinity;
 let askedPhase = "";
+let askedDraws = "";
 let polledAt = -Infinity;
 let isPolling = false;
 let isAsking = false;
@@ -65,6 +68,7 @@ const doorTime = () => performance.now() + clockOffset;
 /** @param {VisitorState} state */
 const lineOf = (state) => ("line_id" in state ? state.line_id : 0);
 const ownDraw = () => shared.draws?.[lineOf(me)] ?? shared;
+const drawNumbers = () => Object.keys(shared.draws ?? {}).join();
 /** @param {import("./calls.js").PublicState} state */
 const isStale = (state) => (state.now_ms ?? Infinity) < doorTime() - STATE_AGE_MS_MAX;
 
@@ -124,10 +128,11 @@ async function join() {
     if (offer.captcha) detour = captchaView(offer);
     const captcha = offer.captcha && (await passCaptcha(offer.captcha));
     // Another tab may have joined meanwhile.
-    takeState(await askAboutMe());
+    const isFirst = offer.may_join_first === true;
+    if (!isFirst) takeState(await askAboutMe());
     if (!("puzzle" in me)) break;
-    const result = await sendJoin({ puzzle: offer.puzzle, answer, captcha });
-    hasJustJoined = result?.state === "waiting" || result?.state === "admitted";
+    const result = await sendJoin({ puzzle: offer.puzzle, answer, captcha, is_first: isFirst });
+    hasJustJoined = (result?.state === "waiting" && !result.is_quiet) || result?.state === "admitted";
     takeState(result ?? (await askAboutMe()));
   }
   isAgain = false;
@@ -153,15 +158,38 @@ async function ask(mayJoinAgain = false) {
   while (isAsking) await sleep(1);
   isAsking = true;
   askedPhase = ownDraw().phase;
+  askedDraws = drawNumbers();
   await advance(mayJoinAgain).catch(() => stop("failed"));
+  await drawQuietPlace(shared);
   askedAt = performance.now();
   isAsking = false;
   tick();
 }
 
+/** @param {import("./calls.js").PublicState} state */
+async function drawQuietPlace(state) {
+  const place = me;
+  if (place.state !== "waiting" || place.position !== null || !place.lot) return;
+  const { line_id: line, quiet } = state.draws?.[place.line_id] ?? state;
+  if (quiet && line === place.line_id) place.position = await drawnPosition(quiet.seed, place.lot).catch(() => null);
+}
+
+/** @returns {boolean} Whether the public state has all that the visitor must know. */
+function followQuietPlace() {
+  if (me.state !== "waiting" || !me.is_quiet || isBlind || askedDraws !== drawNumbers()) return false;
+  const ahead = quietAhead(me, ownDraw());
+  if (ahead === undefined) return false;
+  me.ahead = ahead;
+  mostAhead = Math.max(mostAhead, ahead ?? 0);
+  return true;
+}
+
 /** @returns {number} How long the visitor's state stays valid, in milliseconds. */
 function pause() {
   if (hasJustJoined || badgesInRow) return 0;
+  if (followQuietPlace()) return QUIET_PAUSE_MS;
+  // Its turn has come near, or this cache is older than the last answer.
+  if (me.state === "waiting" && me.is_quiet) return Math.min(me.retry_after_ms, SHORT_PAUSE_MS);
   const draw = ownDraw();
   // The draw has ended, and the door may have a place in the next one.
   if (shared.draws && (me.state === "not_ready" || (lineOf(me) && draw === shared))) return 500;
@@ -183,6 +211,7 @@ async function poll() {
   let state = await readPublicState(false);
   if (!state || isStale(state)) state = (await readPublicState(true)) ?? state;
   isBlind = !state || isStale(state);
+  await drawQuietPlace(state ?? shared);
   shared = state ?? shared;
   polledAt = performance.now();
   isPolling = false;

@@ -33,6 +33,7 @@ mod rooms;
 mod ruled_doors;
 mod rules;
 mod settings;
+mod shortcuts;
 mod storefronts;
 mod switching;
 mod turn_calls;

@@ -133,7 +133,7 @@ class Guide(unittest.TestCase):
                     chance.choice(waiting)["status"] = chance.choice(["succeeded", "requires_payment_method"])
                 case "exchange" if isinstance(paid := shop.show(cart), PaidCart):
                     command = ["sluice", "exchange", paid.order, "SNK-AIR-42", "--for", "SNK-AIR-42"]
-                    print(subprocess.run(command, capture_output=True, check=False))
+                    subprocess.run(command, stdout=subprocess.DEVNULL, check=False)
                 case "other shop" if payments:
                     other = payments[-1] | {"id": f"pi_other_{step}", "status": "requires_capture"}
                     other["metadata"] = other["metadata"] | {"site": "https://other.example"}

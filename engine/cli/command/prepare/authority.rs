@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
 };
 use sluice_access::tls::{NodeTls, TlsFiles};
 use tokio_rustls::rustls::pki_types::CertificateDer;
@@ -167,8 +167,10 @@ fn parameters(name: &str, valid_days: u32) -> CertificateParams {
     parameters
 }
 
+/// With the library's default, P-384, a handshake costs a door several times as much.
 fn new_key() -> String {
-    KeyPair::generate().expect("the operating system provides random bytes").serialize_pem()
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256);
+    key.expect("the operating system provides random bytes").serialize_pem()
 }
 
 fn read_key(folder: &ProductionFolder, path: &str) -> Result<KeyPair, CommandError> {

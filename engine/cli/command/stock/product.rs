@@ -75,7 +75,7 @@ pub enum ProductCommand {
     /// Show or change how long returns are checked against their orders
     Returns(ProductReturnsArgs),
     /// Enter the counts or the delivery of a stock file
-    Import(ProductImportArgs),
+    Import(Box<ProductImportArgs>),
     /// Take over the stock and the buyers of a sale that runs in Redis
     ImportRedis(Box<RedisImportArgs>),
     /// Write the stock of all products as CSV

@@ -63,9 +63,10 @@ impl<E: EventHandler> PostgresSink<E> {
         self
     }
 
-    /// Sets the maximum number of events in one transaction: 1 to 65,536. The sink does not wait
-    /// until a batch is full. If a transaction fails, for example with a timeout, the sink uses
-    /// smaller batches for a while.
+    /// Sets the maximum number of events in one transaction: 1 to 65,536. A batch that is not full
+    /// waits until 50 ms after the start of the last transaction, or 500 ms if it has only joins.
+    /// If a transaction fails, for example with a timeout, the sink uses smaller batches for a
+    /// while.
     pub fn batch_max(mut self, events: usize) -> Self {
         self.settings.batch_max = events;
         self

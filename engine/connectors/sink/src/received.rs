@@ -3,10 +3,19 @@
 //! The sink collects messages while the database works on the current transaction. So the events
 //! for the next transaction are ready when the current one ends.
 
-use sluice_client::{ConsumeError, ConsumerMessage, Delivery, EventView};
+use std::time::Duration;
+
+use sluice_client::{ConsumeError, ConsumerMessage, Delivery, EventType, EventView};
 use sluice_connector_base::GroupRead;
 
 use crate::cursors::partition_index;
+
+/// The shortest time from the start of one transaction to that of the next, unless this is full. A
+/// small transaction costs the database nearly as much as a large one.
+const TRANSACTION_GAP: Duration = Duration::from_millis(50);
+
+/// The same if it has only joins of waiting rooms, which write no row.
+const JOINS_GAP: Duration = Duration::from_millis(500);
 
 /// A message of the consumer that is not a delivery. The sink processes it before the deliveries
 /// that came with it.
@@ -44,6 +53,18 @@ impl ReceivedMessages {
     /// Returns the number of deliveries, including redriven ones.
     pub(crate) fn len(&self) -> usize {
         self.deliveries.len() + self.redriven.len()
+    }
+
+    /// How long after the start of the last transaction these messages may wait for further ones.
+    pub(crate) fn gap(&self, batch_max: usize) -> Duration {
+        let is_join = |it: &Delivery| it.true_event().kind == EventType::Joined;
+        if self.len() >= batch_max || self.len() > self.deliveries.len() || self.end.is_some() {
+            Duration::ZERO
+        } else if self.notices.is_empty() && self.deliveries.iter().rev().all(is_join) {
+            JOINS_GAP
+        } else {
+            TRANSACTION_GAP
+        }
     }
 
     /// Adds a result of the consumer. The caller must read `epoch` from the consumer after it has

@@ -18,6 +18,8 @@ pub(crate) const PASS: &str = "sluice_pass";
 pub(crate) const PERMIT: &str = "sluice_permit";
 /// Shows that the visitor keeps cookies, before it takes a seat.
 pub(crate) const OFFER: &str = "sluice_offer";
+/// Shows at a join that the visitor keeps cookies, so that the page need not ask again.
+pub(crate) const PROBE: &str = "sluice_probe";
 /// The product for which the visitor waits. The page or the shop sets it. With a badge, the door
 /// sets a copy for all paths, whose name ends with the room.
 pub(crate) const ITEM: &str = "sluice_item";
@@ -36,6 +38,9 @@ const AGE_SECONDS: u32 = 30 * 24 * 3600;
 
 /// The same for the badge and the pass of a room, whose keys end after a little more than a day.
 const SHORT_AGE_SECONDS: u32 = 2 * 24 * 3600;
+
+/// The probe must only outlast a puzzle.
+const PROBE_AGE_SECONDS: u32 = 300;
 
 /// A browser keeps a kind of cookie for this many rooms. With more, the head of a request could
 /// exceed the 8 KiB that many servers allow.
@@ -104,6 +109,7 @@ pub(crate) fn set(
     let opens_shop = name.starts_with(BADGE) || name.starts_with(PASS) || name == PERMIT;
     let age = match value {
         "" => 0,
+        _ if name == PROBE => PROBE_AGE_SECONDS,
         _ if opens_shop && name != BADGE => SHORT_AGE_SECONDS,
         _ if name.starts_with(ITEM) => SHORT_AGE_SECONDS,
         _ => AGE_SECONDS,

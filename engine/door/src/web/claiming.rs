@@ -158,6 +158,7 @@ impl RoomVisit<'_> {
         let door = self.visit.door;
         let sale = &self.visit.room.sale;
         let units = self.wanted_units(kept.place.claims().tier);
+        door.gathering.await_departure().await;
         if let Some(product) = self.wanted_product() {
             let wish = Wish::new(product, units);
             match door.client.claim_items(sale, kept.user(), &kept.place, &wish).await? {

@@ -10,7 +10,10 @@ use sluice_protocol::lots::{DoorJoinItem, JoinObstacle, JoinProofs};
 use super::guard::count_stranger;
 use super::permit;
 use super::responses::{DoorResponse, ResponseHeaders, error, redirect};
-use super::standing::{RoomVisit, account_number, too_many_requests, unavailable, with_state};
+use super::shortcuts::{WantedShortcuts, is_newcomer};
+use super::standing::{
+    self, RoomVisit, account_number, too_many_requests, unavailable, with_state,
+};
 use super::visit::Visit;
 use crate::room::RoomPhase;
 use crate::seats::Seating;
@@ -24,13 +27,17 @@ pub(super) async fn join(visit: &Visit<'_>, body: &[u8]) -> DoorResponse {
         let why = "Send JSON of at most 16 KiB, with the text puzzle and the number answer.";
         return error(StatusCode::BAD_REQUEST, "invalid", why);
     };
+    let wanted = WantedShortcuts::read(body);
+    if wanted.is_first && !is_newcomer(visit.headers) {
+        return standing::show(visit, wanted).await;
+    }
     let view = visit.room.view.load_full();
     let keys = visit.room.keys.load_full();
     if let Some(keys) = keys.as_deref().filter(|keys| permit::is_needed(visit, &view, keys)) {
         return grant_permit(visit, keys, &solved);
     }
     match RoomVisit::new(visit, &view, keys.as_deref()) {
-        Ok(room) => room.join(&solved).await,
+        Ok(room) => RoomVisit { wanted, ..room }.join(&solved).await,
         Err(state) => with_state(visit, &state),
     }
 }
@@ -74,8 +81,12 @@ impl RoomVisit<'_> {
     pub(super) fn joined(&self, kept: &KeptPlace) -> DoorResponse {
         // A line that has just begun can need other keys for the cookie.
         let Some(room) = self.lines.find(kept.place.claims().line_id) else { return unavailable() };
-        let place = RoomVisit { room, ..*self }.waiting_place(kept);
-        self.with_place(self.waiting(place, Duration::ZERO, None), kept)
+        let in_line = RoomVisit { room, ..*self };
+        let place = in_line.waiting_place(kept);
+        let keeps_cookies =
+            self.wanted.is_first && cookies::has_any(self.visit.headers, cookies::PROBE);
+        let quiet = keeps_cookies.then(|| in_line.quiet_place(kept, &place)).flatten();
+        self.with_place(quiet.unwrap_or_else(|| self.waiting(place, Duration::ZERO, None)), kept)
     }
 
     /// [`Self::enter`] for a visitor who has a place already.
@@ -134,6 +145,7 @@ impl RoomVisit<'_> {
         proofs: JoinProofs,
     ) -> Result<Result<Option<JoinLineOutcome>, JoinObstacle>, Error> {
         let Visit { door, room, origin, .. } = *self.visit;
+        door.gathering.await_departure().await;
         if self.room.seats.is_none() {
             let once = JoinOnceItem::new(JoinLineItem::new(room.name, user.id(), tier), proof_ms);
             let address = self.keys.hash_of(origin.subscriber());

@@ -40,6 +40,7 @@ mod responses;
 mod room_cookies;
 mod routes;
 mod server;
+mod shortcuts;
 mod staff_entry;
 mod standing;
 mod turn_report;

@@ -78,7 +78,7 @@ impl RoomVisit<'_> {
         }
         let captcha = door.captcha.as_ref().filter(|_| can_captcha_help || self.needs_captcha());
         let work = door.limits.work_for(origin.subscriber(), now);
-        self.state(&state(Invitation {
+        self.invitation(&state(Invitation {
             captcha: captcha.map(|captcha| captcha.widget.clone()),
             has_badge: self.has_badge(),
             line_id: self.line_for(login.as_ref()).line.state.id,

@@ -7,9 +7,9 @@ use std::time::Duration;
 use http_body_util::{BodyExt, Limited};
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::header::{
-    ACCEPT, ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD,
-    CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, HeaderName, HeaderValue, ORIGIN,
-    X_CONTENT_TYPE_OPTIONS,
+    ACCEPT, ACCEPT_ENCODING, ACCEPT_LANGUAGE, ACCESS_CONTROL_REQUEST_HEADERS,
+    ACCESS_CONTROL_REQUEST_METHOD, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST,
+    HeaderName, HeaderValue, ORIGIN, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use serde_json::json;
@@ -22,6 +22,7 @@ use super::refusal::{DoorRefusal, RefusalKind};
 use super::responses::{
     DoorResponse, JSON, PRIVATE, ResponseHeaders, error, json, redirect, with_body,
 };
+use super::shortcuts::WantedShortcuts;
 use super::upload::ReadyBody;
 use super::visit::Visit;
 use super::{cors, entrance, joining, probe, readers, staff_entry, standing};
@@ -188,10 +189,22 @@ fn shared_file(visit: &Visit<'_>, name: &str) -> Option<DoorResponse> {
     }
     let pages = &visit.door.pages;
     let file = pages.file(name)?;
-    let response = with_body(file.media_type, FILE_CACHE, file.bytes.clone())
+    let gzip = file.gzip.as_ref().filter(|_| accepts_gzip(visit.header(ACCEPT_ENCODING)));
+    let mut response = with_body(file.media_type, FILE_CACHE, gzip.unwrap_or(&file.bytes).clone())
         .with(CONTENT_SECURITY_POLICY, pages.security_policy)
         .with(X_CONTENT_TYPE_OPTIONS, "nosniff");
-    Some(response)
+    if file.gzip.is_some() {
+        response = response.with(VARY, "accept-encoding");
+    }
+    Some(if gzip.is_some() { response.with(CONTENT_ENCODING, "gzip") } else { response })
+}
+
+/// A weight of 0 refuses a coding (RFC 9110, 12.5.3).
+fn accepts_gzip(accepted: &str) -> bool {
+    accepted.split(',').any(|entry| {
+        let (coding, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
+        coding.trim().eq_ignore_ascii_case("gzip") && weight.contains(|it| matches!(it, '1'..='9'))
+    })
 }
 
 async fn answer_own(visit: &Visit<'_>, name: &str, peer: DoorPeer, body: Incoming) -> DoorResponse {
@@ -202,7 +215,7 @@ async fn answer_own(visit: &Visit<'_>, name: &str, peer: DoorPeer, body: Incomin
     match name {
         "enter" => Box::pin(entrance::enter(visit)).await,
         "join" if is_call => Box::pin(joining::join(visit, &body)).await,
-        "me" if is_call => standing::show(visit).await,
+        "me" if is_call => standing::show(visit, WantedShortcuts::read(&body)).await,
         "leave" if is_call => Box::pin(standing::leave(visit)).await,
         "state" if is_call => with_body(JSON, PRIVATE, visit.room.view.load().public.clone()),
         "join" | "me" | "leave" => {

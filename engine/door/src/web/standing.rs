@@ -11,6 +11,7 @@ use sluice_client::{LeaveLineOutcome, Standstill, UserKey, WishObstacle};
 
 use super::permit;
 use super::responses::{DoorResponse, ResponseHeaders, error, json};
+use super::shortcuts::{GivenShortcuts, WantedShortcuts};
 use super::turn_report::TurnReport;
 use super::visit::Visit;
 use crate::room::{PlaceFate, RoomLine, RoomLines, RoomPhase, RoomView};
@@ -22,10 +23,6 @@ use crate::visitor::{
 /// How often a visitor who is not called asks again. The public state says when it is earlier.
 const UNCALLED_PAUSE: Duration = Duration::from_secs(15);
 
-/// The limits of the number of places that ask several times in each wave before they are called.
-const FRONT_PLACES_MIN: u64 = 32;
-const FRONT_PLACES_MAX: u64 = 2000;
-
 /// How soon a called visitor asks again after the cluster has given no answer.
 pub(super) const CALLED_PAUSE: Duration = Duration::from_secs(1);
 
@@ -36,6 +33,8 @@ struct TimedState<'a> {
     state: &'a VisitorState,
     #[serde(skip_serializing_if = "Option::is_none")]
     turn: Option<TurnReport>,
+    #[serde(flatten)]
+    given: GivenShortcuts,
     now_ms: u64,
 }
 
@@ -49,11 +48,13 @@ pub(super) struct RoomVisit<'a> {
     pub(super) keys: &'a DoorKeys,
     /// What its answer says about the visitor's turn.
     pub(super) report: Option<TurnReport>,
+    pub(super) wanted: WantedShortcuts,
+    pub(super) given: GivenShortcuts,
 }
 
 /// `POST /_sluice/me`. With the query `again`, a badge counts only if it can still buy. With
 /// `undecided`, a place that has never had a ticket gets none, because its visitor is choosing.
-pub(super) async fn show(visit: &Visit<'_>) -> DoorResponse {
+pub(super) async fn show(visit: &Visit<'_>, wanted: WantedShortcuts) -> DoorResponse {
     let view = visit.room.view.load_full();
     let keys = visit.room.keys.load_full();
     if let Some(keys) = keys.as_deref().filter(|keys| permit::is_needed(visit, &view, keys)) {
@@ -62,7 +63,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> DoorResponse {
         return with_state(visit, &VisitorState::New(invitation));
     }
     match RoomVisit::new(visit, &view, keys.as_deref()) {
-        Ok(room) => room.show().await,
+        Ok(room) => RoomVisit { wanted, ..room }.show().await,
         Err(state) => with_state(visit, &state),
     }
 }
@@ -106,7 +107,17 @@ impl<'a> RoomVisit<'a> {
                 Err(VisitorState::Admitted { is_new: false, paused: false }.into())
             }
             Some((lines, keys)) if lines.find(keys.line_id()).is_some() => {
-                Ok(Self { visit, view, lines, room: lines.front(), keys, report: None })
+                let (wanted, given) = Default::default();
+                Ok(Self {
+                    visit,
+                    view,
+                    lines,
+                    room: lines.front(),
+                    keys,
+                    report: None,
+                    wanted,
+                    given,
+                })
             }
             _ if view.facts.has_ended() => Err(VisitorState::Closed.into()),
             _ => Err(VisitorState::NotReady.into()),
@@ -114,7 +125,8 @@ impl<'a> RoomVisit<'a> {
     }
 
     pub(super) fn state(&self, state: &VisitorState) -> DoorResponse {
-        json(&TimedState { state, turn: self.report, now_ms: self.visit.door.clock.now().ms })
+        let now_ms = self.visit.door.clock.now().ms;
+        json(&TimedState { state, turn: self.report, given: self.given, now_ms })
     }
 
     /// The state of a visitor who has a badge.
@@ -148,8 +160,7 @@ impl<'a> RoomVisit<'a> {
         };
         // A cache can hide a short wave, and its last units would then go to later places.
         let settings = &self.room.line.state.settings;
-        let front = (2 * settings.tickets_per_wave()).clamp(FRONT_PLACES_MIN, FRONT_PLACES_MAX);
-        let is_in_front = position.is_some() && estimate.ahead.is_some_and(|ahead| ahead < front);
+        let is_in_front = position.is_some() && self.room.is_in_front(&estimate);
         if is_in_front && !estimate.should_claim {
             pause = pause.min(Duration::from_millis((settings.wave_ms / 3).into()));
         }
@@ -207,6 +218,11 @@ impl<'a> RoomVisit<'a> {
             return response;
         }
         let place = in_line.waiting_place(&kept);
+        if earlier.is_none()
+            && let Some(response) = in_line.quiet_place(&kept, &place)
+        {
+            return response;
+        }
         if self.visit.query() == "undecided" && !kept.was_admitted {
             return self.state(&VisitorState::Waiting(place));
         }
@@ -251,7 +267,8 @@ pub(super) fn account_number(login: Option<&LoginClaims>) -> u64 {
 }
 
 pub(super) fn with_state(visit: &Visit<'_>, state: &VisitorState) -> DoorResponse {
-    json(&TimedState { state, turn: None, now_ms: visit.door.clock.now().ms })
+    let now_ms = visit.door.clock.now().ms;
+    json(&TimedState { state, turn: None, given: GivenShortcuts::default(), now_ms })
 }
 
 pub(super) fn too_many_requests(wait: Duration) -> DoorResponse {

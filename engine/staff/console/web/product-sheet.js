@@ -9,7 +9,7 @@ import { banner, h, toast } from "./view.js";
 
 /** @param {import("./api.js").Session} session @param {() => unknown} reload */
 export function sheetButton(session, reload) {
-  /** @type {import("./upload.js").Taker} */
+  /** @param {import("./replies.js").UploadedStock} stock @param {import("./upload.js").Terms} terms */
   async function review({ meaning, products }, { takenMs, deliveryId }) {
     const delivery = meaning === "delivery_column" ? deliveryId : undefined;
     const sheet = { products, delivery, taken_ms: takenMs };

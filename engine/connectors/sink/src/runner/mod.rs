@@ -18,7 +18,7 @@ use sluice_connector_base::{
     Backoff, DestinationIdentity, GroupBinder, read_group, unless_stopped,
 };
 use sluice_protocol::event::PARTITIONS;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use self::newest_orders::NewestOrders;
 use crate::batch_limit::BatchLimit;
@@ -140,6 +140,7 @@ impl<'a> SinkRunner<'a> {
         self.confirm_binding().await?;
         let batch_max = self.sink.batch_max;
         let mut received = ReceivedMessages::default();
+        let mut last_start: Option<Instant> = None;
         loop {
             if self.last_check.elapsed() >= CHECK_INTERVAL {
                 self.confirm_binding().await?;
@@ -151,6 +152,13 @@ impl<'a> SinkRunner<'a> {
                     () = sleep_until(self.last_check + CHECK_INTERVAL) => continue,
                 }
             }
+            while let Some(due) = last_start.map(|start| start + received.gap(batch_max))
+                && due > Instant::now()
+            {
+                let read = timeout_at(due, read_group(consumer, batch_max - received.len())).await;
+                read.into_iter().for_each(|read| received.add(read, consumer.epoch()));
+            }
+            last_start = Some(Instant::now());
             if let Some(end) = received.end.take() {
                 return end.map_err(SinkError::from);
             }

@@ -24,6 +24,8 @@ use crate::published::{ItemBuyer, PublishedState};
 use crate::request::{FrameTexts, ReplicaOperation};
 use crate::time::Moment;
 
+const PREFETCHED_TICKETS: u16 = 32;
+
 /// An item of a basket or of a cart.
 pub(super) trait RunItem: Sized {
     type Command;
@@ -101,6 +103,10 @@ impl Frontend {
             if let Some(answer) = invalid {
                 self.pending_frames[key as usize].set_answers(item_index, len, answer);
                 continue;
+            }
+            if has_tickets && item_index % PREFETCHED_TICKETS == 1 {
+                let next = items[item_index.into()..].iter().take(PREFETCHED_TICKETS.into());
+                self.basket_scratch.prefetch_tickets(next.filter_map(|it| parts(it).1));
             }
             let alone = first.as_cart().filter(|_| may_share && len == 1);
             if let Some(item) = alone.filter(|_| !self.shared_refusals.is_empty()) {

@@ -10,6 +10,16 @@ use super::room_passage::TicketedUnits;
 use crate::ledger::demand::ProductDemand;
 use crate::ledger::outcome::Refusal;
 
+impl BasketScratch {
+    /// Long runs of purchases have the room of the last decision.
+    pub(super) fn prefetch_tickets<'a>(&self, tickets: impl Iterator<Item = &'a Ticket>) {
+        let sale = self.seen.first().and_then(|it| it.as_ref()?.rules()?.sale.as_ref());
+        if let Some(table) = sale.and_then(|sale| sale.tickets.as_ref()) {
+            table.prefetch(tickets.map(|ticket| ticket.claims().user.0));
+        }
+    }
+}
+
 impl BasketDecision<'_> {
     /// Gives each product of a purchase the first ticket of its sale. A sale that requires none
     /// takes only a valid one, for its tier. The log has the id of only one single-use ticket.

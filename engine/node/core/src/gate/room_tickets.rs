@@ -43,6 +43,12 @@ impl RoomTickets {
         self.holders.pin().get(&user).copied()
     }
 
+    /// Loads the standings of these users, so that their cache misses overlap.
+    pub(crate) fn prefetch(&self, users: impl Iterator<Item = u64>) {
+        let table = self.holders.pin();
+        users.for_each(|user| _ = std::hint::black_box(table.get(&user)));
+    }
+
     #[inline]
     pub(crate) fn summary(&self) -> RoomSummary {
         let flags = self.flags.load(Acquire);

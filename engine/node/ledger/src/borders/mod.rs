@@ -93,7 +93,7 @@ impl Ledger {
             sales: Sales::default(),
             drops: Drops::default(),
             limits: Limits::with_capacity(records, hash_key),
-            rooms: Rooms::default(),
+            rooms: Rooms::new(hash_key),
             lists: WaitLists::new(hash_key),
             groups: ConsumerGroups::default(),
         }

@@ -312,6 +312,9 @@ impl<'a> EntryApplier<'_, 'a> {
             if applier.lists.has_waiting_carts() {
                 applier.prefetch_lists(next);
             }
+            if next.first().is_some_and(|it| it.terms.names_lines()) {
+                applier.rooms.prefetch_holders(next);
+            }
         };
         self.apply_runs(items, CartCommand::shared, prefetch, |applier, items, texts| {
             let fits = applier.journal().check_event_limit();

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rkyv::{Archive, Deserialize, Serialize};
 
 use super::watch::HolderWatch;
+use crate::containers::{HashKey, SplitMap};
 
 /// The expiry of an applicant. It sorts after those of all tickets.
 pub(super) const NO_TICKET_YET: u64 = u64::MAX;
@@ -41,9 +42,9 @@ pub(crate) struct ProductPromise {
 }
 
 /// The admissions of one room, with their indexes and sums.
-#[derive(Default)]
 pub(super) struct RoomAdmissions {
-    by_user: BTreeMap<u64, RoomAdmission>,
+    hash_key: HashKey,
+    by_user: SplitMap<u64, RoomAdmission>,
     by_tier: BTreeMap<u8, TierAdmissions>,
     applicants: u64,
     /// By user and product id.
@@ -61,6 +62,11 @@ struct TierAdmissions {
 }
 
 impl RoomAdmissions {
+    pub(super) fn new(hash_key: HashKey) -> Self {
+        let (by_user, by_tier, promises, promised, watch) = Default::default();
+        Self { hash_key, by_user, by_tier, applicants: 0, promises, promised, watch }
+    }
+
     pub(super) fn applicants(&self) -> u64 {
         self.applicants
     }
@@ -69,13 +75,21 @@ impl RoomAdmissions {
         self.by_user.len() as u64 - self.applicants
     }
 
-    /// All admissions, sorted by user.
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_user.len() == 0
+    }
+
+    pub(super) fn sorted_by_user(&self) -> Vec<RoomAdmission> {
+        self.by_user.sorted_values()
+    }
+
+    /// All admissions, tier by tier.
     pub(super) fn iter(&self) -> impl Iterator<Item = &RoomAdmission> {
-        self.by_user.values()
+        self.by_tier.values().flat_map(|of_tier| &of_tier.sorted)
     }
 
     pub(super) fn get(&self, user: u64) -> Option<&RoomAdmission> {
-        self.by_user.get(&user)
+        self.by_user.get(user)
     }
 
     pub(super) fn ticket(&self, user: u64) -> Option<&RoomAdmission> {
@@ -135,7 +149,7 @@ impl RoomAdmissions {
 
     /// Moves the admission of `owner` with its products to `user`.
     pub(super) fn hand_over(&mut self, owner: u64, user: u64) {
-        let admission = RoomAdmission { user, ..self.by_user[&owner] };
+        let admission = RoomAdmission { user, ..*self.get(owner).expect("the owner is admitted") };
         let promises = self.promises.range((owner, 0)..=(owner, u64::MAX));
         let promises = promises.map(|(_, promise)| ProductPromise { user, ..*promise }).collect();
         self.remove(owner);
@@ -157,7 +171,7 @@ impl RoomAdmissions {
         of_tier.sorted.insert(admission);
         of_tier.units += u64::from(admission.units);
         self.applicants += u64::from(admission.is_applicant());
-        self.by_user.insert(admission.user, admission);
+        self.by_user.insert(admission.user, admission, self.hash_key);
         if !admission.is_applicant() {
             self.watch.note(admission.user);
         }
@@ -174,7 +188,7 @@ impl RoomAdmissions {
     }
 
     fn unlist(&mut self, user: u64) {
-        let Some(admission) = self.by_user.remove(&user) else { return };
+        let Some(admission) = self.by_user.remove(user) else { return };
         let of_tier = self.by_tier.get_mut(&admission.tier).expect("each admission has its tier");
         of_tier.sorted.remove(&admission);
         of_tier.units -= u64::from(admission.units);

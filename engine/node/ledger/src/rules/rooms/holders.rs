@@ -7,6 +7,7 @@ use sluice_protocol::line::LinePhase;
 
 use super::room::LedgerRoom;
 use super::{RoomCheck, Rooms};
+use crate::vocabulary::command::CartCommand;
 use crate::vocabulary::formats::Formats;
 
 /// What a room has for one user.
@@ -61,6 +62,17 @@ impl Rooms {
     /// Whether any cart may have a turn.
     pub(crate) fn has_turns(&self) -> bool {
         !self.shopping.is_empty()
+    }
+
+    /// Loads what these holds will look up, so that their cache misses overlap.
+    pub(crate) fn prefetch_holders(&self, holds: &[CartCommand]) {
+        for hold in holds {
+            let room = hold.terms.line().and_then(|(sale, _)| self.present.get(&sale));
+            let Some(LedgerRoom { admissions, added, .. }) = room else { continue };
+            let holder = hold.terms.ticket_holder;
+            let turns = (added.carts.of_holder(holder), added.carts.of_cart(hold.item.reserve.id));
+            std::hint::black_box((admissions.get(holder), turns));
+        }
     }
 
     /// Whether the room of this sale is still that of this line.

@@ -32,7 +32,7 @@ impl Rooms {
     }
 
     pub(crate) fn add_later(&mut self, line_id: u64, sale: u64, key: KeySecret, now_ms: u64) {
-        self.later.insert(line_id, LedgerRoom::new(line_id, sale, key, now_ms));
+        self.later.insert(line_id, LedgerRoom::new(line_id, sale, key, now_ms, self.hash_key));
     }
 
     /// Removes a later room, and returns its last public state.
@@ -112,7 +112,7 @@ impl Rooms {
 
     /// Adds the next later room of an image. `None` if it is invalid.
     pub(crate) fn load_later(&mut self, row: LaterRoomRow, now_ms: u64) -> Option<()> {
-        let mut room = LedgerRoom::from_row(row.room, now_ms)?;
+        let mut room = LedgerRoom::from_row(row.room, now_ms, self.hash_key)?;
         row.moved.into_iter().all(|moved| room.moved.put(moved)).then_some(())?;
         self.later.insert(room.state.id, room).is_none().then_some(())
     }

@@ -62,6 +62,7 @@ use sluice_protocol::ticket::{KeySecret, TicketFault};
 
 use self::room::LedgerRoom;
 use crate::borrower::borrower;
+use crate::containers::HashKey;
 use crate::rules::journal::Journal;
 use crate::state::applied_log::AppliedLog;
 use crate::state::catalogue::Sales;
@@ -96,8 +97,8 @@ borrower! {
 const STEP_MS: u64 = 250;
 
 /// All rooms, by the id of their sale.
-#[derive(Default)]
 pub(crate) struct Rooms {
+    hash_key: HashKey,
     present: BTreeMap<u64, LedgerRoom>,
     /// The rooms of later draws, by their own id.
     later: BTreeMap<u64, LedgerRoom>,
@@ -118,6 +119,21 @@ pub(crate) struct Rooms {
 }
 
 impl Rooms {
+    pub(crate) fn new(hash_key: HashKey) -> Self {
+        Self {
+            hash_key,
+            present: BTreeMap::new(),
+            later: BTreeMap::new(),
+            steps: BTreeSet::new(),
+            deadlines: BTreeSet::new(),
+            changed: BTreeSet::new(),
+            occupied: BTreeSet::new(),
+            shopping: BTreeSet::new(),
+            is_disk_full: false,
+            products_read: AtomicU64::new(0),
+        }
+    }
+
     pub(crate) fn len(&self) -> u32 {
         self.present.len() as u32
     }
@@ -227,9 +243,10 @@ impl Rooms {
     pub(crate) fn load_added(
         &mut self,
         (sale, line_id): (u64, u64),
-        added: AddedState,
+        mut added: AddedState,
     ) -> Option<()> {
         self.find(sale, line_id)?;
+        added.carts.index_loaded(self.hash_key);
         if !added.carts.is_empty() && !self.is_later(sale, line_id) {
             self.shopping.insert(sale);
         }
@@ -268,7 +285,7 @@ impl Rooms {
     }
 
     pub(crate) fn add(&mut self, line_id: u64, sale: u64, ordering_key: KeySecret, now_ms: u64) {
-        self.put(LedgerRoom::new(line_id, sale, ordering_key, now_ms));
+        self.put(LedgerRoom::new(line_id, sale, ordering_key, now_ms, self.hash_key));
     }
 
     pub(crate) fn set_disk_full(&mut self, is_full: bool) {
@@ -294,11 +311,14 @@ impl Rooms {
                 }
                 (row.extras.is_empty() == appendix.is_empty()).then_some(row)
             });
-            let room = row.and_then(|row| LedgerRoom::from_row(row, log.now_ms())).filter(|room| {
-                let previous = self.present.last_key_value().map_or(0, |(sale, _)| *sale);
-                let key = sales.get(room.state.sale).and_then(|sale| sale.line_key);
-                room.state.sale > previous && key.is_some_and(|key| key.line_id == room.state.id)
-            });
+            let room = row
+                .and_then(|row| LedgerRoom::from_row(row, log.now_ms(), self.hash_key))
+                .filter(|room| {
+                    let previous = self.present.last_key_value().map_or(0, |(sale, _)| *sale);
+                    let key = sales.get(room.state.sale).and_then(|sale| sale.line_key);
+                    room.state.sale > previous
+                        && key.is_some_and(|key| key.line_id == room.state.id)
+                });
             self.put(room.ok_or(ImageError::Damaged("a room is invalid"))?);
         }
         Ok(())

@@ -49,7 +49,7 @@ impl RoomCheck<'_> {
     /// The same for its tickets and applicants alone, without the users who only wish for units.
     pub(super) fn has_promised_to_admitted(&self, sale: u64, demand: &BasketDemand) -> bool {
         let room = self.rooms.present.get(&sale).filter(|room| self.keeps_promises(room));
-        room.filter(|room| room.admissions.iter().next().is_some()).is_some_and(|room| {
+        room.filter(|room| !room.admissions.is_empty()).is_some_and(|room| {
             let taken = self.taken_by(demand);
             let unnamed = |slot| self.unpromised_units(room, self.stock.get(slot), 0).1;
             taken.values().any(|((slot, _), units)| unnamed(*slot) < *units)
@@ -82,9 +82,7 @@ impl RoomCheck<'_> {
     fn needs_units(&self, room: &LedgerRoom, taken: &TakenUnits, holder: Option<u64>) -> bool {
         let sale = room.state.sale;
         taken.values().any(|(part, units)| self.takes_promised(sale, *part, *units, holder))
-            || holder.is_none()
-                && room.admissions.iter().next().is_some()
-                && self.further_lack(room, taken) > 0
+            || holder.is_none() && !room.admissions.is_empty() && self.further_lack(room, taken) > 0
     }
 
     /// How many promised units the sum of all products would lack because of the taken ones.
@@ -139,7 +137,7 @@ impl RoomCheck<'_> {
         let all = [earlier, &[*wanted]].concat();
         let rooms = self.rooms.present.values();
         rooms
-            .filter(|room| self.keeps_promises(room) && room.admissions.iter().next().is_some())
+            .filter(|room| self.keeps_promises(room) && !room.admissions.is_empty())
             .map(|room| self.lack_after(room, &all).saturating_sub(self.lack_after(room, earlier)))
             .max()
             .unwrap_or(0)

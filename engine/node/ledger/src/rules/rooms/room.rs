@@ -31,6 +31,7 @@ use super::givers::PlaceGivers;
 use super::lots::AddressLots;
 use super::turns::RoomTurns;
 use super::wishes::{RoomWish, RoomWishes};
+use crate::containers::HashKey;
 use crate::state::early_list::EarlyList;
 use crate::vocabulary::command::WireBytes;
 use crate::vocabulary::outcome::{Outcome, Refusal, check_range};
@@ -188,7 +189,13 @@ pub(crate) struct LedgerRoom {
 }
 
 impl LedgerRoom {
-    pub(crate) fn new(id: u64, sale: u64, ordering_key: KeySecret, now_ms: u64) -> Self {
+    pub(crate) fn new(
+        id: u64,
+        sale: u64,
+        ordering_key: KeySecret,
+        now_ms: u64,
+        hash_key: HashKey,
+    ) -> Self {
         let state = RoomState {
             id,
             sale,
@@ -209,13 +216,13 @@ impl LedgerRoom {
             issued: 0,
             used: 0,
         };
-        Self::with_state(state)
+        Self::with_state(state, hash_key)
     }
 
-    fn with_state(state: RoomState) -> Self {
+    fn with_state(state: RoomState, hash_key: HashKey) -> Self {
         Self {
             state,
-            admissions: RoomAdmissions::default(),
+            admissions: RoomAdmissions::new(hash_key),
             wishes: RoomWishes::default(),
             survey: None,
             moved: PlaceGivers::default(),
@@ -245,7 +252,7 @@ impl LedgerRoom {
 
     /// Whether the room has a record of any user.
     pub(super) fn has_users(&self) -> bool {
-        self.admissions.iter().next().is_some() || self.wishes.with_places().next().is_some()
+        !self.admissions.is_empty() || self.wishes.with_places().next().is_some()
     }
 
     pub(crate) fn settings(&self) -> LineSettings {
@@ -361,12 +368,12 @@ impl LedgerRoom {
             promises: self.admissions.promises().copied().collect(),
             survey: self.survey.clone(),
         };
-        let admissions = self.admissions.iter().copied().collect();
+        let admissions = self.admissions.sorted_by_user();
         RoomRow { state: self.state.clone(), admissions, extras }
     }
 
     /// Loads a room from an image with this ledger time. `None` if it contradicts itself.
-    pub(super) fn from_row(row: RoomRow, now_ms: u64) -> Option<Self> {
+    pub(super) fn from_row(row: RoomRow, now_ms: u64, hash_key: HashKey) -> Option<Self> {
         let RoomRow { state, admissions, extras } = row;
         let settings = LineSettings::from(state.settings);
         let is_valid_cursor = |cursor: &TierCursor| {
@@ -394,7 +401,7 @@ impl LedgerRoom {
             && admissions.len() <= LINE_TICKETS_MAX
             && admissions.is_sorted_by(|admission, next| admission.user < next.user)
             && admissions.iter().all(is_valid_admission);
-        let mut room = is_valid.then(|| Self::with_state(state))?;
+        let mut room = is_valid.then(|| Self::with_state(state, hash_key))?;
         admissions.into_iter().for_each(|admission| room.admissions.put(admission));
         room.with_extras(extras)
     }

@@ -66,7 +66,7 @@ impl Rooms {
         }
         let lasts_ms = PASSED_TICKET_TIMES * u64::from(next.settings().ticket_ms);
         let expires_ms = next.room_ms().saturating_add(lasts_ms);
-        for ticket in ended.admissions.iter().filter(|it| !it.is_applicant()) {
+        for ticket in ended.admissions.sorted_by_user().iter().filter(|it| !it.is_applicant()) {
             next.add_tier(ticket.tier, 0);
             next.admissions.put(RoomAdmission { position: 0, expires_ms, ..*ticket });
             next.state.issued += 1;
@@ -229,7 +229,8 @@ impl Reception<'_, '_> {
     fn begin_turn(&mut self, sale: u64, begun: &TurnBegun) {
         let room = self.rooms.present.get_mut(&sale).expect("the sale has a room");
         let ends_ms = room.room_ms().saturating_add(self.drops.turn_ms(sale).into());
-        room.added.carts.put(CartTurn::new(begun.cart().0, begun.holder().0, begun.tier, ends_ms));
+        let turn = CartTurn::new(begun.cart().0, begun.holder().0, begun.tier, ends_ms);
+        room.added.carts.put(turn, self.rooms.hash_key);
         self.rooms.shopping.insert(sale);
     }
 }
