@@ -166,11 +166,14 @@ async fn admit(client: Client, number: u32) -> Result<(u32, Option<Ticket>), Ben
         return Err(BenchError::CheckFailed("a buyer has got no place"));
     };
     loop {
-        match client.claim_ticket("costs", user.as_str(), &place, 1).await? {
-            ClaimOutcome::Admitted { ticket, .. } => return Ok((number, Some(ticket))),
-            ClaimOutcome::Queueing { retry_after, .. } => tokio::time::sleep(retry_after).await,
-            other => return Err(BenchError::Protocol(format!("a claim has got {other:?}"))),
+        let claim = client.claim_ticket("costs", user.as_str(), &place, 1).await?;
+        if let ClaimOutcome::Admitted { ticket, .. } = claim {
+            return Ok((number, Some(ticket)));
         }
+        let ClaimOutcome::Queueing { retry_after, .. } = claim else {
+            return Err(BenchError::Protocol(format!("a claim has got {claim:?}")));
+        };
+        tokio::time::sleep(retry_after).await;
     }
 }
 

@@ -1,5 +1,5 @@
-//! The services of `sluice prepare`, with a loopback address for each of three hosts. The first host
-//! also runs the door, the sink and the backup.
+//! The services of `sluice prepare`, with a loopback address for each of three hosts. The first
+//! host also runs the door, the sink and the backup.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr};

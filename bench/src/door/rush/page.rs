@@ -120,6 +120,7 @@ impl WaitingPage<'_> {
             sleep(pause.mul_f64(1.0 + fastrand::f64() / 2.0)).await;
         }
         self.asked = (Instant::now(), asked_state);
+        self.crowd.tickets.update(|count| count + u32::from(self.me.is_new));
         Ok(())
     }
 
@@ -143,8 +144,7 @@ impl WaitingPage<'_> {
         let mut next_poll = Instant::now() + self.shared.poll;
         loop {
             match self.me.state.as_str() {
-                "admitted" if self.me.is_new => self.crowd.tickets.update(|count| count + 1),
-                "admitted" if !self.me.paused => return Ok(true),
+                "admitted" if !self.me.is_new && !self.me.paused => return Ok(true),
                 "sold_out" => return Ok(false),
                 "waiting" if self.shared.phase == "sold_out" => return Ok(false),
                 "waiting" | "admitted" | "not_ready" => {}

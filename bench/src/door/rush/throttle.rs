@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-const PERIOD: Duration = Duration::from_millis(20);
+const PERIOD: Duration = Duration::from_millis(100);
 
 /// The process runs freely again when this value is dropped.
 pub(super) struct ProcessThrottle(Option<(Sender<()>, JoinHandle<()>)>);

@@ -133,19 +133,24 @@ impl Frontend {
             let mut request = arrival.request(item_index, attempt);
             request.ticket = ticket.copied().map(Box::new);
             request.basket = Some(basket);
-            if self.try_basket(&mut request, &mut routed, is_confirmed, now) {
-                continue;
-            }
-            if self.deferred_items + arrival.crowd.len() < self.limits.deferred_max {
-                self.counts.deferred += len as u64;
-                self.defer(request);
-            } else {
-                let busy = Answer::busy(BUSY_RETRY_MS);
-                self.pending_frames[key as usize].set_answers(item_index, len, busy);
+            if !self.try_basket(&mut request, &mut routed, is_confirmed, now) {
+                self.defer_if_possible(request, len, &arrival);
             }
         }
         self.defer_crowd(arrival);
         self.dispatch(&mut routed, key);
+    }
+
+    /// Answers the `len` items of a new request with `Busy` if too many wait already.
+    #[inline]
+    fn defer_if_possible(&mut self, request: DeferredRequest, len: usize, arrival: &FrameArrival) {
+        if self.deferred_items + arrival.crowd.len() < self.limits.deferred_max {
+            self.counts.deferred += len as u64;
+            self.defer(request);
+        } else {
+            let busy = Answer::busy(BUSY_RETRY_MS);
+            self.pending_frames[arrival.frame as usize].set_answers(request.item_index, len, busy);
+        }
     }
 
     #[inline]

@@ -177,9 +177,7 @@ impl SharedRefusal {
         let access = context.access_check(self.product.rules(), Some(ticket), context.applied);
         access.record_verdict(&mut attempt);
         *signature = attempt.signature;
-        let ProductDemand { product, ordered, .. } = self.demand;
-        let units =
-            TicketedUnits { product, of_product: ordered, of_sale: ordered, has_components: false };
+        let units = TicketedUnits::of_one(self.demand.product, self.demand.ordered);
         Some(access.room_passage(&attempt, attempt.command.ticket, units))
     }
 

@@ -147,12 +147,7 @@ impl DecisionContext<'_> {
             return self.reject(AccessRejection::Refusal(unknown), &access, attempt);
         };
         let published = product_gate.state.read_with_rules(rules);
-        let borrows_tokens = |rules: &ProductRules| {
-            !rules.components.is_empty()
-                || rules.joint.is_some()
-                || (rules.round != 0 && product_gate.has_second_gate())
-        };
-        if rules.as_deref().is_some_and(borrows_tokens) {
+        if rules.as_deref().is_some_and(|rules| borrows_tokens(rules, product_gate)) {
             return ReserveDecision::AsBasket;
         }
         let at = LedgerPosition {
@@ -174,12 +169,8 @@ impl DecisionContext<'_> {
         let sale = rules.map_or(0, ProductRules::sale_id);
         let mut item = ProductDemand::single(slot, sale, offer, quantity, credentials.ticket);
         item.round = rules.map_or(0, |rules| rules.round);
-        let passage = ticket.map(|_| {
-            let units = quantity.into();
-            let wanted =
-                TicketedUnits { product, of_product: units, of_sale: units, has_components: false };
-            (item.product, access.room_passage(attempt, credentials.ticket, wanted))
-        });
+        let wanted = TicketedUnits::of_one(product, quantity.into());
+        let passage = ticket.map(|_| (product, access.room_passage(attempt, item.ticket, wanted)));
         let passages = passage.as_slice();
         let view = PublishedView { at, clock_ms: access.clock_ms, ban: credentials.ban, passages };
         match check_item(&view, &item, NO_COMPONENTS) {
@@ -403,4 +394,12 @@ pub(super) fn to_attempt(
             Some(published.refusals.key(&ReserveCommand { product, ..command }, ticket));
     }
     attempt
+}
+
+/// Whether a reserve needs other tokens than those of its product, as a basket does.
+#[inline]
+fn borrows_tokens(rules: &ProductRules, gate: &ProductGate) -> bool {
+    !rules.components.is_empty()
+        || rules.joint.is_some()
+        || (rules.round != 0 && gate.has_second_gate())
 }

@@ -44,6 +44,14 @@ pub(super) struct TicketedUnits {
     pub(super) has_components: bool,
 }
 
+impl TicketedUnits {
+    /// Those of an order with one product that has no components.
+    #[inline]
+    pub(super) fn of_one(product: u64, units: u64) -> Self {
+        Self { product, of_product: units, of_sale: units, has_components: false }
+    }
+}
+
 impl RoomPassage {
     /// Whether the replica must check a product that the rule has decided in the published view.
     pub(super) fn needs_ledger(&self, wanted: &ProductDemand) -> bool {

@@ -5,7 +5,6 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use foldhash::fast::RandomState;
 use sluice_client::Cart;
 use sluice_client::passed_on::write_refusal_key;
 use sluice_protocol::Answer;
@@ -27,7 +26,7 @@ pub struct SharedRefusal {
 /// The recent refusals of one net thread.
 #[derive(Default)]
 pub(crate) struct RefusalTexts {
-    by_key: HashMap<Box<[u8]>, Arc<SharedRefusal>, RandomState>,
+    by_key: HashMap<Box<[u8]>, Arc<SharedRefusal>>,
     key_bytes: usize,
     /// Kept only to reuse its memory.
     key: Vec<u8>,

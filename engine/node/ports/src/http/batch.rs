@@ -11,7 +11,6 @@ use std::collections::{HashSet, VecDeque};
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use foldhash::fast::RandomState;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -253,7 +252,7 @@ impl CallBatch {
     fn start_group(&mut self) {
         let start = self.group.end;
         let rest = &self.commands[start..];
-        let mut ids = HashSet::with_capacity_and_hasher(rest.len(), RandomState::default());
+        let mut ids = HashSet::with_capacity(rest.len());
         let is_repeated = |command| ids_of(command).into_iter().flatten().any(|id| !ids.insert(id));
         // The two ids of a return can be equal, and a group must not be empty.
         let len = rest.iter().position(is_repeated).map_or(rest.len(), |len| len.max(1));

@@ -6,7 +6,8 @@
 //! - `product_holds`: its queues of holds; `product_returns`: its return terms and folded records
 //! - `tiers`: its early opening, own limits and set-aside units
 //! - `offer`: the terms that a drop gives it; `selling`: which terms a new order meets
-//! - `sales`: sets of products with a schedule, ticket keys and rate limits
+//! - `sales`: sets of products with a schedule, ticket keys and rate limits;
+//!   `sale_settings`: their valid values
 //! - `sale_terms`: their limits; `deal_marks`: their deals; `sale_index`: finds certain products of
 //!   a sale
 
@@ -19,6 +20,7 @@ mod product_returns;
 mod product_state;
 mod product_table;
 mod sale_index;
+mod sale_settings;
 mod sale_terms;
 mod sales;
 mod selling;
@@ -33,7 +35,8 @@ pub(crate) use self::product_holds::{HoldQueue, ProductHolds};
 pub(crate) use self::product_returns::ProductReturns;
 pub use self::product_state::ProductState;
 pub(crate) use self::product_table::Stock;
+pub(crate) use self::sale_settings::check_sale_settings;
 pub use self::sales::{DropMarks, LedgerSale};
-pub(crate) use self::sales::{LineKey, NO_SALE, SaleKey, Sales, check_sale_settings};
+pub(crate) use self::sales::{LineKey, NO_SALE, SaleKey, Sales};
 pub(crate) use self::selling::UNLIMITED_UNITS;
 pub use self::tiers::ProductTiers;

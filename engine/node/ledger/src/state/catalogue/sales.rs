@@ -12,21 +12,20 @@ use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::drops::SalePause;
 use sluice_protocol::key_limit::KeyLimit;
-use sluice_protocol::limits::{RATE_PERIOD_MS_MAX, SALE_KEYS_MAX, SALE_USER_LIMIT_MAX, SALES_MAX};
+use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_USER_LIMIT_MAX, SALES_MAX};
 use sluice_protocol::line::LINE_KEY_ID;
-use sluice_protocol::sale::{
-    KeyView, RateLimit, SaleName, SaleSettings, SaleSettingsRecord, SaleView,
-};
+use sluice_protocol::sale::{KeyView, SaleName, SaleSettings, SaleSettingsRecord, SaleView};
 use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::{KeySecret, SECRET_LEN, TicketKey};
-use sluice_protocol::{DropRound, RefusedField, UserId};
+use sluice_protocol::{DropRound, UserId};
 use zerocopy::IntoBytes;
 
 use super::deal_marks::DealMarks;
 use super::product::LedgerProduct;
 use super::sale_index::SaleIndex;
+use super::sale_settings::check_sale_settings;
 use crate::vocabulary::command::WireBytes;
-use crate::vocabulary::outcome::{Refusal, check_range};
+use crate::vocabulary::outcome::Refusal;
 
 /// The sale id of a product that belongs to no sale.
 pub(crate) const NO_SALE: u64 = 0;
@@ -476,26 +475,4 @@ impl Sales {
     pub(crate) fn is_room_off(&self, sale: u64) -> bool {
         self.get(sale).is_some_and(|sale| sale.is_room_off())
     }
-}
-
-/// Refuses the first invalid setting.
-pub(crate) fn check_sale_settings(settings: &SaleSettings) -> Result<(), Refusal> {
-    let SaleSettings { opens_ms, closes_ms, user_rate, sale_rate, .. } = *settings;
-    if !settings.schedule().is_valid_for_sale() {
-        return Err(Refusal::out_of_range(
-            RefusedField::ClosesMs,
-            closes_ms,
-            opens_ms + 1,
-            u64::MAX,
-        ));
-    }
-    for rate in [user_rate, sale_rate].into_iter().filter(|rate| *rate != RateLimit::NONE) {
-        let [requests, period_ms, burst, period_ms_max] =
-            [rate.requests, rate.period_ms, rate.burst, RATE_PERIOD_MS_MAX].map(u64::from);
-        let burst_max = (period_ms_max * requests / period_ms.max(1)).min(u32::MAX.into());
-        check_range(RefusedField::RateRequests, requests, 1, u32::MAX.into())?;
-        check_range(RefusedField::RatePeriodMs, period_ms, 1, period_ms_max)?;
-        check_range(RefusedField::RateBurst, burst, 1, burst_max)?;
-    }
-    Ok(())
 }
