@@ -36,6 +36,25 @@ mod thorough {
     }
 
     #[test]
+    #[ignore = "needs PostgreSQL, and installs the packages"]
+    fn each_unit_of_a_rush_reaches_postgres_and_a_buyer_joins_with_three_requests() {
+        let command = "door rush --buyers 500 --units 50 --arriving 1 --door-time 50";
+        let report = report(&command.split(' ').collect::<Vec<_>>());
+        assert_eq!([&report["tickets"], &report["sold"]], [50, 50], "{report}");
+        assert_eq!(report["arriving"]["requests_per_buyer"], 3.0, "{report}");
+        assert!(report["selling"]["cpu_us_per_buyer"]["leader"].as_f64() > Some(0.0), "{report}");
+    }
+
+    #[test]
+    #[ignore = "keeps both cores busy for many seconds"]
+    fn each_job_has_a_cost_with_a_ticket() {
+        let report = report(&["ticket-costs", "--rounds", "1", "--buyers", "1000"]);
+        let rows = report["rows"].as_array().unwrap();
+        assert_eq!(rows.len(), 3, "{report}");
+        assert!(rows.iter().all(|row| row["ratio"].as_f64() > Some(0.0)), "{report}");
+    }
+
+    #[test]
     #[ignore = "needs nginx and wrk"]
     fn the_door_and_nginx_answer_each_job() {
         let command = "door speed --visitors 200 --rounds 1 --seconds 1";
