@@ -276,21 +276,24 @@ test("each hold of a rush gets the result that it would get alone", async () => 
   const proxy = createServer((outer) => {
     const inner = connect(port, "127.0.0.1");
     inner.pipe(outer);
-    outer.on("data", (bytes) => (!lost && bytes.includes("lost") ? ((lost = String(bytes)), outer.destroy()) : inner.write(bytes)));
+    outer.on("data", (bytes) => (!lost && bytes.includes("lost") ? ((lost = String(bytes)), outer.destroy()) : inner.write(Uint8Array.from(bytes))));
     outer.on("close", () => inner.destroy());
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   const rushed = new Shop(`http://127.0.0.1:${Object(proxy.address()).port}`, { timeoutMs: 60_000 });
   let carts = 0;
-  const crowd = (size) => Array.from({ length: size }, () => rushed.hold(`rush-${carts++}`, `buyer-${carts}`, gone));
-  /** Sends the calls among refused ones, after a wave that has shown the rush. */
+  const crowd = (size = 0) => Array.from({ length: size }, () => expect("refused", rushed.hold(`rush-${carts++}`, `buyer-${carts}`, gone)));
+  /**
+   * Sends the calls among refused ones, after a wave that has shown the rush.
+   * @param {() => Promise<{ kind: string }>[]} makeCalls
+   */
   async function amid(makeCalls) {
     await Promise.all(crowd(100));
     const [before, own, after] = [crowd(20), makeCalls(), crowd(20)];
     const [first, results, last] = await Promise.all([Promise.all(before), Promise.allSettled(own), Promise.all(after)]);
     assert.deepEqual([...first, ...last], Array(40).fill(alone));
     assert.ok(last[0] !== last[1] && last[0].items !== last[1].items && last[0].items[0] !== last[1].items[0]);
-    return results.map((it) => it.value?.kind ?? it.reason.name);
+    return results.map((it) => (it.status === "fulfilled" ? it.value.kind : it.reason.name));
   }
 
   const names = ['a","b",["rush-left",1]],["hold","c', "é\n\\", "\ud800", "x".repeat(123)];
