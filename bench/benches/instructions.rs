@@ -71,10 +71,10 @@ const JOBS: [CountedJob; 4] = [
         baseline: 18_483,
     },
     CountedJob {
-        name: "a refused purchase",
+        name: "a refused purchase in a batch",
         run: |count| hold_purchases(1, count),
         requests: PURCHASES,
-        baseline: 6_274,
+        baseline: 3_418,
     },
 ];
 

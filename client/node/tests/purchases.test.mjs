@@ -267,7 +267,7 @@ test("a buyer whose payment has failed can try again", async () => {
   await expect("sold", shop.settle(second.reference, "pi_2"));
 });
 
-test("each hold of a rush gets the result that it would get alone", async () => {
+test("each hold of a rush gets the result that it would get alone", async (context) => {
   const [gone, left] = [await drop("rush-gone"), await drop("rush-left")];
   for (const cart of ["won-1", "won-2"]) await expect("held", shop.hold(cart, cart, gone));
   const alone = await expect("refused", shop.hold("rush", "ada", gone));
@@ -281,6 +281,10 @@ test("each hold of a rush gets the result that it would get alone", async () => 
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   const rushed = new Shop(`http://127.0.0.1:${Object(proxy.address()).port}`, { timeoutMs: 60_000 });
+  context.after(() => {
+    rushed.close();
+    proxy.close();
+  });
   let carts = 0;
   const crowd = (size = 0) => Array.from({ length: size }, () => expect("refused", rushed.hold(`rush-${carts++}`, `buyer-${carts}`, gone)));
   /**
@@ -298,8 +302,11 @@ test("each hold of a rush gets the result that it would get alone", async () => 
 
   const names = ['a","b",["rush-left",1]],["hold","c', "é\n\\", "\ud800", "x".repeat(123)];
   assert.deepEqual(await amid(() => names.map((name) => rushed.hold(name, "ada", gone))), ["refused", "refused", "RangeError", "RejectedError"]);
-  const edits = () => [rushed.hold("won-1", "won-1", gone), rushed.hold("e", "ada", left), rushed.show("e"), rushed.release("e", "ada"), rushed.show("e")];
-  assert.deepEqual(await amid(edits), ["held", "held", "held_cart", "released", "empty_cart"]);
+  // A read waits for the earlier calls of its cart, but no later call waits for a read.
+  const edits = () => [rushed.hold("won-1", "won-1", gone), rushed.hold("e", "ada", left), rushed.show("e")];
+  assert.deepEqual(await amid(edits), ["held", "held", "held_cart"]);
+  const release = () => [rushed.hold("e", "ada", left), rushed.release("e", "ada"), rushed.show("e")];
+  assert.deepEqual(await amid(release), ["held", "released", "empty_cart"]);
 
   assert.deepEqual(await amid(() => [rushed.hold("lost", "ada", left), rushed.release("lost", "ada")]), ["held", "released"]);
   const late = connect(port, "127.0.0.1");
@@ -307,8 +314,6 @@ test("each hold of a rush gets the result that it would get alone", async () => 
   await once(late, "data");
   await expect("empty_cart", shop.show("lost"));
   late.destroy();
-  rushed.close();
-  proxy.close();
 });
 
 test("a delayed attempt undoes no later edit", async () => {
