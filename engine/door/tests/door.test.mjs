@@ -71,7 +71,10 @@ it("says that the sale is sold out, and goes on after a restock", LIMIT, async (
   await sluice("product put BOOT --stock 0");
   await sluice("sale product add drop BOOT");
   await sluice("sale open drop");
-  await reserve(sluice, await visit("/checkout"));
+  const first = await visit("/checkout");
+  await sees(first, "Please choose");
+  await choose(first, /SHOE/);
+  await reserve(sluice, first);
   const page = await visit("/checkout");
   await sees(page, "Everything is in carts");
   await choose(page, /BOOT/);
@@ -213,19 +216,26 @@ it("says what to do if its script fails to load, and keeps a place without its w
   await inShop(page);
 });
 
-it("stops after one join if the cookies do not come back", LIMIT, async (test) => {
-  const { sluice, door, visit } = await startSite(test);
-  const page = await visit("/");
-  await page.route("**/_sluice/join", async (route) => {
-    const json = await (await route.fetch()).json();
-    await page.context().clearCookies();
-    await route.fulfill({ json });
+for (const lost of ["me,join", "join"]) {
+  it(`stops after one join if the cookies of ${lost} do not come back`, LIMIT, async (test) => {
+    const { sluice, door, visit } = await startSite(test);
+    const page = await visit("/");
+    await page.route(new RegExp(`/_sluice/(${lost.replace(",", "|")})\\b`), async (route) => {
+      const json = await (await route.fetch()).json();
+      await page.context().clearCookies();
+      await route.fulfill({ json });
+    });
+    const joined = page.waitForResponse("**/_sluice/join");
+    await page.goto(`${door.url}/checkout`);
+    await joined;
+    // Its first cookie has come back, so it notices the loss only when it asks next.
+    if (lost === "join") await sluice("sale open drop");
+    await sees(page, "Please allow cookies");
+    await inspect(page, "door-no-cookies");
+    const { early_joins: early, late_joins: late } = await sluice("line show drop");
+    assert.deepEqual([early, late], [1, 0]);
   });
-  await page.goto(`${door.url}/checkout`);
-  await sees(page, "Please allow cookies");
-  await inspect(page, "door-no-cookies");
-  assert.equal((await sluice("line show drop")).early_joins, 1);
-});
+}
 
 it("replaces stale cookies, and never leaves the site", LIMIT, async (test) => {
   const { sluice, door, visit } = await startSite(test);

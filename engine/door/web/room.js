@@ -132,7 +132,7 @@ async function join() {
     if (!isFirst) takeState(await askAboutMe());
     if (!("puzzle" in me)) break;
     const result = await sendJoin({ puzzle: offer.puzzle, answer, captcha, is_first: isFirst });
-    hasJustJoined = (result?.state === "waiting" && !result.is_quiet) || result?.state === "admitted";
+    hasJustJoined = result?.state === "waiting" || result?.state === "admitted";
     takeState(result ?? (await askAboutMe()));
   }
   isAgain = false;
@@ -186,7 +186,8 @@ function followQuietPlace() {
 
 /** @returns {number} How long the visitor's state stays valid, in milliseconds. */
 function pause() {
-  if (hasJustJoined || badgesInRow) return 0;
+  const isQuiet = me.state === "waiting" && me.is_quiet;
+  if ((hasJustJoined && !isQuiet) || badgesInRow) return 0;
   if (followQuietPlace()) return QUIET_PAUSE_MS;
   // Its turn has come near, or this cache is older than the last answer.
   if (me.state === "waiting" && me.is_quiet) return Math.min(me.retry_after_ms, SHORT_PAUSE_MS);
