@@ -131,8 +131,8 @@ class Guide(unittest.TestCase):
                     deliver(chance.choice(payments[-5:]))
                 case "bank" if waiting := [it for it in payments if it["status"] == "processing"]:
                     chance.choice(waiting)["status"] = chance.choice(["succeeded", "requires_payment_method"])
-                case "exchange" if isinstance(paid := shop.show(cart), PaidCart):
-                    command = ["sluice", "exchange", paid.order, "SNK-AIR-42", "--for", "SNK-AIR-42"]
+                case "exchange" if paid := [it for it in map(shop.show, carts) if isinstance(it, PaidCart)]:
+                    command = ["sluice", "exchange", paid[-1].order, "SNK-AIR-42", "--for", "SNK-AIR-42"]
                     subprocess.run(command, stdout=subprocess.DEVNULL, check=False)
                 case "other shop" if payments:
                     other = payments[-1] | {"id": f"pi_other_{step}", "status": "requires_capture"}
