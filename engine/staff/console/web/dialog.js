@@ -50,7 +50,11 @@ export function ask({ title, content, confirm, act, cancel = "Cancel", isDangero
   document.body.append(dialog);
   dialog.showModal();
   // A long text without a control must be scrollable by keyboard too.
-  if (body.scrollHeight > body.clientHeight) body.tabIndex = 0;
+  const allowFocus = () => {
+    if (body.scrollHeight > body.clientHeight) body.tabIndex = 0;
+  };
+  allowFocus();
+  new ResizeObserver(allowFocus).observe(body);
   return { body, submit, closed, close: () => dialog.close() };
 }
 
