@@ -83,10 +83,10 @@ impl SweepNode {
         self.frontend.drain_replies().next().map(|reply| reply.items)
     }
 
-    /// Lets a second pass, after which the node writes a time entry.
-    pub(super) fn pass_second(&mut self) {
-        self.now.mono_ms += 1000;
-        self.now.system_ms += 1000;
+    /// After a second or more, the node writes a time entry.
+    pub(super) fn pass_ms(&mut self, duration_ms: u64) {
+        self.now.mono_ms += duration_ms;
+        self.now.system_ms += duration_ms;
         self.run_until_idle();
     }
 

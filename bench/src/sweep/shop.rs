@@ -94,7 +94,7 @@ impl SweepShop {
             if !reply.as_ref().is_some_and(is_busy) {
                 break;
             }
-            self.node.pass_second();
+            self.node.pass_ms(1000);
             reply = self.node.call(request, TextList::new().into());
         }
         check(request.operation().name(), reply, status)
@@ -151,7 +151,7 @@ impl SweepShop {
     /// Lets a second pass, and measures its entry.
     pub(super) fn pass_second(&mut self) {
         let began = Instant::now();
-        self.node.pass_second();
+        self.node.pass_ms(1000);
         self.record(TIME_ENTRY, began.elapsed());
     }
 

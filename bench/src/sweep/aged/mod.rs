@@ -58,7 +58,10 @@ impl AgedArgs {
         let mut aged = TimedLedger::new();
         steps::run_steps(&mut aged, self.orders, self.products).map_err(BenchError::Protocol)?;
         eprintln!("last: each request, through a node");
-        let node = SweepNode::continuing(aged.ledger, TERM);
+        let mut node = SweepNode::continuing(aged.ledger, TERM);
+        node.pass_ms(steps::HOUR_MS);
+        let slot = "begin a slot in those ten at once, and publish it".to_owned();
+        aged.steps.extend(node.longest_turn.map(|turn| (slot, turn)));
         let mut shop = set_up(node, Dimension::Buyers, 1, SetUpOrder::LimitLast)?;
         SCRIPTS.iter().try_for_each(|script| script(&mut shop))?;
         let cell = |(request, time): (String, Duration)| LongestEntry {

@@ -23,7 +23,7 @@ use sluice_protocol::{ProductId, ProductKey};
 
 use super::timed_ledger::{StepResult, TimedLedger};
 
-const HOUR_MS: u64 = 3_600_000;
+pub(super) const HOUR_MS: u64 = 3_600_000;
 const STOCK: u64 = 1_000_000_000;
 
 /// The ids and the users begin above those of the scripts.
@@ -37,7 +37,9 @@ pub(super) fn run_steps(shop: &mut TimedLedger, orders: u64, products: u64) -> S
     sell_and_limit(shop, orders, products)?;
     end_large_carts(shop)?;
     repeat_drop(shop, products)?;
-    run_drops_together(shop, products)
+    run_drops_together(shop, products)?;
+    shop.begin("offer their products in ten further drops");
+    create_hourly_drops(shop, "again", products)
 }
 
 fn sell_and_limit(shop: &mut TimedLedger, orders: u64, products: u64) -> StepResult {
@@ -115,17 +117,22 @@ fn repeat_drop(shop: &mut TimedLedger, products: u64) -> StepResult {
 /// Each drop has products of its own, so the ledger gets ten times as many.
 fn run_drops_together(shop: &mut TimedLedger, products: u64) -> StepResult {
     shop.begin("apply ten such drops");
-    let hourly = Renewal::new("UTC", Duration::from_millis(HOUR_MS), [shop.now_ms]);
-    let slots = Vec::from_iter(hourly.map(|it| SlotSeries { starts: it, ends: it }));
-    let calendar = DropCalendar { slots, ..DropCalendar::once(shop.now_ms, NEVER) };
-    let names = (0..10).map(|number| format!("hourly-{number}"));
-    for name in names.clone() {
-        create_drop(shop, &name, &new_products(calendar.clone(), skus(&name, products)))?;
-    }
+    create_hourly_drops(shop, "hourly", products)?;
     shop.begin("begin a slot in all ten at once");
     shop.wait(HOUR_MS);
     shop.begin("call off all ten at once");
-    call_off(shop, names)
+    call_off(shop, (0..10).map(|number| format!("hourly-{number}")))
+}
+
+/// Ten drops whose next slot begins in an hour.
+fn create_hourly_drops(shop: &mut TimedLedger, name: &str, products: u64) -> StepResult {
+    let hourly = Renewal::new("UTC", Duration::from_millis(HOUR_MS), [shop.now_ms]);
+    let slots = Vec::from_iter(hourly.map(|it| SlotSeries { starts: it, ends: it }));
+    let calendar = DropCalendar { slots, ..DropCalendar::once(shop.now_ms, NEVER) };
+    (0..10).try_for_each(|number| {
+        let change = new_products(calendar.clone(), skus(&format!("hourly-{number}"), products));
+        create_drop(shop, &format!("{name}-{number}"), &change)
+    })
 }
 
 /// A drop that creates and offers these products.

@@ -99,7 +99,7 @@ impl TimedLedger {
         applied.expect("the entry was just encoded");
         let (_, longest) = self.steps.last_mut().expect("a step has begun");
         *longest = (thread_cpu_time() - began).max(*longest);
-        self.ledger.drain_changed(drop);
+        self.ledger.forget_changes();
         answers.0
     }
 }

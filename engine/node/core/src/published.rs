@@ -10,7 +10,7 @@
 //! [`PublishedState::applied`]. So a reader that has loaded `applied` = i sees the state of each
 //! product at index i or later. A product state contains the index j of its last change. If j < i,
 //! the product has not changed from j to i. So the state is valid at index max(i, j). The same is
-//! true for a ban.
+//! true for a ban. An outdated product is the exception: see `replica::product_cells`.
 //!
 //! Deliberately not here: the decisions that net threads make from this state.
 
@@ -81,6 +81,7 @@ pub struct PublishedState {
     /// The bytes by which the ledger may still grow. `u64::MAX` without a memory limit.
     ledger_room_bytes: AtomicU64,
     applied: AppliedCell,
+    complete: AppliedCell,
     /// The ledger clock minus the monotonic clock, in milliseconds. The subtraction wraps.
     clock_offset_ms: AtomicU64,
     voters_offset_ms: AtomicI64,
@@ -153,6 +154,7 @@ impl PublishedState {
             clock_stop_ms: AtomicU64::new(u64::MAX),
             long_waits: AtomicU64::new(0),
             applied: AppliedCell::new(AppliedPosition::default()),
+            complete: AppliedCell::new(AppliedPosition::default()),
             read_indexes: ReadIndexes::default(),
             stream: EventStream::new(recent_events, hash_key),
             recent_entries: RecentEntries::default(),
@@ -289,6 +291,16 @@ impl PublishedState {
     /// Publishes the applied index. Call it AFTER the product states are published.
     pub fn set_applied(&self, at: LedgerPosition) {
         self.applied.publish(AppliedPosition { index: at.index, time_ms: at.time_ms });
+    }
+
+    /// The last applied position at which no product was outdated.
+    pub fn complete(&self) -> LedgerPosition {
+        let AppliedPosition { index, time_ms } = self.complete.read();
+        LedgerPosition { index, time_ms }
+    }
+
+    pub(crate) fn set_complete(&self, at: LedgerPosition) {
+        self.complete.publish(AppliedPosition { index: at.index, time_ms: at.time_ms });
     }
 
     /// The time that a log entry would get now. It is valid only while the gate is open.

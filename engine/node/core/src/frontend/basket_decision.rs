@@ -96,6 +96,9 @@ impl BasketDecision<'_> {
     pub(super) fn decide(mut self, gate: &Gate) -> ReserveDecision {
         use ReserveDecision::{CheckLedger, CheckOutcome, Defer, Propose, Refuse};
         self.read_products(gate);
+        if self.scratch.seen.iter().flatten().any(|product| product.is_outdated) {
+            return Defer;
+        }
         if !self.basket.tickets.is_empty() {
             self.pick_tickets();
         }

@@ -267,6 +267,10 @@ impl Frontend {
         if line.draw_for(claims).is_none() && line.sale.source.marks.is_some() {
             return Ok(());
         }
+        // The ledger checks the wish, because one of its products can be outdated.
+        if self.published.complete().index < at.index {
+            return Ok(());
+        }
         let bounds = |product| self.unsold_bounds(line, product, at.time_ms);
         let obstacle = if wanted.items().any(|(product, _)| bounds(product).is_none()) {
             WishObstacle::NotInSale

@@ -54,10 +54,10 @@ pub(super) enum ReserveDecision {
     CheckOutcome(Answer),
     /// The request is refused with this answer.
     Refuse(Answer),
-    /// The request cannot be decided yet. There are five possible reasons: other requests in flight
+    /// The request cannot be decided yet. There are six possible reasons: other requests in flight
     /// hold the remaining tokens, expired holds of the product are not swept yet, a ReadIndex has
-    /// not completed, the id is too old and a copy of the request is in flight, or the leader is
-    /// handing its refusals over.
+    /// not completed, the id is too old and a copy of the request is in flight, the leader is
+    /// handing its refusals over, or the published product is outdated.
     Defer,
     /// The product has components or joint units, or is unlimited and has a quota. So the request
     /// must be decided like a basket.
@@ -146,6 +146,9 @@ impl DecisionContext<'_> {
             let access = self.access_check(None, ticket, self.applied);
             return self.reject(AccessRejection::Refusal(unknown), &access, attempt);
         };
+        if product_gate.state.is_outdated() {
+            return ReserveDecision::Defer;
+        }
         let published = product_gate.state.read_with_rules(rules);
         if rules.as_deref().is_some_and(|rules| borrows_tokens(rules, product_gate)) {
             return ReserveDecision::AsBasket;

@@ -20,6 +20,7 @@ pub(super) struct SeenProduct {
     pub(super) state: PublishedProductState,
     /// Whether the rules and the state are those of a deal that other items do not get.
     pub(super) is_deal: bool,
+    pub(super) is_outdated: bool,
 }
 
 #[derive(Debug)]
@@ -95,6 +96,7 @@ impl ProductCache {
             *cached = Some(Arc::new(ProductCopy { number, gate, rules: None }));
         }
         let copy = cached.as_mut()?;
+        let is_outdated = copy.gate.state.is_outdated();
         let state = copy.gate.state.read_if_current(copy.rules.as_deref()).unwrap_or_else(|| {
             let mut rules = None;
             let state = copy.gate.state.read_with_rules(&mut rules);
@@ -103,6 +105,6 @@ impl ProductCache {
         });
         let deal = copy.rules.as_ref().and_then(|rules| rules.deal.as_ref()).filter(|_| asks_deal);
         let state = deal.map_or(state, |deal| deal.state);
-        Some(SeenProduct { is_deal: deal.is_some(), copy: Arc::clone(copy), state })
+        Some(SeenProduct { is_deal: deal.is_some(), is_outdated, copy: Arc::clone(copy), state })
     }
 }

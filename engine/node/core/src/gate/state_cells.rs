@@ -5,12 +5,14 @@
 //! The order of publication matters. After applying an entry, the replica first returns units to
 //! the gate, then publishes the changed product states, and last the applied index. So if a thread
 //! first reads the applied index `i`, every product state that it reads afterwards is at least as
-//! new as `i`. The gate then also has the units that became free up to `i`.
+//! new as `i`. The gate then also has the units that became free up to `i`. The only
+//! exception is a product that was marked as outdated before.
 //!
 //! Deliberately not here: whether a product state may be used for a refusal. That requires a
 //! completed ReadIndex, which the frontend checks.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwapOption;
 
@@ -26,6 +28,7 @@ pub struct ProductStateCell {
     /// The sale and the tiers. After the first call of [`Self::publish_with_rules`], the replica
     /// replaces them with each new state, even if the product has left its sale.
     rules: ArcSwapOption<ProductRules>,
+    is_outdated: AtomicBool,
     /// Whether its number with leading zeros still finds the product.
     pub(crate) predates_names: bool,
     /// Its slot in the ledger, under which its buyers are stored.
@@ -38,6 +41,7 @@ impl ProductStateCell {
         Self {
             state: Seqlock::new(state.into_words()),
             rules: ArcSwapOption::empty(),
+            is_outdated: AtomicBool::new(false),
             predates_names: false,
             slot: 0,
         }
@@ -55,6 +59,16 @@ impl ProductStateCell {
         words[FLAGS_WORD] |= HAS_RULES;
         self.rules.store(Some(Arc::new(rules)));
         self.state.publish(words);
+    }
+
+    /// Whether the state may be older than the applied index. Ask BEFORE reading the state.
+    #[inline]
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.is_outdated.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_outdated(&self, is_outdated: bool) {
+        self.is_outdated.store(is_outdated, Ordering::Release);
     }
 
     /// Whether [`Self::publish_with_rules`] was ever called.

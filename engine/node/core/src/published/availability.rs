@@ -10,8 +10,8 @@ use crate::gate::{ProductRules, PublishedProductState};
 use crate::ledger::ProductOnSale;
 
 impl PublishedState {
-    /// What a new order of a product meets, as of the applied index of this node or a later one. It
-    /// is only for display.
+    /// What a new order of a product meets, as of [`Self::complete`] or a later position. It is
+    /// only for display.
     pub fn availability(&self, key: &ProductKey) -> Option<ProductAvailability> {
         let at = self.applied();
         let products = self.products.pin();
@@ -23,6 +23,7 @@ impl PublishedState {
                 products.get(&ProductKey::padded_number(name?)?).filter(|it| it.predates_names)?
             }
         };
+        let at = if cell.is_outdated() { self.complete() } else { at };
         let mut rules = None;
         let state = cell.read_with_rules(&mut rules);
         let id = id.unwrap_or(key.id());

@@ -22,8 +22,8 @@ pub struct ReplicaActions {
     pub completed: Vec<Box<ReplicaRequest>>,
     /// A snapshot to save in the background.
     pub snapshot: Option<(SnapshotMeta, Image)>,
-    /// The number of applied entries. If it is not 0, the net threads must be woken to read the
-    /// published state.
+    /// The number of applied entries. A snapshot, or a part of the outdated products, counts as
+    /// one. If it is not 0, the net threads must be woken to read the published state.
     pub applied_entries: usize,
     /// The number of commands and the size in bytes of each proposed entry.
     pub proposed_sizes: Vec<(usize, usize)>,

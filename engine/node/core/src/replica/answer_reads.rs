@@ -104,7 +104,7 @@ impl Replica {
         let confirmed = self.applied.published().read_indexes.last_confirmed();
         while let Some(mut request) = self.read_queue.pop(confirmed) {
             if !matches!(request.operation, ReplicaOperation::CheckThenPropose(_)) {
-                answer_query(&self.applied, &mut request);
+                answer_query(&mut self.applied, &mut request);
                 actions.completed.push(request);
                 continue;
             }
@@ -168,7 +168,7 @@ impl Replica {
     fn answer_follower_reads(&mut self, actions: &mut ReplicaActions) {
         // A net thread may have sent reservations before it noticed that the gate is shut.
         self.reject_ledger_checks(actions);
-        self.follower_reads.answer_applied(&self.applied, &mut actions.completed);
+        self.follower_reads.answer_applied(&mut self.applied, &mut actions.completed);
         // The leader answers only members.
         if !self.members.contains_own_node() {
             return self.reject_reads(actions);

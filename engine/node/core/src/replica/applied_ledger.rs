@@ -208,6 +208,22 @@ impl AppliedLedger {
         self.publisher.publish_changes(&mut self.ledger, gate);
     }
 
+    #[inline]
+    pub(super) fn has_outdated(&self) -> bool {
+        self.publisher.has_outdated()
+    }
+
+    pub(super) fn publish_part(&mut self) {
+        self.publisher.publish_part(&self.ledger);
+    }
+
+    /// Lets a product and its components pass the other outdated ones.
+    pub(super) fn publish_now(&mut self, product: ProductId) {
+        let ledger = &self.ledger;
+        let all = ledger.components_of(product).map(|(part, _)| part).chain([product]);
+        self.publisher.publish_outdated(all.filter_map(|it| ledger.product_slot(it)), ledger);
+    }
+
     pub(super) fn has_full_event_block(&self) -> bool {
         self.event_texts.byte_len() >= BLOCK_TEXT_BYTES_MAX
     }

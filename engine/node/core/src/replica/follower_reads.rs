@@ -88,7 +88,7 @@ impl FollowerReads {
     /// whose index is applied.
     pub(super) fn answer_applied(
         &mut self,
-        state: &AppliedLedger,
+        state: &mut AppliedLedger,
         completed: &mut Vec<Box<ReplicaRequest>>,
     ) {
         completed.append(&mut self.timed_out);

@@ -23,7 +23,7 @@ use crate::ledger::groups::GroupDeadLetter;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 
 /// Answers a query from the current state of the ledger.
-pub(super) fn answer_query(applied: &AppliedLedger, request: &mut ReplicaRequest) {
+pub(super) fn answer_query(applied: &mut AppliedLedger, request: &mut ReplicaRequest) {
     let ledger = applied.ledger();
     let at = ledger.position();
     let texts = &request.texts;
@@ -132,8 +132,9 @@ fn availability(ledger: &Ledger, id: ProductId, name: &[u8]) -> AvailabilityRepl
 }
 
 /// The replica publishes the applied entries before it answers reads.
-fn deal(applied: &AppliedLedger, id: ProductId, name: &[u8]) -> DealReply {
+fn deal(applied: &mut AppliedLedger, id: ProductId, name: &[u8]) -> DealReply {
     let id = if name.is_empty() { Some(id) } else { applied.ledger().find_name(name) };
+    id.inspect(|id| applied.publish_now(*id));
     let found = id.and_then(|id| applied.published().availability(&id.into()));
     DealReply::new(applied.ledger().position(), found)
 }

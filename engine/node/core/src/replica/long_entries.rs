@@ -1,6 +1,6 @@
 //! Keeps an entry that takes long from causing an election.
 //!
-//! When many large drops begin a round, each replica publishes all their products, and is silent
+//! When many large drops begin a round, each replica changes all their products, and is silent
 //! meanwhile. The leader announces such a commit before it applies it, so all are silent together.
 //! A node that is done then waits for the slower ones.
 

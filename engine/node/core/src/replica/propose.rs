@@ -225,6 +225,9 @@ impl Replica {
 
     /// Time until [`Replica::drive`] has work to do without any input, in milliseconds.
     pub fn next_action_in_ms(&self, now: Moment) -> u64 {
+        if self.applied.has_outdated() && !self.is_ending() {
+            return 0;
+        }
         if self.return_pause.clock_ms().is_some() {
             // The frontends do not wake the replica when their long waits have ended.
             return 1;

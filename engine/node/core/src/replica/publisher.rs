@@ -3,20 +3,18 @@
 //! applied index.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::BuildHasher;
 use std::sync::Arc;
 
-use hashbrown::HashMap;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, Status, UserId};
 
+use super::product_cells::{AT_ONCE_MAX, ProductCells};
 use crate::fault::mutant;
 use crate::gate::{
     Gate, ProductRules, ProductStateCell, PublishedLine, PublishedProductState, PublishedSale,
 };
-use crate::hash_key::HashKey;
 use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
 use crate::ledger::effect::{EffectSink, LedgerEvent};
 use crate::ledger::{Ledger, LedgerSale, LineVisit, ProductState, ProductTiers};
@@ -28,33 +26,13 @@ use crate::stream::{EventBlock, EventLogStep};
 /// stripes are empty.
 const RETURN_STRIPE: usize = 0;
 
-/// Number of tables for product states. A hash table moves all its entries when it grows. With this
-/// many tables and a million products, only a few thousand entries move at a time.
-const PRODUCT_SHARDS: usize = 256;
-
-/// The largest capacity that the buffer for changed products keeps. After a ledger is loaded, all
-/// products count as changed.
-const CHANGED_CAPACITY_MAX: usize = 1024;
-
-/// The published state cells of all products.
-type ProductStateCells = [HashMap<ProductId, Arc<ProductStateCell>, HashKey>; PRODUCT_SHARDS];
-
-/// The table for a product. It is selected with bits of the hash that the table itself does not
-/// use. Otherwise all products of a table would have these bits in common, and would collide more
-/// often.
-fn product_shard(product: ProductId, hash_key: HashKey) -> usize {
-    (hash_key.hash_one(product) >> 32) as usize % PRODUCT_SHARDS
-}
-
 /// Writes the published state. The replica owns it, and is the only writer.
 #[derive(Debug)]
 pub(super) struct Publisher {
     published: Arc<PublishedState>,
-    product_states: Box<ProductStateCells>,
+    cells: ProductCells,
     /// The newest published version of each sale, by its id.
     sales: BTreeMap<u64, Arc<PublishedSale>>,
-    /// A reused buffer for the products that have changed.
-    changed: Vec<ProductState>,
     stripes: usize,
     /// Whether the tickets of the rooms follow the ledger. They do while the gate is open.
     has_tickets: bool,
@@ -133,16 +111,8 @@ impl Publisher {
     /// Publishes a loaded ledger: its tables, product states and the applied index. The gate stays
     /// shut.
     pub(super) fn new(published: Arc<PublishedState>, stripes: usize, ledger: &mut Ledger) -> Self {
-        let hash_key = published.hash_key();
-        let product_states = Box::new(std::array::from_fn(|_| HashMap::with_hasher(hash_key)));
-        let mut publisher = Self {
-            published,
-            product_states,
-            sales: BTreeMap::new(),
-            changed: Vec::new(),
-            stripes,
-            has_tickets: false,
-        };
+        let (cells, sales) = Default::default();
+        let mut publisher = Self { published, cells, sales, stripes, has_tickets: false };
         publisher.replace(ledger);
         publisher
     }
@@ -161,12 +131,8 @@ impl Publisher {
         for ban in ledger.stored_bans() {
             self.published.bans.set(ban.user, Some(ban.terms), ledger.index());
         }
-        for view in ledger.products_from(ProductId(0)) {
-            let state = ledger
-                .product_state(view.product)
-                .expect("the ledger contains each product that it lists");
-            self.publish_product(state, ledger, None);
-        }
+        (0..ledger.product_slots()).for_each(|slot| self.publish_product(slot, ledger, None));
+        ledger.forget_changes();
         self.publish_changes(ledger, None);
     }
 
@@ -184,9 +150,10 @@ impl Publisher {
         self.stop_tickets();
         self.publish_tickets(ledger, BTreeSet::new());
         let gate = Gate::new(term, self.stripes, self.published.hash_key());
-        for (product, cell) in self.product_states.iter().flatten() {
-            gate.add_within(*product, Arc::clone(cell), ledger.free_and_allowed(*product));
-            follow_deal(&gate, ledger, *product);
+        for cell in self.cells.all() {
+            let product = ledger.product_in(cell.slot);
+            gate.add_within(product, Arc::clone(cell), ledger.free_and_allowed(product));
+            follow_deal(&gate, ledger, product);
         }
         ledger.visit_joint_units(true, |joint, units| gate.follow_joint(joint, units));
         let gate = Arc::new(gate);
@@ -204,7 +171,10 @@ impl Publisher {
         ledger: &Ledger,
         available_changes: &mut Vec<(ProductId, i64)>,
     ) {
-        available_changes.extend(ledger.changed_with_drops().map(|product| (product, 0)));
+        // The gate of an outdated product follows its quota when the product is published.
+        let is_published = ledger.changed_slots().len() <= AT_ONCE_MAX;
+        let changed = || ledger.changed_with_drops().take_while(|_| is_published);
+        available_changes.extend(changed().map(|product| (product, 0)));
         // With one sum for each product, the units that a change keeps never appear as tokens.
         available_changes.sort_unstable_by_key(|(product, _)| *product);
         for changes in available_changes.chunk_by(|change, next| change.0 == next.0) {
@@ -212,7 +182,7 @@ impl Publisher {
             let units = changes.iter().map(|it| it.1).sum::<i64>();
             gate.follow(product, units, ledger.free_and_allowed(product));
         }
-        ledger.changed_with_drops().for_each(|product| follow_deal(gate, ledger, product));
+        changed().for_each(|product| follow_deal(gate, ledger, product));
         ledger.visit_joint_units(false, |joint, units| gate.follow_joint(joint, units));
     }
 
@@ -227,11 +197,13 @@ impl Publisher {
     pub(super) fn publish_changes(&mut self, ledger: &mut Ledger, gate: Option<&Arc<Gate>>) {
         let at = ledger.position();
         mutant!(IndexBeforeProductStates => self.published.set_applied(at));
-        let mut changed = std::mem::take(&mut self.changed);
-        ledger.drain_changed(|state| changed.push(state));
-        changed.drain(..).for_each(|state| self.publish_product(state, ledger, gate));
-        changed.shrink_to(CHANGED_CAPACITY_MAX);
-        self.changed = changed;
+        let are_many = ledger.changed_slots().len() > AT_ONCE_MAX;
+        for &slot in ledger.changed_slots() {
+            if !(are_many && self.cells.mark_outdated(slot)) {
+                self.publish_product(slot, ledger, gate);
+            }
+        }
+        ledger.forget_changes();
         let mut names = ledger.take_changed_sales();
         let changed_lines = ledger.take_changed_rooms();
         names.extend(changed_lines.iter().filter_map(|id| Some(ledger.sale(*id)?.name)));
@@ -257,8 +229,39 @@ impl Publisher {
             self.published.unknown_payments.store(Arc::clone(ledger.unknown_payments()));
         }
         self.published.stream.set_groups(ledger.groups());
+        if !self.cells.has_outdated() {
+            self.published.set_complete(at);
+        }
         self.published.set_applied(at);
         self.published.set_paused(ledger.is_paused());
+    }
+
+    #[inline]
+    pub(super) fn has_outdated(&self) -> bool {
+        self.cells.has_outdated()
+    }
+
+    /// Publishes the next outdated products. The ledger must have no unpublished changes.
+    pub(super) fn publish_part(&mut self, ledger: &Ledger) {
+        let part = self.cells.take_part();
+        self.publish_outdated(part, ledger);
+        if !self.cells.has_outdated() {
+            self.published.set_complete(ledger.position());
+        }
+    }
+
+    /// Does the same for those of these slots that are outdated.
+    pub(super) fn publish_outdated(
+        &mut self,
+        slots: impl IntoIterator<Item = u32>,
+        ledger: &Ledger,
+    ) {
+        let gate = self.published.gate();
+        for slot in slots {
+            if self.cells.is_outdated(slot) {
+                self.publish_product(slot, ledger, gate.as_ref());
+            }
+        }
     }
 
     /// Publishes the events of the last applied entries. Returns them, so that the caller can write
@@ -278,22 +281,21 @@ impl Publisher {
         Some(EventLogStep::Append(block))
     }
 
-    fn publish_product(&mut self, state: ProductState, ledger: &Ledger, gate: Option<&Arc<Gate>>) {
+    fn publish_product(&mut self, slot: u32, ledger: &Ledger, gate: Option<&Arc<Gate>>) {
+        let state = ledger.state_in(slot);
         let published_state = PublishedProductState::new(&state, ledger.position());
         let sale = ledger.sale_of(state.product).map(|sale| self.published_sale(sale));
         let (tiers, round) =
             ledger.selling_tiers(state.product).expect("the ledger contains each changed product");
         let deal = ledger.separate_deal(state.product).map(|it| (self.published_sale(it.sale), it));
-        let shard =
-            &mut self.product_states[product_shard(state.product, self.published.hash_key())];
-        let mut is_new = false;
-        let cell = shard.entry(state.product).or_insert_with(|| {
-            is_new = true;
+        let is_new = self.cells.get(slot).is_none();
+        if is_new {
             let mut cell = ProductStateCell::new(published_state);
-            cell.slot = ledger.product_slot(state.product).expect("the ledger has the product");
+            cell.slot = slot;
             cell.predates_names = ledger.predates_names(state.product);
-            Arc::new(cell)
-        });
+            self.cells.insert(Arc::new(cell));
+        }
+        let cell = self.cells.get(slot).expect("the product has a cell");
         let is_bundle = ledger.components_of(state.product).next().is_some();
         if sale.is_some()
             || deal.is_some()
@@ -302,12 +304,19 @@ impl Publisher {
             || cell.has_rules()
         {
             let deal = deal.map(|(sale, it)| {
-                Arc::new(rules_of(ledger, cell.slot, &it.state, Some(sale), it.tiers, it.round))
+                Arc::new(rules_of(ledger, slot, &it.state, Some(sale), it.tiers, it.round))
             });
-            let own = rules_of(ledger, cell.slot, &state, sale, tiers.clone(), round);
+            let own = rules_of(ledger, slot, &state, sale, tiers.clone(), round);
             cell.publish_with_rules(ProductRules { deal, ..own });
         } else {
             cell.publish(published_state);
+        }
+        if cell.is_outdated() {
+            if let Some(gate) = gate {
+                gate.follow(state.product, 0, ledger.free_and_allowed(state.product));
+                follow_deal(gate, ledger, state.product);
+            }
+            cell.set_outdated(false);
         }
         // A net thread must not find a new product without its rules, so the gate gets it last.
         if let Some(gate) = gate

@@ -22,6 +22,7 @@ mod full_disk;
 mod gate;
 mod hand_over;
 mod hostile_peers;
+mod large_drops;
 mod late_confirms;
 mod membership;
 mod memory;

@@ -272,10 +272,10 @@ fn the_tier_of_a_retired_product_needs_no_time_entry_after_a_load() {
 fn a_loaded_ledger_reports_all_products_as_changed() {
     let sections = sections(&mut ledger_in_every_state().ledger);
     let mut ledger: Ledger = load(&sections, 1).unwrap();
-    let mut products = Vec::new();
-    ledger.drain_changed(|state| products.push(state.product.0));
-    assert_eq!(products, [1, 2]);
-    ledger.drain_changed(|state| panic!("{state:?} was reported twice"));
+    let products = ledger.changed_slots().iter().map(|slot| ledger.product_in(*slot).0);
+    assert_eq!(Vec::from_iter(products), [1, 2]);
+    ledger.forget_changes();
+    assert!(ledger.changed_slots().is_empty());
 }
 
 /// A retired product forgets its buyers, although a tier has a limit for each user.

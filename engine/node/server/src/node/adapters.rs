@@ -42,7 +42,7 @@ struct PublishedStock(Arc<PublishedState>);
 
 impl ReplicaStock for PublishedStock {
     fn applied_index(&self) -> u64 {
-        self.0.applied().index
+        self.0.complete().index
     }
 
     fn availability(&self, product: &ProductKey) -> Option<ProductAvailability> {

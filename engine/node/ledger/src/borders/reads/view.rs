@@ -190,9 +190,10 @@ impl Ledger {
         ((!product.is_unlimited()).then(|| product.free()), allowed)
     }
 
-    /// The products that [`Self::drain_changed`] will report, unless there has never been a drop.
+    /// The products of [`Self::changed_slots`], unless there has never been a drop.
     pub fn changed_with_drops(&self) -> impl Iterator<Item = ProductId> {
-        self.stock.changed().take_while(|_| self.drops.were_used()).map(|it| ProductId(it.id))
+        let slots = self.changed_slots().iter().take_while(|_| self.drops.were_used());
+        slots.map(|slot| self.product_in(*slot))
     }
 
     /// The names of the sales that were created, changed or removed since the last call.
@@ -220,11 +221,32 @@ impl Ledger {
         Some(slots.map(|(_, slot)| self.stock.get(*slot).view(self.log.grace())))
     }
 
-    /// Calls `f` for each product whose state may have changed since the last call. After an image
-    /// is loaded, these are all products.
-    pub fn drain_changed(&mut self, mut f: impl FnMut(ProductState)) {
-        self.stock.changed().for_each(|product| f(self.shelf().state_of(product)));
+    /// The slots of the products whose state may have changed since [`Self::forget_changes`]. After
+    /// an image is loaded, these are all products.
+    #[inline]
+    pub fn changed_slots(&self) -> &[u32] {
+        self.stock.changed_slots()
+    }
+
+    /// Empties [`Self::changed_slots`].
+    pub fn forget_changes(&mut self) {
         self.stock.forget_changes();
+    }
+
+    /// Each number below this one is the slot of a product, for ever.
+    pub fn product_slots(&self) -> u32 {
+        self.stock.len()
+    }
+
+    /// The product in a slot.
+    pub fn product_in(&self, slot: u32) -> ProductId {
+        ProductId(self.stock.get(slot).id)
+    }
+
+    /// The published state of the product in a slot.
+    #[inline]
+    pub fn state_in(&self, slot: u32) -> ProductState {
+        self.shelf().state_of(self.stock.get(slot))
     }
 
     /// The ledger time of the next change that only depends on time: a hold expires, a product or a

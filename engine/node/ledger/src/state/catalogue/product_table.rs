@@ -45,7 +45,7 @@ pub(crate) struct Stock {
     slots_by_name: BTreeMap<Box<[u8]>, u32>,
     /// For each product that has taken a name over, the slot of the one that had it before.
     predecessors: BTreeMap<u32, u32>,
-    /// Slots of the products whose state may have changed since the last call of `drain_changed`.
+    /// Slots of the products whose state may have changed since the last call of `forget_changes`.
     /// Each occurs once.
     changed: Vec<u32>,
     is_changed: Vec<bool>,
@@ -172,9 +172,9 @@ impl Stock {
         self.slots_by_id.range(id..).map(|(_, slot)| self.rows.get(*slot))
     }
 
-    /// The products that the next call of `Ledger::drain_changed` will report.
-    pub(crate) fn changed(&self) -> impl Iterator<Item = &LedgerProduct> {
-        self.changed.iter().map(|slot| self.rows.get(*slot))
+    #[inline]
+    pub(crate) fn changed_slots(&self) -> &[u32] {
+        &self.changed
     }
 
     pub(crate) fn forget_changes(&mut self) {
@@ -187,7 +187,7 @@ impl Stock {
         self.is_changed[slot as usize]
     }
 
-    /// Makes [`Self::changed`] report this product.
+    /// Makes [`Self::changed_slots`] report this product.
     #[inline]
     pub(crate) fn mark_changed(&mut self, slot: u32) {
         let is_changed = &mut self.is_changed[slot as usize];

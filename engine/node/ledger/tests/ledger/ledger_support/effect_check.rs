@@ -39,10 +39,11 @@ impl EffectCheck {
         self.add_keys(effects);
         self.add_credits(ledger, batches, effects);
         self.take_tokens(ledger, batches, effects);
-        ledger.drain_changed(|state| {
+        for state in ledger.changed_slots().iter().map(|slot| ledger.state_in(*slot)) {
             self.product_states.insert(state.product.0, state);
-        });
-        ledger.drain_changed(|state| panic!("{state:?} was reported twice"));
+        }
+        ledger.forget_changes();
+        assert!(ledger.changed_slots().is_empty());
     }
 
     /// Compares the data of the ledger with what its effects have reported.
@@ -68,7 +69,7 @@ impl EffectCheck {
             assert_eq!(
                 self.product_states.get(&view.product.0),
                 Some(&state),
-                "drain_changed() did not report a change"
+                "changed_slots() did not report a change"
             );
             assert_eq!(ledger.product(view.product), Some(view));
             if view.terms.unlimited {
