@@ -38,7 +38,7 @@ declare -A parts=(
     [upgrade-856d6e24]="upgrade_from_856d6e24"
     [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
     [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def build host_system folder_of_93e47def install_clients drop_of_93e47def"
-    [upgrade-126ceb9d]="upgrade_from_126ceb9d"
+    [upgrade-126ceb9d]="upgrade_from_126ceb9d build host_system install_clients drop_of_126ceb9d"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -418,14 +418,17 @@ clients_with_eeea3107() {
     engine/tests/clients/check fall-back "$clients_folder" "$target"/released/eeea3107/target/debug
 }
 
-folder_of_93e47def() {
-    on_hosts released_folder RELEASED_SLUICE="$(realpath "$target"/released/93e47def/target/debug/sluice)"
+# on_released_hosts COMMIT SCRIPT: the script gets the program and the packages of this release.
+on_released_hosts() {
+    on_hosts "$2" RELEASE="$1" RELEASED_SLUICE="$(realpath "$target/released/$1"/target/debug/sluice)" \
+        RELEASED_PACKAGES="$clients_folder/$1" DRIVER_PATH="$PATH"
 }
 
-drop_of_93e47def() {
-    on_hosts released_drop RELEASED_SLUICE="$(realpath "$target"/released/93e47def/target/debug/sluice)" \
-        RELEASED_PACKAGES="$clients_folder"/93e47def DRIVER_PATH="$PATH"
-}
+folder_of_93e47def() { on_released_hosts 93e47def released_folder; }
+
+drop_of_93e47def() { on_released_hosts 93e47def released_drop; }
+
+drop_of_126ceb9d() { on_released_hosts 126ceb9d released_drop; }
 
 shop_with_93e47def() {
     PYTHONPATH=client/python python3 -B client/python/tests/older_node.py "$target"/released/93e47def/target/debug/sluice

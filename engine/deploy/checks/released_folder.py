@@ -51,4 +51,4 @@ def check() -> None:
     wait_for("the cluster of a new folder", partial(has_voters, 3))
 
 
-with_hosts(check, "RELEASED_SLUICE")
+with_hosts(check, "RELEASE", "RELEASED_SLUICE")

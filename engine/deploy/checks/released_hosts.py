@@ -1,4 +1,4 @@
-"""Hosts that release 93e47def has prepared. RELEASED_SLUICE has the absolute path of its program."""
+"""Hosts that a release has prepared. RELEASE has its commit, and RELEASED_SLUICE the path of its program."""
 
 import os
 import shutil
@@ -6,15 +6,19 @@ from functools import partial
 from pathlib import Path
 
 from hosts import Host, boot
-from operator_steps import INSTALL, PREPARE, has_voters, shell
+from operator_steps import INSTALL, PAGE, PREPARE, blocks, has_voters, shell
 from sandbox import wait_for
 
-SAVED_SCRIPT = """sluice prepare production || exit
+SCRIPT_OF_93E47DEF = """sluice prepare production || exit
 for host in ${*:-$(ls production/hosts)}; do
     scp -rp production/hosts/$host root@$host: && ssh root@$host $host/install || failed=1
 done
 exit ${failed:-0}
 """
+
+
+def is_release(commit: str) -> bool:
+    return os.environ["RELEASE"] == commit
 
 
 def as_released(script: str) -> str:
@@ -28,12 +32,12 @@ def install_program(host: Host, path: str) -> None:
 
 def prepare_released_hosts(door_flags: str = "") -> list[Host]:
     hosts = boot("db1", "db2", "db3")
-    Path("deploy.sh").write_text(SAVED_SCRIPT)
+    Path("deploy.sh").write_text(SCRIPT_OF_93E47DEF if is_release("93e47def") else blocks(PAGE, "sh")[0])
     Path("released").mkdir()
     shutil.copy(os.environ["RELEASED_SLUICE"], "released/sluice")
     for host in hosts:
         install_program(host, "released/sluice")
-    as_released(PREPARE.replace("--drop", "--protect /checkout --sale"))
+    as_released(PREPARE.replace("--drop", "--protect /checkout --sale" if is_release("93e47def") else "--drop"))
     shell(f"sed -i 's/--upstream/{door_flags} &/' production/shared/door/door.env")
     as_released(INSTALL)
     wait_for("the released cluster", partial(has_voters, 3))
