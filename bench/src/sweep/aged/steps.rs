@@ -38,7 +38,7 @@ pub(super) fn run_steps(shop: &mut TimedLedger, orders: u64, products: u64) -> S
     end_large_carts(shop)?;
     repeat_drop(shop, products)?;
     run_drops_together(shop, products)?;
-    shop.begin("offer their products in ten further drops");
+    shop.begin("apply ten further drops");
     create_hourly_drops(shop, "again", products)
 }
 
@@ -129,9 +129,8 @@ fn create_hourly_drops(shop: &mut TimedLedger, name: &str, products: u64) -> Ste
     let hourly = Renewal::new("UTC", Duration::from_millis(HOUR_MS), [shop.now_ms]);
     let slots = Vec::from_iter(hourly.map(|it| SlotSeries { starts: it, ends: it }));
     let calendar = DropCalendar { slots, ..DropCalendar::once(shop.now_ms, NEVER) };
-    (0..10).try_for_each(|number| {
-        let change = new_products(calendar.clone(), skus(&format!("hourly-{number}"), products));
-        create_drop(shop, &format!("{name}-{number}"), &change)
+    (0..10).map(|number| format!("{name}-{number}")).try_for_each(|name| {
+        create_drop(shop, &name, &new_products(calendar.clone(), skus(&name, products)))
     })
 }
 

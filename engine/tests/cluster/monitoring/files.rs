@@ -39,13 +39,14 @@ pub fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
     found.unwrap_or_else(|| panic!("no {start:?} and {end:?} in {text}")).0
 }
 
-/// All rules. The template of a rule contains its labels and annotations.
+/// All rules. The template of a rule contains its labels and annotations, without the
+/// variable for the result of its expression.
 pub fn alerts() -> Vec<MetricQuery> {
     let text = read("docs/monitoring/alerts.yml");
     let alert = |rule: &str| MetricQuery {
         name: rule.lines().next().unwrap().to_owned(),
         expression: between(rule, "expr:", "labels:").to_owned(),
-        template: rule.split_once("labels:").unwrap().1.to_owned(),
+        template: rule.split_once("labels:").unwrap().1.replace("$value", ""),
     };
     let alerts: Vec<_> = text.split("- alert: ").skip(1).map(alert).collect();
     assert!(alerts.len() > 30, "only {} rules were found", alerts.len());
