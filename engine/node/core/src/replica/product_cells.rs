@@ -12,8 +12,8 @@ use crate::gate::ProductStateCell;
 /// With more changed products, all become outdated. One drop has fewer.
 pub(super) const AT_ONCE_MAX: usize = 20_000;
 
-/// The outdated products that one turn publishes.
-const PART_LEN: usize = 4096;
+/// The outdated products that one turn publishes. A hold needs several turns of two nodes.
+const PART_LEN: usize = 512;
 
 #[derive(Debug, Default)]
 pub(super) struct ProductCells {
