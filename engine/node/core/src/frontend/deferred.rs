@@ -151,9 +151,11 @@ impl Frontend {
         if let Some(frame) = routed.frame {
             self.dispatch(&mut routed, frame);
         }
+        // A pause of the returning units would not help a request for an outdated product.
         let has_long_wait = self.deferred.front().is_some_and(|first| {
             let (index, mono_ms) = first.arrival;
-            applied.index >= index + LONG_WAIT.0 && now.mono_ms >= mono_ms + LONG_WAIT.1
+            self.published.complete().index >= index + LONG_WAIT.0
+                && now.mono_ms >= mono_ms + LONG_WAIT.1
         });
         mutant!(ReturnsNeverPause => return);
         if std::mem::replace(&mut self.has_long_wait, has_long_wait) != has_long_wait {

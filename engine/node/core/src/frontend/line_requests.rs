@@ -267,7 +267,7 @@ impl Frontend {
         if line.draw_for(claims).is_none() && line.sale.source.marks.is_some() {
             return Ok(());
         }
-        // The ledger checks the wish, because one of its products can be outdated.
+        // One of the products can be outdated, so only a later poll can warn of an obstacle.
         if self.published.complete().index < at.index {
             return Ok(());
         }

@@ -13,7 +13,15 @@ impl PublishedState {
     /// What a new order of a product meets, as of [`Self::complete`] or a later position. It is
     /// only for display.
     pub fn availability(&self, key: &ProductKey) -> Option<ProductAvailability> {
-        let at = self.applied();
+        self.availability_at(key, self.complete())
+    }
+
+    /// The product and its components must be published up to this position.
+    pub(crate) fn availability_at(
+        &self,
+        key: &ProductKey,
+        at: LedgerPosition,
+    ) -> Option<ProductAvailability> {
         let products = self.products.pin();
         let name = key.text().map(str::as_bytes);
         let id = name.map_or(Some(key.id()), |name| self.product_names.pin().get(name).copied());
@@ -23,7 +31,6 @@ impl PublishedState {
                 products.get(&ProductKey::padded_number(name?)?).filter(|it| it.predates_names)?
             }
         };
-        let at = if cell.is_outdated() { self.complete() } else { at };
         let mut rules = None;
         let state = cell.read_with_rules(&mut rules);
         let id = id.unwrap_or(key.id());

@@ -135,8 +135,8 @@ fn availability(ledger: &Ledger, id: ProductId, name: &[u8]) -> AvailabilityRepl
 fn deal(applied: &mut AppliedLedger, id: ProductId, name: &[u8]) -> DealReply {
     let id = if name.is_empty() { Some(id) } else { applied.ledger().find_name(name) };
     id.inspect(|id| applied.publish_now(*id));
-    let found = id.and_then(|id| applied.published().availability(&id.into()));
-    DealReply::new(applied.ledger().position(), found)
+    let at = applied.ledger().position();
+    DealReply::new(at, id.and_then(|id| applied.published().availability_at(&id.into(), at)))
 }
 
 fn product_row(ledger: &Ledger, view: ProductView) -> (ProductReply, TextFields<'_>) {

@@ -131,6 +131,7 @@ impl Publisher {
         for ban in ledger.stored_bans() {
             self.published.bans.set(ban.user, Some(ban.terms), ledger.index());
         }
+        self.cells = ProductCells::default();
         (0..ledger.product_slots()).for_each(|slot| self.publish_product(slot, ledger, None));
         ledger.forget_changes();
         self.publish_changes(ledger, None);
@@ -351,11 +352,12 @@ impl Publisher {
                 gate.forget_joint(id);
             }
         }
+        let sale = sale.map(|sale| self.published_sale(sale));
         let Some((sale, view)) = sale.zip(ledger.line(name)) else {
             self.published.lines.pin().remove(&name);
             return;
         };
-        let line = PublishedLine::new(self.published_sale(sale), view, ledger);
+        let line = PublishedLine::new(sale, view, ledger);
         self.published.lines.pin().insert(name, Arc::new(line));
     }
 

@@ -128,3 +128,16 @@ fn a_read_has_the_new_slot_at_once_and_a_display_names_its_older_position() {
     assert_eq!(found.deal.map(|it| (it.left, it.round.slot_ms)), Some((1, START_MS + SLOT_MS)));
     assert_eq!(node.tokens(LAST), 1);
 }
+
+#[test]
+fn a_buyer_who_waits_for_an_outdated_product_does_not_stop_the_clock() {
+    let mut node = node_in_new_slot();
+    reserve(&mut node, 2, LAST);
+    for user in 3..12 {
+        node.pass_ms(10);
+        reserve(&mut node, user, OTHER);
+        (0..2).for_each(|_| run_turn(&mut node));
+    }
+    assert!(is_behind(&node));
+    assert_eq!(node.published.ledger_clock_ms(node.now), node.now.system_ms);
+}
