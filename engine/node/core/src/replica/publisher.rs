@@ -132,7 +132,14 @@ impl Publisher {
             self.published.bans.set(ban.user, Some(ban.terms), ledger.index());
         }
         self.cells = ProductCells::default();
-        (0..ledger.product_slots()).for_each(|slot| self.publish_product(slot, ledger, None));
+        for slot in 0..ledger.product_slots() {
+            // A net thread can still use the cell of a gate that is shut.
+            let known = self.published.products.pin().get(&ledger.product_in(slot)).cloned();
+            if let Some(cell) = known.filter(|cell| cell.slot == slot) {
+                self.cells.insert(cell);
+            }
+            self.publish_product(slot, ledger, None);
+        }
         ledger.forget_changes();
         self.publish_changes(ledger, None);
     }
