@@ -87,7 +87,7 @@ export class Buyer {
     history.noteDelay(tookMs);
     const { state, position = null } = JSON.parse(body);
     if (state === "new" && this.stages.has("placed")) history.fail(`${name} has lost the place`);
-    if (state === "waiting" && !request.url.endsWith("join")) this.#reach("placed");
+    if (state === "waiting") this.#reach("placed");
     if (position === null || !this.stages.has("placed")) return;
     this.position ??= position;
     if (position !== this.position) history.fail(`${name} has another position`);

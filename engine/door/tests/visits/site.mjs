@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { buffer, text } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { startDoor, startNode, waitUntil } from "../../../tests/browser/programs.mjs";
@@ -109,12 +109,12 @@ export class Site {
     const send = (door) => {
       const options = { method: request.method, headers: request.headers, agent: false };
       return once(httpRequest(door.url + request.url, options).end(body), "response")
-        .then(async ([head]) => ({ head, answer: await text(head) }));
+        .then(async ([head]) => ({ head, answer: await buffer(head) }));
     };
     const doors = this.#requests++ % 2 ? this.doors.toReversed() : [...this.doors];
     const sentAt = performance.now();
     const { head, answer } = await send(doors[0]).catch(() => send(doors[1]));
-    buyer?.noteAnswer(request, head.statusCode, answer, performance.now() - sentAt);
+    buyer?.noteAnswer(request, head.statusCode, answer.toString(), performance.now() - sentAt);
     response.writeHead(head.statusCode, head.headers).end(answer);
   }
 }

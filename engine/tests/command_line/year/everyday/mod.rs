@@ -38,16 +38,18 @@ const HAPPENINGS: &[&str] = &[
     "outside: Reserved beside kept units",
     "outside: Reserved",
     "plan: kept",
-    "plan: off_sale",
     "promise of black",
     "promise of daily",
     "promise of shoes",
     "short round",
 ];
 
+/// It needs a new file on a day with few units, which not each year has.
+const OFF_SALE: &str = "plan: off_sale";
+
 #[tokio::test]
 async fn deals_leave_ordinary_buyers_alone_keep_their_promises_and_stay_ended() {
-    check_days(super::seeds(1..2).start, 231..364).await;
+    check_days(super::seeds(1..2).take(1), 231..364).await;
 }
 
 #[tokio::test]
@@ -76,17 +78,21 @@ mod thorough {
     #[tokio::test]
     #[ignore = "takes minutes"]
     async fn whole_years_have_these_properties() {
-        for seed in crate::year::seeds(1..8) {
-            super::check_days(seed, 0..364).await;
-        }
+        super::check_days(crate::year::seeds(1..8), 0..364).await;
     }
 }
 
-async fn check_days(seed: u64, days: Range<u64>) {
-    println!("SLUICE_TEST_SEED={seed}");
-    let happenings = play(seed, days, HABITS).await.unwrap_or_else(|fault| panic!("{fault}"));
-    println!("{happenings:#?}");
-    for happening in HAPPENINGS {
-        assert!(happenings.contains_key(*happening), "no {happening}");
+async fn check_days(seeds: impl Iterator<Item = u64>, days: Range<u64>) {
+    let mut was_off_sale = false;
+    for seed in seeds {
+        println!("SLUICE_TEST_SEED={seed}");
+        let happenings = play(seed, days.clone(), HABITS).await;
+        let happenings = happenings.unwrap_or_else(|fault| panic!("{fault}"));
+        println!("{happenings:#?}");
+        for happening in HAPPENINGS {
+            assert!(happenings.contains_key(*happening), "no {happening}");
+        }
+        was_off_sale |= happenings.contains_key(OFF_SALE);
     }
+    assert!(was_off_sale, "no {OFF_SALE}");
 }
