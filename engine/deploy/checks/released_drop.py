@@ -13,7 +13,12 @@ from threading import Thread
 
 from hosts import query, with_hosts
 from operator_steps import FIND_CLUSTER, INSTALL, PREPARE, commands, operate, shell
-from released_hosts import as_released, install_program, is_release, prepare_released_hosts
+from released_hosts import (
+    as_released,
+    install_program,
+    is_release,
+    prepare_released_hosts,
+)
 from released_shops import PRODUCT, ConfirmingShop, PayingShop, ReleasedShop, TicketEcho
 from sandbox import wait_for
 

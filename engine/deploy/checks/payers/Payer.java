@@ -11,19 +11,24 @@ import sluice.shop.Sold;
 
 /** Payer NODES CA_FILE PRODUCT: makes one call of {@code Shop} for each line, and prints its result. */
 class Payer {
+    private static final Duration PATIENCE = Duration.ofMinutes(1);
+
     public static void main(String[] args) {
         var token = System.getenv("TOKEN");
-        try (var client = new Client(args[0], o -> o.token(token).caFile(Path.of(args[1])).timeout(Duration.ofMinutes(1)))) {
+        var authority = Path.of(args[1]);
+        try (var client = new Client(args[0], o -> o.token(token).caFile(authority).timeout(PATIENCE))) {
+            var shop = new Shop(client);
             var words = new Scanner(System.in);
             while (words.hasNext()) {
-                System.out.println(execute(new Shop(client), args[2], words.next(), words.next(), words.next()));
+                System.out.println(execute(shop, args[2], words.next(), words.next(), words.next()));
             }
         }
     }
 
     private static Object execute(Shop shop, String product, String call, String first, String second) {
         if (call.equals("hold")) {
-            var result = shop.hold("cart-of-" + first, first, List.of(new Item(product, 1)), o -> o.ticket(second));
+            var items = List.of(new Item(product, 1));
+            var result = shop.hold("cart-of-" + first, first, items, o -> o.ticket(second));
             return result instanceof Held held ? "held " + held.reference() : result;
         }
         if (call.equals("paying")) {
