@@ -151,7 +151,11 @@ impl Frontend {
         if let Some(frame) = routed.frame {
             self.dispatch(&mut routed, frame);
         }
-        // A pause of the returning units would not help a request for an outdated product.
+        self.report_long_wait(now);
+    }
+
+    /// A pause of the returning units would not help a request for an outdated product.
+    fn report_long_wait(&mut self, now: Moment) {
         let has_long_wait = self.deferred.front().is_some_and(|first| {
             let (index, mono_ms) = first.arrival;
             self.published.complete().index >= index + LONG_WAIT.0

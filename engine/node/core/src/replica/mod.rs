@@ -17,7 +17,7 @@
 //! - *Requests:* `proposal_queue`: puts requests into entries; `pending_entries`: proposed entries,
 //!   and the requests that wait for them; `session_timeouts`: silent members of consumer groups
 //! - *Ledger:* `applied_ledger`: applies entries; `publisher`: publishes state for the net threads;
-//!   `product_cells`: products that it publishes later; `digest`: compares the state of the replicas
+//!   `product_cells`: products that it publishes later; `digest`: compares the replicas
 //! - *Reads:* `read_queue`: waiting reads; `follower_reads`: reads on a node that does not lead;
 //!   `ledger_answers`, `ledger_checks`: the answers; `lookup_pacer`: lookups yield to a sale
 //! - *Snapshots:* `snapshot`: when to create one; `snapshot_transfer`: sends and receives them
