@@ -1,5 +1,6 @@
 //! The units that each line of an order can have. Nothing here changes the state.
 
+use sluice_ledger::command::BasketCommand;
 use sluice_protocol::deal::Binding;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status};
@@ -16,6 +17,25 @@ impl OrderPlan {
         let offer = part.and_then(|(id, _)| self.offer(shop, id));
         let answer = reason.with_free_units(self.most_units(shop, product));
         offer.map_or(answer, |offer| self.with_binding(answer, &offer))
+    }
+
+    /// The same without the log. A net thread knows no promises of a room, so the free units beside
+    /// another reason can include them. `given` says which of the two numbers was named.
+    pub(super) fn unlogged_answer(
+        &mut self,
+        shop: &dyn ShopState,
+        item: &BasketCommand,
+        reason: Answer,
+        given: &Answer,
+    ) -> Answer {
+        let exact = self.item_answer(shop, item.reserve.product, reason);
+        if matches!(reason.status(), Some(Status::Insufficient | Status::SoldOut)) {
+            return exact;
+        }
+        self.ignores_promises = true;
+        let with_promised = self.item_answer(shop, item.reserve.product, reason);
+        self.ignores_promises = false;
+        if with_promised.for_failed_line() == *given { with_promised } else { exact }
     }
 
     /// Only a purchase and staff are told what binds.
@@ -52,7 +72,7 @@ impl OrderPlan {
         if self.old.is_after_closing && is_at_home && !offer.product.retired {
             offer.closes_ms = 0;
         }
-        if is_beside_deal(shop, line) {
+        if self.ignores_promises || is_beside_deal(shop, line) {
             return Some(offer);
         }
         let freed = sum_units(&self.old.freed, |it| it.product == product);

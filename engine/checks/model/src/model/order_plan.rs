@@ -54,6 +54,8 @@ pub(super) struct OrderPlan {
     /// The key of a cart and a number in it, if the lines get a reference and a note of their own.
     pub(super) purchase: Option<(u128, u16)>,
     pub(super) turns: BTreeMap<SaleName, PlannedTurn>,
+    /// Whether the units that a room has promised to others count as free.
+    pub(super) ignores_promises: bool,
     /// The user of the cart's last order.
     pub(super) last_user: Option<u64>,
     /// The products that ask for the deal. `None` unless the request is a purchase.

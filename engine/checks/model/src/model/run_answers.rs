@@ -202,7 +202,16 @@ impl Timeline {
         // A purchase ignores a ticket that no item needs.
         let is_purchase = matches!(call.request, RecordedRequest::Cart(cart) if cart.is_purchase);
         let choices = (2..1 << items.len()).chain(is_purchase.then_some(0));
-        choices.fold(check(1), |result, choice| result.or_else(|_| check(choice)))
+        let mut reasons = Vec::new();
+        for choice in std::iter::once(1).chain(choices) {
+            match check(choice) {
+                Ok(()) => return Ok(()),
+                Err(reason) => {
+                    reasons.push(format!("with the ticket for items {choice:b}: {reason}"))
+                }
+            }
+        }
+        Err(reasons.join("; "))
     }
 
     /// Checks that exactly the items which fail are flagged, each with its reason and free units.
@@ -227,7 +236,7 @@ impl Timeline {
             Some(Status::Banned) => plan.and_then(|it| it.unless_banned(shop, FORMAT)),
             _ => plan,
         };
-        let plan = match plan {
+        let mut plan = match plan {
             Ok(plan) => plan,
             Err(whole) => return self.check_all_equal(answers, whole),
         };
@@ -248,7 +257,7 @@ impl Timeline {
                 *reason = plan.stock_reason(shop, item.reserve.product);
             }
             if !is_plain {
-                *reason = reason.map(|it| plan.item_answer(shop, item.reserve.product, it));
+                *reason = reason.map(|it| plan.unlogged_answer(shop, item, it, answer));
             }
         }
         let mut products = plan.lines.iter().filter_map(|it| self.product(it.product, at.index));
