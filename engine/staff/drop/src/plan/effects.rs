@@ -109,7 +109,7 @@ impl DropPlan {
             EffectSum::of(newly_kept).effect("kept", |products, units| {
                 format!("Keeps {units} of {products} from other orders, from now on.")
             }),
-            EffectSum::of(off_sale.map(|(_, new)| new.kept)).effect("off_sale", |products, _| {
+            EffectSum::of(off_sale.map(|(_, new)| new.free)).effect("off_sale", |products, _| {
                 format!("Takes {products} off sale at once and {until}: all free units are kept.")
             }),
         ]
@@ -197,6 +197,8 @@ struct KeptUnits<'a> {
 
 #[derive(Clone, Copy)]
 struct UnitShares {
+    /// Also those that other drops keep.
+    free: u64,
     kept: u64,
     usual: u64,
 }
@@ -230,7 +232,7 @@ impl<'a> KeptUnits<'a> {
             Some(self.usual(part) / u64::from(*units))
         });
         let usual = parts.fold(self.usual(product), u64::min);
-        UnitShares { kept: self.spare(product) - usual, usual }
+        UnitShares { free: product.free(), kept: self.spare(product) - usual, usual }
     }
 
     fn usual(&self, product: &CatalogueProduct) -> u64 {
