@@ -275,6 +275,11 @@ impl ModelApplier<'_> {
                 if grows && self.format < 3 {
                     self.check_range(RefusedField::HoldMs, left_ms, 1..=product.longest_hold_ms())?;
                 } else if grows && left_ms > product.longest_hold_ms() {
+                    let round = plan.line(item.reserve.product).and_then(|line| line.round);
+                    let notice_ms = u64::from(self.payment_terms(round).payment_hold_ms);
+                    if self.format >= 6 && old.notes.has_had_notice && left_ms <= notice_ms {
+                        continue;
+                    }
                     if self.format >= 6 && (old.notes.is_offer || old.notes.has_had_notice) {
                         self.note_payment(PaymentCase::TimePromised, true);
                         return Err(Answer::time_promised(self.at));

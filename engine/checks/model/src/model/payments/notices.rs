@@ -160,7 +160,7 @@ impl ModelApplier<'_> {
         terms.map(|it| it.slow_payment_hold_ms).min().map_or(0, u64::from)
     }
 
-    fn payment_terms(&self, round: Option<RoundId>) -> AddedTerms {
+    pub(in crate::model) fn payment_terms(&self, round: Option<RoundId>) -> AddedTerms {
         round.map(|round| self.drops().owner(round).terms.added.clone()).unwrap_or_default()
     }
 

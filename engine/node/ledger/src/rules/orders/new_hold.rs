@@ -64,16 +64,22 @@ impl Checkout<'_, '_> {
         };
         let left_ms = kept.deadline_ms.saturating_sub(self.log.at_ms());
         let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;
+        let state = self.orders.mark_state(slot);
+        let keeps_promises = self.log.rules().keeps_promised_times;
+        // A notice would give this time to the further goods too, such as to another size.
+        let waits_for_payment = |round| {
+            keeps_promises && state.is_announced && self.drops.payment_hold_ms(round) >= left_ms
+        };
         let growing = demand.ordered().iter().filter(|wanted| wanted.growth() > 0);
-        let mut too_short =
-            growing.filter(|it| self.product_of(it).hold_age_ms_max(it.round) < left_ms);
+        let mut too_short = growing.filter(|it| {
+            self.product_of(it).hold_age_ms_max(it.round) < left_ms && !waits_for_payment(it.round)
+        });
         let Some(first) = too_short.next() else { return Ok(kept) };
         if !self.log.rules().shortening_changes {
             self.stock.check_hold_time(first.known_slot(), first.round, left_ms)?;
         }
-        let state = self.orders.mark_state(slot);
         let is_promised = state.is_offer || state.is_announced;
-        ensure(!(is_promised && self.log.rules().keeps_promised_times), Refusal::TimePromised)?;
+        ensure(!(is_promised && keeps_promises), Refusal::TimePromised)?;
         let hold_time = |wanted: &ProductDemand| self.product_of(wanted).hold_ms_in(wanted.round);
         let hold_ms = too_short.map(hold_time).fold(hold_time(first), u32::min);
         Ok(HoldTerms {

@@ -80,6 +80,24 @@ fn no_change_shortens_a_promised_time_and_no_further_goods_get_it() {
 }
 
 #[test]
+fn another_size_gets_the_time_of_a_payment_page_but_not_that_of_a_slow_payment() {
+    let mut shop = Shop::selling(|drop| {
+        drop.terms.added.payment_hold_ms = 8 * HOUR as u32;
+        drop.terms.added.slow_payment_hold_ms = 5 * DAY as u32;
+    });
+    let small = shop.cart(ADA, SMALL).unwrap();
+    assert_eq!(shop.announce(small, false), Some(9));
+    assert!(shop.edit(ADA, &[SMALL, SOCKS], CartStamp::None, "").is_time_promised());
+    let large = shop.edit(ADA, &[LARGE], CartStamp::None, "");
+    assert_eq!(large.deadline_ms(), START + 9 * HOUR, "{large:?}");
+    assert_eq!(shop.held_and_sold(), [(0, 0), (1, 0)]);
+
+    let large = shop.cart(ADA, LARGE).unwrap();
+    assert_eq!(shop.announce(large, true), Some(121));
+    assert!(shop.edit(ADA, &[SMALL], CartStamp::None, "").is_time_promised());
+}
+
+#[test]
 fn a_cancel_stops_the_payment_of_an_expired_hold_that_has_a_successor() {
     for next in [SMALL, LARGE] {
         let mut shop = Shop::selling(|_| ());
