@@ -3,7 +3,6 @@
 use crate::report::report_alone;
 
 mod thorough {
-    use serde_json::Value;
     use sluice_testkit::installed_program;
 
     use super::*;
@@ -22,14 +21,15 @@ mod thorough {
             ["saved", "chart"].map(|name| folder.path().join(name).display().to_string());
         std::fs::write(&saved, report.to_string()).unwrap();
 
-        for peer in ["usual", "tuned", "durable"] {
+        // Only Node has the tuned peer, and only Node and Java have the durable one.
+        for (peer, count) in [("usual", 18), ("tuned", 8), ("durable", 12)] {
             report_alone(&["checkouts", "--saved", &saved, "--svg", &chart, "--against", peer]);
             let chart = std::fs::read_to_string(&chart).unwrap();
-            let is_node = |row: &&Value| row["row"].as_str().unwrap().starts_with("node-");
             let comparisons: Vec<_> = match peer {
                 "usual" => rows.iter().collect(),
-                _ => rows.iter().filter(is_node).map(|row| &row[peer]).collect(),
+                _ => rows.iter().filter_map(|row| row.get(peer)).collect(),
             };
+            assert_eq!(comparisons.len(), count, "{peer}");
             assert_eq!(chart.matches(" ×<").count(), comparisons.len());
             for it in comparisons {
                 let ratio = it["ratio"].as_f64().unwrap();
