@@ -7,11 +7,13 @@ from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass
 from email.message import Message
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPResponse
 from http.cookiejar import CookieJar
-from typing import Any
+from io import BytesIO
+from typing import Any, cast
 from urllib.parse import urlencode, urljoin, urlsplit
 from urllib.request import Request
+from urllib.response import addinfourl
 
 from programs import DEADLINE_S
 
@@ -54,6 +56,12 @@ class Browser:
 
     def cookie(self, name: str) -> str | None:
         return next((it.value for it in self.jar if it.name == name), None)
+
+    def set_cookie(self, name: str, value: str) -> None:
+        header = Message()
+        header["Set-Cookie"] = f"{name}={value}; Path=/"
+        response = addinfourl(BytesIO(), header, self.site)
+        self.jar.extract_cookies(cast(HTTPResponse, response), Request(self.site))
 
     async def send(
         self,

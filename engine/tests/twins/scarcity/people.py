@@ -3,12 +3,6 @@
 import asyncio
 from collections import Counter
 from dataclasses import dataclass, field
-from email.message import Message
-from http.client import HTTPResponse
-from io import BytesIO
-from typing import cast
-from urllib.request import Request
-from urllib.response import addinfourl
 
 from door.browser import Browser, SentToRoom
 from door.room import Room, solve
@@ -65,15 +59,9 @@ class Person:
         self.browser = Browser(self.site.url, f"127.0.1.{number}")
         self.room = Room(self.browser, self.site.drop)
         self.position: int | None = None
-        self.set_cookie("sluice_login", self.site.login_token(self.name, int(wish.is_member)))
-        self.set_cookie("sluice_item", wish.size)
-        self.set_cookie("sluice_units", str(wish.units))
-
-    def set_cookie(self, name: str, value: str) -> None:
-        header = Message()
-        header["Set-Cookie"] = f"{name}={value}; Path=/"
-        response = addinfourl(BytesIO(), header, self.site.url)
-        self.browser.jar.extract_cookies(cast(HTTPResponse, response), Request(self.site.url))
+        self.browser.set_cookie("sluice_login", self.site.login_token(self.name, int(wish.is_member)))
+        self.browser.set_cookie("sluice_item", wish.size)
+        self.browser.set_cookie("sluice_units", str(wish.units))
 
     async def join(self) -> Json:
         me = await self.room.ask("me?again")
