@@ -54,6 +54,9 @@ const DEALS: &str = "drops::deals::no_order_takes_what_a_round_keeps_or_exceeds_
 /// The same for those of lists.
 const LISTS: &str = "drops::lists::no_unit_is_free_for_a_waiting_cart_and_each_wait_ends_once";
 
+/// The test that compares waiting carts with the model.
+const WAITING: &str = "drops::lists::waiting_carts_follow_the_model_through_images_and_restores";
+
 /// Each mutant, and the check that finds it. The order is that of `fault.rs`.
 const BANK: &[(&str, BugCheck)] = &[
     (
@@ -100,13 +103,8 @@ const BANK: &[(&str, BugCheck)] = &[
     ("refund_forgotten", Checker("checkers", PAYMENTS, "payments")),
     ("large_cart_blocks_list", Test("comparison", LISTS)),
     ("cart_offered_twice", Test("comparison", LISTS)),
-    (
-        "newcomer_passes_list",
-        Test(
-            "comparison",
-            "drops::lists::waiting_carts_follow_the_model_through_images_and_restores",
-        ),
-    ),
+    ("newcomer_passes_list", Test("comparison", WAITING)),
+    ("list_passes_visitors", Test("comparison", WAITING)),
     ("event_loses_texts", Test("ledger", TEXTS)),
     ("lookup_skips_row", Test("ledger", TEXTS)),
     ("time_goes_back", Test("ledger", "product_scripts::time::never_goes_back")),
