@@ -113,7 +113,8 @@ class Oracle:
         has_hold = form.orders_the_same(cart.hold)
         if is_slow and not promise.has_slow_notice:
             promise.has_slow_notice = True
-            promise.is_slow = not self.may_be_over(promise) and not promise.is_awaited
+            can_sell = not self.may_be_over(promise) and not promise.is_cancelled
+            promise.is_slow = can_sell and not promise.is_awaited
         if not is_kept:
             may_keep = has_hold or (waits and not cart.hold and not promise.is_before_restore)
             self.require(possible or not may_keep, HOLDS, "not kept", promise)
