@@ -207,8 +207,10 @@ impl<'a> Purchase<'a> {
         if may_be_refunded || may_be_sold {
             return Some(UnknownCause::Evicted);
         }
-        // A ledger that has forgotten nothing has not issued this reference.
-        (own.is_none() && self.sale().is_none() && orders.horizon().untimed_ms == 0)
+        // A ledger that has forgotten nothing has not issued this reference. But a sale replaces
+        // the reference of its hold with that of its payment, also if this fails later.
+        let was_sold = self.sale().or(self.failed_sales(reference.number()).next()).is_some();
+        (own.is_none() && !was_sold && orders.horizon().untimed_ms == 0)
             .then_some(UnknownCause::Lost)
     }
 

@@ -105,10 +105,13 @@ impl ModelApplier<'_> {
         let is_extended = length_ms > self.selling_product(first.product).terms.hold_ms.into();
         if is_extended && self.state.reference_of(&first).is_some() {
             self.record_mut(id).notes.has_had_notice = true;
-            self.record_mut(id).notes.has_waited |=
-                (1..=length_ms).contains(&self.slow_wait_ms(hold));
+            let has_waited = (1..=length_ms).contains(&self.slow_wait_ms(hold));
+            self.record_mut(id).notes.has_waited |= has_waited;
             if length_ms == self.slow_wait_ms(hold) && first.notes.awaited.is_none() {
                 self.record_mut(id).notes.awaited = self.guess_awaited(hold);
+            }
+            if has_waited && self.format >= 6 && self.record_mut(id).notes.awaited.is_none() {
+                self.record_mut(id).notes.awaited = self.state.reference_of(&first);
             }
         }
     }

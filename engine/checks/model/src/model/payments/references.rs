@@ -218,7 +218,9 @@ impl ModelApplier<'_> {
         {
             return Some(UnknownCause::Evicted);
         }
-        let is_foreign = own.is_none() && sale.is_none() && self.state.horizon.untimed_ms == 0;
+        let has_failed = !self.failed_sales(payment.reference.number(), cart).is_empty();
+        let is_foreign =
+            own.is_none() && sale.is_none() && !has_failed && self.state.horizon.untimed_ms == 0;
         is_foreign.then_some(UnknownCause::Lost)
     }
 

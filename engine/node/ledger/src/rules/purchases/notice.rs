@@ -106,10 +106,13 @@ impl Purchases<'_, '_> {
         let slow_ms = self.slow_payment_hold_ms(head);
         // Only a hold that a slow notice has made lasts exactly this long.
         let is_held_again = is_extended && length_ms == slow_ms;
-        let awaited = if is_held_again { self.previous_reference(head) } else { None };
+        let has_waited = is_extended && (1..=length_ms).contains(&slow_ms);
+        let previous = if is_held_again { self.previous_reference(head) } else { None };
+        let waits_for_own = has_waited && self.log.rules().awaits_slow_payments;
+        let awaited = previous.or(self.orders.reference(head).filter(|_| waits_for_own));
         self.orders.change_mark(head, |state| {
             state.is_announced |= is_extended;
-            state.has_waited |= is_extended && (1..=length_ms).contains(&slow_ms);
+            state.has_waited |= has_waited;
             if state.awaited == 0 {
                 state.awaited = awaited.map_or(0, |reference| reference.sequence());
             }

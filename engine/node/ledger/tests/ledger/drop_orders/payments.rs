@@ -196,24 +196,28 @@ fn a_slow_payment_keeps_its_units_only_if_the_drop_waits_and_never_renews() {
 }
 
 #[test]
-fn a_hold_that_was_made_for_a_slow_payment_still_waits_for_it_after_a_catch_up() {
-    let mut drop = drop_in(1..10);
-    drop.terms.added.slow_payment_hold_ms = 72 * HOUR as u32;
-    let mut lost = Shop::stocked(ObservedLedger::with_model).with("shoes", &drop);
-    lost.go_to(1);
-    let reference = lost.cart(ADA, SMALL).unwrap();
-    lost.go_to(4);
-    let mut shop = Shop(lost.0.restored());
-    let notice = Batch::AnnouncePayment(vec![PayingItem::new(reference, true)]);
-    let events = Vec::from_iter(lost.0.apply(0, vec![notice]).events_with_texts());
-    take_over(&mut shop.0, &runs_of(&events));
-    assert_eq!(resume(&mut shop.0, true, true), Done);
+fn a_hold_still_waits_for_its_slow_payment_after_a_catch_up_and_a_login() {
+    // The earlier notice extends the hold, and the later one makes a new hold.
+    for hour in [2, 4] {
+        let mut drop = drop_in(1..10);
+        drop.terms.added.slow_payment_hold_ms = 72 * HOUR as u32;
+        let mut lost = Shop::stocked(ObservedLedger::with_model).with("shoes", &drop);
+        lost.go_to(1);
+        let reference = lost.cart(GUEST, SMALL).unwrap();
+        lost.go_to(hour);
+        let mut shop = Shop(lost.0.restored());
+        let notice = Batch::AnnouncePayment(vec![PayingItem::new(reference, true)]);
+        let events = Vec::from_iter(lost.0.apply(0, vec![notice]).events_with_texts());
+        take_over(&mut shop.0, &runs_of(&events));
+        assert_eq!(resume(&mut shop.0, true, true), Done);
+        shop.cart(ADA, SMALL).unwrap();
 
-    shop.go_to(70);
-    let texts = TextFields { note: b"a", ..TextFields::NONE };
-    shop.send_with(texts, Batch::Settle(vec![SettleItem::new(reference, true)]));
-    assert_eq!(shop.settle(reference, "a"), "sold");
-    assert_eq!(shop.held_and_sold(), [(0, 1), (0, 0)]);
+        shop.go_to(70);
+        let texts = TextFields { note: b"a", ..TextFields::NONE };
+        shop.send_with(texts, Batch::Settle(vec![SettleItem::new(reference, true)]));
+        assert_eq!(shop.settle(reference, "a"), "sold", "hour {hour}");
+        assert_eq!(shop.held_and_sold(), [(0, 1), (0, 0)]);
+    }
 }
 
 #[test]

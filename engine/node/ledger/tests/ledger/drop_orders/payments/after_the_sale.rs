@@ -68,6 +68,15 @@ fn a_failed_payment_never_sells_again_and_its_buyer_needs_a_new_hold() {
 }
 
 #[test]
+fn a_failed_payment_of_an_older_tab_cancels_the_newer_one_without_a_doubt() {
+    let mut shop = Shop::selling(|_| ());
+    let [older, newer] = [GUEST, ADA].map(|user| shop.cart(user, SMALL).unwrap());
+    assert_eq!(shop.settle(older, "a"), "sold");
+    assert_eq!(shop.take_back(older, "a", false), Done);
+    assert_eq!(shop.settle(newer, "b"), "cancelled");
+}
+
+#[test]
 fn the_units_of_a_failed_payment_can_be_written_off() {
     let (mut shop, reference) = Shop::sold_to_ada();
     assert_eq!(shop.take_back(reference, "a", true), Done);
