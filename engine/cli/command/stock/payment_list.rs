@@ -103,8 +103,11 @@ impl PaymentList {
         let products = self.find_products(client).await?;
         let mut report = PaymentReport { untouched: self.0.other_rows, ..PaymentReport::default() };
         let mut all: Vec<&ProviderPayment> = self.0.payments.iter().collect();
+        // A payment that was given back renews its hold, which then gives way to no sale.
         // The newest references were the last to get units in the lost cluster.
-        all.sort_by_key(|it| (Reverse(it.state as u8), Reverse(it.reference.sequence())));
+        all.sort_by_key(|it| {
+            Reverse((it.state.has_money(), it.state as u8, it.reference.sequence()))
+        });
         for same in all.chunk_by(|it, next| it.state == next.state) {
             // A payment without a hold can end that of another cart, so those with one come first.
             let answers = send(client, same, &products, true).await?;

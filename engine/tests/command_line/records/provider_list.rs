@@ -161,6 +161,37 @@ fn a_hold_whose_end_was_lost_gives_way_to_the_sale_of_its_unit() {
 
 #[test]
 #[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_hold_whose_payment_was_voided_gives_way_too() {
+    let mut shop = start_shop(&[]);
+    shop.ok("product write-off PHONE 8");
+    let (ann, bob) = lose(
+        &mut shop,
+        |shop| hold(shop, "ann"),
+        |shop| {
+            shop.ok("cancel ann#1");
+            hold(shop, "bob")
+        },
+    );
+    write_list(&shop, &[row("ann", "voided", &ann), row("bob", "paid", &bob)]);
+    let report = shop.ok("reconcile --catch-up --payments payments.csv");
+    assert_eq!([&report["payments_sold"], &report["payments_voided"]], [1, 1], "{report}");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_shipped_order_comes_back_although_its_hold_was_forgotten_after_the_pause() {
+    let mut shop = start_shop(&["--outcome-retention", "2s"]);
+    let (ann, _) = lose(&mut shop, |shop| hold(shop, "ann"), |_| ());
+    shop.sell_again("--skip-catch-up");
+    shop.ok("cart hold ann --user ann --one-purchase");
+    wait_for(|| shop.ok("product put PHONE --stock 9; status")["ledger"]["records"] == 0);
+    shop.write("payments.csv", format!("{HEADER},order\n{},ann#1\n", row("ann", "paid", &ann)));
+    assert_eq!(shop.ok("payment decide payments.csv")["payments_sold"], 1);
+    assert_eq!(settle(&shop, &ann, "ann1"), "sold");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
 fn a_sale_whose_units_are_missing_waits_for_staff_and_other_shops_are_left_alone() {
     let mut shop = start_shop(&[]);
     let (_, ann) = lose(

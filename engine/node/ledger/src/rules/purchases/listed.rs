@@ -146,9 +146,14 @@ impl Purchases<'_, '_> {
     fn has_lost_hold(&self, listed: ListedPayment<'_>, purchase: Purchase<'_>) -> bool {
         let restore = self.log.restore();
         let reference = listed.payment.reference;
-        restore.has_lost(reference.sequence())
+        let was_never_known =
+            restore.has_lost(reference.sequence()) && purchase.version_of(reference).is_none();
+        // After the pause, the time of a hold can run out although the lost cluster has sold it.
+        let has_run_out = listed.head.state == PaymentState::Sold
+            && !self.log.is_paused()
+            && reference.sequence() <= restore.last_known;
+        (was_never_known || has_run_out)
             && listed.head.time_ms.saturating_add(CLOCK_MARGIN_MS) >= restore.missing_from_ms
-            && purchase.version_of(reference).is_none()
     }
 
     /// Whether the cart is sold, or holds something that the buyer has chosen later.
