@@ -182,9 +182,13 @@ fn a_hold_whose_payment_was_voided_gives_way_too() {
 fn a_shipped_order_comes_back_although_its_hold_was_forgotten_after_the_pause() {
     let mut shop = start_shop(&["--outcome-retention", "2s"]);
     let (ann, _) = lose(&mut shop, |shop| hold(shop, "ann"), |_| ());
-    shop.sell_again("--skip-catch-up");
+    shop.sell_again("--skip-catch-up --grace=0s");
     shop.ok("cart hold ann --user ann --one-purchase");
-    wait_for(|| shop.ok("product put PHONE --stock 9; status")["ledger"]["records"] == 0);
+    wait_for(|| {
+        // Ledger time moves only with an entry.
+        shop.ok("product put PHONE --stock 9");
+        shop.run("status").1["ledger"]["records"] == 0
+    });
     shop.write("payments.csv", format!("{HEADER},order\n{},ann#1\n", row("ann", "paid", &ann)));
     assert_eq!(shop.ok("payment decide payments.csv")["payments_sold"], 1);
     assert_eq!(settle(&shop, &ann, "ann1"), "sold");
