@@ -24,6 +24,7 @@ const UNDETECTABLE: &[(&str, &str)] = &[
     ("chunk_failure_ignored", "simulated leaders soon replace the blocked snapshot"),
     ("ids_age_by_ledger_time", "the checkers measure the age of an id by ledger time"),
     ("forgotten_drop_used", "simulated staff do not change the room of a drop that is overdue"),
+    ("list_passes_visitors", "no simulated drop has both a room and a list"),
     ("returns_never_pause", "the bug only delays answers"),
     ("pool_strands_lost_delivery", "no checker waits until a pool has delivered each event"),
     ("message_unchecked", "simulated nodes never send invalid messages"),
