@@ -207,7 +207,7 @@ impl Timeline {
             match check(choice) {
                 Ok(()) => return Ok(()),
                 Err(reason) => {
-                    reasons.push(format!("with the ticket for items {choice:b}: {reason}"))
+                    reasons.push(format!("with the ticket for items {choice:b}: {reason}"));
                 }
             }
         }
