@@ -48,7 +48,7 @@ impl SaleLog {
         self.reservations.borrow().products()
     }
 
-    /// The answers so far, weighted by [`STEP_WEIGHT`].
+    /// The answers so far, weighted by `STEP_WEIGHT`.
     pub fn answer_count(&self) -> usize {
         self.reservations.borrow().answer_count() + STEP_WEIGHT * self.checkouts.borrow().counts.all
     }
@@ -133,8 +133,7 @@ impl SaleHarness {
         format!("seed {}\n{}", self.seed, logs.join("\n\n"))
     }
 
-    /// Waits for a future. Panics with the servers' logs if it takes longer than
-    /// [`TIMEOUT`](super::TIMEOUT).
+    /// Waits for a future. Panics with the servers' logs if it takes longer than [`TIMEOUT`].
     pub async fn wait<T>(&self, what: &str, future: impl Future<Output = T>) -> T {
         match timeout(TIMEOUT, future).await {
             Ok(output) => output,
