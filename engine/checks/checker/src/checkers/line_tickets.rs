@@ -57,6 +57,8 @@ struct LineUser {
     has_applied: bool,
     /// Whether the user has named products. The line can then pass the place, and keep the wish.
     has_wished: bool,
+    /// Whether the line has refused the items of a wish. It keeps the place for the next claim.
+    has_kept_place: bool,
     /// Whether a place of the user has moved, and is void now.
     has_given_place: bool,
     /// The tickets and places of other users that have moved to this one.
@@ -139,9 +141,12 @@ impl LineTickets {
         let is_passed = position < threshold(line.after, tier);
         let stage = answer.wait_stage();
         let has_had_turn = !state.places.is_empty() || state.received > 0 || state.has_wished;
-        // A passed place can return, and one claim can both apply and get the ticket.
+        // A passed place can return, and one claim can both apply and get the ticket. A kept place
+        // also returns if its user presents a later one.
+        let has_returned =
+            is_passed || state.has_kept_place && answer.status() == Some(Status::Done);
         if line.forgives()
-            && is_passed
+            && has_returned
             && matches!(answer.status(), Some(Status::Done | Status::Queueing))
         {
             state.places.insert((tier, position));
@@ -200,6 +205,7 @@ impl LineTickets {
             Some(WishObstacle::OtherTicket | WishObstacle::NotInSale)
         );
         if answer.status() == Some(if is_other { Status::Queueing } else { Status::LimitReached }) {
+            self.users.entry(claim.user).or_default().has_kept_place = true;
             return Ok(());
         }
         if answer.status() != Some(Status::Queueing) || self.certain.contains_key(&claim.user) {
@@ -282,6 +288,7 @@ impl LineTickets {
         self.end_ticket(user, index);
         let state = self.users.entry(user).or_default();
         state.reservations += 1;
+        state.has_kept_place = false;
         let tickets_max = state.places.len() + state.received;
         if !std::mem::take(&mut state.has_applied) || state.reservations > tickets_max {
             return Err(format!("user {user} has reserved without an unused ticket: {state:?}"));

@@ -132,3 +132,19 @@ fn the_model_accepts_the_refusal_of_an_entry_with_another_secret() {
     let outcome = run(121, RunMode::Liveness, None, &scope, false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
+
+/// The bug: the recording of the catalogue began just after an offer. The model then waited until
+/// the order system had read an event that did not exist.
+#[test]
+fn an_offer_from_before_the_recording_is_read_with_the_last_event() {
+    let outcome = run(1_799_177_553_915, RunMode::Liveness, None, &RunScope::default(), false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}
+
+/// The bug: a user whose wish was refused came back with a later place, and got a ticket at once
+/// for the kept one. The checker knew only the later place.
+#[test]
+fn a_kept_place_returns_when_its_user_presents_a_later_one() {
+    let outcome = run(1_799_177_553_924, RunMode::Liveness, None, &RunScope::default(), false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}

@@ -105,10 +105,11 @@ impl Purchases<'_, '_> {
 
     /// The sequence of the event that tells the shop. `None` if the winner has changed the hold.
     fn event_of_offer(&self, head: u32) -> Option<u64> {
-        // It follows the events of the portions, and a definition for a catch-up.
+        // It follows the events of the portions, and a definition for a catch-up. An offer from
+        // before the recording has none, so it also waits for the next event, if there is one.
         let before = self.orders.portions_of(head).len() + usize::from(self.log.is_recording());
-        let is_unchanged = self.orders.order(head).version() == 1;
-        is_unchanged.then(|| self.orders.get(head).sequence + before as u64)
+        let sequence = (self.orders.get(head).sequence + before as u64).min(self.log.sequence());
+        (self.orders.order(head).version() == 1).then_some(sequence)
     }
 
     fn later_deadline_ms(&self, drop: &LedgerDrop, offer: &StalledOffer) -> Option<u64> {

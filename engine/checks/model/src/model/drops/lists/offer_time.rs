@@ -41,6 +41,7 @@ impl ModelApplier<'_> {
             return None;
         }
         let event = hold.sequence + lines.len() as u64 + u64::from(self.state.records_catalogue);
+        let event = event.min(self.state.sequence);
         let is_unchanged = hold.link.is_none_or(|link| link.version == 1);
         let longest_ms = match self.state.access.sales[&drops.drop_name(round)].pause {
             Some(_) => HOLD_AGE_MS_MAX.into(),
