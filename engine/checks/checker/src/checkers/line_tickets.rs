@@ -143,10 +143,10 @@ impl LineTickets {
         let has_had_turn = !state.places.is_empty() || state.received > 0 || state.has_wished;
         // A passed place can return, and one claim can both apply and get the ticket. A kept place
         // also returns if its user presents a later one.
-        let has_returned =
-            is_passed || state.has_kept_place && answer.status() == Some(Status::Done);
+        let is_done = answer.status() == Some(Status::Done);
+        let uses_kept_place = is_done && std::mem::take(&mut state.has_kept_place);
         if line.forgives()
-            && has_returned
+            && (is_passed || uses_kept_place)
             && matches!(answer.status(), Some(Status::Done | Status::Queueing))
         {
             state.places.insert((tier, position));
@@ -205,7 +205,8 @@ impl LineTickets {
             Some(WishObstacle::OtherTicket | WishObstacle::NotInSale)
         );
         if answer.status() == Some(if is_other { Status::Queueing } else { Status::LimitReached }) {
-            self.users.entry(claim.user).or_default().has_kept_place = true;
+            let state = self.users.entry(claim.user).or_default();
+            state.has_kept_place |= !state.has_applied;
             return Ok(());
         }
         if answer.status() != Some(Status::Queueing) || self.certain.contains_key(&claim.user) {
