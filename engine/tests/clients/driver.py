@@ -22,7 +22,7 @@ from collections import defaultdict
 from servers import start
 
 # Those with packages, from the oldest. The name of a released driver ends with one.
-RELEASES = ("856d6e24", "eeea3107", "93e47def", "126ceb9d")
+RELEASES = ("856d6e24", "eeea3107", "93e47def", "126ceb9d", "0cc466a9")
 
 
 class Driver:
@@ -38,7 +38,7 @@ class Driver:
         order = [*RELEASES, None]
         return order.index(self.release) >= order.index(release)
 
-    async def start(self) -> "Driver":
+    async def start(self) -> Driver:
         self.process = await start(self.command, self.environment)
         self._reader = asyncio.create_task(self._read())
         return self

@@ -187,8 +187,7 @@ async def each_route_has_a_call(stage: Stage) -> None:
     boots = stage.items(1, "boot")
     gift = await shop.staff_order("done", user="ada", items=boots, staff_reason="a gift")
     assert (await shop.show_order("confirmed", id=gift["id"]))["staff_reason"] == "a gift"
-    # A released package lacks later calls, so make those after this point.
-    if stage.driver.release:
+    if not stage.driver.has_calls_of("0cc466a9"):
         return
     for repeated in (False, True):
         reply = await shop.deliver("done", product="cap", delivery="note-1", quantity=2)
@@ -197,6 +196,9 @@ async def each_route_has_a_call(stage: Stage) -> None:
     plan = await shop.apply_drop(file=file, dry_run=True)
     assert (plan["changed"], plan["effects"][0]["code"]) == (False, "added")
     assert (await shop.apply_drop(file=file))["changed"]
+    # A released package lacks later calls, so make those after this point.
+    if stage.driver.release:
+        return
     request = wire.message("GET /openapi.json HTTP/1.1\r\nHost: localhost", "")
     description = wire.document(await wire.Http(stage.nodes[0].http).exchange(request))
     sent = [message.split(b" HTTP/")[0].split(b"?")[0].decode() for message in stage.proxy.messages]

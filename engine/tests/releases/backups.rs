@@ -9,7 +9,7 @@ use sluice_testkit::harness::run;
 use sluice_testkit::site::OperatorSite;
 
 use crate::first_data_files::contents;
-use crate::recorded::{assert_subset, json_lines, path, read, unpack};
+use crate::recorded::{WITH_PURCHASES, assert_subset, json_lines, path, read, unpack};
 
 #[test]
 fn a_backup_of_format_1_opens_whole() {
@@ -45,9 +45,26 @@ fn the_backup_of_the_sixth_release_opens_whole() {
 }
 
 #[test]
+fn the_backup_of_the_seventh_release_opens_whole() {
+    run(restore_whole_backup("0cc466a9"));
+}
+
+#[test]
+fn the_log_beside_a_backup_is_replayed() {
+    run(async {
+        let mut site = OperatorSite::within(unpack("0cc466a9", "logged.tar.gz"));
+        site.ok("restore backups --data new --backup-key-file backup.key --trust-clock");
+        let _node = site.serve("new", "--clock-sync-wait 0s").await;
+        assert_answers(&site, &read("0cc466a9", "logged.jsonl"));
+        site.resume();
+        assert_answers(&site, &read("0cc466a9", "logged-resumed.jsonl"));
+    });
+}
+
+#[test]
 fn the_followed_events_of_each_release_are_caught_up() {
     run(async {
-        for release in ["eeea3107", "93e47def", "126ceb9d"] {
+        for release in ["eeea3107", "93e47def", "126ceb9d", "0cc466a9"] {
             let mut site = OperatorSite::within(unpack(release, "followed.tar.gz"));
             site.ok("restore backups --data new --backup-key-file backup.key --trust-clock");
             let _node = site.serve("new", "--clock-sync-wait 0s").await;
@@ -64,7 +81,7 @@ async fn restore_whole_backup(release: &str) {
     let _node = site.serve("new", "--clock-sync-wait 0s").await;
     assert_answers(&site, &read(release, "whole.jsonl"));
     site.resume();
-    if release == "126ceb9d" {
+    if WITH_PURCHASES.contains(&release) {
         assert_answers(&site, &read(release, "resumed.jsonl"));
         continue_purchases(&site);
     }
@@ -132,6 +149,11 @@ fn each_directory_of_the_fifth_release_is_recovered() {
 #[test]
 fn each_directory_of_the_sixth_release_is_recovered() {
     run(recover_each_directory("126ceb9d"));
+}
+
+#[test]
+fn each_directory_of_the_seventh_release_is_recovered() {
+    run(recover_each_directory("0cc466a9"));
 }
 
 async fn recover_each_directory(release: &str) {

@@ -17,7 +17,7 @@ use sluice_postgres::tokio_postgres::{Client, SimpleQueryMessage};
 use sluice_testkit::process::TestProcess;
 use sluice_testkit::{NatsServer, PostgresServer, sample_checkout, until};
 
-use crate::recorded::{assert_subset, json_lines, read, unpack};
+use crate::recorded::{WITH_PURCHASES, assert_subset, json_lines, read, unpack};
 use crate::recorded_nodes::RecordedNodes;
 
 #[tokio::test]
@@ -58,6 +58,12 @@ async fn the_sink_continues_the_tables_of_the_sixth_release() {
     assert_postgres_sink_continues("126ceb9d", 16).await;
 }
 
+#[tokio::test]
+#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+async fn the_sink_continues_the_tables_of_the_seventh_release() {
+    assert_postgres_sink_continues("0cc466a9", 19).await;
+}
+
 #[cfg(feature = "mysql")]
 #[tokio::test]
 #[ignore = "needs MariaDB: run `.ci/run only connector_servers`"]
@@ -86,6 +92,13 @@ async fn the_sink_continues_the_mysql_tables_of_the_sixth_release() {
     assert_mysql_sink_continues("126ceb9d", 16).await;
 }
 
+#[cfg(feature = "mysql")]
+#[tokio::test]
+#[ignore = "needs MariaDB: run `.ci/run only connector_servers`"]
+async fn the_sink_continues_the_mysql_tables_of_the_seventh_release() {
+    assert_mysql_sink_continues("0cc466a9", 19).await;
+}
+
 #[tokio::test]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn the_relay_continues_the_stream_of_the_third_release() {
@@ -108,6 +121,12 @@ async fn the_relay_continues_the_stream_of_the_fifth_release() {
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn the_relay_continues_the_stream_of_the_sixth_release() {
     assert_relay_continues("126ceb9d", "stopped").await;
+}
+
+#[tokio::test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+async fn the_relay_continues_the_stream_of_the_seventh_release() {
+    assert_relay_continues("0cc466a9", "stopped").await;
 }
 
 async fn assert_postgres_sink_continues(release: &str, returns: u64) {
@@ -142,7 +161,7 @@ fn continue_orders(nodes: &RecordedNodes) {
 /// Pays a recorded purchase twice, if the release has any. Returns the number of all refunds.
 fn continue_purchases(release: &str, nodes: &RecordedNodes) -> Option<u64> {
     const RECORDED_REFUNDS: u64 = 4;
-    if release != "126ceb9d" {
+    if !WITH_PURCHASES.contains(&release) {
         return None;
     }
     let held = nodes.answer("cart show open");

@@ -6,6 +6,7 @@
 //! | eeea3107 | 3 | `customers.sh`, and files with the key `sale` |
 //! | 93e47def | 4 | `rounds.sh`, `drops.sh`, and the prepared folder |
 //! | 126ceb9d | 5 | `purchases.sh`, `waiting.sh`, and a folder with a history |
+//! | 0cc466a9 | 6 | `exceptions.sh`, and a node that has replayed the log of a backup |
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -22,7 +23,7 @@ use crate::recorded_nodes::RecordedNodes;
 use crate::replay::replay;
 use crate::surface::visitor::ReleasedVisitor;
 
-const RELEASES: [&str; 3] = ["eeea3107", "93e47def", "126ceb9d"];
+const RELEASES: [&str; 4] = ["eeea3107", "93e47def", "126ceb9d", "0cc466a9"];
 
 #[tokio::test]
 async fn a_node_that_was_stopped_opens_whole() {
@@ -55,6 +56,11 @@ async fn a_node_that_was_restored_and_has_caught_up_opens_whole() {
 }
 
 #[tokio::test]
+async fn a_node_that_has_replayed_a_log_and_a_list_of_payments_opens_whole() {
+    replay("0cc466a9", "replayed").await;
+}
+
+#[tokio::test]
 async fn each_drop_file_has_the_same_result() {
     replay_each("drops").await;
 }
@@ -64,6 +70,7 @@ async fn a_door_accepts_the_released_cookies_template_and_texts() {
     check_door("eeea3107", "--sale running --protect /checkout", "/_sluice", 3).await;
     check_door("93e47def", "--rules rules.toml", "/_sluice/rooms/running", 4).await;
     check_door("126ceb9d", "--rules rules.toml", "/_sluice/rooms/running", 5).await;
+    check_door("0cc466a9", "--rules rules.toml", "/_sluice/rooms/running", 5).await;
 }
 
 #[test]
@@ -97,7 +104,12 @@ fn a_prepared_folder_keeps_its_secrets_and_gets_another_host() {
 #[test]
 #[ignore = "needs faketime"]
 fn a_prepared_folder_keeps_its_history_and_gets_another_host() {
-    let dir = unpack("126ceb9d", "prepared.tar.gz");
+    extend_folder_with_history("126ceb9d");
+    extend_folder_with_history("0cc466a9");
+}
+
+fn extend_folder_with_history(release: &str) {
+    let dir = unpack(release, "prepared.tar.gz");
     let root = dir.path().join("production");
     let read = |name| fs::read_to_string(root.join(name)).unwrap();
     let sources = || ["shared", "tokens", "certificates"].map(|name| contents(&root.join(name)));

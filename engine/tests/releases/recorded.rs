@@ -9,6 +9,9 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+/// The releases whose data has purchases with payments.
+pub const WITH_PURCHASES: [&str; 2] = ["126ceb9d", "0cc466a9"];
+
 /// The path of a recorded file, such as `path("71fa258f", "stopped.tar.gz")`.
 pub fn path(release: &str, file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/data").join(release).join(file)

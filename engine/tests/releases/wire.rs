@@ -92,6 +92,11 @@ fn a_server_answers_the_command_line_of_the_sixth_release_like_its_server() {
     replay_frames("126ceb9d", 70);
 }
 
+#[test]
+fn a_server_answers_the_command_line_of_the_seventh_release_like_its_server() {
+    replay_frames("0cc466a9", 74);
+}
+
 /// `recorder/record_frames.py` has written the file: a command, its requests and their replies.
 fn replay_frames(release: &str, command_count: usize) {
     let frames = read(release, "frames.txt");

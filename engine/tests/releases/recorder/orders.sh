@@ -159,8 +159,6 @@ report_backup() {
     step - sale show sizes
     step - ban list
     report_results
-    # A restored cluster that has not caught up shows carts only after it has resumed.
-    kind=resumed report_carts
     only='del(.obstacle)' report_lists
     for name in packers mail; do only='{cursor, dead_letters}' step - group show "$name"; done
 }

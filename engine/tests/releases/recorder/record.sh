@@ -30,6 +30,8 @@ source "$here/rounds.sh"
 source "$here/purchases.sh"
 # shellcheck source-path=SCRIPTDIR source=waiting.sh
 source "$here/waiting.sh"
+# shellcheck source-path=SCRIPTDIR source=exceptions.sh
+source "$here/exceptions.sh"
 
 export SLUICE_TOKEN_FILE=admin.token SLUICE_SERVER SLUICE_OPS SLUICE_CLUSTER
 
@@ -96,17 +98,21 @@ create() {
     change node promote 3
 }
 
+sell_after_backup() {
+    write_after_backup
+    write_catalogue_after_backup
+    write_rounds_after_backup
+    write_purchases_after_backup
+    write_waiting_after_backup
+}
+
 # Records the folder of `backup --follow`, and the answers that a catch-up from it must lead to.
 follow_later_sales() {
     local backups=$scratch/followed/backups
     mkdir -p "$backups"
     start follower env "${clock[@]}" "$binary" backup "$backups" --follow --json
     wait_until compgen -G "$backups/*.jsonl"
-    write_after_backup
-    write_catalogue_after_backup
-    write_rounds_after_backup
-    write_purchases_after_backup
-    write_waiting_after_backup
+    sell_after_backup
     wait_until grep -r "\"sequence\":$(last_event)\b" "$backups"
     stop follower TERM
     (cd "$backups"/.. && pack followed)
@@ -124,6 +130,8 @@ lose_and_restore() {
     wait_until is_consumed postgres-sink
     change backup "$out/whole.backup" --all-events
     kind=whole report_backup
+    # A restored cluster that has not caught up shows carts only after it has resumed.
+    kind=resumed report_carts
     follow_later_sales
     wait_until is_consumed postgres-sink
     stop sink TERM
@@ -132,9 +140,41 @@ lose_and_restore() {
     change restore "$out/whole.backup" "${flags[@]}"
     start_nodes
     change reconcile --catch-up --postgres "$database"
+    resume
+}
+
+# Records the folder of `backup --follow --log`, and the answers that its restore must lead to. Then loses
+# the node. A new one replays the log, and takes the last instant from the provider's list.
+lose_and_replay() {
+    local backups=$scratch/logged/backups
+    mkdir -p "$backups"
+    start_postgres
+    start sink env "${clock[@]}" "$binary" postgres-sink --postgres "$database" --json
+    start follower env "${clock[@]}" "$binary" backup "$backups" --follow --log --all-events --json
+    wait_until compgen -G "$backups/*.log"
+    sell_after_backup
+    wait_until is_consumed postgres-sink
+    stop sink TERM
+    wait_until shows '.ledger.backup_lag_entries == 0' status
+    stop follower TERM
+    (cd "$backups"/.. && pack logged)
+    kind=logged report_backup
+    kind=logged-resumed report_carts
+    kind=logged-resumed report_exceptions
+    sell_in_last_instant >"$scratch/payments.csv"
+    stop_nodes KILL
+    rm -r n1
+    change restore "$backups" "${flags[@]}"
+    start_nodes
+    change reconcile --catch-up --postgres "$database" --payments "$scratch/payments.csv"
+    resume
+}
+
+resume() {
     # The first attempt prints the command that declares the old node gone.
     answer=$(sluice resume --accept-risk --grace 1h) ||
         change resume --accept-risk --grace 1h --gone "$(field next_command | grep -oP -- '--gone[ =]\K\S+')"
+    change "${read_offers[@]}"
     stop postgres INT
 }
 
@@ -194,7 +234,7 @@ record() {
     set_clock "$3-01-03"
     # A backup stores the name of its host.
     # shellcheck disable=SC2016 # The inner shell expands its arguments.
-    [ "$kind" != restored ] || clock+=(unshare --map-root-user --uts sh -c 'hostname localhost && exec "$@"' sh)
+    [[ $kind != @(restored|replayed) ]] || clock+=(unshare --map-root-user --uts sh -c 'hostname localhost && exec "$@"' sh)
     start_nodes
     write_state "$3"
     case $kind in
@@ -207,6 +247,7 @@ record() {
             replace_node
             stop n2 TERM ;;
         restored) lose_and_restore ;;
+        replayed) lose_and_replay ;;
     esac
     last_sequence=$(last_event)
     stop_nodes "$4"
@@ -225,6 +266,7 @@ record() {
             only='{cluster, members: [.members[] | {node, role}]}' wait=true step - node list
             report ;;
         restored) report_restored ;;
+        replayed) report_replayed ;;
         *) report ;;
     esac
     stop_nodes KILL
@@ -269,4 +311,5 @@ record killed segments 2200 KILL
 record sled sled 2200 KILL
 record cluster segments 2200 KILL
 record restored segments 2200 KILL
+record replayed segments 2200 KILL
 finish

@@ -82,6 +82,10 @@ cart hold waits --user gil --one-purchase --revision 2
 staff-order MUG --user hal --staff-reason lost --id S-2
 exchange S-2 --for PAD --staff-reason size --id S-3
 product open MUG
+product restock MUG 2 --delivery N-1
+cart hold bounced MUG --user ida --one-purchase --revision 1
+payment settle REFERENCE pay-3
+payment return REFERENCE --failed-payment pay-3
 apply turns.toml --yes
 room turn turns --user fay
 drop remove turns --yes

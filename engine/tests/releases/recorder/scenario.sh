@@ -50,6 +50,7 @@ write_state() {
     write_rounds
     write_purchases
     write_waiting_carts "$1"
+    write_exceptions "$1"
     write_groups
 }
 
@@ -204,6 +205,7 @@ report() {
     report_rounds
     report_purchases
     report_waiting_carts
+    report_exceptions
     restart TERM
     report_retries
     report_access
@@ -217,6 +219,7 @@ report() {
     continue_rounds
     continue_purchases
     continue_waiting_carts
+    continue_exceptions
     restart KILL
     step - product list
     step - product show 10

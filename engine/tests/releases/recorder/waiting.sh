@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # The part of the scenario that has waiting carts: a list, a raffle after its draw, and one before it.
 
+# Sluice extends an offer that no consumer has read, at moments that a test cannot repeat.
+read_offers=(group seek offers --to end --yes)
+
 # wait_for CART ARGUMENTS…: the user has the name of the cart.
 wait_for() { expect waiting cart hold "$1" --user "$1" --one-purchase --enter --revision 1 "${@:2}"; }
 
@@ -19,6 +22,7 @@ put_list() {
 # write_waiting_carts YEAR
 write_waiting_carts() {
     local nth
+    change group create offers --kind joined
     write_list "$1"
     put_list drawn "$1" "waiting_list.raffle_opens = '30d'" 'products.VINYL.stock = 2'
     for nth in 1 2 3 4 5; do wait_for "fan$nth" VINYL; done
@@ -31,6 +35,7 @@ write_waiting_carts() {
     put_list over "$1" "waiting_list.raffle_opens = '30d'" 'products.OVER.stock = 1'
     wait_for loser OVER
     change drop call-off over --yes
+    change "${read_offers[@]}"
 }
 
 # `first` has paid for its offer, and `second` has one. The full list has `pair`, which wants two units,
@@ -58,6 +63,7 @@ write_list() {
 write_waiting_after_backup() {
     expect cancelled cart hold second --user second --one-purchase --revision 2
     keep_offer third
+    change "${read_offers[@]}"
 }
 
 report_lists() {
@@ -76,7 +82,10 @@ report_waiting_carts() {
 }
 
 # step_offer CART: the deadline of a new offer depends on the moment.
-step_offer() { wait=true only='del(.deadline, .deadline_ms)' step - cart show "$1"; }
+step_offer() {
+    wait=true only='del(.deadline, .deadline_ms)' step - cart show "$1"
+    only='{ok}' step - "${read_offers[@]}"
+}
 
 continue_waiting_carts() {
     local nth

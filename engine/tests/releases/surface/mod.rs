@@ -25,7 +25,8 @@ use std::{env, fs, thread};
 type Items = BTreeSet<String>;
 
 /// The released commits. Each has a folder.
-const RELEASES: [&str; 6] = ["cfa2960", "71fa258f", "856d6e24", "eeea3107", "93e47def", "126ceb9d"];
+const RELEASES: [&str; 7] =
+    ["cfa2960", "71fa258f", "856d6e24", "eeea3107", "93e47def", "126ceb9d", "0cc466a9"];
 /// So many lists stand alone, because the second release cannot run the steps of the first.
 const STANDING_ALONE: usize = 2;
 const UNRELEASED: &str = "unreleased";

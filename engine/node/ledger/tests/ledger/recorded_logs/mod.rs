@@ -58,3 +58,8 @@ fn logs_with_purchases_and_waiting_carts_keep_their_effects_digests_and_images()
 fn long_lives_with_payments_deals_and_lists_keep_their_effects_digests_and_images() {
     assert_unchanged(include_bytes!("format_5_long.zlib"), 5..=5);
 }
+
+#[test]
+fn logs_with_failed_and_listed_payments_keep_their_effects_digests_and_images() {
+    assert_unchanged(include_bytes!("format_6.zlib"), 6..=6);
+}

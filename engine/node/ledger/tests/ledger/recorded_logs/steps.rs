@@ -25,6 +25,8 @@ const WIDER_GAP: u8 = 4;
 const DIGEST: u8 = 5;
 /// Goes on with a ledger that is loaded from an image.
 const RELOAD: u8 = 6;
+/// Follows a restore whose backup had a log.
+const NOTED_LOG: u8 = 7;
 
 pub(super) struct RecordedStep<'a> {
     pub(super) kind: u8,
@@ -80,6 +82,7 @@ impl RecordedStep<'_> {
             RESTORE => _ = ledger.mark_restored(cluster(), self.number(0), self.number(1)),
             LOSSLESS_MOVE => ledger.mark_lossless(cluster(), self.number(0), self.number(1)),
             WIDER_GAP => ledger.widen_gap(self.number(0), self.number(1)),
+            NOTED_LOG => ledger.note_log(),
             DIGEST => effects.add("digest", &[ledger.digest()]),
             RELOAD => {
                 let image = ledger.freeze().with_format(ledger.format_min());
