@@ -41,7 +41,8 @@ pub struct HonestBuyerChecker {
 #[derive(Debug, Default)]
 struct LineBuyers {
     promises: Vec<ModelPromise>,
-    /// The users whose units an operator may have taken away since they were promised.
+    /// The users whose units an operator may have taken away since they were promised. The line
+    /// notices this only at its next step, and a promise can move to another user before that.
     exposed: BTreeSet<u64>,
     /// When each ticket was issued that its user has not fetched yet.
     unfetched_ms: BTreeMap<u64, u64>,
@@ -111,6 +112,7 @@ impl LineBuyers {
         let results =
             [self.check_tickets(change), self.check_rate(change), self.check_joins(change)];
         self.note_fetches(change);
+        self.follow_moved_promises(change);
         self.promises = change.promises.to_vec();
         self.exposed.retain(|user| change.promise(*user).is_some());
         results.into_iter().collect()
@@ -136,6 +138,23 @@ impl LineBuyers {
         }
     }
 
+    /// A promise that has moved is as exposed as it was with its giver.
+    fn follow_moved_promises(&mut self, change: &LineChange<'_>) {
+        let origin_of = |user| {
+            let position = change.promise(user)?.position;
+            self.promises.iter().find(|it| it.position == position && change.is_giver(it.user))
+        };
+        let moves = change.hand_overs().filter_map(|(_, user)| Some((origin_of(user)?.user, user)));
+        let moves = moves.map(|(giver, receiver)| (receiver, self.exposed.contains(&giver)));
+        for (receiver, is_exposed) in moves.collect::<Vec<_>>() {
+            if is_exposed {
+                self.exposed.insert(receiver);
+            } else {
+                self.exposed.remove(&receiver);
+            }
+        }
+    }
+
     fn check_tickets(&self, change: &LineChange<'_>) -> Result<(), String> {
         let entry = change.entry;
         if entry.pauses_lines && change.after.issued > change.before.issued {
@@ -153,14 +172,7 @@ impl LineBuyers {
                     if (claim.user, claim.position) == (ticket.user, ticket.position))
             });
             // `line_tickets` checks that the new owner has it.
-            let is_bound = entry.line_commands.iter().any(|(command, answer)| {
-                let giver = match command {
-                    LoggedLineCommand::Bind(it) => Some(it.owner),
-                    LoggedLineCommand::Move(it) => Some(it.claim.user),
-                    _ => None,
-                };
-                giver == Some(ticket.user) && answer.status() == Some(Status::Done)
-            });
+            let is_bound = change.is_giver(ticket.user);
             let is_kept = change
                 .promise(ticket.user)
                 .is_some_and(|now| now.units == ticket.units && now.latest_ms >= ticket.latest_ms);
@@ -234,6 +246,20 @@ impl LineBuyers {
 impl LineChange<'_> {
     fn promise(&self, user: u64) -> Option<&ModelPromise> {
         self.promises.iter().find(|promise| promise.user == user)
+    }
+
+    /// The giver and the receiver of each ticket and each place that the entry has moved.
+    fn hand_overs(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.entry.line_commands.iter().filter_map(|(command, answer)| match command {
+            _ if answer.status() != Some(Status::Done) => None,
+            LoggedLineCommand::Bind(it) => Some((it.owner, it.user)),
+            LoggedLineCommand::Move(it) => Some((it.claim.user, it.place.holder().0)),
+            _ => None,
+        })
+    }
+
+    fn is_giver(&self, user: u64) -> bool {
+        self.hand_overs().any(|(giver, _)| giver == user)
     }
 
     fn has_line_change(&self) -> bool {

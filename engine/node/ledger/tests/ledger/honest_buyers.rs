@@ -56,6 +56,27 @@ fn the_rate_of_a_line_goes_first_to_users_with_set_aside_units() {
     assert_eq!(winners, [[0, 1, 2], [0, 40, 41]]);
 }
 
+/// The line notices a write-off at its next step, so the ticket can still move before that.
+#[test]
+fn a_ticket_whose_unit_is_written_off_ends_also_if_it_has_moved_since() {
+    let hand_overs: [fn(&mut SaleWithLine, &PlaceClaims); 2] = [
+        |sale, place| assert_eq!(sale.bind(place, 2).status(), Some(Status::Done)),
+        |sale, place| assert!(sale.log_in(place, 2, 0).is_some()),
+    ];
+    for hand_over in hand_overs {
+        let mut sale = SaleWithLine::watched(1, 1, FORMAT);
+        sale.start();
+        let place = sale.join(1, 0);
+        assert_eq!(sale.run_wave(&[place]), [0]);
+        sale.expect_done(CommandBatch::WriteOff(vec![restock(100, 1, 1)]));
+        hand_over(&mut sale, &place);
+        assert_eq!(sale.view().tickets, 1);
+        sale.wait(250);
+        assert_eq!(sale.view().tickets, 0);
+        assert!(sale.violation().is_none(), "{:?}", sale.violation());
+    }
+}
+
 #[test]
 fn a_busy_line_calls_a_user_with_set_aside_units_at_any_distance() {
     let mut sale = SaleWithLine::watched(50, 1, FORMAT);
