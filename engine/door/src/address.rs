@@ -199,7 +199,7 @@ mod tests {
         let proxies = ["10.0.0.0/8".parse().unwrap()];
         let mut headers = HeaderMap::new();
         for list in lists {
-            headers.append(FORWARDED_FOR, list.parse().unwrap());
+            headers.append(FORWARDED_FOR, list.as_bytes().try_into().unwrap());
         }
         let peer = DoorPeer::new(peer.parse().unwrap(), false, &proxies);
         peer.origin(&headers, &proxies).address.to_string()

@@ -36,6 +36,8 @@ fn plain_requests_are_redirected_and_show_no_page_of_another_server() {
         let expected = format!("https://{secure_host}{target}");
         assert_eq!((reply.status, header_in(&reply.head, "location")), (308, Some(&*expected)));
     }
+    let reply = curl.send("/", &["--header", "Host: shop.example", "--request-target", "/ö?ß"]);
+    assert_eq!(header_in(&reply.head, "location"), Some("https://shop.example/%C3%B6?%C3%9F"));
     assert_eq!(curl.send(CHALLENGE, &["--data", "a=1"]).status, 308);
     for flags in [["--header", "Host:"], ["--header", "Host: a/b"], ["--request-target", "*"]] {
         assert_eq!(curl.send("/", &flags).status, 400, "{flags:?}");

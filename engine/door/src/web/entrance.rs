@@ -38,7 +38,7 @@ pub(super) async fn enter(visit: &Visit<'_>) -> DoorResponse {
         // Requests that a page sends together should share one seat.
         let offer = offer.unwrap_or_else(|| Puzzle::new(0, 0, visit.now.ms));
         let sealed = offer.seal(room.keys, SealPurpose::Offer);
-        let response = redirect(format!("{}enter?{SECOND_STEP}{target}", visit.room.base));
+        let response = redirect(&format!("{}enter?{SECOND_STEP}{target}", visit.room.base));
         return response.with_cookie(cookies::OFFER, &sealed, visit);
     }
     let address = visit.origin.subscriber();
@@ -47,7 +47,7 @@ pub(super) async fn enter(visit: &Visit<'_>) -> DoorResponse {
         && let Some(badge) =
             room.seat_at_once(&offer.visitor(), &holder_for(address, room.keys), &offer).await
     {
-        return room.with_new_badge(redirect(target), &badge);
+        return room.with_new_badge(redirect(&target), &badge);
     }
     send_to_wait(visit, &target)
 }
@@ -56,7 +56,7 @@ fn answer_reader(visit: &Visit<'_>, target: &str) -> DoorResponse {
     let marked = with_mark(target);
     // A marked request has come back, so a further redirect would be a loop.
     if marked != target && is_nearly_empty(visit.room, visit.now.ms) {
-        return redirect(marked);
+        return redirect(&marked);
     }
     refuse_reader(visit, target)
 }

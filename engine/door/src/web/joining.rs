@@ -53,7 +53,7 @@ pub(super) fn try_drop(visit: &Visit<'_>) -> DoorResponse {
             "This link is incomplete, or its trial has ended. Get one with `sluice door try`.";
         return error(StatusCode::NOT_FOUND, "not_found", why);
     };
-    redirect(visit.waiting_address("/")).with_cookie(cookies::PLACE, &kept.seal(room.keys), visit)
+    redirect(&visit.waiting_address("/")).with_cookie(cookies::PLACE, &kept.seal(room.keys), visit)
 }
 
 impl RoomVisit<'_> {

@@ -73,7 +73,7 @@ impl PlainPort {
             let why = "A request needs a path, and a valid header Host.";
             return Ok(error(StatusCode::BAD_REQUEST, "invalid", why));
         };
-        let mut response = redirect(address);
+        let mut response = redirect(&address);
         *response.status_mut() = StatusCode::PERMANENT_REDIRECT;
         Ok(response)
     }

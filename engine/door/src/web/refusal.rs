@@ -82,7 +82,7 @@ impl DoorRefusal {
             RefusalKind::NotAdmitted => return send_to_wait(visit, visit.target),
             RefusalKind::ShopFull => return refuse_reader(visit, visit.target),
             RefusalKind::MayEnter => {
-                return redirect(format!(
+                return redirect(&format!(
                     "{}enter?{}",
                     visit.room.base,
                     return_address(visit.target)
@@ -144,7 +144,7 @@ pub(super) fn send_to_wait(visit: &Visit<'_>, target: &str) -> DoorResponse {
         return personal(StatusCode::FORBIDDEN, JSON, body.to_string());
     }
     if visit.is_read() {
-        return redirect(visit.waiting_location(target));
+        return redirect(&visit.waiting_location(target));
     }
     // The door cannot keep a form, so the visitor returns to the page that has it.
     let referrer = visit.header(REFERER).split_once("://").map_or("", |(_, rest)| rest);

@@ -6,6 +6,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, RETRY_AFTER};
 use hyper::{Response, StatusCode};
+use percent_encoding::{CONTROLS, utf8_percent_encode};
 use serde::Serialize;
 use serde_json::json;
 
@@ -42,10 +43,12 @@ pub(super) fn error(status: StatusCode, code: &str, message: &str) -> DoorRespon
     personal(status, JSON, json!({ "error": code, "message": message }).to_string())
 }
 
-/// The visitor repeats the request at `address`, with its method and its body.
-pub(super) fn redirect(address: String) -> DoorResponse {
+/// The visitor repeats the request at `address`, with its method and its body. The address can have
+/// parts of her request, and so any letter.
+pub(super) fn redirect(address: &str) -> DoorResponse {
     let mut response = personal(StatusCode::TEMPORARY_REDIRECT, "text/plain", String::new());
-    let address = HeaderValue::try_from(address).expect("an address is percent-encoded");
+    let address = HeaderValue::try_from(utf8_percent_encode(address, CONTROLS).to_string());
+    let address = address.expect("it is printable ASCII");
     response.headers_mut().insert(LOCATION, address);
     response
 }

@@ -163,7 +163,7 @@ async fn answer_in_room(
     if name == "wait" && visit.room.label.is_some() {
         // The return address is in the query, or in the fragment, which the browser keeps.
         let query = &visit.target[visit.path().len()..];
-        return redirect(format!("{}wait{query}", likeliest_room(visit).base));
+        return redirect(&format!("{}wait{query}", likeliest_room(visit).base));
     }
     let (room, name) = match name.strip_prefix("rooms/").and_then(|rest| rest.split_once('/')) {
         Some((sale, name)) => (visit.rules.room(sale), name),

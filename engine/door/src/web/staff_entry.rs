@@ -17,5 +17,5 @@ pub(super) fn take_pass(visit: &Visit<'_>) -> DoorResponse {
         let why = "This link is incomplete, or has expired. Get one with `sluice door pass`.";
         return error(StatusCode::NOT_FOUND, "not_found", why);
     }
-    redirect("/".to_owned()).with_cookie(cookies::PASS, sealed, visit)
+    redirect("/").with_cookie(cookies::PASS, sealed, visit)
 }
