@@ -24,7 +24,7 @@ const INLINE_BYTES_MAX: usize = 64;
 #[derive(Clone, Debug)]
 pub(crate) struct CallRequest {
     pub(crate) operation: Operation,
-    pub(crate) body: SmallVec<[u8; INLINE_BYTES_MAX]>,
+    pub(crate) body: SmallVec<u8, INLINE_BYTES_MAX>,
     /// The encoded texts of all items. Empty if none has a text.
     pub(crate) texts: Box<[u8]>,
     /// Whether the reply is [`CallReply::Answers`], even if there is only one item.
@@ -35,7 +35,7 @@ impl From<RequestItems<'_>> for CallRequest {
     #[inline]
     fn from(item: RequestItems<'_>) -> Self {
         let operation = item.operation();
-        let body = SmallVec::from_slice(item.bytes());
+        let body = SmallVec::from(item.bytes());
         Self { operation, body, texts: Box::default(), is_batch: false }
     }
 }

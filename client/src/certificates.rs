@@ -71,6 +71,7 @@ pub fn client_config(
     authorities: RootCertStore,
     client: Option<&ClientCertificate>,
 ) -> Result<ClientConfig, CertificateFileError> {
+    #[expect(deprecated, reason = "the manifest of the workspace says why it is ring")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

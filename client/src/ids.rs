@@ -124,7 +124,7 @@ impl IdGenerator {
         };
         // `AcqRel`: if a thread sees that the time in `last` went back, it also sees the new key.
         self.last
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, advance)
+            .try_update(Ordering::AcqRel, Ordering::Acquire, advance)
             .expect("the closure always returns a value");
         let scrambled = scramble(next.wrapping_add(key)) >> (u64::BITS - SCRAMBLED_BITS);
         ReservationId::with_time(

@@ -105,8 +105,8 @@ impl ShopSetUp {
                 self.shop.send_all(&puts, |items| R::PutProduct(items), Status::Done)?;
             }
             Dimension::Draws => {
-                for pair in self.added.clone().iter().flat_map(|ids| ids.chunks_exact(2)) {
-                    let item = DrawsItem::new(pair[0], &[(pair[1], 1)]);
+                for &[bundle, part] in self.added.clone().iter().flat_map(|ids| ids.as_chunks().0) {
+                    let item = DrawsItem::new(bundle, &[(part, 1)]);
                     self.send(R::SetDraws(&item.expect("a product can have one source")))?;
                 }
             }

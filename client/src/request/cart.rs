@@ -26,7 +26,7 @@ pub struct Cart {
     first: ReservationKey,
     last: Option<ReservationKey>,
     user: UserKey,
-    pub(crate) items: SmallVec<[(ProductKey, u32); 1]>,
+    pub(crate) items: SmallVec<(ProductKey, u32), 1>,
     /// The products whose items ask for the deal, and the positions of further items that do.
     deals: Vec<ProductKey>,
     deal_items: Vec<usize>,
@@ -36,7 +36,7 @@ pub struct Cart {
     pub(crate) waits: bool,
     note: Vec<u8>,
     keys: Vec<BuyerKey>,
-    tickets: SmallVec<[Ticket; 1]>,
+    tickets: SmallVec<Ticket, 1>,
     hold_ms: Option<u32>,
 }
 
@@ -51,7 +51,7 @@ impl Cart {
     #[doc(hidden)]
     #[inline]
     pub fn passed_on_purchase(name: &str, user: UserKey, item: (ProductKey, u32)) -> Self {
-        let items = SmallVec::from_buf([item]);
+        let items = SmallVec::from([item]);
         Self { items, is_passed_on: true, is_purchase: true, ..Self::empty(name, user) }
     }
 
@@ -399,7 +399,7 @@ impl IdempotentRequest for CartCall<'_> {
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
         let lines = self.lines(attempt);
         if self.tickets().is_empty() {
-            return visit(self.without_tickets(&lines.collect::<SmallVec<[_; 4]>>()));
+            return visit(self.without_tickets(&lines.collect::<SmallVec<_, 4>>()));
         }
         let pairs = lines.zip(self.tickets().iter().cycle());
         let items: Vec<_> =

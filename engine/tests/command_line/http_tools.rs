@@ -56,7 +56,7 @@ mod thorough {
     use super::*;
 
     #[test]
-    #[ignore = "needs Java: apt-get install --no-install-recommends default-jdk-headless"]
+    #[ignore = "needs a JDK"]
     fn the_java_example_buys_once_although_a_response_is_lost() {
         let directory = tempfile::tempdir().unwrap();
         let (server, http, token) = start(directory.path());

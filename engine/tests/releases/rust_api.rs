@@ -23,6 +23,7 @@ const RELEASED: &[&str] = &[
     include_str!("data/eeea3107/rust-api.txt"),
     include_str!("data/93e47def/rust-api.txt"),
     include_str!("data/126ceb9d/rust-api.txt"),
+    include_str!("data/0cc466a9/rust-api.txt"),
 ];
 
 /// In the order of their dependencies.
@@ -99,7 +100,7 @@ mod thorough {
     use super::*;
 
     #[test]
-    #[ignore = "needs Rust 1.95, and runs rustdoc in its own target directory"]
+    #[ignore = "needs the format of one version of rustdoc, and runs rustdoc in its own target directory"]
     fn the_public_api_only_grows() {
         let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("rust-api");
         let api = current_api(&target);

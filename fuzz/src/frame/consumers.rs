@@ -65,7 +65,7 @@ pub(super) fn read_dead_letter(row: &DeadLetterReply) {
 pub(super) fn read_delivery(body: &[u8]) {
     let (header, events) = DeliveryHeader::read_from_prefix(body).expect("a reply has a header");
     read_answer(&header.answer);
-    for bytes in events.chunks_exact(EVENT_LEN) {
+    for bytes in events.as_chunks::<EVENT_LEN>().0 {
         let event =
             EventRecord::read_from_bytes(bytes).expect("each chunk has the length of an event");
         let reencoded = event.view().map(|view| EventRecord::from(view).without_delivery_state());

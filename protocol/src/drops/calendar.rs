@@ -150,7 +150,7 @@ impl DropCalendar {
             if start_ms <= time_ms {
                 return Some(time_ms);
             }
-            time_ms = Some(start_ms).filter(|_| start_ms < until_ms)?;
+            time_ms = (start_ms < until_ms).then_some(start_ms)?;
         }
         None
     }

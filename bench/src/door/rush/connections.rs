@@ -7,14 +7,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::Value;
+use sluice_client::certificates::client_config;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::door::http::{DoorIdentity, keep_cookie};
 
@@ -41,7 +42,7 @@ impl DoorConnections {
         let mut roots = RootCertStore::empty();
         let certificate = CertificateDer::from_pem_file(authority).map_err(io::Error::other)?;
         roots.add(certificate).map_err(io::Error::other)?;
-        let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let config = client_config(roots, None).map_err(io::Error::other)?;
         Ok(Self {
             door,
             connector: Arc::new(config).into(),

@@ -88,7 +88,7 @@ pub fn installed_program(path: &str) -> PathBuf {
     let own = env::current_exe().expect("the running program has a path");
     let folders = match env::var_os("SLUICE_TEST_LIBRARIES") {
         Some(folder) => vec![PathBuf::from(folder)],
-        None => own.ancestors().take(4).map(|folder| folder.join("libraries")).collect(),
+        None => own.ancestors().map(|folder| folder.join("libraries")).collect(),
     };
     let found = folders.iter().map(|folder| folder.join(path)).find(|program| program.exists());
     found.unwrap_or_else(|| panic!("{path} is missing. Run `.ci/run only machine valkey`"))

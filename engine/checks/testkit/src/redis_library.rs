@@ -41,7 +41,7 @@ impl LibraryProgram {
                 return Self(vec![binary.into()]);
             }
             "c" => {
-                let flags = ["-Wall", "-Wextra", "-Werror", "-lhiredis", "-o"];
+                let flags = ["-std=gnu23", "-Wall", "-Wextra", "-Werror", "-lhiredis", "-o"];
                 succeed(limited("cc").arg(source).args(flags).arg(&binary));
                 return Self(vec![binary.into()]);
             }

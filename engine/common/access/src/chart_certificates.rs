@@ -45,18 +45,19 @@ impl ChartCertificate {
     pub fn sign(&self, name: &str, hosts: Vec<String>) -> Result<Self, Box<dyn Error>> {
         let own = self.parse()?;
         let own_key = self.read_key()?;
-        if own.subject_public_key_info.subject_public_key.raw_bytes() != own_key.public_key_raw() {
+        if own.subject_public_key_info().subject_public_key.raw_bytes() != own_key.public_key_raw()
+        {
             return Err("its key does not belong to its certificate".into());
         }
         let mut authority = named_authority(name)?;
-        if let Some((_, SubjectKeyIdentifier(id))) = own.get()? {
-            authority.key_identifier_method = KeyIdMethod::PreSpecified(id.into_bytes());
+        if let Some((_, SubjectKeyIdentifier(id))) = own.get_extension()? {
+            authority.key_identifier_method = KeyIdMethod::PreSpecified(id.into_bytes().into());
         }
         let key = KeyPair::generate()?;
         let node = node_parameters("Sluice node", hosts, NODE_DAYS)?;
         let certificate = node.signed_by(&key, &Issuer::new(authority, own_key))?.pem();
         let signed = Self { certificate, key: key.serialize_pem() };
-        if signed.parse()?.issuer != own.subject {
+        if signed.parse()?.issuer() != own.subject() {
             return Err("the chart has not made this authority".into());
         }
         Ok(signed)
@@ -66,14 +67,14 @@ impl ChartCertificate {
     pub fn is_fresh(&self) -> bool {
         let due = OffsetDateTime::now_utc() + Duration::days(NODE_DAYS / 2);
         let end = |it: TbsCertificate| {
-            OffsetDateTime::UNIX_EPOCH + it.validity.not_after.to_unix_duration()
+            OffsetDateTime::UNIX_EPOCH + it.validity().not_after.to_unix_duration()
         };
         self.read_key().is_ok() && self.parse().is_ok_and(|it| end(it) > due)
     }
 
     fn parse(&self) -> Result<TbsCertificate, Box<dyn Error>> {
         let der = CertificateDer::from_pem_slice(self.certificate.as_bytes())?;
-        Ok(Certificate::from_der(&der)?.tbs_certificate)
+        Ok(Certificate::from_der(&der)?.tbs_certificate().clone())
     }
 
     /// Helm writes PKCS #1, and rcgen reads only PKCS #8, which wraps it (RFC 5208, section 5).

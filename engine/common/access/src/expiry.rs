@@ -18,10 +18,10 @@ impl CertificateOrigin {
         let Some(own) = chain.first().and_then(|der| Certificate::from_der(der).ok()) else {
             return Self::default();
         };
-        let validity = own.tbs_certificate.validity;
+        let validity = own.tbs_certificate().validity();
         let [start, end] =
             [validity.not_before, validity.not_after].map(|it| it.to_unix_duration());
-        let issuer = own.tbs_certificate.issuer.to_string();
+        let issuer = own.tbs_certificate().issuer().to_string();
         Self {
             overdue_seconds: end.saturating_sub(end.saturating_sub(start) / 4).as_secs(),
             is_private: issuer.starts_with("CN=Sluice authority "),
@@ -37,10 +37,13 @@ pub(crate) fn first_expiry_seconds(
     authorities: &[CertificateDer<'_>],
 ) -> Option<u64> {
     let parse = |der: &CertificateDer<'_>| Certificate::from_der(der).ok();
-    let end = |it: &Certificate| it.tbs_certificate.validity.not_after.to_unix_duration().as_secs();
+    let end =
+        |it: &Certificate| it.tbs_certificate().validity().not_after.to_unix_duration().as_secs();
     let chain: Vec<_> = chain.iter().filter_map(parse).collect();
     let issuers = authorities.iter().filter_map(parse).filter(|authority| {
-        chain.iter().any(|it| it.tbs_certificate.issuer == authority.tbs_certificate.subject)
+        chain
+            .iter()
+            .any(|it| it.tbs_certificate().issuer() == authority.tbs_certificate().subject())
     });
     chain.iter().map(end).chain(issuers.map(|it| end(&it)).max()).min()
 }

@@ -176,7 +176,9 @@ fn explain_rejection(error: &rustls::Error, usage: &str, host: &str) -> String {
     }
 }
 
-fn provider() -> Arc<CryptoProvider> {
+/// The cryptography of all TLS ports.
+#[expect(deprecated, reason = "the manifest of the workspace says why it is ring")]
+pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

@@ -18,12 +18,12 @@ impl SimpleCertificate {
     /// `None` unless the certificate has version 1, or names itself as its issuer.
     pub(crate) fn parse(der: &CertificateDer<'_>) -> Option<Self> {
         let certificate = Self(Certificate::from_der(der).ok()?);
-        let fields = &certificate.0.tbs_certificate;
-        (certificate.is_version_1() || fields.issuer == fields.subject).then_some(certificate)
+        let fields = certificate.0.tbs_certificate();
+        (certificate.is_version_1() || fields.issuer() == fields.subject()).then_some(certificate)
     }
 
     pub(crate) fn is_version_1(&self) -> bool {
-        self.0.tbs_certificate.version == Version::V1
+        self.0.tbs_certificate().version() == Version::V1
     }
 
     /// Checks the dates, and that one of the authorities has signed it.
@@ -36,7 +36,7 @@ impl SimpleCertificate {
         if !authorities.roots.iter().any(|it| self.is_issued_by(it, algorithms) == Some(true)) {
             return Err(CertificateError::UnknownIssuer);
         }
-        let validity = &self.0.tbs_certificate.validity;
+        let validity = self.0.tbs_certificate().validity();
         if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
             return Err(CertificateError::NotValidYet);
         }
@@ -53,7 +53,7 @@ impl SimpleCertificate {
         signature: &[u8],
         algorithms: Algorithms<'_>,
     ) -> bool {
-        let key = &self.0.tbs_certificate.subject_public_key_info;
+        let key = self.0.tbs_certificate().subject_public_key_info();
         algorithms.iter().any(|algorithm| is_signature(key, *algorithm, message, signature))
     }
 
@@ -63,20 +63,21 @@ impl SimpleCertificate {
         authority: &TrustAnchor<'_>,
         algorithms: Algorithms<'_>,
     ) -> Option<bool> {
-        let fields = &self.0.tbs_certificate;
+        let fields = self.0.tbs_certificate();
         // Nothing here could check the names to which an authority is limited.
-        if authority.name_constraints.is_some() || *authority.subject != contents(&fields.issuer)? {
+        if authority.name_constraints.is_some() || *authority.subject != contents(fields.issuer())?
+        {
             return Some(false);
         }
         let key = AnyRef::new(Tag::Sequence, &authority.subject_public_key_info).ok()?;
         let key = SubjectPublicKeyInfoOwned::from_der(&key.to_der().ok()?).ok()?;
         // Nor could it check the extensions of version 3, so that must be the authority's own key.
-        if !self.is_version_1() && key != fields.subject_public_key_info {
+        if !self.is_version_1() && key != *fields.subject_public_key_info() {
             return Some(false);
         }
         let message = fields.to_der().ok()?;
-        let signature = self.0.signature.as_bytes()?;
-        let used = contents(&fields.signature)?;
+        let signature = self.0.signature().as_bytes()?;
+        let used = contents(fields.signature())?;
         let mut fitting = algorithms.iter().filter(|it| *it.signature_alg_id() == used);
         Some(fitting.any(|algorithm| is_signature(&key, *algorithm, &message, signature)))
     }

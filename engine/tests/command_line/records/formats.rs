@@ -46,7 +46,7 @@ fn random_event(rng: &mut Rng, sequence: u64) -> (Event, Texts) {
     let user = if kind.has_user() { user } else { UserId(0).into() };
     let (id, order) = (random_id(rng), random_id(rng));
     let link = OrderLink::new(order.id(), rng.u16(..3), rng.u16(1..9), 9, rng.bool());
-    let link = Some(link).filter(|_| kind.has_user() && rng.bool());
+    let link = (kind.has_user() && rng.bool()).then_some(link);
     let view = EventView {
         sequence,
         index: rng.u64(..1 << 50),

@@ -56,7 +56,7 @@ impl YearBuyers {
         order: YearOrder,
         action: BuyerAction,
     ) -> Vec<(&'static str, Report)> {
-        let part = Some(step.part).filter(|_| step.side == StepSide::Both);
+        let part = (step.side == StepSide::Both).then_some(step.part);
         let new = BookedOrder {
             order,
             part,

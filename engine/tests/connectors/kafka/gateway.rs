@@ -15,6 +15,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use sluice_access::test_certificates::TestCertificates;
+use sluice_access::tls::provider;
 use sluice_client::certificates::read_authorities;
 use sluice_testkit::{Acceptor, PASSWORD, fixed_address};
 
@@ -75,13 +76,19 @@ impl KafkaGateway {
     pub(super) fn require_tls(&self, files: &TestCertificates, is_mutual: bool) {
         let verifier = if is_mutual {
             let authorities = read_authorities(&files.ca).unwrap();
-            WebPkiClientVerifier::builder(authorities.into()).build().unwrap()
+            WebPkiClientVerifier::builder_with_provider(authorities.into(), provider())
+                .build()
+                .unwrap()
         } else {
             WebPkiClientVerifier::no_client_auth()
         };
         let chain = vec![CertificateDer::from_pem_file(&files.certificate).unwrap()];
         let key = PrivateKeyDer::from_pem_file(&files.key).unwrap();
-        let builder = ServerConfig::builder().with_client_cert_verifier(verifier);
+        let builder = ServerConfig::builder_with_provider(provider());
+        let builder = builder
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_client_cert_verifier(verifier);
         self.rules().tls = Some(builder.with_single_cert(chain, key).unwrap().into());
     }
 }

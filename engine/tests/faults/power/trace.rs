@@ -264,7 +264,12 @@ fn decode(hex: &str) -> Vec<u8> {
         return hex.as_bytes().to_vec();
     }
     let digit = |byte: u8| char::from(byte).to_digit(16).unwrap() as u8;
-    hex.as_bytes().chunks_exact(4).map(|code| digit(code[2]) << 4 | digit(code[3])).collect()
+    hex.as_bytes()
+        .as_chunks::<4>()
+        .0
+        .iter()
+        .map(|code| digit(code[2]) << 4 | digit(code[3]))
+        .collect()
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@ use serde_json::Value as Json;
 /// Marks the line of an enum or a struct that cannot grow.
 pub const FROZEN: &str = " is frozen: ";
 
-/// The version of the format in Rust 1.95.
-const FORMAT_VERSION: u64 = 57;
+/// The version of the format in Rust 1.100.
+const FORMAT_VERSION: u64 = 61;
 
 /// The automatic traits that are listed.
 const AUTO_TRAITS: &[&str] = &["Send", "Sync"];
@@ -35,7 +35,7 @@ impl ApiListing {
         let (lines, crate_names, declarations) = Default::default();
         let mut api = Self { lines, crate_names, declarations };
         for description in descriptions {
-            let advice = "run this test with Rust 1.95, or adapt it to the format";
+            let advice = "adapt this test to the format of this Rust";
             assert_eq!(description["format_version"], FORMAT_VERSION, "{advice}");
             let root = &description["index"][description["root"].to_string()];
             let (crate_name, lines, declarations) = (name(root), BTreeSet::new(), BTreeMap::new());

@@ -312,7 +312,7 @@ impl ModelRun {
     fn send_naks(&mut self, is_lost: bool) {
         for item in self.fixture.tracker.next_naks() {
             let answer = self.fixture.group.nak(&item);
-            let received_answer = Some(&answer).filter(|_| !is_lost);
+            let received_answer = (!is_lost).then_some(&answer);
             self.fixture.tracker.handle_nak_reply(&item, received_answer, self.fixture.now);
         }
     }

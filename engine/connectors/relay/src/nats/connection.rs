@@ -36,10 +36,12 @@ impl NatsConnection {
         server: &ServerAddr,
         tls: ClientConfig,
     ) -> Result<Self, NatsError> {
-        // A server announces the other servers of its cluster without a scheme. `require_tls` also
-        // applies to them, if `async-nats` reconnects before the relay has dropped the connection.
-        let requires_tls = server.tls_required() || target.has_certificate_files();
-        let mut options = ConnectOptions::new().tls_client_config(tls).require_tls(requires_tls);
+        // With these settings, `async-nats` requires TLS of each server, also of those that it hears
+        // of. A plain URL without certificate files leaves the choice to the server.
+        let mut options = ConnectOptions::new().tls_client_config(tls);
+        if !server.tls_required() && !target.has_certificate_files() {
+            options = options.tls_optional();
+        }
         if let Some(path) = &target.credentials {
             let unreadable = |source| NatsError::Credentials { path: path.clone(), source };
             let text = sluice_input::read_text_file(path);

@@ -50,8 +50,7 @@ impl PendingEntries {
     pub(super) fn resolve(&mut self, index: u64, term: u64) -> ResolvedRequests {
         mutant!(IndexWithoutTerm => let term = self.entries.front().map_or(term, |it| it.term));
         let mut resolved = ResolvedRequests::default();
-        if self.entries.front().is_some_and(|first| first.index == index && first.term == term) {
-            let first = self.entries.pop_front().expect("the queue is not empty");
+        if let Some(first) = self.entries.pop_front_if(|it| it.index == index && it.term == term) {
             resolved.applied = first.requests;
             return resolved;
         }

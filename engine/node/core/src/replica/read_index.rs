@@ -25,9 +25,7 @@ pub(super) fn read_index_context(node: NodeId, term: u64, number: u64) -> Vec<u8
 /// The number of the ReadIndex in a context from [`read_index_context`]. `None` if another node or
 /// another term created the context.
 pub(super) fn read_index_number(context: &[u8], node: NodeId, term: u64) -> Option<u64> {
-    let mut parts = context
-        .chunks_exact(8)
-        .map(|part| u64::from_le_bytes(part.try_into().expect("each part has eight bytes")));
+    let mut parts = context.as_chunks().0.iter().copied().map(u64::from_le_bytes);
     if parts.next()? != node.0 || parts.next()? != term {
         return None;
     }

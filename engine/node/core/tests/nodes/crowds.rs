@@ -266,6 +266,6 @@ fn a_deferred_cart_does_not_keep_the_answers_of_a_shared_frame() {
         let answers = node.reply(7).map(|it| it.to_rows::<Answer>());
         let seen = answers.map(|it| (it[0], status(it[1])));
         let put_off = (Answer::busy(Answer::PUT_OFF_RETRY_MS), Insufficient);
-        assert_eq!(seen, Some(put_off).filter(|_| connection == ReplyTarget::SHARED));
+        assert_eq!(seen, (connection == ReplyTarget::SHARED).then_some(put_off));
     }
 }

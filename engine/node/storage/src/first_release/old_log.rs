@@ -88,7 +88,7 @@ pub(super) struct OldLog {
 
 /// Returns the newest valid slot of the file `wal.fence`.
 pub(super) fn parse_fence(bytes: &[u8]) -> Option<SyncMark> {
-    let slots = bytes.chunks_exact(SLOT_LEN).filter_map(|slot| {
+    let slots = bytes.as_chunks::<SLOT_LEN>().0.iter().filter_map(|slot| {
         let (numbers, rest) =
             <[U64; 5]>::read_from_prefix(slot.strip_prefix(b"SLFENC\x01\0")?).ok()?;
         let [counter, step, index, term, compact_to] = numbers.map(U64::get);

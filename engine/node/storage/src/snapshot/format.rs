@@ -326,9 +326,7 @@ pub(super) fn parse_header(
     if version != FORMAT || !reserved_are_zero || header.auto_leave > 1 {
         return Err(SnapshotFormatError::Damaged("its version or a reserved byte is wrong"));
     }
-    let numbers = lists.chunks_exact(size_of::<u64>()).map(U64::read_from_bytes);
-    let mut numbers =
-        numbers.map(|number| number.expect("each chunk has the size of a number").get());
+    let mut numbers = lists.as_chunks().0.iter().copied().map(u64::from_le_bytes);
     let mut take = |count: usize| numbers.by_ref().take(count).collect::<Vec<_>>();
     let membership = Membership {
         voters: take(voters),
@@ -338,8 +336,10 @@ pub(super) fn parse_header(
         auto_leave: header.auto_leave == 1,
         removed: take(removed),
         incarnations: take(2 * incarnations)
-            .chunks_exact(2)
-            .map(|pair| (pair[0], pair[1]))
+            .as_chunks()
+            .0
+            .iter()
+            .map(|&pair| pair.into())
             .collect(),
     };
     let meta = SnapshotMeta { index: header.index.get(), term: header.term.get(), membership };

@@ -106,7 +106,7 @@ pub(crate) async fn tell(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
     let gap = gap_in_refunds(desk).await?;
     let order = exact_order(desk, text).await?;
     let customer = match &order {
-        Some(order) => Some(order.user_key()).filter(|_| order.user.0 != 0),
+        Some(order) => (order.user.0 != 0).then(|| order.user_key()),
         None => exact_customer(desk, text).await?.and_then(|name| name.parse().ok()),
     };
     let mut found = FoundStory {

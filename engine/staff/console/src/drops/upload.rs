@@ -187,7 +187,8 @@ fn propose_columns(rows: &[Vec<String>]) -> Vec<(&'static str, String)> {
     let header = rows.iter().rev().max_by_key(|row| row.iter().filter(|it| !it.is_empty()).count());
     let only = |meaning| {
         let mut columns = header?.iter().filter(|it| ColumnMeaning::of_header(it) == Some(meaning));
-        Some((choice_of(meaning), columns.next()?.clone())).filter(|_| columns.next().is_none())
+        let column = columns.next()?;
+        columns.next().is_none().then(|| (choice_of(meaning), column.clone()))
     };
     let units = [ColumnMeaning::Quota, ColumnMeaning::Delivery].map(only);
     let limit = only(ColumnMeaning::Limit);

@@ -58,7 +58,7 @@ pub(super) fn assign_partitions(
     let mut owners = [NO_OWNER; PARTITION_COUNT];
     for ((mask, target), member) in masks.iter_mut().zip(targets).zip(members) {
         while mask.count_ones() < target {
-            let lowest = unassigned & unassigned.wrapping_neg();
+            let lowest = unassigned.isolate_lowest_one();
             unassigned &= !lowest;
             *mask |= lowest;
         }

@@ -203,8 +203,10 @@ impl Offering<'_> {
         is_used: bool,
     ) -> Option<u32> {
         let (kind, start_ms) = key;
-        let drop = Some(self.drops.owner(round))
-            .filter(|_| !self.drops.existing_round(round).name().is_trial)?;
+        if self.drops.existing_round(round).name().is_trial {
+            return None;
+        }
+        let drop = self.drops.owner(round);
         let sale = drop.sale;
         let known = drop.periods.iter().position(|it| (it.kind, it.start_ms) == key);
         let limit = drop.terms.key_limits.iter().find(|limit| limit.kind == kind && is_used);
