@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Case:
-    def __init__(self, shop: "OscarShop", node: servers.Node, link: Link, sku: str) -> None:
+    def __init__(self, shop: OscarShop, node: servers.Node, link: Link, sku: str) -> None:
         self.shop, self.node, self.link, self.sku = shop, node, link, sku
 
     async def has(self, *units: int) -> None:
@@ -351,7 +351,7 @@ CASES = [
 ]
 
 
-async def with_sqlite(shop: "OscarShop", node: servers.Node) -> None:
+async def with_sqlite(shop: OscarShop, node: servers.Node) -> None:
     shop.variables = {"SHOP_SQLITE": "yes"}
     await servers.output(shop.command("populate"), shop.environment | shop.variables)
     async with shop.running([node]):
@@ -366,7 +366,7 @@ async def with_sqlite(shop: "OscarShop", node: servers.Node) -> None:
     print("oscar: with SQLite, orders work and a hand-over is refused", flush=True)
 
 
-async def check(shop: "OscarShop", sluice: str) -> None:
+async def check(shop: OscarShop, sluice: str) -> None:
     node = await servers.Node().start(sluice, shop.postgres.folder / "oscar-node")
     async with Link(node.http) as link:
         for variables, *cases in CASES:

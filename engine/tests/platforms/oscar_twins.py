@@ -18,7 +18,7 @@ class OscarTwins:
         *("update_in_bulk", "sell_untracked", "delete_order", "delete_product"),
     )
 
-    def __init__(self, shop: "OscarShop") -> None:
+    def __init__(self, shop: OscarShop) -> None:
         self.shop = shop
 
     async def create(self, sku: str, units: int, is_drop: bool) -> None:

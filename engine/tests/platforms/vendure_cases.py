@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Case:
-    def __init__(self, shop: "VendureShop", node: servers.Node, link: Link, sku: str) -> None:
+    def __init__(self, shop: VendureShop, node: servers.Node, link: Link, sku: str) -> None:
         self.shop, self.node, self.link, self.sku = shop, node, link, sku
 
     async def has(self, *units: int) -> None:
@@ -30,7 +30,7 @@ class Case:
 
         await until(f"Sluice has {units}", is_equal, pause=1)
 
-    async def buyer_with(self, quantity: int) -> "VendureBuyer":
+    async def buyer_with(self, quantity: int) -> VendureBuyer:
         buyer = self.shop.buyer()
         await buyer.add(self.sku, quantity)
         return buyer
@@ -70,7 +70,7 @@ class Case:
         assert await self.shop.repair() == ""
 
 
-async def order_of(buyer: "VendureBuyer") -> str:
+async def order_of(buyer: VendureBuyer) -> str:
     return (await buyer.ask("{ activeOrder { id } }"))["id"]
 
 
@@ -125,6 +125,17 @@ async def a_charge_for_an_emptied_cart_is_refunded(case: Case) -> None:
     await case.charge(intent)
     await case.refund(intent, 1690)
     await case.has(2, 0, 0)
+
+
+async def a_webhook_that_fails_in_vendure_comes_again(case: Case) -> None:
+    intent = await (await case.buyer_with(1)).go_to_payment()
+    await case.shop.payments.charge(intent)
+    await case.shop.rows("""ALTER TABLE "order" ADD CONSTRAINT outage CHECK (state <> 'PaymentSettled') NOT VALID""")
+    assert await case.shop.payments.deliver(intent, case.shop.url + case.shop.WEBHOOK) == 500
+    await case.shop.rows('ALTER TABLE "order" DROP CONSTRAINT outage')
+    await case.charge(intent)
+    assert await case.shop.units(case.sku) == (1, 1)
+    assert await case.shop.repair() == ""
 
 
 async def a_surplus_and_a_second_charge_are_refunded(case: Case) -> None:
@@ -350,6 +361,7 @@ CASES = [
         a_second_click_charges_nothing,
         copies_of_a_payment_allocate_once,
         a_charge_for_an_emptied_cart_is_refunded,
+        a_webhook_that_fails_in_vendure_comes_again,
         a_surplus_and_a_second_charge_are_refunded,
         a_charge_for_an_order_that_a_login_has_merged_is_refunded,
         a_late_payment_after_the_last_sale_is_refunded,
@@ -374,7 +386,7 @@ CASES = [
 ]
 
 
-async def with_sqlite(shop: "VendureShop", node: servers.Node) -> None:
+async def with_sqlite(shop: VendureShop, node: servers.Node) -> None:
     """Its rows have the same ids as those in PostgreSQL."""
     shop.variables = {"SHOP_SQLITE": "yes", "SHOP_WORKERS": "1"}
     await servers.output(shop.command("populate"), shop.environment | shop.variables)
@@ -388,7 +400,7 @@ async def with_sqlite(shop: "VendureShop", node: servers.Node) -> None:
     print("vendure: with SQLite, orders work and a hand-over is refused", flush=True)
 
 
-async def check(default: "VendureShop", sluice: str) -> None:
+async def check(default: VendureShop, sluice: str) -> None:
     shop = type(default)(default.folder.parent, default.postgres, "channel")
     await shop.populate()
     node = await servers.Node().start(sluice, shop.postgres.folder / "vendure-node")

@@ -15,7 +15,7 @@ RESULT = "{ __typename ... on ErrorResult { message } %s }"
 
 class VendureBuyer(Buyer):
     api, is_known = "/shop-api", False
-    shop: "VendureShop"
+    shop: VendureShop
 
     async def ask(self, query):
         response, text = await self.send("POST", self.api, json={"query": query})

@@ -19,7 +19,7 @@ class VendureTwins:
         "sell_untracked",
     )
 
-    def __init__(self, shop: "VendureShop") -> None:
+    def __init__(self, shop: VendureShop) -> None:
         self.shop = shop
 
     async def create(self, sku: str, units: int, is_drop: bool) -> None:

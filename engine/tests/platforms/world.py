@@ -114,7 +114,7 @@ class Postgres:
 class Payments:
     """The process of `payment_service.py`."""
 
-    async def start(self) -> "Payments":
+    async def start(self) -> Payments:
         program = Path(__file__).with_name("payment_service.py")
         self.process = await servers.start([sys.executable, program])
         self.url = (await self.process.stdout.readline()).decode().strip()

@@ -109,11 +109,16 @@ export class SluiceStripe {
   }
 }
 
-/** Stripe repeats a webhook only until it has a response. */
+/** Stripe repeats a webhook only until it has a response. The plug-in reports its own errors with one. */
 async function withoutResponse(response: Exchange["res"], handle: () => Promise<unknown>): Promise<void> {
   const send = response.send.bind(response);
-  response.send = () => response;
+  let hasFailed = false;
+  response.send = () => {
+    hasFailed ||= response.statusCode >= 500;
+    return response;
+  };
   await handle().finally(() => (response.send = send));
+  if (hasFailed) throw new Error("The Stripe plug-in could not store the payment. Stripe will send it again.");
 }
 
 function hasCents(currency: string): boolean {

@@ -1,19 +1,17 @@
-// Vendure's own Stripe plug-in, and a worker that dies while it stores a payment.
+// Vendure's Stripe plug-in, and a worker that dies while it stores a payment.
 
 const fs = require("node:fs");
 const { Payment, TransactionalConnection } = require("@vendure/core");
-const { StripePlugin } = require("@vendure/payments-plugin/package/stripe");
-const clients = require("@vendure/payments-plugin/package/stripe/stripe-client");
+const { StripePlugin } = require("@vendure-community/stripe-plugin");
 const Stripe = require("stripe");
 
-/** The plug-in has no option for Stripe's address. So each of its clients is one for the mock. */
+/** Each request for Stripe goes to the mock. */
 function stripePlugin() {
-  clients.VendureStripeClient = function (apiKey, webhookSecret) {
-    const { port } = new URL(process.env.SHOP_PAYMENTS);
-    const client = new Stripe(apiKey, { protocol: "http", host: "127.0.0.1", port, telemetry: false });
-    return Object.assign(client, { webhookSecret });
+  const askMock = (url, request) => {
+    const { pathname, search } = new URL(url);
+    return fetch(new URL(pathname + search, process.env.SHOP_PAYMENTS), request);
   };
-  return StripePlugin.init({});
+  return StripePlugin.init({ httpClient: Stripe.createFetchHttpClient(askMock) });
 }
 
 let connection;
