@@ -54,7 +54,7 @@ export class Connection {
     });
     socket.setNoDelay(true);
     // For a runtime or a mock that ignores `onread`.
-    socket.on("data", (bytes) => this.#receive(bytes, bytes.length));
+    socket.on("data", (bytes: Buffer) => this.#receive(bytes, bytes.length));
     socket.on("end", () => this.#receive(READ_BUFFER, 0));
     socket.on("error", (error: NodeJS.ErrnoException) => this.fail(error.message || `${error.code}`));
     socket.on("close", () => this.fail("the connection was closed"));

@@ -42,3 +42,5 @@ export type {
   Turn,
 } from "./types.js";
 export { buyerKey } from "./keys.js";
+// oxlint-disable-next-line import/no-cycle -- `import sluice from` gets all names.
+export * as default from "./index.js";

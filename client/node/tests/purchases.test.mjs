@@ -276,7 +276,7 @@ test("each hold of a rush gets the result that it would get alone", async (conte
   const proxy = createServer((outer) => {
     const inner = connect(port, "127.0.0.1");
     inner.pipe(outer);
-    outer.on("data", (bytes) => (!lost && bytes.includes("lost") ? ((lost = String(bytes)), outer.destroy()) : inner.write(Uint8Array.from(bytes))));
+    outer.on("data", (/** @type {Buffer} */ bytes) => (!lost && bytes.includes("lost") ? ((lost = String(bytes)), outer.destroy()) : inner.write(Uint8Array.from(bytes))));
     outer.on("close", () => inner.destroy());
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
