@@ -21,7 +21,7 @@ from ._reply import Reply
 from ._request import Fields, Items, LaneName, Route
 from ._return_once import return_once
 from ._settings import Settings
-from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
+from ._steps import Attempt, Invoke, Sleep, Step, Steps, Turn
 from ._types import Answer, Event
 
 ANSWER_OF: Callable[[Reply], Answer] = attrgetter("answer")
@@ -53,7 +53,7 @@ class Connections(Cluster):
         task.add_done_callback(self._tasks.pop)
         return True
 
-    async def run(self, steps: Steps[T]) -> T:
+    async def run[T](self, steps: Steps[T]) -> T:
         try:
             step = next(steps)
             while True:
@@ -182,7 +182,7 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
     ) -> Reply:
         return await self._make(route, fields, timeout, traceparent, lambda reply: reply)
 
-    async def _make(
+    async def _make[T](
         self,
         route: Route,
         fields: Fields,

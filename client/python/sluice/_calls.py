@@ -2,16 +2,13 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
-from typing import Generic, TypeVar
 
 from . import _routes as routes
 from ._request import Fields, Items, Route
 from ._types import Announcement, EventKind, Rate
 
-Result = TypeVar("Result")
 
-
-class Calls(ABC, Generic[Result]):
+class Calls[Result](ABC):
     """The calls that return an `Answer`.
 
     Each call takes a `timeout` in seconds instead of that of the client, and a `traceparent`

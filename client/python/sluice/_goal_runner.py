@@ -4,15 +4,14 @@ So one rule serves the plain client and the async one.
 """
 
 from collections.abc import Callable, Generator
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import Rejected
 
-T = TypeVar("T")
-Goal = Generator[Any, Any, T]
+type Goal[T] = Generator[Any, Any, T]
 
 
-def reach(goal: Goal[T]) -> T:
+def reach[T](goal: Goal[T]) -> T:
     result = None
     try:
         while True:
@@ -22,7 +21,7 @@ def reach(goal: Goal[T]) -> T:
         return value
 
 
-async def reach_async(goal: Goal[T]) -> T:
+async def reach_async[T](goal: Goal[T]) -> T:
     try:
         call = next(goal)
         while True:

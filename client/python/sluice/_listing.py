@@ -2,18 +2,15 @@
 
 from collections import deque
 from collections.abc import Awaitable, Callable
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from ._errors import Rejected
 from ._record import Record
 from ._reply import Reply
 from ._request import Fields
 
-R = TypeVar("R", bound=Record)
-Page = TypeVar("Page")
 
-
-class Pages(Generic[R, Page]):
+class Pages[R: Record, Page]:
     def __init__(
         self, record: type[R], entries: str, cursor: str, fields: Fields, read: Callable[[], Page]
     ) -> None:
@@ -36,7 +33,7 @@ class Pages(Generic[R, Page]):
             self.remembers_from_ms = int(page["remembers_from_ms"])
 
 
-class Listing(Pages[R, Reply]):
+class Listing[R: Record](Pages[R, Reply]):
     """Fetches each page when it is needed. After an error, it goes on with the same page."""
 
     def __iter__(self) -> Self:
@@ -50,7 +47,7 @@ class Listing(Pages[R, Reply]):
         return self._unread.popleft()
 
 
-class AsyncListing(Pages[R, Awaitable[Reply]]):
+class AsyncListing[R: Record](Pages[R, Awaitable[Reply]]):
     """Like `Listing`, for `async for`."""
 
     def __aiter__(self) -> Self:

@@ -24,7 +24,7 @@ from ._settings import Settings
 from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 from ._shortcut import Shortcut
 from ._sockets import SocketPool
-from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
+from ._steps import Attempt, Invoke, Sleep, Step, Steps, Turn
 from ._thread_lane import ThreadLane, ThreadWaiter
 from ._types import Answer, Event
 
@@ -66,7 +66,7 @@ class Sockets(Cluster):
             return False
         return True
 
-    def run(self, steps: Steps[T]) -> T:
+    def run[T](self, steps: Steps[T]) -> T:
         try:
             step = next(steps)
             while True:

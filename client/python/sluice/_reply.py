@@ -1,7 +1,7 @@
 """How an attempt ends, and what a document of the server means."""
 
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _routes as routes
 from ._errors import Rejected
@@ -11,7 +11,6 @@ from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 from ._types import Answer
 from .shop import Held, Sold
 
-R = TypeVar("R", bound=Record)
 ANSWERS = Layout(Answer)
 # Their results come straight from the document.
 SHOP_ROUTES = {
@@ -66,12 +65,12 @@ class Reply:
         self._answer = answer
         self.status = answer.status
 
-    def record(self, kind: type[R]) -> R:
+    def record[R: Record](self, kind: type[R]) -> R:
         if not self.answer.ok:
             raise Rejected(self.answer)
         return kind.from_json(self.document)
 
-    def record_or_none(self, kind: type[R]) -> R | None:
+    def record_or_none[R: Record](self, kind: type[R]) -> R | None:
         return None if self.code == 404 else self.record(kind)
 
 

@@ -89,7 +89,7 @@ class Request:
         trace = f',"traceparent":"{self.trace}"' if self.trace else ""
         return f'{{"call":"{self.route.operation}"{id}{self.in_path}{self.body}{trace}}}'
 
-    def alone(self) -> "Request":
+    def alone(self) -> Request:
         """The form on its own route."""
         return self
 

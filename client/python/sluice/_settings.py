@@ -3,7 +3,7 @@
 import math
 import os
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Generic, TypedDict, TypeVar
+from typing import Any, TypedDict
 
 from ._goals import Goals
 from ._headers import common_headers
@@ -11,8 +11,6 @@ from ._ids import Ids
 from ._node import Node
 from ._tls import Tls
 from ._trace import of_current_span
-
-State = TypeVar("State")
 
 
 class Options(TypedDict, total=False):
@@ -30,7 +28,7 @@ class Options(TypedDict, total=False):
     trace: Callable[[], str | None]
 
 
-class Settings(Generic[State]):
+class Settings[State]:
     def __init__(
         self,
         nodes: str | Iterable[str],

@@ -12,7 +12,6 @@ from ._http import IDLE_SECONDS_MAX, Parser, Response, read_usual
 from ._node import Node
 from ._proxy import failure_of_error
 from ._reply import Failure
-from ._steps import T
 from ._tls import Tls
 
 # Each system call lets other threads run first. So within this many seconds, a connection counts as
@@ -36,7 +35,7 @@ class SocketPool:
         # Threads only append and pop, which needs no lock.
         self._idle: dict[Node, list[OpenSocket]] = {it: [] for it in nodes}
 
-    def exchange(
+    def exchange[T](
         self, node: Node, deadline: float, depart: Callable[[T], bytes], load: T
     ) -> Response | Failure:
         """Sends what `depart` makes of `load` once a connection is open, if that is anything."""

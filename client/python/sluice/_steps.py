@@ -6,7 +6,7 @@ async client only execute these steps, so they cannot differ in a rule.
 
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ._reply import Failure
 from ._request import Request
@@ -64,6 +64,5 @@ class Invoke:
     arguments: tuple[object, ...]
 
 
-T = TypeVar("T")
 Step = Attempt | Turn | Sleep | Invoke
-Steps = Generator[Step, Any, T]
+type Steps[T] = Generator[Step, Any, T]

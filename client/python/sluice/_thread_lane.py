@@ -20,7 +20,7 @@ from ._node import Node
 from ._reply import Failure, Reply
 from ._request import LaneName
 from ._sockets import SocketPool
-from ._steps import Attempt, T
+from ._steps import Attempt
 
 CARRIER_IDLE_SECONDS = 1
 # If a woken caller runs only after this many seconds, other threads keep the interpreter busy. Each
@@ -88,7 +88,7 @@ class ThreadLane(Lane):
         result: Reply | Failure = waiter.result
         return result
 
-    def exchange(
+    def exchange[T](
         self,
         flight: Flight | str,
         node: Node,

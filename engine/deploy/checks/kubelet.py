@@ -43,7 +43,7 @@ def disk(claim: str) -> Path:
 
 
 class Pod:
-    def __init__(self, kubelet: "Kubelet", pod: Any) -> None:
+    def __init__(self, kubelet: Kubelet, pod: Any) -> None:
         self.kubelet = kubelet
         self.metadata, self.spec = pod["metadata"], pod["spec"]
         self.name: str = self.metadata["name"]

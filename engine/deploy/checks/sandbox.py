@@ -17,14 +17,13 @@ import time
 import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 DEPLOY = Path(__file__).resolve().parent.parent
 RELEASED_CHART = "released/engine/deploy/chart"
 GATEWAY = "10.77.0.1"
 # Only a failing check waits this long.
 PATIENCE_S = 400
-T = TypeVar("T")
 
 
 class CommandError(OSError):
@@ -45,7 +44,7 @@ def spawn(log: str, *command: str | Path) -> subprocess.Popen[bytes]:
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
 
 
-def wait_for(what: str, condition: Callable[[], T | None]) -> T:
+def wait_for[T](what: str, condition: Callable[[], T | None]) -> T:
     began, last_error = time.monotonic(), None
     while time.monotonic() < began + PATIENCE_S:
         try:

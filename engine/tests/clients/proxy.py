@@ -23,7 +23,7 @@ CLOSED = (OSError, asyncio.IncompleteReadError)
 
 @dataclass
 class Passage:
-    proxy: "Proxy"
+    proxy: Proxy
     port: wire.Port
     message: bytes
     client: asyncio.StreamWriter
@@ -72,7 +72,7 @@ def answer(status: int, body: dict | str) -> Callable:
 
 
 class Proxy:
-    async def start(self, ports: list[wire.Port]) -> "Proxy":
+    async def start(self, ports: list[wire.Port]) -> Proxy:
         self.ports, self.seen, self.delayed, self.losing = ports, Counter(), [], asyncio.Lock()
         self.messages = []
         # The indexes of the ports that read everything and never answer.

@@ -51,7 +51,7 @@ async def until(condition: Callable[[], object]) -> None:
 
 
 class Node:
-    async def start(self, sluice: str, data: Path, *flags: str) -> "Node":
+    async def start(self, sluice: str, data: Path, *flags: str) -> Node:
         """The node forgets and folds after a second, until `age` has run."""
         ports = [f"--{port}listen=127.0.0.1:0" for port in ("", "http-", "redis-", "ops-")]
         small = ["--net-threads=1", "--adapter-threads=1", "--records-expected=1000"]
@@ -64,7 +64,7 @@ class Node:
         self.http, self.native = ready["http"], ready["url"].split("://")[1]
         return self
 
-    async def age(self, *login: str) -> "Node":
+    async def age(self, *login: str) -> Node:
         """Lets the ledger forget an id and a sold order, and fold another, as in some months."""
         for product in OLD_PRODUCTS:
             await self.command("product", "put", product, "--stock=1", *login)

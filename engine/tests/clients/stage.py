@@ -44,7 +44,7 @@ class Crash:
         self._nodes, self._scenarios = nodes, scenarios
         self._ready, self._done = set(), asyncio.Event()
 
-    async def __call__(self, stage: "Stage") -> None:
+    async def __call__(self, stage: Stage) -> None:
         if stage not in self._ready:
             self._ready.add(stage)
             if len(self._ready) == self._scenarios:

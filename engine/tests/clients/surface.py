@@ -100,7 +100,8 @@ def python_function(name: str, function: typing.Callable, result: str) -> Facts:
         yield f"{name}({'*' if parameter.kind == parameter.KEYWORD_ONLY else position}, {parameter})"
     required = [it.name for it in parameters if it.default is it.empty]
     yield f"{name} requires ({', '.join(required)})"
-    returned = inspect.formatannotation(signature.return_annotation).replace("~Result", result)
+    returned = inspect.formatannotation(signature.return_annotation)
+    returned = re.sub(r"~?\bResult\b", result, returned)
     yield f"{name} {'awaits' if inspect.iscoroutinefunction(function) else 'returns'} {returned}"
 
 
@@ -193,11 +194,18 @@ def java_classes(jar: Path) -> Facts:
             yield f"{name} requires {sum(' abstract ' in it for it in members)} methods"
 
 
+def respelt(fact: str) -> str:
+    """A recording has the types as the Python of its day has printed them."""
+    fact = re.sub(r"\*<class '(\w+)'>", r"Unpack[\1]", fact)
+    fact = re.sub(r"\bUnion\[(\w+), (.*)\]", r"\1 | \2", fact)
+    return re.sub(r"~(?=[A-Z])", "", fact)
+
+
 def compare(package: str, facts: set[str], lists: list[Path]) -> None:
     for released in lists:
         promised = released.read_text().splitlines()
         assert promised, f"{released} is empty"
-        lost = [fact for fact in promised if fact not in facts]
+        lost = [fact for fact in promised if respelt(fact) not in facts]
         assert not lost, "\n  ".join([f"the package has removed or changed a part of {released}:", *lost])
         print(f"{package}: the package has all {len(promised)} lines of {released.resolve().parents[1].name}")
 

@@ -29,6 +29,7 @@ CERTIFICATES = """
     for name in ec stranger proxy; do
         new $name ec -pkeyopt ec_paramgen_curve:P-256 -addext subjectAltName=IP:$2
     done
+    new signed rsa:2048 -CA rsa.pem -CAkey rsa.key -addext subjectAltName=IP:$2 -addext basicConstraints=CA:FALSE
     for name in rsa ec; do openssl pkey -in $name.key -traditional -out $name.traditional; done
     openssl pkey -in ec.key -aes128 -passout pass:secret -out ec.locked
     cat ec.key ec.pem >both.pem
@@ -95,6 +96,18 @@ async def a_consumer_outlasts_refusals(stage: Stage) -> None:
     for kind in ("poll", "ack"):
         stage.proxy.plan(kind, [canned(b"HTTP/1.1 103 Hints\r\n\r\n" + wire.response(403, ""))] * 4)
     await buy_and_consume(stage, await stage.client())
+
+
+@scenario()
+async def an_authority_with_the_defaults_of_openssl_is_trusted(stage: Stage) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        address = free_address()
+        await output(["bash", "-ec", CERTIFICATES, "-", folder, address[0]])
+        directives = f"""
+            ssl_certificate {folder}/signed.pem; ssl_certificate_key {folder}/signed.key;
+            location / {{ proxy_pass {stage.nodes[0].http}; }}"""
+        async with nginx(directives, "https", address) as url:
+            await buy_and_consume(stage, await stage.client(nodes=[url], ca_file=f"{folder}/rsa.pem"))
 
 
 @scenario()

@@ -18,10 +18,8 @@ TYPES = {
 DEFAULTS = {"text": '""', "bool": "False", "int": "0", "long": "0", "status": '"done"'}
 
 CALLS_HEAD = '''
-Result = TypeVar("Result")
 
-
-class Calls(ABC, Generic[Result]):
+class Calls[Result](ABC):
     """The calls that return an `Answer`.
 
     Each call takes a `timeout` in seconds instead of that of the client, and a `traceparent`
@@ -160,7 +158,6 @@ def imports(body: str, model: Model) -> str:
         "abc": ["ABC", "abstractmethod"],
         "collections.abc": ["Iterable"],
         "functools": ["partial"],
-        "typing": ["Generic", "TypeVar"],
     }
     own = {
         "._listing": ["AsyncListing", "Listing"],

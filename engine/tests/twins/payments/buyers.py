@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from dataclasses import replace
 from random import Random
-from typing import TypeVar
 
 from sluice.shop import HeldCart, Kept, Paid, Refund, Released, Sold, Unknown
 from steps import Call, is_success, path, status_of
@@ -11,8 +10,6 @@ from steps import Call, is_success, path, status_of
 from .facts import BANNED_CARD, STOCKS, Charge, Form, Goods
 from .oracle import HOLDS, Decision, now_ms
 from .tutorial import Tutorial
-
-Item = TypeVar("Item")
 
 
 class NothingToPick(Exception):
@@ -218,7 +215,7 @@ class Buyers:
     def goods(self) -> Goods:
         return Goods(self.random.choices(list(STOCKS), [3, 4, 3, 1], k=self.random.randint(1, 3)))
 
-    def pick(self, items: list[Item]) -> Item:
+    def pick[Item](self, items: list[Item]) -> Item:
         """Mostly a recent one."""
         if not items:
             raise NothingToPick

@@ -31,7 +31,7 @@ class Entry:
     token: str
     fingerprint: str
 
-    def competes_with(self, other: "Entry") -> bool:
+    def competes_with(self, other: Entry) -> bool:
         shares_a_lot = self.user == other.user or self.fingerprint == other.fingerprint
         return shares_a_lot and self.cart != other.cart
 

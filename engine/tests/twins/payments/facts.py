@@ -32,7 +32,7 @@ class Form:
     goods: Goods
     note: str | None = None
 
-    def orders_the_same(self, other: "Form | None") -> bool:
+    def orders_the_same(self, other: Form | None) -> bool:
         return other is not None and (self.goods, self.note) == (other.goods, other.note)
 
 
