@@ -6,24 +6,24 @@
   <artifactId>sluice-spring-boot-starter</artifactId>
   <version>0.1.3</version>
   <name>Sluice for Spring Boot</name>
-  <description>Configures the client of Sluice in Spring Boot 3 and 4.</description>
+  <description>Configures the client of Sluice in Spring Boot 3.5 and 4.</description>
   <licenses>
     <license><name>Apache-2.0</name></license>
   </licenses>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <maven.compiler.parameters>true</maven.compiler.parameters>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
 
-  <!-- It is compiled against Boot 3. The application brings its own Spring. -->
+  <!-- The application brings its own Spring. -->
   <dependencyManagement>
     <dependencies>
       <dependency>
         <groupId>org.springframework.boot</groupId>
         <artifactId>spring-boot-dependencies</artifactId>
-        <version>3.5.16</version>
+        <version>4.2.1</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -41,15 +41,16 @@
       <artifactId>spring-boot-autoconfigure</artifactId>
       <scope>provided</scope>
     </dependency>
+    <!-- Boot 3 has its health indicators here, and Boot 4 in the next one. -->
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-actuator</artifactId>
+      <version>3.5.16</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-health</artifactId>
-      <version>4.2.0</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -85,7 +86,7 @@
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.6.1</version>
+        <version>3.7.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -18,7 +19,11 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AutoClose;
@@ -57,6 +62,36 @@ class PurchaseTest {
             [groups.orders]
             """);
         sluice.startDrop("sneakers");
+    }
+
+    @Test
+    void tenThousandVirtualThreadsBuyExactlyTheStockWithFewPlatformThreads() throws Exception {
+        apply("drop = 'rush'\nproducts.PHONE.stock = 1000");
+        sluice.startDrop("rush");
+        var platformThreads = ManagementFactory.getThreadMXBean();
+        platformThreads.resetPeakThreadCount();
+        int threadsBefore = platformThreads.getThreadCount();
+        var crowd = new CountDownLatch(10_000);
+        List<Callable<String>> buyers = IntStream.range(0, 10_000).mapToObj(nth -> (Callable<String>) () -> {
+            crowd.countDown();
+            crowd.await();
+            String name = "buyer-" + nth;
+            return switch (shop.hold(name, name, List.of(new Item("PHONE", 1)), it -> it.ticket(""))) {
+                case Held held -> shop.settle(held.reference(), name).getClass().getSimpleName();
+                case HoldResult other -> other.getClass().getSimpleName();
+            };
+        }).toList();
+        try (var threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            var results = new TreeMap<String, Integer>();
+            for (var result : threads.invokeAll(buyers)) {
+                results.merge(result.get(), 1, Integer::sum);
+            }
+            assertEquals(Map.of("Sold", 1000, "Refused", 9000), results);
+        }
+        assertEquals(1000, client.showProduct("PHONE").orElseThrow().sold());
+        // The JVM runs virtual threads on one thread for each core.
+        int added = platformThreads.getPeakThreadCount() - threadsBefore;
+        assertTrue(added < Runtime.getRuntime().availableProcessors() + 50, added + " more threads");
     }
 
     @Test
