@@ -39,6 +39,7 @@ declare -A parts=(
     [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
     [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def build host_system folder_of_93e47def install_clients drop_of_93e47def"
     [upgrade-126ceb9d]="upgrade_from_126ceb9d build host_system install_clients drop_of_126ceb9d"
+    [upgrade-0cc466a9]="upgrade_from_0cc466a9 build host_system install_clients drop_of_0cc466a9"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -141,13 +142,10 @@ portable_parts() {
 }
 
 # Checks the Rust code of the README's commands for a Mac. C code and linking would need Apple's
-# SDK, so `true` replaces their tools. The compiler must have the version of the standard library.
+# SDK, so `true` replaces their tools.
 apple_target() {
-    local folder=$libraries/apple host
-    host=$(rustc --print host-tuple)
-    [ -x "$folder"/bin/rustc ] || micromamba create --quiet --yes --no-deps --prefix "$folder" \
-        --channel conda-forge {rust,rust-std-aarch64-apple-darwin,rust-std-"$host"}=1.96.0
-    export RUSTC=$folder/bin/rustc CC_aarch64_apple_darwin=true AR_aarch64_apple_darwin=true
+    rust_target aarch64-apple-darwin
+    export CC_aarch64_apple_darwin=true AR_aarch64_apple_darwin=true
     cargo check --target aarch64-apple-darwin --keep-going --workspace --all-targets
     cargo check --target aarch64-apple-darwin --keep-going --workspace "${portable_programs[@]}"
 }
@@ -186,23 +184,19 @@ kafka() { with_kafka test --test connectors -- --include-ignored --test-threads 
 
 java_tests() { selected_tests "$of_java"; }
 
-spring() { with_spring_boot 4.2.0; }
-
 # Compares the starter with the released ones, and runs their applications with it.
 released_spring() { engine/tests/clients/check_starter "$libraries"/maven "$built"/sluice; }
 
-# with_spring_boot VERSION [FLAG…]: tests an application that uses the installed starter.
-with_spring_boot() {
-    SLUICE_BINARY=$built/sluice maven --file "$libraries"/spring/spring/tests/pom.xml "-Dboot=$1" "${@:2}" test
-}
+# spring [FLAG…]: tests an application that uses the installed starter.
+spring() { SLUICE_BINARY=$built/sluice maven --file "$libraries"/spring/spring/tests/pom.xml "$@" test; }
 
-with_spring_boot_3() { with_spring_boot 3.5.16 -Dseeds=60 -Dthorough=true; }
+with_spring_boot_3() { spring -Dboot=3.5.16 -Dseeds=60 -Dthorough=true; }
 
 # Installs the shop of the guide. It needs the installed starter.
 spring_shop() {
     local tests=$libraries/spring/spring/tests shops=$clients_folder/platforms
     python3 -m venv "$shops"/driver
-    "$shops"/driver/bin/pip install --quiet --disable-pip-version-check 'aiohttp~=3.12' 'psycopg[binary]==3.3.11'
+    "$shops"/driver/bin/pip install --quiet --disable-pip-version-check 'aiohttp==3.14.5' 'psycopg[binary]==3.3.11'
     maven --file "$tests"/pom.xml test-compile dependency:copy-dependencies "-DoutputDirectory=$shops/spring"
     cp -R "$tests"/target/4.*/test-classes/. "$shops"/spring
 }
@@ -258,7 +252,7 @@ release_files() {
 
 arm_files() {
     arm_emulator
-    rust_for_arm
+    rust_target aarch64-unknown-linux-gnu
     release_for aarch64
 }
 
@@ -274,7 +268,7 @@ newest_postgres() {
 # which remembers the ids of refused messages. Debian and conda-forge have neither.
 newer_nats() {
     local version
-    for version in 2.15.1 2.10.26; do
+    for version in 2.15.4 2.10.26; do
         [ -x "$libraries/nats-$version"/bin/nats-server ] ||
             GOBIN=$libraries/nats-$version/bin go install "github.com/nats-io/nats-server/v2@v$version"
         SLUICE_TEST_NATS_SERVER=$libraries/nats-$version/bin/nats-server selected_tests \
@@ -389,7 +383,7 @@ thorough_clients() {
 # A Gradle project uses the package that Maven has installed.
 with_gradle() {
     [ -x "$libraries"/gradle/bin/gradle ] || micromamba create --quiet --yes --no-deps \
-        --prefix "$libraries"/gradle --channel conda-forge gradle=9.2.0
+        --prefix "$libraries"/gradle --channel conda-forge gradle=9.3.1
     PATH=$libraries/gradle/bin:$PATH SLUICE_BINARY=$built/sluice client/java/tests/gradle/run
 }
 
@@ -413,6 +407,8 @@ upgrade_from_93e47def() { upgrade_from 93e47def second_release --skip fourth_rel
 
 upgrade_from_126ceb9d() { upgrade_from 126ceb9d second_release --skip fourth_release --skip fifth_release; }
 
+upgrade_from_0cc466a9() { upgrade_from 0cc466a9 second_release --skip fourth_release --skip fifth_release; }
+
 # Today's packages use a node of this release.
 clients_with_eeea3107() {
     engine/tests/clients/check fall-back "$clients_folder" "$target"/released/eeea3107/target/debug
@@ -429,6 +425,8 @@ folder_of_93e47def() { on_released_hosts 93e47def released_folder; }
 drop_of_93e47def() { on_released_hosts 93e47def released_drop; }
 
 drop_of_126ceb9d() { on_released_hosts 126ceb9d released_drop; }
+
+drop_of_0cc466a9() { on_released_hosts 0cc466a9 released_drop; }
 
 shop_with_93e47def() {
     PYTHONPATH=client/python python3 -B client/python/tests/older_node.py "$target"/released/93e47def/target/debug/sluice

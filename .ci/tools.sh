@@ -20,13 +20,13 @@ debian_tools() {
     local entry missing=()
     # Each entry is COMMAND:PACKAGE, or one name for both. Debian's servers are outside the usual PATH.
     for entry in strace faketime ip:iproute2 valgrind groff:groff-base curl jq openssl sqlite3 \
-        javac:default-jdk-headless mvn:maven npm go:golang-go chromium promtool:prometheus redis-server \
+        chromium promtool:prometheus redis-server \
         shellcheck buildah dpkg-shlibdeps:dpkg-dev systemd-analyze:systemd wrk nats-server \
         mariadb:mariadb-client-core /usr/sbin/mariadbd:mariadb-server-core \
         /usr/sbin/pgbouncer:pgbouncer /usr/sbin/haproxy:haproxy; do
         PATH=$PATH:/usr/sbin command -v "${entry%:*}" >/dev/null || missing+=("${entry#*:}")
     done
-    for entry in redis-tools python3-venv php-cli php-redis php-predis \
+    for entry in redis-tools php-cli php-redis php-predis \
         golang-github-gomodule-redigo-dev ruby-redis libhiredis-dev; do
         [ "$(dpkg-query -W -f '${db:Status-Status}' "$entry" 2>/dev/null)" = installed ] || missing+=("$entry")
     done
@@ -43,7 +43,7 @@ redis_libraries() {
     # With --engine-strict, npm fails if Node is too old for a library.
     npm install --prefix "$libraries"/node --engine-strict --prefer-offline --no-package-lock \
         --ignore-scripts --no-audit --no-fund --save-exact ioredis@6.2.0 redis@6.4.0
-    # Since 1.20, Go compiles its standard library at the first use. A test would run out of time.
+    # Go compiles its standard library at the first use. A test would run out of time.
     GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$libraries/go \
         go build -o /dev/null client/examples/go/buy.go
 }
@@ -81,8 +81,8 @@ host_system() {
 # Installs the library that drives Chromium, and two that the tests load into pages.
 browser_library() {
     npm install --prefix "$libraries"/browser --prefer-offline \
-        --no-package-lock --ignore-scripts --no-audit --no-fund --save-exact playwright-core@1.64.1 \
-        axe-core@4.14.1 @hotwired/turbo@8.0.23
+        --no-package-lock --ignore-scripts --no-audit --no-fund --save-exact playwright-core@1.66.1 \
+        axe-core@4.14.2 @hotwired/turbo@8.0.23
 }
 
 # Installs what builds the site of the manual, and checks its links.
@@ -94,7 +94,7 @@ site_tools() {
     "$folder"/python/bin/python -m pip install --quiet --disable-pip-version-check pdoc==16.0.0
     # TypeDoc does not support TypeScript 7.
     npm install --prefix "$folder" --prefer-offline --no-package-lock --ignore-scripts --no-audit --no-fund \
-        --save-exact --loglevel=error mermaid@13.0.0 typedoc@0.28.20 typescript@6.0.3 @types/node@20.9.5
+        --save-exact --loglevel=error mermaid@13.0.0 typedoc@0.28.20 typescript@6.0.3 @types/node@26.6.13
 }
 
 # cargo_tool NAME VERSION: installs it from conda-forge, or else builds it, which takes minutes.
@@ -203,21 +203,30 @@ arm_emulator() {
     allow_namespaces
 }
 
-# Unless rustup has added the target, this puts another Rust on the path, and builds its standard
-# library for Arm: not each mirror of conda-forge has that library in this version.
-rust_for_arm() {
-    local triple=aarch64-unknown-linux-gnu folder=$libraries/rust-arm project
-    [ ! -d "$(rustc --print target-libdir --target $triple)" ] || return 0
-    [ -x "$folder"/bin/rustc ] || micromamba create --quiet --yes --no-deps --prefix "$folder" \
-        --channel conda-forge rust{,-src,-std-x86_64-unknown-linux-gnu}=1.95.0
-    PATH=$folder/bin:$PATH
-    [ ! -d "$folder/lib/rustlib/$triple" ] || return 0
-    project=$(mktemp -d)
-    cargo init --quiet --lib --vcs none --name empty "$project"
-    RUSTC_BOOTSTRAP=1 cargo build --quiet --release -Z build-std --target $triple \
-        --manifest-path "$project"/Cargo.toml --target-dir "$project"/target
-    install -D -m 644 -t "$folder/lib/rustlib/$triple/lib" "$project/target/$triple"/release/deps/*.rlib
-    rm -rf "$project"
+# rust_target TRIPLE: adds Rust's standard library for another platform.
+rust_target() { [ -d "$(rustc --print target-libdir --target "$1")" ] || rustup target add "$1"; }
+
+# at_least NAME COMMAND…: the first number that the command prints must be the required version or later.
+at_least() {
+    local required found
+    required=$(.ci/required-version "$1")
+    found=$({ "${@:2}" 2>/dev/null || true; } | grep -o -E '[0-9]+(\.[0-9]+)+' | sed -n 1p) || found=
+    if [ -z "$found" ] || ! sort --check=quiet --version-sort <<<"$required"$'\n'"$found"; then
+        echo "the checks need $1 $required or later on the path, and have found ${found:-none}" >&2
+        return 1
+    fi
+    echo "$1 $found"
+}
+
+# Debian's versions of these are too old, so the machine must have them.
+languages() {
+    at_least rust rustc --version
+    at_least node node --version
+    at_least python python3 --version
+    at_least java java --version
+    at_least java javac --version
+    at_least maven mvn --version
+    at_least go go version
 }
 
 # Installs what a build needs, and what reads its manifests.
@@ -226,10 +235,9 @@ compilers() {
     need g++ g++
     need make make
     need jq jq
-    need python3 python3
     need pkg-config pkg-config
     pkg-config libssl || install_packages libssl-dev
-    cargo --version
+    languages
     # Fails if Cargo.lock does not match the manifests.
     cargo fetch --locked
 }

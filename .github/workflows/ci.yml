@@ -36,7 +36,7 @@ jobs:
           - name: clients
             checks: compilers tools build install_clients client_scenarios
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/set-up
         with:
           cache: ${{ matrix.name }}
@@ -49,7 +49,7 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/set-up
         with:
           cache: macos
@@ -98,10 +98,11 @@ jobs:
           - upgrade-eeea3107
           - upgrade-93e47def
           - upgrade-126ceb9d
+          - upgrade-0cc466a9
           - install-packages
           - install-git
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # Some parts build a release.
           fetch-depth: 0

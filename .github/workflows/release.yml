@@ -15,18 +15,19 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the tag with the version
         if: github.event_name == 'push'
         run: test "v$(engine/deploy/version)" = "$GITHUB_REF_NAME"
-      - run: rustup toolchain install 1.95 --profile minimal --target aarch64-unknown-linux-gnu && rustup default 1.95
+      - uses: ./.github/actions/languages
+      - run: rustup target add aarch64-unknown-linux-gnu
       - run: .ci/run only arm_emulator
       - run: IMAGE="ghcr.io/${GITHUB_REPOSITORY,,}" engine/deploy/release "$RUNNER_TEMP/packages"
       - run: engine/deploy/checks/release "$RUNNER_TEMP/packages"
       - run: sudo engine/deploy/checks/packages target/x86_64-unknown-linux-gnu/dist/sluice
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: ${{ runner.temp }}/packages
@@ -43,7 +44,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: packages
       - name: Push the image

@@ -1,5 +1,5 @@
 name: set-up
-description: Installs Rust and micromamba, and restores the libraries that an earlier run has compiled.
+description: Installs the languages and micromamba, and restores the libraries that an earlier run has compiled.
 inputs:
   cache:
     description: The name of the job whose cache to use.
@@ -7,14 +7,13 @@ inputs:
 runs:
   using: composite
   steps:
-    - run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
-      shell: bash
+    - uses: ./.github/actions/languages
     - uses: Swatinem/rust-cache@v2
       with:
         shared-key: ${{ inputs.cache }}
         # Pull requests and the nightly parts only read it, because the space for caches is limited.
         save-if: ${{ github.event_name == 'push' }}
     # Several servers and tools come from conda-forge.
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
