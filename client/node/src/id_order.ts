@@ -31,10 +31,8 @@ export class IdOrder {
 
   #enter(key: string, terms: Terms): Turn | undefined {
     if (this.enterIfFree(key)) return undefined;
-    const later = this.#later.get(key);
     const turn = new Turn(terms);
-    if (later) later.push(turn);
-    else this.#later.set(key, [turn]);
+    this.#later.getOrInsert(key, []).push(turn);
     return turn;
   }
 

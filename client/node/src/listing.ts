@@ -37,9 +37,7 @@ export class Pages<T> implements Listing<T> {
     }
   }
 
-  async toArray(): Promise<T[]> {
-    const all: T[] = [];
-    for await (const entry of this) all.push(entry);
-    return all;
+  toArray(): Promise<T[]> {
+    return Array.fromAsync(this);
   }
 }

@@ -94,7 +94,7 @@ function lacksRoute(code: number, { status, field }: Answer): boolean {
 
 /** Gives the fields of a document the names and the types of a record. Unknown ones stay. */
 export function convert(type: string, document: Fields): Fields {
-  const known = conversionsOf(type);
+  const known = conversions.getOrInsertComputed(type, () => new Map());
   const record: Fields = {};
   for (const name in document) {
     const { property, change } = known.get(name) ?? learn(type, name, known);
@@ -118,12 +118,6 @@ const conversions = new Map<string, Map<string, Conversion>>();
 /** Far more than any record has. */
 const FIELDS_MAX = 500;
 const ONLY_IN_PROBLEMS = ["code", "type", "title"];
-
-function conversionsOf(type: string): Map<string, Conversion> {
-  let known = conversions.get(type);
-  if (!known) conversions.set(type, (known = new Map<string, Conversion>()));
-  return known;
-}
 
 function learn(type: string, name: string, known: Map<string, Conversion>): Conversion {
   const shape = Object.hasOwn(SHAPES[type]!, name) ? SHAPES[type]![name] : undefined;

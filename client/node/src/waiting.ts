@@ -53,13 +53,11 @@ export function expire(wait: Waiting): void {
 
 const waits = new WeakMap<AbortSignal, Set<Waiting>>();
 
-/** These give up at the signal. With a listener for each call, Node would warn of a leak. */
+/** These give up at the signal. They share a listener, because each further one makes the next slower. */
 export function waitsOf(signal: AbortSignal): Set<Waiting> {
-  let found = waits.get(signal);
-  if (!found) {
-    const created = (found = new Set<Waiting>());
-    waits.set(signal, created);
+  return waits.getOrInsertComputed(signal, () => {
+    const created = new Set<Waiting>();
     signal.addEventListener("abort", () => created.forEach((wait) => wait.giveUp()), { once: true });
-  }
-  return found;
+    return created;
+  });
 }

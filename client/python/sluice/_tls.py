@@ -27,9 +27,8 @@ class Tls:
             context = ssl.create_default_context(cafile=self._ca_file)
         except OSError as error:
             raise OSError(f"cannot load ca_file {self._ca_file}: {error}") from error
-        if self._ca_file:
-            # An authority from `openssl req -x509` names no key usage. The other packages accept it too.
-            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        # An authority from `openssl req -x509` names no key usage. The other packages accept it too.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if self._cert_file:
             try:
                 context.load_cert_chain(self._cert_file, self._key_file, _refuse_password)
