@@ -49,32 +49,32 @@ struct CountedJob {
     baseline: u64,
 }
 
-/// The baselines were measured on x86-64, with Rust 1.95 and the test profile. If a change needs
+/// The baselines were measured on x86-64, with Rust 1.100 and the test profile. If a change needs
 /// more, update them, and give the reason in its commit.
 const JOBS: [CountedJob; 4] = [
     CountedJob {
         name: "a reservation in frames of 1",
         run: |count| sell(1, count),
         requests: RESERVATIONS,
-        baseline: 31_998,
+        baseline: 32_655,
     },
     CountedJob {
         name: "a reservation in frames of 1024",
         run: |count| sell(1024, count),
         requests: RESERVATIONS,
-        baseline: 4_526,
+        baseline: 4_493,
     },
     CountedJob {
         name: "a held purchase",
         run: |count| hold_purchases(1 << 20, count),
         requests: PURCHASES,
-        baseline: 18_483,
+        baseline: 18_376,
     },
     CountedJob {
         name: "a refused purchase in a batch",
         run: |count| hold_purchases(1, count),
         requests: PURCHASES,
-        baseline: 3_418,
+        baseline: 3_395,
     },
 ];
 

@@ -9,6 +9,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rustls::crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
+use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{CertificateError, ClientConfig, RootCertStore};
@@ -71,8 +73,10 @@ pub fn client_config(
     authorities: RootCertStore,
     client: Option<&ClientCertificate>,
 ) -> Result<ClientConfig, CertificateFileError> {
+    // The first hello has a key for the first of these. A node takes that one.
+    let kx_groups = vec![X25519, SECP256R1, SECP384R1];
     #[expect(deprecated, reason = "the manifest of the workspace says why it is ring")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(CryptoProvider { kx_groups, ..ring::default_provider() });
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("ring supports the default versions of TLS")

@@ -36,7 +36,7 @@ def test_an_event_has_the_trace_of_the_current_span(sluice_client):
         checkout(sluice_client, "ada")
     checkout(sluice_client, "bob")
     events, context = sluice_client.poll("orders", 1).events, span.get_span_context()
-    expected = f"00-{context.trace_id:032x}-{context.span_id:016x}-01"
+    expected = f"00-{context.trace_id:032x}-{context.span_id:016x}-{context.trace_flags:02x}"
     assert [event.traceparent for event in events] == [expected, None]
 
 

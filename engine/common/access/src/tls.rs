@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::crypto::CryptoProvider;
+use rustls::crypto::ring::kx_group::{SECP256R1, X25519};
+use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
@@ -176,10 +177,11 @@ fn explain_rejection(error: &rustls::Error, usage: &str, host: &str) -> String {
     }
 }
 
-/// The cryptography of all TLS ports.
+/// The cryptography of all TLS ports. It lacks the key exchange P-384, which is slow. rustls would
+/// prefer that, and so ask each browser for a second hello. TLS 1.3 requires P-256 of each client.
 #[expect(deprecated, reason = "the manifest of the workspace says why it is ring")]
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(CryptoProvider { kx_groups: vec![X25519, SECP256R1], ..ring::default_provider() })
 }
 
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {

@@ -122,6 +122,8 @@ impl SocketError {
 #[derive(Clone, Debug)]
 pub(crate) struct DestinationHost {
     name: ServerName<'static>,
+    /// Whether a dot ends the name, so that no search domain is tried. `name` lacks it.
+    is_absolute: bool,
     port: u16,
 }
 
@@ -136,7 +138,8 @@ impl DestinationHost {
             return Err("the port is not a number from 1 to 65535");
         }
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-        Ok(Self { name: name.map_err(|_| "the host is missing or invalid")?, port })
+        let name = name.map_err(|_| "the host is missing or invalid")?;
+        Ok(Self { name, is_absolute: host.ends_with('.'), port })
     }
 
     pub(crate) async fn connect(
@@ -174,7 +177,21 @@ impl fmt::Display for DestinationHost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.name.to_str() {
             host if host.contains(':') => write!(f, "[{host}]:{}", self.port),
+            host if self.is_absolute => write!(f, "{host}.:{}", self.port),
             host => write!(f, "{host}:{}", self.port),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// This text is looked up, and a group is bound to its hash.
+    #[test]
+    fn a_host_is_written_as_it_was_given() {
+        for text in ["mq.shop.svc.:5672", "mq.shop.svc:5672", "192.0.2.1:80", "[::1]:80"] {
+            assert_eq!(DestinationHost::parse(text, 1).unwrap().to_string(), text);
         }
     }
 }

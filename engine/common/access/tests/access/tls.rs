@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
-use rustls::{ClientConnection, Connection, ServerConfig, ServerConnection};
+use rustls::{ClientConnection, Connection, NamedGroup, ServerConfig, ServerConnection};
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::tls::{NodeTls, TlsFiles};
+use sluice_client::certificates::{client_config, read_authorities};
 
 /// Runs a handshake in memory. The client trusts the authority of `client`. Returns whether the
 /// server has received a certificate.
@@ -59,6 +60,21 @@ fn a_test_certificate_is_valid_for_loopback_and_the_given_hosts() {
     );
     assert_eq!(["db2.example", "10.0.0.2"].map(is_valid), [false; 2]);
     assert_eq!(fs::metadata(&certificates.key).unwrap().permissions().mode() & 0o077, 0);
+}
+
+/// Like a browser, the client knows P-384, and its hello has only a key for X25519.
+#[test]
+fn a_handshake_needs_no_second_hello() {
+    let (certificates, _directory) = create(&[]);
+    let config = client_config(read_authorities(&certificates.ca).unwrap(), None).unwrap();
+    assert!(config.crypto_provider().kx_groups.iter().any(|it| it.name() == NamedGroup::secp384r1));
+    let client = ClientConnection::new(config.into(), "localhost".try_into().unwrap());
+    let server = ServerConnection::new(NodeTls::load(&certificates.node_files()).unwrap().server);
+    let (mut client, mut server) = (client.unwrap().into(), server.unwrap().into());
+    transfer(&mut client, &mut server).unwrap();
+    transfer(&mut server, &mut client).unwrap();
+    assert!(!client.is_handshaking());
+    assert_eq!(client.negotiated_key_exchange_group().unwrap().name(), NamedGroup::X25519);
 }
 
 #[test]

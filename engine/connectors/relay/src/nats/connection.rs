@@ -36,8 +36,8 @@ impl NatsConnection {
         server: &ServerAddr,
         tls: ClientConfig,
     ) -> Result<Self, NatsError> {
-        // With these settings, `async-nats` requires TLS of each server, also of those that it hears
-        // of. A plain URL without certificate files leaves the choice to the server.
+        // With these settings, `async-nats` requires TLS of each server, also of those that it
+        // hears of. A plain URL without certificate files leaves the choice to the server.
         let mut options = ConnectOptions::new().tls_client_config(tls);
         if !server.tls_required() && !target.has_certificate_files() {
             options = options.tls_optional();
@@ -99,6 +99,11 @@ fn connect_error(server: &ServerAddr, error: ConnectError) -> NatsError {
             NatsError::NotAllowed { target }
         }
         (_, Some(why)) => NatsError::Handshake { target, why },
+        // The library's own text would name its methods.
+        (ConnectErrorKind::Tls, None) if error.to_string().contains("does not offer") => {
+            let why = "it does not offer TLS, but the URL or a certificate file requires it";
+            NatsError::Handshake { target, why: why.to_owned() }
+        }
         (ConnectErrorKind::Tls, None) => NatsError::Handshake { target, why: error.to_string() },
         (_, None) => NatsError::Unreachable { target, source: error },
     }

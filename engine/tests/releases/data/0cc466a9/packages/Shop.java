@@ -7,7 +7,8 @@ import sluice.shop.*;
 
 /** A shop that was written against 0cc466a9. SHOP names its product and its sale. */
 class Shop {
-    private static final String MUG = System.getenv("SHOP") + "-mug";
+    private static final String SHOP = System.getenv("SHOP");
+    private static final String MUG = SHOP + "-mug";
     private static final Duration MINUTE = Duration.ofMinutes(1);
 
     public static void main(String[] args) {
@@ -17,17 +18,17 @@ class Shop {
             client.putProduct(MUG, 1);
             expect(false, client.deliver(MUG, "note-1", 1).repeated());
             expect(true, client.deliver(MUG, "note-1", 1).repeated());
-            payTwice(new sluice.shop.Shop(client));
+            payTwice(new sluice.shop.Shop(client), client.ticket(SHOP, "ada").ticket());
         }
     }
 
-    private static void payTwice(sluice.shop.Shop shop) {
-        var items = List.of(new Item(MUG, 2));
-        var held = (Held) shop.hold(MUG, "ada", items, o -> o.ticket(""));
+    private static void payTwice(sluice.shop.Shop shop, String ticket) {
+        var held = (Held) shop.hold(SHOP, "ada", List.of(new Item(SHOP, 1)), o -> o.ticket(ticket));
         expect(true, shop.settle(held.reference(), "pay-1") instanceof Sold);
-        expect(true, shop.takeBack(held.reference(), o -> o.failedPayment("pay-1")) instanceof TakenBack);
+        var back = shop.takeBack(held.reference(), o -> o.failedPayment("pay-1").writeOff(true));
+        expect(true, back instanceof TakenBack);
         expect(true, shop.settle(held.reference(), "pay-1") instanceof Returned);
-        var again = (Held) shop.hold(MUG, "ada", items);
+        var again = (Held) shop.hold(SHOP, "ada", List.of(new Item(SHOP, 2)), o -> o.ticket(ticket));
         expect(true, shop.settle(again.reference(), "pay-2") instanceof Sold);
     }
 

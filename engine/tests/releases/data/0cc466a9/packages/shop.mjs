@@ -6,7 +6,9 @@ import { Client, Shop } from "sluice-client";
 
 const { SLUICE_NODES = "", SHOP = "" } = process.env;
 const MUG = `${SHOP}-mug`;
-const items = [{ product: MUG, quantity: 2 }];
+
+/** @param {number} quantity */
+const units = (quantity) => [{ product: SHOP, quantity }];
 
 // A process has each class once, however it loads the package.
 assert.equal(createRequire(import.meta.url)("sluice-client").Shop, Shop);
@@ -19,12 +21,13 @@ await client.putProduct(MUG, 1);
 assert.equal((await client.deliver(MUG, "note-1", 1)).repeated, false);
 assert.equal((await client.deliver(MUG, "note-1", 1)).repeated, true);
 
-const held = await shop.hold(MUG, "ada", items, { ticket: "" });
+const { ticket } = await client.ticket(SHOP, "ada");
+const held = await shop.hold(SHOP, "ada", units(1), { ticket });
 assert(held.kind === "held");
 assert.equal((await shop.settle(held.reference, "pay-1")).kind, "sold");
-assert.equal((await shop.takeBack(held.reference, { failedPayment: "pay-1" })).kind, "taken_back");
+assert.equal((await shop.takeBack(held.reference, { failedPayment: "pay-1", writeOff: true })).kind, "taken_back");
 assert.equal((await shop.settle(held.reference, "pay-1")).kind, "returned");
-const again = await shop.hold(MUG, "ada", items);
+const again = await shop.hold(SHOP, "ada", units(2), { ticket });
 assert(again.kind === "held");
 assert.equal((await shop.settle(again.reference, "pay-2")).kind, "sold");
 client.close();

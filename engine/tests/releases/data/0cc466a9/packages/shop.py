@@ -14,9 +14,10 @@ with sluice.Client(NODES, timeout=60, attempt_timeout=60) as client:
     client.put_product(MUG, 1)
     assert [client.deliver(MUG, "note-1", 1).repeated for _ in range(2)] == [False, True]
 
-    held = shop.hold(MUG, "ada", {MUG: 2}, ticket="")
+    ticket = client.ticket(SHOP, "ada").ticket
+    held = shop.hold(SHOP, "ada", {SHOP: 1}, ticket=ticket)
     assert isinstance(shop.settle(held.reference, "pay-1"), results.Sold)
-    assert isinstance(shop.take_back(held.reference, failed_payment="pay-1"), results.TakenBack)
+    assert isinstance(shop.take_back(held.reference, failed_payment="pay-1", write_off=True), results.TakenBack)
     assert isinstance(shop.settle(held.reference, "pay-1"), results.Returned)
-    again = shop.hold(MUG, "ada", {MUG: 2})
+    again = shop.hold(SHOP, "ada", {SHOP: 2}, ticket=ticket)
     assert isinstance(shop.settle(again.reference, "pay-2"), results.Sold)
