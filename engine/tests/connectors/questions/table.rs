@@ -118,9 +118,10 @@ mod thorough {
             cell(MadeAnew, ReportsLoss(NO_QUEUE)).after(S::delete).while_idle(),
             cell(Shrinks, Waits("it is full")).after(S::keep_few).mended_by(S::lift_limit),
             cell(Shrinks, CannotNotice("a purge looks like a consumer")).after(S::purge),
-            cell(Grows, Continues("")).after(S::add_queue),
             // A move to a larger machine must not look like a new queue.
             cell(Grows, Continues("")).after(crate::subject::Subject::restart),
+            // This is last, because a quorum queue does not survive a kill in its first moments.
+            cell(Grows, Continues("")).after(S::add_queue),
         ]);
     }
 

@@ -63,6 +63,8 @@ impl ApiListing {
         let words = rest.split_inclusive(|c| !is_path(c));
         let word_without_crate = |word: &'_ str| self.strip_crate(word).unwrap_or(word).to_owned();
         let fact = path.to_owned() + &words.map(word_without_crate).collect::<String>();
+        // Rust moves its own types between `std`, `alloc` and `core`. Lines name only the first.
+        let fact = fact.replace("std::", "");
         // Whatever converts into a number also converts into its key.
         fact.replace("Into<ProductKey>", "Into<ProductId>").replace("Into<UserKey>", "Into<UserId>")
     }

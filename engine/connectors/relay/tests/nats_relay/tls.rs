@@ -57,19 +57,6 @@ mod thorough {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-    async fn a_server_without_tls_is_refused_if_the_url_or_a_file_requires_it() {
-        let ((_folder, certificates), nats) = (create_certificates(), NatsServer::start());
-        let plain = || NatsTarget::parse(&nats.url()).unwrap();
-        let secure = NatsTarget::parse(&nats.url().replace("nats://", "tls://")).unwrap();
-        for target in [secure, plain().trust(&certificates.ca)] {
-            let error = connect(target).await.unwrap_err();
-            assert!(error.contains("it does not offer TLS"), "{error}");
-        }
-        connect(plain()).await.unwrap();
-    }
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
     async fn both_sides_refuse_wrong_certificates() {
         let ((_first, right), (_second, wrong)) = (create_certificates(), create_certificates());
         let nats = NatsServer::start_with_tls(&right);
@@ -114,9 +101,8 @@ mod thorough {
         let by_scheme = NatsTarget::parse(&format!("tls://{}", nats.address())).unwrap();
         let by_file = NatsTarget::parse(&nats.url()).unwrap().trust(&certificates.ca);
         for target in [by_scheme, by_file] {
-            let result = NatsDestination::new(target, "shop").unwrap().resume().await;
-            eprintln!("{result:?}");
-            assert!(result.is_err());
+            let error = connect(target).await.unwrap_err();
+            assert!(error.contains("it does not offer TLS"), "{error}");
         }
         assert_eq!(connect(NatsTarget::parse(&nats.url()).unwrap()).await, Ok(()));
     }
