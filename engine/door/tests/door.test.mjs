@@ -106,6 +106,8 @@ it("shows the place and the wait", LIMIT, async (test) => {
   room.phase = "paused";
   await sees(page, "The line is paused");
   assert.equal(await page.getByText("Likely wait", { exact: true }).count(), 0);
+  room.phase = "off";
+  await sees(page, "One moment");
 });
 
 it("keeps the place while its door is replaced", LIMIT, async (test) => {

@@ -205,6 +205,8 @@ function deadlines({ shared: { ticket_ms: ticket, turn_ms: turn } }) {
 /** @param {WaitingPlace} me @param {Situation} situation @returns {View} */
 function waitingView(me, situation) {
   const { phase, products } = situation.draw;
+  // Nobody waits in a room that is off, so either the place or the cached state is out of date.
+  if (phase === "off") return { name: "loading", waits: true };
   const { raffle, absence_ms: absence } = situation.shared;
   const units = me.units_max ? { chosen: me.units ?? 1, most: me.units_max } : undefined;
   const view = { waits: true, products, units, hint: deadlines(situation), advice: waitingAdvice(situation) };
