@@ -30,6 +30,7 @@ class Driver:
         self.name, self.command, self.environment = name, command, environment or {}
         self.is_native = name == "rust"
         self.release = next((it for it in RELEASES if name.endswith(it)), None)
+        self.uses_threads = name.removesuffix(f"-{self.release}") == "python"
         self.events = defaultdict(list)
         self._numbers, self._waiting = itertools.count(1), {}
 

@@ -145,7 +145,7 @@ async def calls_for_one_id_keep_their_order(stage: Stage) -> None:
     await jam.open()
     await asyncio.gather(hold, paid)
     # Threads start in no order.
-    if stage.driver.name != "python":
+    if not stage.driver.uses_threads:
         stage.proxy.plan("take", [lose_request, lose_reply])
         calls, ids = [], [f"{stage.name}-{nth}" for nth in range(3)]
         for id in ids:
