@@ -24,6 +24,8 @@ export const PAYMENT_MS = Symbol("the time for a payment");
 
 @Injectable()
 export class SluiceCheckout {
+  private readonly lockingWebhooks = new WeakSet<object>();
+
   constructor(
     private readonly config: ConfigService,
     private readonly connection: TransactionalConnection,
@@ -80,11 +82,21 @@ export class SluiceCheckout {
     }
   }
 
+  /** Before a payment, Vendure saves the order as it has read it. That must not undo a payment of another request. */
+  async lockUnchanged(ctx: RequestContext, order: Order): Promise<Refusal> {
+    const webhook = isWebhook(ctx) && ctx.req?.headers["stripe-signature"] ? ctx.req : undefined;
+    // After a refusal, Stripe's plug-in tries again on a second connection, which would wait for ever for the first.
+    if (webhook && this.lockingWebhooks.has(webhook)) return NOT_AVAILABLE;
+    return this.carts.locked(ctx, order, async (cart) => {
+      if (webhook) this.lockingWebhooks.add(webhook);
+      return cart.order.state === order.state ? undefined : CHANGED;
+    });
+  }
+
   /** Call it after all other processes have allowed a transition. */
   async transition(ctx: RequestContext, order: Order, to: OrderState): Promise<Refusal> {
     if (order.orderPlacedAt) return undefined;
     let isComplete = false;
-    // After a refusal, Stripe's plug-in tries again on a second connection. A throw frees the lock for it.
     const refusal = await this.carts.locked(ctx, order, async (cart) => {
       if (cart.order.state !== order.state) throw new Error(CHANGED);
       if (to === "AddingItems" || to === "Cancelled") return this.leave(cart, to);

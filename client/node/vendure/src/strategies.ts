@@ -41,6 +41,7 @@ const preparing: OrderProcess<OrderState> = {
     if (to !== "ArrangingPayment") return;
     const hasPaid = isWebhook(ctx) && (await injector.get(SluiceCarts).hasRow(ctx, order));
     injector.get(SluiceAvailability).views.set(ctx, hasPaid ? "paid" : "vendure");
+    return injector.get(SluiceCheckout).lockUnchanged(ctx, order);
   },
 };
 
