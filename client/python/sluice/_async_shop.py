@@ -101,13 +101,16 @@ class AsyncShop:
         *,
         items: Items | None = None,
         id: str | None = None,
+        payment: str | None = None,
         failed_payment: str | None = None,
         write_off: bool = False,
         keep_limit: bool = False,
         timeout: float | None = None,
     ) -> shop.TakenBack | shop.Refused:
         """Like `Shop.take_back`."""
-        fields = wire.return_fields(reference, items, id, failed_payment, write_off, keep_limit)
+        fields = wire.return_fields(
+            reference, items, id, payment, failed_payment, write_off, keep_limit
+        )
         return await self.client._make(
             routes.RETURN_PURCHASE, fields, timeout, None, wire.read_return
         )

@@ -6,10 +6,12 @@ from collections.abc import Mapping
 from ._types import __version__
 
 USER_AGENT = f"sluice-python/{__version__}"
+# Without it, a node answers in the forms of release 0cc466a9, and guards no hold with a tag.
+PROTOCOL = "7"
 # These describe one request, or would change how it or its response is read.
 RESERVED = re.compile(
     "content-(length|type|encoding)|(accept|transfer)-encoding|connection|expect|te|upgrade"
-    "|idempotency-key|sluice-lane|traceparent"
+    "|idempotency-key|sluice-(lane|protocol)|traceparent"
 )
 
 
@@ -35,4 +37,5 @@ def common_headers(token: str | None, extra: Mapping[str, str]) -> dict[str, str
     # Without these two, a node takes the client for a package of release eeea3107.
     headers["user-agent"] = f"{headers.get('user-agent', '')} {USER_AGENT}".lstrip()
     headers.setdefault("accept", "*/*")
+    headers["sluice-protocol"] = PROTOCOL
     return headers

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TypeGuard, cast
 
 from . import _trace
-from ._cluster import STATUSES, Cluster, unavailable, unknown
+from ._cluster import RANDOM, STATUSES, Cluster, unavailable, unknown
 from ._errors import Aborted, OutcomeUnknown, Rejected, SluiceError
 from ._given_up import note_failure
 from ._id_order import key_of
@@ -16,8 +16,8 @@ from ._ids import id_of_ticket
 from ._reply import Failure, Reply
 from ._request import Fields, Request, Route
 from ._routes import CANCEL, RESOLVE, RETURN_PURCHASE, RETURN_UNITS
-from ._short_calls import HOLD_PURCHASE
-from ._steps import Attempt, Steps, Turn, Waiter
+from ._short_calls import HOLD_PURCHASE, ShortCall
+from ._steps import Attempt, Sleep, Steps, Turn, Waiter
 from ._types import Status
 
 # These say nothing about an earlier copy of the request.
@@ -30,6 +30,10 @@ EMPTY = {"tombstone", "refused", "too_old", "maybe_forgotten", "invalid"}
 DONE = {"reserved", "confirmed", "done"}
 # A return whose id is never resolved, because its caller repeats it until it has an answer.
 RETURN_ONCE = copy(RETURN_UNITS)
+# A hold follows this many tags at once. Then other calls race for its cart, and it waits for a
+# random time of up to these seconds before each further one.
+PROMPT_TAGS = 4
+TAG_PAUSE_MAX = 0.025
 
 
 class Call(Attempt):
@@ -89,8 +93,7 @@ class Call(Attempt):
             self._leave()
 
     def is_outcome(self, result: Reply | Failure) -> TypeGuard[Reply]:
-        is_known = type(result) is Reply and result.status in OUTCOMES
-        return is_known and self.request.route is not RESOLVE
+        return is_outcome(result) and self.request.route is not RESOLVE
 
     def finish(self, result: Reply | Failure) -> Steps[Reply]:
         return finish(self._cluster, self, result, self._is_own)
@@ -113,6 +116,11 @@ class Call(Attempt):
     def _leave(self) -> None:
         while self._turns:
             self._cluster.id_order.leave(*self._turns.popitem())
+
+
+def is_outcome(result: Reply | Failure | None) -> TypeGuard[Reply]:
+    """Whether this result of a first attempt ends its call."""
+    return type(result) is Reply and result.status in OUTCOMES and not result.refuses_tag()
 
 
 def finish(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bool) -> Steps[Reply]:
@@ -185,8 +193,30 @@ def _resolve(
 
 def _ask(cluster: Cluster, first: Attempt, result: Reply | Failure, in_doubt: bool) -> Steps[Reply]:
     reply = yield from cluster.retry(first, result, in_doubt)
+    reply = yield from _follow_tags(cluster, first, reply)
     if reply.in_doubt and reply.answer.status in DENIED:
         raise unknown(first.request, f"a retry was {reply.answer.status}")
+    return reply
+
+
+def _follow_tags(cluster: Cluster, first: Attempt, reply: Reply) -> Steps[Reply]:
+    """Repeats a hold with the tag that its cart has now, or without one for an older node.
+
+    Nobody does so for the late copy of a call that has ended, so that copy changes nothing. The call
+    keeps its turn meanwhile, so no later call of this client for the cart can overtake it.
+    """
+    hold, tags = first.request, 0
+    while isinstance(hold, ShortCall) and reply.refuses_tag():
+        hold.tag = reply.document.get("tag")
+        tags += 1
+        pause = RANDOM.uniform(0, TAG_PAUSE_MAX) if tags > PROMPT_TAGS else 0
+        if time.monotonic() + pause >= first.deadline:
+            cause = "other calls have changed the cart until the timeout"
+            raise (unknown if reply.in_doubt else unavailable)(hold, cause)
+        if pause:
+            yield Sleep(pause)
+        again = Attempt(hold, first.deadline, first.timeout)
+        reply = yield from cluster.retry(again, (yield again), reply.in_doubt)
     return reply
 
 

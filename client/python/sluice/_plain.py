@@ -123,7 +123,8 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
     ) -> None:
         """Passes each event of a group to the handler at least once, and outlasts outages.
 
-        :param handler: If it raises, the event comes again, or becomes a dead letter.
+        :param handler: If it raises, the event comes again after a growing delay. It becomes a dead
+            letter only in a group with a limit of attempts.
         :param member: A number that only this loop has. Default: a random one.
         :param stop: Set it to end the loop after the current event.
         :param on_gap: Gets the first and the last of deleted events. Default: raise `Gap`.

@@ -7,7 +7,7 @@ from . import _routes as routes
 from ._errors import Rejected
 from ._record import Json, Layout, Record
 from ._request import Request
-from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
+from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE, ShortCall
 from ._types import Answer
 from .shop import Held, Sold
 
@@ -64,6 +64,14 @@ class Reply:
     def answer(self, answer: Answer) -> None:
         self._answer = answer
         self.status = answer.status
+
+    def refuses_tag(self) -> bool:
+        """Whether a hold has done nothing because of its tag: the cart has another, or none."""
+        if self.code == 200 or type(self.request) is not ShortCall or self.request.tag is None:
+            return False
+        if self.status == "changed":
+            return type(self.document.get("tag")) is str
+        return self.status == "invalid" and self.document.get("field") == "tag"
 
     def record[R: Record](self, kind: type[R]) -> R:
         if not self.answer.ok:

@@ -115,6 +115,7 @@ class Shop:
         *,
         items: Items | None = None,
         id: str | None = None,
+        payment: str | None = None,
         failed_payment: str | None = None,
         write_off: bool = False,
         keep_limit: bool = False,
@@ -124,12 +125,16 @@ class Shop:
 
         :param items: Default: all that are left.
         :param id: Names this return among all others, so that it counts once. `items` needs it.
+        :param payment: The id of the payment that you have refunded. Unless it has bought the
+            cart, nothing changes, and the result is `Refused`.
         :param failed_payment: The id of the payment, if it has failed after `Sold`. It never sells
             again, and the buyer can hold the same cart anew.
         :param write_off: Whether the units are not sold again.
         :param keep_limit: Whether they still count towards the limits of the buyer.
         """
-        fields = wire.return_fields(reference, items, id, failed_payment, write_off, keep_limit)
+        fields = wire.return_fields(
+            reference, items, id, payment, failed_payment, write_off, keep_limit
+        )
         return wire.read_return(self.client._read(routes.RETURN_PURCHASE, fields, timeout, None))
 
     def consume(
@@ -143,6 +148,7 @@ class Shop:
     ) -> None:
         """Passes each sale, return and refund to the handler, at least once.
 
+        If the handler raises, its event comes again after a growing delay, until it succeeds.
         It leaves out the parts of bundles, trials and transfers. `Client.consume` has the options.
         A group with the kind `joined` also gets the offer or the loss of each cart that has waited.
         It goes on after a restore, whose catch-up lists the sales that have lost their events.

@@ -11,6 +11,7 @@ from ._request import Fields, Items, text_of
 from ._types import Event
 
 UNLIMITED = 2**40
+PAYMENT_FAILED = "payment_failed"
 # The shop must correct these, and a buyer cannot.
 MISTAKES = ("key_missing", "secret_changed")
 LOSSES = ("withdrawn", "lost", "called_off", "banned", "limit_reached", "forgotten")
@@ -73,6 +74,7 @@ def return_fields(
     reference: str,
     items: Items | None,
     id: str | None,
+    payment: str | None,
     failed_payment: str | None,
     write_off: bool,
     keep_limit: bool,
@@ -81,6 +83,7 @@ def return_fields(
         raise ValueError("a return of items needs an id, so that a repeat counts once")
     return {
         "id": id or f"return:{reference}",
+        "payment": payment,
         "failed_payment": failed_payment,
         "reference": reference,
         "items": None if items is None else _pairs(items, "leave items out to take back all"),
@@ -157,9 +160,13 @@ def read_decision(reply: Reply) -> shop.Sold | shop.Returned | shop.Refund | sho
     match reply.status:
         case "sold":
             returned = int(found.get("returned", 0))
+            # A node of release 0cc466a9 lacks the statuses `failed` and `returned`.
             if returned and not _number(found, "returnable"):
-                return shop.Returned(found["order"], found["message"])
+                has_failed = found.get("cause") == PAYMENT_FAILED
+                return shop.Returned(found["order"], found["message"], has_failed)
             return shop.Sold(found["order"], found["repeated"], returned, found["message"])
+        case "failed" | "returned":
+            return shop.Returned(found["order"], found["message"], reply.status == "failed")
         case "refund":
             return shop.Refund(found["cause"], found["message"])
         case "unknown":
@@ -204,7 +211,7 @@ def _shop_event(event: Event) -> shop.ShopEvent | None:
         return None
     if event.drawn or event.trial or event.part_of == "transfer":
         return None
-    return (shop.ItemSold if event.kind == "confirmed" else shop.ItemReturned)(
+    item = (shop.ItemSold if event.kind == "confirmed" else shop.ItemReturned)(
         sequence=event.sequence,
         order=event.order or event.id or "",
         user=event.user or "",
@@ -217,6 +224,9 @@ def _shop_event(event: Event) -> shop.ShopEvent | None:
         drop=event.drop,
         slot_ms=event.slot_ms,
     )
+    if isinstance(item, shop.ItemReturned):
+        item.payment_failed = event.cause == PAYMENT_FAILED
+    return item
 
 
 def _list_event(event: Event, cart: str) -> shop.CartOffered | shop.CartLost | None:
@@ -262,6 +272,7 @@ def _refused(reply: Reply, message: str = "We cannot do this right now.") -> sho
         _number(found, "retry_after_ms"),
         found.get("room"),
         found.get("wait_path"),
+        found.get("unpaid_cart"),
     )
 
 

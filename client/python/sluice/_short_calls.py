@@ -10,12 +10,14 @@ from .shop import CartItem, Held, Sold
 
 HOLD_PURCHASE = copy(routes.HOLD_CART)
 SETTLE_PURCHASE = copy(routes.SETTLE)
+# The tag of a cart that has had no request. An array has it unless it names another one.
+NEW_CART = "0"
 
 
 class ShortCall(Request):
     """Its fields have the `options` in a dictionary. Only `alone` makes a path and a body."""
 
-    __slots__ = ("_call", "_fields", "attempt", "given_up")
+    __slots__ = ("_fields", "_options", "_start", "attempt", "given_up", "tag")
 
     def __init__(self, route: Route, fields: Fields, trace: str = "") -> None:
         self.route = route
@@ -27,7 +29,11 @@ class ShortCall(Request):
         # The number of the request that has a hold, and those that this request gives up.
         self.attempt = ""
         self.given_up: tuple[str, ...] = ()
+        # The state of the cart that a hold without a revision expects. See `_outcome._follow_tags`.
+        self.tag: str | None = None
         if route is HOLD_PURCHASE:
+            if "revision" not in fields["options"]:
+                self.tag = NEW_CART
             items = ""
             for product, quantity in fields["items"]:
                 items += f",{string(product)},{json_of('quantity', quantity)}"
@@ -42,20 +48,24 @@ class ShortCall(Request):
         if fields["options"]:
             for name, value in fields["options"].items():
                 options += f',"{name}":{json_of(name, value)}'
-        self._call = f"{call},{{{options[1:]}}}]" if options else f"{call}]"
+        self._start, self._options = call, options
 
     @property
     def cart(self) -> str:
         return str(self._fields["cart"])
 
     def as_call(self) -> str:
-        return self._call
+        options = self._options
+        if self.tag and self.tag != NEW_CART:
+            options += f',"tag":{string(self.tag)}'
+        return f"{self._start},{{{options[1:]}}}]" if options else f"{self._start}]"
 
     def alone(self) -> Request:
         fields = self._fields.copy()
         fields |= fields.pop("options")
         if self.route is HOLD_PURCHASE:
             fields["one_purchase"] = True
+            fields["tag"] = self.tag
             fields["items"] = items_with_deals(fields["items"], set(fields.pop("deals", ())))
         return Request(self.route, fields, self.trace)
 

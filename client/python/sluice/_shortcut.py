@@ -15,7 +15,7 @@ from ._http import Response
 from ._id_order import key_of
 from ._lane import BATCH_BYTES_MAX, Flight
 from ._node import read_only_answer
-from ._outcome import OUTCOMES, finish
+from ._outcome import finish, is_outcome
 from ._reply import ANSWERS, Failure, Reply
 from ._request import Fields, Request, Route
 from ._short_calls import ShortCall
@@ -88,7 +88,7 @@ class Shortcut:
             end = lane.exchange(call, node, began + self._seconds, bytes, data)
             if type(end) is Response and end.code == 200:
                 reply = read_only_answer(end.body, request)
-                if type(reply) is Reply and reply.status in OUTCOMES:
+                if is_outcome(reply):
                     lane.nodes.note_answer(self._route, index, end.leader)
                     return reply
             return self._go_on(request, began, index, end)
@@ -124,7 +124,7 @@ class Shortcut:
         flight = Flight(cluster.nodes, index, [first], [])
         flight.is_batch = type(request) is ShortCall
         [result] = self._lane.results_of(flight, end) or [self._lane.send(first)]
-        if type(result) is Reply and result.status in OUTCOMES:
+        if is_outcome(result):
             return result
         return self._run(finish(cluster, first, result, is_own=False))
 

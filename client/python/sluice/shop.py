@@ -144,6 +144,8 @@ class Refused(_Refusal):
     """The drop whose ticket is missing, if its waiting room can help."""
     wait_path: str | None = None
     """The page of this room at a door. Redirect to it, and add `?to=` with the way back."""
+    unpaid_cart: str | None = None
+    """The buyer's own unpaid cart that is in the way. Let her pay it, or release it."""
 
 
 @dataclass(slots=True)
@@ -184,6 +186,8 @@ class Returned(_Decision):
 
     order: str
     message: str
+    payment_failed: bool = False
+    """Whether it has failed, so that there is no money to give back."""
 
 
 @dataclass(slots=True)
@@ -272,10 +276,12 @@ class ItemSold(_ItemEvent):
     __slots__ = ()
 
 
+@dataclass(slots=True)
 class ItemReturned(_ItemEvent):
     """These units have come back."""
 
-    __slots__ = ()
+    payment_failed: bool = False
+    """Whether their payment has failed. Then stop the parcel, and give no money or credit."""
 
 
 @dataclass(slots=True)
