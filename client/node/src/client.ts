@@ -40,7 +40,8 @@ export class Client extends Calls {
   /**
    * Passes the events of an existing group to `handler`, one after the other, until the signal or
    * `close`. An event is acknowledged once the promise of its handler is fulfilled. It comes again
-   * if the handler throws, and can come again after a crash.
+   * after a growing delay if the handler throws, and can come again after a crash. It becomes a dead
+   * letter only in a group with a limit of attempts.
    */
   async consume(
     group: string,

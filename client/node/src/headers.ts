@@ -2,10 +2,13 @@
 
 import { VERSION } from "./types.js";
 
+/** Without it, a node answers in the forms of release 0cc466a9, and guards no hold with a tag. */
+const PROTOCOL = "7";
+
 /** These describe one request, or would change how it or its response is read. */
 const RESERVED = new Set([
   "accept-encoding", "connection", "content-encoding", "content-length", "content-type", "expect",
-  "idempotency-key", "sluice-lane", "te", "traceparent", "transfer-encoding", "upgrade",
+  "idempotency-key", "sluice-lane", "sluice-protocol", "te", "traceparent", "transfer-encoding", "upgrade",
 ]);
 
 /** The names are in lower case. No error shows a value, which may be a secret. */
@@ -30,5 +33,6 @@ export function commonHeaders(token: string, extra: Readonly<Record<string, stri
   // Without these two, a node takes the client for a package of release eeea3107.
   headers.set("user-agent", `${headers.get("user-agent") ?? ""} sluice-node/${VERSION}`.trim());
   if (!headers.has("accept")) headers.set("accept", "*/*");
+  headers.set("sluice-protocol", PROTOCOL);
   return headers;
 }

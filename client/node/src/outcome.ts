@@ -8,9 +8,10 @@ import { Attempt, type Lane } from "./lane.js";
 import type { Failure, Reply } from "./reply.js";
 import { type CallOptions, duration, type Fields, type Outgoing, Request, type Route } from "./request.js";
 import { HOLD_CART, RESOLVE, RETURN_UNITS } from "./routes.js";
+import { refusesTag } from "./short_calls.js";
 import { checked } from "./trace.js";
 import { STATUSES, type Status } from "./types.js";
-import type { Terms } from "./waiting.js";
+import { type Terms, Turn } from "./waiting.js";
 
 /** These say nothing about an earlier copy of the request. */
 const DENIED: Status[] = ["unauthenticated", "forbidden", "full"];
@@ -22,6 +23,9 @@ const EMPTY: Status[] = ["tombstone", "refused", ...BAD];
 const DONE: Status[] = ["reserved", "confirmed", "done"];
 /** A return whose id is never resolved, because its caller repeats it until it has an answer. */
 export const RETURN_ONCE: Route = { ...RETURN_UNITS };
+/** A hold follows this many tags at once. Then other calls race for its cart, and it pauses for a random time. */
+const PROMPT_TAGS = 4;
+const TAG_PAUSE_MS_MAX = 25;
 
 /** Makes a call of a `Client`. A wrong argument throws at once. */
 export function call(
@@ -107,7 +111,7 @@ class Call<T> {
   }
 
   receive(first: Reply | Failure): void {
-    if ("answer" in first && OUTCOMES.has(first.answer.status)) this.succeed(first);
+    if ("answer" in first && OUTCOMES.has(first.answer.status) && !refusesTag(first, this.request)) this.succeed(first);
     else queueMicrotask(this.retry.bind(this, first));
   }
 
@@ -176,11 +180,31 @@ async function finish(
     }
   } else {
     // Such a request sets a state. No resolve could stop its copies.
-    reply = unlessDenied(await cluster.retry(request, terms, first));
+    reply = unlessDenied(await followTags(cluster, request, terms, await cluster.retry(request, terms, first)));
   }
   const { answer } = reply;
   if (answer.status === "full" && request.isOfShop && request.route === HOLD_CART) return reply;
   if (DENIED.includes(answer.status) || BAD.includes(answer.status)) throw new RejectedError(answer);
+  return reply;
+}
+
+/**
+ * Repeats a hold with the tag that its cart has now, or without one for an older node.
+ *
+ * Nobody does so for the late copy of a call that has ended, so that copy changes nothing. The call keeps
+ * its turn meanwhile, so no later call of this client for the cart can overtake it.
+ */
+async function followTags(cluster: Cluster, request: Outgoing, terms: Terms, reply: Reply): Promise<Reply> {
+  for (let tags = 1; refusesTag(reply, request); tags++) {
+    request.tag = reply.document.tag as string | undefined;
+    const due = performance.now() + (tags > PROMPT_TAGS ? Math.random() * TAG_PAUSE_MS_MAX : 0);
+    if (due >= terms.deadline) {
+      const cause = "other calls have changed the cart until the timeout";
+      throw reply.inDoubt ? new OutcomeUnknownError(cause, request.id) : unavailable(cause, request.id);
+    }
+    if (tags > PROMPT_TAGS) await new Turn({ ...terms, deadline: due }).result;
+    reply = await cluster.retry(request, terms, await cluster.attempt(request, terms), reply.inDoubt);
+  }
   return reply;
 }
 

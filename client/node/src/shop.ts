@@ -47,6 +47,8 @@ export interface TakeBackOptions extends CallOptions {
   items?: readonly Item[] | undefined;
   /** Names this return among all others, so that a repeat counts once. */
   id?: string | undefined;
+  /** The id of the payment that you have refunded. Unless it has bought the cart, nothing changes, and the result is `refused`. */
+  payment?: string | undefined;
   /** The id of the payment, if it has failed after `sold`. It never sells again, and the buyer can hold the same cart anew. */
   failedPayment?: string | undefined;
   /** The units are not sold again. */
@@ -147,7 +149,8 @@ export class Shop {
 
   /**
    * Passes the sales, returns and refunds of an existing group to `handler`, until the signal or the end of the client.
-   * It leaves out the parts of bundles, trials and transfers. An event comes again if the handler throws, or after a crash.
+   * It leaves out the parts of bundles, trials and transfers. An event can come again after a crash.
+   * If the handler throws, its event comes again after a growing delay, until it succeeds.
    * A group with the kind `joined` also gets the offer or the loss of each cart that has waited.
    */
   async consume(group: string, handler: (event: Result.ShopEvent) => unknown, options?: ConsumeOptions): Promise<void> {

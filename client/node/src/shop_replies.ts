@@ -9,6 +9,8 @@ import type { Answer, Event, Status } from "./types.js";
 /** The server writes this for units without a limit. */
 const UNLIMITED = 2 ** 40;
 
+const PAYMENT_FAILED = "payment_failed";
+
 const LOSSES = ["withdrawn", "lost", "called_off", "banned", "limit_reached", "forgotten"] as const;
 
 const NOT_ON_SALE: Record<Result.NotOnSale["reason"], string> = {
@@ -67,10 +69,12 @@ export function readSettlement(reply: Reply): Result.Sold | Result.Returned | Re
   const message = document.message as string;
   if (answer.status === "refund") return { kind: "refund", reason: document.cause as Result.RefundReason, message };
   if (answer.status === "unknown") return { kind: "unknown", reason: document.cause as Result.Unknown["reason"], message };
-  if (answer.status !== "sold") throw unexpected(reply);
   const order = document.order as string;
+  if (document.code === "failed" || document.code === "returned") return { kind: "returned", order, message, paymentFailed: document.code === "failed" };
+  if (answer.status !== "sold") throw unexpected(reply);
   const returnedUnits = Number(document.returned ?? 0);
-  if (returnedUnits > 0 && Number(document.returnable) === 0) return { kind: "returned", order, message };
+  // A node of release 0cc466a9 lacks the statuses `failed` and `returned`.
+  if (returnedUnits > 0 && Number(document.returnable) === 0) return { kind: "returned", order, message, paymentFailed: document.cause === PAYMENT_FAILED };
   return { kind: "sold", order, repeated: document.repeated === true, returnedUnits, message };
 }
 
@@ -100,8 +104,7 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
   if (event.cart !== undefined) return listEvent(event, event.cart);
   if (event.kind !== "confirmed" && event.kind !== "returned") return undefined;
   if (event.drawn || event.trial || event.partOf === "transfer") return undefined;
-  return withToJson<Result.ShopEvent>({
-    kind: event.kind === "confirmed" ? "item_sold" : "item_returned",
+  const item: Result.ItemEvent = {
     sequence,
     order: event.order ?? event.id!,
     user: event.user!,
@@ -113,7 +116,9 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
     reference,
     payment,
     isExchange: event.partOf === "exchange",
-  });
+  };
+  if (event.kind === "confirmed") return withToJson<Result.ItemSold>({ kind: "item_sold", ...item });
+  return withToJson<Result.ItemReturned>({ kind: "item_returned", ...item, paymentFailed: event.cause === PAYMENT_FAILED });
 }
 
 function listEvent(event: Event, cart: string): Result.CartOffered | Result.CartLost | undefined {
@@ -135,9 +140,9 @@ function refused(reply: Reply): Result.Refused {
   return copyOf((reply.refusal ??= readRefusal(reply)));
 }
 
-export function copyOf({ kind, reason, message, items, opensMs, retryAfterMs, room, waitPath }: Result.Refused): Result.Refused {
+export function copyOf({ kind, reason, message, items, opensMs, retryAfterMs, room, waitPath, unpaidCart }: Result.Refused): Result.Refused {
   const copies = items.length === 1 ? [copyOfItem(items[0]!)] : items.map(copyOfItem);
-  return { kind, reason, message, items: copies, opensMs, retryAfterMs, room, waitPath };
+  return { kind, reason, message, items: copies, opensMs, retryAfterMs, room, waitPath, unpaidCart };
 }
 
 function copyOfItem({ product, reason, free, limit, binds }: Result.RefusedItem): Result.RefusedItem {
@@ -164,6 +169,7 @@ function readRefusal(reply: Reply): Result.Refused {
     retryAfterMs: document.retry_after_ms as number | undefined,
     room: document.room as string | undefined,
     waitPath: document.wait_path as string | undefined,
+    unpaidCart: document.unpaid_cart as string | undefined,
   };
 }
 

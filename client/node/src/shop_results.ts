@@ -97,6 +97,8 @@ export interface Refused {
   readonly room?: string | undefined;
   /** The door's page of this room. Add `?to=` with the encoded address to which she returns. */
   readonly waitPath?: string | undefined;
+  /** The buyer's own unpaid cart that is in the way. Let her pay it, or release it. */
+  readonly unpaidCart?: string | undefined;
 }
 
 export interface RefusedItem {
@@ -141,6 +143,8 @@ export interface Returned {
   readonly kind: "returned";
   readonly order: string;
   readonly message: string;
+  /** The payment has failed, so there is no money to give back. */
+  readonly paymentFailed?: boolean;
 }
 
 /** Later servers may add reasons. */
@@ -221,6 +225,8 @@ export interface ItemSold extends ItemEvent {
 
 export interface ItemReturned extends ItemEvent {
   readonly kind: "item_returned";
+  /** Their payment has failed. Stop the parcel, and give no money or credit. */
+  readonly paymentFailed?: boolean;
 }
 
 export interface RefundDue {

@@ -1,11 +1,14 @@
 // The holds and settles of a `Shop`, which are arrays in a batch. docs/reference/http.md has their form.
 
+import type { Reply } from "./reply.js";
 import { type Fields, isPlain, type Item, json, type Name, optionsJson, type Outgoing, Request, type Route, textJson } from "./request.js";
 import { HOLD_CART, SETTLE } from "./routes.js";
 
 type Round = [drop: string, slotMs: number] | null;
 
 const NO_ITEMS: readonly Item[] = [];
+/** The tag of a cart that has had no request. An array has it unless it names another one. */
+const NEW_CART = "0";
 
 export class ShortCall implements Outgoing {
   id = "";
@@ -16,6 +19,8 @@ export class ShortCall implements Outgoing {
   /** The number of the request that has a hold, and those that this request gives up. */
   attempt = "";
   givenUp: string[] | undefined = undefined;
+  /** The state of the cart that a hold without a revision expects. See `followTags`. */
+  tag: string | undefined = undefined;
 
   constructor(
     readonly route: Route,
@@ -30,13 +35,15 @@ export class ShortCall implements Outgoing {
   ) {}
 
   asCall(): string {
-    const options = this.trace ? `${this.options},"traceparent":"${this.trace}"` : this.options;
+    let options = this.trace ? `${this.options},"traceparent":"${this.trace}"` : this.options;
+    if (this.tag !== undefined && this.tag !== NEW_CART) options += `,"tag":${JSON.stringify(this.tag)}`;
     return options ? `${this.start},{${options.slice(1)}}]` : `${this.start}]`;
   }
 
   alone(): Request {
     const [, first, second] = JSON.parse(`${this.start}]`) as unknown[];
     const options = JSON.parse(`{${this.options.slice(1)}}`) as Fields;
+    if (this.tag !== undefined) options.tag = this.tag;
     const request =
       this.route === SETTLE ? new Request(SETTLE, { reference: first, payment: second }, options) : longHold(first, second, this.items, options);
     request.trace = this.trace;
@@ -68,7 +75,15 @@ export function shortHold(cart: string, user: Name, wanted: readonly Item[], opt
     const { product, quantity } = items[index]!;
     start += `${index > 0 ? "," : ""}${json("product", product)},${json("quantity", quantity)}`;
   }
-  return new ShortCall(HOLD_CART, cart, `${start}]`, options ? holdOptionsJson(items, options as Fields) : "", items);
+  const call = new ShortCall(HOLD_CART, cart, `${start}]`, options ? holdOptionsJson(items, options as Fields) : "", items);
+  if ((options as Fields | undefined)?.revision === undefined) call.tag = NEW_CART;
+  return call;
+}
+
+/** Whether a hold has done nothing because of its tag: the cart has another, or the node knows none. */
+export function refusesTag({ answer, document }: Reply, request: Outgoing): request is ShortCall {
+  if (answer.ok || !(request instanceof ShortCall) || request.tag === undefined) return false;
+  return answer.status === "changed" ? typeof document.tag === "string" : answer.status === "invalid" && document.field === "tag";
 }
 
 export function shortSettle(reference: string, payment: string, options: object | undefined): ShortCall {
