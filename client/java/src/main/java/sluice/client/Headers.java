@@ -10,7 +10,10 @@ final class Headers {
     /** These describe one request, or would change how it or its response is read. */
     private static final Set<String> RESERVED = Set.of(
         "accept-encoding", "connection", "content-encoding", "content-length", "content-type", "expect",
-        "idempotency-key", "sluice-lane", "te", "traceparent", "transfer-encoding", "upgrade");
+        "idempotency-key", "sluice-lane", "sluice-protocol", "te", "traceparent", "transfer-encoding",
+        "upgrade");
+    /** Without it, a node answers in the forms of release 0cc466a9, and guards no hold with a tag. */
+    private static final String PROTOCOL = "7";
 
     private Headers() {}
 
@@ -24,6 +27,7 @@ final class Headers {
         // Without these two, a node takes the client for a package of release eeea3107.
         headers.merge("user-agent", "sluice-java/" + Routes.VERSION, (shop, own) -> shop + " " + own);
         headers.putIfAbsent("accept", "*/*");
+        headers.put("sluice-protocol", PROTOCOL);
         var lines = new StringBuilder();
         headers.forEach((name, value) -> lines.append(name).append(": ").append(value).append("\r\n"));
         return lines.toString();

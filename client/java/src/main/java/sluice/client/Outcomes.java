@@ -77,7 +77,7 @@ record Outcomes(Cluster cluster) {
     }
 
     private CompletableFuture<Reply> finish(Request request, Terms terms, Result first, boolean isOwnId) {
-        if (first instanceof Reply reply && isOutcome(reply.status())) {
+        if (first instanceof Reply reply && isOutcome(reply.status()) && !reply.refusesTag(request)) {
             return completedFuture(request.route() == Routes.RESOLVE ? resolved(reply) : reply);
         }
         // A request without an id sets a state. No resolve could stop its copies.

@@ -61,6 +61,17 @@ record Reply(int code, Status status, Map<?, ?> fields, Map<String, Object> docu
         return new Reply(code, newStatus, changed, document, inDoubt);
     }
 
+    /** Whether a hold has done nothing because of its tag: the cart has another, or the node knows none. */
+    boolean refusesTag(Request request) {
+        if (request.tag() == null) {
+            return false;
+        }
+        if (status == Status.CHANGED) {
+            return document.get("tag") instanceof String;
+        }
+        return status == Status.INVALID && "tag".equals(document.get("field"));
+    }
+
     <T> T record(Function<Map<?, ?>, T> view) {
         if (!answer().ok()) {
             throw new Rejected(answer());

@@ -15,10 +15,11 @@ import java.util.regex.Pattern;
  * @param body the other fields in the same form
  * @param waitMs how long the server may wait for events, which adds to the timeouts
  * @param shortCall if it is not null, only {@link #alone} has a path and a body
+ * @param tag the state of the cart that a short hold without a revision expects, or null
  */
 record Request(
         Route route, String path, Map<String, String> fragile,
-        String id, String inPath, String body, String trace, long waitMs, ShortCall shortCall) {
+        String id, String inPath, String body, String trace, long waitMs, ShortCall shortCall, String tag) {
     private static final long DAY_MS = 86_400_000;
     /** Many proxies decode and normalise a path. That changes none of these texts. */
     private static final Pattern SAFE_SEGMENT = Pattern.compile("(?!\\.\\.?$)[\\w.:@-]+");
@@ -26,7 +27,8 @@ record Request(
     /** Puts each field into the path, the query, the id or the body. */
     static Request of(Route route, Fields fields, String trace) {
         if (fields.shortCall != null) {
-            return new Request(route, "", Map.of(), "", "", "", trace, 0, fields.shortCall);
+            String tag = fields.shortCall.needsTag() ? ShortCall.NEW_CART : null;
+            return new Request(route, "", Map.of(), "", "", "", trace, 0, fields.shortCall, tag);
         }
         String path = route.path();
         var fragile = new TreeMap<String, String>();
@@ -58,16 +60,21 @@ record Request(
                 Json.writeMember(body, name, value);
             }
         }
-        return new Request(route, path, fragile, id, inPath.toString(), body.toString(), trace, waitMs, null);
+        return new Request(
+            route, path, fragile, id, inPath.toString(), body.toString(), trace, waitMs, null, null);
     }
 
     Request withId(String newId) {
-        return new Request(route, path, fragile, newId, inPath, body, trace, waitMs, shortCall);
+        return new Request(route, path, fragile, newId, inPath, body, trace, waitMs, shortCall, tag);
+    }
+
+    Request withTag(String newTag) {
+        return new Request(route, path, fragile, id, inPath, body, trace, waitMs, shortCall, newTag);
     }
 
     /** The form on its own route. */
     Request alone() {
-        return shortCall == null ? this : of(route, shortCall.longForm(), trace);
+        return shortCall == null ? this : of(route, shortCall.longForm(tag), trace);
     }
 
     /** The path and the query. The query has the fragile texts, if the node reads them there. */
@@ -93,7 +100,7 @@ record Request(
     /** The form in a batch. */
     String asCall() {
         if (shortCall != null) {
-            return shortCall.asCall(trace);
+            return shortCall.asCall(trace, tag);
         }
         var call = new StringBuilder(96 + body.length()).append("{\"call\":\"");
         call.append(route.operation()).append('"');

@@ -13,13 +13,16 @@ final class Retries {
     /** The first and the longest pause after all nodes have failed. */
     private static final long PAUSE_MS = 25;
     private static final long PAUSE_MS_MAX = 500;
+    /** A hold follows this many tags at once. Then other calls race for its cart, and it pauses. */
+    private static final int PROMPT_TAGS = 4;
 
     private final CompletableFuture<Reply> end = new CompletableFuture<>();
     private final Cluster cluster;
-    private final Request request;
     private final Terms terms;
+    private Request request;
     private boolean inDoubt;
     private int attempts;
+    private int tags;
     private int refusalsInARow;
     private long pauseMs = PAUSE_MS;
     /** Null until a node has failed. */
@@ -62,13 +65,31 @@ final class Retries {
         if (reply.status() == Status.UNKNOWN && !isForStaff) {
             throw new OutcomeUnknown("the status " + status + " is unknown", request.id());
         }
-        if (inDoubt && reply.code() == 429) {
+        if (reply.refusesTag(request)) {
+            followTag((String) reply.document().get("tag"));
+        } else if (inDoubt && reply.code() == 429) {
             // "Later" says nothing about the earlier attempt.
             long retryAfterMs = answer.numberOrZero("retry_after_ms");
             afterFailure(Failure.later("a retry was " + answer.status(), retryAfterMs));
         } else {
             end.complete(new Reply(reply.code(), reply.status(), reply.fields(), reply.document(), inDoubt));
         }
+    }
+
+    /**
+     * Repeats a hold with the tag that its cart has now, or without one for an older node.
+     *
+     * <p>Nobody does so for the late copy of a call that has ended, so that copy changes nothing. The call
+     * keeps its turn meanwhile, so no later call of this client for the cart can overtake it.
+     */
+    private void followTag(String tag) {
+        request = request.withTag(tag);
+        long waitMs = ++tags > PROMPT_TAGS ? ThreadLocalRandom.current().nextLong(PAUSE_MS) : 0;
+        if (waitMs >= terms.leftMs()) {
+            cause = "other calls have changed the cart until the timeout";
+            throw error();
+        }
+        attemptAfter(waitMs);
     }
 
     private void afterFailure(Failure failure) {
@@ -95,6 +116,10 @@ final class Retries {
         if (waitMs >= terms.leftMs() || inDoubt && request.route() == Routes.NAK) {
             throw giveUp(failure);
         }
+        attemptAfter(waitMs);
+    }
+
+    private void attemptAfter(long waitMs) {
         var pause = new CompletableFuture<Void>();
         terms.caller().onStop(() -> pause.complete(null));
         Threads.at(Clock.nowMs() + waitMs, () -> pause.complete(null));
@@ -110,6 +135,10 @@ final class Retries {
         } else if (!last.isRefusal()) {
             cluster.watch();
         }
+        return error();
+    }
+
+    private SluiceException error() {
         return inDoubt ? new OutcomeUnknown(cause, request.id()) : new Unavailable(cause, request.id());
     }
 }

@@ -15,6 +15,9 @@ import java.util.Map;
  * @param givenUp null for a settle
  */
 record ShortCall(String first, String second, List<Item> items, Fields options, GivenUp givenUp) {
+    /** The tag of a cart that has had no request. An array has it unless it names another one. */
+    static final String NEW_CART = "0";
+
     static ShortCall hold(String cart, String user, List<Item> wanted, Fields options) {
         if (Fields.checked("cart", cart).isEmpty()) {
             throw new IllegalArgumentException("cart is empty");
@@ -38,7 +41,12 @@ record ShortCall(String first, String second, List<Item> items, Fields options, 
         return items != null;
     }
 
-    String asCall(String trace) {
+    /** Whether it is a hold without a revision. */
+    boolean needsTag() {
+        return isHold() && !options.values.containsKey("revision");
+    }
+
+    String asCall(String trace, String tag) {
         var call = new StringBuilder(128).append(isHold() ? "[\"hold\"," : "[\"settle\",");
         Json.quote(call, first);
         Json.quote(call.append(','), second);
@@ -50,11 +58,15 @@ record ShortCall(String first, String second, List<Item> items, Fields options, 
             }
             Json.enclose(call, itemsAt, '[', ']');
         }
-        if (!options.values.isEmpty() || !trace.isEmpty()) {
+        boolean namesTag = tag != null && !tag.equals(NEW_CART);
+        if (!options.values.isEmpty() || !trace.isEmpty() || namesTag) {
             int optionsAt = call.append(',').length();
             options.values.forEach((name, value) -> Json.writeMember(call, name, value));
             if (!trace.isEmpty()) {
                 Json.writeMember(call, "traceparent", trace);
+            }
+            if (namesTag) {
+                Json.writeMember(call, "tag", tag);
             }
             Json.enclose(call, optionsAt, '{', '}');
         }
@@ -62,7 +74,7 @@ record ShortCall(String first, String second, List<Item> items, Fields options, 
     }
 
     /** What it sends on its own route. */
-    Fields longForm() {
+    Fields longForm(String tag) {
         var fields = new Fields();
         fields.values.putAll(options.values);
         if (!isHold()) {
@@ -70,6 +82,9 @@ record ShortCall(String first, String second, List<Item> items, Fields options, 
         }
         List<?> deals = fields.values.remove("deals") instanceof List<?> list ? list : List.of();
         fields.put("one_purchase", true).put("cart", first).put("user", second);
+        if (tag != null) {
+            fields.put("tag", tag);
+        }
         return fields.put("items", items, deals);
     }
 

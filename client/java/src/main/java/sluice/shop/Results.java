@@ -8,6 +8,8 @@ import java.util.stream.Stream;
 
 /** Reads the result of each call from its reply. Null means that the reply is an error. */
 final class Results {
+    static final String PAYMENT_FAILED = "payment_failed";
+
     private static final long UNLIMITED = 1L << 40;
 
     private Results() {}
@@ -59,6 +61,8 @@ final class Results {
     static SettleResult settle(Document reply) {
         return switch (reply.status()) {
             case "sold" -> sale(reply);
+            case "failed" -> new Returned(reply.text("order"), reply.text("message"), true);
+            case "returned" -> new Returned(reply.text("order"), reply.text("message"), false);
             case "refund" -> new Refund(reply.text("cause"), reply.text("message"));
             case "unknown" -> new Unknown(reply.text("cause"), reply.text("message"));
             default -> null;
@@ -118,8 +122,10 @@ final class Results {
 
     private static SettleResult sale(Document reply) {
         long returned = reply.numberOrZero("returned");
+        // A node of release 0cc466a9 lacks the statuses `failed` and `returned`.
         if (returned > 0 && reply.numberOrZero("returnable") == 0) {
-            return new Returned(reply.text("order"), reply.text("message"));
+            boolean hasFailed = PAYMENT_FAILED.equals(reply.text("cause"));
+            return new Returned(reply.text("order"), reply.text("message"), hasFailed);
         }
         return new Sold(reply.text("order"), reply.isSet("repeated"), returned, reply.text("message"));
     }
@@ -131,7 +137,7 @@ final class Results {
         var items = reply.list("failed_items", item -> new RefusedItem(
             item.text("product"), item.status(), item.number("free"), item.text("binds")));
         return new Refused(reason, message, items, reply.bound("opens_ms"), reply.number("retry_after_ms"),
-            reply.text("room"), reply.text("wait_path"));
+            reply.text("room"), reply.text("wait_path"), reply.text("unpaid_cart"));
     }
 
     private static List<CartItem> items(Document cart) {

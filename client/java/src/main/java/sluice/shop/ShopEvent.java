@@ -11,7 +11,10 @@ public sealed interface ShopEvent
     /** Processes the events of a consumer group. */
     @FunctionalInterface
     interface Handler {
-        /** Returns when the effect of the event is stored. After an exception, the event comes again. */
+        /**
+         * Returns when the effect of the event is stored. After an exception, the event comes again with a
+         * growing delay, until this succeeds.
+         */
         void handle(ShopEvent event) throws Exception;
     }
 
@@ -41,7 +44,7 @@ public sealed interface ShopEvent
         if (event.kind() == EventKind.RETURNED) {
             return Optional.of(new ItemReturned(event.sequence(), order, event.user(), event.product(),
                 event.quantity(), event.note(), event.reference(), event.payment(), isExchange,
-                event.drop(), event.slotMs()));
+                event.drop(), event.slotMs(), Results.PAYMENT_FAILED.equals(event.cause())));
         }
         return Optional.empty();
     }

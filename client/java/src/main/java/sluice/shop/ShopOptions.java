@@ -144,6 +144,15 @@ public abstract sealed class ShopOptions<O> {
         }
 
         /**
+         * Names the payment that you have refunded. Unless it has bought the cart, nothing changes, and the
+         * result is {@link Refused}.
+         */
+        public TakeBack payment(String payment) {
+            call.put("payment", payment);
+            return this;
+        }
+
+        /**
          * Says that the payment with this id has failed after {@link Sold}. All units come back, this payment
          * never sells again, and the buyer can hold the same cart anew.
          */
