@@ -31,7 +31,10 @@ final class Checkouts {
         @Override
         public Object hold(boolean hasFutures, String cart, String user, String product) {
             var items = List.of(new Item(product, 1));
-            return hasFutures ? shop.async().hold(cart, user, items) : shop.hold(cart, user, items);
+            // The tutorial passes the door's header, which is absent in a drop without a waiting room.
+            String tickets = null;
+            return hasFutures ? shop.async().hold(cart, user, items, it -> it.ticket(tickets))
+                : shop.hold(cart, user, items, it -> it.ticket(tickets));
         }
 
         @Override

@@ -29,8 +29,10 @@ const tls = caFile && { ca: readFileSync(caFile) };
 function withSluice() {
   const [tokenFile] = rest;
   const sluice = new Shop(url, { caFile, token: tokenFile && readFileSync(tokenFile, "utf8") });
+  // The tutorial passes the door's header, which is absent in a drop without a waiting room.
+  const ticket = undefined;
   return {
-    hold: (cart, user, product) => sluice.hold(cart, user, [{ product, quantity: 1 }]),
+    hold: (cart, user, product) => sluice.hold(cart, user, [{ product, quantity: 1 }], { ticket }),
     confirm: (cart, hold) => sluice.settle(/** @type {import("sluice-client").Held} */ (hold).reference, `pi_${cart}`),
     release: (cart, user) => sluice.release(cart, user),
     isOk: (answer) => answer.kind === "held" || answer.kind === "sold" || answer.kind === "released",

@@ -27,7 +27,8 @@ class SluiceStock:
         self.shop = sluice.AsyncShop(URL) if IS_ASYNC else sluice.Shop(URL)
 
     def hold(self, cart: str, user: str, product: str) -> Any:
-        return self.shop.hold(cart, user, {product: 1})
+        # The tutorial passes the door's header, which is absent in a drop without a waiting room.
+        return self.shop.hold(cart, user, {product: 1}, ticket=None)
 
     def settle(self, cart: str, held: Held) -> Any:
         return self.shop.settle(held.reference, f"pi_{cart}")
