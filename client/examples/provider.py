@@ -10,6 +10,7 @@ a payment takes cards until one is charged, and a webhook is repeated until the 
 
 A payment is `open`, then `paid`, and perhaps `refunded`. With `capture=manual`, a card only makes it
 `authorised`. It then becomes `paid` or `voided`, or `failed` if the bank refuses the capture.
+A second capture or void is an error, unless it has the key of the first.
 `/create` tries a `stored_card` at once, which is `good`, `bad` or `lapsing`.
 """
 
@@ -88,22 +89,19 @@ class Provider(ThreadingHTTPServer):
         return True
 
     def capture(self, payment: Form) -> Form:
-        match payment["state"]:
-            case "open" | "voided":
-                raise ValueError(f"this payment is {payment['state']}, and cannot be captured")
-            case "authorised" if payment["card"] == "lapsing":
-                payment["state"] = "failed"
-            case "authorised":
-                payment["state"] = "paid"
-                self.charges.append(payment)
+        if payment["state"] != "authorised":
+            raise ValueError(f"this payment is {payment['state']}, and cannot be captured")
+        if payment["card"] == "lapsing":
+            payment["state"] = "failed"
+        else:
+            payment["state"] = "paid"
+            self.charges.append(payment)
         return payment
 
     def void(self, payment: Form) -> Form:
-        match payment["state"]:
-            case "paid" | "refunded":
-                raise ValueError("this payment is captured, and cannot be voided")
-            case "open" | "authorised":
-                payment["state"] = "voided"
+        if payment["state"] not in ("open", "authorised"):
+            raise ValueError(f"this payment is {payment['state']}, and cannot be voided")
+        payment["state"] = "voided"
         return payment
 
     def refund(self, payment: Form) -> Form:

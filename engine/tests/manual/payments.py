@@ -199,6 +199,38 @@ def a_failed_capture_frees_the_unit_and_the_buyer_can_try_again(stage, cart):
     stage.expect(cart, "failed", "paid")
 
 
+def a_payment_that_staff_have_voided_frees_the_unit(stage: Stage, cart: str) -> None:
+    payment = sold_before_a_crash(stage, cart)
+    stage.provider.call("void", {"id": payment})
+    assert "has failed" in stage.come_back(payment)
+    stage.expect(cart, "voided")
+
+
+def an_order_that_came_back_before_its_capture_is_not_charged(stage: Stage, cart: str) -> None:
+    payment = sold_before_a_crash(stage, cart)
+    assert stage.shop.take_back(stage.provider.payments[payment]["reference"])
+    assert not any("Thank you" in page for page in at_once(lambda port: stage.come_back(payment, port)))
+    stage.expect(cart, "voided")
+
+
+def sold_before_a_crash(stage: Stage, cart: str) -> str:
+    """Returns a payment that has bought the cart, and is only authorised. It has no webhook."""
+    payment = stage.provider.payments[stage.click(cart)]
+    stage.provider.authorise(payment, "good")
+    assert isinstance(stage.shop.settle(payment["reference"], payment["id"]), sluice.Sold)
+    return payment["id"]
+
+
+def a_late_repeat_captures_nothing_and_frees_no_unit_that_may_be_shipped(stage: Stage, cart: str) -> None:
+    payment = sold_before_a_crash(stage, cart)
+    stage.come_back(payment)
+    stage.provider.calls_by_key.clear()
+    assert "Thank you" in stage.come_back(payment)
+    stage.provider.call("refund", {"id": payment})
+    assert "refunded" in stage.come_back(payment)
+    assert (stage.states(cart), stage.sold(cart)) == (["refunded"], 1)
+
+
 def an_unknown_payment_is_neither_captured_nor_voided(stage, cart):
     payment = stage.click(cart)
     assert stage.client.confirm(f"{cart}#1")
@@ -271,6 +303,9 @@ CASES = [
     a_declined_card_buys_nothing_and_keeps_the_hold,
     the_payment_of_an_edited_cart_buys_its_own_goods,
     a_failed_capture_frees_the_unit_and_the_buyer_can_try_again,
+    a_payment_that_staff_have_voided_frees_the_unit,
+    an_order_that_came_back_before_its_capture_is_not_charged,
+    a_late_repeat_captures_nothing_and_frees_no_unit_that_may_be_shipped,
     an_unknown_payment_is_neither_captured_nor_voided,
     a_late_payment_gets_a_free_unit,
     a_late_payment_without_a_unit_is_refunded_for_good,
