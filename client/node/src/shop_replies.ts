@@ -118,7 +118,9 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
     isExchange: event.partOf === "exchange",
   };
   if (event.kind === "confirmed") return withToJson<Result.ItemSold>({ kind: "item_sold", ...item });
-  return withToJson<Result.ItemReturned>({ kind: "item_returned", ...item, paymentFailed: event.cause === PAYMENT_FAILED });
+  // A node of release 0cc466a9 marks it only by the id, which no other return can have.
+  const paymentFailed = event.cause === PAYMENT_FAILED || (event.id ?? "").startsWith("payment-failed:");
+  return withToJson<Result.ItemReturned>({ kind: "item_returned", ...item, paymentFailed });
 }
 
 function listEvent(event: Event, cart: string): Result.CartOffered | Result.CartLost | undefined {

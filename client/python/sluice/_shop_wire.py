@@ -225,7 +225,9 @@ def _shop_event(event: Event) -> shop.ShopEvent | None:
         slot_ms=event.slot_ms,
     )
     if isinstance(item, shop.ItemReturned):
-        item.payment_failed = event.cause == PAYMENT_FAILED
+        # A node of release 0cc466a9 marks it only by the id, which no other return can have.
+        has_id_of_failure = (event.id or "").startswith("payment-failed:")
+        item.payment_failed = event.cause == PAYMENT_FAILED or has_id_of_failure
     return item
 
 

@@ -44,9 +44,15 @@ public sealed interface ShopEvent
         if (event.kind() == EventKind.RETURNED) {
             return Optional.of(new ItemReturned(event.sequence(), order, event.user(), event.product(),
                 event.quantity(), event.note(), event.reference(), event.payment(), isExchange,
-                event.drop(), event.slotMs(), Results.PAYMENT_FAILED.equals(event.cause())));
+                event.drop(), event.slotMs(), isOfFailedPayment(event)));
         }
         return Optional.empty();
+    }
+
+    private static boolean isOfFailedPayment(Event event) {
+        // A node of release 0cc466a9 marks it only by the id, which no other return can have.
+        return Results.PAYMENT_FAILED.equals(event.cause())
+            || Objects.toString(event.id(), "").startsWith("payment-failed:");
     }
 
     private static ShopEvent endOfWait(Event event) {
