@@ -309,7 +309,7 @@ export interface PutBanOptions extends CallOptions {
   untilMs?: number | undefined;
   /** A code that your application defines. */
   reason?: number | undefined;
-  /** Whether the ban cancels the holds of the user. */
+  /** Each ban cancels the holds of the user, so this can only be true. */
   cancelsHolds?: boolean | undefined;
 }
 

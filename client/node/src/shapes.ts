@@ -108,6 +108,6 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     returnable: BigInt, returned: BigInt, failed_items: "FailedItem", free_before: BigInt,
     may_be_sold: BigInt, erased: BigInt, revision: BigInt, sent_us: BigInt,
     remembers_from_ms: Number, renews_ms: Number, unpaid_holds: BigInt, slot_ms: Number,
-    turn_ends_ms: Number, product_number: BigInt, time_ms: Number,
+    turn_ends_ms: Number, tag: BigInt, product_number: BigInt, time_ms: Number,
   },
 };

@@ -4,14 +4,14 @@
 export const VERSION = "0.1.3";
 
 export const STATUSES = [
-  "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "unknown", "not_held",
-  "waiting", "already_waiting", "list_full", "no_list", "done", "insufficient", "sold_out",
-  "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
-  "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
-  "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
-  "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
-  "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
-  "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
+  "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "failed", "returned",
+  "unknown", "not_held", "waiting", "already_waiting", "list_full", "no_list", "done",
+  "insufficient", "sold_out", "limit_reached", "not_open", "closed", "banned", "bad_ticket",
+  "limited", "queueing", "refused", "tombstone", "id_conflict", "too_long", "changed", "not_sold",
+  "folded", "unverifiable", "not_accepted", "key_missing", "secret_changed", "nested",
+  "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired",
+  "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line",
+  "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
   "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
   "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden", "needs_upgrade",
 ] as const;
@@ -77,6 +77,8 @@ export interface Order {
   readonly reference?: string;
   /** The provider's id of the payment. */
   readonly payment?: string;
+  /** What has become of the payment: `sold`, `returned`, `failed`, or `under_way` if it is slow. */
+  readonly paymentState?: string;
   /** Why staff have placed the order past the rules for buyers. */
   readonly staffReason?: string;
 }
@@ -143,6 +145,8 @@ export interface Reservation {
   readonly payment?: string;
   /** Why staff have placed the order past the rules for buyers. */
   readonly staffReason?: string;
+  /** What has become of the payment: `sold`, `returned`, `failed`, or `under_way` if it is slow. */
+  readonly paymentState?: string;
   /** When its hold has ended. 0 = not yet. */
   readonly endedMs: number;
   /** The number that the ledger has given to a product with a name. */
@@ -660,7 +664,8 @@ export interface Event {
   readonly noteBase64?: string;
   /**
    * `shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
-   * version of its order follows, or `released` if the buyer has emptied the cart.
+   * version of its order follows, or `released` if the buyer has emptied the cart. In a return,
+   * `payment_failed` says that the units were never paid, so that no money is due.
    */
   readonly cause?: string;
   /** When the count was taken. */
@@ -976,6 +981,12 @@ export interface Answer {
   readonly room?: string;
   /** The path of its waiting page at a door. Add `?to=` with the page to come back to. */
   readonly waitPath?: string;
+  /** The tag that the cart has now. Send the same request again with it. */
+  readonly tag?: bigint;
+  /** The name of the user's own unpaid cart that is in the way of the limit. */
+  readonly unpaidCart?: string;
+  /** What has become of the payment: `sold`, `returned`, `failed`, or `under_way` if it is slow. */
+  readonly paymentState?: string;
   /** After `limit_reached`, the path that lists what the user or the key has. */
   readonly lookup?: string;
   /** The number that the ledger has given to a product with a name. */

@@ -938,7 +938,7 @@ class Calls[Result](ABC):
         :param user: The number of the user, or a name of up to 128 bytes.
         :param until_ms: When the ban ends. Default: 0 = never.
         :param reason: A code that your application defines.
-        :param cancels_holds: Whether the ban cancels the holds of the user.
+        :param cancels_holds: Each ban cancels the holds of the user, so this can only be true.
         """
         fields: Fields = {
             "user": user, "until_ms": until_ms, "reason": reason, "cancels_holds": cancels_holds,

@@ -8,16 +8,17 @@ from ._record import Record
 __version__ = "0.1.3"
 
 Status = Literal[
-    "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "unknown",
-    "not_held", "waiting", "already_waiting", "list_full", "no_list", "done", "insufficient",
-    "sold_out", "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited",
-    "queueing", "refused", "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded",
-    "unverifiable", "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
-    "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
-    "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
-    "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
-    "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
-    "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden", "needs_upgrade",
+    "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "failed", "returned",
+    "unknown", "not_held", "waiting", "already_waiting", "list_full", "no_list", "done",
+    "insufficient", "sold_out", "limit_reached", "not_open", "closed", "banned", "bad_ticket",
+    "limited", "queueing", "refused", "tombstone", "id_conflict", "too_long", "changed", "not_sold",
+    "folded", "unverifiable", "not_accepted", "key_missing", "secret_changed", "nested",
+    "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired",
+    "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line",
+    "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase",
+    "unknown_group", "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old",
+    "maybe_forgotten", "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden",
+    "needs_upgrade",
 ]
 # Later servers may add kinds.
 EventKind = Literal[
@@ -86,6 +87,9 @@ class Order(Record):
     """What a payment for this hold must name. In a sold order, what its payment has named."""
     payment: str | None = None
     """The provider's id of the payment."""
+    payment_state: str | None = None
+    """What has become of the payment: `sold`, `returned`, `failed`, or `under_way` if it is
+    slow."""
     staff_reason: str | None = None
     """Why staff have placed the order past the rules for buyers."""
 
@@ -155,6 +159,9 @@ class Reservation(Record):
     """The provider's id of the payment."""
     staff_reason: str | None = None
     """Why staff have placed the order past the rules for buyers."""
+    payment_state: str | None = None
+    """What has become of the payment: `sold`, `returned`, `failed`, or `under_way` if it is
+    slow."""
     ended_ms: int = 0
     """When its hold has ended. 0 = not yet."""
     product_number: int | None = None
@@ -720,7 +727,8 @@ class Event(Record):
     """The note of the reservation in base64, if it is not UTF-8."""
     cause: str | None = None
     """`shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
-    version of its order follows, or `released` if the buyer has emptied the cart."""
+    version of its order follows, or `released` if the buyer has emptied the cart. In a return,
+    `payment_failed` says that the units were never paid, so that no money is due."""
     taken_ms: int | None = None
     """When the count was taken."""
     shortfall: int | None = None
@@ -1038,6 +1046,13 @@ class Answer(Record):
     """The drop whose waiting room can give the ticket that a purchase lacks."""
     wait_path: str | None = None
     """The path of its waiting page at a door. Add `?to=` with the page to come back to."""
+    tag: int | None = None
+    """The tag that the cart has now. Send the same request again with it."""
+    unpaid_cart: str | None = None
+    """The name of the user's own unpaid cart that is in the way of the limit."""
+    payment_state: str | None = None
+    """What has become of the payment: `sold`, `returned`, `failed`, or `under_way` if it is
+    slow."""
     lookup: str | None = None
     """After `limit_reached`, the path that lists what the user or the key has."""
     product_number: int | None = None

@@ -326,6 +326,18 @@ public final class Answer extends View {
     /** The path of its waiting page at a door. Add {@code ?to=} with the page to come back to. */
     public String waitPath() { return text("wait_path"); }
 
+    /** The tag that the cart has now. Send the same request again with it. */
+    public Long tag() { return number("tag"); }
+
+    /** The name of the user's own unpaid cart that is in the way of the limit. */
+    public String unpaidCart() { return text("unpaid_cart"); }
+
+    /**
+     * What has become of the payment: {@code sold}, {@code returned}, {@code failed}, or {@code
+     * under_way} if it is slow.
+     */
+    public String paymentState() { return text("payment_state"); }
+
     /** After {@code limit_reached}, the path that lists what the user or the key has. */
     public String lookup() { return text("lookup"); }
 
@@ -515,6 +527,9 @@ public final class Answer extends View {
         }
         public Builder room(String value) { return set("room", value); }
         public Builder waitPath(String value) { return set("wait_path", value); }
+        public Builder tag(long value) { return set("tag", Long.toUnsignedString(value)); }
+        public Builder unpaidCart(String value) { return set("unpaid_cart", value); }
+        public Builder paymentState(String value) { return set("payment_state", value); }
         public Builder lookup(String value) { return set("lookup", value); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));

@@ -3231,7 +3231,7 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether the ban cancels the holds of the user. */
+        /** Each ban cancels the holds of the user, so this can only be true. */
         public PutBanOptions cancelsHolds(boolean cancelsHolds) {
             fields.put("cancels_holds", cancelsHolds);
             return this;

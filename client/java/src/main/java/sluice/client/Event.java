@@ -56,7 +56,8 @@ public final class Event extends View {
     /**
      * {@code shortfall} if a count has not found the units of the cancelled hold, {@code changed}
      * if the next version of its order follows, or {@code released} if the buyer has emptied the
-     * cart.
+     * cart. In a return, {@code payment_failed} says that the units were never paid, so that no
+     * money is due.
      */
     public String cause() { return text("cause"); }
 

@@ -69,6 +69,12 @@ public final class Order extends View {
     /** The provider's id of the payment. */
     public String payment() { return text("payment"); }
 
+    /**
+     * What has become of the payment: {@code sold}, {@code returned}, {@code failed}, or {@code
+     * under_way} if it is slow.
+     */
+    public String paymentState() { return text("payment_state"); }
+
     /** Why staff have placed the order past the rules for buyers. */
     public String staffReason() { return text("staff_reason"); }
 
@@ -111,6 +117,7 @@ public final class Order extends View {
         public Builder trial(boolean value) { return set("trial", value); }
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
+        public Builder paymentState(String value) { return set("payment_state", value); }
         public Builder staffReason(String value) { return set("staff_reason", value); }
     }
 }

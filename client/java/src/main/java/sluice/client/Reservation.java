@@ -106,6 +106,12 @@ public final class Reservation extends View {
     /** Why staff have placed the order past the rules for buyers. */
     public String staffReason() { return text("staff_reason"); }
 
+    /**
+     * What has become of the payment: {@code sold}, {@code returned}, {@code failed}, or {@code
+     * under_way} if it is slow.
+     */
+    public String paymentState() { return text("payment_state"); }
+
     /** When its hold has ended. 0 = not yet. */
     public long endedMs() { return numberOrZero("ended_ms"); }
 
@@ -167,6 +173,7 @@ public final class Reservation extends View {
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
         public Builder staffReason(String value) { return set("staff_reason", value); }
+        public Builder paymentState(String value) { return set("payment_state", value); }
         public Builder endedMs(long value) { return set("ended_ms", Long.toUnsignedString(value)); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));
