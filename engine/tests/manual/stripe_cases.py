@@ -15,17 +15,19 @@ from pathlib import Path
 from unittest.mock import patch
 
 import stripe
-from sluice.shop import EmptyCart, HeldCart, PaidCart, RefundDue, Returned
-from stripe_mock import DAY, HOUR, WEBHOOK_SECRET, Rejection, Stripe
+from sluice.shop import EmptyCart, HeldCart, ItemSold, PaidCart, RefundDue, Returned
+from stripe_mock import CENTS, DAY, HOUR, WEBHOOK_SECRET, Rejection, Stripe
+from stripe_types import has_event
 
 os.environ.update(STRIPE_SECRET_KEY="sk_test_mock", STRIPE_WEBHOOK_SECRET=WEBHOOK_SECRET)
 sys.path.append(os.getcwd())
-DEBITS = (Path(__file__).resolve().parents[3] / "docs/guides/stripe-debits.md").read_text()
+GUIDES = Path(__file__).resolve().parents[3] / "docs/guides"
+DEBITS = (GUIDES / "stripe-debits.md").read_text()
 for name, text in re.findall(r"(?s)<!-- file: (\S+) -->\n```\w+\n(.*?)```", DEBITS):
     Path(name).write_text(text)
 subprocess.run(["sluice", "apply", "drop.toml", "--yes"], check=True, capture_output=True)
-MODULES = ["checkout", "debits", "decisions", "export", "webhook"]
-checkout, debits, decisions, export, webhook = map(importlib.import_module, MODULES)
+MODULES = ["checkout", "debits", "decisions", "export", "shipping", "webhook"]
+checkout, debits, decisions, export, shipping, webhook = map(importlib.import_module, MODULES)
 CARDS = checkout.METHODS.copy()
 checkout.METHODS.append("sepa_debit")
 shop, mock = checkout.shop, Stripe()
@@ -45,6 +47,28 @@ def report(payment):
     return payment["status"]
 
 
+def announce(subject: dict, kind: str) -> None:
+    """Delivers an event of a charge, a refund or a dispute twice, if the guide subscribes to it."""
+    if f"`{kind}`" in (GUIDES / "stripe.md").read_text():
+        webhook.on_event(*mock.event(subject, kind))
+        debits.on_event(*mock.event(subject, kind))
+
+
+def refund_in_dashboard(payment: dict, cents: int | None = None) -> dict:
+    refund = mock.refund(payment, cents)
+    announce(mock.charge_of(payment), "charge.refunded")
+    return refund
+
+
+def fail(refund: dict) -> None:
+    refund["status"] = "failed"
+    announce(refund, "refund.failed")
+
+
+def exported_state(payment: dict) -> object:
+    return next(row[1] for row in export.rows(14) if row[0] == payment["id"])
+
+
 def deliver(payment):
     """Stripe would repeat an event after this error."""
     with contextlib.suppress(stripe.CardError):
@@ -62,6 +86,16 @@ class Guide(unittest.TestCase):
 
     def cart(self):
         return shop.show(self.id())
+
+    def buy(self, method: str = "card", items: dict[str, int] = ONE) -> dict:
+        payment = mock.pay(self.click(items), method)
+        payment["status"] = payment["status"].replace("processing", "succeeded")
+        report(payment)
+        return payment
+
+    def sold(self) -> int:
+        sales = shop.client.list_user_reservations(self.id(), state="confirmed")
+        return sum(it.quantity - (it.returned or 0) for it in sales)
 
     def test_two_clicks_and_a_declined_card_make_one_charge(self):
         page = self.click()
@@ -144,7 +178,7 @@ class Guide(unittest.TestCase):
             payment["status"] = payment["status"].replace("processing", "succeeded")
             deliver(payment)
             report(payment)
-        kept = [it for it in payments if it["status"] == "succeeded" and {"payment_intent": it["id"]} not in mock.refunds]
+        kept = [it for it in payments if it["status"] == "succeeded" and not mock.refunded_cents(it)]
         charges = {it["id"]: json.loads(it["metadata"]["items"])["SNK-AIR-42"] for it in kept if "order" in it["metadata"]}
         paid = [it for it in map(shop.show, carts) if isinstance(it, PaidCart)]
         parcels = {it.payment: sum(item.quantity for item in it.items) - sum(it.returned.values()) for it in paid}
@@ -165,7 +199,7 @@ class Guide(unittest.TestCase):
         self.assertEqual(report(mock.pay(self.click())), "succeeded")
         debit["status"] = "succeeded"
         report(debit)
-        self.assertEqual(mock.refunds.count({"payment_intent": debit["id"]}), 1)
+        self.assertEqual(mock.refunded_cents(debit), CENTS)
 
     def test_a_bounced_debit_frees_only_its_own_hold(self):
         debit = mock.pay(self.click(), "debit")
@@ -183,7 +217,7 @@ class Guide(unittest.TestCase):
         debit["status"] = "succeeded"
         report(debit)
         known = {"cart": self.id(), "user": self.id(), "items": '{"SNK-AIR-42": 2}', "order": self.cart().order}
-        self.assertEqual(debit["metadata"], known | {"reference": self.cart().reference, "site": checkout.SITE})
+        self.assertEqual(debit["metadata"], known | {"reference": self.cart().reference, "site": checkout.SITE, "parcel": "waiting"})
 
     def test_the_consumer_captures_and_voids_what_staff_have_decided(self):
         sold, twice = mock.pay(self.click()), mock.pay(self.click(TWO))
@@ -217,6 +251,177 @@ class Guide(unittest.TestCase):
         # The command reads the file before it asks the node.
         command = ["sluice", "payment", "decide", "payments.csv", "--json"]
         self.assertIn("not_restored", subprocess.run(command, capture_output=True, text=True, check=False).stdout)
+
+    def test_only_a_captured_payment_that_has_bought_its_cart_is_shipped(self) -> None:
+        first, second = mock.pay(self.click()), mock.pay(self.click(TWO), "debit")
+        self.assertFalse(shipping.may_ship(first["id"]))
+        report(first)
+        second["status"] = "succeeded"
+        self.assertEqual([shipping.may_ship(it["id"]) for it in (first, second)], [True, False])
+
+    def test_a_refund_in_the_dashboard_frees_the_units_and_stops_the_parcel(self) -> None:
+        payment = self.buy()
+        refund_in_dashboard(payment)
+        report(payment)
+        self.assertEqual((self.sold(), shipping.may_ship(payment["id"], CENTS)), (0, False))
+        self.assertFalse(shop.settle(payment["metadata"]["reference"], payment["id"]).payment_failed)
+
+    def test_a_refund_frees_what_staff_have_not_taken_back_already(self) -> None:
+        payment = self.buy(items=TWO)
+        self.assertTrue(shop.take_back(self.cart().reference, items=ONE, id=f"return:{self.cart().reference}"))
+        refund_in_dashboard(payment)
+        self.assertEqual(self.sold(), 0)
+
+    def test_a_refund_frees_the_units_of_an_exchange(self) -> None:
+        payment = self.buy(items=TWO)
+        subprocess.check_output(["sluice", "exchange", self.cart().order, "SNK-AIR-42=1", "--for", "SNK-AIR-42"])
+        refund_in_dashboard(payment)
+        self.assertEqual(self.sold(), 0)
+
+    def test_the_refund_of_a_second_payment_leaves_the_first_its_units(self) -> None:
+        page = self.click()
+        debit = mock.pay(page, "debit")
+        mock.wait(DAY)
+        card = self.buy()
+        self.assertEqual(card["metadata"]["reference"], debit["metadata"]["reference"])
+        debit["status"] = "succeeded"
+        report(debit)
+        announce(mock.charge_of(debit), "charge.refunded")
+        self.assertEqual((mock.refunded_cents(debit), self.sold()), (CENTS, 1))
+        refund_in_dashboard(card)
+        self.assertEqual(self.sold(), 0)
+
+    def test_a_payment_that_was_refunded_before_its_event_buys_nothing(self) -> None:
+        debit = mock.pay(self.click(), "debit")
+        debit["status"] = "succeeded"
+        stale = webhook.read(debit["id"])
+        refund_in_dashboard(debit)
+        report(debit)
+        self.assertEqual(self.cart(), EmptyCart())
+        # A stalled webhook still sells, and the consumer undoes that.
+        webhook.on_payment(stale)
+        self.assertFalse(shipping.may_ship(debit["id"]))
+        decisions.handle(ItemSold(0, "", "", "", 1, payment=debit["id"]))
+        self.assertEqual(self.sold(), 0)
+
+    def test_units_that_were_shipped_stay_sold_after_a_refund(self) -> None:
+        payment = self.buy()
+        self.assertTrue(shipping.may_ship(payment["id"]))
+        with self.assertLogs(level="ERROR") as log:
+            refund_in_dashboard(payment)
+        self.assertIn("look for the parcel", log.output[0])
+        self.assertEqual((self.sold(), exported_state(payment)), (1, "succeeded"))
+        self.assertTrue(shop.take_back(self.cart().reference, payment=payment["id"]))
+
+    def test_a_payment_without_the_mark_of_its_parcel_counts_as_shipped(self) -> None:
+        payment = self.buy()
+        del payment["metadata"]["parcel"]
+        with self.assertLogs(level="ERROR"):
+            refund_in_dashboard(payment)
+        self.assertEqual(self.sold(), 1)
+
+    def test_a_refund_just_before_the_mark_stops_the_parcel(self) -> None:
+        payment = self.buy()
+        stale = webhook.read(payment["id"])
+        refund_in_dashboard(payment)
+        with patch.object(shipping, "read", return_value=stale):
+            self.assertFalse(shipping.may_ship(payment["id"]))
+
+    def test_a_partial_refund_moves_no_units_and_its_parcel_waits_for_staff(self) -> None:
+        payment = self.buy(items=TWO)
+        refund_in_dashboard(payment, 500)
+        self.assertEqual(self.sold(), 2)
+        self.assertEqual([shipping.may_ship(payment["id"], it) for it in (0, 499, 500)], [False, False, True])
+
+    def test_partial_refunds_that_add_up_free_the_units(self) -> None:
+        payment = self.buy()
+        refund_in_dashboard(payment, 500)
+        refund_in_dashboard(payment)
+        self.assertEqual(self.sold(), 0)
+
+    def test_a_failed_refund_is_still_owed_and_ships_nothing(self) -> None:
+        debit = self.buy("debit")
+        # Its failure overtakes the event of the refund.
+        with self.assertLogs(level="ERROR") as log:
+            fail(mock.refund(debit))
+        self.assertIn("repay", log.output[0])
+        self.assertEqual((self.sold(), shipping.may_ship(debit["id"]), exported_state(debit)), (0, False, "refunded"))
+        with self.assertNoLogs(level="ERROR"):
+            refund_in_dashboard(debit)
+
+    def test_a_second_payment_gets_the_rest_of_its_money_and_no_refund_after_a_failed_one(self) -> None:
+        debit = mock.pay(self.click(TWO), "debit")
+        self.buy()
+        debit["status"] = "succeeded"
+        refund_in_dashboard(debit, 500)
+        self.assertEqual(mock.refunded_cents(debit), CENTS)
+        with self.assertLogs(level="ERROR") as log:
+            fail(mock.refunds[-1])
+        self.assertIn("repay", log.output[0])
+        self.assertEqual((mock.refunded_cents(debit), self.sold()), (500, 1))
+
+    def test_a_debit_that_bounces_late_has_failed(self) -> None:
+        debit = self.buy("debit")
+        announce(mock.dispute(debit, "lost"), "charge.dispute.created")
+        self.assertEqual((self.sold(), shipping.may_ship(debit["id"]), exported_state(debit)), (0, False, "refunded"))
+        self.assertTrue(shop.settle(debit["metadata"]["reference"], debit["id"]).payment_failed)
+        self.assertTrue(shipping.may_ship(self.buy()["id"]))
+
+    def test_a_debit_that_bounces_after_its_parcel_keeps_its_units(self) -> None:
+        debit = self.buy("debit")
+        self.assertTrue(shipping.may_ship(debit["id"]))
+        with self.assertLogs(level="ERROR"):
+            announce(mock.dispute(debit, "lost"), "charge.dispute.created")
+        self.assertEqual(self.sold(), 1)
+
+    def test_a_second_payment_that_bounces_is_not_repaid(self) -> None:
+        debit = mock.pay(self.click(TWO), "debit")
+        self.buy()
+        debit["status"] = "succeeded"
+        report(debit)
+        with self.assertNoLogs(level="ERROR"):
+            announce(mock.dispute(debit, "lost"), "charge.dispute.created")
+            announce(mock.refunds[-1], "refund.failed")
+        self.assertEqual(self.sold(), 1)
+
+    def test_a_parcel_waits_for_the_result_of_a_dispute(self) -> None:
+        for result, sold in [("lost", 0), ("won", 1)]:
+            payment = self.buy()
+            dispute = mock.dispute(payment, "needs_response")
+            with self.assertLogs(level="ERROR"):
+                announce(dispute, "charge.dispute.created")
+            self.assertEqual((self.sold(), shipping.may_ship(payment["id"])), (1, False))
+            dispute["status"] = result
+            announce(dispute, "charge.dispute.closed")
+            self.assertEqual((self.sold(), shipping.may_ship(payment["id"])), (sold, bool(sold)))
+
+    def test_the_refunds_of_other_shops_change_nothing(self) -> None:
+        payment = self.buy()
+        payment["metadata"]["site"] = "https://other.example"
+        refund_in_dashboard(payment)
+        announce(mock.charge_of(payment) | {"payment_intent": None}, "charge.refunded")
+        self.assertEqual(self.sold(), 1)
+
+    def test_the_consumer_passes_a_payment_of_another_account(self) -> None:
+        with self.assertLogs(level="ERROR"):
+            decisions.handle(RefundDue(0, "", "pi_elsewhere", ""))
+
+    def test_the_guides_subscribe_to_events_that_exist(self) -> None:
+        kinds = re.findall(r"`((?:payment_intent|charge|refund)\.[\w.]+)`", (GUIDES / "stripe.md").read_text() + DEBITS)
+        self.assertEqual([it for it in [*kinds, "refund.lost"] if not has_event(it)], ["refund.lost"])
+
+    def test_the_mock_refuses_what_the_types_of_the_library_lack(self) -> None:
+        create = stripe.checkout.Session.create
+        for call in [
+            lambda: create(payment_method_types=["card"]),
+            lambda: create(line_items=[{"price": "price_air_42", "units": 1}]),
+            lambda: create(payment_method_options={"card": {"capture_method": "later"}}),
+            lambda: create(managed_payments=False),
+            lambda: stripe.PaymentIntent.list(created={"since": 0}),
+            lambda: stripe.PaymentIntent.capture("pi_0", order="A-1#1"),
+        ]:
+            self.assertRaisesRegex(stripe.InvalidRequestError, "unknown parameter", call)
+        self.assertRaisesRegex(stripe.InvalidRequestError, "Managed", create, allowed_payment_method_types=["card"])
 
     def test_an_expired_page_sells_nothing(self):
         page = self.click()

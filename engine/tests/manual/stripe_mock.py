@@ -1,6 +1,7 @@
 """The part of Stripe's API that the manual uses, with a clock that a test can move.
 
-The rules come from Stripe's pages on idempotent requests, holds, rate limits and each method, and from the comments of its library.
+The rules come from Stripe's pages on idempotent requests, holds, rate limits, refunds, disputes and each method, and from
+the comments of its library. The library's types say which parameters exist.
 """
 
 import hashlib
@@ -12,12 +13,17 @@ from collections import Counter
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
+from stripe_types import has_event, refused_parameter
+
 HOUR = 3600
 DAY = 24 * HOUR
 WEBHOOK_SECRET = "whsec_mock"
 REQUESTS_PER_SECOND = 25
+CENTS = 12900
 # The type of each way to pay. An account offers all of them, unless a page names its own.
 TYPES = {"card": "card", "declined": "card", "debit": "sepa_debit", "voucher": "oxxo"}
+# The events whose name is not the new status of their payment.
+EVENTS = {"requires_capture": "amount_capturable_updated", "requires_payment_method": "payment_failed"}
 
 
 def metadata_in(form, prefix):
@@ -27,16 +33,21 @@ def metadata_in(form, prefix):
     return metadata
 
 
+def rows_of(payment: dict, rows: list[dict]) -> list[dict]:
+    return [it for it in rows if it["payment_intent"] == payment["id"]]
+
+
 class Rejection(Exception):
-    def __init__(self, message, kind="invalid_request_error", status=400):
+    def __init__(self, message, kind="invalid_request_error", status=400, code=None):
         self.status, self.is_replayed = status, False
-        self.body = {"error": {"type": kind, "message": message}}
+        self.body = {"error": {"type": kind, "message": message, "code": code}}
 
 
 class Stripe:
     def __init__(self):
         self.now = int(time.time())
         self.keys, self.sessions, self.payments, self.refunds = {}, {}, {}, []
+        self.disputes = []
         self.fails_captures = False
         # So many further requests fail with 500.
         self.faults = 0
@@ -67,7 +78,7 @@ class Stripe:
         if session["status"] != "open":
             raise Rejection(f"the page is {session['status']}")
         form = session["form"]
-        offered = [it for key, it in form.items() if key.startswith("payment_method_types[")]
+        offered = [it for key, it in form.items() if key.startswith("allowed_payment_method_types[")]
         if offered and TYPES[method] not in offered:
             raise Rejection("the page does not offer this method")
         is_manual = form.get("payment_method_options[card][capture_method]") == "manual"
@@ -76,6 +87,7 @@ class Stripe:
             "object": "payment_intent",
             "id": session["id"].replace("cs_", "pi_"),
             "created": self.now,
+            "amount": CENTS,
             "status": {"card": of_card, "declined": "requires_payment_method", "debit": "processing"}.get(
                 method, "requires_action"
             ),
@@ -86,9 +98,32 @@ class Stripe:
         known.update(payment)
         return known
 
-    def event(self, payment):
-        """The body and the signature of a webhook."""
-        body, now = json.dumps({"object": "event", "data": {"object": payment}}), int(time.time())
+    def refund(self, payment: dict, cents: int | None = None) -> dict:
+        """Staff or the shop refund this amount, or all that is left. That of a debit takes days."""
+        left = payment["amount"] - self.refunded_cents(payment)
+        if payment["status"] != "succeeded" or not 0 < (cents or left) <= left:
+            raise Rejection("nothing is left to refund")
+        if any(it["status"] != "won" for it in rows_of(payment, self.disputes)):
+            raise Rejection("the charge is disputed", code="charge_disputed")
+        refund = {"object": "refund", "id": f"re_{len(self.refunds)}", "payment_intent": payment["id"], "metadata": {}}
+        self.refunds.append(refund | {"amount": cents or left, "status": "pending"})
+        return self.refunds[-1]
+
+    def refunded_cents(self, payment: dict) -> int:
+        return sum(it["amount"] for it in rows_of(payment, self.refunds) if it["status"] != "failed")
+
+    def dispute(self, payment: dict, status: str) -> dict:
+        """The payment keeps its status. A pending refund fails."""
+        for refund in rows_of(payment, self.refunds):
+            refund["status"] = refund["status"].replace("pending", "failed")
+        self.disputes.append({"object": "dispute", "payment_intent": payment["id"], "status": status, "metadata": {}})
+        return self.disputes[-1]
+
+    def event(self, subject, kind=None):
+        """The body and the signature of a webhook. A payment's status says which kind is due."""
+        kind = kind or f"payment_intent.{EVENTS.get(subject['status'], subject['status'])}"
+        assert has_event(kind), f"Stripe has no event {kind}"
+        body, now = json.dumps({"object": "event", "type": kind, "data": {"object": subject}}), int(time.time())
         digest = hmac.new(WEBHOOK_SECRET.encode(), f"{now}.{body}".encode(), hashlib.sha256)
         return body.encode(), f"t={now},v1={digest.hexdigest()}"
 
@@ -138,15 +173,15 @@ class Stripe:
                 return self.change(path[:2], form)
             case ["payment_intents", name]:
                 self.payments[name]["metadata"] |= metadata_in(form, "metadata[")
-                return self.payments[name]
+                return self.with_charge(self.payments[name], form)
             case ["refunds"]:
-                if self.payments[form["payment_intent"]]["status"] != "succeeded" or form in self.refunds:
-                    raise Rejection("nothing is left to refund")
-                self.refunds.append(form)
-                return {"object": "refund", **form}
+                return self.refund(self.payments[form["payment_intent"]], int(form.get("amount", 0)))
         raise Rejection(f"no such path: {path}")
 
     def create_session(self, form):
+        """This account has Managed Payments by default, as new ones can."""
+        if form.get("managed_payments[enabled]") != "false" and any("payment_method" in it for it in form):
+            raise Rejection("Managed Payments chooses the methods itself")
         expires_at = int(form.get("expires_at", self.now + DAY))
         if not HOUR // 2 <= expires_at - self.now <= DAY:
             raise Rejection("a page lasts from 30 minutes to 24 hours")
@@ -166,21 +201,37 @@ class Stripe:
         if path == ["payment_intents"]:
             return self.list_payments(query)
         if path[0] == "payment_intents":
-            return self.payments[path[1]]
-        rows = {"refunds": self.refunds, "sessions": self.sessions.values()}[path[-1]]
+            if path[1] not in self.payments:
+                raise Rejection("no such payment", status=404, code="resource_missing")
+            return self.with_charge(self.payments[path[1]], query)
+        rows = {"disputes": self.disputes, "sessions": self.sessions.values()}[path[-1]]
         return {"object": "list", "data": [row for row in rows if query.items() <= row.items()]}
 
     def list_payments(self, query):
         """The newest come first. A page has only two, so that each test needs several."""
         found = [it for it in reversed(self.payments.values()) if it["created"] >= int(query["created[gte]"])]
         start = [None, *(it["id"] for it in found)].index(query.get("starting_after"))
-        page = [it | {"latest_charge": self.charge_of(it, query)} for it in found[start : start + 2]]
+        page = [self.with_charge(it, query, "data.") for it in found[start : start + 2]]
         return {"object": "list", "url": "/v1/payment_intents", "data": page, "has_more": start + 2 < len(found)}
 
-    def charge_of(self, payment, query):
-        if "data.latest_charge" not in query.values():
-            return "ch_1"
-        return {"object": "charge", "refunded": {"payment_intent": payment["id"]} in self.refunds}
+    def with_charge(self, payment: dict, parameters: dict[str, str], prefix: str = "") -> dict:
+        """Only `expand` gives more than the id of the charge, and its refunds."""
+        expanded = {it for key, it in parameters.items() if key.startswith("expand[")}
+        charge = self.charge_of(payment)
+        if f"{prefix}latest_charge.refunds" in expanded:
+            charge["refunds"] = {"object": "list", "data": rows_of(payment, self.refunds), "has_more": False}
+        elif f"{prefix}latest_charge" not in expanded:
+            return payment | {"latest_charge": charge["id"]}
+        return payment | {"latest_charge": charge}
+
+    def charge_of(self, payment: dict) -> dict:
+        return {
+            "object": "charge",
+            "id": payment["id"].replace("pi_", "ch_"),
+            "payment_intent": payment["id"],
+            "refunded": self.refunded_cents(payment) == payment["amount"],
+            "disputed": bool(rows_of(payment, self.disputes)),
+        }
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -191,6 +242,8 @@ class Handler(BaseHTTPRequestHandler):
         is_replayed = False
         try:
             stripe.count(self.command, path)
+            if name := refused_parameter(self.command, path, form | dict(parse_qsl(url.query))):
+                raise Rejection(f"Received unknown parameter: {name}", code="parameter_unknown")
             if self.command == "GET":
                 status, reply = 200, stripe.get(path, dict(parse_qsl(url.query)))
             else:
