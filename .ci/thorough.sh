@@ -153,7 +153,7 @@ apple_target() {
 # Runs the examples of the manual.
 manual() {
     "$libraries"/python/bin/python -m pip --python "$clients_folder"/python/venv/bin/python install \
-        --quiet --disable-pip-version-check stripe==17.2.0
+        --quiet --disable-pip-version-check --requirement .ci/stripe.txt
     python3 -B engine/tests/manual/examples.py "$built" "$clients_folder" --libraries "$libraries"
 }
 
