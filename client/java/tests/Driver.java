@@ -29,6 +29,7 @@ import java.util.logging.LogManager;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import sluice.client.SluiceException.Rejected;
+import sluice.shop.Shop;
 
 /** Runs the commands of engine/tests/clients. It is in this package only to borrow its JSON. */
 final class Driver extends View {
@@ -37,10 +38,8 @@ final class Driver extends View {
     private static final Map<String, String> SNAKE_NAMES = new ConcurrentHashMap<>();
     private static final Executor THREADS = Executors.newCachedThreadPool();
     /** The overloads that take options. */
-    private static final Map<String, Method> CALLS = Stream.of(Client.class.getMethods())
-        .filter(it -> List.of(it.getParameterTypes()).contains(Consumer.class)
-            || it.getName().equals("setStock"))
-        .collect(Collectors.toMap(method -> snake(method.getName()), method -> method));
+    private static final Map<String, Method> CALLS = callsOf(Client.class, "");
+    private static final Map<String, Method> SHOP_CALLS = callsOf(Shop.class, "shop_");
     private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
 
     private Driver(Map<?, ?> command) {
@@ -53,6 +52,13 @@ final class Driver extends View {
         new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines()
             .forEach(line -> THREADS.execute(new Driver(Json.read(line))::reply));
         System.exit(0);
+    }
+
+    private static Map<String, Method> callsOf(Class<?> type, String prefix) {
+        return Stream.of(type.getMethods())
+            .filter(it -> List.of(it.getParameterTypes()).contains(Consumer.class)
+                || it.getName().equals("setStock"))
+            .collect(Collectors.toMap(method -> prefix + snake(method.getName()), method -> method));
     }
 
     private void reply() {
@@ -106,10 +112,11 @@ final class Driver extends View {
     }
 
     private Object call(Client client, String suffix) {
-        var method = CALLS.get(text("call") + suffix);
+        boolean isOfShop = SHOP_CALLS.containsKey(text("call"));
+        var method = (isOfShop ? SHOP_CALLS : CALLS).get(text("call") + suffix);
         var arguments = Stream.of(method.getParameters())
             .map(it -> valueOf(snake(it.getName()), it.getType()));
-        return invoke(method, client, arguments.toArray());
+        return invoke(method, isOfShop ? new Shop(client) : client, arguments.toArray());
     }
 
     private AtomicBoolean stop() {
@@ -146,7 +153,8 @@ final class Driver extends View {
     private void fill(Object options) {
         for (var setter : methods(options, 1)) {
             var type = setter.getParameterTypes()[0];
-            String name = snake(setter.getName()) + (type == Duration.class ? "_ms" : "");
+            String option = setter.getName().equals("waiting") ? "wait" : snake(setter.getName());
+            String name = option + (type == Duration.class ? "_ms" : "");
             if (text(name) != null) {
                 invoke(setter, options, valueOf(name, type));
             }
@@ -192,6 +200,14 @@ final class Driver extends View {
             var fields = new LinkedHashMap<>();
             for (var getter : methods(value, 0)) {
                 fields.put(snake(getter.getName()), describe(invoke(getter, value)));
+            }
+            fields.values().removeIf(Objects::isNull);
+            return fields;
+        } else if (value instanceof Record result) {
+            var fields = new LinkedHashMap<>();
+            fields.put("status", snake(result.getClass().getSimpleName()));
+            for (var it : result.getClass().getRecordComponents()) {
+                fields.put(snake(it.getName()), describe(invoke(it.getAccessor(), result)));
             }
             fields.values().removeIf(Objects::isNull);
             return fields;

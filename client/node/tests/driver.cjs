@@ -42,13 +42,21 @@ async function run({ n, client: name, call, ...fields }) {
   if (call === "together") {
     return { replies: await Promise.all(fields.calls.map((it) => reply({ client: name, ...it }))) };
   }
-  const method = client[camel(call)];
+  if (call.startsWith("shop_")) {
+    const result = await invoke(new sluice.Shop(client), call.slice("shop_".length), fields);
+    return { status: result.kind, ...result };
+  }
+  const result = invoke(client, call, fields);
+  return call.startsWith("list_") ? { entries: await result.toArray() } : result;
+}
+
+function invoke(target, call, fields) {
+  const method = target[camel(call)];
   // The last parameter is `options`.
   const names = /\((.*?)\)/.exec(method)[1].split(", ").map((it) => it.split(" ")[0]).slice(0, -1);
   const positional = names.map((argument) => fields[argument]);
   for (const argument of names) delete fields[argument];
-  const result = method.call(client, ...positional, fields);
-  return call.startsWith("list_") ? { entries: await result.toArray() } : result;
+  return method.call(target, ...positional, fields);
 }
 
 async function reply(command) {

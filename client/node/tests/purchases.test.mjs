@@ -88,14 +88,15 @@ test("a cart sells once, and its units come back once", async () => {
   assert.deepEqual(await shop.show(cart), { kind: "paid_cart", ...shown, payment: "pi_1", returned: [unit] });
   assert.equal((await expect("sold", shop.settle(reference, "pi_1"))).returnedUnits, 1);
   for (const repeated of [false, true]) assert.deepEqual(await shop.takeBack(reference), { kind: "taken_back", repeated });
-  assert.equal((await expect("returned", shop.settle(reference, "pi_1"))).order, order);
+  const returned = await expect("returned", shop.settle(reference, "pi_1"));
+  assert.deepEqual([returned.order, returned.paymentFailed], [order, false]);
   await expect("paid", hold());
 
   const item = { reference, payment: "pi_1", order, user: "7", product: "shoe", drop: "shoe", isExchange: false };
   assert.deepEqual(await eventsOf("orders", 3), [
     { kind: "item_sold", ...item, note: "gift", quantity: 2 },
     { kind: "refund_due", reference, payment: "pi_2", reason: "paid_twice" },
-    { kind: "item_returned", ...item, quantity: 1 },
+    { kind: "item_returned", ...item, quantity: 1, paymentFailed: false },
   ]);
 });
 
@@ -259,12 +260,36 @@ test("a mistake of the shop is an error that names it", async () => {
 
 test("a buyer whose payment has failed can try again", async () => {
   const one = await drop("failing");
+  await client.createGroup("failures", { kinds: ["returned"], startAfter: (await client.showGroup("orders"))?.last });
   const first = await expect("held", shop.hold("failing", "ada", one));
   await expect("sold", shop.settle(first.reference, "pi_1"));
   await expect("taken_back", shop.takeBack(first.reference, { failedPayment: "pi_1" }));
-  assert.match((await expect("returned", shop.settle(first.reference, "pi_1"))).message, /has failed/);
+  const { message, paymentFailed } = await expect("returned", shop.settle(first.reference, "pi_1"));
+  assert.match(message, /has failed/);
+  const [event] = await eventsOf("failures", 1);
+  assert.deepEqual([paymentFailed, event.kind, event.paymentFailed], [true, "item_returned", true]);
   const second = await expect("held", shop.hold("failing", "ada", one));
   await expect("sold", shop.settle(second.reference, "pi_2"));
+});
+
+test("a return that names another payment changes nothing", async () => {
+  const { reference } = await expect("held", shop.hold("twice", "ada", await drop("twice")));
+  await expect("sold", shop.settle(reference, "pi_1"));
+  await expect("refund", shop.settle(reference, "pi_2"));
+  for (const repeated of [false, true]) {
+    assert.equal((await expect("refused", shop.takeBack(reference, { payment: "pi_2" }))).reason, "unknown_reservation");
+    assert.deepEqual(await shop.takeBack(reference, { payment: "pi_1" }), { kind: "taken_back", repeated });
+  }
+});
+
+test("a refusal names the unpaid cart that is in the way", async () => {
+  const one = await drop("unpaid", "limit = 1");
+  const { reference } = await expect("held", shop.hold("laptop", "ada", one));
+  const unpaid = await expect("refused", shop.hold("phone", "ada", one));
+  assert.deepEqual([unpaid.reason, unpaid.unpaidCart], ["limit_reached", "laptop"]);
+  await expect("sold", shop.settle(reference, "pi_1"));
+  const paid = await expect("refused", shop.hold("phone", "ada", one));
+  assert.deepEqual([paid.reason, paid.unpaidCart], ["limit_reached", undefined]);
 });
 
 test("each hold of a rush gets the result that it would get alone", async (context) => {
@@ -308,6 +333,11 @@ test("each hold of a rush gets the result that it would get alone", async (conte
   const release = () => [rushed.hold("e", "ada", left), rushed.release("e", "ada"), rushed.show("e")];
   assert.deepEqual(await amid(release), ["held", "released", "empty_cart"]);
 
+  // These carts are not new, so their holds must follow tags. Two can get the same answer.
+  for (const cart of ["t-1", "t-2"]) await expect("released", shop.release(cart, cart));
+  const tagged = () => ["t-1", "t-2"].flatMap((cart) => [rushed.hold(cart, cart, left), rushed.release(cart, cart)]);
+  assert.deepEqual(await amid(tagged), ["held", "released", "held", "released"]);
+
   assert.deepEqual(await amid(() => [rushed.hold("lost", "ada", left), rushed.release("lost", "ada")]), ["held", "released"]);
   const late = connect(port, "127.0.0.1");
   late.write(lost);
@@ -316,7 +346,7 @@ test("each hold of a rush gets the result that it would get alone", async (conte
   late.destroy();
 });
 
-test("a delayed attempt undoes no later edit", async () => {
+test("a delayed attempt undoes no later edit", async (context) => {
   const one = await drop("delayed");
   const port = Number(new URL(server.url).port);
   let delayed = "";
@@ -329,13 +359,16 @@ test("a delayed attempt undoes no later edit", async () => {
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   const stalled = new Shop(`http://127.0.0.1:${Object(proxy.address()).port}`, { timeoutMs: 60_000 });
+  context.after(() => {
+    stalled.close();
+    proxy.close();
+  });
   await expect("held", stalled.hold("delayed", "ada", one));
   await expect("released", stalled.release("delayed", "ada"));
   const late = connect(port, "127.0.0.1");
-  late.write(delayed);
+  context.after(() => late.destroy());
+  // Without its tag, only the record of given-up attempts can stop it.
+  late.write(delayed.replace(',"tag":"0"', " ".repeat(10)));
   assert.match(String(await once(late, "data")), /^HTTP\/1.1 503/);
   await expect("empty_cart", shop.show("delayed"));
-  late.destroy();
-  stalled.close();
-  proxy.close();
 });

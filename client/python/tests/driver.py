@@ -74,6 +74,11 @@ async def execute(n: int, client: str, call: str, **fields: object) -> dict:
     if call == "together":
         calls = (reply(n=n, client=client, **it) for it in fields["calls"])
         return {"replies": await asyncio.gather(*calls)}
+    if call.startswith("shop_"):
+        shop = (sluice.AsyncShop if IS_ASYNC else sluice.Shop)(opened)
+        method, fields = getattr(shop, call.removeprefix("shop_")), typed(fields)
+        result = await (method(**fields) if IS_ASYNC else asyncio.to_thread(method, **fields))
+        return {"status": kind_of(result), **dataclasses.asdict(result)}
     method, fields = getattr(opened, call), typed(fields)
     if call.startswith("list_"):
         listing = method(**fields)
@@ -101,13 +106,16 @@ def plain(value: object) -> object:
     return value
 
 
+def kind_of(value: object) -> str:
+    return re.sub(r"\B(?=[A-Z])", "_", type(value).__name__).lower()
+
+
 async def reply(**command: object) -> dict:
     try:
         return await execute(**command)
     except sluice.SluiceError as error:
-        kind = re.sub(r"\B(?=[A-Z])", "_", type(error).__name__).lower()
         status = error.answer.status if isinstance(error, sluice.Rejected) else None
-        return {"error": kind, "id": error.id, "status": status, "message": str(error)}
+        return {"error": kind_of(error), "id": error.id, "status": status, "message": str(error)}
     except Exception as error:  # noqa: BLE001
         return {"error": "other", "message": repr(error)}
 

@@ -95,7 +95,7 @@ def buy_and_return(shop):
     assert shop.settle(reference, "pi_1").returned_units == 1
     assert shop.show("A/1") == results.PaidCart(reference, "pi_1", *order, {"SHOE": 1})
     assert shop.take_back(reference, write_off=True)
-    assert isinstance(shop.settle(reference, "pi_1"), results.Returned)
+    assert shop.settle(reference, "pi_1") == results.Returned("A/1#1", ANY, payment_failed=False)
     assert shop.offer("SHOE").units == 2
     return reference
 
@@ -338,8 +338,39 @@ def test_a_buyer_whose_payment_has_failed_can_try_again(shop, sluice_server, dro
         assert shop.take_back(first, failed_payment="pi_1") == sluice.TakenBack(repeated)
     assert "has failed" in shop.settle(first, "pi_1").message
     second = shop.hold("A", "ada", {"SHOE": 2}).reference
-    assert isinstance(shop.settle(second, "pi_1"), sluice.Returned)
+    assert shop.settle(second, "pi_1") == sluice.Returned(ANY, ANY, payment_failed=True)
     assert isinstance(shop.settle(second, "pi_2"), sluice.Sold)
+    events, stop = [], threading.Event()
+
+    def handle(event):
+        events.append(event)
+        if len(events) == 2:
+            stop.set()
+
+    shop.consume("orders", handle, stop=stop)
+    assert type(events[1]) is sluice.ItemReturned and events[1].payment_failed
+
+
+def test_a_return_that_names_another_payment_changes_nothing(shop, sluice_server, drop):
+    sluice_server.apply(drop, start=True)
+    reference = shop.hold("A", "ada", {"SHOE": 2}).reference
+    assert isinstance(shop.settle(reference, "pi_1"), sluice.Sold)
+    assert isinstance(shop.settle(reference, "pi_2"), sluice.Refund)
+    for repeated in (False, True):
+        assert shop.take_back(reference, payment="pi_2").reason == "unknown_reservation"
+        assert shop.take_back(reference, payment="pi_1") == sluice.TakenBack(repeated)
+    with pytest.raises(sluice.Rejected, match="payment"):
+        shop.take_back(reference, payment="pi_1", failed_payment="pi_1")
+
+
+def test_a_refusal_names_the_unpaid_cart_that_is_in_the_way(shop, sluice_server, drop):
+    sluice_server.apply(drop, start=True)
+    reference = shop.hold("laptop", "ada", {"SHOE": 2}).reference
+    refused = shop.hold("phone", "ada", {"SHOE": 1})
+    assert (refused.reason, refused.unpaid_cart) == ("limit_reached", "laptop")
+    assert isinstance(shop.settle(reference, "pi_1"), sluice.Sold)
+    refused = shop.hold("phone", "ada", {"SHOE": 1})
+    assert (refused.reason, refused.unpaid_cart) == ("limit_reached", None)
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
@@ -370,7 +401,9 @@ def test_a_delayed_attempt_undoes_no_later_edit(sluice_server, drop, has_ended):
             assert shop.hold("A", "ada", {"SHOE": 1})
             assert shop.hold("A", "ada", {"SHOE": 2})
             with socket.create_connection(node) as late:
-                late.sendall(delayed[0])
-                assert late.recv(1 << 16).startswith(b"HTTP/1.1 503")
+                # Without its tag, only the record of given-up attempts can stop it.
+                # The call without a timeout was a short one, which always has a tag.
+                late.sendall(delayed[0].replace(b',"tag":"0"', b" " * 10))
+                assert (b"HTTP/1.1 503" if has_ended else b'"changed"') in late.recv(1 << 16)
             assert shop.show("A").items[0].quantity == 2
         proxy.shutdown()

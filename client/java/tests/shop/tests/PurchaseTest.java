@@ -16,7 +16,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -120,7 +119,8 @@ class PurchaseTest {
         assertEquals(paidCart, shop.show(cart));
         assertEquals(new TakenBack(false), shop.takeBack(reference));
         assertEquals(new TakenBack(true), shop.takeBack(reference));
-        assertInstanceOf(Returned.class, shop.settle(reference, "pi_1"));
+        var returned = shop.settle(reference, "pi_1");
+        assertEquals(new Returned(order, returned.message()), returned);
         assertEquals(2, client.showProduct(SHOE).orElseThrow().free());
 
         var events = new ArrayList<ShopEvent>();
@@ -130,8 +130,9 @@ class PurchaseTest {
             reference, "pi_1", false, "sneakers", null);
         var due = new RefundDue(first + 1, reference, "pi_2", "paid_twice");
         assertEquals(List.of(item, due), events.subList(0, 2));
-        var back = assertInstanceOf(ItemReturned.class, events.get(3));
-        assertEquals(List.of(order, 1L, "pi_1"), List.of(back.order(), back.quantity(), back.payment()));
+        var back = new ItemReturned(events.get(3).sequence(), order, "ada", SHOE, 1, null,
+            reference, "pi_1", false, "sneakers", null);
+        assertEquals(back, events.get(3));
     }
 
     @Test
@@ -322,14 +323,40 @@ class PurchaseTest {
         }
     }
 
-    /** Each bit chooses one. */
     @Test
     void aBuyerWhosePaymentHasFailedCanTryAgain() {
         String first = hold("ada", 2);
         assertInstanceOf(Sold.class, shop.settle(first, "pi_1"));
         assertEquals(new TakenBack(false), shop.takeBack(first, it -> it.failedPayment("pi_1")));
-        assertTrue(assertInstanceOf(Returned.class, shop.settle(first, "pi_1")).message().contains("failed"));
+        var returned = assertInstanceOf(Returned.class, shop.settle(first, "pi_1"));
+        assertTrue(returned.paymentFailed() && returned.message().contains("failed"));
         assertInstanceOf(Sold.class, shop.settle(hold("ada", 2), "pi_2"));
+        var events = new ArrayList<ShopEvent>();
+        shop.consume("orders", events::add, options -> options.stop(() -> events.size() == 2));
+        assertTrue(assertInstanceOf(ItemReturned.class, events.get(1)).paymentFailed());
+    }
+
+    @Test
+    void aReturnThatNamesAnotherPaymentChangesNothing() {
+        String reference = hold("ada", 2);
+        assertInstanceOf(Sold.class, shop.settle(reference, "pi_1"));
+        assertInstanceOf(Refund.class, shop.settle(reference, "pi_2"));
+        for (var expected : List.of(new TakenBack(false), new TakenBack(true))) {
+            var refused = assertInstanceOf(Refused.class, shop.takeBack(reference, it -> it.payment("pi_2")));
+            assertEquals("unknown_reservation", refused.reason());
+            assertEquals(expected, shop.takeBack(reference, it -> it.payment("pi_1")));
+        }
+    }
+
+    @Test
+    void aRefusalNamesTheUnpaidCartThatIsInTheWay() {
+        var held = assertInstanceOf(Held.class, shop.hold("laptop", "ada", pairs(2)));
+        var unpaid = assertInstanceOf(Refused.class, shop.hold("phone", "ada", pairs(1)));
+        assertEquals(List.of("limit_reached", "laptop"), List.of(unpaid.reason(), unpaid.unpaidCart()));
+        assertInstanceOf(Sold.class, shop.settle(held.reference(), "pi_1"));
+        var paid = assertInstanceOf(Refused.class, shop.hold("phone", "ada", pairs(1)));
+        var plain = new Refused("limit_reached", paid.message(), paid.items(), null, null, null, null);
+        assertEquals(plain, paid);
     }
 
     /** The attempts of one process are given up through any of its clients. */
@@ -337,26 +364,29 @@ class PurchaseTest {
     void aDelayedAttemptUndoesNoLaterEdit() throws IOException {
         var loopback = InetAddress.getLoopbackAddress();
         var buffer = new byte[4096];
-        byte[] delayed;
+        String delayed;
         try (var stalled = new ServerSocket(0, 9, loopback);
                 var hasty = new Client("http://127.0.0.1:" + stalled.getLocalPort(),
                     options -> options.timeout(Duration.ofSeconds(2)))) {
             assertThrows(SluiceException.OutcomeUnknown.class,
                 () -> new Shop(hasty).hold("late", "ada", pairs(1)));
             try (var first = stalled.accept()) {
-                delayed = Arrays.copyOf(buffer, first.getInputStream().read(buffer));
+                delayed = new String(buffer, 0, first.getInputStream().read(buffer), StandardCharsets.UTF_8);
             }
         }
         assertInstanceOf(Held.class, shop.hold("late", "ada", pairs(1)));
         assertInstanceOf(Released.class, shop.release("late", "ada"));
         try (var late = new Socket(loopback, URI.create(sluice.url()).getPort())) {
-            late.getOutputStream().write(delayed);
+            // Without its tag, only the record of given-up attempts can stop it.
+            String untagged = delayed.replace(",\"tag\":\"0\"", " ".repeat(10));
+            late.getOutputStream().write(untagged.getBytes(StandardCharsets.UTF_8));
             String status = new String(late.getInputStream().readNBytes(12), StandardCharsets.US_ASCII);
             assertEquals("HTTP/1.1 503", status);
         }
         assertEquals(new EmptyCart(), shop.show("late"));
     }
 
+    /** Each bit chooses one. */
     private CompletableFuture<HoldResult> holdWithFeatures(int bits) {
         String name = ((bits & 1) == 0 ? "twin" : "ö/\"\\") + bits;
         var items = List.of(new Item("77", bits & 2), new Item("MUG", 1), new Item("NONE", bits & 4));
