@@ -12,6 +12,8 @@ With `gap_ms`, it has an `on_gap` that takes this long. That writes an event wit
 A list replies with its `entries`, and a read of something absent with no field. `together` starts
 its `calls` in their order and without waiting, and replies with their `replies`. With `threads`,
 Java gives each a thread instead of a future.
+
+A call such as `shop_hold` is that of a `Shop`. The `status` of its reply is the kind of its result.
 """
 
 import asyncio

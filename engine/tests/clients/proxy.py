@@ -55,6 +55,12 @@ async def delay(passage: Passage) -> None:
     passage.proxy.delayed.append(passage)
 
 
+async def repeat_later(passage: Passage) -> bytes:
+    """The request arrives at once, and again with `Proxy.release`."""
+    await delay(passage)
+    return await deliver(passage)
+
+
 async def stall(passage: Passage) -> bytes:
     """Like `delay`, but the connection stays open and silent."""
     await delay(passage)

@@ -50,6 +50,14 @@ async def a_failed_event_comes_again(stage: Stage) -> None:
     assert first == ["reserved", stage.name, "ada", "1", "für"]
 
 
+@scenario(since="856d6e24")
+async def a_group_has_no_limit_of_attempts_unless_it_asks(stage: Stage) -> None:
+    orders, worker = await prepare(stage, 3), await stage.client()
+    loop = consume(stage, worker, fail_id=orders[1], fail_times=8)
+    group = await finish(stage, worker, loop, orders[-1])
+    assert (handled(worker), group["dead_letters"]) == (orders, 0)
+
+
 @scenario()
 async def a_dead_letter_is_redriven(stage: Stage) -> None:
     orders, worker = await prepare(stage, 3, "--max-attempts=2"), await stage.client()

@@ -69,7 +69,7 @@ async def use_orders(shop: Client, name: str) -> None:
     for call, fields in [("exchange", {"new_items": items}), ("transfer", {"to": user})]:
         await getattr(shop, call)("id_conflict", id=name, order=name, **fields)
     assert numbers((await shop.show_order("confirmed", id=name))["items"][0], "returned") == [2]
-    await shop.put_ban("done", user=user, reason=7, cancels_holds=False)
+    await shop.put_ban("done", user=user, reason=7, cancels_holds=True)
     [ban] = await entries(shop, "list_bans", user=user)
     assert (ban["user"], int(ban["reason"])) == (user, 7)
     await shop.reserve("banned", user=user)

@@ -12,7 +12,7 @@ TAKES = dict.fromkeys([0x10, 0x16, 0x17, 0x1A, 0x1B, 0x2A], "take")
 KINDS = {0x01: "hello", 0x11: "confirm", 0x12: "cancel", 0x13: "resolve", 0x39: "ack"} | TAKES
 # A batch has the kind of its first call.
 KINDS_OF_CALLS = dict.fromkeys(["reserve", "reserveBasket", "changeItems", "returnUnits"], "take")
-KINDS_OF_CALLS["holdCart"] = "cart"
+KINDS_OF_CALLS |= {"holdCart": "cart", "hold": "cart"}
 
 
 class Port:
@@ -39,7 +39,8 @@ class Http(Port):
 
     def kind(self, message: bytes) -> str:
         if batch := calls(message):
-            return KINDS_OF_CALLS.get(batch[0]["call"], batch[0]["call"])
+            name = batch[0][0] if isinstance(batch[0], list) else batch[0]["call"]
+            return KINDS_OF_CALLS.get(name, name)
         if message.startswith(b"GET"):
             return "read"
         if message.startswith(b"PUT /v1/carts/"):
@@ -92,6 +93,6 @@ def document(response: bytes) -> dict:
     return json.loads(response.split(b"\r\n\r\n", 1)[1])
 
 
-def calls(message: bytes) -> list[dict]:
+def calls(message: bytes) -> list[dict | list]:
     """Those of a batch. Any other request has none."""
     return document(message)["calls"] if message.startswith(b"POST /v1/batch ") else []
