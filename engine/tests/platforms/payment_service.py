@@ -1,12 +1,14 @@
 """A payment service with the shape of Stripe's API. It listens on loopback, and prints its URL.
 
 For a shop, with forms as bodies:
-  POST /v1/payment_intents             amount, currency, metadata[NAME], return_url; Idempotency-Key
+  POST /v1/payment_intents             see INTENT_PARAMETERS; Idempotency-Key
   GET  /v1/payment_intents/ID
+  POST /v1/payment_intents/ID/capture
+  POST /v1/payment_intents/ID/cancel
   POST /v1/refunds                     payment_intent, and perhaps amount
   GET  /v1/charges
 For a buyer:
-  POST /pay/ID                         charges once, and names the `return_url`
+  POST /pay/ID                         charges once, or authorises with `capture_method=manual`
 For a test, which so decides when and how often a webhook comes:
   POST /deliver/ID                     url; answers with the shop's `status`, or 0 if it has none
 """
@@ -22,8 +24,16 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 WEBHOOK_SECRET = "whsec_test"
+# Like Stripe, it refuses unknown parameters. These are all in the types of Stripe's pinned library.
+INTENT_PARAMETERS = {"amount", "currency", "automatic_payment_methods", "capture_method", "metadata"}
+REFUND_PARAMETERS = {"payment_intent", "amount"}
 Document = dict[str, Any]
 Form = dict[str, str]
+
+
+def check_parameters(form: Form, known: set[str]) -> None:
+    if unknown := {name.partition("[")[0] for name in form} - known:
+        raise ValueError(f"unknown parameters: {unknown}")
 
 
 class Account:
@@ -34,6 +44,7 @@ class Account:
         self.charges: dict[str, Document] = {}
 
     def create_intent(self, form: Form, key: str | None) -> Document:
+        check_parameters(form, INTENT_PARAMETERS)
         if key in self.intents_by_key:
             return self.intents_by_key[key]
         name = f"pi_{len(self.intents) + 1}"
@@ -44,13 +55,28 @@ class Account:
             "status": "requires_payment_method",
             "amount": int(form["amount"]),
             "amount_received": 0,
-            "currency": form.get("currency", "eur"),
-            "return_url": form.get("return_url"),
+            "currency": form["currency"],
+            "capture_method": form.get("capture_method", "automatic"),
             "metadata": {it[9:-1]: form[it] for it in form if it.startswith("metadata[")},
         }
         if key:
             self.intents_by_key[key] = self.intents[name]
         return self.intents[name]
+
+    def pay(self, name: str) -> Document:
+        intent = self.intents[name]
+        if intent["capture_method"] != "manual":
+            return self.charge(name)
+        if intent["status"] == "requires_payment_method":
+            intent |= {"status": "requires_capture", "amount_capturable": intent["amount"]}
+        return intent
+
+    def end_authorisation(self, name: str, step: str) -> Document:
+        intent = self.intents[name]
+        if intent["status"] != "requires_capture":
+            raise ValueError(f"the status is {intent['status']}")
+        intent |= {"status": "canceled", "amount_capturable": 0}
+        return self.charge(name) if step == "capture" else intent
 
     def charge(self, name: str) -> Document:
         intent = self.intents[name]
@@ -60,6 +86,7 @@ class Account:
         return intent
 
     def refund(self, form: Form) -> Document:
+        check_parameters(form, REFUND_PARAMETERS)
         charge = self.charges[form["payment_intent"]]
         left = charge["amount"] - charge["amount_refunded"]
         amount = int(form.get("amount", left))
@@ -72,7 +99,9 @@ class Account:
         shop = urlsplit(url)
         if shop.hostname != "127.0.0.1":
             raise ValueError("webhooks go only to 127.0.0.1")
-        event = {"id": f"evt_{self.charges[name]['id']}", "type": "payment_intent.succeeded"}
+        status = self.intents[name]["status"]
+        kind = {"requires_capture": "amount_capturable_updated"}.get(status, status)
+        event = {"id": f"evt_{name}_{kind}", "type": f"payment_intent.{kind}"}
         body = json.dumps(event | {"object": "event", "data": {"object": self.intents[name]}})
         now = int(time.time())
         signature = hmac.new(WEBHOOK_SECRET.encode(), f"{now}.{body}".encode(), "sha256").hexdigest()
@@ -99,12 +128,14 @@ class Handler(BaseHTTPRequestHandler):
                     return self.account.create_intent(form, self.headers["Idempotency-Key"])
                 case ["GET", "v1", "payment_intents", name]:
                     return self.account.intents[name]
+                case ["POST", "v1", "payment_intents", name, "capture" | "cancel" as step]:
+                    return self.account.end_authorisation(name, step)
                 case ["POST", "v1", "refunds"]:
                     return self.account.refund(form)
                 case ["GET", "v1", "charges"]:
                     return {"data": list(self.account.charges.values()), "has_more": False}
                 case ["POST", "pay", name]:
-                    return self.account.charge(name)
+                    return self.account.pay(name)
         raise KeyError(self.path)
 
     def respond(self) -> None:

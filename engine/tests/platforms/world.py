@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import itertools
+import json
 import os
 import shutil
 import socket
@@ -11,9 +12,11 @@ import tempfile
 import time
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
+from urllib.parse import quote
 
 import aiohttp
 import psycopg
+from link import Link
 
 sys.path.append(str(Path(__file__).parents[1] / "clients"))
 import servers
@@ -156,6 +159,33 @@ async def cluster(sluice, size):
         finally:
             for node in nodes:
                 await servers.kill(node.process)
+
+
+async def returns_of(node: servers.Node, sku: str) -> list[str]:
+    """For each event of a return, whether it says `failed` or `returned`."""
+    flags = ["--from=beginning", "--no-follow", "--json", "--kind=returned", f"--product={sku}"]
+    events = await servers.output([node.sluice, "tail", *flags, f"--server={node.native}"])
+    ids = [json.loads(line)["id"] for line in events.splitlines()]
+    return ["failed" if it.startswith("payment-failed:") else "returned" for it in ids]
+
+
+async def pass_ten_days(node: servers.Node, data: Path, link: Link, hold: str) -> None:
+    """Restarts the node with a later clock, and returns when it has forgotten this unpaid hold."""
+    sluice, later = node.sluice, data.with_suffix(".later")
+    library = (await servers.output(["faketime", "-m", "now", "printenv", "LD_PRELOAD"])).strip()
+    clock = f"LD_PRELOAD='{library}' FAKETIME=+10d DONT_FAKE_MONOTONIC=1"
+    later.write_text(f'#!/bin/sh\nexec env {clock} "{sluice}" "$@"\n')
+    later.chmod(0o755)
+    await servers.kill(node.process)
+    await node.start(str(later), data, "--time-jump-max=30d")
+    node.sluice = sluice
+    link.lead_to(node.http)
+
+    async def is_forgotten() -> bool:
+        async with aiohttp.request("GET", f"{node.http}/v1/reservations/{quote(hold)}/items") as response:
+            return response.status not in (200, 503)
+
+    await until("Sluice has forgotten the hold", is_forgotten, pause=0.5)
 
 
 async def start_door(nodes, shop):

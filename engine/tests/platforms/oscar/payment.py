@@ -26,7 +26,7 @@ class Preview(get_class("checkout.views", "PaymentDetailsView")):
             metadata = {"metadata[basket]": self.request.basket.pk, "metadata[order]": order_number}
             cents = int(total.incl_tax * 100)
             key = f"{order_number}/{cents}"
-            intent = ask("POST", "/v1/payment_intents", key, amount=cents, **metadata)
+            intent = ask("POST", "/v1/payment_intents", key, amount=cents, currency="eur", **metadata)
             if way == "elsewhere":
                 raise RedirectRequired(f"/elsewhere/{intent['id']}")
             ask("POST", f"/pay/{intent['id']}")
