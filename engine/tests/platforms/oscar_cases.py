@@ -1,15 +1,15 @@
 """The cases that only Oscar has. Each gets a drop of its own, with two units."""
 
 import asyncio
-import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+import oscar_payers
 from aiohttp import ClientError
 from link import Link
 from shops import Buyer, pages_are_current, refusal
 from sluice import Shop as Purchases
-from world import DROP, ORDINARY, servers, until
+from world import DROP, ORDINARY, returns_of, servers, until
 
 if TYPE_CHECKING:
     from oscar_shop import OscarShop
@@ -47,6 +47,21 @@ class Case:
         await self.shop.payments.charge(intent)
         await self.shop.call("edit", sku=self.sku, num_in_stock=1)
         return buyer, intent
+
+    async def start_drop(self, name: str, terms: str = "") -> None:
+        file = self.shop.postgres.folder / f"{name}.toml"
+        file.write_text(f'drop = "{name}"\nproducts.{self.sku} = {{}}\n{terms}')
+        await self.node.command("apply", str(file), "--yes")
+        await self.node.command("drop", "start", name)
+
+    async def pay_after_the_hold(self) -> tuple[Buyer, str, str]:
+        """Returns a buyer whose hold has ended as by its expiry, her payment, and that hold."""
+        buyer = await self.buyer_with(1)
+        intent = await buyer.go_to_payment()
+        await self.shop.payments.charge(intent)
+        key, basket = await self.shop.call("edit_newest_cart")
+        await self.node.ask("PUT", f"carts/{key}", user=f"guest-{basket}", items=[], one_purchase=True)
+        return buyer, intent, f"{key}#1"
 
     async def pay_without_the_reference(self, **cart: object) -> None:
         """The plug-in's row gets these fields during each of three payments."""
@@ -176,6 +191,7 @@ async def a_lost_charge_is_reported_before_the_next(case: Case) -> None:
     await case.refund_one_payment()
     await buyer.pay()
     await case.has(1, 0, 1)
+    assert await returns_of(case.node, case.sku) == ["failed"]
 
 
 async def a_card_is_charged_once_while_sluice_is_away(case: Case) -> None:
@@ -239,8 +255,8 @@ async def a_payment_that_sluice_does_not_know_is_decided(case: Case) -> None:
     await case.pay_without_the_reference(reference=reference)
 
 
-async def a_payment_after_23_hours_is_decided(case: Case) -> None:
-    await case.pay_without_the_reference(deadline_ms=int(time.time() - 23 * 3600) * 1000)
+async def a_payment_without_a_reference_is_decided(case: Case) -> None:
+    await case.pay_without_the_reference(reference="")
 
 
 async def a_buyer_learns_when_a_drop_opens(case: Case) -> None:
@@ -335,10 +351,17 @@ CASES = [
         a_checkout_after_a_refund_gets_a_new_payment,
         a_buyer_who_goes_back_buys_once_with_either_payment,
         a_payment_that_sluice_does_not_know_is_decided,
-        a_payment_after_23_hours_is_decided,
+        a_payment_without_a_reference_is_decided,
+        oscar_payers.a_hold_lasts_for_the_payment_time_of_its_drop,
+        oscar_payers.a_failed_capture_is_no_return,
+        oscar_payers.a_payment_after_the_hand_back_gets_only_free_units,
+        oscar_payers.a_banned_buyer_gets_a_refund,
+        oscar_payers.a_payment_stays_with_its_guest_after_a_login,
+        oscar_payers.a_buyer_reads_that_her_unpaid_cart_is_in_the_way,
         a_buyer_learns_when_a_drop_opens,
         a_card_is_charged_once_while_sluice_is_away,
     ),
+    ({}, oscar_payers.other_goods_sell_while_an_order_waits_for_sluice),
     (
         {"SHOP_STATUSES_CHANGE_STOCK": "yes", "SHOP_CANCELS": "nothing"},
         an_undone_cancel_gets_only_free_units,
@@ -348,6 +371,8 @@ CASES = [
         {"SHOP_STATUSES_CHANGE_STOCK": "yes", "SHOP_CANCELS": "record"},
         an_allocation_that_the_shop_cancels_is_freed_once,
     ),
+    # It comes last, because it sets the node's clock ahead.
+    ({}, oscar_payers.debits_after_the_retention_time_get_their_orders),
 ]
 
 

@@ -21,6 +21,8 @@ TABLES = """
     FROM pg_indexes WHERE tablename LIKE 'sluice%' AND indexdef LIKE '%UNIQUE%'"""
 # The modules that a shop names in its settings, or needs for its own queries and calls.
 OSCAR_MODULES = ("apps", "client", "loading", "models")
+# The changelog has these. With the released default, a hold ended before the drop's `payment_hold`.
+CHANGED = {"setting SLUICE_PAYMENT_SECONDS = 900": "setting SLUICE_PAYMENT_SECONDS = None"}
 
 
 def recorded_lists(platform: str) -> list[Path]:
@@ -36,7 +38,9 @@ async def facts_of(shop: Shop) -> set[str]:
 
 
 async def check(shop: Shop) -> None:
-    surface.compare(shop.NAME, await facts_of(shop), recorded_lists(shop.NAME))
+    facts = await facts_of(shop)
+    facts |= {released for released, today in CHANGED.items() if today in facts}
+    surface.compare(shop.NAME, facts, recorded_lists(shop.NAME))
 
 
 def oscar(folder: Path) -> Iterator[str]:

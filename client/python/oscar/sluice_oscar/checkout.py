@@ -35,6 +35,8 @@ def hold(basket: Any, request: Any) -> None:
     drops = drops_of(basket.all_lines())
     asked = deals.wanted(basket.all_lines(), drops)
     if not drops:
+        # Oscar alone has checked the products that were handed back.
+        Cart.objects.filter(basket=basket.pk).update(reference_items={})
         return
     cart = cart_of(basket)
     items = items_of(drops)
@@ -102,7 +104,7 @@ def replace_refunded_basket(request: Any) -> bool:
 
 def extend(basket: int) -> None:
     """Gives the buyer time for the payment. If this fails, it can still count as a late one."""
-    seconds = getattr(settings, "SLUICE_PAYMENT_SECONDS", 900)
+    seconds = getattr(settings, "SLUICE_PAYMENT_SECONDS", None)
     for cart in Cart.objects.filter(basket=basket).exclude(items={}):
         deadline_ms = now_ms() + int((WEBHOOK_SECONDS if seconds is None else seconds) * 1000)
         with suppress(sluice.SluiceError):
@@ -113,6 +115,19 @@ def extend(basket: int) -> None:
             elif kept := shop().paying(cart.reference):
                 deadline_ms = max(deadline_ms, kept.deadline_ms)
         Cart.objects.filter(pk=cart.pk).update(deadline_ms=max(deadline_ms, cart.deadline_ms))
+
+
+def announce_slow_payments() -> None:
+    """A basket that is frozen after its hold has ended may wait for a debit. The notice lets that
+    buy for 30 days. The buyer may also have left, so no units wait for her."""
+    ended = Cart.objects.filter(deadline_ms__range=(1, now_ms())).exclude(reference="")
+    frozen = ended.filter(basket__status=get_model("basket", "Basket").FROZEN)
+    for cart in frozen.select_related("basket"):
+        if isinstance(shop().show(cart.key), results.HeldCart):
+            continue
+        if shop().paying(cart.reference, slow=True):
+            shop().release(cart.key, user_of(cart.basket))
+        ended.filter(pk=cart.pk).update(deadline_ms=0)
 
 
 def release(key: str, user: str, basket: int | None = None) -> None:
@@ -149,8 +164,13 @@ def shrink(cart: Cart) -> None:
             if shop().release(cart.key, user_of(cart.basket)):
                 row.update(items={})
         elif held := shop().hold(cart.key, user_of(cart.basket), items, deals=kept_deals):
-            rounds = deals.rounds_of(held)
-            row.update(items=items, reference=held.reference, reference_items=items, rounds=rounds)
+            row.update(
+                hold=held.order,
+                items=items,
+                reference=held.reference,
+                reference_items=items,
+                rounds=deals.rounds_of(held),
+            )
 
 
 def take_over(basket: Any, merged: Any) -> None:

@@ -32,6 +32,7 @@ class Cart(models.Model):
     key = models.CharField(max_length=64)
     hold = models.CharField(max_length=128, default="", db_default="")
     items = models.JSONField(default=dict, db_default={})
+    # 0 once Sluice has heard that its payment may be slow.
     deadline_ms = models.BigIntegerField(default=0, db_default=0)
     reference = models.CharField(max_length=64, default="", db_default="")
     # What the reference buys. During an upgrade, a worker of an earlier release changes only `items`.
@@ -53,6 +54,8 @@ class Sale(models.Model):
     # What a pending sale settles. One of an earlier release has neither.
     reference = models.CharField(max_length=64, default="", db_default="")
     payment = models.CharField(max_length=64, default="", db_default="")
+    # The shop has said that it will get no money for this order.
+    has_failed = models.BooleanField(default=False, db_default=False)
 
 
 class SoldLine(models.Model):

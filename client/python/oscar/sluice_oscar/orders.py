@@ -14,18 +14,20 @@ from sluice import shop as results
 
 from . import checkout, deals, door, refusals, stock
 from .client import client, shop
-from .models import Cart, Refund, Sale, SoldLine
+from .models import Cart, Drop, Refund, Sale, SoldLine
 from .refusals import Refused
-
-# A reference sells for a day after its hold by default. Near that end, an order holds anew.
-REFERENCE_MS = 23 * 3_600_000
 
 
 def may_capture(order: Any) -> bool:
     """Whether a placed order has its units. One from an outage gets them from the repair job."""
     if sale := Sale.objects.filter(order=order.pk).first():
-        return not sale.pending_user
+        return not sale.pending_user and not sale.has_failed
     return not Refund.objects.filter(paid=f"order {order.number}", basket=None).exists()
+
+
+def note_failed_payment(order: Any) -> None:
+    """Call it before you cancel an order that has brought no money, so that this is no return."""
+    Sale.objects.filter(order=order.pk).update(has_failed=True)
 
 
 def check_not_refunded(basket: Any) -> None:
@@ -34,9 +36,9 @@ def check_not_refunded(basket: Any) -> None:
 
 
 def sell(basket: Any, order: Any, request: Any) -> None:
-    """Call it in the transaction of the order, when its stock records are allocated and locked."""
+    """Call it in the transaction of the order, when its drops are allocated and locked."""
     check_not_refunded(basket)
-    lines = order.lines.select_related("stockrecord")
+    lines = basket.all_lines()
     drops = checkout.drops_of(lines)
     asked = deals.wanted(lines, drops)
     if not drops:
@@ -49,7 +51,6 @@ def sell(basket: Any, order: Any, request: Any) -> None:
         SoldLine(
             sale=sale,
             drop=drop,
-            line=line,
             quantity=line.quantity,
             deal=asked.get(drop.sku, ""),
             round=rounds.get(drop.sku),
@@ -63,6 +64,30 @@ def sell(basket: Any, order: Any, request: Any) -> None:
         if not _may_be_paid(basket):
             raise Refused(refusals.try_again()) from error
     Cart.objects.filter(basket=basket.pk).update(items={}, turn_ends_ms=0)
+
+
+def link_lines(order: Any) -> None:
+    """`sell` has had only the lines of the basket, which the shop may split for its order."""
+    early = SoldLine.objects.filter(sale__order=order.pk)
+    by_record = {it.drop.stockrecord_id: it for it in early.select_related("drop")}
+    early.delete()
+    for line in order.lines.filter(stockrecord__in=by_record):
+        sold = by_record[line.stockrecord_id]
+        sold.pk = None
+        sold.line = line
+        sold.quantity = line.quantity
+        sold.save()
+
+
+def check_former_drops(basket: Any) -> None:
+    """Call it after the allocation. Oscar may have sold the units of a hold since the hand-back."""
+    former = Drop.objects.filter(
+        is_active=False,
+        sku__in=checkout.cart_of(basket).reference_items,
+        stockrecord__in=[line.stockrecord_id for line in basket.all_lines()],
+    )
+    if any(stock.lock(drop.stockrecord_id).net_stock_level < 0 for drop in former):
+        raise Refused
 
 
 def refuse(basket: Any, order: Any, refused: Refused) -> str:
@@ -112,12 +137,11 @@ def _begin_sale(basket: Any, order: Any, items: Counter[str], asked: dict[str, s
     if not cart.items and checkout.has_sale(cart.key):
         # The shop has opened the basket of an earlier order again.
         cart = Cart(key=checkout.new_key(basket))
-    is_recent = checkout.now_ms() < cart.deadline_ms + REFERENCE_MS
     is_same = cart.reference_items == items and not deals.lacking(asked, cart.rounds)
     fields = {
         "order": order,
         "pending_user": checkout.user_of(basket),
-        "reference": cart.reference if is_recent and is_same else "",
+        "reference": cart.reference if is_same else "",
         "payment": checkout.payment_of(basket.pk),
     }
     sale, is_new = Sale.objects.get_or_create(hold=cart.key, defaults=fields)
@@ -140,7 +164,7 @@ def _confirm(pending: Sale, ticket: str | None) -> None:
             reason = refusals.shortage(left, items[drop.sku])
             raise Refused(refusals.no_longer_available(titles[drop.sku], reason))
     sold = _settle(pending, items, ticket, titles)
-    owner = {"order_id": pending.order_id}
+    owner = {"order_id": pending.order_id, "has_failed": pending.has_failed}
     sale, is_new = Sale.objects.get_or_create(hold=sold, defaults=owner)
     if not is_new:
         raise Refused
@@ -151,7 +175,7 @@ def _confirm(pending: Sale, ticket: str | None) -> None:
 def _settle(pending: Sale, items: Counter[str], ticket: str | None, titles: dict[str, str]) -> str:
     """Returns the id of the sold order."""
     payment = pending.payment or f"order-{pending.order_id}"
-    result = shop().settle(pending.reference, payment) if pending.reference else None
+    result = shop().settle(pending.reference, payment) if _can_sell(pending) else None
     # After `Unknown`, the shop's tables still know that this payment has no order and no refund.
     if result is None or isinstance(result, results.Unknown):
         asked = dict(pending.soldline_set.exclude(deal="").values_list("drop__sku", "deal"))
@@ -164,6 +188,19 @@ def _settle(pending: Sale, items: Counter[str], ticket: str | None, titles: dict
         case results.Unknown(reason):
             raise sluice.OutcomeUnknown(f"Sluice cannot decide the payment {payment}: {reason}")
     raise Refused
+
+
+def _can_sell(pending: Sale) -> bool:
+    """A reference lasts as long as Sluice knows its hold. Later, a settle would be a refund."""
+    if not pending.reference:
+        return False
+    cart = Cart.objects.filter(basket__order=pending.order_id, reference=pending.reference).first()
+    try:
+        return cart is None or client().show_order(cart.hold) is not None
+    except sluice.Rejected as error:
+        if error.answer.status != "maybe_forgotten":
+            raise
+        return False
 
 
 def _confirm_without_reference(pending: Sale, items: Counter[str]) -> str | None:

@@ -110,8 +110,14 @@ class CheckoutSessionMixin(Mixin):
 
 class OrderCreator(Mixin):
     def create_order_model(self, user: Any, basket: Any, *arguments: Any, **options: Any) -> Any:
+        """The first step in the transaction of the order. Oscar next locks vouchers, offers and
+        stock records, which other orders need. So the wait for Sluice comes before that."""
         self._order = super().create_order_model(user, basket, *arguments, **options)
         self._basket, self._lines_left = basket, len(basket.all_lines())
+        self._drops = checkout.drops_of(basket.all_lines())
+        for line in sorted(self._drops, key=lambda it: it.stockrecord_id):
+            super().update_stock_records(line)
+        orders.sell(basket, self._order, self._request)
         return self._order
 
     def place_order(self, *arguments: Any, **options: Any) -> Any:
@@ -126,10 +132,12 @@ class OrderCreator(Mixin):
 
     def update_stock_records(self, line: Any) -> None:
         """Its last call is the last step in the transaction of the order."""
-        super().update_stock_records(line)
+        if line not in self._drops:
+            super().update_stock_records(line)
         self._lines_left -= 1
         if self._lines_left == 0:
-            orders.sell(self._basket, self._order, self._request)
+            orders.check_former_drops(self._basket)
+            orders.link_lines(self._order)
 
 
 def _next_step(request: Any, refused: Refused) -> Any:

@@ -73,6 +73,8 @@ def no_longer_available(title: str, reason: str) -> str:
 def _sentence(
     result: results.Refused, item: results.RefusedItem | results.Refused, title: str, quantity: int
 ) -> str:
+    if result.unpaid_cart:
+        return f"{title}: {result.message}"
     match item:
         case results.RefusedItem(reason="insufficient" | "sold_out", free=free):
             return no_longer_available(title, shortage(free or 0, quantity))

@@ -25,6 +25,10 @@ def repair_all() -> Findings:
                 orders.finish(sale.hold)
         except (sluice.SluiceError, OperationalError) as error:
             yield f"{sale.hold}: not confirmed yet: {error}", True
+    try:
+        checkout.announce_slow_payments()
+    except sluice.SluiceError as error:
+        yield f"the frozen baskets: not checked: {error}", True
     for drop in Drop.objects.order_by("sku"):
         try:
             yield from ((f"{drop.sku}: {finding}", is_open) for finding, is_open in repair(drop))
@@ -61,7 +65,7 @@ def _compare_sales(drop: Drop, sold_before: int) -> Findings:
                 awaited += sold.quantity or 0
                 yield f"{hold} is sold, and waits for its order", False
             elif sale.order_id is None:
-                status = returns.take_back(hold, "no-order")
+                status = returns.take_back(hold, "no-order", has_failed=True)
                 yield f"{hold} was sold without an order; its return: {status}", status != "done"
 
     product = client().show_product(drop.sku)

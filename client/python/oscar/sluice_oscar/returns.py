@@ -44,16 +44,26 @@ def give_back(drop: Drop) -> Iterator[str]:
 
 
 def take_back(
-    hold: str, key: str, items: dict[str, int] | None = None, write_off: bool = False
+    hold: str,
+    key: str,
+    items: dict[str, int] | None = None,
+    write_off: bool = False,
+    has_failed: bool = False,
 ) -> str:
-    """Returns units once for each key. Its result is `done`, or the reason of the refusal."""
+    """Returns units once for each key, or all if the payment has failed. Its result is `done`, or
+    the reason of the refusal."""
     match shop().show(hold.rpartition("#")[0]):
-        case PaidCart(str(reference), str(), order) if order == hold:
-            # `return_once` has the same id, so a worker of an earlier release only repeats this.
-            id = f"{hold}/{key}/1"
-            result = shop().take_back(reference, items=items, id=id, write_off=write_off)
-            return result.reason if isinstance(result, Refused) else "done"
-    return client().return_once(hold, key, items=items, write_off=write_off).status
+        case PaidCart(str(reference), str(payment), order) if order == hold:
+            if has_failed:
+                result = shop().take_back(reference, failed_payment=payment, write_off=write_off)
+            else:
+                # `return_once` has the same id, so a worker of an earlier release only repeats it.
+                id = f"{hold}/{key}/1"
+                result = shop().take_back(reference, items=items, id=id, write_off=write_off)
+            status = result.reason if isinstance(result, Refused) else "done"
+        case _:
+            status = client().return_once(hold, key, items=items, write_off=write_off).status
+    return "done" if has_failed and status == "not_sold" else status
 
 
 def _return(sold: SoldLine) -> str:
@@ -61,7 +71,7 @@ def _return(sold: SoldLine) -> str:
     items = {sold.drop.sku: sold.quantity}
     write_off = sold.state == State.RETURNED
     try:
-        return take_back(sold.sale_id, key, items, write_off)
+        return take_back(sold.sale_id, key, items, write_off, sold.sale.has_failed)
     except sluice.Rejected as error:
         if error.answer.status != "maybe_forgotten":
             raise

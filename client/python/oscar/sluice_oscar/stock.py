@@ -27,7 +27,7 @@ class Units(NamedTuple):
 
 
 def hand_over(stockrecord: Any) -> None:
-    """The lock waits for the orders that have not seen the drop, so `follow` counts them."""
+    """An order that is being placed and has not seen the drop counts as another channel."""
     if connection.vendor != "postgresql":
         reason = _("Sluice needs the row locks of PostgreSQL, but this shop uses %s.")
         raise ValidationError(reason % connection.display_name)
@@ -96,20 +96,26 @@ def _due_stock(drop: Drop) -> int:
 
 def offer_of(record: Any) -> tuple[str, sluice.Availability] | None:
     """The name of a drop and what it offers, if this is known. A process asks once a second."""
-    return _offers_at(int(time.monotonic())).get((record.pk, record.net_stock_level))
+    second = int(time.monotonic())
+    sku = _drops_at(second).get((record.pk, record.net_stock_level))
+    if sku and (offer := _offers_at(second).get(sku)):
+        return sku, offer
+    return None
 
 
 @lru_cache(maxsize=1)
-def _offers_at(_second: int) -> dict[tuple[int, int], tuple[str, sluice.Availability]]:
+def _drops_at(_second: int) -> dict[tuple[int, int], str]:
     """The key has Oscar's number, so that an old answer does not hide a restock."""
     drops = Drop.objects.filter(is_active=True).select_related("stockrecord")
-    keys = {it.sku: (it.stockrecord_id, it.stockrecord.net_stock_level) for it in drops}
-    offers = {}
+    return {(it.stockrecord_id, it.stockrecord.net_stock_level): it.sku for it in drops}
+
+
+@lru_cache(maxsize=1)
+def _offers_at(_second: int) -> dict[str, sluice.Availability]:
     with suppress(sluice.SluiceError):
-        for it in client().list_products(timeout=PAGE_TIMEOUT_SECONDS) if keys else ():
-            if it.product in keys and not it.retired:
-                offers[keys[it.product]] = it.product, it.offer or _own_offer(it)
-    return offers
+        products = client().list_products(timeout=PAGE_TIMEOUT_SECONDS)
+        return {it.product: it.offer or _own_offer(it) for it in products if not it.retired}
+    return {}
 
 
 def _own_offer(product: sluice.Product) -> sluice.Availability:

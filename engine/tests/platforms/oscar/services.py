@@ -92,6 +92,21 @@ def may_capture(line: int) -> bool:
     return orders.may_capture(lines.get(pk=line).order)
 
 
+def note_failed_payment(line: int) -> None:
+    from sluice_oscar import orders
+
+    orders.note_failed_payment(lines.get(pk=line).order)
+
+
+def offer_discount() -> None:
+    """Each order then changes the row of this offer."""
+    goods = get_model("offer", "Range").objects.create(name="All", includes_all_products=True)
+    condition = get_model("offer", "Condition").objects.create(range=goods, type="Count", value=1)
+    benefit = get_model("offer", "Benefit").objects.create(range=goods, type="Percentage", value=10)
+    offers = get_model("offer", "ConditionalOffer").objects
+    offers.create(name="Ten", offer_type="Site", condition=condition, benefit=benefit)
+
+
 def offer_deals(sku: str, drops: list[str]) -> None:
     group, _ = get_model("catalogue", "AttributeOptionGroup").objects.get_or_create(name="Deals")
     options = get_model("catalogue", "Option").objects
