@@ -7,10 +7,11 @@ import time
 from typing import TYPE_CHECKING
 
 import twins
+import vendure_payers
 from link import Link
 from payment_service import WEBHOOK_SECRET
 from shops import pages_are_current, refusal
-from world import DROP, ORDINARY, servers, until
+from world import DROP, ORDINARY, returns_of, servers, until
 
 if TYPE_CHECKING:
     from vendure_shop import VendureBuyer, VendureShop
@@ -230,8 +231,11 @@ async def a_payment_whose_worker_has_died_is_not_taken_again(case: Case) -> None
     await case.shop.rows("""UPDATE sluice_cart SET "payingUntil" = NULL""")
     assert f"the payment {intent} has no order" in await case.shop.repair()
     await case.has(2, 0, 0)
+    assert await returns_of(case.node, case.sku) == ["failed"]
+    # Staff may have refunded it since, so it buys nothing.
     await case.charge(intent)
-    await case.has(1, 0, 1)
+    await case.refund(intent, 1690)
+    await case.has(2, 0, 0)
 
 
 async def a_hold_of_an_older_plug_in_is_paid_late_in_a_pause(case: Case) -> None:
@@ -339,6 +343,7 @@ async def a_shop_allocates_before_the_payment(case: Case) -> None:
     await buyer.set_quantity(2)
     await buyer.pay()
     await case.has(3, 0, 2)
+    assert await returns_of(case.node, case.sku) == ["failed"]
 
 
 async def twins_agree_under_the_shops_own_rules(case: Case) -> None:
@@ -373,6 +378,12 @@ CASES = [
         waiting_orders_get_only_what_a_former_drop_has_left,
         a_login_from_a_refused_cart_keeps_the_hold,
         a_login_from_an_expired_cart_keeps_the_units_and_the_charge,
+        vendure_payers.a_payment_stays_with_its_guest_after_a_login,
+        vendure_payers.a_buyer_who_logs_in_on_the_payment_page_buys_as_a_customer,
+        vendure_payers.a_banned_customer_gets_a_refund_for_what_she_has_held_as_a_guest,
+        vendure_payers.a_buyer_reads_that_her_unpaid_cart_is_in_the_way,
+        vendure_payers.a_payment_after_the_hand_back_gets_only_free_units,
+        vendure_payers.other_goods_sell_while_an_order_waits_for_sluice,
         carts_and_pages_share_a_small_pool,
         a_channel_holds_only_its_own_units,
         a_card_is_charged_once_while_sluice_is_away,
@@ -383,6 +394,13 @@ CASES = [
         twins_agree_under_the_shops_own_rules,
     ),
     ({"SHOP_RULES": "Shipped"}, a_shop_allocates_long_after_the_payment),
+    (
+        {"SHOP_CAPTURE": "manual"},
+        vendure_payers.an_authorisation_outlasts_an_outage,
+        vendure_payers.a_failed_capture_is_no_return,
+    ),
+    # It comes last, because it sets the node's clock ahead.
+    ({}, vendure_payers.a_debit_after_the_retention_time_gets_its_order),
 ]
 
 

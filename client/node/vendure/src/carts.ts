@@ -132,14 +132,24 @@ export class SluiceCarts {
     else if (incoming.heldUntil) await rows.update({ orderId: existing.id }, { key: incoming.key });
   }
 
-  /** At a login, Vendure abandons the order of a guest who has given her name. A turn waits for her next order. */
+  /** At a login, Vendure abandons the order of a guest who has given her name. A turn or a payment may still need its hold. */
   async releaseAbandoned(ctx: RequestContext, orderId: ID): Promise<void> {
     const orders = this.connection.getRepository(ctx, Order);
     const order = await orders.findOne({ where: { id: orderId, active: true }, relations: { customer: { user: true } } });
     if (!order?.customer || order.customer.user) return;
     await this.locked(ctx, order, async (cart) => {
-      if (cart.order.state === "AddingItems" && !hasTurn(cart.row)) await this.release(cart);
+      if (cart.order.state === "AddingItems" && !hasTurn(cart.row) && !isPaying(cart.row)) await this.release(cart);
     });
+  }
+
+  /**
+   * Takes back a sale for which the shop keeps no money, so that nobody takes this for a return. Its cart is then open again.
+   * Returns false if the sale has no payment that could still fail.
+   */
+  async failPayment(hold: string): Promise<boolean> {
+    const sold = await this.shop.show(cartOf(hold));
+    if (sold.kind !== "paid_cart" || sold.order !== hold || !sold.reference || !sold.payment) return false;
+    return (await this.shop.takeBack(sold.reference, { failedPayment: sold.payment })).kind === "taken_back";
   }
 
   async itemsOf(ctx: RequestContext, order: Order, drops: "current" | "former" = "current"): Promise<DropItem[]> {
@@ -186,8 +196,8 @@ export class SluiceCarts {
   }
 
   /**
-   * A paid cart stays closed. So if its sale cannot serve these items, it is returned, and the order goes on
-   * with the carts `KEY~2`, `KEY~3` and so on. After a rollback, the next request finds the same ones.
+   * Gives up a sale that cannot serve these items. One without a payment is returned, and its cart stays closed. The
+   * order then goes on with the carts `KEY~2`, `KEY~3` and so on. After a rollback, the next request finds the same ones.
    */
   private async inOpenCart<T extends { kind: string }>(
     { ctx, row }: Cart,
@@ -202,6 +212,8 @@ export class SluiceCarts {
       if (sold.kind === "paid_cart") {
         const sale = await this.connection.getRepository(ctx, SluiceSale).findOneBy({ hold: sold.order });
         if (sale ? sale.orderId !== null : sold.returned.length === 0 && serves(sold.items, items)) return sold;
+        row.items = {};
+        if (await this.failPayment(sold.order)) continue;
         await this.client.returnOnce(sold.order, NO_ORDER);
       }
       const first = firstCartOf(cart);

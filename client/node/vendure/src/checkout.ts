@@ -25,6 +25,7 @@ export const PAYMENT_MS = Symbol("the time for a payment");
 @Injectable()
 export class SluiceCheckout {
   private readonly lockingWebhooks = new WeakSet<object>();
+  private readonly unansweredWebhooks = new WeakSet<object>();
 
   constructor(
     private readonly config: ConfigService,
@@ -84,7 +85,7 @@ export class SluiceCheckout {
 
   /** Before a payment, Vendure saves the order as it has read it. That must not undo a payment of another request. */
   async lockUnchanged(ctx: RequestContext, order: Order): Promise<Refusal> {
-    const webhook = isWebhook(ctx) && ctx.req?.headers["stripe-signature"] ? ctx.req : undefined;
+    const webhook = stripeWebhookOf(ctx);
     // After a refusal, Stripe's plug-in tries again on a second connection, which would wait for ever for the first.
     if (webhook && this.lockingWebhooks.has(webhook)) return NOT_AVAILABLE;
     return this.carts.locked(ctx, order, async (cart) => {
@@ -104,18 +105,25 @@ export class SluiceCheckout {
       if (!isPaid && !(await this.takesUnits(ctx, order, to))) {
         return to === "ArrangingPayment" && !isWebhook(ctx) ? this.hold(cart, "payment") : undefined;
       }
-      await this.stock.lock(ctx, order.lines.map((line) => line.productVariantId));
       const reason = await this.sell(cart, order.payments).catch(asUnavailable);
+      const webhook = stripeWebhookOf(ctx);
+      if (webhook && reason === UNAVAILABLE) this.unansweredWebhooks.add(webhook);
       if (reason && (to === "ArrangingPayment" || order.payments.length === 0)) {
         throw new Error(typeof reason === "string" ? reason : NOT_AVAILABLE);
       }
       if (reason) return this.postpone(cart, to, reason);
+      await this.stock.lock(ctx, order.lines.map((line) => line.productVariantId));
       cart.row.pending = null;
       isComplete = isPaid && sum(order.payments.map(paidAmount)) <= order.totalWithTax;
       return undefined;
     });
     if (isComplete) await this.connection.getRepository(ctx, SluiceCart).delete({ orderId: order.id });
     return refusal;
+  }
+
+  /** Stripe's plug-in voids an authorisation whose order has to wait. After an error, Stripe sends it again instead. */
+  checkAuthorisation(ctx: RequestContext): void {
+    if (ctx.req && this.unansweredWebhooks.has(ctx.req)) throw new Error("Sluice has not answered. Stripe will send the payment again.");
   }
 
   private async openTerms(item: DropItem): Promise<OnSale | Deal | undefined> {
@@ -141,18 +149,24 @@ export class SluiceCheckout {
     return isPlaced || stockAllocationStrategy.shouldAllocateStock(ctx, order.state, to, order);
   }
 
-  /** The stock levels must be locked, so that the repair job cannot give the sale up meanwhile. */
+  /** It locks the stock of the drops, so that the repair job cannot give the sale up. Other goods sell while it waits for Sluice. */
   private async sell(cart: Cart, payments: Payment[]): Promise<Refusal | FailedPayment> {
     const { ctx, order, items, row } = cart;
     if (await this.isSold(cart)) return undefined;
     // Another system may have read this refund from the events, and made it.
     const failed = row.pending?.failed;
     if (failed?.kind === "refund" && payments.some((it) => paidAmount(it) > 0 && idOf(it) === failed.payment)) return failed;
-    // Staff may end a drop while a paid order waits, and Vendure does not check its stock again.
-    const former = row.pending ? await this.carts.itemsOf(ctx, order, "former") : [];
-    const refusal = uncheckedDeal(cart) ?? (await this.availability.shortage({ ...cart, items: [...items, ...former] }));
+    // Staff may end a drop while a buyer pays, and Vendure does not check its stock again.
+    const former = (await this.carts.itemsOf(ctx, order, "former")).filter((it) => row.pending || it.product in row.items);
+    if (items.length === 0) await this.carts.release(cart);
+    const checked = [...items, ...former];
+    await this.stock.lock(ctx, checked.map((it) => it.variant.id));
+    const refusal = uncheckedDeal(cart) ?? (await this.availability.shortage({ ...cart, items: checked }));
     if (refusal) return refusal;
-    if (items.length === 0) return this.carts.release(cart).then(() => undefined);
+    if (items.length === 0) {
+      row.items = {};
+      return undefined;
+    }
     const sales = this.connection.getRepository(ctx, SluiceSale);
     const sale = await this.settling.decide(cart, payments);
     if (sale.kind === "refused") return messageOf(ctx, sale, items);
@@ -192,6 +206,10 @@ export class SluiceCheckout {
 /** The door's script for storefronts follows this header. */
 function leadToRoom({ req }: RequestContext, waitPath: string): void {
   if (req?.res && !req.res.headersSent) req.res.set("Sluice-Wait", waitPath).append("Access-Control-Expose-Headers", "Sluice-Wait");
+}
+
+function stripeWebhookOf(ctx: RequestContext): object | undefined {
+  return isWebhook(ctx) && ctx.req?.headers["stripe-signature"] ? ctx.req : undefined;
 }
 
 /** Payment plug-ins make such a context. If their transition is refused, they never store the payment. */

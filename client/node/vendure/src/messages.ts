@@ -22,6 +22,7 @@ const PASSING: Refused["reason"][] = ["changed", "limited", "queueing", "unknown
 
 export function messageOf(ctx: RequestContext, refused: Refused, items: { variant: ProductVariant; deal?: string | undefined }[]): string {
   if (refused.reason === "not_open" && refused.opensMs) return `This sale starts on ${new Date(refused.opensMs).toUTCString()}.`;
+  if (refused.unpaidCart) return refused.message;
   for (const { variant, deal } of items) {
     const failed = refused.items.find((it) => it.product === skuOf(variant));
     if (failed?.limit) return shortageOf(ctx, variant, `at most ${failed.limit} for each customer`);

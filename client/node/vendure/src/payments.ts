@@ -4,6 +4,7 @@ import { Injectable } from "@nestjs/common";
 import {
   ChannelService,
   ConfigService,
+  type ID,
   Logger,
   Order,
   OrderService,
@@ -15,7 +16,7 @@ import {
   TransactionalConnection,
 } from "@vendure/core";
 import { Shop } from "sluice-client";
-import { IsNull, Not } from "typeorm";
+import { IsNull, LessThan, Not } from "typeorm";
 import { lastHold, SluiceCarts } from "./carts.js";
 import { SluiceCart } from "./entities.js";
 import { NO_UNITS, PENDING, type Refusal } from "./messages.js";
@@ -60,6 +61,30 @@ export class SluicePayments {
   async cancel(ctx: RequestContext, order: Order, note: string): Promise<void> {
     await this.orders.addNoteToOrder(ctx, { id: order.id, note, isPublic: false });
     if (order.active) await this.orders.cancelOrder(ctx, { orderId: order.id });
+  }
+
+  /** Whether an order has ended without money, as after a failed capture. */
+  async isCancelledUnpaid(ctx: RequestContext, id: ID): Promise<boolean> {
+    const order = await this.connection.getRepository(ctx, Order).findOne({ where: { id, state: "Cancelled" }, relations: { payments: true } });
+    return order?.payments.every((it) => it.state === "Authorized" || UNPAID.includes(it.state)) ?? false;
+  }
+
+  /**
+   * A payment that has not arrived by the end of its hold may be a debit. The notice lets that buy for 30 days.
+   * The buyer may also have left, so no units wait for her.
+   */
+  async announceSlow(ctx: RequestContext): Promise<void> {
+    const rows = this.connection.getRepository(ctx, SluiceCart);
+    for (const { orderId } of await rows.findBy({ payingUntil: LessThan(new Date()) })) {
+      await this.carts.locked(ctx, new Order({ id: orderId }), async (cart) => {
+        const { cart: name, reference } = lastHold(cart.row);
+        if (reference && cart.order.active) {
+          if ((await this.shop.show(name)).kind === "held_cart") return;
+          if ((await this.shop.paying(reference, { slow: true })).kind === "kept") await this.carts.release(cart);
+        }
+        cart.row.payingUntil = null;
+      });
+    }
   }
 
   /** Names each payment without units, on every run until it is refunded or cancelled. */

@@ -4,9 +4,9 @@ import { Injectable } from "@nestjs/common";
 import { type ID, Logger, Order, type ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
 import { Client, Shop, SluiceError } from "sluice-client";
 import { LessThan, Like } from "typeorm";
-import { CART_PREFIX, cartOf, firstCartOf, NO_ORDER, userOf } from "./carts.js";
+import { CART_PREFIX, cartOf, firstCartOf, NO_ORDER, SluiceCarts, userOf } from "./carts.js";
 import { SluiceCart, SluiceSale } from "./entities.js";
-import { unsupported } from "./messages.js";
+import { asUnavailable, unsupported } from "./messages.js";
 import { SluicePayments } from "./payments.js";
 import { NO_PAYMENT } from "./settling.js";
 import { keptUnits, SluiceStock, skuOf } from "./stock.js";
@@ -19,6 +19,7 @@ export class SluiceRepair {
     private readonly connection: TransactionalConnection,
     private readonly client: Client,
     private readonly shop: Shop,
+    private readonly carts: SluiceCarts,
     private readonly stock: SluiceStock,
     private readonly payments: SluicePayments,
   ) {}
@@ -50,6 +51,7 @@ export class SluiceRepair {
       // Only now does Sluice have all the units that a paid order could get.
       await this.payments.finish(ctx, "cancel");
       findings.push(...(await this.payments.report(ctx)));
+      await this.payments.announceSlow(ctx).catch(asUnavailable);
     }
     for (const finding of findings) Logger.warn(finding, "Sluice");
     return findings;
@@ -59,6 +61,8 @@ export class SluiceRepair {
   private async giveBack(ctx: RequestContext, variant: ProductVariant, report: Report): Promise<void> {
     const items = [{ product: skuOf(variant), quantity: 1 }];
     for (const sale of (await this.stock.count(ctx, variant)).sales) {
+      const isUnpaid = sale.returned + sale.kept < sale.quantity && (await this.payments.isCancelledUnpaid(ctx, sale.orderId!));
+      if (isUnpaid) await this.carts.failPayment(sale.hold);
       for (let returned = sale.returned + 1; returned <= sale.quantity - sale.kept; returned++) {
         const key = `${variant.id}-${returned}`;
         let answer = await this.client.returnOnce(sale.hold, key, { items });
@@ -67,7 +71,8 @@ export class SluiceRepair {
           const order = await this.connection.getRepository(ctx, Order).findOneBy({ id: sale.orderId! });
           answer = await this.client.returnOnce(sale.hold, key, { items, user: order ? userOf(order) : "deleted" });
         }
-        if (!answer.ok) report(`Sluice has not taken back ${sale.hold}: ${answer.status}`);
+        const isBack = answer.ok || (isUnpaid && answer.status === "not_sold");
+        if (!isBack) report(`Sluice has not taken back ${sale.hold}: ${answer.status}`);
         const sales = this.connection.getRepository(ctx, SluiceSale);
         await sales.update({ id: sale.id, returned: LessThan(returned) }, { returned });
       }
@@ -87,8 +92,8 @@ export class SluiceRepair {
       if (ordered.has(hold) || Number(sold.returned) === sold.quantity || !hold.startsWith(CART_PREFIX)) continue;
       if (await this.disown(ctx, hold, variant.id)) {
         const cart = await this.shop.show(cartOf(hold));
-        const answer = await this.client.returnOnce(hold, NO_ORDER);
-        report(`${hold} was sold without an order; its return: ${answer.status}`);
+        const status = (await this.carts.failPayment(hold)) ? "done" : (await this.client.returnOnce(hold, NO_ORDER)).status;
+        report(`${hold} was sold without an order; its return: ${status}`);
         const payment = cart.kind === "paid_cart" && cart.payment;
         if (payment && !payment.startsWith(NO_PAYMENT)) report(`the payment ${payment} has no order: look for it at your provider`);
       }

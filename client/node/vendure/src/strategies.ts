@@ -56,6 +56,10 @@ const admitting: PaymentProcess<PaymentState> = {
   onTransitionStart: (from, to, data) => (from === "Created" ? injector.get(SluicePayments).admit(to, data) : undefined),
 };
 
+const repeating: PaymentProcess<PaymentState> = {
+  onTransitionEnd: (_, to, { ctx }) => (to === "Authorized" ? injector.get(SluiceCheckout).checkAuthorisation(ctx) : undefined),
+};
+
 /** No process may refuse a transition after its sale, not even that of a later plug-in. */
 export function decideLast(processes: unknown[]): void {
   processes.sort((a, b) => Number(a === deciding) - Number(b === deciding));
@@ -63,7 +67,7 @@ export function decideLast(processes: unknown[]): void {
 
 export function addStrategies({ orderOptions, paymentOptions, catalogOptions }: RuntimeVendureConfig): void {
   orderOptions.process = [preparing, ...orderOptions.process, deciding];
-  paymentOptions.process = [admitting, ...(paymentOptions.process ?? [])];
+  paymentOptions.process = [admitting, ...(paymentOptions.process ?? []), repeating];
   const shrink = (ctx: RequestContext, order: Order) => injector.get(EventBus).publish(new CartShrinksEvent(ctx, order));
   orderOptions.orderInterceptors = [...orderOptions.orderInterceptors, { willRemoveItemFromOrder: shrink }];
 

@@ -43,7 +43,8 @@ export class SluiceStripe {
     const signature: string | undefined = req.get("Stripe-Signature");
     const event: StripeEvent = signature ? JSON.parse(String(req.body)) : {};
     const isSlow = event.type === "payment_intent.processing";
-    const intent = isSlow || event.type === "payment_intent.succeeded" ? event.data?.object : undefined;
+    const isAuthorised = event.type === "payment_intent.amount_capturable_updated";
+    const intent = isSlow || isAuthorised || event.type === "payment_intent.succeeded" ? event.data?.object : undefined;
     const { channelToken, orderCode } = intent?.metadata ?? {};
     if (!signature || !intent || !channelToken || !orderCode) return handle();
     const outer = await this.contexts.create({ apiType: "admin", channelOrToken: channelToken });
@@ -62,7 +63,9 @@ export class SluiceStripe {
       row.payingUntil = new Date(Date.now() + RETRIES_MS);
       return false;
     });
-    if (isRepeat === undefined) return handle();
+    // Stripe's plug-in itself voids an authorisation that gets no order, and settles one that is captured.
+    if (isRepeat === undefined || isAuthorised) return handle();
+    if (await this.connection.getRepository(outer, Payment).existsBy({ ...charge, state: "Authorized" })) return handle();
     if (!isRepeat && known.code === orderCode) {
       await withoutResponse(res, handle).catch(async (error: unknown) => {
         if (!(await isStored(outer))) throw error;

@@ -11,7 +11,7 @@ function stripePlugin() {
     const { pathname, search } = new URL(url);
     return fetch(new URL(pathname + search, process.env.SHOP_PAYMENTS), request);
   };
-  return StripePlugin.init({ httpClient: Stripe.createFetchHttpClient(askMock) });
+  return StripePlugin.init({ captureMethod: process.env.SHOP_CAPTURE, httpClient: Stripe.createFetchHttpClient(askMock) });
 }
 
 let connection;
