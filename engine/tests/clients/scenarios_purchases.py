@@ -100,8 +100,7 @@ async def undo_nothing(stage: Stage, first: Client, second: Client, count: int) 
         await buyers.keep(last)
 
 
-@scenario(http_only=True)
-async def a_late_copy_of_a_hold_undoes_no_call_of_another_process(stage: Stage) -> None:
+async def send_late_copies(stage: Stage, count: int) -> None:
     for size in ("small", "large"):
         await stage.put(f"{stage.name}-{size}", stock=1000)
     with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
@@ -116,11 +115,19 @@ async def a_late_copy_of_a_hold_undoes_no_call_of_another_process(stage: Stage) 
     try:
         first, second = await stage.client(), Client(other, stage.name)
         await second.open("", nodes=[stage.nodes[0].http], **PATIENT)
-        # A call that is alone takes its own route, and several share a batch.
-        for count in (1, 8):
-            await undo_nothing(stage, first, second, count)
+        await undo_nothing(stage, first, second, count)
     finally:
         await kill(other.process)
+
+
+@scenario(http_only=True)
+async def a_late_copy_of_a_hold_undoes_no_call_of_another_process(stage: Stage) -> None:
+    await send_late_copies(stage, 1)
+
+
+@scenario(http_only=True)
+async def a_late_copy_of_a_batch_undoes_no_call_of_another_process(stage: Stage) -> None:
+    await send_late_copies(stage, 8)
 
 
 @scenario(http_only=True)
