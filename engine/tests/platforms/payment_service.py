@@ -55,7 +55,8 @@ class Account:
             "status": "requires_payment_method",
             "amount": int(form["amount"]),
             "amount_received": 0,
-            "currency": form["currency"],
+            # The shops of the releases name none.
+            "currency": form.get("currency", "eur"),
             "capture_method": form.get("capture_method", "automatic"),
             "metadata": {it[9:-1]: form[it] for it in form if it.startswith("metadata[")},
         }
