@@ -1,5 +1,6 @@
 package shop;
 
+import static java.lang.Boolean.TRUE;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.net.URLEncoder;
@@ -11,6 +12,8 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.stereotype.Service;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionTemplate;
+import sluice.client.Event;
+import sluice.client.EventKind;
 import sluice.client.Item;
 import sluice.shop.*;
 import sluice.spring.SluiceListener;
@@ -67,7 +70,10 @@ class Checkout {
             return "You have not paid yet.";
         }
         SettleResult result = shop.settle(payment.reference(), id);
-        if (result instanceof Sold) {
+        if (result instanceof Sold && payment.isRefunded()) {
+            shop.takeBack(payment.reference(), it -> it.payment(id).writeOff(true));
+            return "You have got your money back.";
+        } else if (result instanceof Sold) {
             if (!provider.capture(id)) {
                 shop.takeBack(payment.reference(), it -> it.failedPayment(id));
                 return "Sorry, your payment has failed. Please try again.";
@@ -82,15 +88,23 @@ class Checkout {
         return result.message();
     }
 
-    @SluiceListener(group = "shipping")
+    @SluiceListener(group = "shipping", kinds = {EventKind.CONFIRMED, EventKind.RETURNED})
     @Transactional
-    public void pack(ItemSold item) {
-        database.update("insert into parcels values (?, ?, ?, ?, ?) on conflict do nothing",
-                item.sequence(), item.payment(), item.user(), item.product(), item.quantity());
+    public void pack(Event event) {
+        if (TRUE.equals(event.drawn()) || TRUE.equals(event.trial())) {
+            return;
+        }
+        String order = Objects.toString(event.order(), event.id());
+        long units = event.kind() == EventKind.RETURNED ? -event.quantity() : event.quantity();
+        database.update("insert into parcels values (?, ?, ?, ?, ?, ?) on conflict do nothing",
+                event.sequence(), order, event.payment(), event.user(), event.product(), units);
     }
 
     public List<Map<String, Object>> paidParcels() {
-        return database.queryForList("select * from parcels natural join payments where state = 'captured'");
+        return database.queryForList("""
+                select min(payment) as payment, buyer, sku, sum(quantity) as quantity
+                from parcels group by order_id, buyer, sku having sum(quantity) > 0
+                and min(payment) in (select payment from payments where state = 'captured')""");
     }
 
     /** Only `unknown` can change, when staff have decided. */

@@ -13,12 +13,16 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicInteger;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Primary;
+import org.springframework.jdbc.core.JdbcTemplate;
 import sluice.client.Item;
 import sluice.shop.*;
 
@@ -40,6 +44,24 @@ class CheckoutTest {
         }
     }
 
+    /** A database that refuses a number of parcels. */
+    @Primary
+    static class Outage extends JdbcTemplate {
+        final AtomicInteger left = new AtomicInteger();
+
+        Outage(DataSource source) {
+            super(source);
+        }
+
+        @Override
+        public int update(String sql, Object... values) {
+            if (sql.contains("parcels") && left.getAndUpdate(it -> Math.max(it - 1, 0)) > 0) {
+                throw new IllegalStateException("the database is down");
+            }
+            return super.update(sql, values);
+        }
+    }
+
     /** Like Stripe, it refuses a known key with another amount. */
     static class Bank implements Provider {
         final Map<String, Long> amounts = new HashMap<>();
@@ -53,7 +75,7 @@ class CheckoutTest {
 
         @Override
         public Payment read(String id) {
-            return new Payment(id.substring(3), !states.containsKey(id));
+            return new Payment(id.substring(3), !states.containsKey(id), "refunded".equals(states.get(id)));
         }
 
         @Override
@@ -77,8 +99,9 @@ class CheckoutTest {
         var settings = List.of("--spring.datasource.hikari.auto-commit=false",
                 "--spring.main.lazy-initialization=true",
                 "--spring.sql.init.schema-locations=classpath:checkout.sql");
-        shop = Instance.start(
-                node.url(), "guide;MODE=PostgreSQL", settings, OwnBeans.class, Bank.class, Checkout.class);
+        shop = Instance.start(node.url(), "guide;MODE=PostgreSQL", settings,
+                OwnBeans.class, Outage.class, Bank.class, Checkout.class);
+        await(() -> node.client().showGroup("shipping").isPresent());
     }
 
     @AfterAll
@@ -96,6 +119,7 @@ class CheckoutTest {
                 payment_hold = "35m"
                 products.ID.stock = 5
                 products.ID-large.stock = 5
+                groups.shipping.accepts_exchanges = true
                 """.replace("ID", id));
     }
 
@@ -141,6 +165,46 @@ class CheckoutTest {
         pay(checkOut(id, 100), "lapsed");
         assertEquals(List.of(), paidParcels());
         assertEquals(5, node.client().showProduct(id).orElseThrow().free());
+    }
+
+    @Test
+    void anExchangeLeavesOneSizeAndAReturnNone() throws Exception {
+        pay(checkOut(id, 100), "authorised");
+        node.send("exchange", id + "#1", "--for", id + "-large", "--id", id + "-new");
+        assertEquals(List.of(id + "-large"), paidParcels());
+        node.send("return", id + "-new");
+        assertEquals(List.of(), paidParcels());
+    }
+
+    @Test
+    void anExchangeAfterATransferLeavesOneSize() throws Exception {
+        pay(checkOut(id, 100), "authorised");
+        node.send("transfer", id + "#1", "--to-user", id + "-friend", "--id", id + "-gift");
+        node.send("exchange", id + "-gift", "--for", id + "-large", "--id", id + "-new");
+        assertEquals(List.of(), paidParcels());
+        assertEquals(List.of(id + "-large"), paidParcelsOf(id + "-friend"));
+    }
+
+    @Test
+    void onlyTheRefundOfThePaymentThatHasBoughtStopsTheParcel() throws Exception {
+        var payments = List.of(checkOut(id, 100), checkOut(id, 90));
+        payments.forEach(payment -> pay(payment, "authorised"));
+        pay(payments.get(1), "refunded");
+        assertEquals(List.of(id), paidParcels());
+        pay(payments.get(0), "refunded");
+        assertEquals(List.of(), paidParcels());
+        var product = node.client().showProduct(id).orElseThrow();
+        assertEquals(List.of(4L, 0L), List.of(product.free(), product.sold()));
+    }
+
+    @Test
+    void aParcelOutlastsManyFailuresOfItsListener() throws Exception {
+        node.send("group", "create", "shipping", "--update", "--retry-delay=10ms", "--retry-delay-max=10ms");
+        var failures = shop.context().getBean(Outage.class);
+        failures.left.set(12);
+        pay(checkOut(id, 100), "authorised");
+        assertEquals(List.of(id), paidParcels());
+        assertEquals(0, failures.left.get());
     }
 
     @Test
@@ -221,8 +285,12 @@ class CheckoutTest {
     }
 
     private List<Object> paidParcels() throws Exception {
+        return paidParcelsOf(id);
+    }
+
+    private List<Object> paidParcelsOf(String buyer) throws Exception {
         await(() -> node.client().showGroup("shipping").filter(it -> it.cursor() == it.last()).isPresent());
-        return checkout.paidParcels().stream().filter(row -> row.get("buyer").equals(id))
+        return checkout.paidParcels().stream().filter(row -> row.get("buyer").equals(buyer))
                 .map(row -> row.get("sku")).toList();
     }
 }

@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import sluice.client.Client;
 import sluice.client.Item;
 import sluice.client.SluiceException;
@@ -58,10 +59,15 @@ record OldNode(Process process, String url, String nativeUrl, Client client, Pat
         run("apply", Files.writeString(folder.resolve("drop.toml"), drop).toString());
     }
 
+    /** For a command that asks a question. */
     void run(String... words) throws Exception {
+        send(Stream.concat(Stream.of(words), Stream.of("--yes")).toArray(String[]::new));
+    }
+
+    void send(String... words) throws Exception {
         var command = command(BINARY).redirectOutput(Redirect.DISCARD);
         command.command().addAll(List.of(words));
-        command.command().addAll(List.of("--yes", "--deadline=60s", "--server", nativeUrl));
+        command.command().addAll(List.of("--deadline=60s", "--server", nativeUrl));
         assertEquals(0, command.start().waitFor());
     }
 

@@ -2,8 +2,8 @@ package shop;
 
 /** Your payment provider. Each method can be repeated, and throws if it has no answer. */
 interface Provider {
-    /** A payment is open until the buyer's bank has authorised it. */
-    record Payment(String reference, boolean isOpen) {}
+    /** It is open until the buyer's bank has authorised it, and refunded if all its money has gone back. */
+    record Payment(String reference, boolean isOpen, boolean isRefunded) {}
 
     /** Returns the id of a payment with manual capture. The reference is also its idempotency key. */
     String create(String reference, long cents);

@@ -44,7 +44,7 @@ class Storefront {
 
         @Override
         public String create(String reference, long cents) {
-            String form = "amount=" + cents + "&metadata[reference]=" + reference;
+            String form = "amount=" + cents + "&currency=eur&metadata[reference]=" + reference;
             return http.post().uri("/payment_intents").header("Idempotency-Key", reference).body(form)
                     .retrieve().body(Intent.class).id();
         }
@@ -52,7 +52,8 @@ class Storefront {
         @Override
         public Payment read(String id) {
             Intent intent = http.get().uri("/payment_intents/{id}", id).retrieve().body(Intent.class);
-            return new Payment(intent.metadata().get("reference"), !intent.status().equals("succeeded"));
+            String reference = intent.metadata().get("reference");
+            return new Payment(reference, !intent.status().equals("succeeded"), false);
         }
 
         @Override
