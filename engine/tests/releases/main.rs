@@ -18,7 +18,6 @@ mod first_data;
 mod first_data_files;
 mod first_destinations;
 mod fourth_data;
-mod memory_limit;
 mod old_names;
 mod padded_ids;
 mod recorded;

@@ -100,11 +100,6 @@ impl RecordedNodes {
         self.opened.elapsed()
     }
 
-    /// Adds flags for the next start.
-    pub fn add_flags(&mut self, flags: [&str; 2]) {
-        self.launches.iter_mut().for_each(|launch| launch.flags.extend(flags.map(str::to_owned)));
-    }
-
     /// The address of the port `redis` or `http` of the first node.
     pub fn port_address(&self, name: &str) -> &str {
         self.processes[0].port_address(name)

@@ -88,13 +88,10 @@ fn to_toml(resolved: &ResolvedConfig) -> String {
 }
 
 fn memory_comment(limit: MemoryLimit) -> String {
-    let [whole, ledger, process] =
-        [limit.bytes, limit.ledger_bytes, limit.process_bytes].map(|bytes| bytes >> 20);
+    let [whole, ledger] = [limit.bytes, limit.ledger_bytes].map(|bytes| bytes >> 20);
     format!(
         "\n# The memory limit is {whole} MiB. `--memory-max off` switches it off.\n\
-        # Reservations get `Full` when the ledger needs {ledger} MiB. If the ledger is from\n\
-        # release 71fa258f, or far larger at the start, they get it when the\n\
-        # process needs {process} MiB.\n"
+        # Reservations get `Full` when the ledger needs {ledger} MiB.\n"
     )
 }
 

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use sluice_client::shop::{HoldResult, RefusalReason, Settlement};
-use sluice_client::{Cart, Client, Shop};
+use sluice_client::{Cart, Client, Reference, Shop};
 use sluice_launcher::ServerProcess;
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms};
 use sluice_protocol::request::ReservationIdItem;
@@ -163,6 +163,21 @@ async fn enter_carts(shop: &Shop, first: u64) -> bool {
     })
 }
 
+/// The references of those of 500 carts that are held. The others must get `full`.
+async fn hold_carts(shop: &Shop, first: u64) -> Vec<Reference> {
+    let mut holds = tokio::task::JoinSet::new();
+    for user in first + 1..=first + 500 {
+        let (shop, cart) = (shop.clone(), Cart::new(format!("c{user}"), user).item("SHOE", 1));
+        holds.spawn(async move { shop.hold(cart).await.unwrap() });
+    }
+    let reference = |result| match result {
+        HoldResult::Held { reference, .. } => Some(reference),
+        HoldResult::Refused(refusal) if refusal.reason == RefusalReason::Full => None,
+        other => panic!("{other:?}"),
+    };
+    holds.join_all().await.into_iter().filter_map(reference).collect()
+}
+
 mod thorough {
     use super::*;
 
@@ -234,30 +249,37 @@ mod thorough {
     }
 
     #[test]
-    fn a_sale_that_has_grown_without_the_limit_goes_on_while_the_process_fits() {
+    fn a_full_node_stays_full_after_its_payments_and_a_restart() {
         run(async {
-            let mut harness = ServerHarness::start(seed(), &["--memory-max", "off"]).await;
-            RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
-            let mut ids = (1..).step_by(FRAME_ITEMS as usize).map(|id| id..id + FRAME_ITEMS);
-            for (limit, frames) in [("off", 80), ("64MiB", 10), ("64MiB", 10)] {
+            let mut harness = ServerHarness::start(seed(), &["--memory-max", "64MiB"]).await;
+            let url = format!("sluice://{}", harness.launch.listen);
+            let client = Client::connect(&url).await.unwrap();
+            let client = client.with_deadline(Duration::from_secs(60));
+            assert!(client.put_product("SHOE", 1 << 30, TERMS).await.unwrap().is_done());
+            let shop = Shop::new(client);
+            let mut references = Vec::new();
+            while let more @ [_, ..] = &hold_carts(&shop, references.len() as u64).await[..] {
+                references.extend_from_slice(more);
+            }
+            for (half, unpaid) in (1..).zip(references.chunks(references.len().div_ceil(2))) {
+                for some in unpaid.chunks(1000) {
+                    let mut payments = tokio::task::JoinSet::new();
+                    for &reference in some {
+                        let (shop, id) = (shop.clone(), format!("cs_live_{reference:0>58}"));
+                        payments.spawn(async move { shop.settle(reference, &id).await });
+                    }
+                    let answers = payments.join_all().await;
+                    assert!(answers.iter().all(|it| matches!(it, Ok(Settlement::Sold { .. }))));
+                }
                 harness.kill();
-                let at =
-                    harness.launch.flags.iter().position(|flag| flag == "--memory-max").unwrap();
-                limit.clone_into(&mut harness.launch.flags[at + 1]);
                 harness.restart();
                 harness.wait_until_ready().await;
                 let node = harness.server.as_ref().unwrap();
-                for ids in ids.by_ref().take(frames) {
-                    assert_ne!(
-                        send(&[node], FrameKind::Reserve, ids).await,
-                        Status::Full,
-                        "{limit}"
-                    );
-                }
+                let ratio = || OnCall::default().metric(node, "sluice_memory_fill_ratio");
+                until("the measurement", async || ratio() >= 1.0).await;
+                assert!(hold_carts(&shop, half << 32).await.is_empty());
+                assert_peak_within(node, 64, "paid and started");
             }
-            let node = harness.server.as_ref().unwrap();
-            let next = ids.next().unwrap().start;
-            fill(&[node], FrameKind::Reserve, next, 64).await;
         });
     }
 

@@ -1,7 +1,7 @@
 //! Decides which frames get `Full` while memory is short. Like `Busy`, this answer says nothing
 //! about the stock or about an earlier attempt.
 
-use sluice_protocol::request::ReservationIdItem;
+use sluice_protocol::ReservationId;
 
 use super::Frontend;
 use crate::published::MemoryLevel;
@@ -31,9 +31,10 @@ impl Frontend {
             | MovePlaceToTier(_)
             | ClaimTicket(_)
             | ClaimItems(_) => true,
-            // An empty cart ends a hold.
+            // An empty cart ends a hold, and only an unknown one would add a record.
             HoldCart(items) | HoldPurchase(items) => {
-                is_exhausted || items.iter().any(|it| it.reserve.quantity() > 0)
+                items.iter().any(|it| it.reserve.quantity() > 0)
+                    || (is_exhausted && self.has_unknown_id(items.iter().map(|it| it.reserve.id())))
             }
 
             // Operators add little, so they may continue for longer.
@@ -46,16 +47,17 @@ impl Frontend {
             | SetCount(_)
             | SetStock(_)
             | Return(_)
-            | ReturnPurchase(_)
             | ReplaceOrder(_)
             | PutTier(_)
             | StageDrop(_)
             | CommitDrop(_)
             | AddBan(_) => is_exhausted,
             // An unknown id would become a tombstone.
-            Cancel(items) | Resolve(items) => is_exhausted && self.has_unknown_id(items),
-            // The buyer is paying or has paid, so these pass even if they add a record.
-            AnnouncePayment(_) | Settle(_) => false,
+            Cancel(items) | Resolve(items) => {
+                is_exhausted && self.has_unknown_id(items.iter().map(|it| it.id()))
+            }
+            // Money has moved or is about to, so these pass even if they add a record.
+            AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => false,
             // These writes need little or no new memory, or help to free some.
             Confirm(_)
             | Extend(_)
@@ -117,8 +119,8 @@ impl Frontend {
         }
     }
 
-    fn has_unknown_id(&self, items: &[ReservationIdItem]) -> bool {
+    fn has_unknown_id(&self, mut ids: impl Iterator<Item = ReservationId>) -> bool {
         let Some(keys) = &self.keys else { return false };
-        items.iter().any(|item| !self.published.may_know_id(keys, item.id()))
+        ids.any(|id| !self.published.may_know_id(keys, id))
     }
 }

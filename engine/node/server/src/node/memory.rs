@@ -7,9 +7,8 @@
 //! The size of the process cannot be the main measure, because it does not fall when records are
 //! freed. It only covers what the ledger does not count.
 //!
-//! A ledger that has grown without this rule is *exempt*: one from release 71fa258f, and one that
-//! is far beyond its fifth when it is loaded. A fifth would stop a sale that has fitted so far, so
-//! only the size of the process counts.
+//! Payments always pass, and their ids can take a full ledger beyond its fifth. So the size of a
+//! loaded ledger says nothing about its earlier limit, and the same rule holds after each start.
 
 use std::fs;
 
@@ -28,10 +27,6 @@ const LEDGER_DIVISOR: u64 = 5;
 const EXHAUSTED_RATIO: f64 = 1.1;
 /// The process counts as full at this part of the limit. The kernel needs the rest for sockets.
 const RESIDENT_RATIO_MAX: f64 = 0.85;
-/// No ledger reaches this ratio of its share under the limit, so a restart does not exempt it.
-const EXEMPT_RATIO: f64 = 1.15;
-/// Like [`RESIDENT_RATIO_MAX`], for an exempt ledger.
-const EXEMPT_RESIDENT_RATIO_MAX: f64 = 0.9;
 /// From the first of these ratios on, a leader forgets purchase records down to the second. Both
 /// are below the warning, so that old orders alone never cause it.
 const SHEDDING_RATIOS: (f64, f64) = (0.75, 0.7);
@@ -47,10 +42,8 @@ const GROWTH_PER_LOG_BYTE: u64 = 8;
 pub struct MemoryLimit {
     /// The whole limit.
     pub bytes: u64,
-    /// The share of a ledger that is not exempt.
+    /// The share of the ledger.
     pub ledger_bytes: u64,
-    /// The size of the process at which an exempt ledger is full.
-    pub process_bytes: u64,
 }
 
 impl MemoryLimit {
@@ -61,8 +54,7 @@ impl MemoryLimit {
             MemoryChoice::Off => return None,
             MemoryChoice::Bytes(bytes) => bytes,
         };
-        let process_bytes = (bytes as f64 * EXEMPT_RESIDENT_RATIO_MAX) as u64;
-        Some(Self { bytes, ledger_bytes: ledger_share(bytes), process_bytes })
+        Some(Self { bytes, ledger_bytes: ledger_share(bytes) })
     }
 }
 
@@ -114,13 +106,6 @@ pub(super) struct MemoryMeter {
     /// What the gate needs for a product. It exists only once, unlike the ledger.
     gate_bytes: u64,
     ledger_bytes: u64,
-    /// Memory of freed records, which the process keeps for new ones.
-    reusable_bytes: u64,
-    is_exempt: bool,
-    /// The number of snapshots that the node had received when it last loaded a ledger.
-    snapshots_received: Option<u64>,
-    /// The log index at which that ledger is complete. `None` after it was measured.
-    loaded_at: Option<u64>,
     /// The ledger is measured again when the node has written this many bytes to the log.
     due_at_log_bytes: u64,
     resident_bytes: Option<ResidentBytes>,
@@ -132,10 +117,6 @@ impl MemoryMeter {
             limit: MemoryLimit::of(config),
             gate_bytes: 512 + 128 * config.node.net_threads.next_power_of_two() as u64,
             ledger_bytes: 0,
-            reusable_bytes: 0,
-            is_exempt: false,
-            snapshots_received: None,
-            loaded_at: None,
             due_at_log_bytes: u64::MAX,
             resident_bytes: system().resident_bytes_reader(),
         }
@@ -159,27 +140,10 @@ impl MemoryMeter {
         metrics: &Metrics,
     ) {
         let Some(limit) = self.limit else { return };
-        self.reusable_bytes = totals.memory.reusable;
         self.ledger_bytes = totals.memory.total() - totals.memory.reusable
             + totals.products * self.gate_bytes / LEDGER_DIVISOR;
-        let is_oversized = self.is_just_loaded(replica)
-            && self.ledger_bytes as f64 >= limit.ledger_bytes as f64 * EXEMPT_RATIO;
-        if !self.is_exempt && (is_oversized || replica.ledger().is_older_than_names()) {
-            self.is_exempt = true;
-            tracing::warn!(
-                "the ledger has grown without this memory limit, so it may fill the process to {} \
-                MiB. Beyond {} MiB of ledger, a start or a snapshot from a peer may run out of \
-                memory",
-                limit.process_bytes >> 20,
-                limit.ledger_bytes >> 20
-            );
-        }
-        replica.shed_purchases(self.purchases_to_shed(limit, metrics));
-        let room = if self.is_exempt {
-            limit.process_bytes.saturating_sub(metrics.memory_resident_bytes.get())
-        } else {
-            limit.ledger_bytes.saturating_sub(self.ledger_bytes)
-        };
+        replica.shed_purchases(self.purchases_to_shed(limit));
+        let room = limit.ledger_bytes.saturating_sub(self.ledger_bytes);
         // Purchase records give way to new reservations.
         metrics.ledger_room_bytes.set(room + totals.folded_portions * FOLDED_PORTION_BYTES);
         let distance = room.max(limit.ledger_bytes / 32);
@@ -194,14 +158,9 @@ impl MemoryMeter {
     }
 
     /// The lines of purchase records whose memory new reservations need.
-    fn purchases_to_shed(&self, limit: MemoryLimit, metrics: &Metrics) -> u32 {
-        let resident = metrics.memory_resident_bytes.get();
-        let (used, most) = if self.is_exempt {
-            (resident.saturating_sub(self.reusable_bytes), limit.process_bytes)
-        } else {
-            (self.ledger_bytes, limit.ledger_bytes)
-        };
-        let ratio = used as f64 / most as f64;
+    fn purchases_to_shed(&self, limit: MemoryLimit) -> u32 {
+        let most = limit.ledger_bytes;
+        let ratio = self.ledger_bytes as f64 / most as f64;
         let (from, down_to) = SHEDDING_RATIOS;
         if ratio < from {
             return 0;
@@ -209,27 +168,13 @@ impl MemoryMeter {
         ((ratio - down_to) * most as f64 / FOLDED_PORTION_BYTES as f64) as u32
     }
 
-    /// True once after the node has replayed its log, and once after each snapshot from a peer.
-    fn is_just_loaded(&mut self, replica: &Replica) -> bool {
-        let status = replica.status();
-        let received = Some(status.snapshot_transfers.received);
-        if std::mem::replace(&mut self.snapshots_received, received) != received {
-            self.loaded_at = Some(status.last_index.max(status.incoming_snapshot));
-        }
-        self.loaded_at.take_if(|index| status.applied >= *index).is_some()
-    }
-
     /// Measures the process, updates the metrics, and returns the level of this node.
     pub(super) fn measure(&self, metrics: &Metrics) -> MemoryLevel {
         let resident = self.resident_bytes.as_ref().and_then(|read| read()).unwrap_or(0);
         metrics.memory_resident_bytes.set(resident);
         let Some(limit) = self.limit else { return MemoryLevel::Enough };
-        let ratio = if self.is_exempt {
-            resident.saturating_sub(self.reusable_bytes) as f64 / limit.process_bytes as f64
-        } else {
-            let of_ledger = self.ledger_bytes as f64 / limit.ledger_bytes as f64;
-            of_ledger.max(resident as f64 / (limit.bytes as f64 * RESIDENT_RATIO_MAX))
-        };
+        let of_ledger = self.ledger_bytes as f64 / limit.ledger_bytes as f64;
+        let ratio = of_ledger.max(resident as f64 / (limit.bytes as f64 * RESIDENT_RATIO_MAX));
         metrics.memory_limit_bytes.set(limit.bytes);
         metrics.memory_fill_ratio.set(ratio);
         match ratio {
