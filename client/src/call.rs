@@ -9,6 +9,7 @@ use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::payment::PurchaseReturnItem;
 use sluice_protocol::pool::TakeItem;
 use sluice_protocol::response::parse_items;
 use sluice_protocol::text::{TextFields, TextList};
@@ -87,19 +88,27 @@ impl CallRequest {
         if version < 6 && self.reports_failed_payment() {
             return false;
         }
-        if version < 6 {
-            self.remove_attempt();
+        if version < 7 && self.names_payment() {
+            return false;
+        }
+        if version < 7 {
+            self.fit_stamps(version);
         }
         version >= 2 || self.remove_texts()
     }
 
-    fn remove_attempt(&mut self) {
+    fn fit_stamps(&mut self, version: u8) {
         if matches!(self.operation, Operation::HoldPurchase | Operation::HoldPurchaseWithTicket) {
             // An item with a ticket starts like one without.
             let items = self.body.chunks_exact_mut(self.operation.declaration().item_len);
             let items = items.filter_map(|bytes| CartItem::mut_from_prefix(bytes).ok());
-            items.for_each(|(item, _)| item.forget_attempt());
+            items.for_each(|(item, _)| item.fit_to_version(version));
         }
+    }
+
+    fn names_payment(&self) -> bool {
+        self.operation == Operation::ReturnPurchase
+            && PurchaseReturnItem::ref_from_prefix(&self.body).is_ok_and(|it| it.0.names_payment())
     }
 
     fn reports_failed_payment(&self) -> bool {

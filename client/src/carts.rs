@@ -86,12 +86,16 @@ impl Client {
     }
 
     /// Gives each attempt a number, and gives up one whose outcome is unknown before it sends the
-    /// next. So no attempt can undo a later edit of the cart.
+    /// next. Each also names a tag of the cart. So no attempt can undo a later edit.
     async fn hold_in_attempts(&self, cart: &Cart) -> Result<CallReply, Error> {
         let deadline = Instant::now() + self.deadline;
-        let call_of =
-            |attempt| CartCall { cart, stamp: CartStamp::Attempt(attempt), confirms: false };
-        let mut attempts = call_of(1).new_attempts();
+        let call_of = |attempt, tag| CartCall {
+            cart,
+            stamp: CartStamp::Tagged { attempt, tag },
+            confirms: false,
+        };
+        let mut attempts = call_of(1, 0).new_attempts();
+        let mut tag = 0;
         let mut open = self.open_attempts().take(cart.first_id());
         let mut has_doubt = false;
         loop {
@@ -101,15 +105,25 @@ impl Client {
                 given_up.map_err(|error| if has_doubt { Error::Unanswered } else { error })?;
                 open.earlier.pop();
             }
-            let attempt = *open.present.insert(self.jitter().up_to(u64::MAX).max(1));
-            let make_request = |number| call_of(attempt).to_request(number);
+            let attempt = *open.present.insert(self.jitter().up_to(u32::MAX.into()).max(1));
+            let make_request = |number| call_of(attempt as u32, tag).to_request(number);
             let result = self.retry_until_final(make_request, &mut attempts, deadline).await;
             open.present = None;
-            if !std::mem::take(&mut attempts.must_give_up) {
-                return Ok(result?);
+            if std::mem::take(&mut attempts.must_give_up) {
+                open.earlier.push(attempt);
+                has_doubt = true;
+                continue;
             }
-            open.earlier.push(attempt);
-            has_doubt = true;
+            let reply = result?;
+            let Some(present) = reply.answer().and_then(|it| it.cart_tag()) else {
+                return Ok(reply);
+            };
+            if Instant::now() >= deadline {
+                return Err(Error::Unanswered);
+            }
+            tag = present;
+            // The next request is no retry, so its refusal needs no log entry.
+            attempts = call_of(1, tag).new_attempts();
         }
     }
 
@@ -169,6 +183,7 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
         details: found.details,
         reference: first.reference_in(id).filter(|_| cart.is_purchase),
         items: Vec::new(),
+        unpaid_cart: None,
         is_purchase: cart.is_purchase,
         waits: cart.waits,
     })

@@ -247,7 +247,7 @@ pub use sluice_protocol::line::{
     WishObstacle,
 };
 pub use sluice_protocol::payment::{
-    Reference, ReferenceError, RefundCause, RefundDue, UnknownCause,
+    PaymentState, Reference, ReferenceError, RefundCause, RefundDue, UnknownCause,
 };
 pub use sluice_protocol::replacement::ReplacementKind;
 pub use sluice_protocol::request::{ProductTerms, TermsChange};

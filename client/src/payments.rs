@@ -8,8 +8,8 @@
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::operation::RequestItems;
 pub use sluice_protocol::outcome::{PayingOutcome, SettleOutcome};
-use sluice_protocol::payment::{CartIdItem, PayingItem, Reference, SettleItem};
-use sluice_protocol::report::Report;
+use sluice_protocol::payment::{CartIdItem, PayingItem, PaymentState, Reference, SettleItem};
+use sluice_protocol::report::{Report, ReportStatus};
 use sluice_protocol::response::ReservationReply;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{Answer, ReservationKey};
@@ -33,6 +33,8 @@ pub struct SettleResult {
     pub order: Option<ReservationKey>,
     /// What has come back of it.
     pub details: OutcomeDetails,
+    /// The state of the payment. `None` if nothing was decided.
+    pub state: Option<PaymentState>,
 }
 
 /// What the read of a cart has found.
@@ -61,13 +63,19 @@ impl SettleResult {
             SettleOutcome::Sold { .. } => OutcomeDetails::from_answer(answer),
             _ => OutcomeDetails::default(),
         };
-        Ok(Self { outcome, order, details })
+        Ok(Self { outcome, order, details, state: PaymentState::of_settled(answer) })
     }
 
     /// The report, with the sentence for the buyer.
     pub fn report(&self) -> Report {
         let order = self.order.as_ref().map(ToString::to_string);
-        for_buyer(Report { order, ..self.details.add_to(self.outcome.report()) })
+        let report = Report { order, ..self.details.add_to(self.outcome.report()) };
+        let status = match self.state {
+            Some(PaymentState::Failed) => ReportStatus::Failed,
+            Some(PaymentState::Returned) => ReportStatus::Returned,
+            _ => report.status,
+        };
+        for_buyer(Report { status, is_success: status == ReportStatus::Sold, ..report })
     }
 }
 

@@ -263,7 +263,7 @@ pub(crate) trait IdempotentRequest {
         };
         let stamp = self.purchase_stamp();
         attempts.ends_when_full = stamp.is_some();
-        attempts.is_numbered = matches!(stamp, Some(CartStamp::Attempt(_)));
+        attempts.is_numbered = stamp.is_some_and(cart::has_attempt);
         attempts
     }
 

@@ -4,7 +4,7 @@
 //! here: sending the reads.
 
 use sluice_protocol::limits::STOCK_MAX;
-use sluice_protocol::payment::Reference;
+use sluice_protocol::payment::{PaymentState, Reference};
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::{
     LedgerPosition, ProductReply, ProductView, ReservationReply, ReservationView,
@@ -156,6 +156,8 @@ pub struct Reservation {
     pub quantity: u32,
     /// Those of the units that have come back.
     pub returned: u32,
+    /// What has become of the payment of a purchase. An older server does not say it.
+    pub payment_state: Option<PaymentState>,
     /// The application-defined reason of a cancellation.
     pub reason: u32,
     /// Why the request was refused, if the state is `Refused`. An older server does not say it.
@@ -184,6 +186,7 @@ impl Reservation {
             user: view.user,
             quantity: view.quantity,
             returned: reply.answer.numbers()[0] as u32,
+            payment_state: reply.answer.payment_state(),
             reason: view.reason,
             refusal: reply
                 .answer

@@ -10,14 +10,14 @@ use crate::request::RequestItem;
 use crate::response::{Answer, LedgerPosition};
 use crate::wire_type::layouts;
 
-/// The terms of a ban. With the default, the ban never ends and the user's holds stay.
+/// The terms of a ban. With the default, the ban never ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct BanTerms {
     /// When the ban ends, in ledger time, in milliseconds since 1970. 0 = never.
     pub until_ms: u64,
     /// A code that the shop defines. Holds that the ban cancels get it as their reason.
     pub reason: u32,
-    /// Whether the ledger cancels the holds of the user, so that they cannot be confirmed.
+    /// Whether the ledger cancels the holds of the user. Since ledger format 7, it always does.
     pub cancels_holds: bool,
 }
 
@@ -39,7 +39,7 @@ layouts! {
         /// A code that the shop defines.
         reason: U32,
         flags: U32 {
-            /// The ban cancels the holds of the user.
+            /// The ban cancels the holds of the user. Since ledger format 7, each ban does.
             const CANCELS_HOLDS: u32 = 1;
         },
     }

@@ -301,7 +301,12 @@ pub struct ReturnedUnits {
     pub is_unverified: bool,
     /// The exchange or the transfer in which they come back. No refund is due then.
     pub part_of: Option<ReplacementKind>,
+    /// Their payment has failed, so they were never bought. No refund is due either.
+    pub has_failed_payment: bool,
 }
+
+/// The bit in the detail of a return whose payment has failed.
+const HAS_FAILED_PAYMENT: u64 = 64;
 
 /// The bit in the detail of a return whose order was folded, but had a purchase record.
 const HAD_PURCHASE_RECORD: u64 = 8;
@@ -309,10 +314,14 @@ const HAD_PURCHASE_RECORD: u64 = 8;
 #[doc(hidden)]
 impl ReturnedUnits {
     pub fn new(item: &ReturnItem, order_line: u16) -> Self {
-        let is_written_off = item.writes_off();
-        let keeps_limit = item.keeps_limit();
-        let is_unverified = order_line == 0;
-        Self { is_written_off, keeps_limit, order_line, is_unverified, part_of: None }
+        Self {
+            is_written_off: item.writes_off(),
+            keeps_limit: item.keeps_limit(),
+            order_line,
+            is_unverified: order_line == 0,
+            part_of: None,
+            has_failed_payment: false,
+        }
     }
 
     pub fn from_detail(detail: u64) -> Self {
@@ -320,7 +329,8 @@ impl ReturnedUnits {
         let order_line = (detail >> 16) as u16;
         let is_unverified = order_line == 0 && detail & HAD_PURCHASE_RECORD == 0;
         let part_of = ReplacementKind::from_detail(detail);
-        Self { is_written_off, keeps_limit, order_line, is_unverified, part_of }
+        let has_failed_payment = detail & HAS_FAILED_PAYMENT != 0;
+        Self { is_written_off, keeps_limit, order_line, is_unverified, part_of, has_failed_payment }
     }
 
     pub fn detail(self) -> u64 {
@@ -328,6 +338,7 @@ impl ReturnedUnits {
         u64::from(self.order_line) << 16
             | self.part_of.map_or(0, ReplacementKind::detail)
             | if had_purchase_record { HAD_PURCHASE_RECORD } else { 0 }
+            | if self.has_failed_payment { HAS_FAILED_PAYMENT } else { 0 }
             | u64::from(self.keeps_limit) << 1
             | u64::from(self.is_written_off)
     }

@@ -51,6 +51,30 @@ pub enum CartStamp {
     /// A random number for this attempt of a purchase. After a resolve of its [`attempt_id`], the
     /// request no longer applies. It needs version 6 of the protocol.
     Attempt(u64),
+    /// An attempt that changes the cart only while this has the `tag`. A new cart has the tag 0,
+    /// and each accepted request gives it another. It needs version 7 of the protocol.
+    Tagged {
+        /// As in [`Self::Attempt`]. 0 = none.
+        attempt: u32,
+        /// What the last answer to this call has named, or else 0.
+        tag: u32,
+    },
+}
+
+impl CartStamp {
+    /// The number that stands for [`Self::Tagged`] in an item and in the log.
+    #[doc(hidden)]
+    #[inline]
+    pub fn pack(attempt: u32, tag: u32) -> u64 {
+        u64::from(tag) << u32::BITS | u64::from(attempt)
+    }
+
+    /// The attempt and the tag in the result of [`Self::pack`].
+    #[doc(hidden)]
+    #[inline]
+    pub fn unpack(number: u64) -> (u32, u32) {
+        (number as u32, (number >> u32::BITS) as u32)
+    }
 }
 
 /// The id that a client resolves to give an attempt up. Its high half is the text "attemp".
@@ -80,6 +104,9 @@ layouts! {
             const FLAG_WAIT: u8 = 4;
             /// Since version 6: the field `revision` has the number of an attempt instead.
             const FLAG_ATTEMPT: u8 = 8;
+            /// Since version 7: the lower half of `revision` has the number of an attempt, and the
+            /// upper half the tag that the cart must have.
+            const FLAG_TAGGED: u8 = 16;
         },
         reserved: [u8; 10] as WireForm::Reserved,
     }
@@ -102,6 +129,7 @@ impl CartItem {
             CartStamp::Revision(revision) => (revision, 0),
             CartStamp::SentUs(time_us) => (time_us, FLAG_SENT_US),
             CartStamp::Attempt(attempt) => (attempt, FLAG_ATTEMPT),
+            CartStamp::Tagged { attempt, tag } => (CartStamp::pack(attempt, tag), FLAG_TAGGED),
         };
         let revision = revision.into();
         Self { reserve, revision, hold_ms: hold_ms.into(), lines, flags, reserved: [0; 10] }
@@ -129,10 +157,14 @@ impl CartItem {
         self.flags & FLAG_WAIT != 0
     }
 
-    /// Removes the number of its attempt, for a server that lacks version 6.
+    /// Removes its tag and the number of its attempt, as far as this version lacks them.
     #[doc(hidden)]
-    pub fn forget_attempt(&mut self) {
-        if self.flags & FLAG_ATTEMPT != 0 {
+    pub fn fit_to_version(&mut self, version: u8) {
+        if let (CartStamp::Tagged { attempt, .. }, ..7) = (self.stamp(), version) {
+            self.revision = u64::from(attempt).into();
+            self.flags = self.flags & !FLAG_TAGGED | FLAG_ATTEMPT;
+        }
+        if version < 6 && self.flags & FLAG_ATTEMPT != 0 {
             self.revision = 0.into();
             self.flags &= !FLAG_ATTEMPT;
         }
@@ -141,6 +173,10 @@ impl CartItem {
     /// What orders this request among the others for its cart.
     pub fn stamp(&self) -> CartStamp {
         match self.revision.get() {
+            packed if self.flags & FLAG_TAGGED != 0 => {
+                let (attempt, tag) = CartStamp::unpack(packed);
+                CartStamp::Tagged { attempt, tag }
+            }
             0 => CartStamp::None,
             attempt if self.flags & FLAG_ATTEMPT != 0 => CartStamp::Attempt(attempt),
             time_us if self.flags & FLAG_SENT_US != 0 => CartStamp::SentUs(time_us),
@@ -191,6 +227,18 @@ impl Answer {
     /// becomes `a`. Nothing was done.
     pub fn cart_outdated(at: LedgerPosition, sent_us: u64) -> Self {
         Self::new(Status::IdConflict, at).with_numbers(sent_us, 0, 0)
+    }
+
+    /// The cart has another tag than the request has named. It becomes `a`. Nothing was done.
+    #[doc(hidden)]
+    pub fn other_tag(at: LedgerPosition, tag: u32) -> Self {
+        Self::new(Status::IdConflict, at).with_numbers(tag.into(), 0, 0).with_drop_flag(true)
+    }
+
+    /// The tag in [`Self::other_tag`].
+    #[doc(hidden)]
+    pub fn cart_tag(&self) -> Option<u32> {
+        self.has_drop_flag(Status::IdConflict).then(|| self.numbers()[0] as u32)
     }
 
     /// The hold was promised a longer time than the further goods allow. Nothing was done.

@@ -9,8 +9,10 @@ use zerocopy::little_endian::{U32, U64, U128};
 
 use crate::basket::ReturnedUnits;
 use crate::ids::{ProductId, ReservationId, UserId};
+use crate::payment::FAILED_PAYMENT_PREFIX;
 use crate::replacement_kind::ReplacementKind;
 use crate::status::byte_enum;
+use crate::text::Texts;
 use crate::wire_type::layouts;
 
 #[doc(hidden)]
@@ -247,6 +249,14 @@ impl Event {
     /// For a return: what happens to its units.
     pub fn returned(&self) -> Option<ReturnedUnits> {
         (self.kind == EventType::Returned).then(|| ReturnedUnits::from_detail(self.detail))
+    }
+
+    /// Whether this is the return of units whose payment has failed. No money is due for it.
+    pub fn has_failed_payment(&self, texts: &Texts) -> bool {
+        // An event from before ledger format 7 says it only in the id of its first item.
+        let has_id = texts.reference().is_some()
+            && texts.fields().id.starts_with(FAILED_PAYMENT_PREFIX.as_bytes());
+        self.returned().is_some_and(|units| units.has_failed_payment || has_id)
     }
 
     /// For a return or a confirm: the exchange or the transfer of which it is a part. No money is

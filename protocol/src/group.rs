@@ -74,7 +74,7 @@ impl Default for GroupSettings {
         Self {
             kinds: 0,
             products: [ProductId(0); GROUP_PRODUCTS_MAX],
-            attempts_max: 5,
+            attempts_max: 0,
             retry_delay_ms: 1_000,
             retry_delay_ms_max: 60_000,
             session_timeout_ms: 10_000,

@@ -99,6 +99,8 @@ causes! {
     CartOrders = (Reservation, 1, (u16::MAX - 1).into());
     /// The id of a payment is empty, too long, or no text.
     PaymentId = (Reservation, 1, PAYMENT_ID_MAX as u64);
+    /// The id of a return begins with `payment-failed:`, and no payment has failed, or the reverse.
+    FailedPaymentId = (Reservation, 15, 15);
     /// The absence that a line should forgive is too long.
     Absence = (TicketMs, 0, LINE_ABSENCE_MS_MAX.into());
     /// The join can come from a door that is too old for the settings of the drop.

@@ -130,7 +130,7 @@ pub use text::{
 pub const PROTOCOL_VERSION: u8 = 1;
 
 /// The newest version of the protocol. Later versions add texts, requests and kinds of events.
-pub const PROTOCOL_VERSION_MAX: u8 = 6;
+pub const PROTOCOL_VERSION_MAX: u8 = 7;
 
 /// The default port of a server for client connections.
 pub const DEFAULT_PORT: u16 = 7400;

@@ -20,6 +20,9 @@ pub const REASON_RELEASED: u32 = 4_000_000_007;
 /// For how long a reference can sell after its first notice of a slow payment: 30 days.
 pub const SLOW_PAYMENT_MS: u64 = 30 * 86_400_000;
 
+/// The `cause` in the event and in the repeated settle of a payment that has failed.
+pub const CAUSE_PAYMENT_FAILED: &str = "payment_failed";
+
 /// The start of the id with which a payment is reported as failed. Its reference follows.
 pub const FAILED_PAYMENT_PREFIX: &str = "payment-failed:";
 
@@ -52,6 +55,40 @@ byte_enum! {
         Evicted = 2,
         /// The cart was sold without the id of a payment.
         SoldWithoutId = 3,
+    }
+}
+
+byte_enum! {
+    /// What has become of a payment.
+    #[non_exhaustive]
+    PaymentState {
+        /// It has bought its cart, and units of this are still sold.
+        Sold = 1,
+        /// It has bought nothing, and must be refunded.
+        Refund = 2,
+        /// It had bought its cart, and the shop has reported since that the money did not come.
+        Failed = 3,
+        /// It has bought its cart, and all units have come back.
+        Returned = 4,
+        /// Staff must decide.
+        Unknown = 5,
+        /// It was announced as slow, and can still buy its cart.
+        UnderWay = 6,
+    }
+}
+
+impl PaymentState {
+    /// The state in the answer to a settle. `None` if nothing was decided.
+    #[inline]
+    pub fn of_settled(answer: &Answer) -> Option<Self> {
+        Some(match (answer.status()?, answer.state()) {
+            _ if answer.has_failed_payment() => Self::Failed,
+            _ if matches!(answer.order_returns(), Some((_, 0))) => Self::Returned,
+            (Status::Confirmed, _) | (Status::Already, ReservationState::Confirmed) => Self::Sold,
+            (Status::Cancelled, _) | (Status::Already, ReservationState::Cancelled) => Self::Refund,
+            (Status::Gap, _) => Self::Unknown,
+            _ => return None,
+        })
     }
 }
 
@@ -105,14 +142,18 @@ layouts! {
         cart: U128 => ReservationId,
     }
 
-    /// One line of the return of a purchase. Since version 6, a return of all units can have the
-    /// provider's id of a payment as its note. This payment has failed after its sale.
+    /// One line of the return of a purchase. Since version 6, its note can be the provider's id of
+    /// a payment. Without the flag, this has failed after its sale, and all units come back.
     pub struct PurchaseReturnItem: Debug, RequestItem {
         /// The line. Its order and its user are ignored.
         pub line: ReturnItem,
         /// The reference that the sold order has.
         pub reference: Reference,
-        reserved: [u8; 4] as WireForm::Reserved,
+        flags: u8 {
+            /// Since version 7: units come back only if the payment in the note has bought them.
+            const FLAG_NAMES_PAYMENT: u8 = 1;
+        },
+        reserved: [u8; 3] as WireForm::Reserved,
     }
 
     /// What the event of a refund has before the id of its payment.
@@ -160,7 +201,18 @@ impl CartIdItem {
 impl PurchaseReturnItem {
     /// Creates the item.
     pub fn new(line: ReturnItem, reference: Reference) -> Self {
-        Self { line, reference, reserved: [0; 4] }
+        Self { line, reference, flags: 0, reserved: [0; 3] }
+    }
+
+    /// Says whether the note is the payment that must have bought the units.
+    #[must_use]
+    pub fn naming_payment(self, names: bool) -> Self {
+        Self { flags: if names { FLAG_NAMES_PAYMENT } else { 0 }, ..self }
+    }
+
+    /// Whether the note is such a payment.
+    pub fn names_payment(&self) -> bool {
+        self.flags & FLAG_NAMES_PAYMENT != 0
     }
 
     /// What all lines of a return have in common.
@@ -231,6 +283,19 @@ impl Answer {
     #[doc(hidden)]
     pub fn has_failed_payment(&self) -> bool {
         self.has_drop_flag(Status::Already) && self.state() == ReservationState::Confirmed
+    }
+
+    /// Adds the state of its payment to the answer beside an item of a purchase.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_payment_state(self, state: Option<PaymentState>) -> Self {
+        self.with_payment_bits(state.map_or(0, |it| it as u8))
+    }
+
+    /// The state of [`Self::with_payment_state`].
+    #[doc(hidden)]
+    pub fn payment_state(&self) -> Option<PaymentState> {
+        PaymentState::from_byte(self.payment_bits())
     }
 
     /// The ledger cannot tell whether the payment has bought its cart. Nothing was done.

@@ -336,6 +336,12 @@ report_fields! {
     wait_path: String,
     /// The items of a purchase that is held, each with its drop.
     items: Vec<CartItemReport>,
+    /// The tag that the cart has now. Send the same request again with it.
+    tag: u64,
+    /// The name of the user's own unpaid cart that is in the way of the limit.
+    unpaid_cart: String,
+    /// What has become of the payment: `sold`, `returned`, `failed`, or `under_way` if it is slow.
+    payment_state: &'static str,
 }
 
 impl Report {

@@ -56,7 +56,8 @@ layouts! {
             /// revision of the cart.
             const FLAG_CART: u8 = 64;
             /// With `NotOpen`, the sale is paused. With `LimitReached`, the numbers count unpaid
-            /// holds. With a product or its refused return, it is a capacity.
+            /// holds. With a product or its refused return, it is a capacity. With `IdConflict`,
+            /// `a` is the tag of a cart. With a repeated sale, its payment has failed.
             const FLAG_OF_DROP: u8 = 128;
             /// In the answer to HoldPurchase, `c` is the end of the cart's turn, and no revision.
             const FLAG_TURN: u16 = 256;
@@ -64,6 +65,8 @@ layouts! {
             const BINDING_BITS: u16 = 3584;
             /// The answer is about the list in which carts wait.
             const FLAG_LIST: u16 = 4096;
+            /// Beside an item of a purchase, these three bits are the state of its payment.
+            const PAYMENT_BITS: u16 = 57344;
         },
         aux: U32,
         /// The answer is true at this log index. 0 if it says nothing about the ledger.
@@ -465,23 +468,6 @@ impl Answer {
     pub fn refused_field(&self) -> Option<(RefusedField, u64, u64, u64)> {
         let field = u8::try_from(self.aux.get()).ok().and_then(RefusedField::from_byte)?;
         Some((field, self.a.get(), self.b.get(), self.c.get()))
-    }
-}
-
-impl std::fmt::Debug for Answer {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.status() {
-            Some(status) => write!(f, "{status:?}")?,
-            None => write!(f, "Status({})", self.status)?,
-        }
-        if self.state() != ReservationState::None {
-            write!(f, "/{:?}", self.state())?;
-        }
-        if self.flags[0] != 0 {
-            write!(f, "/flags{}", self.flags[0])?;
-        }
-        let LedgerPosition { index, time_ms } = self.as_of();
-        write!(f, "@{index}t{time_ms}(aux {} a {} b {} c {})", self.aux, self.a, self.b, self.c)
     }
 }
 

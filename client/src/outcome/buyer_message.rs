@@ -10,6 +10,9 @@ use sluice_protocol::report::{ItemReport, NumberOrText, Report, ReportStatus as 
 use sluice_protocol::ticket::TicketFault;
 
 pub(crate) const PAID: &str = "This order is paid already.";
+pub(crate) const PAYMENT_FAILED: &str =
+    "Your payment has failed, so you have no order. Please try again.";
+pub(crate) const TAKEN_BACK: &str = "This order was taken back.";
 pub(crate) const NOT_HELD: &str = "Your items are no longer reserved.";
 pub(crate) const PAUSED: &str = "The sale is paused. Please try again later.";
 pub(crate) const NOT_OPEN: &str = "The sale has not started yet.";
@@ -51,11 +54,9 @@ pub(crate) fn waiting_sentence(has_place: bool) -> &'static str {
     }
 }
 
-pub(crate) fn sold_sentence(returned: u64, still_sold: u64, has_failed: bool) -> &'static str {
-    match (returned, still_sold) {
-        _ if has_failed => "Your payment has failed, so you have no order. Please try again.",
-        (0, _) => "Thank you. Your order is confirmed.",
-        (_, 0) => "This order was taken back.",
+pub(crate) fn sold_sentence(returned: u64) -> &'static str {
+    match returned {
+        0 => "Thank you. Your order is confirmed.",
         _ => "Your order is confirmed. A part of it was taken back.",
     }
 }
@@ -74,11 +75,9 @@ pub(crate) fn shortage_sentence(product: Option<&str>, free: u64, held: u64) -> 
 fn sentence(report: &Report) -> Cow<'static, str> {
     let asks_deal = causing_item(report).is_some_and(|item| item.asks_deal);
     Cow::Borrowed(match report.status {
-        Is::Sold => sold_sentence(
-            report.returned.unwrap_or(0),
-            report.returnable.unwrap_or(0),
-            report.cause == Some("payment_failed"),
-        ),
+        Is::Sold => sold_sentence(report.returned.unwrap_or(0)),
+        Is::Failed => PAYMENT_FAILED,
+        Is::Returned => TAKEN_BACK,
         Is::Paid | Is::Confirmed => PAID,
         Is::NotHeld | Is::Expired | Is::Cancelled => NOT_HELD,
         Is::Insufficient | Is::SoldOut => return shortage_of(report).into(),
@@ -151,6 +150,11 @@ fn shortage_of(report: &Report) -> String {
 fn limit_sentence(report: &Report) -> Cow<'static, str> {
     if report.unpaid_holds.is_some() {
         return "You have left too many orders of this sale unpaid.".into();
+    }
+    if report.unpaid_cart.is_some() {
+        return "You have another cart that is not paid yet. Please finish that one, or wait until it \
+                expires."
+            .into();
     }
     let Some(limit) = report.limit else { return "This order would exceed your limit.".into() };
     let holder = holder_of(report);

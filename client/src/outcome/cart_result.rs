@@ -1,5 +1,6 @@
 //! The outcome of a request for a cart, with the order that the cart has.
 
+use sluice_protocol::cart::split_cart_order_id;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::payment::Reference;
 use sluice_protocol::report::{CartItemReport, Report, ReportStatus};
@@ -55,12 +56,15 @@ pub struct CartResult<O> {
     /// The items of a purchase that is held.
     #[doc(hidden)]
     pub items: Vec<ShownItem>,
+    /// The name of the user's other cart, if that is unpaid and in the way of a limit.
+    #[doc(hidden)]
+    pub unpaid_cart: Option<String>,
     pub(crate) is_purchase: bool,
     pub(crate) waits: bool,
 }
 
 impl<O: Outcome> CartResult<O> {
-    /// Sets the items. `texts` gives the texts of the answer to each.
+    /// Sets the items, or the cart that is in the way. `texts` gives those of each answer.
     #[doc(hidden)]
     #[inline]
     pub fn with_items<'a>(mut self, cart: &Cart, texts: impl Fn(usize) -> TextFields<'a>) -> Self {
@@ -72,6 +76,8 @@ impl<O: Outcome> CartResult<O> {
                 round: DropRound::from_text(texts(nth).round),
             });
             self.items = items.collect();
+        } else if !self.failed_items.is_empty() {
+            self.unpaid_cart = split_cart_order_id(texts(0).id).map(|(name, _)| name.to_owned());
         }
         self
     }
@@ -99,6 +105,7 @@ impl<O: Outcome> CartResult<O> {
             }
             report.reference = self.reference.map(|reference| reference.to_string());
             report.turn_ends_ms = self.turn_ends_ms;
+            report.unpaid_cart.clone_from(&self.unpaid_cart);
             let item =
                 |it: &ShownItem| CartItemReport::new(as_named(&it.product), it.quantity, it.round);
             report.items = (!self.items.is_empty()).then(|| self.items.iter().map(item).collect());

@@ -112,8 +112,8 @@ impl Cart {
     }
 
     /// Names a number from 1 that your shop raises with each edit, and when the user changes. A
-    /// request with a lower one changes nothing. Without it, a `Shop` applies them as they arrive,
-    /// and `Client::hold_cart` orders them by the time of each call.
+    /// request with a lower one changes nothing. A `Shop` needs it only for calls that overlap in
+    /// time. Without it, `Client::hold_cart` orders requests by the time of each call.
     pub fn revision(self, revision: u64) -> Self {
         Self { stamp: CartStamp::Revision(revision), ..self }
     }
@@ -173,15 +173,27 @@ impl Cart {
     #[doc(hidden)]
     #[inline]
     pub fn set_attempt(&mut self, attempt: u64) {
-        if self.is_purchase && self.stamp == CartStamp::None {
-            self.stamp = CartStamp::Attempt(attempt);
+        match &mut self.stamp {
+            CartStamp::None if self.is_purchase => self.stamp = CartStamp::Attempt(attempt),
+            // A wider number could not be given up.
+            CartStamp::Tagged { attempt: own, .. } => *own = attempt.try_into().unwrap_or(0),
+            _ => {}
         }
     }
 
-    /// Whether it has such a number.
+    /// Lets a purchase without a revision change its cart only while this has the tag.
+    #[doc(hidden)]
+    #[inline]
+    pub fn set_tag(&mut self, tag: u32) {
+        if self.is_purchase && self.stamp == CartStamp::None {
+            self.stamp = CartStamp::Tagged { attempt: 0, tag };
+        }
+    }
+
+    /// Whether it has the number of an attempt.
     #[doc(hidden)]
     pub fn has_attempt(&self) -> bool {
-        matches!(self.stamp, CartStamp::Attempt(_))
+        has_attempt(self.stamp)
     }
 
     /// Selects the rules of `docs/reference/payments.md` for a hold.
@@ -246,6 +258,10 @@ impl Cart {
     pub(crate) fn order_id(&self, number: u16) -> ReservationKey {
         if number == 1 { self.first.clone() } else { cart_order_id(self.name(), number) }
     }
+}
+
+pub(super) fn has_attempt(stamp: CartStamp) -> bool {
+    matches!(stamp, CartStamp::Attempt(_) | CartStamp::Tagged { attempt: 1.., .. })
 }
 
 pub(crate) fn check_cart_name(name: &str) -> Result<(), Error> {

@@ -213,7 +213,9 @@ pub struct Return {
     id_origin: IdOrigin,
     order: ReservationKey,
     reference: Option<Reference>,
-    failed_payment: Option<String>,
+    /// The payment that must have bought the units, and whether it has failed since.
+    payment: Option<String>,
+    has_failed: bool,
     user: Option<UserKey>,
     pub(crate) items: Vec<(ProductKey, u32)>,
     writes_off: bool,
@@ -228,7 +230,8 @@ impl Return {
             id_origin: IdOrigin::Generated,
             order: order.into(),
             reference: None,
-            failed_payment: None,
+            payment: None,
+            has_failed: false,
             user: None,
             items: Vec::new(),
             writes_off: false,
@@ -244,6 +247,12 @@ impl Return {
         Self { reference: Some(reference), ..whole }
     }
 
+    /// Lets the return of a purchase change nothing unless this payment has bought it.
+    #[doc(hidden)]
+    pub fn for_payment(self, payment: Option<&str>) -> Self {
+        Self { payment: payment.map(str::to_owned), ..self }
+    }
+
     /// Says that this payment of the purchase has failed after its sale. Call it last, because it
     /// sets the id by which events and pages know the cause.
     #[doc(hidden)]
@@ -251,7 +260,7 @@ impl Return {
         let Some((payment, reference)) = payment.zip(self.reference) else { return self };
         // A sealed product refuses the first id for good.
         let variant = if self.writes_off { ":write-off" } else { "" };
-        Self { failed_payment: Some(payment.to_owned()), ..self }
+        Self { payment: Some(payment.to_owned()), has_failed: true, ..self }
             .with_id(format!("{FAILED_PAYMENT_PREFIX}{reference}{variant}"))
     }
 
@@ -281,7 +290,7 @@ impl Return {
         id_texts(&self.id)?;
         self.order.checked_bytes().map_err(invalid_text("order"))?;
         self.user.as_ref().map(user_texts).transpose()?;
-        self.failed_payment.as_deref().map(check_payment_id).transpose()?;
+        self.payment.as_deref().map(check_payment_id).transpose()?;
         match &self.items[..] {
             [] => Ok(()),
             // In the frame, this could mean all units.
@@ -311,7 +320,7 @@ impl IdempotentRequest for Return {
 
     fn texts(&self) -> TextFields<'_> {
         let user = bytes_of(self.user.as_ref().and_then(UserKey::text));
-        let note = bytes_of(self.failed_payment.as_deref());
+        let note = bytes_of(self.payment.as_deref());
         TextFields { user, id: bytes_of(self.id.text()), note, ..TextFields::NONE }
     }
 
@@ -325,7 +334,9 @@ impl IdempotentRequest for Return {
         let Some(reference) = self.reference else {
             return visit(RequestItems::Return(&lines.collect::<Vec<_>>()));
         };
-        let items: Vec<_> = lines.map(|line| PurchaseReturnItem::new(line, reference)).collect();
+        let names_payment = self.payment.is_some() && !self.has_failed;
+        let item = |line| PurchaseReturnItem::new(line, reference).naming_payment(names_payment);
+        let items: Vec<_> = lines.map(item).collect();
         visit(RequestItems::ReturnPurchase(&items))
     }
 

@@ -90,6 +90,8 @@ pub struct OrderMovement {
     pub payment: Option<String>,
     /// Whether it is a part of an exchange, for which no money is due.
     pub is_exchange: bool,
+    /// Whether the units have come back because their payment has failed. No money is due either.
+    pub payment_failed: bool,
 }
 
 impl Shop {
@@ -194,6 +196,7 @@ impl OrderMovement {
             reference: texts.reference(),
             payment: texts.payment().map(str::to_owned),
             is_exchange: event.part_of() == Some(ReplacementKind::Exchange),
+            payment_failed: event.has_failed_payment(texts),
         })
     }
 }

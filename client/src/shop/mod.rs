@@ -21,11 +21,13 @@ use self::refusal::rejection;
 pub use self::refusal::{ItemRefusal, RefusalReason, ShopRefusal};
 pub use self::results::{HoldResult, PayingResult, ReleaseResult, Settlement, ShownCart};
 pub use self::returns::{TakeBack, TakeBackResult};
-use crate::outcome::buyer_message::{NOT_HELD, PAID, sold_sentence, waiting_sentence};
+use crate::outcome::buyer_message::{
+    NOT_HELD, PAID, PAYMENT_FAILED, TAKEN_BACK, sold_sentence, waiting_sentence,
+};
 pub use crate::outcome::cart_result::ShownItem;
-use crate::outcome::{CartOutcome, CartResult, Outcome, OutcomeDetails};
+use crate::outcome::{CartOutcome, CartResult, Outcome};
 use crate::payments::{PayingOutcome, SettleOutcome, SettleResult};
-use crate::{BuyerKey, Cart, Client, Error, Reference, TraceParent};
+use crate::{BuyerKey, Cart, Client, Error, PaymentState, Reference, TraceParent};
 
 /// All that a checkout needs. Cloning it is cheap, and calls of many tasks share their frames.
 ///
@@ -124,17 +126,18 @@ impl Shop {
         payment: &str,
         keys: &[BuyerKey],
     ) -> Result<Settlement, Error> {
-        let SettleResult { outcome, order, details } =
+        let SettleResult { outcome, order, details, state } =
             self.client.settle_payment(reference, payment, keys, false).await?;
         Ok(match outcome {
             SettleOutcome::Sold { repeated, .. } => {
                 let order = order.ok_or(Error::Unanswered)?;
-                let OutcomeDetails { returned_units, still_sold_units, .. } = details;
-                let message =
-                    sold_sentence(returned_units, still_sold_units, details.has_failed_payment);
-                if returned_units > 0 && still_sold_units == 0 {
-                    return Ok(Settlement::Returned { order, message });
+                if state != Some(PaymentState::Sold) {
+                    let payment_failed = state == Some(PaymentState::Failed);
+                    let message = if payment_failed { PAYMENT_FAILED } else { TAKEN_BACK };
+                    return Ok(Settlement::Returned { order, payment_failed, message });
                 }
+                let returned_units = details.returned_units;
+                let message = sold_sentence(returned_units);
                 Settlement::Sold { order, repeated, returned_units, message }
             }
             SettleOutcome::Refund { refund_cause: reason, .. } => {
@@ -202,7 +205,9 @@ impl Shop {
             CartOutcome::SecretChanged { .. } | CartOutcome::Invalid(_) => {
                 return Err(rejection(&result.report()));
             }
-            CartOutcome::Emptied { .. } => return Err(Error::Unanswered),
+            CartOutcome::Emptied { .. } | CartOutcome::OtherTag { .. } => {
+                return Err(Error::Unanswered);
+            }
             _ => return Err(Error::Unanswered),
         })
     }

@@ -23,6 +23,8 @@ pub struct ShopRefusal {
     pub room: Option<String>,
     /// The path of this room at a door. Add `?to=` with the page to come back to.
     pub wait_path: Option<String>,
+    /// The name of the buyer's own unpaid cart, if that is in the way of a limit.
+    pub unpaid_cart: Option<String>,
 }
 
 /// An item that has caused a refusal.
@@ -102,8 +104,16 @@ impl ShopRefusal {
         let reason_of = |status: ReportStatus| status.name().parse().ok();
         let paused = report.paused.map(|_| RefusalReason::Paused);
         let reason = paused.or(reason_of(report.status)).ok_or_else(|| rejection(&report))?;
-        let Report { failed_items, message, opens_ms, retry_after_ms, room, wait_path, .. } =
-            report;
+        let Report {
+            failed_items,
+            message,
+            opens_ms,
+            retry_after_ms,
+            room,
+            wait_path,
+            unpaid_cart,
+            ..
+        } = report;
         let items = failed_items.into_iter().flatten().map(|item| {
             let binds = binding_of(&item);
             let product = match item.product {
@@ -126,6 +136,7 @@ impl ShopRefusal {
             retry_after_ms,
             room,
             wait_path,
+            unpaid_cart,
         })
     }
 }

@@ -114,6 +114,8 @@ pub enum Settlement {
     Returned {
         /// The id of the order, such as `cart-1#1`.
         order: ReservationKey,
+        /// Whether the payment has failed, so that the buyer gets no money back.
+        payment_failed: bool,
         /// A sentence for the buyer.
         message: &'static str,
     },

@@ -53,6 +53,12 @@ impl TakeBack {
         Self { failed_payment: Some(payment.to_owned()), ..Self::all(reference) }
     }
 
+    /// Takes the units back only if this payment has bought them. Name the payment whenever its
+    /// refund is the cause, because the provider also reports the refund of a second payment.
+    pub fn payment(self, payment: &str) -> Self {
+        Self { request: self.request.for_payment(Some(payment)), ..self }
+    }
+
     /// Replaces the id, which is `return:` and the reference for [`Self::all`]. The id of a failed
     /// payment stays.
     pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {

@@ -10,7 +10,7 @@ from sandbox import expect_error, wait_for
 
 # A file, an edit for sed, and words of the error.
 MISTAKES = [
-    ("shared/sluice.toml", "s/abandoned_after/abandon/", "stream.abandon"),
+    ("shared/sluice.toml", "s/memory_max/memory/", "limits.memory"),
     ("shared/sluice.toml", "s/backup.key/lost.key/", "lost.key"),
     ("shared/sluice.toml", "s|/var/lib/|/srv/|", "move the data first"),
     ("shared/hosts.toml", "s/^node/nodes/", "hosts.toml: nodes"),

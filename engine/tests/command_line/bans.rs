@@ -6,11 +6,11 @@ use sluice_testkit::site::Site;
 use crate::shop::TestShop;
 
 #[test]
-fn only_a_ban_with_cancel_ends_the_holds_of_its_user() {
+fn each_ban_ends_the_holds_of_its_user() {
     let shop = TestShop::start();
     shop.run("sluice product put 42 --stock 10");
     let reserve = |user| format!("sluice reserve 42 --user {user}");
-    let [kept, cancelled, sold] = [1, 2, 2].map(|user| shop.expect(&reserve(user), 0, "reserved"));
+    let [held, cancelled, sold] = [1, 2, 2].map(|user| shop.expect(&reserve(user), 0, "reserved"));
     let confirm = |reservation: &Value| format!("sluice confirm {}", reservation["id"]);
     shop.run(&confirm(&sold));
     shop.expect("sluice ban add 1 --until +1h --reason 3", 0, "banned");
@@ -18,7 +18,7 @@ fn only_a_ban_with_cancel_ends_the_holds_of_its_user() {
     assert_eq!(shop.expect("sluice ban show 2", 0, "banned")["since_index"], ban["index"]);
     let refusal = shop.expect(&reserve(1), 1, "banned");
     assert!(refusal["reason"] == 3 && refusal["until_ms"] != 0, "{refusal}");
-    shop.expect(&confirm(&kept), 0, "confirmed");
+    shop.expect(&confirm(&held), 1, "cancelled");
     let shown = shop.expect(&format!("sluice show {}", cancelled["id"]), 0, "reservation");
     assert_eq!((&shown["state"], &shown["reason"]), (&json!("cancelled"), &json!(4)));
     shop.expect(&confirm(&sold), 0, "confirmed");

@@ -152,7 +152,7 @@ fn a_purchase_is_held_settled_once_and_returned() {
         ("payment return REF TEE", 2, "usage", "--id"),
         ("payment return REF TEE --id R-1", 0, "done", "R-1"),
         ("payment return REF", 0, "done", "return:"),
-        ("payment settle REF pay-1", 0, "sold", "all its units have been returned"),
+        ("payment settle REF pay-1", 1, "returned", "all its units have been returned"),
         ("cart show C", 0, "paid", "pay-1"),
     ] {
         let command = format!("sluice {}", command.replace("REF", reference));

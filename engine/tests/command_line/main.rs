@@ -38,6 +38,7 @@ mod drop_interrupted;
 mod drop_status;
 mod dry_runs;
 mod explain;
+mod hand_back;
 mod http_tools;
 mod input_files;
 mod input_values;

@@ -349,6 +349,21 @@ fn the_status_of_a_drop_can_check_all_with_its_documented_roles() {
 }
 
 #[test]
+fn a_drop_is_handed_back_with_its_documented_roles() {
+    let node = NodeWithAccounts::start();
+    fs::write(node.directory.path().join("drop.toml"), DROP_FILE).unwrap();
+    for line in ["apply drop.toml", "drop start filed", "drop end filed --yes"] {
+        assert_eq!(node.run_as(OPERATE, line).0, 0, "{line}");
+    }
+    let line = "drop hand-back filed --yes";
+    for part in ["drop call-off", "product write-off"] {
+        node.assert_needs(documented_grants(part), line);
+    }
+    let (_, json) = node.run_as(documented_grants(line), line);
+    assert_eq!(json["products"][0]["new"], 1, "{json}");
+}
+
+#[test]
 fn only_an_operator_imports_from_redis() {
     let (node, redis) = (NodeWithAccounts::start(), free_address().unwrap());
     let line = format!("product import-redis {redis} --stock-key {{product}} --no-buyers");
@@ -376,6 +391,7 @@ fn each_command_that_needs_an_account_has_an_example() {
         .chain(TWO_ROLE_EXAMPLES)
         // These need more than a new node, so other tests run them.
         .chain(["door try", "resume", "payment decide", "product import-redis", "node rollout"])
+        .chain(["drop hand-back"])
         .map(|line| format!("{}-", line.replace(' ', "-")))
         .collect();
     let is_command = |page: &&String| pages.iter().filter(|p| p.starts_with(*page)).count() == 1;

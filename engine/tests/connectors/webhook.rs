@@ -62,7 +62,8 @@ impl Subject for WebhookSubject {
         let url = format!("--webhook={}", moving.unwrap_or_else(|| self.receiver.url()));
         let secret = format!("--webhook-secret-file={}", self.secret.path().display());
         let trust = authority.map(|file| format!("--webhook-trust={}", file.display()));
-        ["relay".into(), url, secret].into_iter().chain(trust).collect()
+        let statuses = "--dead-letter-status=400,422".into();
+        ["relay".into(), url, secret, statuses].into_iter().chain(trust).collect()
     }
 
     fn arrivals(&mut self) -> Arrivals {

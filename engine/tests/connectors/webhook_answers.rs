@@ -181,10 +181,15 @@ mod thorough {
         for rule in rules {
             let mut count = 1..;
             trial.answer(move |batch| rule(batch, count.next().unwrap()));
-            let mut relay = trial.start("--webhook-batch 1");
+            let mut relay = trial.start("--webhook-batch 1 --dead-letter-status 400");
             wait_for_text(&mut relay, "it answers", 4);
             relay.stop();
         }
+        // Some frameworks answer so if a handler throws.
+        trial.answer(|batch| if batch.is_empty() { 204 } else { 422 });
+        let mut relay = trial.start("--webhook-batch 1");
+        wait_for_text(&mut relay, "it answers 422", 4);
+        relay.stop();
         trial.answer(|_| 204);
         trial.finish(&mut trial.start(""), &[]);
     }

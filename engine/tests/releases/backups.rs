@@ -9,7 +9,9 @@ use sluice_testkit::harness::run;
 use sluice_testkit::site::OperatorSite;
 
 use crate::first_data_files::contents;
-use crate::recorded::{WITH_PURCHASES, assert_subset, json_lines, path, read, unpack};
+use crate::recorded::{
+    WITH_PURCHASES, assert_subset, bring_up_to_date, json_lines, path, read, unpack,
+};
 
 #[test]
 fn a_backup_of_format_1_opens_whole() {
@@ -108,11 +110,15 @@ fn continue_purchases(site: &OperatorSite) {
 
 /// Repeats the commands that the old cluster has answered after its backup.
 fn assert_answers(site: &OperatorSite, recorded: &str) {
-    for step in json_lines(recorded) {
+    for mut step in json_lines(recorded) {
+        bring_up_to_date(&mut step);
         let command = step["command"].as_str().unwrap();
         let mut lines = site.lines(0, command);
         lines.retain(|line| line.get("gap").is_none());
-        assert_subset(&step["lines"], &json!(lines), command);
+        // A paused node may have had no entry yet that changes the old defaults.
+        let mut found = json!(lines);
+        bring_up_to_date(&mut found);
+        assert_subset(&step["lines"], &found, command);
     }
 }
 

@@ -21,7 +21,7 @@ use sluice_testkit::harness::{TIMEOUT, run};
 use sluice_testkit::until;
 
 use crate::first_data_files::{RELEASE, contents};
-use crate::recorded::{assert_subset, correct_unlimited_stock, json_lines, unpack};
+use crate::recorded::{assert_subset, bring_up_to_date, json_lines, unpack};
 
 /// An id of random bits that looks like a UUID from the year 9000. It is confirmed.
 const FUTURE_ID: &str = "c9d2f41a77e07c3b9a51d0e6f8b24c17";
@@ -103,7 +103,7 @@ fn reports(dir: &Path) -> Vec<(String, Value)> {
     assert_eq!(reports.len(), 48);
     let split = |mut report: Value| {
         remove_circumstances(&mut report);
-        correct_unlimited_stock(&mut report);
+        bring_up_to_date(&mut report);
         let args = report.as_object_mut().unwrap().remove("args").unwrap();
         (args.as_str().unwrap().to_owned(), report)
     };

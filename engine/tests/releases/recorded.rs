@@ -85,8 +85,28 @@ fn only_additional_fields_are_no_difference() {
     }
 }
 
-/// The releases showed no free units for an unlimited product, which looks like a sold-out one.
-pub fn correct_unlimited_stock(value: &mut Value) {
+/// Makes the changes to a recorded answer that the changelog announces.
+pub fn bring_up_to_date(value: &mut Value) {
+    // Groups had five attempts by default.
+    let unlimited = [json!(0), json!("unlimited"), json!("without end")];
+    for (name, now) in ["attempts_max", "max_attempts", "attempts"].into_iter().zip(unlimited) {
+        if let Some(attempts) = value.get_mut(name).filter(|it| **it == 5) {
+            *attempts = now;
+        }
+    }
+    if let Some(cancels_holds) = value.get_mut("cancels_holds") {
+        *cancels_holds = json!(true);
+    }
+    // A settle said `sold` even if no unit was left.
+    if let Some(line) = value.pointer_mut("/lines/0")
+        && line["outcome"] == "sold"
+        && line["returnable"] == 0
+    {
+        let state = json!(if line["cause"] == "payment_failed" { "failed" } else { "returned" });
+        [line["outcome"], line["status"], line["ok"]] = [state.clone(), state, json!(false)];
+        value["code"] = json!(1);
+    }
+    // An unlimited product had no free units, which looks like a sold-out one.
     if value.get("unlimited") == Some(&json!(true)) && value.get("free") == Some(&json!(0)) {
         let free = 1_u64 << 40;
         value["stock"] =
@@ -94,8 +114,8 @@ pub fn correct_unlimited_stock(value: &mut Value) {
         value["free"] = json!(free);
     }
     match value {
-        Value::Array(items) => items.iter_mut().for_each(correct_unlimited_stock),
-        Value::Object(fields) => fields.values_mut().for_each(correct_unlimited_stock),
+        Value::Array(items) => items.iter_mut().for_each(bring_up_to_date),
+        Value::Object(fields) => fields.values_mut().for_each(bring_up_to_date),
         _ => {}
     }
 }

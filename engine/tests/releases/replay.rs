@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use sluice_protocol::ticket::{Ticket, TicketClaims};
 use sluice_testkit::until;
 
-use crate::recorded::{assert_subset, correct_unlimited_stock, is_subset, json_lines, read};
+use crate::recorded::{assert_subset, bring_up_to_date, is_subset, json_lines, read};
 use crate::recorded_nodes::RecordedNodes;
 
 /// Opens `NAME.tar.gz`, and performs the steps in `NAME.jsonl`. A step is a restart with its
@@ -46,8 +46,9 @@ pub async fn replay_on(
         let command = &edit(step["command"].as_str().unwrap());
         let what = format!("{release}/{name}.jsonl:{line}: {command}");
         let mut recorded = json!({ "code": step["code"], "lines": step["lines"] });
-        correct_unlimited_stock(&mut recorded);
-        if step["wait"] == true {
+        bring_up_to_date(&mut recorded);
+        // The first entry of this build changes the old defaults.
+        if step["wait"] == true || command.starts_with("group show") || command == "ban list" {
             until(&what, async || is_subset(&recorded, &nodes.run(command))).await;
         } else {
             let found = nodes.run(command);

@@ -204,7 +204,7 @@ class Shop:
             self.books.record("unban", Call("DELETE", path("bans", self.banned.pop())))
             return
         self.banned.append(self.random.choice(CUSTOMERS + CARDS))
-        terms = {"reason": 7, "cancels_holds": self.chance(0.5)}
+        terms = {"reason": 7}
         self.books.record("ban", Call("PUT", path("bans", self.banned[0]), terms))
         # This entry follows the one that cancels the holds.
         self.books.record("product", Call("PUT", "products/SOCKS", {"stock": STOCKS["SOCKS"]}))

@@ -30,6 +30,11 @@ outcomes! {
         /// The cart was paid with other items. Nothing was done.
         AlreadyConfirmed { sequence: u64, at: LedgerPosition }
             = (AlreadyConfirmed, _) => refusal(Is::Confirmed);
+        /// The request would change a cart that has this other `tag`. Nothing was done. A call
+        /// that has not ended sends it again with the tag.
+        OtherTag { tag: u64, at: LedgerPosition }
+            = (IdConflict, _) if tag => refusal(Is::Changed)
+                .detail("The cart has another tag. Nothing was done. Repeat the request with it.");
         /// The cart has had a newer request. `sent_us` is the latest time that one has named.
         Changed { sent_us: u64, at: LedgerPosition }
             = (IdConflict, _) if sent_us => refusal(Is::Changed)

@@ -91,6 +91,7 @@ sources! { received, answer;
         None => answer.aux().try_into().ok()?,
     };
     sent_us: u64 = answer.cart().map(|_| answer.numbers()[0])?;
+    tag: u64 = answer.cart_tag()?.into();
     refund_cause: RefundCause = RefundCause::from_byte(answer.aux().try_into().ok()?)?;
     unknown_cause: UnknownCause = UnknownCause::from_byte(answer.aux().try_into().ok()?)?;
     stock: u64 = answer.numbers()[1];

@@ -3,6 +3,7 @@
 
 use super::{Outcome, ReceivedAnswer};
 use crate::Answer;
+use crate::payment::CAUSE_PAYMENT_FAILED;
 use crate::report::Report;
 use crate::text::KeyKind;
 
@@ -95,7 +96,7 @@ impl OutcomeDetails {
         }
         if self.returned_units > 0 {
             if self.has_failed_payment {
-                report = report.cause("payment_failed");
+                report = report.cause(CAUSE_PAYMENT_FAILED);
             }
             let detail = match self.still_sold_units {
                 _ if self.has_failed_payment => "The order was sold, but its payment has failed.",

@@ -195,6 +195,10 @@ impl InvalidField {
             AddressBans => format!("A waiting room has at most {high} banned addresses."),
             OutageLease => format!("The report of an outage lasts at most {high} ms. Renew it."),
             CartName => format!("The name of a cart has 1 to {high} bytes."),
+            FailedPaymentId => {
+                "The id of a return begins with `payment-failed:` only if its payment has failed."
+                    .to_owned()
+            }
             PaymentId => {
                 format!("The id of a payment needs 1 to {high} bytes of text, without NUL.")
             }

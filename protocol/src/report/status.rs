@@ -59,10 +59,14 @@ statuses! {
     Expired: Decided,
     /// The cart is paid already, and stays closed. Take no further payment for it.
     Paid: Decided,
-    /// This payment has bought the cart. This is final.
+    /// This payment has bought the cart, and units of it are still sold.
     Sold: Decided,
     /// This payment has bought nothing, and never will. Give the money back. `cause` says why.
     Refund: Decided,
+    /// This payment had bought the cart, and has failed since. Ship nothing, and refund nothing.
+    Failed: Decided,
+    /// This payment has bought the cart, but all its units have come back. Do not capture it.
+    Returned: Decided,
     /// Sluice cannot tell whether this payment has bought the cart, so staff must decide.
     Unknown: Decided,
     /// Nothing is held for this reference. Settle its payment all the same.

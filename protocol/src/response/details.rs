@@ -10,7 +10,7 @@ use super::{
     Answer, FLAG_BY_KEY, FLAG_CART, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, FLAG_FOLDED,
     FLAG_FORGOTTEN_EARLY, FLAG_UNVERIFIED, ReservationState, Status,
 };
-use super::{BINDING_BITS, FLAG_LIST, FLAG_OF_DROP, FLAG_TURN, LedgerPosition};
+use super::{BINDING_BITS, FLAG_LIST, FLAG_OF_DROP, FLAG_TURN, LedgerPosition, PAYMENT_BITS};
 use crate::schedule::NOT_SCHEDULED;
 use crate::status::Binding;
 
@@ -232,6 +232,16 @@ impl Answer {
         Binding::from_byte((bits >> BINDING_BITS.trailing_zeros()) as u8)
     }
 
+    pub(crate) fn with_payment_bits(mut self, number: u8) -> Self {
+        let bits = u16::from(number) << PAYMENT_BITS.trailing_zeros();
+        self.flags = (u16::from_le_bytes(self.flags) | bits).to_le_bytes();
+        self
+    }
+
+    pub(crate) fn payment_bits(&self) -> u8 {
+        (u16::from_le_bytes(self.flags) >> PAYMENT_BITS.trailing_zeros()) as u8
+    }
+
     /// Replaces the revision of a cart with the end of its turn, unless this is 0.
     #[inline]
     #[must_use]
@@ -318,5 +328,25 @@ impl Answer {
     /// Whether this is the answer of [`Answer::busy_until_upgrade`].
     pub fn needs_upgrade(&self) -> bool {
         self.status() == Some(Status::Busy) && self.a.get() == BUSY_NEEDS_UPGRADE
+    }
+}
+
+impl std::fmt::Debug for Answer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.status() {
+            Some(status) => write!(f, "{status:?}")?,
+            None => write!(f, "Status({})", self.status)?,
+        }
+        if self.state() != ReservationState::None {
+            write!(f, "/{:?}", self.state())?;
+        }
+        if self.flags[0] != 0 {
+            write!(f, "/flags{}", self.flags[0])?;
+        }
+        if let Some(state) = self.payment_state() {
+            write!(f, "/{state:?}")?;
+        }
+        let LedgerPosition { index, time_ms } = self.as_of();
+        write!(f, "@{index}t{time_ms}(aux {} a {} b {} c {})", self.aux, self.a, self.b, self.c)
     }
 }

@@ -12,7 +12,7 @@ fn the_client_sends_a_valid_hello() {
     header.check_body(&frame).unwrap();
     let hello = Hello::decode(&frame[HEADER_LEN..]).unwrap();
     assert_eq!((header.kind, header.version), (FrameKind::Hello, 0));
-    assert_eq!((hello.version_min, hello.version_max), (1, 6));
+    assert_eq!((hello.version_min, hello.version_max), (1, 7));
     assert_eq!((hello.name, hello.credentials), ("shop", &b""[..]));
 }
 

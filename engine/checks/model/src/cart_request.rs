@@ -61,7 +61,7 @@ impl CartRequest {
 pub(crate) fn cart_runs(items: &[CartCommand], texts: &[Texts]) -> Vec<ItemRun<CartCommand>> {
     split_runs(items, texts, |CartCommand { item, terms }| {
         let order = (item.reserve.id, item.reserve.user, item.hold_ms, item.version, item.confirms);
-        let stamp = (terms.stamp, terms.is_time(), terms.attempt());
+        let stamp = (terms.stamp, terms.is_time(), terms.attempt(), terms.tag());
         (item.item_count, (order, stamp, terms.is_purchase(), terms.waits()))
     })
 }

@@ -27,10 +27,10 @@ pub(super) struct WebhookArgs {
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = parse_duration)]
     webhook_timeout: Duration,
     /// Make an event a dead letter if the webhook keeps refusing it with one of these statuses
+    /// [default: none]
     #[arg(
         long,
         value_name = "STATUS,…",
-        default_value = "400,413,422",
         value_delimiter = ',',
         value_parser = parse_status
     )]

@@ -9,9 +9,10 @@ use sluice_client::{
     ReservationState, UserKey, Utc,
 };
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
-use sluice_json::lookup::{CSV_COLUMNS, csv_rows, time_cell};
+use sluice_json::lookup::{CSV_COLUMNS, PAYMENT_COLUMNS, csv_rows, time_cell};
 use sluice_json::views::cause_of;
 use sluice_protocol::limits::RESERVATIONS_PAGE_MAX;
+use sluice_protocol::payment::PaymentState;
 use sluice_protocol::report::ReportStatus;
 use sluice_support::ItemTrail;
 
@@ -37,7 +38,8 @@ Examples:
   sluice orders --user ann@example.com
   sluice orders --product SNK-42 --drop friday --state paid --csv";
 
-const TABLE_COLUMNS: [&str; 6] = ["id", "state", "product", "user", "quantity", "end of hold"];
+const TABLE_COLUMNS: [&str; 7] =
+    ["id", "state", "product", "user", "quantity", "end of hold", "payment"];
 
 /// List the orders of a user or of a product.
 #[derive(Debug, Args)]
@@ -96,9 +98,9 @@ impl ReservationsArgs {
         let mut widths = [0; TABLE_COLUMNS.len()];
         let mut listed = 0;
         let mut cursor = 0;
-        let header_end = if self.drop.is_some() { ",came_by\n" } else { "\n" };
+        let came_by = if self.drop.is_some() { ",came_by," } else { "," };
         let mut text = if self.csv {
-            [BYTE_ORDER_MARK, CSV_COLUMNS, header_end].concat()
+            [BYTE_ORDER_MARK, CSV_COLUMNS, came_by, PAYMENT_COLUMNS, "\n"].concat()
         } else {
             String::new()
         };
@@ -116,9 +118,9 @@ impl ReservationsArgs {
             page.reservations.sort_by_key(|found| found.sequence);
             if self.csv {
                 let mut origins = self.origins(client, &page.reservations).await?.into_iter();
-                for cells in csv_rows(&(&page).into()) {
+                for (cells, payment) in csv_rows(&(&page).into()) {
                     let came_by = origins.next().map(str::to_owned);
-                    push_row(&mut text, cells.into_iter().chain(came_by));
+                    push_row(&mut text, cells.into_iter().chain(came_by).chain(payment));
                 }
             } else if self.remote.is_json() {
                 let mut origins = self.origins(client, &page.reservations).await?.into_iter();
@@ -145,6 +147,10 @@ impl ReservationsArgs {
     }
 
     fn is_listed(&self, found: &NamedReservation) -> bool {
+        // A failed payment has bought nothing.
+        if self.state.is_some() && found.payment_state == Some(PaymentState::Failed) {
+            return false;
+        }
         let Some(name) = self.drop.as_deref() else { return true };
         found.texts.round().is_some_and(|round| round.drop.as_str() == name && !round.is_trial)
     }
@@ -275,15 +281,19 @@ fn table_lines(
             *width = cell.chars().count().max(*width);
         }
     }
-    let [id, state, product, user, quantity, _] = *widths;
-    let line = |[a, b, c, d, e, end]: &[String; 6]| {
-        format!("{a:id$}  {b:state$}  {c:product$}  {d:user$}  {e:>quantity$}  {end}\n")
+    let [id, state, product, user, quantity, end, _] = *widths;
+    let line = |[a, b, c, d, e, f, payment]: &[String; 7]| {
+        let start = format!("{a:id$}  {b:state$}  {c:product$}  {d:user$}  {e:>quantity$}");
+        format!("{}\n", format!("{start}  {f:end$}  {payment}").trim_end())
     };
     rows.iter().map(line).collect()
 }
 
 fn table_cells(found: &NamedReservation, on_returns: Vec<String>) -> [String; TABLE_COLUMNS.len()] {
-    let state = staff_word(found.state.name());
+    let (state, on_returns) = match found.payment_state {
+        Some(PaymentState::Failed) => ("payment failed", Vec::new()),
+        _ => (staff_word(found.state.name()), on_returns),
+    };
     let remarks =
         [cause_of(found.reason).map(str::to_owned), found.is_drawn().then(|| "drawn".to_owned())];
     let remarks = remarks.into_iter().flatten().chain(on_returns).collect::<Vec<_>>().join(", ");
@@ -294,5 +304,6 @@ fn table_cells(found: &NamedReservation, on_returns: Vec<String>) -> [String; TA
         printable(found.user_key()),
         found.quantity.to_string(),
         time_cell(found.ended_ms.max(found.deadline_ms)),
+        printable(found.texts.payment().unwrap_or_default()),
     ]
 }

@@ -136,6 +136,9 @@ pub struct PaymentReturnArgs {
     /// Name this return, so that a repeat changes nothing [default: return:REFERENCE]
     #[arg(long, value_parser = parse_reservation_key)]
     id: Option<ReservationKey>,
+    /// Change nothing unless the payment with this id has bought the units
+    #[arg(long, value_name = "PAYMENT", conflicts_with = "failed_payment")]
+    payment: Option<String>,
     /// Say that the payment with this id has failed after its sale. The buyer can then try again
     #[arg(long, value_name = "PAYMENT", conflicts_with_all = ["items", "id"])]
     failed_payment: Option<String>,
@@ -155,6 +158,7 @@ impl PaymentReturnArgs {
     fn run(&self) -> Exit {
         let request = Return::of_purchase(self.reference)
             .items(self.items.iter().cloned())
+            .for_payment(self.payment.as_deref())
             .write_off(self.write_off)
             .keep_limit(self.keep_limit);
         let request = self.id.iter().fold(request, Return::with_id);

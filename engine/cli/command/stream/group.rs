@@ -28,7 +28,7 @@ use crate::command::server_client::ServerArgs;
 /// The end of `sluice group create --help`.
 const CREATE_EXAMPLES: &str = "\
 Examples:
-  sluice group create orders --from end --max-attempts 5
+  sluice group create orders
   sluice group create mails --pool --kind confirmed
   sluice group create orders --update --max-lag 0";
 
@@ -123,7 +123,7 @@ pub struct GroupCreateArgs {
     /// eight products [default: all]
     #[arg(long, value_name = "PRODUCT", value_parser = parse_product_or_all)]
     product: Vec<ProductKey>,
-    /// Failed deliveries after which an event becomes a dead letter. 0 = no limit [default: 5]
+    /// Failed deliveries after which an event becomes a dead letter. 0 = no limit [default: 0]
     #[arg(long, value_name = "N", value_parser = parse_small_limit)]
     max_attempts: Option<u32>,
     /// Delay before the first retry, such as 500ms. It doubles with each further retry

@@ -17,13 +17,24 @@ pub fn cart_view(found: &CartReading) -> (Report, OrderItemsJson) {
         CartReading::Waiting { item, ahead } => return waiting_view(item, *ahead),
         CartReading::Order(last) => last,
     };
-    let Report { reference, payment, order, user, note, note_base64, deadline_ms, .. } =
-        order_report(last);
+    let Report {
+        reference,
+        payment,
+        payment_state,
+        order,
+        user,
+        note,
+        note_base64,
+        deadline_ms,
+        ..
+    } = order_report(last);
     let of_state = match last.items[0].state {
         ReservationState::Held => {
             Report { reference, deadline_ms, ..success(ReportStatus::Reserved) }
         }
-        ReservationState::Confirmed => Report { reference, payment, ..success(ReportStatus::Paid) },
+        ReservationState::Confirmed => {
+            Report { reference, payment, payment_state, ..success(ReportStatus::Paid) }
+        }
         _ => success(ReportStatus::NotHeld),
     };
     (Report { order, user, note, note_base64, ..of_state }, last.into())

@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::{Event, EventType, Texts, Utc};
 use sluice_protocol::definition::Definition;
+use sluice_protocol::payment::CAUSE_PAYMENT_FAILED;
 use sluice_protocol::report::NumberOrText;
 
 use crate::views::{cause_of, key_fields, note_fields};
@@ -59,7 +60,8 @@ pub struct EventJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note_base64: Option<String>,
     /// `shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
-    /// version of its order follows, or `released` if the buyer has emptied the cart.
+    /// version of its order follows, or `released` if the buyer has emptied the cart. In a return,
+    /// `payment_failed` says that the units were never paid, so that no money is due.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<&'static str>,
     /// When the count was taken.
@@ -162,6 +164,7 @@ impl EventJson {
         let order = texts.order();
         let round = texts.round();
         let returned = event.returned();
+        let failed = event.has_failed_payment(texts).then_some(CAUSE_PAYMENT_FAILED);
         let periods = &texts.fields().keys[texts.keys().count()..];
         // Not each item of a return has a restock, so these events form no whole.
         let part = order.as_ref().filter(|_| event.kind.has_user());
@@ -187,7 +190,7 @@ impl EventJson {
             line_id_str: line_id.map(|id| id.to_string()),
             note,
             note_base64,
-            cause: reason.and_then(cause_of),
+            cause: reason.and_then(cause_of).or(failed),
             taken_ms: count.map(|(taken_ms, _)| taken_ms),
             shortfall: count.map(|(_, shortfall)| shortfall),
             product_number: texts.product().map(|_| event.product.0),

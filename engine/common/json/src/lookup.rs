@@ -1,7 +1,7 @@
 //! The result of a lookup as a table, for the CSV of the HTTP port and of the command line.
 
 use sluice_client::Utc;
-use sluice_protocol::report::NumberOrText;
+use sluice_protocol::report::{NumberOrText, Report};
 
 use crate::views::{ReservationJson, ReservationPageJson};
 
@@ -9,9 +9,17 @@ use crate::views::{ReservationJson, ReservationPageJson};
 pub const CSV_COLUMNS: &str = "id,status,product,user,quantity,sequence,deadline,ended,final,\
     reason,cause,note,note_base64,order,version,drawn,returned,remembers_from";
 
-/// The cells of each reservation. They contain texts of users, which the caller must escape.
-pub fn csv_rows(page: &ReservationPageJson) -> impl Iterator<Item = [String; 18]> {
-    page.reservations.iter().map(|found| cells(found, page.remembers_from_ms))
+/// The columns that end each row, after those of the port or the command.
+pub const PAYMENT_COLUMNS: &str = "reference,payment,payment_state";
+
+/// The cells of each reservation, and those of its payment. They contain texts of users, which the
+/// caller must escape.
+pub fn csv_rows(page: &ReservationPageJson) -> impl Iterator<Item = ([String; 18], [String; 3])> {
+    page.reservations.iter().map(|found| {
+        let Report { reference, payment, payment_state, .. } = &found.report;
+        let of_payment = [cell(reference.as_ref()), cell(payment.as_ref()), cell(*payment_state)];
+        (cells(found, page.remembers_from_ms), of_payment)
+    })
 }
 
 /// A time in UTC. It is empty for 0.

@@ -13,7 +13,7 @@ use sluice_client::{Event, EventKind, EventType, EventView, SaleName, Texts, Tra
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::limits::NOTE_MAX;
-use sluice_protocol::payment::{PaymentText, is_payment_id};
+use sluice_protocol::payment::{CAUSE_PAYMENT_FAILED, PaymentText, is_payment_id};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::{BuyerKey, DropRound, TextFields, keys_from_words, staff_mark};
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserId, UserKey};
@@ -115,6 +115,7 @@ impl<'a> SavedEvent<'a> {
                 }
                 units.is_unverified = self.flag("unverified").unwrap_or(units.order_line == 0);
                 units.part_of = self.part_of();
+                units.has_failed_payment = self.text("cause") == Some(CAUSE_PAYMENT_FAILED);
                 Ok(units.detail())
             }
             EventType::Confirmed => Ok(self.part_of().map_or(0, ReplacementKind::detail)),

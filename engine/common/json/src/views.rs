@@ -8,7 +8,7 @@ use sluice_client::{
     ReplaceOutcome, ReservationId, ReservationPage, ReservationState, ReturnTerms, RoomStatus,
     Sale, Texts, TierProgress, WholeOrder,
 };
-use sluice_protocol::payment::REASON_RELEASED;
+use sluice_protocol::payment::{PaymentState, REASON_RELEASED};
 use sluice_protocol::report::{NumberOrText, Report, ReportStatus, count, refusal, success};
 
 use crate::declaration::views;
@@ -337,6 +337,7 @@ pub fn reservation_report(found: &NamedReservation) -> Report {
         cause: cause_of(found.reason),
         reference: found.texts.reference().map(|reference| reference.to_string()),
         payment: found.texts.payment().map(str::to_owned),
+        payment_state: found.payment_state.map(PaymentState::name),
         staff_reason: found.texts.staff_reason().map(str::to_owned),
         ..report
     }

@@ -156,6 +156,7 @@ pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition)
         CartOutcome::Emptied { .. }
         | CartOutcome::Confirmed { .. }
         | CartOutcome::Changed { .. }
+        | CartOutcome::OtherTag { .. }
         | CartOutcome::IdConflict { .. }
         | CartOutcome::UnknownProduct { .. }
         | CartOutcome::Queueing { .. }
@@ -183,6 +184,7 @@ pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosit
         CartOutcome::Reserved { .. }
         | CartOutcome::Confirmed { .. }
         | CartOutcome::Changed { .. }
+        | CartOutcome::OtherTag { .. }
         | CartOutcome::IdConflict { .. }
         | CartOutcome::Insufficient { .. }
         | CartOutcome::SoldOut { .. }

@@ -150,7 +150,7 @@ pub(crate) fn exact_collation() -> String {
 }
 
 pub(crate) struct ExistingColumn {
-    name: String,
+    pub(crate) name: String,
     kind: String,
     collation: String,
     is_in_key: bool,

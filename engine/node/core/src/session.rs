@@ -141,7 +141,7 @@ impl SessionFault {
 fn fault_text(code: FaultCode) -> &'static str {
     match code {
         FaultCode::NoCommonVersion => {
-            "this server supports only the protocol versions 1 to 6: use another client"
+            "this server supports only the protocol versions 1 to 7: use another client"
         }
         FaultCode::HelloExpected => "the first frame of a connection must be a hello",
         FaultCode::HelloRepeated => "a connection can have only one hello, its first frame",

@@ -121,8 +121,6 @@ impl ShopGroup {
         };
         let mut settings = GroupSettings {
             kinds: kinds.iter().fold(0, |mask, kind| mask | kind.bit()),
-            // No number of failed deliveries makes an event a dead letter.
-            attempts_max: 0,
             session_timeout_ms: SESSION_TIMEOUT_MS,
             admission_lag_max: if self == Self::Orders { ORDERS_LAG_MAX } else { 0 },
             ..GroupSettings::default()

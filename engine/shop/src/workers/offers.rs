@@ -41,7 +41,6 @@ async fn write_mail(event: ShopEvent, database: &Database) -> Result<(), ShopErr
         sequence: cart.sequence,
         content: OutboxContent::Mail(text),
     };
-    // Returning the error would make the event a dead letter during a long outage.
     while let Err(error) = database.add_to_outbox(std::slice::from_ref(&entry)).await {
         tracing::warn!(%error, "cannot store a mail; the worker tries again");
         tokio::time::sleep(RETRY_PAUSE).await;

@@ -319,7 +319,6 @@ export function ban({ session, customer, story }) {
     ["0", "Until staff lift it"],
   ]);
   hours.value = "24";
-  const cancels = h("input", { type: "checkbox" });
   const loaded = performance.now();
   const untilMs = () =>
     Math.round(story.now_ms + performance.now() - loaded) + Number(hours.value) * HOUR_MS;
@@ -329,11 +328,10 @@ export function ban({ session, customer, story }) {
       h(
         "p",
         {},
-        "The customer can then order nothing under exactly this name, in any drop. Paid orders stay.",
+        "The customer can then order nothing under exactly this name, in any drop. Unpaid carts are cancelled, and paid orders stay.",
       ),
       field("Reason", reason),
       field("Duration", hours),
-      choice("Also cancel the unpaid carts", cancels),
     ],
     confirm: "Ban the customer",
     isDangerous: true,
@@ -342,7 +340,6 @@ export function ban({ session, customer, story }) {
       customer,
       reason: Number(reason.value),
       until_ms: hours.value === "0" ? 0 : untilMs(),
-      cancels_holds: cancels.checked,
     }),
     done: "The customer is banned.",
   };

@@ -64,12 +64,15 @@ async function readPage(query, from, left) {
 
 /** @param {OrderListPart} page @param {string} time @param {boolean} hasLinks */
 function orderTable({ rows, forgotten_before_ms }, time, hasLinks) {
-  const cells = rows.map(({ order, customer, product, units, remarks, is_in_bundle, time_ms }) => [
+  const cells = rows.map(({ order, customer, payment, ...row }) => [
     hasLinks ? link(customerAddress(customer), customer) : name(customer),
-    [titled(product), is_in_bundle && note("in a bundle")],
-    [count(units), ...remarks.map((text) => note(text))],
-    hasLinks ? link(orderAddress(order), order) : name(order),
-    moment(time_ms, { dateStyle: "medium", timeStyle: "medium" }),
+    [titled(row.product), row.is_in_bundle && note("in a bundle")],
+    [count(row.units), ...row.remarks.map((text) => note(text))],
+    [
+      hasLinks ? link(orderAddress(order), order) : name(order),
+      payment !== null && note(`payment ${payment}`),
+    ],
+    moment(row.time_ms, { dateStyle: "medium", timeStyle: "medium" }),
   ]);
   /** @type {[string, string?][]} */
   const columns = [["Customer"], ["Product", "long"], ["Units"], ["Order", "long"], [time]];

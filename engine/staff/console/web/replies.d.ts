@@ -469,6 +469,7 @@ export type OrderListRow = {
   customer: string;
   product: string;
   units: number;
+  payment: string | null;
   remarks: Array<string>;
   is_in_bundle: boolean;
   time_ms: number;

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 use sluice_client::{
-    Client, Error, Lookup, NamedReservation, Reference, ReplacementKind, ReservationId,
-    ReservationKey, ReservationState, UserId, UserKey,
+    Client, Error, Lookup, NamedReservation, PaymentState, Reference, ReplacementKind,
+    ReservationId, ReservationKey, ReservationState, UserId, UserKey,
 };
 use sluice_protocol::basket::line_id;
 use sluice_protocol::payment::FAILED_PAYMENT_PREFIX;
@@ -101,7 +101,7 @@ impl ItemTrail {
 
     /// Whether its payment has failed after the sale, so that its customer is no buyer.
     pub fn has_failed(&self) -> bool {
-        self.failed_ms.is_some()
+        self.item.payment_state == Some(PaymentState::Failed)
     }
 
     /// Each time that units have left the item, the oldest first.

@@ -68,14 +68,18 @@ fn a_page_of_csv_has_no_formula_of_a_user_and_says_whether_it_is_complete() {
         let text = response.text();
         let (columns, rows) = text.split_once('\n').unwrap();
         assert!(columns.starts_with("\u{feff}id,status,product,user,quantity,"), "{text}");
-        assert!(columns.ends_with(",remembers_from,next") && rows.lines().count() == 1, "{text}");
+        assert!(
+            columns.ends_with(",remembers_from,next,reference,payment,payment_state"),
+            "{text}"
+        );
+        assert_eq!(rows.lines().count(), 1, "{text}");
         (columns.matches(',').count(), rows.to_owned(), next.map(str::to_owned))
     };
     let (_, row, next) = get("limit=1");
     let next = next.unwrap();
     assert!(row.starts_with(r#""a,b",reserved,"=""01234""",'=1+1,1,"#), "{row}");
-    assert!(row.ends_with(&format!(",,{next}\n")), "{row}");
+    assert!(row.ends_with(&format!(",,{next},,,\n")), "{row}");
     let (commas, row, next) = get(&format!("cursor={next}"));
-    assert!(row.starts_with("c,reserved,") && row.ends_with(",,\n") && next.is_none(), "{row}");
+    assert!(row.starts_with("c,reserved,") && row.ends_with(",,,,,\n") && next.is_none(), "{row}");
     assert_eq!(row.matches(',').count(), commas);
 }

@@ -58,7 +58,7 @@ fn lookups_and_the_dashboard_name_an_order_that_was_changed_and_returned() {
     let get = "GET /v1/products/POOL/reservations?state=confirmed&format=csv";
     let csv = http_request::send(&server.http_address().to_string(), None, get, []).text();
     assert!(
-        csv.contains(",order,version,drawn,returned,") && csv.ends_with(",A-1,3,1,2,,\n"),
+        csv.contains(",order,version,drawn,returned,") && csv.ends_with(",A-1,3,1,2,,,,,\n"),
         "{csv}"
     );
 }

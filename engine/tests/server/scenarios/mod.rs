@@ -55,6 +55,7 @@ mod drops;
 mod holds;
 mod lines;
 pub mod names;
+mod payment_states;
 mod payments;
 mod replacements;
 mod reserves;

@@ -149,11 +149,11 @@ fn a_payment_follows_an_exchange_and_can_fail_after_its_sale(shop: &mut Shop) {
     shop.fails(&failure("pi_2"), "unknown_reservation");
     shop.succeeds(&failure("pi_1"), "done repeated=0");
     shop.succeeds(&failure("pi_1"), "done repeated=1");
-    let repeat = shop.succeeds(&settle(reference, "pi_1"), "sold returned=1 cause=payment_failed");
+    let repeat = shop.fails(&settle(reference, "pi_1"), "failed returned=1 cause=payment_failed");
     assert!(repeat["message"].contains("has failed"));
     shop.succeeds(&show_cart("C"), "not_held");
     shop.succeeds(&show_product("SHOE-43"), "done free=1 sold=0");
     let again = &reference_of(shop, "C", &[("SHOE-42", 1)]);
-    shop.succeeds(&settle(again, "pi_1"), "sold returned=1 cause=payment_failed");
+    shop.fails(&settle(again, "pi_1"), "failed returned=1 cause=payment_failed");
     shop.succeeds(&settle(again, "pi_2"), "sold order=C#2 repeated=0");
 }

@@ -33,7 +33,8 @@ class Form:
     note: str | None = None
 
     def orders_the_same(self, other: Form | None) -> bool:
-        return other is not None and (self.goods, self.note) == (other.goods, other.note)
+        own = (self.user, self.goods, self.note)
+        return other is not None and own == (other.user, other.goods, other.note)
 
 
 @dataclass
@@ -94,7 +95,7 @@ class Cart:
         return self.hold.goods if self.hold else Goods()
 
     def late_form(self, reference: str) -> Form:
-        """After a login, a payment buys for the account."""
+        """A payment buys for the user of its reference, whoever has logged in since."""
         own = self.promises[reference].form
         return self.last_hold if self.last_hold and own.orders_the_same(self.last_hold) else own
 

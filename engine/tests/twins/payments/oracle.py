@@ -151,7 +151,7 @@ class Oracle:
 
     def check_repeated_sale(self, sale: Sale, decision: Decision) -> None:
         self.seen[f"repeated {type(decision).__name__.lower()}"] += 1
-        expected: Decision = Returned(sale.order, decision.message)
+        expected: Decision = Returned(sale.order, decision.message, "failed" in sale.returns)
         if sale.kept():
             expected = Sold(sale.order, True, sale.returned().total(), decision.message)
         self.require(decision == expected, FINAL, sale, decision)

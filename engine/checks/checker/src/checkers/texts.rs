@@ -39,7 +39,10 @@ impl Checkers {
         for (nth, (cart, item)) in items.enumerate() {
             let answer = replies[nth].answer().expect("each item has an answer");
             let round = &timeline.round_of_item(cart, item, &answer);
-            expected[nth] = TextFields { round, ..TextFields::NONE }.into();
+            let named = Some(texts.get(nth).id);
+            let id = named.filter(|id| timeline.may_be_in_the_way(id, cart, &answer));
+            expected[nth] =
+                TextFields { round, id: id.unwrap_or_default(), ..TextFields::NONE }.into();
         }
         let expected: TextList = expected.iter().map(Texts::fields).collect();
         self.text_checks += u64::from(!expected.is_empty());

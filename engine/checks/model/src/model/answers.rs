@@ -235,7 +235,9 @@ impl Timeline {
         let found = record.refused_with.map_or(found, |status| found.with_refusal(status));
         let answer = match state.took_nothing() {
             true => shop.with_doubt(found, id),
-            false => found.with_returned(record.returned.into()),
+            false => found
+                .with_payment_state(shop.payment_state((id, *record)))
+                .with_returned(record.returned.into()),
         };
         (answer, Some(view)).into()
     }

@@ -432,6 +432,10 @@ impl ShopState for ModelApplier<'_> {
         self.at
     }
 
+    fn cutoff_ms(&self) -> u64 {
+        self.state.cutoff_ms
+    }
+
     fn names(&self) -> &ModelState {
         self.state
     }

@@ -28,6 +28,7 @@ impl ModelApplier<'_> {
     /// Bans a user, or replaces the terms of the ban. `Err` contains a refusal.
     pub(super) fn add_ban(&mut self, user: u64, terms: BanTerms) -> Result<Answer, Answer> {
         let now_ms = self.at.time_ms;
+        let terms = BanTerms { cancels_holds: terms.cancels_holds || self.format >= 7, ..terms };
         if terms.until_ms != 0 {
             let future = now_ms.saturating_add(1)..=u64::MAX;
             self.check_range(RefusedField::BanUntilMs, terms.until_ms, future)?;

@@ -1,6 +1,7 @@
 //! Finds the last order of a cart, and decides what a request must do with it. Nothing here changes
 //! the state, so it also judges the answers that a node gives without the log.
 
+use siphasher::sip::SipHasher13;
 use sluice_ledger::command::{BasketCommand, CartCommand, CartTerms, TicketVerdict};
 use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
@@ -17,6 +18,7 @@ pub(super) struct SentCart<'a> {
     pub(super) texts: &'a [Texts],
     pub(super) terms: CartTerms,
     pub(super) attempt: Option<u64>,
+    pub(super) tag: Option<u32>,
     /// Whether each item asks for the deal.
     asks: Vec<bool>,
 }
@@ -65,7 +67,8 @@ impl<'a> SentCart<'a> {
     ) -> Self {
         let asks = commands.iter().map(|it| it.terms.asks_deal()).collect();
         let terms = commands[0].terms;
-        Self { items, texts, terms: terms.without_attempt(), attempt: terms.attempt(), asks }
+        let (attempt, tag) = (terms.attempt(), terms.tag());
+        Self { items, texts, terms: terms.without_attempt(), attempt, tag, asks }
     }
 
     /// The products that ask for the deal, if it is a purchase.
@@ -215,6 +218,39 @@ impl dyn ShopState + '_ {
         cart: &KnownCart,
         format: u8,
     ) -> CartAction {
+        let action = self.action_without_tag(request, cart, format);
+        let is_change = match action {
+            _ if let Some(entry) = self.entry_of(cart) => {
+                !(request.terms.waits() && self.is_unchanged(entry, request))
+            }
+            CartAction::Answer(_) | CartAction::Restamp => false,
+            CartAction::Empty => cart.is_kept,
+            CartAction::Hold | CartAction::Wait => true,
+        };
+        let tag = self.tag_of(cart);
+        match is_change && request.tag.is_some_and(|named| named != tag) {
+            true => CartAction::Answer(Answer::other_tag(self.at(), tag)),
+            false => action,
+        }
+    }
+
+    /// It differs after each request that the cart has accepted.
+    fn tag_of(&self, cart: &KnownCart) -> u32 {
+        let entry = self.access().drops.listed_carts().find(|it| it.key == cart.key);
+        if !cart.is_stored && entry.is_none() {
+            return 0;
+        }
+        let (sequence, stamp) = entry.map_or((0, 0), |it| (it.sequence, it.stamp));
+        let numbers = [cart.row.revision, cart.row.changed_ms, sequence, stamp];
+        (SipHasher13::new().hash(numbers.map(u64::to_le_bytes).as_flattened()) as u32).max(1)
+    }
+
+    fn action_without_tag(
+        &self,
+        request: &SentCart<'_>,
+        cart: &KnownCart,
+        format: u8,
+    ) -> CartAction {
         if let Some(outdated) = self.outdated_by_entry(request, cart) {
             return CartAction::Answer(outdated);
         }
@@ -244,10 +280,11 @@ impl dyn ShopState + '_ {
         if request.is_empty() {
             return CartAction::Empty;
         }
+        let needs_new_tag = request.tag.is_some() && request.terms.is_purchase();
         match cart.last.as_ref().filter(|hold| cart.is_kept && self.is_right(hold, request)) {
             None if request.terms.waits() && !cart.is_kept => CartAction::Wait,
             None => CartAction::Hold,
-            Some(hold) if is_repeat || (stamp == 0 && cart.is_stored) => {
+            Some(hold) if is_repeat || (stamp == 0 && cart.is_stored && !needs_new_tag) => {
                 let held = cart.describe(self.already_held(hold.first()));
                 CartAction::Answer(self.with_turn_end(held, request, cart))
             }

@@ -43,7 +43,7 @@ impl ModelApplier<'_> {
 
     /// A row stays with the last order whose payment has failed, if there is any.
     pub(super) fn end_cart(&mut self, key: u128) {
-        let failed = self.failed_sales(1, &self.shop().referred_cart(key)).pop();
+        let failed = self.shop().failed_sales(1, &self.shop().referred_cart(key)).pop();
         let place =
             failed.and_then(|it| Some(split_cart_order_id(self.state.order_name(&it[0].1))?.1));
         match place.zip(self.shop().cart(key)) {

@@ -218,13 +218,14 @@ impl ModelApplier<'_> {
         )
     }
 
-    /// A request without a stamp leaves no row for a cart that has none.
+    /// A request without a stamp or a tag leaves no row for a cart that has none.
     fn empty_cart(&mut self, request: &SentCart<'_>, cart: &KnownCart) -> Answer {
         let is_alone =
             cart.last.as_ref().is_none_or(|it| self.state.order_name(it.first()).is_empty());
-        let gets_row = !cart.is_stored && request.terms.stamp != 0;
-        if gets_row && (self.check_space(1).is_some() || (is_alone && !self.has_tombstone_space()))
-        {
+        let is_full = self.check_space(1).is_some() || (is_alone && !self.has_tombstone_space());
+        let gets_row =
+            !cart.is_stored && (request.terms.stamp != 0 || (request.tag.is_some() && !is_full));
+        if gets_row && is_full {
             return self.full_answer();
         }
         let mut answer = Answer::already(self.at, Cancelled, 0, 0);
@@ -265,9 +266,10 @@ impl ModelApplier<'_> {
 
     /// The row after an accepted request. Unless this names the revision, a change raises it.
     fn stamped_row(&self, request: &SentCart<'_>, cart: &KnownCart, is_change: bool) -> ModelCart {
+        let would_keep_tag = request.tag.is_some() && cart.row.changed_ms == self.at.time_ms;
         let mut row = ModelCart {
             number: cart.number,
-            revision: cart.row.revision.saturating_add(is_change.into()),
+            revision: cart.row.revision.saturating_add((is_change || would_keep_tag).into()),
             sent_us: cart.row.sent_us,
             name: cart.row.name,
             changed_ms: self.at.time_ms,

@@ -1,6 +1,8 @@
 //! Applies one log entry to the model: advances the time, executes the commands in order, expires
 //! due holds, cancels revoked holds, serves the lists, and forgets old outcomes.
 
+use std::sync::Arc;
+
 use sluice_ledger::command::{ArchivedCommandBatch, EntryError, EntryPayload};
 use sluice_ledger::settings::TIME_SWEEPS_PER_ENTRY_MAX;
 use sluice_protocol::limits::BASKET_LINES_MAX;
@@ -33,6 +35,9 @@ impl ModelApplier<'_> {
     ) -> Result<Option<Vec<CommandAnswer>>, EntryError> {
         let Some(&format) = data.first() else { return Ok(Some(Vec::new())) };
         let payload = EntryPayload::decode(data)?;
+        if format >= 7 && !std::mem::replace(&mut state.has_safe_defaults, true) {
+            change_old_defaults(state, changed);
+        }
         if payload.proposer_term.to_native() != term {
             return Ok(None);
         }
@@ -175,6 +180,23 @@ impl ModelApplier<'_> {
         }
         self.trace = run.texts[0].fields().trace.copied();
         rule(self, &run.items, &run.texts).unwrap_or_else(to_all)
+    }
+}
+
+/// Groups lose the limits that they had by default, and all bans revoke holds.
+fn change_old_defaults(state: &mut ModelState, changed: &mut EntryChanges) {
+    for (id, group) in state.groups.iter_mut() {
+        let settings = &mut Arc::make_mut(group).settings;
+        if settings.attempts_max == 5 {
+            settings.attempts_max = 0;
+        }
+        if settings.backlog_max == 13 {
+            settings.backlog_max = 0;
+        }
+        changed.groups.insert(*id);
+    }
+    for ban in Arc::make_mut(&mut state.access).bans.values_mut() {
+        ban.terms.cancels_holds = true;
     }
 }
 

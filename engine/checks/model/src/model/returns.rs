@@ -103,10 +103,14 @@ impl ModelApplier<'_> {
             PastLines::Purchased(nth, _) => self.named_version(*nth),
             PastLines::Forgotten => 0,
         };
+        let has_failed = self.format >= 7
+            && !order.texts.fields().payment.is_empty()
+            && id_text.fields().id.starts_with(b"payment-failed:");
         for (line, planned) in (1..).zip(lines) {
             let (lines, is_drawn) = (lines.len() as u16, planned.is_drawn);
             let link = ModelLink { order: first.order().0, version, line, lines, is_drawn };
-            self.return_line(line_id(first.id(), 1, line).0, (planned, link), order, terms);
+            let id = line_id(first.id(), 1, line).0;
+            self.return_line(id, (planned, link), order, terms, has_failed);
         }
         if self.replacement.is_none() {
             self.texts = id_text;
@@ -332,12 +336,13 @@ impl ModelApplier<'_> {
         (line, link): (&PlannedLine, ModelLink),
         order: &PastOrder,
         return_terms @ [_, writes_off, keeps_limit]: [bool; 3],
+        has_failed: bool,
     ) {
         let (product, units, names) = (line.product, line.units, order.texts.fields());
         let order_line = self.unsell(line, order, keeps_limit);
         let sold = order.position(product, line.is_drawn).and_then(|nth| order.record(nth));
         if let Some(sold) = &sold {
-            self.return_to_round(sold, names.keys, units, keeps_limit);
+            self.return_to_round(sold, names.keys, units, keeps_limit, has_failed);
         }
         let round = &sold.map(|it| self.drops().stamp_of(&it)).unwrap_or_default();
         let (id_text, fifth) = (std::mem::take(&mut self.texts), link.text(names.id));
@@ -352,6 +357,7 @@ impl ModelApplier<'_> {
         .into();
         let is_unnamed = link.version == 0 && !order.is_forgotten();
         let bits = u64::from(writes_off) + 2 * u64::from(keeps_limit) + 8 * u64::from(is_unnamed);
+        let bits = bits + 64 * u64::from(has_failed);
         let detail = bits + if link.version == 0 { 0 } else { order_line << 16 };
         let sequence =
             self.record_event(EventType::Returned, product, (id, order.user), (units, detail));

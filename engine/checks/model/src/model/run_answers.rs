@@ -3,7 +3,7 @@
 
 use sluice_ledger::command::{BasketCommand, CartCommand, FORMAT, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::{BasketItem, line_id};
-use sluice_protocol::cart::cart_order_id;
+use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ReservationState, Status, Texts};
@@ -11,6 +11,7 @@ use sluice_protocol::{Answer, ReservationState, Status, Texts};
 use super::access::tier_of;
 use super::cart_plan::{CartAction, SentCart};
 use super::order_plan::{OrderPlan, PlannedLine, depends_on_holds, refusal_answers};
+use super::record::ModelRecord;
 use super::shop_state::ShopState;
 use super::ticket::LINE_FAULTS;
 use super::timeline::{AnswerSource, PastState, Timeline};
@@ -49,6 +50,18 @@ impl Timeline {
                 > 0
         });
         own.map(|(_, line)| shop.access().drops.stamp_of(line)).unwrap_or_default()
+    }
+
+    /// Whether a refusal may name this order: an unpaid one of its user, in another cart.
+    pub fn may_be_in_the_way(&self, order: &[u8], cart: &CartRequest, answer: &Answer) -> bool {
+        let Some((name, number)) = split_cart_order_id(order) else { return false };
+        let shop: &dyn ShopState = &PastState(self, answer.as_of());
+        let is_own_hold = |(_, line): &(u128, ModelRecord)| {
+            line.state == ReservationState::Held && line.user == cart.basket.shared.reserve.user().0
+        };
+        answer.status() == Some(Status::LimitReached)
+            && name != format!("cart-{}", cart.cart)
+            && shop.lines(cart_order_id(name, number).id().0).first().is_some_and(is_own_hold)
     }
 
     /// Like [`Self::check_reply`]. The position of the first answer is valid.

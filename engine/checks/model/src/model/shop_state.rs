@@ -30,6 +30,8 @@ pub(super) trait ShopState {
     /// The newest state. Read only what never changes, such as its texts.
     fn names(&self) -> &ModelState;
     fn horizon(&self) -> ModelHorizon;
+    /// The time with which deadlines are compared.
+    fn cutoff_ms(&self) -> u64;
     fn access(&self) -> &ModelAccess;
     fn record(&self, id: u128) -> Option<ModelRecord>;
     fn newest_purchase(&self, id: u128) -> Option<&ModelPurchase>;

@@ -93,6 +93,8 @@ pub struct ModelState {
     pub(super) movements: Vec<StockMovement>,
     /// Whether the log has had an entry of a format with counts.
     pub(super) allows_counts: bool,
+    /// Whether it has had one of format 7.
+    pub(super) has_safe_defaults: bool,
     /// Whether events have definitions.
     pub(super) records_catalogue: bool,
     /// Whether tiers and moved tickets cause events.
@@ -168,6 +170,7 @@ impl ModelState {
             text_store: TextStore::default(),
             movements: Vec::new(),
             allows_counts: false,
+            has_safe_defaults: false,
             records_catalogue: false,
             records_admissions: false,
             owes_ban_event: false,

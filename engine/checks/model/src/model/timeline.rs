@@ -92,6 +92,10 @@ impl ShopState for PastState<'_> {
         self.1
     }
 
+    fn cutoff_ms(&self) -> u64 {
+        self.0.cutoff_ms(self.1.index)
+    }
+
     fn names(&self) -> &ModelState {
         &self.0.state
     }

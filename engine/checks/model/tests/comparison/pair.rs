@@ -43,6 +43,8 @@ pub(crate) struct LedgerAndModel {
     pub(crate) last_events: Vec<(Event, Texts)>,
     /// All of them, since it was created, restored or forked.
     pub(crate) events: Vec<(Event, Texts)>,
+    /// The tag that the ledger has last named in a refusal.
+    pub(crate) last_tag: u32,
     history: Backup,
 }
 
@@ -117,6 +119,7 @@ impl LedgerAndModel {
             must_agree: true,
             last_events: Vec::new(),
             events: Vec::new(),
+            last_tag: 0,
             history: Backup { settings, format, steps: Vec::new() },
         }
     }
@@ -205,6 +208,7 @@ impl LedgerAndModel {
         self.history.steps.push(BackupStep::Entry(entry));
         self.last_events.clone_from(&actual.events);
         self.events.extend_from_slice(&actual.events);
+        self.last_tag = actual.answers.iter().find_map(Answer::cart_tag).unwrap_or(self.last_tag);
         if !self.must_agree {
             return actual.answers;
         }

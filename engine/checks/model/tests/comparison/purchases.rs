@@ -1,6 +1,7 @@
 //! Chooses requests for carts that are one purchase, and for their payments.
 
 use sluice_ledger::command::{CancelCommand, CartCommand, CartTerms, CommandBatch as Batch};
+use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::{CartStamp, attempt_id, cart_order_id};
 use sluice_protocol::event::EventType;
@@ -48,12 +49,22 @@ impl RandomShop {
         let revision = CartStamp::Revision(1 + self.sent.len() as u64 / 2);
         let attempt = CartStamp::Attempt(self.recent_attempt());
         let other = if self.sent.len().is_multiple_of(2) { attempt } else { CartStamp::None };
-        let terms = CartTerms::new(self.pick(&[revision, other]), order.user);
+        let stamp = self.pick(&[revision, other]);
+        let terms = CartTerms::new(self.or_tagged(stamp), order.user);
         match self.random.u32(..25) {
             0 => cart(&order, terms, true),
             1 => cart(&order, CartTerms::new(CartStamp::SentUs(u64::MAX / 2), order.user), false),
             _ => cart(&order, terms.as_purchase(), false),
         }
+    }
+
+    /// From format 7 on, many requests name a tag: that of a new cart, or the last that was heard.
+    pub(crate) fn or_tagged(&mut self, stamp: CartStamp) -> CartStamp {
+        if self.pair.format() < 7 || self.one_in(2) {
+            return stamp;
+        }
+        let tag = self.pick(&[0, self.pair.last_tag, self.pair.last_tag]);
+        CartStamp::Tagged { attempt: self.pick(&[0, self.recent_attempt() as u32]), tag }
     }
 
     pub(crate) fn give_up_attempt(&mut self) -> Vec<Batch> {
@@ -126,7 +137,22 @@ impl RandomShop {
         let line = line.with_terms(self.one_in(6), self.one_in(6));
         let (product, units) = if self.one_in(2) { (0, 0) } else { (self.item().0, 1) };
         let line = line.with_line(ProductId(product), units, 1);
-        vec![Batch::ReturnPurchase(vec![PurchaseReturnItem::new(line, reference)])]
+        let item = PurchaseReturnItem::new(line, reference);
+        if self.pair.format() < 7 || self.one_in(2) {
+            return vec![Batch::ReturnPurchase(vec![item])];
+        }
+        let payment = format!("pay-{}-{}", reference.sequence(), self.pick(&[1, 1, 2]));
+        vec![
+            texts_batch([TextFields { note: payment.as_bytes(), ..TextFields::NONE }]),
+            Batch::ReturnPurchase(vec![item.naming_payment(true)]),
+        ]
+    }
+
+    /// The ban ends after a few entries.
+    pub(crate) fn ban_buyer(&mut self) -> Vec<Batch> {
+        let user = self.orders.last().map_or(1, |order| order.user);
+        let terms = BanTerms { until_ms: self.pair.now_ms() + 400, ..BanTerms::default() };
+        vec![Batch::AddBan(vec![AddBanItem::new(user.into(), terms)])]
     }
 
     pub(crate) fn cancel_as_staff(&mut self) -> Vec<Batch> {

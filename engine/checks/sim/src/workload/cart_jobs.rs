@@ -52,7 +52,12 @@ impl CheckoutUser<'_> {
             let stamps = [
                 CartStamp::Revision(edit),
                 CartStamp::SentUs(u64::MAX / 2 + edit),
-                if cart.is_multiple_of(2) { CartStamp::None } else { CartStamp::Attempt(edit) },
+                match cart % 8 {
+                    // These are late copies from the second edit on.
+                    7 => CartStamp::Tagged { attempt: edit as u32, tag: 0 },
+                    odd if odd % 2 == 1 => CartStamp::Attempt(edit),
+                    _ => CartStamp::None,
+                },
             ];
             let mut request = cart_request(cart, user, &items, stamps[cart as usize % 3]);
             if self.is_in_drop {

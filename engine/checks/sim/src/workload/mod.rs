@@ -163,7 +163,9 @@ impl SimWorkload {
             RecordedRequest::TakeOver(item) if LOST_CARTS.contains(&item.user().0) => item.user().0,
             RecordedRequest::Settle(_) | RecordedRequest::ReturnPurchase(..) => {
                 let payment = payers::payment_id(job, request);
-                return TextFields { note: payment.as_bytes(), ..texts.fields() }.into();
+                let failure = payers::failure_id(request);
+                let id = failure.as_ref().map_or(texts.fields().id, String::as_bytes);
+                return TextFields { id, note: payment.as_bytes(), ..texts.fields() }.into();
             }
             _ => return texts,
         };

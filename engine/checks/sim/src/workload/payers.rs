@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use sluice_model::checkout_request::{RunItem, RunItems};
 use sluice_model::history::RecordedRequest as Request;
 use sluice_protocol::basket::ReturnItem;
-use sluice_protocol::payment::{PayingItem, Reference, SettleItem};
+use sluice_protocol::payment::{FAILED_PAYMENT_PREFIX, PayingItem, Reference, SettleItem};
 use sluice_protocol::{Answer, ReservationId, Status};
 
 use super::choices::SECOND_US;
@@ -38,6 +38,12 @@ pub(super) fn payment_id(job: usize, request: &Request) -> String {
         _ => return String::new(),
     };
     format!("pay-{job}-{}", reference.sequence())
+}
+
+/// The id with which a return says that a payment has failed.
+pub(super) fn failure_id(request: &Request) -> Option<String> {
+    let Request::ReturnPurchase(line, _, reference) = request else { return None };
+    line.keeps_limit().then(|| format!("{FAILED_PAYMENT_PREFIX}{reference}"))
 }
 
 impl CartPayers {

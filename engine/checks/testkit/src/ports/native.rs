@@ -91,7 +91,8 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::ReturnPurchase => {
             let failed = call.fields.get("failed_payment").and_then(|it| it.as_str());
             let request = call.to_return(Return::of_purchase(call.reference()?));
-            let request = request.for_failed_payment(failed);
+            let refunded = call.fields.get("payment").and_then(|it| it.as_str());
+            let request = request.for_payment(refunded).for_failed_payment(failed);
             for_buyer(client.return_units(&request).await?.report())
         }
         Verb::Confirm => {
@@ -362,7 +363,8 @@ impl Call {
             .hold_for(self.duration("hold_ms"));
         let cart = self.number("revision").into_iter().fold(cart, Cart::revision);
         let cart = self.number("sent_us").into_iter().fold(cart, Cart::sent_us);
-        let cart = text("last").into_iter().fold(cart, Cart::last);
+        let mut cart = text("last").into_iter().fold(cart, Cart::last);
+        self.number("tag").into_iter().for_each(|tag| cart.set_tag(tag));
         text("ticket").into_iter().fold(cart, Cart::with_tickets)
     }
 

@@ -124,9 +124,9 @@ impl BanColumns {
         !self.names.is_empty()
     }
 
-    /// Whether the header has all four columns, as `sluice ban list` prints it.
+    /// Whether the header has the three columns that `sluice ban list` prints.
     pub(super) fn is_complete(&self) -> bool {
-        self.positions.iter().all(Option::is_some)
+        self.positions[..3].iter().all(Option::is_some)
     }
 
     fn unused_names(&self) -> impl Iterator<Item = &String> {

@@ -283,7 +283,8 @@ fn parse_row(
         ListedUser::Certain(_) => why,
     })?;
     let reason = parse_cell(&reason, parse_reason)?;
-    let cancels_holds = parse_cell(&cancels_holds, |text| {
+    // An older list has this column, and each ban cancels holds whatever it says.
+    parse_cell(&cancels_holds, |text| {
         read_flag(text).map_err(|error| error.explain("`cancels holds` is yes or no"))
     })?;
     let BanListUse::Add { defaults, now_ms } = list_use else {
@@ -292,7 +293,7 @@ fn parse_row(
     let terms = BanTerms {
         until_ms: until.map_or(Ok(defaults.until_ms), |until| resolve_end(until, now_ms))?,
         reason: reason.unwrap_or(defaults.reason),
-        cancels_holds: cancels_holds.unwrap_or(defaults.cancels_holds),
+        cancels_holds: true,
     };
     Ok((user, terms))
 }

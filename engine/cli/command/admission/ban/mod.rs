@@ -43,11 +43,11 @@ comment. A header may name the columns user, until and reason. Names other than
 email addresses and UUIDs need it. If a line is wrong, no user is banned.
 
 Examples:
-  sluice ban add 7 ann@example.com --until +24h --reason 3 --cancel
+  sluice ban add 7 ann@example.com --until +24h --reason 3
   sluice ban add --file scripts.txt
   echo '7 2026-12-01T00:00Z 3' | sluice ban add --file -";
 
-/// Manage bans. A banned user cannot buy any product.
+/// Manage bans. A banned user cannot buy any product, and loses all unpaid carts.
 #[derive(Debug, Subcommand)]
 pub enum BanSubcommand {
     /// Ban users, or replace the terms of their bans
@@ -130,8 +130,8 @@ pub struct BanAddArgs {
     /// Reason code that your shop defines, such as 3
     #[arg(long, value_name = "REASON", default_value = "0", value_parser = parse_reason)]
     reason: u32,
-    /// Also cancel the holds of the users. Paid orders stay
-    #[arg(long)]
+    /// Has no effect, because each ban cancels the holds of its user
+    #[arg(long, hide = true)]
     cancel: bool,
     #[command(flatten)]
     users: BanUsersArgs,
@@ -148,7 +148,7 @@ impl BanAddArgs {
                 usage_error(format!("user {}: {why}. {advice}", printable(name)))
             })?;
         }
-        let defaults = BanTerms { until_ms, reason: self.reason, cancels_holds: self.cancel };
+        let defaults = BanTerms { until_ms, reason: self.reason, cancels_holds: true };
         self.users.bans(BanListUse::Add { defaults, now_ms })
     }
 }
@@ -233,7 +233,7 @@ impl BanListArgs {
             next = page.last().and_then(|last| last.user.0.checked_add(1)).map(UserId);
             let header = match std::mem::take(&mut needs_header) {
                 true if page.is_empty() => "no bans\n".to_owned(),
-                true => list_line("user", "until", "reason", "cancels holds"),
+                true => list_line("user", "until", "reason"),
                 false => String::new(),
             };
             let lines: String = page.iter().map(|ban| ban_line(ban, as_json)).collect();
@@ -261,13 +261,12 @@ fn ban_line(ban: &Ban, as_json: bool) -> String {
     if as_json {
         return printer::row_line(ban_output(ban, &ban.user_key()).into_json());
     }
-    let BanTerms { until_ms, reason, cancels_holds } = ban.terms;
+    let BanTerms { until_ms, reason, .. } = ban.terms;
     let until = if until_ms == 0 { "never".to_owned() } else { Utc(until_ms).to_string() };
-    let cancels = if cancels_holds { "yes" } else { "no" };
-    list_line(&user_cell(&ban.user_key()), &until, &reason.to_string(), cancels)
+    list_line(&user_cell(&ban.user_key()), &until, &reason.to_string())
 }
 
 /// Formats a line of the list. The columns have fixed widths, because later pages are not known.
-fn list_line(user: &str, until: &str, reason: &str, cancels_holds: &str) -> String {
-    format!("{user:>20}  {until:<24}  {reason:>10}  {cancels_holds}\n")
+fn list_line(user: &str, until: &str, reason: &str) -> String {
+    format!("{user:>20}  {until:<24}  {reason:>10}\n")
 }

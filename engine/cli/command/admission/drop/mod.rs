@@ -1,9 +1,10 @@
 //! `sluice drop …`: shows and steers a drop. `sluice apply` creates and changes it.
 //!
 //! - `state`: its state; `results`: what it has sold
-//! - `steering`: pauses, another start, ending and calling off
+//! - `steering`: pauses, another start, ending and calling off; `hand_back`: the last step
 //! - `trial`: a round for testers; `waiting`: the carts that wait
 
+mod hand_back;
 mod payments;
 mod results;
 pub(crate) mod state;
@@ -53,6 +54,8 @@ pub enum DropSubcommand {
     Try(trial::TrialArgs),
     /// End a drop now, with all its slots. Its carts can still be paid
     End(steering::ConfirmedDropArgs),
+    /// Take the free units of a drop that has ended out of Sluice, and end its late payments
+    HandBack(hand_back::HandBackArgs),
     /// End a drop for good, and cancel its unpaid carts
     CallOff(steering::ConfirmedDropArgs),
     /// Remove a drop that does not run, and has no held or sold units
@@ -88,6 +91,7 @@ impl DropSubcommand {
             Self::Start(args) => args.start(),
             Self::Try(args) => args.run(),
             Self::End(args) => args.end(),
+            Self::HandBack(args) => args.run(),
             Self::CallOff(args) => args.call_off(),
             Self::Remove(args) => args.run(),
             Self::Key(command) => command.run(),

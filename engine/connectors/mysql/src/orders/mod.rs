@@ -321,7 +321,15 @@ impl MysqlHandler for MysqlOrders {
         tables::ORDERS.create_with_or_check(db, orders, &later).await?;
         tables::COUNTS.create_or_check(db, counts).await?;
         tables::RETURNS.create_with_or_check(db, returns, &later).await?;
-        create_if_missing(db, items, &tables::items_sql(items, orders, returns)).await?;
+        let view = tables::items_sql(items, orders, returns);
+        let columns = create_if_missing(db, items, &view).await?;
+        // A login that may not renew an older view works with that one.
+        if columns.last().is_some_and(|column| column.name == "returned")
+            && let Err(error) = db.execute(&view).await
+            && error.is_transient()
+        {
+            return Err(error);
+        }
         let needed = *self.needed.get_or_insert_default();
         self.add_columns(db, needed).await
     }

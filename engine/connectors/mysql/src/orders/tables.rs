@@ -2,6 +2,7 @@
 //! same columns as in PostgreSQL.
 
 use sluice_client::REASON_CHANGED;
+use sluice_protocol::payment::FAILED_PAYMENT_PREFIX;
 
 use crate::schema::TableDefinition;
 
@@ -106,7 +107,9 @@ pub(super) fn items_sql(view: &str, orders: &str, returns: &str) -> String {
     format!(
         "CREATE OR REPLACE SQL SECURITY INVOKER VIEW {view} AS
 SELECT c.*, (SELECT coalesce(sum(r.quantity), 0) FROM {returns} r WHERE r.order_id = c.order_id
-  AND r.product = c.product AND r.drawn = c.drawn AND r.sequence > c.sequence) AS returned
+  AND r.product = c.product AND r.drawn = c.drawn AND r.sequence > c.sequence) AS returned,
+  EXISTS (SELECT 1 FROM {returns} r WHERE r.order_id = c.order_id AND r.sequence > c.sequence
+    AND r.id_text LIKE '{FAILED_PAYMENT_PREFIX}%') AS payment_failed
 FROM (
   SELECT order_id, order_text, version, item, item_count, drawn, {shared},
     count(*) OVER w = item_count AND min(step) OVER w = max(step) OVER w

@@ -10,6 +10,7 @@
 use sluice_client::{Event, Texts};
 use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::cart::split_cart_order_id;
+use sluice_protocol::payment::FAILED_PAYMENT_PREFIX;
 use sluice_sink::orders::rounds::has_round;
 use tokio_postgres::GenericClient;
 
@@ -30,7 +31,9 @@ SELECT order_id, order_text, version, item, item_count, drawn, {SHARED},
   count(*) OVER w = item_count AND min(sequence - item) OVER w = max(sequence - item) OVER w
     AND reason IS DISTINCT FROM {REASON_CHANGED} AS complete,
   (SELECT coalesce(sum(r.quantity), 0) FROM {returns} r WHERE r.order_id = i.order_id
-    AND r.product = i.product AND r.drawn = i.drawn AND r.sequence > i.sequence) AS returned
+    AND r.product = i.product AND r.drawn = i.drawn AND r.sequence > i.sequence) AS returned,
+  EXISTS (SELECT 1 FROM {returns} r WHERE r.order_id = i.order_id AND r.sequence > i.sequence
+    AND r.id_text LIKE '{FAILED_PAYMENT_PREFIX}%') AS payment_failed
 FROM (
   SELECT *, (version, item_count) = (first_value(version) OVER w, first_value(item_count) OVER w) AS is_current
   FROM (
@@ -59,6 +62,15 @@ pub(super) async fn exists(
     orders: &TableName,
 ) -> Result<bool, SchemaError> {
     has_columns(db, &items_view(orders), &[("complete", "boolean"), ("drawn", "boolean")]).await
+}
+
+/// Whether the view has the newest column too.
+pub(super) async fn is_current(
+    db: &impl GenericClient,
+    orders: &TableName,
+) -> Result<bool, SchemaError> {
+    Ok(exists(db, orders).await?
+        && has_columns(db, &items_view(orders), &[("payment_failed", "boolean")]).await?)
 }
 
 fn items_view(orders: &TableName) -> TableName {

@@ -118,21 +118,25 @@ pub(crate) async fn ensure_items_and_returns(
 }
 
 /// Like [`ensure_items_and_returns`], for orders that can be stored without them. So a missing
-/// right, or a shop's own table with such a name, is no error.
+/// right, or a shop's own table with such a name, is no error. It also renews an older view.
 ///
 /// Returns whether the result is final. A creation is not, because a rollback undoes it.
 pub(super) async fn try_items_and_returns(
     transaction: &Transaction<'_>,
     orders: &TableName,
 ) -> Result<bool, SchemaError> {
-    match items::exists(transaction, orders).await {
+    match items::is_current(transaction, orders).await {
         Ok(false) => {}
         Ok(true) | Err(SchemaError::WrongColumn { .. }) => return Ok(true),
         Err(error) => return Err(error),
     }
     let postgres_error = |source| SchemaError::Postgres { table: orders.clone(), source };
     transaction.batch_execute("SAVEPOINT sluice_view").await.map_err(postgres_error)?;
-    let is_refused = match ensure_items_and_returns(transaction, orders).await {
+    let created = async {
+        ensure_items_and_returns(transaction, orders).await?;
+        extend(transaction, orders, items::create_sql(orders)).await
+    };
+    let is_refused = match created.await {
         Ok(()) => false,
         Err(SchemaError::CannotExtend { .. } | SchemaError::WrongColumn { .. }) => true,
         Err(error) => return Err(error),

@@ -75,7 +75,7 @@ impl WebhookDestination {
             endpoint: WebhookEndpoint::new(target, secrets, TIMEOUT_DEFAULT),
             source: check_source(source.into())?,
             batch_max: BATCH_DEFAULT,
-            dead_letter_statuses: vec![400, 413, 422],
+            dead_letter_statuses: Vec::new(),
             batch_limit: BATCH_DEFAULT,
             successes: 0,
             attempts: BatchAttempts::default(),
@@ -110,7 +110,7 @@ impl WebhookDestination {
         Ok(self)
     }
 
-    /// Sets the statuses with which the endpoint refuses an event. The default is 400, 413 and 422.
+    /// Sets the statuses with which the endpoint refuses an event. By default, there are none.
     ///
     /// # Errors
     /// A status says nothing about the events, such as 401 or 503.
@@ -161,7 +161,8 @@ impl WebhookDestination {
             }
             // The relay repeats it, so a wrong verdict does no harm, and needs no probe.
             code if is_gap
-                && self.dead_letter_statuses.contains(&code)
+                && (matches!(code, 400 | 413 | 422)
+                    || self.dead_letter_statuses.contains(&code))
                 && answer.retry_after.is_zero() =>
             {
                 queue[0].state = PushState::Refused(code);
@@ -224,7 +225,9 @@ impl WebhookDestination {
             300..=399 => ". Redirects are not followed: set --webhook to the final URL",
             410 => ". It wants no more events. They wait until the group is removed",
             408 | 429 | 501.. => "",
-            500 => ". Read its log. To refuse a bad event, see --dead-letter-status",
+            400 | 413 | 422 | 500 => {
+                ". Read its log. To refuse a bad event, see --dead-letter-status"
+            }
             _ => ". Check the URL, the secret, and the clocks of both machines",
         };
         let is_about_settings = matches!(status.as_u16(), 300..=399 | 401 | 403..=405);

@@ -42,7 +42,7 @@ pub(super) struct ReserveAttempt {
     pub(super) copy_key: Option<CopyKey>,
     /// The fingerprint of the key with which the signature was checked, and whether it matched.
     pub(super) signature: Option<(u64, bool)>,
-    has_user_token: bool,
+    pub(super) has_user_token: bool,
     pub(super) has_sale_token: bool,
 }
 

@@ -109,6 +109,8 @@ impl RunItem for CartItem {
         let is_retry = !matches!(run.first.reserve.attempt, 0 | ATTEMPT_UNMARKED);
         let mut attempt = ReserveAttempt::new(item.reserve, is_retry);
         attempt.is_cart = true;
+        // A call learns a tag only from an earlier request, which has taken its token.
+        attempt.has_user_token = terms.tag().is_some_and(|tag| tag != 0);
         if terms.waits() && published.lacks_list_memory() {
             terms = terms.without_list_memory();
         }

@@ -110,6 +110,7 @@ impl Replica {
             }
             let check = LedgerCheck {
                 ledger: self.applied.ledger(),
+                unpaid_holds: self.applied.unpaid_holds(),
                 refusals: &self.applied.published().refusals,
                 gate: self.leadership.gate().map(Arc::as_ref),
                 clock_ms: self.applied.published().ledger_clock_ms(now),

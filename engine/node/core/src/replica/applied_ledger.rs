@@ -9,6 +9,7 @@ use sluice_protocol::{Answer, ProductId, UserId};
 
 use super::log::to_disk;
 use super::publisher::{self, EffectCollector, Publisher};
+use super::unpaid_holds::UnpaidHolds;
 use crate::gate::{Gate, PublishedSale};
 use crate::ledger::command::CommandBatch;
 use crate::ledger::{Image, Ledger};
@@ -41,6 +42,7 @@ pub(super) struct EntryChange {
 pub(super) struct AppliedLedger {
     ledger: Ledger,
     publisher: Publisher,
+    unpaid_holds: UnpaidHolds,
     /// The answers of the last entry. This buffer and the next one are reused, to avoid
     /// allocations. Both are empty between two entries.
     answers: Vec<Answer>,
@@ -60,10 +62,12 @@ impl AppliedLedger {
     pub(super) fn new(mut ledger: Ledger, published: Arc<PublishedState>, stripes: usize) -> Self {
         ledger.set_lookup_index(published.has_lookup_index);
         published.recent_entries.reset(ledger.index());
+        let unpaid_holds = UnpaidHolds::of(&ledger, published.hash_key());
         let publisher = Publisher::new(published, stripes, &mut ledger);
         Self {
             ledger,
             publisher,
+            unpaid_holds,
             answers: Vec::new(),
             credits: Vec::new(),
             answer_texts: TextList::new(),
@@ -75,6 +79,10 @@ impl AppliedLedger {
 
     pub(super) fn ledger(&self) -> &Ledger {
         &self.ledger
+    }
+
+    pub(super) fn unpaid_holds(&self) -> &UnpaidHolds {
+        &self.unpaid_holds
     }
 
     pub(super) fn published(&self) -> &Arc<PublishedState> {
@@ -104,6 +112,7 @@ impl AppliedLedger {
         self.ledger = ledger;
         self.ledger.set_lookup_index(self.published().has_lookup_index);
         self.published().recent_entries.reset(self.ledger.index());
+        self.unpaid_holds = UnpaidHolds::of(&self.ledger, self.published().hash_key());
         self.publisher.replace(&mut self.ledger);
         EventLogStep::Reset(self.ledger.sequence() + 1)
     }
@@ -124,6 +133,8 @@ impl AppliedLedger {
             credits: &mut self.credits,
             events: &mut self.events,
             event_texts: &mut self.event_texts,
+            unpaid_holds: &mut self.unpaid_holds,
+            last_event: None,
             ban_changes: &mut self.ban_changes,
             has_refusals: false,
         };
@@ -182,6 +193,7 @@ impl AppliedLedger {
             start = own.end;
             let answers = self.answers.get(own.clone()).expect("each command has an answer");
             publisher::reconcile_tokens(&mut request, answers, gate);
+            self.explain_limits(&mut request, answers);
             request.reply_items = match request.operation {
                 // Such a request is always a whole frame, so its rows are the reply.
                 ReplicaOperation::Commands(CommandBatch::Settle(_)) => {
@@ -200,6 +212,26 @@ impl AppliedLedger {
             completed.push(request);
         }
         self.answers.clear();
+    }
+
+    /// Names the holds that are in the way of the carts which the log has refused.
+    fn explain_limits(&self, request: &mut ReplicaRequest, answers: &[Answer]) {
+        let ReplicaOperation::Commands(CommandBatch::Cart(commands)) = &request.operation else {
+            return;
+        };
+        let mut texts = TextList::new();
+        let mut start = 0;
+        while let Some(first) = commands.get(start) {
+            let own = start..commands.len().min(start + usize::from(first.item.item_count.max(1)));
+            let found = self.unpaid_holds.explain(
+                &self.ledger,
+                &commands[own.clone()],
+                &answers[own.clone()],
+            );
+            texts.set(request.item_indexes[start].into(), found);
+            start = own.end;
+        }
+        request.rounds.merge(texts);
     }
 
     /// Publishes the changed bans and product states, and the applied index.

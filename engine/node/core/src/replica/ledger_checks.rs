@@ -6,6 +6,7 @@ use std::sync::Arc;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, Status};
 
+use super::unpaid_holds::UnpaidHolds;
 use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::gate::{Gate, LentTokens};
@@ -20,6 +21,7 @@ use crate::request::{ReplicaOperation, ReplicaRequest};
 /// What the checks of one request read.
 pub(super) struct LedgerCheck<'a> {
     pub(super) ledger: &'a Ledger,
+    pub(super) unpaid_holds: &'a UnpaidHolds,
     pub(super) refusals: &'a RefusalMemory,
     pub(super) gate: Option<&'a Gate>,
     /// The ledger clock, which can be ahead of the ledger time.
@@ -178,7 +180,11 @@ impl LedgerCheck<'_> {
                 }
                 return Err(answer);
             }
-            CartCheck::ItemsRefused => return Ok(demand.refusal_answers(self.ledger.position())),
+            CartCheck::ItemsRefused => {
+                let answers = demand.refusal_answers(self.ledger.position());
+                rounds.set(start.into(), self.unpaid_holds.explain(self.ledger, items, &answers));
+                return Ok(answers);
+            }
             CartCheck::NeedsLog => {}
         }
         self.take_sale_tokens(demand, items[0].item.reserve.user)?;

@@ -17,7 +17,8 @@
 //! - *Requests:* `proposal_queue`: puts requests into entries; `pending_entries`: proposed entries,
 //!   and the requests that wait for them; `session_timeouts`: silent members of consumer groups
 //! - *Ledger:* `applied_ledger`: applies entries; `publisher`: publishes state for the net threads;
-//!   `product_cells`: products that it publishes later; `digest`: compares the replicas
+//!   `product_cells`: products that it publishes later; `digest`: compares the replicas;
+//!   `unpaid_holds`: finds the cart that is in the way of a limit
 //! - *Reads:* `read_queue`: waiting reads; `follower_reads`: reads on a node that does not lead;
 //!   `ledger_answers`, `ledger_checks`: the answers; `lookup_pacer`: lookups yield to a sale
 //! - *Snapshots:* `snapshot`: when to create one; `snapshot_transfer`: sends and receives them
@@ -114,6 +115,7 @@ mod startup;
 mod status;
 mod tick;
 mod ticks;
+mod unpaid_holds;
 mod voter_clocks;
 
 use raft::prelude::{Message, MessageType};

@@ -9,7 +9,7 @@ use super::ticks::ticks_for_ms;
 use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
 use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
-use crate::ledger::command::{CartCommand, CommandBatch, EntryPayload, TicketVerdict};
+use crate::ledger::command::{CartCommand, CartTerms, CommandBatch, EntryPayload, TicketVerdict};
 use crate::ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
 use crate::published::WriteLevel;
 use crate::request::ReplicaRequest;
@@ -147,8 +147,11 @@ impl Replica {
         if format < Formats::SINGLE_USE_FROM {
             batches.iter_mut().for_each(replace_single_use_verdicts);
         }
+        // Until all members know tags and attempts, a hold applies whenever it arrives.
         if format < Formats::FAILED_PAYMENTS_FROM {
-            batches.iter_mut().for_each(remove_attempts);
+            batches.iter_mut().for_each(|it| change_terms(it, CartTerms::without_attempt));
+        } else if format < Formats::SAFE_DEFAULTS_FROM {
+            batches.iter_mut().for_each(|it| change_terms(it, CartTerms::without_tag));
         }
         let payload = EntryPayload {
             proposer_term: self.node.raft.term,
@@ -297,12 +300,11 @@ fn replace_single_use_verdicts(batch: &mut CommandBatch) {
     }
 }
 
-/// Until all members know attempts, a hold applies whenever it arrives.
-fn remove_attempts(batch: &mut CommandBatch) {
-    let remove = |command: &mut CartCommand| command.terms = command.terms.without_attempt();
+fn change_terms(batch: &mut CommandBatch, change: fn(CartTerms) -> CartTerms) {
+    let apply = |command: &mut CartCommand| command.terms = change(command.terms);
     match batch {
-        CommandBatch::Cart(commands) => commands.iter_mut().for_each(remove),
-        CommandBatch::CartWithTicketId(all) => all.iter_mut().for_each(|it| remove(&mut it.0)),
+        CommandBatch::Cart(commands) => commands.iter_mut().for_each(apply),
+        CommandBatch::CartWithTicketId(all) => all.iter_mut().for_each(|it| apply(&mut it.0)),
         _ => {}
     }
 }

@@ -8,15 +8,16 @@ use std::sync::Arc;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::{Answer, ProductId, Status, UserId};
+use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
 use super::product_cells::{AT_ONCE_MAX, ProductCells};
+use super::unpaid_holds::UnpaidHolds;
 use crate::fault::mutant;
 use crate::gate::{
     Gate, ProductRules, ProductStateCell, PublishedLine, PublishedProductState, PublishedSale,
 };
 use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
-use crate::ledger::effect::{EffectSink, LedgerEvent};
+use crate::ledger::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::ledger::{Ledger, LedgerSale, LineVisit, ProductState, ProductTiers};
 use crate::published::{ItemBuyer, PublishedState};
 use crate::request::{ReplicaOperation, ReplicaRequest};
@@ -49,6 +50,9 @@ pub(super) struct EffectCollector<'a> {
     pub(super) credits: &'a mut Vec<(ProductId, i64)>,
     pub(super) events: &'a mut Vec<EventRecord>,
     pub(super) event_texts: &'a mut TextList,
+    pub(super) unpaid_holds: &'a mut UnpaidHolds,
+    /// The event whose texts come next.
+    pub(super) last_event: Option<(LedgerChange, UserId, ReservationId)>,
     /// The users whose ban may have changed.
     pub(super) ban_changes: &'a mut Vec<UserId>,
     /// Whether the entry contains refusals that a leader has handed over.
@@ -69,10 +73,19 @@ impl EffectSink for EffectCollector<'_> {
     }
 
     fn on_event(&mut self, event: LedgerEvent) {
+        self.last_event = Some((event.change, event.user, event.id));
         self.events.push(event.into());
     }
 
     fn on_event_texts(&mut self, texts: TextFields<'_>) {
+        use LedgerChange::{Cancelled, Confirmed, ConfirmedAs, Expired, Reserved};
+        match self.last_event.filter(|_| !texts.payment.is_empty()) {
+            Some((Reserved { .. }, user, id)) => self.unpaid_holds.add(user, id),
+            Some((Confirmed | ConfirmedAs(_) | Cancelled { .. } | Expired, user, id)) => {
+                self.unpaid_holds.remove(user, id);
+            }
+            _ => {}
+        }
         self.event_texts.set(self.events.len() - 1, texts);
     }
 

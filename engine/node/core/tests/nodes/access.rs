@@ -172,15 +172,15 @@ fn neither_an_expired_ticket_nor_a_ban_hides_a_reservation() {
         assert_eq!(status(node.buy(honest(user.into(), user))), Status::Reserved);
     }
     node.ban(7, BanTerms::default());
-    let assert_held = |node: &mut TestNode, item| {
+    let assert_state = |node: &mut TestNode, item, state| {
         for item in [item, as_retry(item)] {
             let answer = node.buy(item);
-            assert_eq!((status(answer), answer.state()), (Status::Already, ReservationState::Held));
+            assert_eq!((status(answer), answer.state()), (Status::Already, state));
         }
     };
-    assert_held(&mut node, honest(7, 7));
+    assert_state(&mut node, honest(7, 7), ReservationState::Cancelled);
     node.run_for_ms(20_000);
-    assert_held(&mut node, honest(8, 8));
+    assert_state(&mut node, honest(8, 8), ReservationState::Held);
     assert_eq!(node.retry(8, 1, 8, 1).state(), ReservationState::Held, "without any ticket");
 }
 

@@ -155,14 +155,14 @@ fn protocol_violations_end_with_one_fault_frame() {
     oversized[4..8].copy_from_slice(&(REQUEST_BODY_MAX as u32 + 1).to_le_bytes());
     let unknown_version = {
         let item = ReserveItem::new(1.into(), 1.into(), 2.into(), 3);
-        frame(FrameKind::Reserve, 7, 1, 0, item.as_bytes())
+        frame(FrameKind::Reserve, 8, 1, 0, item.as_bytes())
     };
     let reply = frame(FrameKind::Pong, 1, 0, 0, b"");
     let cases: &[(&[&[u8]], FaultCode)] = &[
         (&[b"GET / HTTP/1.1\r\nHost: x\r\n\r\n........"], FaultCode::BadMagic),
         (&[&reserve(1, 1)], FaultCode::HelloExpected),
         (&[&hello(), &hello()], FaultCode::HelloRepeated),
-        (&[&hello_with(7, 9)], FaultCode::NoCommonVersion),
+        (&[&hello_with(8, 9)], FaultCode::NoCommonVersion),
         (&[&hello_with(0, 0)], FaultCode::NoCommonVersion),
         (&[&hello_with(2, 1)], FaultCode::NoCommonVersion),
         (&[&hello_with(1, 2), &reserve(1, 1)], FaultCode::BadVersion),
@@ -357,7 +357,7 @@ fn reply_body(version: u8, operation: Operation, reply: &ReplyItems) -> Vec<u8> 
 #[test]
 fn a_session_uses_the_highest_common_version() {
     for (min, max, version) in
-        [(0, 1, 1), (1, 1, 1), (1, 2, 2), (2, 2, 2), (1, 3, 3), (1, 4, 4), (1, 5, 5), (1, 255, 6)]
+        [(0, 1, 1), (1, 1, 1), (1, 2, 2), (2, 2, 2), (1, 3, 3), (1, 4, 4), (1, 5, 5), (1, 255, 7)]
     {
         let mut session = session(1);
         assert_eq!(events(&mut session, &hello_with(min, max)), ["hello test"]);

@@ -35,6 +35,7 @@ use crate::state::lists::WaitLists;
 use crate::state::records::Orders;
 use crate::views::book::OrderBook;
 use crate::views::limit_check::LimitCheck;
+use crate::views::replies::Replies;
 use crate::views::shelf::Shelf;
 use crate::vocabulary::settings::LedgerSettings;
 
@@ -74,7 +75,7 @@ impl fmt::Debug for Ledger {
     }
 }
 
-borrower!(Ledger calls [Shelf, LimitCheck, OrderBook, Offering, RoomCheck, Market]);
+borrower!(Ledger calls [Shelf, LimitCheck, OrderBook, Replies, Offering, RoomCheck, Market]);
 
 impl Ledger {
     /// Creates an empty ledger. Its tables use `hash_key`.

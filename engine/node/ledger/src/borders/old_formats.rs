@@ -4,7 +4,7 @@
 
 use super::Ledger;
 use crate::state::records::ForgottenOrders;
-use crate::vocabulary::formats::Rules;
+use crate::vocabulary::formats::{Formats, Rules};
 
 impl Ledger {
     /// Sets the rules of an entry, and adds the state that they need and older ones have left out.
@@ -27,6 +27,15 @@ impl Ledger {
         let oldest = self.orders.list_heads().confirmed.first(self.orders.rows());
         let unfolded_ms = oldest.map_or(self.log.now_ms(), |paid| paid.time_ms).saturating_add(1);
         self.stock.date_folded_orders(unfolded_ms);
+    }
+
+    /// Changes the old defaults once. Call it before the format of the entry is recorded.
+    #[inline]
+    pub(crate) fn adopt_safe_defaults(&mut self, rules: &Rules) {
+        if rules.safe_defaults && self.log.format_min() < Formats::SAFE_DEFAULTS_FROM {
+            self.groups.lift_old_defaults();
+            self.limits.let_bans_revoke();
+        }
     }
 
     /// Call it before an entry with these rules changes anything.

@@ -8,12 +8,14 @@
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Held};
 use sluice_protocol::basket::{REASON_CHANGED, line_id};
 use sluice_protocol::payment::{
-    PaymentText, REASON_RELEASED, Reference, RefundCause, UnknownCause,
+    PaymentState, PaymentText, REASON_RELEASED, Reference, RefundCause, UnknownCause,
 };
 
 use crate::state::records::{CartOrderId, CartRow, FoundCart, refund_key};
 use crate::views::book::OrderBook;
-use crate::vocabulary::outcome::{CartOutcome, Decision, EarlierOutcome, Refusal, ensure};
+use crate::vocabulary::outcome::{
+    CartOutcome, Decision, EarlierOutcome, Refusal, ToAnswer, ensure,
+};
 
 /// A reference cannot sell after this many further holds of its cart. A payment reads them all.
 const LATER_HOLDS_MAX: u16 = 100;
@@ -44,10 +46,15 @@ impl<'a> Purchase<'a> {
         self.cart.head_if(Held).filter(|head| self.book.orders.reference(*head) == Some(reference))
     }
 
-    /// Its hold, if it has the same goods as another version.
+    /// Its hold, if a payment for another version can buy it.
     #[inline]
     pub(crate) fn hold_with(self, goods: u32) -> Option<u32> {
-        self.cart.head_if(Held).filter(|hold| self.book.orders.have_same_goods(*hold, goods))
+        self.cart.head_if(Held).filter(|hold| self.stands_for(*hold, goods))
+    }
+
+    #[inline]
+    pub(crate) fn stands_for(self, head: u32, other: u32) -> bool {
+        self.book.orders.stands_for(head, other, self.book.log.rules())
     }
 
     /// Whether its hold has a reference of its own, whose payment would get a certain answer.
@@ -111,7 +118,11 @@ impl<'a> Purchase<'a> {
         let end = after.map_or(0, |id| id.number);
         let ids = (from.max(end.saturating_sub(LATER_HOLDS_MAX))..end)
             .map(move |number| CartOrderId::new(&self.cart.name, number).id);
-        let slots = ids.filter_map(|id| orders.find_lasting(id, |it| it.has_taken_units()));
+        let looks_beneath = self.book.log.rules().marks_failed_payments;
+        let slots = ids.filter_map(move |id| {
+            let slot = orders.find_lasting(id, |it| it.has_taken_units())?;
+            Some(orders.covered_folded(id, slot).filter(|_| looks_beneath).unwrap_or(slot))
+        });
         slots.map(|slot| orders.head_of(slot)).filter(|head| orders.has_failed(*head))
     }
 
@@ -145,6 +156,31 @@ impl<'a> Purchase<'a> {
         let refund = orders.find_refund(payment)?;
         let cause = refund.refund_cause().expect("the row was checked");
         Some(Refusal::Refunded { sequence: refund.sequence, cause })
+    }
+
+    /// The state of the payment of the portion in this slot. That of a sold one is what a repeated
+    /// settle would answer.
+    pub(crate) fn payment_state(book: &OrderBook<'_>, slot: u32) -> Option<PaymentState> {
+        let OrderBook { log, orders, .. } = book;
+        let cart_of = |reference: Reference| orders.named_cart(reference.cart().0, &[]).ok();
+        if let Some((_, slow)) = orders.kept_version(slot) {
+            let reference =
+                orders.reference(slot).filter(|_| slow.sells_until_ms > log.cutoff_ms())?;
+            let cart = cart_of(reference)?;
+            let purchase = Purchase::of(book, &cart);
+            let limits = book.limit_check();
+            let is_ended = limits.is_in_called_off_round(slot) || limits.ban_reason(slot).is_some();
+            let can_buy =
+                !is_ended && purchase.sale().is_none() && purchase.goods_of(reference).is_ok();
+            return can_buy.then_some(PaymentState::UnderWay);
+        }
+        let head = orders.portion(slot).is_paid().then(|| orders.head_of(slot))?;
+        let payment = orders.paying_mark(head)?;
+        if orders.order(head).returned_and_sold().0 == 0 {
+            return Some(PaymentState::Sold);
+        }
+        let answer = Purchase::of(book, &cart_of(payment.reference)?).earlier_answer(payment)?;
+        PaymentState::of_settled(&answer.to_answer(log.position()))
     }
 
     /// Why a payment that has no stored answer may have had one.

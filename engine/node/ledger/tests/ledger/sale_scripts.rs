@@ -182,10 +182,10 @@ mod ban {
             t 5000
             put p1 stock=5 = Done #2
             reserve r1 p1 u1 1 ; ban u1 reason=7 ; reserve r2 p1 u1 1 = Reserved #3 until 6000 ; Changed ; Banned until 0 reason 7
-            reserve r3 p1 u2 1 = Reserved #4 until 6000
+            reserve r3 p1 u2 1 = Reserved #5 until 6000
             reload
-            bans = u1 until 0 reason 7 since 2
-            unban u1 ; reserve r4 p1 u1 1 ; unban u1 = Changed ; Reserved #5 until 6000 ; Unchanged
+            bans = u1 until 0 reason 7 cancels since 2
+            unban u1 ; reserve r4 p1 u1 1 ; unban u1 = Changed ; Reserved #6 until 6000 ; Unchanged
             reserve r2 p1 u1 1 = Already Refused Banned"
         ends_at_its_time: "
             t 5000
@@ -202,17 +202,17 @@ mod ban {
             t 5000
             ban u1 until=6000 = Changed
             ban u1 until=6000 = Unchanged
-            bans = u1 until 6000 reason 0 since 1
+            bans = u1 until 6000 reason 0 cancels since 1
             ban u1 until=8000 = Changed
             t 7000
             time
-            bans = u1 until 8000 reason 0 since 3"
-        hides_no_outcome_and_keeps_the_holds: "
+            bans = u1 until 8000 reason 0 cancels since 3"
+        hides_no_outcome_and_always_ends_the_holds: "
             t 5000
             put p1 stock=5 ; reserve r1 p1 u1 1 = Done #2 ; Reserved #3 until 6000
             reserve r2 p1 u1 1 ; ban u1 = Reserved #4 until 6000 ; Changed
-            reserve r1 p1 u1 1 = Already Held #3 until 6000
-            confirm r1 ; cancel r2 = Confirmed #5 ; Cancelled #6"
+            reserve r1 p1 u1 1 = Already Cancelled #5
+            confirm r2 = Already Cancelled #6"
         can_cancel_the_holds_of_its_user: "
             t 5000
             put p1 stock=5 ; put p2 stock=5 = Done #2 ; Done #4
@@ -245,6 +245,6 @@ mod ban {
             ban u3 ; ban u4 = Changed ; Full
             raise n3 ; ban u4 = Done #0 ; Changed
             reload
-            bans = u2 until 0 reason 1 since 2 ; u3 until 0 reason 0 since 4 ; u4 until 0 reason 0 since 5"
+            bans = u2 until 0 reason 1 cancels since 2 ; u3 until 0 reason 0 cancels since 4 ; u4 until 0 reason 0 cancels since 5"
     }
 }

@@ -23,15 +23,16 @@ use super::reply::{AdapterReply, AdapterResult, BatchReply, HeldBasket, HeldCart
 use super::reserve::{BuyOptions, HoldValue};
 use super::values::{
     CartTickets, CartValue, CountValue, FlagValue, IdValue, InputValue, ListValue, NoteBase64Value,
-    NoteValue, ProductValue, StampValue, TicketsValue, TraceValue, UserValue,
+    NoteValue, ProductValue, StampValue, TagValue, TicketsValue, TraceValue, UserValue,
 };
 
-const SHORT_HOLD_OPTIONS: [&str; 9] = [
+const SHORT_HOLD_OPTIONS: [&str; 10] = [
     "ticket",
     "note",
     "note_base64",
     "keys",
     "revision",
+    "tag",
     "hold_ms",
     "deals",
     "wait",
@@ -79,6 +80,9 @@ struct HoldCartFields {
     deals: ListValue<ProductValue, 0, BASKET_LINES_MAX>,
     /// A number that your shop raises with each edit. A request with a lower one changes nothing.
     revision: Option<StampValue>,
+    /// Changes a purchase only while it has this tag, instead of `revision`. Begin each call with
+    /// 0, and repeat it with the `tag` of a `changed`.
+    tag: Option<TagValue>,
     /// The time of the edit in microseconds since 1970, instead of `revision`.
     sent_us: Option<StampValue>,
     /// The id of the cart's last order, if a client has made its holds itself.
@@ -171,6 +175,7 @@ impl HoldCartInput {
             items: ListValue(items),
             deals: ListValue(deals),
             revision,
+            tag: None,
             sent_us,
             last: None,
             ticket,
@@ -223,6 +228,7 @@ impl HoldCartInput {
             items: ListValue(read_pairs(items)?),
             deals: ListValue(Vec::new()),
             revision: None,
+            tag: None,
             sent_us: None,
             last: None,
             ticket: None,
@@ -241,6 +247,7 @@ impl HoldCartInput {
                 "note_base64" => fields.note_base64 = read_field(name, value)?,
                 "keys" => fields.keys = read_field(name, value)?,
                 "revision" => fields.revision = read_field(name, value)?,
+                "tag" => fields.tag = read_field(name, value)?,
                 "hold_ms" => fields.hold_ms = read_field(name, value)?,
                 "deals" => fields.deals = read_field(name, value)?,
                 "wait" => fields.wait = read_field(name, value)?,
@@ -394,6 +401,11 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
             (Some(revision), None) => cart = cart.revision(revision),
             (None, Some(time_us)) => cart = cart.sent_us(time_us),
             (None, None) => {}
+        }
+        if let Some(tag) = fields.tag.get() {
+            conflict = conflict.or(fields.revision.get().map(|_| ["revision", "tag"]));
+            purchase_field = Some("tag");
+            cart.set_tag(tag as u32);
         }
         match (fields.note, fields.note_base64) {
             (Some(_), Some(_)) => conflict = Some(["note", "note_base64"]),

@@ -220,6 +220,10 @@ impl DirectCommand<'_> {
                 reply.incomplete_report().is_none().then_some(reply)
             }
             Self::Basket(it) => it.reply_without_read(answers),
+            // A refusal that names another cart is its user's own.
+            Self::HoldCart(it) if names_unpaid_cart(answers, texts) => {
+                it.reply_without_read(answers, texts)
+            }
             Self::HoldCart(it) => {
                 refusals.reply_to(&it.cart, answers, || it.reply_without_read(answers, texts))
             }
@@ -243,6 +247,11 @@ impl DirectCommand<'_> {
             }
         }
     }
+}
+
+#[inline]
+fn names_unpaid_cart(answers: &[Answer], texts: AnswerTexts<'_>) -> bool {
+    answers[0].status() == Some(Status::LimitReached) && !texts.get(0).id.is_empty()
 }
 
 fn reply_to<O: Outcome>(id: ReservationId, answer: Answer) -> AdapterReply {

@@ -48,6 +48,9 @@ pub struct PurchaseReturnInput {
     reference: ReferenceValue,
     /// What comes back. Default: all units that are left.
     items: Option<ItemsValue>,
+    /// The id of the payment whose refund causes the return. Unless it has bought the units,
+    /// nothing changes.
+    payment: Option<PaymentValue>,
     /// The id of its payment, if this has failed after the sale. The return then has no `items`,
     /// and its id is replaced.
     pub(super) failed_payment: Option<PaymentValue>,
@@ -170,11 +173,16 @@ impl PurchaseReturnInput {
             let detail = "send either failed_payment or items, but not both";
             return Err(refusal(ReportStatus::Invalid).field("items").detail(detail).into());
         }
+        if self.failed_payment.is_some() && self.payment.is_some() {
+            let detail = "send either failed_payment or payment, but not both";
+            return Err(refusal(ReportStatus::Invalid).field("payment").detail(detail).into());
+        }
         let request = Return::of_purchase(self.reference.get())
             .with_id(&self.id.0)
             .items(self.items.iter().flat_map(|items| &items.0).map(ItemInput::to_pair))
             .write_off(self.write_off.get() == Some(true))
             .keep_limit(self.keep_limit.get() == Some(true))
+            .for_payment(self.payment.as_ref().map(|payment| payment.0.as_ref()))
             .for_failed_payment(self.failed_payment.as_ref().map(|payment| payment.0.as_ref()))
             .passed_on();
         Ok(for_buyer(client.return_units(&request).await?.report()).into())

@@ -37,6 +37,7 @@ pub(crate) const RESERVATION: ReplyShape = report(
         "trial",
         "reference",
         "payment",
+        "payment_state",
         "staff_reason",
     ],
 );
@@ -67,6 +68,7 @@ pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
     sometimes: &[
         "reference",
         "payment",
+        "payment_state",
         "order",
         "user",
         "note",
@@ -100,6 +102,7 @@ pub(super) const ORDER: ReplyShape = ReplyShape {
         "trial",
         "reference",
         "payment",
+        "payment_state",
         "staff_reason",
     ],
     ..view::<OrderItemsJson>()

@@ -8,7 +8,7 @@ use sluice_client::{
 };
 use sluice_json::port::{BanPageJson, IssuedTicketJson};
 use sluice_protocol::limits::{RATE_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX};
-use sluice_protocol::report::ReportStatus;
+use sluice_protocol::report::{ReportStatus, refusal};
 
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::values::{
@@ -128,17 +128,21 @@ pub struct BanInput {
     until_ms: Option<TimeValue>,
     /// A code that your application defines.
     reason: Or<AnyCount, 0>,
-    /// Whether the ban cancels the holds of the user.
+    /// Each ban cancels the holds of the user, so this can only be true.
     cancels_holds: Option<FlagValue>,
 }
 
 impl BanInput {
-    pub(super) fn to_terms(&self) -> BanTerms {
-        BanTerms {
-            until_ms: self.until_ms.get().unwrap_or(0),
-            reason: self.reason.get(),
-            cancels_holds: self.cancels_holds.get().unwrap_or(false),
+    pub(super) fn to_terms(&self) -> AdapterResult<BanTerms> {
+        if self.cancels_holds.get() == Some(false) {
+            let detail = "each ban cancels the holds of its user: leave cancels_holds out";
+            return Err(refusal(ReportStatus::Invalid)
+                .field("cancels_holds")
+                .detail(detail)
+                .into());
         }
+        let until_ms = self.until_ms.get().unwrap_or(0);
+        Ok(BanTerms { until_ms, reason: self.reason.get(), cancels_holds: true })
     }
 }
 

@@ -70,7 +70,7 @@ with_consumer_rows! { |context, client, it|
         redis "CART cart HOLD user [ITEM items: product quantity]... [REVISION revision] \
             [SENT_US sent_us] [LAST last] [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
             [KEY keys]... [TRACEPARENT traceparent] [ONE_PURCHASE one_purchase] [DEAL deals]... \
-            [WAIT wait]";
+            [WAIT wait] [TAG tag]";
         subject Reservation(it.cart.first_id());
         trace it.traceparent;
         direct DirectCommand::HoldCart(it);
@@ -112,7 +112,7 @@ with_consumer_rows! { |context, client, it|
         http "POST /v1/payments/return" => RETURN;
         redis "PAYMENT reference RETURN id [ITEM items: product quantity]... \
             [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent] \
-            [FAILED_PAYMENT failed_payment]";
+            [FAILED_PAYMENT failed_payment] [PAYMENT payment]";
         trace it.traceparent;
         call it.send(client).await?;
     /// Replace the items of a hold
@@ -406,7 +406,7 @@ with_consumer_rows! { |context, client, it|
     /// Ban a user, or replace the terms of the ban
     PutBan(BanInput): Sends(Op::AddBan);
         http "PUT /v1/bans/{user}" => CHANGED;
-        call client.add_named_bans(&[(it.user.0.clone(), it.to_terms())])
+        call client.add_named_bans(&[(it.user.0.clone(), it.to_terms()?)])
             .await.remove(0)?.report();
     /// Remove the name, the notes and the keys of a user, and tell the order systems
     ForgetUser(ForgetInput): Sends(Op::ForgetUser);

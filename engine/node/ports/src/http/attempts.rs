@@ -2,6 +2,9 @@
 //!
 //! Each request with holds has a random number. If the package has no answer, it lists this number
 //! in its next request for the same cart. The port gives these attempts up before anything else.
+//!
+//! A copy whose sender never comes back is stopped by the tag of its cart. A short call of a caller
+//! that knows tags begins with that of a new cart.
 
 use futures_util::future::try_join_all;
 use hyper::HeaderMap;
@@ -10,6 +13,7 @@ use sluice_access::role::ALL_GROUPS;
 use sluice_protocol::operation::Operation;
 
 use super::problem::HttpProblem;
+use super::released_carts::HttpCaller;
 use crate::command::{AdapterCommand, AdapterReply, ArgumentError};
 use crate::context::AdapterContext;
 use sluice_protocol::report::ReportStatus;
@@ -30,13 +34,27 @@ pub(super) fn attempt_in(headers: &HeaderMap) -> Result<Option<u64>, ArgumentErr
 }
 
 #[inline]
-pub(super) fn give_number(commands: &mut [AdapterCommand], attempt: Option<u64>) {
-    let Some(attempt) = attempt else { return };
-    for command in commands {
-        if let AdapterCommand::HoldCart(hold) = command {
-            hold.cart.set_attempt(attempt);
-        }
+pub(super) fn stamp_hold(
+    command: &mut AdapterCommand,
+    caller: HttpCaller,
+    attempt: Option<u64>,
+    is_short: bool,
+) {
+    let AdapterCommand::HoldCart(hold) = command else { return };
+    if is_short && caller == HttpCaller::KnowsTags {
+        hold.cart.set_tag(0);
     }
+    if let Some(attempt) = attempt {
+        hold.cart.set_attempt(stored_number(caller, attempt));
+    }
+}
+
+/// Beside a tag, only 32 bits are left for an attempt. A hold that meets the number of another's
+/// attempt is only sent again.
+#[inline]
+fn stored_number(caller: HttpCaller, attempt: u64) -> u64 {
+    let folded = ((attempt ^ attempt >> u32::BITS) as u32).max(1);
+    if caller == HttpCaller::KnowsTags { folded.into() } else { attempt }
 }
 
 /// After an error, the request must not run.
@@ -51,7 +69,8 @@ pub(super) async fn give_up_listed(
         return Ok(());
     }
     let client = context.client();
-    let calls = attempts.into_iter().map(|attempt| client.give_up_attempt(attempt));
+    let caller = HttpCaller::of(headers);
+    let calls = attempts.into_iter().map(|it| client.give_up_attempt(stored_number(caller, it)));
     try_join_all(calls).await.map(drop).map_err(|error| {
         let detail = format!("an earlier attempt could not be given up: {error}");
         AdapterReply::error(ReportStatus::Unavailable, detail).into()

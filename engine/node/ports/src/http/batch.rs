@@ -18,7 +18,7 @@ use serde_json::value::RawValue;
 use sluice_client::ReservationId;
 use sluice_protocol::report::{ReportStatus, StatusClass, success};
 
-use super::attempts::give_number;
+use super::attempts::stamp_hold;
 use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::problem::{HttpProblem, frequent_conflict, problem_of};
 use super::released_carts::HttpCaller;
@@ -187,7 +187,9 @@ impl CallBatch {
     }
 
     pub(super) fn sent_by(mut self, caller: HttpCaller, attempt: Option<u64>) -> Self {
-        give_number(&mut self.commands, attempt);
+        for (command, short_index) in self.commands.iter_mut().zip(&self.short_indexes) {
+            stamp_hold(command, caller, attempt, short_index.is_some());
+        }
         Self { caller, ..self }
     }
 

@@ -144,7 +144,7 @@ fn caller_of(head: &Parts) -> HttpCaller {
     if head.extensions.get::<Login>().is_some() {
         return HttpCaller::Other;
     }
-    HttpCaller::from_headers(|name| head.headers.contains_key(name))
+    HttpCaller::of(&head.headers)
 }
 
 fn require_json(is_json: bool) -> Result<(), HttpProblem> {

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use sluice_access::web_guard::WebRequest;
 use sluice_input::plain_digits;
 
-use super::attempts::{ATTEMPT_HEADER, GIVEN_UP_HEADER, give_number, read_attempt};
+use super::attempts::{ATTEMPT_HEADER, GIVEN_UP_HEADER, read_attempt, stamp_hold};
 use super::batch::BATCH_PATH;
 use super::released_carts::HttpCaller;
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
@@ -54,7 +54,7 @@ pub(super) struct HotRequest<'a> {
 }
 
 pub(super) enum HotContent<'a> {
-    Command(AdapterCommand),
+    Command(AdapterCommand, HttpCaller),
     /// The body of a batch. It is worth parsing only if the request is allowed.
     Batch(&'a str, HttpCaller, Option<u64>),
 }
@@ -70,7 +70,7 @@ pub(super) enum HotMiss {
 /// `http_request` compares them with those of hyper.
 pub fn parse_hot(bytes: &[u8]) -> Option<(AdapterCommand, usize)> {
     match parse(bytes).ok()? {
-        HotRequest { content: HotContent::Command(command), len, .. } => Some((command, len)),
+        HotRequest { content: HotContent::Command(command, _), len, .. } => Some((command, len)),
         HotRequest { content: HotContent::Batch(..), .. } => None,
     }
 }
@@ -109,18 +109,16 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
     }
     let len = head_len + body_len as usize;
     let body = bytes.get(head_len..len).ok_or(Incomplete)?;
+    let caller = HttpCaller::from_headers(|name| {
+        head.headers.iter().find(|it| it.name.eq_ignore_ascii_case(name)).map(|it| it.value)
+    });
     let content = match route {
         Some((route, in_path)) => {
             let mut command = read_command(route, in_path, key, trace, body).ok_or(Unusual)?;
-            give_number(std::slice::from_mut(&mut command), attempt);
-            HotContent::Command(command)
+            stamp_hold(&mut command, caller, attempt, false);
+            HotContent::Command(command, caller)
         }
-        None => {
-            let caller = HttpCaller::from_headers(|name| {
-                head.headers.iter().any(|header| header.name.eq_ignore_ascii_case(name))
-            });
-            HotContent::Batch(str::from_utf8(body).map_err(|_| Unusual)?, caller, attempt)
-        }
+        None => HotContent::Batch(str::from_utf8(body).map_err(|_| Unusual)?, caller, attempt),
     };
     let web = WebRequest { method, host, origin, content_type };
     Ok(HotRequest { content, web, authorization, len })

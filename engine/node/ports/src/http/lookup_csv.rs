@@ -7,7 +7,7 @@ use axum::body::Body;
 use hyper::Response;
 use hyper::header::{CONTENT_DISPOSITION, HeaderValue};
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
-use sluice_json::lookup::{CSV_COLUMNS, csv_rows};
+use sluice_json::lookup::{CSV_COLUMNS, PAYMENT_COLUMNS, csv_rows};
 use sluice_json::views::ReservationPageJson;
 
 use super::problem::response;
@@ -22,10 +22,10 @@ pub(super) const HORIZON_HEADER: &str = "sluice-remembers-from-ms";
 pub(super) const EARLY_HEADER: &str = "sluice-forgotten-early";
 
 pub(super) fn respond(page: &ReservationPageJson) -> Response<Body> {
-    let mut csv = [BYTE_ORDER_MARK, CSV_COLUMNS, ",next\n"].concat();
+    let mut csv = [BYTE_ORDER_MARK, CSV_COLUMNS, ",next,", PAYMENT_COLUMNS, "\n"].concat();
     let next = page.next.map(|next| next.to_string()).unwrap_or_default();
-    for cells in csv_rows(page) {
-        push_row(&mut csv, cells.iter().chain([&next]));
+    for (cells, payment) in csv_rows(page) {
+        push_row(&mut csv, cells.iter().chain([&next]).chain(&payment));
     }
     let mut response = response(CSV_IN_UTF8, csv);
     let headers = response.headers_mut();

@@ -10,10 +10,11 @@ use hyper::{Method, Request, StatusCode};
 use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value as Json};
 
-use super::attempts::{attempt_in, give_number};
+use super::attempts::{attempt_in, stamp_hold};
 use super::connection::{self, PORT_RULES, WhenIdle};
 use super::framing::RequestRules;
 use super::problem::HttpProblem;
+use super::released_carts::HttpCaller;
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
 use super::text_forms::{
     PATH_PARAMETER, SEGMENT_IN_QUERY, read_id_header, read_query_part, read_segment,
@@ -90,7 +91,7 @@ pub(super) fn parse_request(
     }
     let mut command =
         (route.command.parse)(&(&Json::Object(fields)).into()).map_err(name_header)?;
-    give_number(std::slice::from_mut(&mut command), attempt_in(&head.headers)?);
+    stamp_hold(&mut command, HttpCaller::of(&head.headers), attempt_in(&head.headers)?, false);
     Ok(command)
 }
 

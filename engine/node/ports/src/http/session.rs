@@ -15,6 +15,7 @@ use super::handler::bearer_token;
 use super::hot_request::{self, HotContent, HotMiss};
 use super::leader_hint::{LEADER_HEADER, leader_hint};
 use super::problem::{HttpProblem, JSON, PROBLEM_JSON, frequent_conflict, problem_of};
+use super::released_carts::HttpCaller;
 use super::tunnel::HyperTunnel;
 use crate::command::{AdapterCommand, AdapterReply, BatchReply};
 use crate::link::PortLink;
@@ -27,7 +28,7 @@ thread_local! {
 
 /// The commands of a hot request that lacks its response.
 enum HotWork {
-    Command([AdapterCommand; 1]),
+    Command([AdapterCommand; 1], HttpCaller),
     Batch(CallBatch),
 }
 
@@ -64,7 +65,7 @@ impl<'a> HttpSession<'a> {
         let token = bearer_token(request.authorization).ok_or(HotMiss::Unusual)?;
         let login = access.accounts.log_in(token).map_err(|_| HotMiss::Unusual)?;
         let work = match request.content {
-            HotContent::Command(command) => HotWork::Command([command]),
+            HotContent::Command(command, caller) => HotWork::Command([command], caller),
             HotContent::Batch(body, caller, attempt) => match CallBatch::parse(body) {
                 Ok(batch) if !batch.group().is_empty() => {
                     HotWork::Batch(batch.sent_by(caller, attempt))
@@ -154,14 +155,14 @@ impl PortSession for HttpSession<'_> {
 
     fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
         self.request.as_ref().map(|(login, work)| match work {
-            HotWork::Command(command) => (login, &command[..]),
+            HotWork::Command(command, _) => (login, &command[..]),
             HotWork::Batch(batch) => (login, batch.group()),
         })
     }
 
     fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool {
-        let command = match self.request.take().expect("a reply has a request") {
-            (_, HotWork::Command([command])) => command,
+        let (command, caller) = match self.request.take().expect("a reply has a request") {
+            (_, HotWork::Command([command], caller)) => (command, caller),
             (login, HotWork::Batch(mut batch)) => {
                 batch.complete_group(replies);
                 if batch.group().is_empty() {
@@ -182,7 +183,8 @@ impl PortSession for HttpSession<'_> {
         if write_frequent_reply(&reply, &mut body) {
             return self.respond(StatusCode::OK, None, &body);
         }
-        let reply = AdapterReply::from(reply);
+        let mut reply = AdapterReply::from(reply);
+        caller.adapt_reply(&command, &mut reply);
         if reply.report.is_success {
             return self.respond(StatusCode::OK, None, &sluice_json::port::to_string(&reply));
         }

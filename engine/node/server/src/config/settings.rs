@@ -314,8 +314,8 @@ sections! {
         /// Report a consumer group as lagging when its oldest unacknowledged event is older than
         /// this.
         lag_alarm_age: Duration = "stream-lag-alarm-age", "10s", SettingKind::duration(SECOND, DAY);
-        /// When space gets short, stop keeping the events of a consumer group that nobody has read
-        /// for this long. Its consumer gets a gap if it returns. 0s = never.
+        /// Has no effect, because each group keeps its unread events. Older prepared folders have
+        /// this setting.
         abandoned_after: Duration = "stream-abandoned-after", "0s", SettingKind::duration(0, 365 * DAY);
     }
 

@@ -84,7 +84,6 @@ pub(crate) enum SupportChange {
         customer: UserKey,
         reason: u32,
         until_ms: u64,
-        cancels_holds: bool,
     },
     Forget {
         customer: ForgottenCustomer,
@@ -180,9 +179,8 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
         SupportChange::Move { order, customer, to } => {
             ConsoleError::check(&client.move_hold(order, customer, to).await?)
         }
-        SupportChange::Ban { customer, reason, until_ms, cancels_holds } => {
-            let terms =
-                BanTerms { until_ms: *until_ms, reason: *reason, cancels_holds: *cancels_holds };
+        SupportChange::Ban { customer, reason, until_ms } => {
+            let terms = BanTerms { until_ms: *until_ms, reason: *reason, cancels_holds: true };
             ConsoleError::check(
                 &client.add_named_bans(&[(customer.clone(), terms)]).await.remove(0)?,
             )

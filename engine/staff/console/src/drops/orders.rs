@@ -14,7 +14,7 @@ use sluice_support::ItemTrail;
 
 use super::figures::{ChosenRound, ProductFigures, ShownDrop};
 use super::overview::DropName;
-use super::winners::{PART_TIME, ROWS_PER_READ, as_text};
+use super::winners::{PART_TIME, ROWS_PER_READ, as_text, has_failed};
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
 
@@ -67,7 +67,8 @@ struct OrderListRow {
     customer: String,
     product: String,
     units: u32,
-
+    /// The provider's id of the payment that has bought it.
+    payment: Option<String>,
     /// Such as "1 exchanged".
     remarks: Vec<String>,
     is_in_bundle: bool,
@@ -154,10 +155,7 @@ impl OrderSearch<'_> {
         }
         page.reservations.retain(|it| self.is_wanted(it));
         let trails = ItemTrail::read_all(self.desk.client, &page.reservations).await?;
-        let lists_buyers = matches!(self.query.state, ListedState::Confirmed);
-        let rows = page.reservations.iter().zip(&trails);
-        let rows = rows.filter(|(_, trail)| !(lists_buyers && trail.has_failed()));
-        self.part.rows.extend(rows.map(order_row));
+        self.part.rows.extend(page.reservations.iter().zip(&trails).map(order_row));
         if !matches!(self.query.state, ListedState::Held) {
             self.part.forgotten_before_ms = page.remembers_from_ms;
         }
@@ -176,10 +174,11 @@ impl OrderSearch<'_> {
     }
 
     /// The earlier version of a changed cart is no order. A bundle stands for its parts, unless the
-    /// list is that of a part.
+    /// list is that of a part. A failed payment is neither a sale nor a return.
     fn is_wanted(&self, found: &NamedReservation) -> bool {
         let round = found.texts.round();
         found.reason != REASON_CHANGED
+            && !has_failed(found)
             && (self.query.product.is_some() || !found.is_drawn())
             && (found.returned > 0 || !matches!(self.query.state, ListedState::Returned))
             && self
@@ -197,6 +196,7 @@ fn order_row((found, trail): (&NamedReservation, &ItemTrail)) -> OrderListRow {
         customer: found.user_key().to_string(),
         product: found.product_key().to_string(),
         units: found.quantity,
+        payment: found.texts.payment().map(str::to_owned),
         remarks,
         is_in_bundle: found.is_drawn(),
         time_ms: if found.ended_ms > 0 { found.ended_ms } else { found.deadline_ms },

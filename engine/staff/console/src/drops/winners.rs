@@ -1,15 +1,14 @@
 //! The paid orders of a drop as CSV that a spreadsheet opens unharmed. The page asks for one part
 //! after another, and joins them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Lookup, NamedReservation, ProductId, ReservationState};
+use sluice_client::{Lookup, NamedReservation, PaymentState, ProductId, ReservationState};
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
-use sluice_support::ItemTrail;
 
 use super::figures::{ChosenRound, ShownDrop};
 use super::overview::DropName;
@@ -111,17 +110,20 @@ impl WinnersPart<'_> {
         let page = page.ok_or_else(|| ConsoleError::unavailable("A product is missing."))?;
         let mut winners = page.reservations;
         winners.retain(|it| self.shown.covers(it.texts.round().filter(|_| !it.is_drawn())));
+        // A drop counts the units of a failed payment neither as sold nor as returned.
+        winners.retain(|it| !(self.shown.is_drop() && has_failed(it)));
         let units = at.units.saturating_add(winners.iter().map(|it| u64::from(it.quantity)).sum());
         // The counters of a sale's products also have what drops have sold of them.
         winners.retain(|it| it.texts.round().is_some() == self.shown.is_drop());
-        winners.retain(|winner| winner.ended_ms >= self.since_ms);
-        let mut winners = without_failed_payments(self.desk, winners).await?;
+        winners.retain(|winner| winner.ended_ms >= self.since_ms && !has_failed(winner));
         winners.sort_by_key(|winner| winner.sequence);
         for winner in &winners {
             let slot = self.shown.has_slots().then(|| slot_cell(self.desk, winner));
             let title =
                 self.titles.as_ref().map(|it| it.of(&winner.product_key()).unwrap_or_default());
-            push_row(&mut self.csv, cells(self.desk, winner).into_iter().chain(slot).chain(title));
+            let payment = winner.texts.payment().unwrap_or_default().to_owned();
+            let last = slot.into_iter().chain(title).chain([payment]);
+            push_row(&mut self.csv, cells(self.desk, winner).into_iter().chain(last));
         }
         self.rows += winners.len();
         if page.next.is_none() && page.remembers_from_ms > self.since_ms {
@@ -143,18 +145,8 @@ impl WinnersPart<'_> {
 }
 
 /// A customer whose payment has failed is no buyer.
-async fn without_failed_payments(
-    desk: &StaffDesk<'_>,
-    mut items: Vec<NamedReservation>,
-) -> ConsoleResult<Vec<NamedReservation>> {
-    let may_have_failed =
-        |it: &&NamedReservation| it.returned == it.quantity && it.texts.payment().is_some();
-    let emptied: Vec<_> = items.iter().filter(may_have_failed).cloned().collect();
-    let trails = ItemTrail::read_all(desk.client, &emptied).await?;
-    let failed = emptied.iter().zip(trails).filter(|(_, trail)| trail.has_failed());
-    let failed: BTreeSet<_> = failed.map(|(item, _)| (item.id, item.sequence)).collect();
-    items.retain(|item| !failed.contains(&(item.id, item.sequence)));
-    Ok(items)
+pub(super) fn has_failed(item: &NamedReservation) -> bool {
+    item.payment_state == Some(PaymentState::Failed)
 }
 
 fn header(desk: &StaffDesk<'_>, shown: &ShownDrop, has_titles: bool) -> String {
@@ -162,7 +154,8 @@ fn header(desk: &StaffDesk<'_>, shown: &ShownDrop, has_titles: bool) -> String {
     let bundle = "part of a bundle";
     let titles = ["order", "customer", "product", "units", "returned", &paid_at, bundle, "note"];
     let mut csv = BYTE_ORDER_MARK.to_owned();
-    let last = [shown.has_slots().then_some("slot"), has_titles.then_some("title")];
+    let last =
+        [shown.has_slots().then_some("slot"), has_titles.then_some("title"), Some("payment")];
     push_row(&mut csv, titles.into_iter().chain(last.into_iter().flatten()));
     csv
 }

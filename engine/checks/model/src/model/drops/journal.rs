@@ -92,11 +92,12 @@ impl ModelApplier<'_> {
         keys: &[BuyerKey],
         units: u64,
         keeps_limit: bool,
+        has_failed: bool,
     ) {
         self.note_drop(DropCase::ReturnedAfterEnd, self.is_after_end(record));
         let Some(line) = self.round_line_mut(record) else { return };
         line.units.sold -= units;
-        line.units.returned += units;
+        line.units.returned += if has_failed { 0 } else { units };
         if keeps_limit {
             line.kept += units;
         } else {

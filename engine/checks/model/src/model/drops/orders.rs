@@ -107,6 +107,7 @@ impl OrderPlan {
         });
         let holds = drops.rounds[&round].unpaid_holds.get(&self.user).copied().unwrap_or(0);
         let is_one_too_many = self.stays_unpaid
+            && self.lines.iter().any(|line| line.round == Some(round) && !line.is_drawn)
             && self.begins_hold_in(round)
             && (1..=holds).contains(&terms.unpaid_holds.into());
         let too_many = Answer::too_many_unpaid(shop.at(), terms.unpaid_holds, holds);

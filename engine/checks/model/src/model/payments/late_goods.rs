@@ -13,7 +13,7 @@ use crate::model::checkout_case::PaymentCase;
 use crate::model::drops::RoundId;
 use crate::model::order_keys::{key_ban, order_keys};
 use crate::model::order_plan::{OldUnits, OrderPlan, PlannedLine, plan_lines};
-use crate::model::record::RecordKind;
+use crate::model::record::{ModelRecord, RecordKind};
 use crate::model::replacements::next_items;
 use crate::model::shop_state::{StoredLine, ordered};
 
@@ -56,8 +56,12 @@ impl ModelApplier<'_> {
         cart: &ReferredCart,
         is_anew: bool,
     ) -> Result<LateOrder, PaymentFailure> {
-        let ended = cart.last().filter(|it| self.state.are_same_goods(it, goods)).unwrap_or(goods);
+        let alike = cart.last().filter(|it| self.state.are_same_goods(it, goods));
+        let ended = alike.filter(|it| self.state.stands_for(it, goods)).unwrap_or(goods);
         self.check_ended_lines(ended, is_anew)?;
+        if alike.is_some_and(|it| self.is_revoked_by_ban(&it[0].1)) {
+            return Err(Refund(Banned));
+        }
         if cart
             .last_if(Held)
             .is_some_and(|it| it[0].1.notes.is_offer && it[0].1.user != ended[0].1.user)
@@ -136,18 +140,17 @@ impl ModelApplier<'_> {
         Ok(self.shop().lines(order))
     }
 
+    fn is_revoked_by_ban(&self, line: &ModelRecord) -> bool {
+        self.state.access.revoking_ban(line.user, &self.keys_of(line), self.at.time_ms).is_some()
+    }
+
     fn check_ended_lines(&self, ended: &[StoredLine], is_anew: bool) -> Result<(), PaymentFailure> {
         let drops = self.drops();
         let first = &ended[0].1;
         if ended.iter().any(|(_, line)| drops.round_of(line).is_some() && drops.is_lost(line)) {
             return Err(Refund(Cancelled));
         }
-        if self
-            .state
-            .access
-            .revoking_ban(first.user, &self.keys_of(first), self.at.time_ms)
-            .is_some()
-        {
+        if self.is_revoked_by_ban(first) {
             return Err(Refund(Banned));
         }
         // A restore makes expiries final, so staff are bound only by the terms of the products.

@@ -29,13 +29,13 @@ impl ModelApplier<'_> {
         if let Some(sale) = cart.last_if(Confirmed) {
             return Err(Answer::already_confirmed(self.at, sale[0].1.sequence));
         }
-        let goods = self.goods_of(item.reference, &cart).or(Err(self.not_held()))?;
+        let goods = self.shop().goods_of(item.reference, &cart).or(Err(self.not_held()))?;
         if item.is_slow() && self.format >= 6 {
             self.lengthen_reference(item.reference, &cart);
         }
         let cart = self.shop().referred_cart(item.reference.cart().0);
         let hold = match cart.last_if(Held) {
-            Some(hold) if self.state.are_same_goods(hold, &goods) => hold.to_vec(),
+            Some(hold) if self.state.stands_for(hold, &goods) => hold.to_vec(),
             None if item.is_slow() => self.hold_for_slow_payment(&goods, &cart)?,
             _ => return Err(self.not_held()),
         };
@@ -63,12 +63,14 @@ impl ModelApplier<'_> {
 
     /// The first slow notice lets a reference sell for 30 days, and keeps its cart's later holds.
     fn lengthen_reference(&mut self, reference: Reference, cart: &ReferredCart) {
-        let own = self.own_lines(reference, cart).map(|lines| lines[0]);
+        let own = self.shop().own_lines(reference, cart).map(|lines| lines[0]);
         let Some((own, _)) = own.filter(|(_, it)| it.notes.slow.sells_until_ms == 0) else {
             return;
         };
         let until_ms = self.at.time_ms.saturating_add(SLOWEST_PAYMENT_MS);
-        for id in self.holds_since(reference, cart).iter().map(|lines| lines[0].0).chain([own]) {
+        for id in
+            self.shop().holds_since(reference, cart).iter().map(|lines| lines[0].0).chain([own])
+        {
             if self.state.reference_of(&self.state.records[&id]).is_some() {
                 self.record_mut(id).notes.slow.kept_until_ms = until_ms;
             }
@@ -122,7 +124,7 @@ impl ModelApplier<'_> {
             split_cart_order_id(self.state.order_name(&hold[0].1)).filter(|it| it.1 > 1)?;
         let before = self.shop().lines(cart_order_id(cart, number - 1).id().0);
         let (_, first) = before.first().filter(|(_, line)| line.has_taken_units())?;
-        self.state.reference_of(first).filter(|_| self.state.are_same_goods(&before, hold))
+        self.state.reference_of(first).filter(|_| self.state.stands_for(&before, hold))
     }
 
     fn hold_for_slow_payment(

@@ -65,59 +65,6 @@ impl dyn ShopState + '_ {
                 && self.names().restore.is_vouched_for(it.sequence())
         })
     }
-}
-
-impl ModelApplier<'_> {
-    /// Finds the cart after its due and revoked holds have ended.
-    pub(super) fn cart_of(&mut self, reference: Reference) -> ReferredCart {
-        loop {
-            let cart = self.shop().referred_cart(reference.cart().0);
-            if cart.last_if(Held).is_none_or(|hold| self.update_order(hold[0].0) == hold) {
-                return cart;
-            }
-        }
-    }
-
-    /// The id of the payment that has bought the cart of a reference.
-    pub(in crate::model) fn buying_payment(&self, reference: Reference) -> Option<&[u8]> {
-        self.state
-            .payment_of(&self.shop().referred_cart(reference.cart().0).last_if(Confirmed)?[0].1)
-    }
-
-    /// The id and the text of the order that a payment has bought, or of the hold to buy.
-    pub(in crate::model) fn order_for(&self, reference: Reference) -> Option<(u128, String)> {
-        let cart = self.shop().referred_cart(reference.cart().0);
-        let last = cart.known.last.as_ref().filter(|_| self.format >= 6)?;
-        let is_meant = match last.lines[0].1.state {
-            Confirmed => self.state.reference_of(&last.lines[0].1).is_some(),
-            Held => self
-                .goods_of(reference, &cart)
-                .is_ok_and(|goods| self.state.are_same_goods(&last.lines, &goods)),
-            _ => false,
-        };
-        is_meant.then(|| (cart.order_id(last.number), format!("{}#{}", cart.name, last.number)))
-    }
-
-    /// The orders of the row's cart that the lost cluster must have forgotten, because it has
-    /// issued the row's reference later, and with a place that is not after theirs.
-    pub(in crate::model) fn forgotten_orders(&self) -> Vec<u128> {
-        let restore = &self.state.restore;
-        let reference = self.texts.fields().payment_text().map(|it| it.reference);
-        let is_lost =
-            |it: &Reference| it.sequence() > restore.last_known && restore.skips(it.sequence());
-        let Some(reference) = reference.filter(|it| self.format >= 6 && is_lost(it)) else {
-            return Vec::new();
-        };
-        let cart = self.shop().referred_cart(reference.cart().0);
-        let Some(last) = &cart.known.last else { return Vec::new() };
-        let first = &last.lines[0].1;
-        let is_stale = first.state != Confirmed
-            && self.state.reference_of(first).is_some()
-            && first.sequence < reference.sequence()
-            && (last.number, first.version()) >= (reference.number(), reference.version());
-        let numbers = (reference.number()..=last.number).filter(|_| is_stale);
-        numbers.map(|number| cart.order_id(number)).collect()
-    }
 
     /// The hold of the cart, if it has this reference.
     pub(super) fn own_hold<'c>(
@@ -125,7 +72,7 @@ impl ModelApplier<'_> {
         reference: Reference,
         cart: &'c ReferredCart,
     ) -> Option<&'c [StoredLine]> {
-        cart.last_if(Held).filter(|hold| self.state.reference_of(&hold[0].1) == Some(reference))
+        cart.last_if(Held).filter(|hold| self.names().reference_of(&hold[0].1) == Some(reference))
     }
 
     /// What a reference buys. The error says why it no longer sells.
@@ -164,7 +111,7 @@ impl ModelApplier<'_> {
         cart: &ReferredCart,
     ) -> Vec<Vec<StoredLine>> {
         let last = cart.known.last.as_ref().map_or(0, |order| order.number);
-        let holds = (reference.number()..=last).map(|it| self.shop().lines(cart.order_id(it)));
+        let holds = (reference.number()..=last).map(|it| self.lines(cart.order_id(it)));
         holds.filter(|lines| !lines.is_empty()).collect()
     }
 
@@ -176,8 +123,95 @@ impl ModelApplier<'_> {
     ) -> Vec<Vec<StoredLine>> {
         let end = cart.known.last.as_ref().map_or(cart.known.number, |order| order.number);
         let numbers = from.max(end.saturating_sub(FURTHER_HOLDS))..end;
-        let orders = numbers.filter_map(|it| self.shop().lasting_lines(cart.order_id(it)));
+        let orders = numbers.map(|it| cart.order_id(it)).filter_map(|id| {
+            let lines = self.lasting_lines(id)?;
+            let is_foreign = self.names().reference_of(&lines[0].1).is_none();
+            let folded = self.purchase(id).filter(|_| is_foreign && self.names().has_safe_defaults);
+            Some(folded.map_or(lines, |it| it.unfolded()))
+        });
         orders.filter(|lines| lines[0].1.notes.has_failed).collect()
+    }
+
+    /// The lines that are left of the version which has got this reference.
+    pub(super) fn own_lines(
+        &self,
+        reference: Reference,
+        cart: &ReferredCart,
+    ) -> Option<Vec<StoredLine>> {
+        let id = line_id(cart.order_id(reference.number()).into(), reference.version(), 1).0;
+        let first = self.record(id).filter(ModelRecord::has_taken_units)?;
+        (self.names().reference_of(&first)? == reference).then(|| self.lines_of_version(id))
+    }
+
+    fn is_in_time(&self, lines: &[StoredLine]) -> bool {
+        let first = &lines[0].1;
+        (self.is_retained(first) || self.is_only_awaited(first))
+            && lines.len() == first.link.map_or(1, |link| link.lines.into())
+    }
+
+    fn is_retained(&self, first: &ModelRecord) -> bool {
+        let end_ms = if first.state == Held { first.deadline_ms } else { first.ended_ms };
+        self.cutoff_ms() < end_ms.saturating_add(self.names().retention_ms)
+    }
+
+    pub(super) fn is_only_awaited(&self, first: &ModelRecord) -> bool {
+        !self.is_retained(first)
+            && first.state != Confirmed
+            && first.notes.slow.sells_until_ms > self.cutoff_ms()
+    }
+}
+
+impl ModelApplier<'_> {
+    /// Finds the cart after its due and revoked holds have ended.
+    pub(super) fn cart_of(&mut self, reference: Reference) -> ReferredCart {
+        loop {
+            let cart = self.shop().referred_cart(reference.cart().0);
+            if cart.last_if(Held).is_none_or(|hold| self.update_order(hold[0].0) == hold) {
+                return cart;
+            }
+        }
+    }
+
+    /// The id of the payment that has bought the cart of a reference.
+    pub(in crate::model) fn buying_payment(&self, reference: Reference) -> Option<&[u8]> {
+        self.state
+            .payment_of(&self.shop().referred_cart(reference.cart().0).last_if(Confirmed)?[0].1)
+    }
+
+    /// The id and the text of the order that a payment has bought, or of the hold to buy.
+    pub(in crate::model) fn order_for(&self, reference: Reference) -> Option<(u128, String)> {
+        let cart = self.shop().referred_cart(reference.cart().0);
+        let last = cart.known.last.as_ref().filter(|_| self.format >= 6)?;
+        let is_meant = match last.lines[0].1.state {
+            Confirmed => self.state.reference_of(&last.lines[0].1).is_some(),
+            Held => self
+                .shop()
+                .goods_of(reference, &cart)
+                .is_ok_and(|goods| self.state.stands_for(&last.lines, &goods)),
+            _ => false,
+        };
+        is_meant.then(|| (cart.order_id(last.number), format!("{}#{}", cart.name, last.number)))
+    }
+
+    /// The orders of the row's cart that the lost cluster must have forgotten, because it has
+    /// issued the row's reference later, and with a place that is not after theirs.
+    pub(in crate::model) fn forgotten_orders(&self) -> Vec<u128> {
+        let restore = &self.state.restore;
+        let reference = self.texts.fields().payment_text().map(|it| it.reference);
+        let is_lost =
+            |it: &Reference| it.sequence() > restore.last_known && restore.skips(it.sequence());
+        let Some(reference) = reference.filter(|it| self.format >= 6 && is_lost(it)) else {
+            return Vec::new();
+        };
+        let cart = self.shop().referred_cart(reference.cart().0);
+        let Some(last) = &cart.known.last else { return Vec::new() };
+        let first = &last.lines[0].1;
+        let is_stale = first.state != Confirmed
+            && self.state.reference_of(first).is_some()
+            && first.sequence < reference.sequence()
+            && (last.number, first.version()) >= (reference.number(), reference.version());
+        let numbers = (reference.number()..=last.number).filter(|_| is_stale);
+        numbers.map(|number| cart.order_id(number)).collect()
     }
 
     /// Why a payment without a stored answer may have had one.
@@ -187,7 +221,7 @@ impl ModelApplier<'_> {
         cart: &ReferredCart,
     ) -> Option<UnknownCause> {
         let issued = payment.reference.sequence();
-        if self.own_hold(payment.reference, cart).is_some() {
+        if self.shop().own_hold(payment.reference, cart).is_some() {
             return (!self.state.restore.is_vouched_for(issued)).then_some(UnknownCause::Lost);
         }
         // If the lost cluster had this sale, it has refunded each other payment.
@@ -199,14 +233,14 @@ impl ModelApplier<'_> {
         }
 
         let has_lost_refund = self.shop().is_doubted(refund_id(payment));
-        let own = self.own_lines(payment.reference, cart);
-        if own.as_ref().is_some_and(|lines| self.is_in_time(lines))
-            || self.goods_of(payment.reference, cart).is_ok()
+        let own = self.shop().own_lines(payment.reference, cart);
+        if own.as_ref().is_some_and(|lines| self.shop().is_in_time(lines))
+            || self.shop().goods_of(payment.reference, cart).is_ok()
         {
             // Each answer outlasts its reference, unless the ledger has needed the space.
             let was_full = self.state.horizon.lacks_recent_sales(self.state.cutoff_ms);
             // But a sale can be forgotten before the reference of a slow payment.
-            let has_lost_sale = own.is_some_and(|lines| self.is_only_awaited(&lines[0].1))
+            let has_lost_sale = own.is_some_and(|lines| self.shop().is_only_awaited(&lines[0].1))
                 && sale.is_none()
                 && self.shop().is_doubted(payment.reference.cart().0);
             return (has_lost_sale || has_lost_refund && was_full).then_some(UnknownCause::Evicted);
@@ -218,37 +252,9 @@ impl ModelApplier<'_> {
         {
             return Some(UnknownCause::Evicted);
         }
-        let has_failed = !self.failed_sales(payment.reference.number(), cart).is_empty();
+        let has_failed = !self.shop().failed_sales(payment.reference.number(), cart).is_empty();
         let is_foreign =
             own.is_none() && sale.is_none() && !has_failed && self.state.horizon.untimed_ms == 0;
         is_foreign.then_some(UnknownCause::Lost)
-    }
-
-    /// The lines that are left of the version which has got this reference.
-    pub(super) fn own_lines(
-        &self,
-        reference: Reference,
-        cart: &ReferredCart,
-    ) -> Option<Vec<StoredLine>> {
-        let id = line_id(cart.order_id(reference.number()).into(), reference.version(), 1).0;
-        let first = self.shop().record(id).filter(ModelRecord::has_taken_units)?;
-        (self.state.reference_of(&first)? == reference).then(|| self.shop().lines_of_version(id))
-    }
-
-    fn is_in_time(&self, lines: &[StoredLine]) -> bool {
-        let first = &lines[0].1;
-        (self.is_retained(first) || self.is_only_awaited(first))
-            && lines.len() == first.link.map_or(1, |link| link.lines.into())
-    }
-
-    fn is_retained(&self, first: &ModelRecord) -> bool {
-        let end_ms = if first.state == Held { first.deadline_ms } else { first.ended_ms };
-        self.state.cutoff_ms < end_ms.saturating_add(self.state.retention_ms)
-    }
-
-    pub(super) fn is_only_awaited(&self, first: &ModelRecord) -> bool {
-        !self.is_retained(first)
-            && first.state != Confirmed
-            && first.notes.slow.sells_until_ms > self.state.cutoff_ms
     }
 }

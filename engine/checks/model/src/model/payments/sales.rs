@@ -2,11 +2,12 @@
 
 use sluice_protocol::ReservationState::Confirmed;
 use sluice_protocol::basket::{ReturnItem, line_id};
-use sluice_protocol::payment::{PaymentText, PurchaseReturnItem, Reference};
+use sluice_protocol::payment::{PaymentState, PaymentText, PurchaseReturnItem, Reference};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, InvalidCause, ReservationKey, ReservationState, Status, Texts};
 
+use super::endings::refund_id;
 use super::references::ReferredCart;
 use super::state::PaymentNotes;
 use crate::model::applier::ModelApplier;
@@ -41,6 +42,46 @@ impl dyn ShopState + '_ {
         (bought.saturating_sub(sold), sold)
     }
 
+    /// The order that this payment had bought before it has failed.
+    pub(super) fn failed_sale(&self, id: &[u8], cart: &ReferredCart) -> Option<Vec<StoredLine>> {
+        let mut failed = self.failed_sales(1, cart).into_iter();
+        failed.find(|lines| self.names().payment_of(&lines[0].1) == Some(id))
+    }
+
+    /// What a row shows about the payment of a line.
+    pub(in crate::model) fn payment_state(&self, (id, line): StoredLine) -> Option<PaymentState> {
+        let reference = self.names().reference_of(&line).filter(|_| line.has_taken_units())?;
+        let cart = self.referred_cart(reference.cart().0);
+        let sale = cart.last_if(Confirmed);
+        if line.state != Confirmed {
+            let first = line.link.map_or(id, |it| line_id(it.order.into(), it.version, 1).0);
+            let slow = self.record(first)?.notes.slow;
+            let (access, keys) = (self.access(), self.names().texts(line.texts).keys);
+            let is_ended = (access.drops.round_of(&line).is_some() && access.drops.is_lost(&line))
+                || access.revoking_ban(line.user, keys, self.at().time_ms).is_some();
+            let can_buy = !is_ended && sale.is_none() && self.goods_of(reference, &cart).is_ok();
+            return (slow.sells_until_ms > self.cutoff_ms() && can_buy)
+                .then_some(PaymentState::UnderWay);
+        }
+        let payment = self.names().payment_of(&line)?;
+        let folded = self.newest_purchase(line.order(id)).map(|it| it.unfolded());
+        let mut orders = folded.into_iter().chain([self.lines(line.order(id))]);
+        let own = orders.find(|it| it.iter().any(|it| it.1 == line)).unwrap_or_default();
+        if ordered(&own).chain([&line]).all(|it| it.returned == 0 || it.is_drawn()) {
+            return Some(PaymentState::Sold);
+        }
+        match sale.filter(|it| self.names().payment_of(&it[0].1) == Some(payment)) {
+            Some(sale) if self.units_of_sale(sale).1 == 0 => Some(PaymentState::Returned),
+            Some(_) => Some(PaymentState::Sold),
+            None if self.failed_sale(payment, &cart).is_some() => Some(PaymentState::Failed),
+            // After a restore, the cart can lack the sale behind an exchange.
+            None => {
+                let refund = refund_id(PaymentText { reference, id: payment });
+                self.names().payments.refunds.contains_key(&refund).then_some(PaymentState::Refund)
+            }
+        }
+    }
+
     fn paying_text(&self, lines: &[StoredLine]) -> Option<PaymentText<'_>> {
         let text = self.names().texts(lines[0].1.texts).payment_text();
         text.filter(|it| !it.id.is_empty() && lines[0].1.state == Confirmed)
@@ -55,35 +96,43 @@ impl ModelApplier<'_> {
         texts: &[Texts],
     ) -> Result<Vec<Answer>, Answer> {
         let reference = items[0].reference;
-        let items: Vec<_> =
+        let names_payment = items[0].names_payment() && self.format >= 7;
+        let mut items: Vec<_> =
             items.iter().map(|item| item.line.with_order(reference.cart())).collect();
         let id = texts[0].fields().note;
         let mut texts = texts.to_vec();
         texts[0] = TextFields { order: &[], ..texts[0].fields() }.into();
-        if id.is_empty() || self.format < 6 {
+        let has_failed = !id.is_empty() && !names_payment && self.format >= 6;
+        if self.format >= 7 && has_failed != texts[0].fields().id.starts_with(b"payment-failed:") {
+            return Err(InvalidCause::FailedPaymentId.answer(self.at, 0));
+        }
+        if !has_failed && !names_payment {
             return self.return_bought_units(reference, &items, &texts);
         }
         self.check_payment_id(id)?;
-        if items.len() > 1 || items[0].quantity() > 0 {
+        if has_failed && (items.len() > 1 || items[0].quantity() > 0) {
             return Err(InvalidCause::PaymentId.answer(self.at, id.len() as u64));
         }
         let cart = self.shop().referred_cart(reference.cart().0);
-        if self.failed_sale(id, &cart).is_some() {
+        if has_failed && self.shop().failed_sale(id, &cart).is_some() {
             return Err(Answer::already(self.at, ReservationState::Applied, 0, 0));
         }
         let payment = Some(PaymentText { reference, id });
         let sale = cart.last().filter(|sale| self.shop().paying_text(sale) == payment);
         let sale = sale.ok_or(Answer::status_only(self.at, Status::UnknownReservation))?;
+        if names_payment {
+            return self.return_bought_units(reference, &items, &texts);
+        }
+        let lines = self.shop().orders_of_sale(sale).concat();
+        let is_sealed =
+            |(_, it): &StoredLine| it.sold() > 0 && self.state.products[&it.product].sealed;
+        if self.format >= 7 && lines.iter().any(is_sealed) {
+            items[0] = items[0].with_terms(true, items[0].keeps_limit());
+        }
         let answers = self.return_bought_units(reference, &items, &texts)?;
         self.change_notes(order_id(sale), |notes| notes.has_failed = true);
         self.note_payment(PaymentCase::PaymentFailed, true);
         Ok(answers)
-    }
-
-    /// The order that this payment had bought before it has failed.
-    pub(super) fn failed_sale(&self, id: &[u8], cart: &ReferredCart) -> Option<Vec<StoredLine>> {
-        let mut failed = self.failed_sales(1, cart).into_iter();
-        failed.find(|lines| self.state.payment_of(&lines[0].1) == Some(id))
     }
 
     /// The id of the order that was sold to the payment which this order has.

@@ -45,7 +45,7 @@ impl ModelApplier<'_> {
             let sold = sale[0].1.outcome(self.at, false).with_order_returns(returned, still_sold);
             return Ok(self.with_order_name(sold, sale));
         }
-        if let Some(failed) = self.failed_sale(id, &cart) {
+        if let Some(failed) = self.shop().failed_sale(id, &cart) {
             let returned = ordered(&failed).map(|line| u64::from(line.returned)).sum();
             let sold = failed[0].1.outcome(self.at, false).with_order_returns(returned, 0);
             return Ok(self.with_order_name(sold.with_failed_payment(), &failed));
@@ -67,7 +67,7 @@ impl ModelApplier<'_> {
             self.note_payment(PaymentCase::PaidTwice, true);
             return self.refund(payment, RefundCause::PaidTwice, sale);
         }
-        match self.goods_of(item.reference, &cart) {
+        match self.shop().goods_of(item.reference, &cart) {
             Ok(goods) => self.sell_or_refund(payment, &goods, &cart, item.is_anew()),
             Err(cause) => self.refund(payment, cause, cart.last()),
         }
@@ -87,8 +87,8 @@ impl ModelApplier<'_> {
         cart: &ReferredCart,
         is_anew: bool,
     ) -> Result<Answer, Answer> {
-        let own = self.own_hold(payment.reference, cart);
-        let lines = match cart.last_if(Held).filter(|it| self.state.are_same_goods(it, goods)) {
+        let own = self.shop().own_hold(payment.reference, cart);
+        let lines = match cart.last_if(Held).filter(|it| self.state.stands_for(it, goods)) {
             Some(hold) => self
                 .ready_hold(hold)
                 .inspect(|_| self.note_payment(PaymentCase::LaterHoldSold, own.is_none())),
@@ -98,7 +98,7 @@ impl ModelApplier<'_> {
             Ok(lines) => {
                 self.note_payment(
                     PaymentCase::SoldToSlowPayment,
-                    self.is_only_awaited(&goods[0].1),
+                    self.shop().is_only_awaited(&goods[0].1),
                 );
                 Ok(self.sell_to(payment, &lines))
             }

@@ -86,6 +86,12 @@ impl ModelState {
         goods(one) == goods(other)
     }
 
+    /// Whether a payment for one version can buy the other.
+    pub(super) fn stands_for(&self, one: &[StoredLine], other: &[StoredLine]) -> bool {
+        (one[0].1.user == other[0].1.user || !self.has_safe_defaults)
+            && self.are_same_goods(one, other)
+    }
+
     fn with_payment(&mut self, texts: StoredTexts, payment: PaymentText<'_>) -> StoredTexts {
         self.text_store.add(TextFields { payment: &payment.to_text(), ..self.texts(texts) }.into())
     }
@@ -106,7 +112,7 @@ impl ModelApplier<'_> {
             notes.is_offer = first.notes.is_offer;
             notes.awaits_answer = first.notes.awaits_answer;
             notes.has_had_notice = first.notes.has_had_notice;
-            notes.awaited = first.notes.awaited.filter(|_| self.state.are_same_goods(old, &new));
+            notes.awaited = first.notes.awaited.filter(|_| self.state.stands_for(old, &new));
         }
         self.record_mut(new[0].0).notes = notes;
     }

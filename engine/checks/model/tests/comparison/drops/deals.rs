@@ -128,6 +128,7 @@ impl DropShop {
                 let (item, payment) = self.payment();
                 settle(item, &payment, &self.keys())
             }
+            9 => self.exchange_purchase(),
             _ => self.ask_for_deals(),
         };
         self.sent.push(batches.clone());
@@ -140,7 +141,13 @@ impl DropShop {
         self.pair.apply(0, order);
         let rounds =
             self.pair.last_events.iter().filter_map(|it| DropRound::from_text(it.1.fields().round));
-        before.check_order(&DealFigures::read(&self.pair.ledger), &Vec::from_iter(rounds), kind < 2)
+        let is_by_staff =
+            kind < 2 || self.pair.last_events.iter().any(|it| it.1.staff_reason().is_some());
+        before.check_order(
+            &DealFigures::read(&self.pair.ledger),
+            &Vec::from_iter(rounds),
+            is_by_staff,
+        )
     }
 
     fn ask_for_deals(&mut self) -> Vec<Batch> {

@@ -149,7 +149,8 @@ impl DropShop {
             CartStamp::Revision(number),
             CartStamp::SentUs(number),
         ];
-        let terms = CartTerms::new(self.pick(&stamps), order.user).as_purchase();
+        let stamp = self.pick(&stamps);
+        let terms = CartTerms::new(self.or_tagged(stamp), order.user).as_purchase();
         match self.one_in(5) {
             true => self.add_tickets(cart(&order, terms.with_deal(true), false)),
             false if self.one_in(15) => {

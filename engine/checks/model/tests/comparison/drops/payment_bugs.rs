@@ -10,19 +10,20 @@ use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::drops::OfferTier;
 use sluice_protocol::group::{GroupName, GroupNameItem, GroupSettings, PutGroupItem};
 use sluice_protocol::payment::{
-    PurchaseReturnItem, Reference, RefundCause, SettleItem, UnknownCause,
+    FAILED_PAYMENT_PREFIX, PurchaseReturnItem, Reference, RefundCause, SettleItem, UnknownCause,
 };
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::rows::into_runs;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::stock::CountItem;
-use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationKey, ReservationState, Status};
 
 use super::found_bugs::{self, CAP, SHOE, commit, drop_of, name, order};
 use crate::pair::LedgerAndModel;
 use crate::purchases::{cart, purchase, settle};
 use crate::record::{order_table, take_over};
-use crate::shop::{SentOrder, basket};
+use crate::shop::{SentOrder, basket, texts_batch};
 
 /// The default retention time.
 const DAY_MS: u64 = 86_400_000;
@@ -63,6 +64,45 @@ fn a_sale_that_is_forgotten_before_the_hold_of_its_reference_is_not_refunded() {
     shop.apply(DAY_MS, Vec::new());
     let answer = shop.apply(0, pay(reference))[0];
     assert_eq!(answer, Answer::payment_unknown(answer.as_of(), UnknownCause::Evicted));
+}
+
+#[test]
+fn no_other_use_of_its_order_number_hides_a_failed_payment() {
+    let shop = &mut shop();
+    let reference = hold(shop, (CAP, 1)).unwrap();
+    shop.apply(0, pay(reference));
+    let id = format!("{FAILED_PAYMENT_PREFIX}{reference}");
+    let line = ReturnItem::new(ReservationKey::from(&id[..]).id(), ReservationId(0), None);
+    let failure = PurchaseReturnItem::new(line.with_line(ProductId(0), 0, 1), reference);
+    let texts = TextFields { id: id.as_bytes(), note: b"pay", ..TextFields::NONE };
+    shop.apply(0, vec![texts_batch([texts]), Batch::ReturnPurchase(vec![failure])]);
+    shop.apply(DAY_MS, Vec::new());
+    let other = shop.apply(0, basket(&purchase("cart", 7, (SHOE, 1)), false))[0];
+    assert_eq!(other.status(), Some(Status::Reserved));
+    assert!(shop.apply(0, pay(reference))[0].has_failed_payment());
+}
+
+#[test]
+fn the_upgrade_changes_old_defaults_once_even_after_a_restart() {
+    let shop = &mut found_bugs::shop();
+    shop.upgrade(6);
+    let put_group = |name, attempts_max| {
+        let settings = GroupSettings { attempts_max, ..GroupSettings::default() };
+        let item = PutGroupItem::new(GroupName::new(name).unwrap(), u64::MAX, &settings);
+        Batch::ConsumerGroups(vec![ConsumerGroupCommand::put(&item)])
+    };
+    let reference = hold(shop, (CAP, 1)).unwrap();
+    let ban = Batch::AddBan(vec![AddBanItem::new(7_u64.into(), BanTerms::default())]);
+    shop.apply(0, vec![put_group("default", 5), put_group("chosen", 7), ban]);
+    shop.reload();
+
+    shop.upgrade(FORMAT);
+    assert_refund(shop.apply(0, pay(reference))[0], RefundCause::Cancelled);
+    shop.apply(0, vec![put_group("later", 5)]);
+    shop.reload();
+    shop.apply(0, Vec::new());
+    let limits = shop.ledger.groups().iter().map(|group| group.settings().attempts_max);
+    assert_eq!(Vec::from_iter(limits), [0, 7, 5]);
 }
 
 #[test]

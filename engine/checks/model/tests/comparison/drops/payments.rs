@@ -136,6 +136,7 @@ impl PayingShop {
             49 => shop.give_up_attempt(),
             50..53 => shop.fail_payment(),
             53..58 => shop.exchange_purchase(),
+            58 => shop.ban_buyer(),
             _ => shop.change_purchase(),
         }
     }
@@ -190,6 +191,9 @@ impl PayingShop {
         let resume = Batch::Resume(vec![caught_up, ResumeItem::new(500, true, true)]);
         self.shop.pair.apply(1, vec![resume]);
         self.shop.pair.reload();
+        // Staff let the ledger decide a payment that has waited for the restore.
+        let (item, id) = self.shop.payment();
+        self.settle(0, SettleItem::new(item.reference, true), id);
     }
 }
 

@@ -60,6 +60,7 @@ impl Ledger {
         self.log.begin_entry(index);
         let rules = Rules::of(data[0]);
         self.settle_padded_users(&rules);
+        self.adopt_safe_defaults(&rules);
         self.log.require_format(data[0]);
         if payload.proposer_term.to_native() != term {
             return Ok(ApplyResult { voided: true, commands: 0 });

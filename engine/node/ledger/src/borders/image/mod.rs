@@ -78,7 +78,7 @@ use crate::state::records::{
     CarriedCarts, ForgottenOrders, ForgottenSection, IdHorizon, ListHeads, OutcomeRecord,
     RECORDS_PER_CHUNK,
 };
-use crate::vocabulary::formats::Rules;
+use crate::vocabulary::formats::{Formats, Rules};
 use crate::vocabulary::image_parts::RowSection;
 use crate::vocabulary::settings::LedgerSettings;
 
@@ -147,6 +147,8 @@ pub(super) struct ImageHeader {
 /// further entries.
 pub struct Image {
     format: u8,
+    /// Whether its groups and bans still have the old defaults. Only an older format says so.
+    has_old_defaults: bool,
     header: ImageHeader,
     header_appendix: Vec<u8>,
     is_paused: bool,
@@ -205,7 +207,8 @@ impl Image {
     /// so that the ledger no longer has to copy it before a change.
     pub fn sections(mut self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
         let index = self.header.index;
-        let format = self.format;
+        let newest = if self.has_old_defaults { Formats::SAFE_DEFAULTS_FROM - 1 } else { u8::MAX };
+        let format = self.format.min(newest);
         let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
         let header = encode_with(SectionKind::Header, format, &self.header, &self.header_appendix);
         let records = self.records.into_iter().flat_map(move |chunk| {
@@ -293,6 +296,7 @@ impl Ledger {
     ) -> Image {
         Image {
             format: IMAGE_FORMAT,
+            has_old_defaults: self.log.format_min() < Formats::SAFE_DEFAULTS_FROM,
             header: self.header(),
             header_appendix: self.log.restore().to_appendix(),
             is_paused: self.is_paused(),

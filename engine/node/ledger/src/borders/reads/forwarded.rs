@@ -48,6 +48,9 @@ forward! { to book():
     fn return_terms(product: ProductId) -> Answer;
     fn reservation_texts(id: ReservationId) -> TextFields<'_>;
     fn reservation(id: ReservationId) -> Option<(ReservationState, ReservationView)>;
+}
+
+forward! { to replies():
     fn reservation_reply(id: ReservationId) -> ReservationReply;
     fn named_reservation_reply(id: ReservationId, text: &[u8]) -> (ReservationReply, Texts);
 }
@@ -145,7 +148,7 @@ impl Ledger {
         key: ReservationId,
         text: &[u8],
     ) -> (Vec<ReservationReply>, TextList) {
-        self.waiting_reply(key).unwrap_or_else(|| self.book().cart_replies(key, text))
+        self.waiting_reply(key).unwrap_or_else(|| self.replies().cart_replies(key, text))
     }
 
     /// Builds the index for lookups, or frees it.

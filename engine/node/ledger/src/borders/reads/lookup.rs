@@ -110,7 +110,7 @@ impl Ledger {
                     rows[0] = head(slot);
                     return Ok((rows, texts));
                 }
-                rows.push(self.book().listed_reply(slot, |own| texts.set(rows.len(), own)));
+                rows.push(self.replies().listed_reply(slot, |own| texts.set(rows.len(), own)));
             }
         }
         Ok((rows, texts))

@@ -4,7 +4,7 @@
 //! - `drops`: drops and their draws; `lists`: their waiting carts
 //! - `lookup`: the reservations of a user or a product; `operators`: rankings and ages
 //! - `without_log`: the answers that need no log entry; `inquiry`: the answer that a buyer would
-//!   get
+//!   get; `unpaid`: the cart that is in the way of a limit
 //! - [`key_reader`]: how other threads read the tables
 
 mod drops;
@@ -14,6 +14,7 @@ pub mod key_reader;
 mod lists;
 mod lookup;
 mod operators;
+mod unpaid;
 mod view;
 mod without_log;
 

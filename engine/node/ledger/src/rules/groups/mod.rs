@@ -54,6 +54,11 @@ pub use group::{ConsumerGroup, FailingDelivery, GroupMemberView};
 /// retried even after its last attempt.
 pub const DEAD_LETTERS_MAX: usize = 10_000;
 
+/// Before format 7, each group had this many attempts by default.
+const OLD_ATTEMPTS_MAX: u32 = 5;
+/// Before format 7, a leader could give this backlog to a group that nobody had read for a week.
+const OLD_ABANDONED_BACKLOG: u64 = 13;
+
 /// All groups, in the order of their ids.
 #[derive(Clone, Debug, Default)]
 pub struct ConsumerGroups {
@@ -82,6 +87,19 @@ impl ConsumerGroups {
     /// All groups, in the order of their ids.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<ConsumerGroup>> {
         self.rows.iter()
+    }
+
+    /// Removes the limits that no operator has chosen, so that each group keeps all its events.
+    pub(crate) fn lift_old_defaults(&mut self) {
+        for id in self.iter().map(|group| group.id()).collect::<Vec<_>>() {
+            let settings = &mut self.get_mut(id).settings;
+            if settings.attempts_max == OLD_ATTEMPTS_MAX {
+                settings.attempts_max = 0;
+            }
+            if settings.backlog_max == OLD_ABANDONED_BACKLOG {
+                settings.backlog_max = 0;
+            }
+        }
     }
 
     /// Number of groups.

@@ -39,7 +39,9 @@ impl Holds<'_, '_> {
         let records = &mut self.orders;
         let anchor = records.find(first.reserve.id).expect("a change has found its hold");
         records.set_anchor(anchor, head);
-        records.inherit_notices(old[0].slot, head);
+        let has_other_buyer = self.log.rules().payments_keep_users
+            && records.get(old[0].slot).user != first.reserve.user;
+        records.inherit_notices(old[0].slot, head, has_other_buyer);
         old.iter().for_each(|portion| self.pay_shortfall(portion.product));
         head
     }

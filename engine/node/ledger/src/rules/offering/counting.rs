@@ -114,11 +114,19 @@ impl Offering<'_> {
         self.count_buyer(portion, -portion.quantity, false);
     }
 
-    /// Counts that units of the sold portion in this slot come back.
-    pub(crate) fn count_return(&mut self, slot: u32, units: u32, keeps_limit: bool) {
+    /// Counts that units of the sold portion in this slot come back. Those of a failed payment are
+    /// no return.
+    pub(crate) fn count_return(
+        &mut self,
+        slot: u32,
+        units: u32,
+        keeps_limit: bool,
+        has_failed: bool,
+    ) {
         let Some(portion) = self.round_portion(slot) else { return };
         let units = i64::from(units);
-        self.count_results(portion, UnitsDelta { held: 0, sold: -units, returned: units });
+        let returned = if has_failed { 0 } else { units };
+        self.count_results(portion, UnitsDelta { held: 0, sold: -units, returned });
         if !keeps_limit {
             self.count_buyer(portion, -units, false);
         }

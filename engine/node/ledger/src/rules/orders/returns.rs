@@ -7,7 +7,7 @@
 //! Deliberately not here: which units of an order can come back (`sold_order`).
 
 use sluice_protocol::basket::{OrderLink, ReturnItem, ReturnedUnits, line_id};
-use sluice_protocol::payment::Reference;
+use sluice_protocol::payment::{FAILED_PAYMENT_PREFIX, Reference};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{RefusedField, ReservationState, UserId};
@@ -169,10 +169,17 @@ impl Checkout<'_, '_> {
             .and_then(|head| self.orders.mark(head))
             .map_or(Vec::new(), |mark| mark.to_text());
         let end_ms = purchase.map(|head| self.book().return_end_ms(head));
+        let has_failed_payment = self.log.rules().marks_failed_payments
+            && purchase.is_some()
+            && name.starts_with(FAILED_PAYMENT_PREFIX.as_bytes());
         for ((wanted, quantity, is_component), portion) in plan.portions().zip(1..) {
             let id = line_id(item.id(), 1, portion);
             let product_slot = wanted.known_slot();
             let sold = order.portion(product_slot, is_component);
+            if let Some(sold) = sold {
+                let keeps_limit = item.keeps_limit();
+                self.offering().count_return(sold.slot, quantity, keeps_limit, has_failed_payment);
+            }
             self.unsell(item, (user, names.keys), product_slot, quantity, sold);
             let mut units = ReturnedUnits::new(item, sold.map_or(0, |portion| portion.number));
             units.is_unverified = sold.is_none();
@@ -196,6 +203,7 @@ impl Checkout<'_, '_> {
             let product = self.stock.get_mut(product_slot);
             records.push_to(&mut product.stock_changes, slot);
             units.part_of = part_of;
+            units.has_failed_payment = has_failed_payment;
             self.journal().emit_about(LedgerChange::Returned(units), slot);
             self.entry.effects.on_known_id(id, true);
         }
@@ -243,9 +251,6 @@ impl Checkout<'_, '_> {
     ) {
         let is_folded = portion.is_none_or(|portion| self.orders.portion(portion.slot).is_folded());
         self.stock.get_mut(product).take_back(units, is_folded);
-        if let Some(portion) = portion {
-            self.offering().count_return(portion.slot, units, item.keeps_limit());
-        }
         // The units that count towards the limits of the user.
         let counted = match portion {
             Some(portion) if is_folded => {

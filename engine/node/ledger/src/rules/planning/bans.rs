@@ -32,7 +32,8 @@ impl Planning<'_, '_> {
 
     pub(crate) fn add_ban(&mut self, item: &AddBanItem, texts: &TextFields<'_>) -> Decision {
         let user = item.user();
-        let terms = item.terms();
+        let mut terms = item.terms();
+        terms.cancels_holds |= self.log.rules().safe_defaults;
         let now_ms = self.log.at_ms();
         if !terms.is_in_force(now_ms) {
             let low = now_ms.saturating_add(1);

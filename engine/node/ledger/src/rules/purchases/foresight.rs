@@ -1,7 +1,9 @@
 //! What a hold would do, for the replica. It follows the steps of `hold`, and changes nothing.
 
-use super::hold::{HoldStep, describe_cart, plan_hold, round_of};
+use super::hold::{describe_cart, round_of};
+use super::hold_plan::{HoldStep, plan_hold};
 use super::hold_request::HoldRequest;
+use super::tags::check_tag;
 use super::tickets::{add_turn_end, check_lines, judge_single_use};
 use super::waiting::{WaitPlan, plan_wait};
 use crate::rules::admission::Market;
@@ -39,8 +41,12 @@ pub(crate) fn foresee_hold<'a>(
     if Purchase::of(&book, &cart).ending_hold().is_some() {
         return ForeseenHold::Changes;
     }
+    let waiting = market.lists.find(cart.row.key);
+    if let Err(refusal) = check_tag(&market, &book, request, &cart, waiting) {
+        return ForeseenHold::Refused(refusal);
+    }
     if market.lists.has_waiting_carts() || request.waits {
-        match plan_wait(&market, &book, request, &cart, market.lists.find(cart.row.key), demand) {
+        match plan_wait(&market, &book, request, &cart, waiting, demand) {
             Ok(WaitPlan::Usual) => {}
             Ok(WaitPlan::Unchanged(outcome)) => return ForeseenHold::Answer(outcome),
             Ok(WaitPlan::Keep(_) | WaitPlan::Enter(_)) => return ForeseenHold::Changes,

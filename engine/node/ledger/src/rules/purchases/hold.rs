@@ -8,8 +8,10 @@ use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::payment::REASON_RELEASED;
 
 use super::Purchases;
+use super::hold_plan::{HoldStep, already_held, plan_hold};
 use super::hold_request::HoldRequest;
-use super::older_carts::{OlderCart, judge_older_cart, stamped};
+use super::older_carts::stamped;
+use super::tags::check_tag;
 use super::tickets::{
     TICKET_RECORDS, add_lent_tickets, add_turn_end, check_lines, judge_single_use,
 };
@@ -17,7 +19,6 @@ use crate::rules::admission::Market;
 use crate::rules::orders::BasketFailure;
 use crate::state::catalogue::Stock;
 use crate::state::records::{CartOrder, CartOrderId, CartRow, FoundCart, Orders};
-use crate::views::book::OrderBook;
 use crate::views::demand::{BasketDemand, DemandingCart};
 use crate::views::purchase::Purchase;
 use crate::vocabulary::command::{BasketCommand, NamedItem};
@@ -28,18 +29,6 @@ use crate::vocabulary::outcome::{CartOutcome, Outcome, Refusal, ToAnswer, ensure
 pub(crate) struct HoldScratch {
     pub(crate) basket: Vec<BasketCommand>,
     pub(crate) demand: BasketDemand,
-}
-
-/// What makes the hold of a cart equal to a request.
-pub(super) enum HoldStep<'a> {
-    /// Nothing: the cart stays as it is.
-    Unchanged(CartOutcome),
-    /// The hold is right. Only the row of the cart changes.
-    Keep(&'a CartOrder<'a>),
-    /// The cart must have no hold.
-    Release,
-    /// This order must get the items, as its first version or as a change.
-    Take { id: &'a CartOrderId<'a>, version: u16 },
 }
 
 impl Purchases<'_, '_> {
@@ -75,6 +64,7 @@ impl Purchases<'_, '_> {
             return Err(Refusal::AttemptGivenUp.into());
         }
         let waiting = self.lists.find(cart.row.key);
+        check_tag(&self.market(), &self.book(), request, &cart, waiting)?;
         if (waiting.is_some() || request.waits)
             && let Some(outcome) = self.apply_wait(request, &cart, waiting, &mut scratch.demand)?
         {
@@ -190,12 +180,14 @@ impl Purchases<'_, '_> {
         let last = cart.last.as_ref();
         // An order that an older format has folded lacks its name, so it could not free the row.
         let owner = last.filter(|order| !self.orders.order_name(order.head).is_empty());
-        let is_stored = cart.has_row || request.stamp.value != 0;
         let has_space = if owner.is_some() {
             self.book().has_capacity()
         } else {
             self.book().has_tombstone_capacity()
         };
+        // A full ledger takes the risk of a late copy, because no cart could be released otherwise.
+        let is_stored =
+            cart.has_row || request.stamp.value != 0 || (request.tag.is_some() && has_space);
         ensure(!is_stored || cart.has_row || has_space, Refusal::Full)?;
         let mut outcome = Outcome::CartWasEmpty;
         match last {
@@ -230,47 +222,11 @@ impl Purchases<'_, '_> {
         number: u16,
         has_changed: bool,
     ) -> CartRow {
-        let revision = cart.row.revision.saturating_add(has_changed.into());
+        let keeps_tag = request.tag.is_some() && cart.row.changed_ms == self.log.at_ms();
+        let revision = cart.row.revision.saturating_add((has_changed || keeps_tag).into());
         let row = CartRow { revision, ..cart.row.for_order(number, self.log.at_ms()) };
         if request.stamp.value == 0 { row } else { stamped(row, request.stamp) }
     }
-}
-
-/// Says what a request must do with a cart whose hold is not due. It changes nothing, so the
-/// replica uses it too, for the answers that need no log entry.
-#[inline]
-pub(super) fn plan_hold<'a>(
-    request: &HoldRequest<'_>,
-    book: &OrderBook<'_>,
-    cart: &'a FoundCart<'a>,
-) -> Result<HoldStep<'a>, Refusal> {
-    let purchase = Purchase::of(book, cart);
-    if let Some(sold) = purchase.sale().filter(|_| request.is_purchase) {
-        return Ok(HoldStep::Unchanged(purchase.outcome(Err(book.orders.too_late(sold)))));
-    }
-    let mut is_row_current = cart.has_row;
-    if !request.is_purchase || request.stamp.value != 0 {
-        match judge_older_cart(request, purchase) {
-            OlderCart::Answered(outcome) => return Ok(HoldStep::Unchanged(outcome)),
-            OlderCart::Open { has_stamp } => is_row_current = has_stamp,
-        }
-    }
-    if request.is_empty() {
-        return Ok(HoldStep::Release);
-    }
-    if let Some(next) = &cart.next {
-        book.stock.check_numbers(request.named_items())?;
-        return Ok(HoldStep::Take { id: next, version: 1 });
-    }
-    let hold = cart.last.as_ref().expect("a hold keeps the cart");
-    if !holds_all_of(request, purchase, hold.head) {
-        book.stock.check_numbers(request.named_items())?;
-        return Ok(HoldStep::Take { id: &hold.id, version: book.unused_version(hold.head)? });
-    }
-    Ok(match is_row_current {
-        true => HoldStep::Unchanged(already_held(purchase, hold.head)),
-        false => HoldStep::Keep(hold),
-    })
 }
 
 /// Tells a demand which items ask for the deal, and what the rooms must know about its cart.
@@ -306,40 +262,4 @@ pub(super) fn round_of<'o>(
         product.id == number || (!name.is_empty() && product.name() == name)
     });
     own.map_or(&[], |portion| orders.texts().get(portion.slot).round)
-}
-
-/// A request without keys keeps those of the hold. Outside purchases, so it is with the note.
-fn holds_all_of(request: &HoldRequest<'_>, purchase: Purchase<'_>, head: u32) -> bool {
-    let book = purchase.book;
-    let stored = book.orders.texts().get(head);
-    let is_current = match request.is_purchase {
-        true => {
-            request.note == stored.note
-                && purchase.has_sound_reference()
-                && has_wanted_terms(request, book, head)
-        }
-        false => request.note.is_empty() || request.note == stored.note,
-    };
-    is_current
-        && request.matches(book, head)
-        && request.keys.iter().all(|key| stored.keys.contains(key))
-}
-
-/// Whether a hold has each product on the terms that its item wants: the deal, or the usual ones.
-fn has_wanted_terms(request: &HoldRequest<'_>, book: &OrderBook<'_>, head: u32) -> bool {
-    book.orders.order(head).ordered_portions().all(|portion| {
-        let product = book.stock.get(portion.row.product).id;
-        let mut items = request.items.iter();
-        let asks = items.any(|it| it.item.reserve.product == product && it.terms.asks_deal());
-        book.drops.suits(book.limit_check().round_of(portion.slot), asks)
-    })
-}
-
-/// The outcome for a hold that is right already. A takeover can have changed its sequence, but the
-/// client needs that of its reference.
-fn already_held(purchase: Purchase<'_>, head: u32) -> CartOutcome {
-    let orders = purchase.book.orders;
-    let mut hold = *orders.get(head);
-    hold.sequence = orders.reference(head).map_or(hold.sequence, |it| it.sequence());
-    purchase.outcome(Err(purchase.book.earlier_outcome(&hold))).with_hold(head)
 }

@@ -30,6 +30,8 @@ pub(crate) struct HoldRequest<'a> {
     pub(super) stamp: RequestStamp,
     /// The number of this attempt, if its client can give it up.
     pub(super) attempt: Option<u64>,
+    /// The tag that the cart must have for a change, if its client repeats it with another.
+    pub(super) tag: Option<u32>,
     /// Whether it only sells a hold that has these items.
     pub(super) confirms: bool,
     pub(super) items: &'a [CartCommand],
@@ -68,6 +70,7 @@ impl<'a> HoldRequest<'a> {
             lacks_list_memory: terms.lacks_list_memory(),
             stamp: RequestStamp { value: terms.without_attempt().stamp, is_time: terms.is_time() },
             attempt: terms.attempt(),
+            tag: terms.tag(),
             confirms: item.confirms,
             items,
             item_texts: texts,

@@ -18,6 +18,7 @@ use super::settle::{NoSale, SettleRequest};
 use crate::rules::admission::{LateGoods, LateRounds};
 use crate::state::records::FoundCart;
 use crate::views::demand::BasketDemand;
+use crate::views::purchase::Purchase;
 use crate::vocabulary::command::{BasketCommand, item_without_ticket};
 use crate::vocabulary::outcome::{Refusal, ensure};
 
@@ -76,10 +77,14 @@ impl Purchases<'_, '_> {
         keys: &[BuyerKey],
         is_anew: bool,
     ) -> Result<LatePlan, NoSale> {
-        // After a login, the last hold has the buyer's account.
+        let book = self.book();
+        let last = cart.last_head().filter(|it| self.orders.have_same_goods(*it, goods));
         let head =
-            cart.last_head().filter(|it| self.orders.have_same_goods(*it, goods)).unwrap_or(goods);
+            last.filter(|it| Purchase::of(&book, cart).stands_for(*it, goods)).unwrap_or(goods);
         self.check_ended_hold(head, is_anew)?;
+        // A guest can have logged in to an account that is banned.
+        let is_banned = last.is_some_and(|it| self.limit_check().ban_reason(it).is_some());
+        ensure(!is_banned, RefundCause::Banned)?;
         let user = self.orders.get(head).user;
         let takes_offer =
             cart.head_if(Held).is_some_and(|it| self.orders.is_offer_to_other(it, user));

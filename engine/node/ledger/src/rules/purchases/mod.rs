@@ -1,10 +1,11 @@
 //! Purchases: a *hold* keeps the units of a cart, and a *settle* decides whether a payment buys
 //! them. `views/purchase.rs` says what a purchase is.
 //!
-//! - `hold_request`: what a hold asks for; `hold`: decides it; `foresight`: says what it would do
+//! - `hold_request`: what a hold asks for; `hold_plan`: what it must change; `hold`: decides it
+//! - `foresight`: says what a hold would do
 //! - `settle`: sold, refund or unknown; `late`: a payment whose hold has ended or changed
 //! - `notice`: keeps the goods while a payment is under way; `returns`: takes sold units back
-//! - `tickets`: what a hold needs of tickets and turns
+//! - `tickets`: what a hold needs of tickets and turns; `tags`: tells a late copy from a new call
 //! - `waiting`: a cart that waits, and its offer; `lists`: which cart is next
 //! - `offer_time`: keeps the offers that nobody can answer
 //! - `listed`: a payment from a provider's list, after a restore; `lost_hold`: takes its goods
@@ -13,6 +14,7 @@
 
 mod foresight;
 mod hold;
+mod hold_plan;
 mod hold_request;
 mod late;
 mod listed;
@@ -24,6 +26,7 @@ mod offer_time;
 mod older_carts;
 mod returns;
 mod settle;
+mod tags;
 mod tickets;
 mod waiting;
 

@@ -125,7 +125,9 @@ impl Purchases<'_, '_> {
         let id = (number > 1).then(|| cart_order_id(cart, number - 1).id())?;
         let slot = self.orders.find(id.0).filter(|it| self.orders.get(*it).has_taken_units())?;
         let previous = self.orders.head_of(slot);
-        self.orders.reference(previous).filter(|_| self.orders.have_same_goods(previous, head))
+        self.orders
+            .reference(previous)
+            .filter(|_| self.orders.stands_for(previous, head, self.log.rules()))
     }
 
     fn payment_deadline_ms(&self, head: u32, began_ms: u64, now_ms: u64) -> u64 {

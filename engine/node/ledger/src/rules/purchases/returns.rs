@@ -31,13 +31,31 @@ impl Purchases<'_, '_> {
         let lines: Vec<ReturnItem> =
             items.iter().map(|item| item.line.with_order(reference.cart())).collect();
         let plain = |it: &TextFields<'_>| it.note.is_empty() || !self.log.rules().follows_exchanges;
-        let failed = Some(texts_of(texts, 0)).filter(|it| !plain(it)).map(|it| it.note);
+        let first = texts_of(texts, 0);
+        let payment = PaymentText { reference, id: first.note };
+        let names_payment = items[0].names_payment() && self.log.rules().marks_failed_payments;
+        let has_failed = !names_payment && !plain(&first);
+        // Events, tables and restores know a failed payment by this id.
+        let has_its_id = first.id.starts_with(FAILED_PAYMENT_PREFIX.as_bytes());
+        let is_misnamed = has_failed != has_its_id && self.log.rules().marks_failed_payments;
+        ensure(!is_misnamed, Refusal::invalid(InvalidCause::FailedPaymentId, 0))?;
         let mut texts: Vec<_> = texts.iter().copied().take(items.len()).collect();
         texts.iter_mut().for_each(|it| it.order = &[]);
-        match failed {
-            Some(id) => self.fail_payment(PaymentText { reference, id }, &lines, &texts),
-            None => self.return_goods(reference, &lines, &texts),
+        if has_failed {
+            return self.fail_payment(payment, &lines, &texts);
         }
+        if names_payment {
+            self.check_has_bought(payment)?;
+        }
+        self.return_goods(reference, &lines, &texts)
+    }
+
+    /// The refusal is not stored, so the same id can still serve the payment that has bought.
+    fn check_has_bought(&self, payment: PaymentText<'_>) -> Result<(), Refusal> {
+        let invalid = Refusal::invalid(InvalidCause::PaymentId, payment.id.len() as u64);
+        ensure(is_payment_id(payment.id), invalid)?;
+        let cart = self.orders.named_cart(payment.reference.cart().0, &[])?;
+        ensure(Purchase::of(&self.book(), &cart).payment() == Some(payment), NO_PURCHASE)
     }
 
     fn fail_payment(
@@ -57,7 +75,16 @@ impl Purchases<'_, '_> {
         }
         let sold = purchase.sale().filter(|_| purchase.payment() == Some(payment));
         let sold = sold.ok_or(NO_PURCHASE)?;
-        let outcome = self.return_goods(payment.reference, lines, texts)?;
+        // A sealed product takes no units back, and the failure must be recorded all the same.
+        let portions = self.orders.orders_of_sale(sold).into_iter();
+        let mut portions = portions.flat_map(|head| self.orders.order(head).portions());
+        let is_sealed =
+            portions.any(|it| it.sold_units() > 0 && self.stock.get(it.row.product).is_sealed());
+        drop(portions);
+        let writes_off =
+            lines[0].writes_off() || (is_sealed && self.log.rules().marks_failed_payments);
+        let line = lines[0].with_terms(writes_off, lines[0].keeps_limit());
+        let outcome = self.return_goods(payment.reference, &[line], texts)?;
         self.orders.mark_as_failed(sold);
         Ok(outcome)
     }

@@ -5,7 +5,7 @@ use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{InvalidCause, Texts};
 
 use super::Purchases;
-use super::hold::{HoldStep, plan_hold};
+use super::hold_plan::{HoldStep, plan_hold};
 use super::hold_request::HoldRequest;
 use super::older_carts::{outdated_in_list, row_while_waiting};
 use crate::rules::admission::Market;
@@ -48,6 +48,11 @@ impl Purchases<'_, '_> {
         let slot = match plan {
             WaitPlan::Usual => return Ok(None),
             WaitPlan::Unchanged(outcome) => return Ok(Some(outcome)),
+            WaitPlan::Keep(slot) if request.tag.is_some() => {
+                let WaitingCart { stamp, is_stamp_time, .. } = *self.lists.get(slot);
+                self.lists.set_stamp(slot, stamp.saturating_add(1), is_stamp_time);
+                slot
+            }
             WaitPlan::Keep(slot) => {
                 self.lists.set_stamp(slot, request.stamp.value, request.stamp.is_time);
                 slot
@@ -196,7 +201,7 @@ pub(crate) fn plan_wait(
     if let Some(slot) = earlier.filter(|slot| waits_with_all_of(market, *slot, request)) {
         let own = market.lists.get(slot);
         let is_known = own.stamp == stamp.value && own.is_stamp_time == stamp.is_time;
-        return Ok(match is_known || stamp.value == 0 {
+        return Ok(match (is_known || stamp.value == 0) && request.tag.is_none() {
             true => WaitPlan::Unchanged(waiting_outcome(market, slot, cart)),
             false => WaitPlan::Keep(slot),
         });
@@ -228,7 +233,7 @@ fn has_items_of(market: &Market<'_>, cart: &WaitingCart, request: &HoldRequest<'
         && wanted.quantity == u32::from(cart.quantity)
 }
 
-fn waits_with_all_of(market: &Market<'_>, slot: u32, request: &HoldRequest<'_>) -> bool {
+pub(super) fn waits_with_all_of(market: &Market<'_>, slot: u32, request: &HoldRequest<'_>) -> bool {
     let stored = market.lists.texts_of(slot);
     has_items_of(market, market.lists.get(slot), request)
         && request.note == stored.note

@@ -3,18 +3,18 @@
 //! A ban takes effect with its command, and ends when ledger time reaches its end. The ledger
 //! deletes an ended ban a little later, and ignores it until then.
 //!
-//! A ban can cancel holds. While such a ban is in force, each hold of its user is *revoked*: any
-//! command that uses the hold cancels it first. So a revoked hold cannot be confirmed. The
-//! replicated state has no index from users to holds. So the
-//! *ban sweep* reads all records, a limited number in each entry, and cancels the revoked holds
-//! that it finds. If the ban ends before the sweep reaches a hold, this hold stays.
+//! While a ban is in force, each hold of its user is *revoked*: any command that uses the hold
+//! cancels it first. So a revoked hold cannot be sold. Before format 7, a ban had to ask for this.
+//! The replicated state has no index from users to holds. So the *ban sweep* reads all records, a
+//! limited number in each entry, and cancels the revoked holds that it finds. If the ban ends
+//! before the sweep reaches a hold, this hold stays.
 //!
 //! Deliberately not here: the copy of the bans that the net threads read (`gate::banned_users`).
 
 use std::collections::BTreeSet;
 
 use rkyv::{Archive, Deserialize, Serialize};
-use sluice_protocol::ban::{AddBanItem, BanView};
+use sluice_protocol::ban::{AddBanItem, BanTerms, BanView};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Texts, UserId};
@@ -198,6 +198,18 @@ impl Limits {
         bans.remove(user);
         bans.texts.insert(bans.rows.len(), earlier.as_ref().map_or(texts, Texts::fields));
         bans.insert(row);
+    }
+
+    /// Lets each stored ban revoke the holds of its user.
+    pub(crate) fn let_bans_revoke(&mut self) {
+        for slot in 0..self.bans.rows.len() {
+            let BanView { user, terms, .. } = self.bans.rows.get(slot).view();
+            if !terms.cancels_holds {
+                let terms = BanTerms { cancels_holds: true, ..terms };
+                self.bans.rows.get_mut(slot).item = AddBanItem::new(user, terms);
+                self.restart_ban_sweep();
+            }
+        }
     }
 
     /// All stored bans in no particular order, including some that have ended.

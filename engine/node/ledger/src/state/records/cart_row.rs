@@ -152,7 +152,7 @@ impl Orders {
     #[inline]
     pub(crate) fn follow_in_cart(&mut self, earlier: Option<u32>, head: u32) {
         if let Some(earlier) = earlier {
-            self.inherit_notices(earlier, head);
+            self.inherit_notices(earlier, head, false);
             self.supersede(earlier);
         }
         self.name_cart(head);

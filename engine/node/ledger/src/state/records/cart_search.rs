@@ -121,7 +121,7 @@ impl Orders {
     /// The folded order with a reference whose id another request has used again, for the record
     /// in this slot. That must not open its cart, or its payment would be refunded.
     #[inline]
-    fn covered_folded(&self, id: u128, slot: u32) -> Option<u32> {
+    pub(crate) fn covered_folded(&self, id: u128, slot: u32) -> Option<u32> {
         if self.mark(slot).is_some() {
             return None;
         }

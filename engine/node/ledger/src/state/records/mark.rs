@@ -12,6 +12,7 @@ use sluice_protocol::text::TextFields;
 
 use super::table::Orders;
 use crate::vocabulary::fault::mutant;
+use crate::vocabulary::formats::Rules;
 
 /// What the ledger has noted for the payments of a hold.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -28,7 +29,7 @@ pub(crate) struct MarkState {
     pub(crate) is_offer: bool,
     /// Its time runs only while its winner can answer. An offer from before format 6 lacks this.
     pub(crate) awaits_answer: bool,
-    /// The sequence in the reference of that payment, while the hold has its goods. Otherwise 0.
+    /// The sequence in the reference of that payment, while the hold stands for it. Otherwise 0.
     pub(crate) awaited: u64,
     pub(crate) slow: SlowTimes,
 }
@@ -134,14 +135,21 @@ impl Orders {
         }
     }
 
+    /// Whether a payment for one version can buy the other: the same goods for the same user.
+    #[inline]
+    pub(crate) fn stands_for(&self, head: u32, other: u32, rules: &Rules) -> bool {
+        (self.get(head).user == self.get(other).user || !rules.payments_keep_users)
+            && self.have_same_goods(head, other)
+    }
+
     /// Passes the notices of a cart on to its next version or its next hold.
-    pub(crate) fn inherit_notices(&mut self, from: u32, to: u32) {
+    pub(crate) fn inherit_notices(&mut self, from: u32, to: u32, has_other_buyer: bool) {
         let earlier = self.mark_state(from);
         if earlier == MarkState::default() {
             return;
         }
         let is_same_hold = self.order(from).id() == self.order(to).id();
-        let keeps_goods = is_same_hold && self.have_same_goods(from, to);
+        let keeps_goods = is_same_hold && !has_other_buyer && self.have_same_goods(from, to);
         self.change_mark(to, |state| {
             state.is_announced = earlier.is_announced && is_same_hold;
             state.has_waited = earlier.has_waited;

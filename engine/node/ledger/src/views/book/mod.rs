@@ -2,7 +2,7 @@
 //!
 //! - `ids`: whether an id is unused, and can get a record; `lifetimes`: when records end
 //! - `stored_outcome`: the answer to a repeated request; `repeat`: for a basket or a folded order
-//! - `reservations`: the reply to a query for one id
+//! - `reservations`: what a query shows of one record
 
 mod ids;
 mod lifetimes;

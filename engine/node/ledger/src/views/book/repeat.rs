@@ -4,9 +4,8 @@
 //! have got `IdConflict`, because it has another user or other items, may use the id again.
 //! Programs rely on this.
 
-use sluice_protocol::response::ReservationReply;
+use sluice_protocol::ReservationState;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{ReservationState, Texts};
 
 use super::OrderBook;
 use super::stored_outcome::{IdLookup, is_same_name};
@@ -192,32 +191,5 @@ impl OrderBook<'_> {
         }
         let had_others = usize::from(extras.first_portions.get()) > 1 + product.components().len();
         units == u64::from(extras.first_quantity.get()) && has_others == had_others
-    }
-
-    /// The reply and the texts that a folded portion had as a reservation. `name` stands in for the
-    /// text of the order's id, which an older format has dropped.
-    pub(crate) fn folded_reply_with_texts(
-        &self,
-        slot: u32,
-        name: &[u8],
-    ) -> (ReservationReply, Texts) {
-        let link = self.orders.link_of(slot);
-        let id = self.orders.folded_id(slot, link.line());
-        let paid = self.orders.get(slot).to_sold(id);
-        let stored = self.orders.texts().get(self.orders.head_of(slot)).for_clients();
-        let name = if stored.id.is_empty() { name } else { stored.id };
-        let mut order = Vec::new();
-        if (link.version(), link.lines()) != (1, 1) {
-            link.write(name, &mut order);
-        }
-        let texts = TextFields {
-            product: self.stock.get(paid.product).name(),
-            id: if id == link.order().0 { name } else { &[] },
-            order: &order,
-            round: self.orders.texts().get(slot).round,
-            ..stored
-        };
-        let reply = self.record_reply(&paid);
-        (ReservationReply { answer: reply.answer.with_folded(), ..reply }, texts.into())
     }
 }

@@ -14,6 +14,7 @@ const WAITS: u8 = 8;
 const LACKS_LIST_MEMORY: u8 = 16;
 const IS_ATTEMPT: u8 = 32;
 const NAMES_LINES: u8 = 64;
+const IS_TAGGED: u8 = 128;
 
 /// One item of a cart. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +29,7 @@ pub struct CartCommand {
 /// What the command for a cart has, and that for a basket lacks.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CartTerms {
-    /// The revision, the time or the attempt of the request. 0 = none.
+    /// The revision, the time, or the attempt and the tag of the request. 0 = none.
     pub stamp: u64,
     flags: u8,
     /// The user to whom a line has given the request's ticket, or else the user of the request.
@@ -45,6 +46,7 @@ impl CartTerms {
             CartStamp::Revision(stamp) => (stamp, 0),
             CartStamp::SentUs(stamp) => (stamp, IS_TIME),
             CartStamp::Attempt(attempt) => (attempt, IS_ATTEMPT),
+            CartStamp::Tagged { attempt, tag } => (CartStamp::pack(attempt, tag), IS_TAGGED),
             _ => (0, 0),
         };
         Self { stamp, flags, ticket_holder, ticket_id: 0 }
@@ -114,18 +116,37 @@ impl CartTerms {
         self.flags & ASKS_DEAL != 0
     }
 
-    /// `stamp`, if it is the number of an attempt.
+    /// The number of its attempt.
     #[inline]
     pub fn attempt(&self) -> Option<u64> {
-        (self.flags & IS_ATTEMPT != 0).then_some(self.stamp)
+        let own = self.without_tag();
+        (own.flags & IS_ATTEMPT != 0).then_some(own.stamp)
     }
 
-    /// These terms without the number of an attempt, which older formats take for a revision.
+    /// The tag that the cart must have for a change.
+    #[inline]
+    pub fn tag(&self) -> Option<u32> {
+        (self.flags & IS_TAGGED != 0).then(|| CartStamp::unpack(self.stamp).1)
+    }
+
+    /// These terms without a tag, which older formats take for a revision.
+    #[inline]
+    #[must_use]
+    pub fn without_tag(self) -> Self {
+        if self.flags & IS_TAGGED == 0 {
+            return self;
+        }
+        let (attempt, _) = CartStamp::unpack(self.stamp);
+        let flags = self.flags & !IS_TAGGED | if attempt == 0 { 0 } else { IS_ATTEMPT };
+        Self { stamp: attempt.into(), flags, ..self }
+    }
+
+    /// These terms without the number of an attempt either.
     #[inline]
     #[must_use]
     pub fn without_attempt(self) -> Self {
-        let stamp = if self.attempt().is_some() { 0 } else { self.stamp };
-        Self { stamp, flags: self.flags & !IS_ATTEMPT, ..self }
+        let marks = self.flags & (IS_ATTEMPT | IS_TAGGED);
+        Self { stamp: if marks == 0 { self.stamp } else { 0 }, flags: self.flags & !marks, ..self }
     }
 
     /// Whether `stamp` is a time.

@@ -50,6 +50,9 @@ impl CommandBatch {
             Self::CartWithTicketId(items) if items.iter().any(|it| it.0.terms.is_purchase()) => {
                 Formats::PAYMENTS_FROM
             }
+            Self::ReturnPurchase(items) if items.iter().any(|it| it.names_payment()) => {
+                Formats::SAFE_DEFAULTS_FROM
+            }
             Self::TakeOver(items) if items.iter().any(TakeOverItem::is_payment) => {
                 Formats::LISTED_PAYMENTS_FROM
             }

@@ -35,7 +35,7 @@ impl Formats {
     };
 
     /// The last format of entries and snapshots that has changed a rule or a layout.
-    pub const LATEST_RULES: u8 = 6;
+    pub const LATEST_RULES: u8 = 7;
 
     /// The first format of entries with the rules that protect waiting users and tiers: see
     /// "Honest buyers" in `docs/reference/line.md`.
@@ -124,6 +124,10 @@ impl Formats {
 
     /// The first format of entries in which a purchase names the lines of its tickets.
     pub const TICKET_LINES_FROM: u8 = 6;
+
+    /// The first format of entries with the tags of carts, and with returns that name a payment.
+    /// Its first entry also changes the old defaults in stored groups and bans.
+    pub const SAFE_DEFAULTS_FROM: u8 = 7;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

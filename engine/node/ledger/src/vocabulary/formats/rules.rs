@@ -140,6 +140,14 @@ rules! {
     tiers_keep_users: 6,
     /// The change of a drop can have deliveries.
     deliveries: 6,
+
+    /// Each ban revokes the holds of its user.
+    safe_defaults: 7,
+    /// A payment buys for the user of its reference, whoever has the cart now.
+    payments_keep_users: 7,
+    /// The units of a failed payment have a mark in their event, and are no return of their round.
+    /// No other use of its order's id hides it.
+    marks_failed_payments: 7,
 }
 
 impl Rules {

@@ -128,6 +128,7 @@ impl ToAnswer for Refusal {
             Self::UnknownOrder { doubt } => doubt.add_to(plain(Status::UnknownReservation)),
             Self::OtherVersion { state, version } => Answer::changed(at, state, version),
             Self::CartOutdated { sent_us } => Answer::cart_outdated(at, sent_us),
+            Self::OtherTag { tag } => Answer::other_tag(at, tag),
             Self::HoldExpired { sequence } => Answer::expired(at, sequence),
             Self::HoldConfirmed { sequence } => Answer::already_confirmed(at, sequence),
             Self::HoldTooLong { wanted_ms, deadline_ms, latest_ms } => {

@@ -54,6 +54,7 @@ pub enum Refusal {
     UnknownOrder { doubt: IdDoubt },
     OtherVersion { state: ReservationState, version: u16 },
     CartOutdated { sent_us: u64 },
+    OtherTag { tag: u32 },
     HoldExpired { sequence: u64 },
     HoldConfirmed { sequence: u64 },
     HoldTooLong { wanted_ms: u64, deadline_ms: u64, latest_ms: u64 },

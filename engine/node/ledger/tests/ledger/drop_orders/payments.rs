@@ -156,7 +156,8 @@ fn a_login_and_a_release_leave_a_reference_valid_but_a_cancel_does_not() {
         }
         assert_eq!(shop.settle(first, "a"), answer);
         let next = if is_cancelled { Reserved } else { LimitReached };
-        assert_eq!(shop.hold(ADA.into(), SMALL, 1), next);
+        assert_eq!(shop.hold(GUEST.into(), SMALL, 1), next);
+        assert_eq!(shop.hold(ADA.into(), SMALL, 1), Reserved);
     }
 }
 
@@ -188,17 +189,19 @@ fn a_slow_payment_keeps_its_units_only_if_the_drop_waits_and_never_renews() {
     for hour in [4, 9, 70] {
         shop.go_to(hour);
         assert_eq!(shop.announce(reference, true), Some(76));
-        shop.cart(ADA, SMALL).unwrap();
+        shop.cart(GUEST, SMALL).unwrap();
     }
+    shop.cart(ADA, SMALL).unwrap();
+    assert_eq!(shop.announce(reference, true), None);
     shop.go_to(80);
     assert_eq!(shop.announce(reference, true), None);
     assert_eq!(shop.settle(reference, "a"), "sold");
 }
 
 #[test]
-fn a_hold_still_waits_for_its_slow_payment_after_a_catch_up_and_a_login() {
+fn a_hold_still_waits_for_its_slow_payment_after_a_catch_up_unless_its_user_changes() {
     // The earlier notice extends the hold, and the later one makes a new hold.
-    for hour in [2, 4] {
+    for (hour, user) in [(2, GUEST), (4, GUEST), (2, ADA), (4, ADA)] {
         let mut drop = drop_in(1..10);
         drop.terms.added.slow_payment_hold_ms = 72 * HOUR as u32;
         let mut lost = Shop::stocked(ObservedLedger::with_model).with("shoes", &drop);
@@ -210,13 +213,14 @@ fn a_hold_still_waits_for_its_slow_payment_after_a_catch_up_and_a_login() {
         let events = Vec::from_iter(lost.0.apply(0, vec![notice]).events_with_texts());
         take_over(&mut shop.0, &runs_of(&events));
         assert_eq!(resume(&mut shop.0, true, true), Done);
-        shop.cart(ADA, SMALL).unwrap();
+        shop.cart(user, SMALL).unwrap();
 
         shop.go_to(70);
         let texts = TextFields { note: b"a", ..TextFields::NONE };
         shop.send_with(texts, Batch::Settle(vec![SettleItem::new(reference, true)]));
-        assert_eq!(shop.settle(reference, "a"), "sold", "hour {hour}");
-        assert_eq!(shop.held_and_sold(), [(0, 1), (0, 0)]);
+        let (answer, units) = if user == GUEST { ("sold", (0, 1)) } else { ("too_late", (1, 0)) };
+        assert_eq!(shop.settle(reference, "a"), answer, "hour {hour}");
+        assert_eq!(shop.held_and_sold(), [units, (0, 0)]);
     }
 }
 

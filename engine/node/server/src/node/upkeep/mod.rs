@@ -2,9 +2,7 @@
 //! ledger needs no rules for them.
 //!
 //! - `limits`: raises the limits of the cluster to those in `[cluster]`
-//! - `abandoned_groups`: `stream.abandoned_after`
 
-mod abandoned_groups;
 mod limits;
 
 use std::sync::Arc;
@@ -13,7 +11,6 @@ use std::{io, thread};
 
 use sluice_adapter::AdapterHandle;
 
-use self::abandoned_groups::AbandonedGroups;
 use self::limits::ConfiguredLimits;
 use crate::config::Config;
 use crate::shared::NodeShared;
@@ -27,25 +24,11 @@ pub(super) fn start(
     shared: &Arc<NodeShared>,
     adapter: AdapterHandle,
 ) -> io::Result<()> {
-    let mut limits = ConfiguredLimits::of(config);
-    let mut groups = AbandonedGroups::of(config);
-    if limits.is_none() && groups.is_none() {
-        return Ok(());
-    }
+    let Some(limits) = ConfiguredLimits::of(config) else { return Ok(()) };
     let shared = Arc::clone(shared);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let work = async move {
-        while !shared.is_stopping() && (limits.is_some() || groups.is_some()) {
-            if let Some(wanted) = &limits
-                && wanted.apply(&shared.metrics, &adapter).await
-            {
-                limits = None;
-            }
-            if let Some(groups) = &mut groups
-                && let Err(error) = groups.check(&shared, &adapter).await
-            {
-                tracing::debug!(%error, "cannot check for abandoned consumer groups");
-            }
+        while !shared.is_stopping() && !limits.apply(&shared.metrics, &adapter).await {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     };

@@ -40,7 +40,8 @@ impl dyn ShopState + '_ {
             Err(refusal) => return Some(refusal),
         };
         if let Some(old) = self.entry_of(cart).filter(|old| self.is_unchanged(old, request)) {
-            return (old.stamp == new.stamp).then(|| self.entry_answer(cart));
+            return (old.stamp == new.stamp && request.tag.is_none())
+                .then(|| self.entry_answer(cart));
         }
         self.choose_list(&mut new)
             .err()
@@ -90,7 +91,11 @@ impl dyn ShopState + '_ {
         items.len() == 1 && self.take_items_of(old.product, &mut items) == u64::from(old.quantity)
     }
 
-    fn is_unchanged(&self, old: &ModelWaitingCart, request: &SentCart<'_>) -> bool {
+    pub(in crate::model) fn is_unchanged(
+        &self,
+        old: &ModelWaitingCart,
+        request: &SentCart<'_>,
+    ) -> bool {
         let sent = request.texts[0].fields();
         let stored = old.texts.fields();
         self.has_items(old, request)
@@ -164,7 +169,7 @@ impl ModelApplier<'_> {
             Some(old) if self.shop().is_unchanged(old, request) => {
                 let mut carts = self.list_mut(new.list).carts.iter_mut();
                 let stored = carts.find(|it| it.key == new.key).expect("it waits");
-                stored.stamp = new.stamp;
+                stored.stamp = new.stamp.saturating_add(request.tag.is_some().into());
                 stored.is_time = new.is_time;
             }
             _ => {

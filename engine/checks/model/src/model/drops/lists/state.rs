@@ -34,19 +34,19 @@ pub(in crate::model) struct ModelList {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::model) struct ModelWaitingCart {
     pub(super) list: u64,
-    pub(super) key: u128,
+    pub(in crate::model) key: u128,
     pub(in crate::model) user: u64,
     pub(in crate::model) product: u64,
     pub(super) quantity: u32,
     /// Its id, its user, its note and its keys.
     pub(super) texts: Texts,
     /// The last revision or time that a request has named. 0 = none.
-    pub(super) stamp: u64,
+    pub(in crate::model) stamp: u64,
     pub(super) is_time: bool,
     /// The keys of the kinds that the drop has limited at its last change.
     pub(super) lots: Vec<BuyerKey>,
     /// The sequence of its entry, or of its last change.
-    pub(super) sequence: u64,
+    pub(in crate::model) sequence: u64,
     /// `None` while it is in the raffle.
     pub(super) position: Option<u64>,
     /// The users of the room with a lower position come first. 0 for a cart of the raffle.
@@ -93,7 +93,7 @@ impl ModelWaitingCart {
 
 impl dyn ShopState + '_ {
     /// The entry of a cart, unless its list has ended, or it has had an order since.
-    pub(super) fn entry_of(&self, cart: &KnownCart) -> Option<&ModelWaitingCart> {
+    pub(in crate::model) fn entry_of(&self, cart: &KnownCart) -> Option<&ModelWaitingCart> {
         let mut all = self.access().drops.live_lists().flat_map(|list| &list.carts);
         let entry = all.find(|it| it.key == cart.key)?;
         let has_order = cart.last.as_ref().map(|it| it.first()).is_some_and(|it| {

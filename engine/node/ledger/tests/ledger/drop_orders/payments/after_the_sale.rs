@@ -16,7 +16,8 @@ impl Shop {
 
     /// With the id of a payment, it says that this has failed.
     fn take_back(&mut self, reference: Reference, failed: &str, writes_off: bool) -> Status {
-        let name = format!("{FAILED_PAYMENT_PREFIX}{reference}");
+        let prefix = if failed.is_empty() { "return:" } else { FAILED_PAYMENT_PREFIX };
+        let name = format!("{prefix}{reference}");
         let line = ReturnItem::new(ReservationKey::from(&name[..]).id(), ReservationId(0), None);
         let line = line.with_terms(writes_off, false).with_line(ProductId(0), 0, 1);
         let texts = TextFields { id: name.as_bytes(), note: failed.as_bytes(), ..TextFields::NONE };
