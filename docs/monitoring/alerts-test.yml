@@ -314,6 +314,26 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceUnreadEventsFillTheDisk
+    interval: 1m
+    input_series:
+      - series: 'sluice_events_disk_bytes{job="sluice-bad",instance="a"}'
+        values: '5000000000x40'
+      - series: 'sluice_disk_free_bytes{job="sluice-bad",instance="a"}'
+        values: '4000000000x40'
+      - series: 'sluice_group_late{job="sluice-bad",instance="b",group="orders"}'
+        values: '1x40'
+      - series: 'sluice_events_disk_bytes{job="sluice-good",instance="a"}'
+        values: '5000000000x40'
+      - series: 'sluice_disk_free_bytes{job="sluice-good",instance="a"}'
+        values: '4000000000x40'
+      - series: 'sluice_group_late{job="sluice-good",instance="b",group="orders"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceUnreadEventsFillTheDisk",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceEventsUseTooMuchDisk
     interval: 1m
     input_series:
@@ -557,6 +577,22 @@ tests:
         values: '0x40'
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="SluiceGroupLags",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
+  - name: SluiceEventIsStuck
+    interval: 1m
+    input_series:
+      - series: 'sluice_group_failed_deliveries_total{job="sluice-bad",instance="a",group="orders"}'
+        values: '0+6x40'
+      - series: 'sluice_group_oldest_unacknowledged_seconds{job="sluice-bad",instance="a",group="orders"}'
+        values: '0+60x40'
+      - series: 'sluice_group_failed_deliveries_total{job="sluice-good",instance="a",group="orders"}'
+        values: '0+6x40'
+      - series: 'sluice_group_oldest_unacknowledged_seconds{job="sluice-good",instance="a",group="orders"}'
+        values: '2x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceEventIsStuck",alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 

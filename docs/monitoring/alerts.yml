@@ -258,6 +258,18 @@ groups:
             node names the file.
           runbook: docs/operate/trouble.md#events-are-missing-or-lost
 
+      # A disk can be too small for the next rule.
+      - alert: SluiceUnreadEventsFillTheDisk
+        expr: sluice_events_disk_bytes > sluice_disk_free_bytes and on (job) sluice_group_late == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Events use more of the disk of {{ $labels.instance }} than is free, and a consumer group
+            lags. Start its consumer, or decide that it may lose events.
+          runbook: docs/reference/groups.md#limit-the-stored-events
+
       # 2 times stream.retention_bytes. Change the rule if you change this setting.
       - alert: SluiceEventsUseTooMuchDisk
         expr: sluice_events_disk_bytes > 2 * 16 * 1024 ^ 3
@@ -477,6 +489,18 @@ groups:
         annotations:
           summary: >-
             The consumer group {{ $labels.group }} lags.
+          runbook: docs/operate/reconciliation.md#find-out-why-a-group-lags
+
+      - alert: SluiceEventIsStuck
+        expr: |
+          increase(sluice_group_failed_deliveries_total[5m]) > 0
+          and sluice_group_oldest_unacknowledged_seconds > 300
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The consumer of the group {{ $labels.group }} keeps failing on an event. Nothing is
+            lost, but later orders wait.
           runbook: docs/operate/reconciliation.md#find-out-why-a-group-lags
 
       - alert: SluiceGroupHasNoMembers
