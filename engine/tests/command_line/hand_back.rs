@@ -76,6 +76,51 @@ fn a_later_drop_ends_no_payment_of_an_earlier_one() {
 }
 
 #[test]
+fn only_goods_that_nothing_else_sells_are_handed_back() {
+    let shop = TestShop::start();
+    shop.write(
+        "first.toml",
+        "drop = 'first'
+        capacities.HALL = 500
+        [products]
+        SEAT = { contains = { HALL = 1 } }
+        CUP = { stock = 10 }
+        SET = { stock = 5, contains = { CUP = 2 } }
+        PAD = { stock = 8 }
+        KETTLE = { stock = 3000, quota = 100 }",
+    );
+    shop.write("second.toml", "drop = 'second'\nproducts.KIT.contains.PAD = 2");
+    shop.run("sluice apply first.toml --yes; sluice drop start first");
+    released(&shop, "ada", "SEAT", true);
+    hold(&shop, "bob", "SET");
+    shop.run("sluice drop end first; sluice product open KETTLE; sluice apply second.toml --yes");
+
+    let plan = shop.expect("sluice drop hand-back first", 1, "confirmation_required");
+    let done = shop.expect("sluice drop hand-back first --yes", 0, "handed_back");
+    assert_eq!(done["products"], plan["products"]);
+    let sorted = |rows: Value| {
+        let mut rows = rows.as_array().unwrap().clone();
+        rows.sort_by_key(Value::to_string);
+        json!(rows)
+    };
+    let units = json!([["CUP", 10], ["KETTLE", 0], ["PAD", 0]]);
+    assert_eq!(sorted(columns(&done["products"], ["product", "units"])), units);
+    let unpaid = json!([["ada", "SEAT"], ["bob", "SET"]]);
+    assert_eq!(sorted(columns(&plan["to_refund"], ["user", "product"])), unpaid);
+}
+
+#[test]
+fn simultaneous_commands_hand_a_unit_back_once() {
+    let shop = shop_with_drop();
+    let new = shop.run(
+        "sluice drop end first >&2
+        for n in 1 2 3 4; do sluice drop hand-back first --yes --json > $n.json & done; wait
+        jq -s '[.[].products[]?.new] | add' ?.json",
+    );
+    assert_eq!(new.trim(), "8");
+}
+
+#[test]
 fn no_list_takes_a_failed_payment_for_a_sale_or_a_return() {
     let shop = shop_with_drop();
     let [_, failed, returned] = ["ada", "bob", "cy"].map(|user| {

@@ -4,7 +4,7 @@
 //! The ledger makes each step at once, and a unit is printed only after its write-off. The ids of
 //! the write-offs follow from the drop, so a repeated command prints the units of a lost answer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -12,10 +12,10 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, Error, Lookup, NamedReservation, PaymentState, ProductId, ReservationKey,
-    ReservationState, StockChange,
+    Client, Error, Lookup, NamedReservation, PaymentState, Product, ProductId, ProductKey,
+    ReservationKey, ReservationState, StockChange,
 };
-use sluice_protocol::drops::{DropProduct, DropStatus};
+use sluice_protocol::drops::{DropProduct, DropStatus, NEVER};
 use sluice_protocol::limits::{QUANTITY_MAX, RESERVATIONS_PAGE_MAX};
 use sluice_protocol::sale::SaleName;
 
@@ -45,12 +45,14 @@ pub struct HandBackArgs {
 /// One product of the drop, before its write-off.
 struct Leftover {
     product: DropProduct,
+    /// False for a bundle, a capacity and an unlimited product, which are in no warehouse.
+    is_goods: bool,
     /// The items of this drop that are held, or whose slow payment can still buy them.
     unpaid: Vec<NamedReservation>,
     /// The units that stay for the slow payments of other drops.
     awaited: u64,
-    /// Another drop that runs or is still to come, and so keeps all units.
-    later_drop: Option<SaleName>,
+    /// What still sells the product, and so keeps all units.
+    other_use: Option<String>,
     /// The units that earlier commands have handed back.
     earlier: u64,
     /// The number in the id of the next write-off.
@@ -72,7 +74,8 @@ impl HandBackArgs {
             let before = read_leftovers(client, &status).await?;
             let refunds = refund_rows(&before);
             if !self.yes {
-                let rows = before.iter().map(|it| it.row(it.free() + it.held()));
+                let goods = before.iter().filter(|it| it.is_goods);
+                let rows = goods.map(|it| it.row(it.free() + it.held(), it.free() + it.held()));
                 let output = CommandOutput::confirmation_required(fields);
                 return Ok(with_tables(output, rows.collect(), refunds));
             }
@@ -81,10 +84,11 @@ impl HandBackArgs {
                 return CommandOutput::of("drop call-off", fields, &report);
             }
             await_cancels(client, &self.drop.name).await?;
-            let leftovers = read_leftovers(client, &status).await?;
+            let mut leftovers = read_leftovers(client, &status).await?;
+            leftovers.retain(|it| it.is_goods);
             let written = stream::iter(&leftovers).map(|it| it.write_off(client, &status));
-            let units: Vec<u64> = written.buffered(PRODUCTS_AT_ONCE).try_collect().await?;
-            let rows = leftovers.iter().zip(units).map(|(it, units)| it.row(units));
+            let new: Vec<u64> = written.buffered(PRODUCTS_AT_ONCE).try_collect().await?;
+            let rows = leftovers.iter().zip(new).map(|(it, new)| it.row(it.free(), new));
             Ok(with_tables(CommandOutput::success("handed_back", fields), rows.collect(), refunds))
         })
     }
@@ -92,27 +96,28 @@ impl HandBackArgs {
 
 impl Leftover {
     fn free(&self) -> u64 {
-        if self.later_drop.is_some() { 0 } else { self.product.free.saturating_sub(self.awaited) }
+        if self.other_use.is_some() { 0 } else { self.product.free.saturating_sub(self.awaited) }
     }
 
     /// The units that the end of the drop's holds will add.
     fn held(&self) -> u64 {
         let held = self.unpaid.iter().filter(|it| it.state == ReservationState::Held);
-        held.filter(|_| self.later_drop.is_none()).map(|it| u64::from(it.quantity)).sum()
+        held.filter(|_| self.other_use.is_none()).map(|it| u64::from(it.quantity)).sum()
     }
 
-    fn row(&self, units: u64) -> Json {
-        let stays_for = match (self.later_drop, self.awaited) {
-            (Some(name), _) => Some(format!("the drop {}", name.as_str())),
-            (None, 0) => None,
-            (None, units) => Some(format!("{units} in slow payments of other drops")),
-        };
-        let product = product_json(&self.product.product);
-        json!({ "product": product, "units": self.earlier + units, "new": units, "rest_stays_for": stays_for })
+    fn row(&self, units: u64, new: u64) -> Json {
+        let awaited = format!("{} in slow payments of other drops", self.awaited);
+        json!({
+            "product": product_json(&self.product.product),
+            "units": self.earlier + units,
+            "new": new,
+            "rest_stays_for": self.other_use.clone().or((self.awaited > 0).then_some(awaited)),
+        })
     }
 
-    /// Returns the units that have left the stock.
+    /// Returns the units that it has written off, and that no simultaneous command has.
     async fn write_off(&self, client: &Client, drop: &DropStatus) -> Result<u64, CommandError> {
+        let mut new = 0;
         let mut left = self.free();
         for number in self.next_number.. {
             let units = left.min(QUANTITY_MAX.into());
@@ -128,8 +133,9 @@ impl Leftover {
                 return Err(CommandError::new(Exit::Refused, report.status.name(), message));
             }
             left -= units;
+            new += if report.repeated == Some(true) { 0 } else { units };
         }
-        Ok(self.free())
+        Ok(new)
     }
 }
 
@@ -144,9 +150,13 @@ fn write_off_id(drop: &DropStatus, product: ProductId, number: u32) -> Reservati
 
 async fn read_leftovers(client: &Client, drop: &DropStatus) -> Result<Vec<Leftover>, Error> {
     let later_drops = &later_drops(client).await?;
-    let mut products = client.drop_calls(drop.name.as_str())?.products(None).await?;
-    products.retain(|it| it.offer.is_some() && it.stock.is_some() && !it.is_capacity);
+    let products = sold_products(client, drop.name).await?;
+    let capacities: Vec<_> = products.iter().filter(|it| it.is_capacity).cloned().collect();
+    let is_capacity = |part: &ProductKey| capacities.iter().any(|it| it.product == *part);
     let leftovers = stream::iter(products).map(async |product| {
+        let is_goods = product.stock.is_some()
+            && !product.is_capacity
+            && product.contains.iter().all(|(part, _)| is_capacity(part));
         let is_own =
             |it: &NamedReservation| it.texts.round().is_some_and(|it| it.drop == drop.name);
         let (unpaid, others): (Vec<_>, Vec<_>) =
@@ -154,22 +164,39 @@ async fn read_leftovers(client: &Client, drop: &DropStatus) -> Result<Vec<Leftov
         let ended = others.iter().filter(|it| it.state != ReservationState::Held);
         let awaited = ended.map(|it| u64::from(it.quantity)).sum();
         let (earlier, next_number) = earlier_write_offs(client, drop, product.id).await?;
-        let later_drop = later_drops.get(&product.id).copied();
-        Ok(Leftover { product, unpaid, awaited, later_drop, earlier, next_number })
+        let other_use = match later_drops.get(&product.id) {
+            Some(name) => Some(format!("the drop {}", name.as_str())),
+            None => sells_outside_drops(client, product.id).await?.then(|| "usual orders".into()),
+        };
+        Ok(Leftover { product, is_goods, unpaid, awaited, other_use, earlier, next_number })
     });
     leftovers.buffered(PRODUCTS_AT_ONCE).try_collect().await
+}
+
+/// The products that a drop offers, and their parts.
+async fn sold_products(client: &Client, drop: SaleName) -> Result<Vec<DropProduct>, Error> {
+    let mut products = client.drop_calls(drop.as_str())?.products(None).await?;
+    let offered = products.iter().filter(|it| it.offer.is_some());
+    let parts: HashSet<_> = offered.flat_map(|it| &it.contains).map(|it| it.0.clone()).collect();
+    products.retain(|it| it.offer.is_some() || parts.contains(&it.product));
+    Ok(products)
+}
+
+async fn sells_outside_drops(client: &Client, product: ProductId) -> Result<bool, Error> {
+    Ok(client.product(product).await?.is_some_and(|Product { terms, at, .. }| {
+        terms.opens_ms != NEVER && !(1..=at.time_ms).contains(&terms.closes_ms)
+    }))
 }
 
 /// A drop that has not ended for each product that has one.
 async fn later_drops(client: &Client) -> Result<BTreeMap<ProductId, SaleName>, Error> {
     let mut found = BTreeMap::new();
     for sale in client.sales().await? {
-        let calls = client.drop_calls(sale.name.as_str())?;
-        if let Some((status, at)) = calls.status().await?
+        if let Some((status, at)) = client.drop_calls(sale.name.as_str())?.status().await?
             && !has_ended(&status, at.time_ms)
         {
-            let offered = calls.products(None).await?.into_iter().filter(|it| it.offer.is_some());
-            found.extend(offered.map(|it| (it.id, status.name)));
+            let products = sold_products(client, status.name).await?;
+            found.extend(products.iter().map(|it| (it.id, status.name)));
         }
     }
     Ok(found)
@@ -236,7 +263,7 @@ async fn await_cancels(client: &Client, drop: &str) -> Result<(), CommandError> 
 }
 
 fn refund_rows(leftovers: &[Leftover]) -> Vec<Json> {
-    let rows = leftovers.iter().flat_map(|it| &it.unpaid).map(|item| {
+    let rows = leftovers.iter().flat_map(|it| &it.unpaid).filter(|it| !it.is_drawn()).map(|item| {
         json!({
             "order": item.order_key().to_string(),
             "user": user_json(&item.user_key()),

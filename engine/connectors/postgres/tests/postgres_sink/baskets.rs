@@ -57,7 +57,7 @@ async fn two_members_write_orders_with_their_items_and_each_return_once() {
         );
         let plan = column(&db, &explain).await.join("\n");
         assert!(plan.contains(index) && !plan.contains("Seq Scan"), "{plan}");
-        assert_eq!(plan.matches("Index Cond").count(), 3, "{plan}");
+        assert_eq!(plan.matches("Index Cond").count(), 4, "{plan}");
     }
 }
 

@@ -159,7 +159,7 @@ values! {
     /// A revision, or a time in microseconds.
     StampValue(u64) = NumberRule::Id(1);
     /// The tag of a cart.
-    TagValue(u64) = NumberRule::Count(0, u32::MAX as u64);
+    TagValue(u64) = NumberRule::Count(0, (1 << u32::BITS) - 1);
     /// All units of the product: free, held and sold.
     TotalValue(u64) = NumberRule::Count(0, STOCK_MAX);
     /// The number of the beacon's value at its source.
