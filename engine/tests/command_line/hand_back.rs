@@ -98,15 +98,10 @@ fn only_goods_that_nothing_else_sells_are_handed_back() {
     let plan = shop.expect("sluice drop hand-back first", 1, "confirmation_required");
     let done = shop.expect("sluice drop hand-back first --yes", 0, "handed_back");
     assert_eq!(done["products"], plan["products"]);
-    let sorted = |rows: Value| {
-        let mut rows = rows.as_array().unwrap().clone();
-        rows.sort_by_key(Value::to_string);
-        json!(rows)
-    };
     let units = json!([["CUP", 10], ["KETTLE", 0], ["PAD", 0]]);
-    assert_eq!(sorted(columns(&done["products"], ["product", "units"])), units);
+    assert_eq!(columns(&done["products"], ["product", "units"]), units);
     let unpaid = json!([["ada", "SEAT"], ["bob", "SET"]]);
-    assert_eq!(sorted(columns(&plan["to_refund"], ["user", "product"])), unpaid);
+    assert_eq!(columns(&plan["to_refund"], ["user", "product"]), unpaid);
 }
 
 #[test]

@@ -107,7 +107,7 @@ const SALE: &[(&str, &str, &str)] = &[
     ("retry at the limit", "Already", "Held"),
     ("ban", "Done", "None"),
     ("banned", "Banned", "None"),
-    ("retry when banned", "Already", "Held"),
+    ("retry when banned", "Already", "Cancelled"),
     ("remove ban", "Done", "None"),
 ];
 

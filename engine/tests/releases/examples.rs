@@ -237,7 +237,10 @@ fn the_first_python_client_gets_the_answers_of_its_release() {
 fn each_later_python_client_gets_the_answers_of_its_release() {
     for release in ["856d6e24", "93e47def", "126ceb9d"] {
         let recorded = read(release, "python-answers.txt");
-        assert_eq!(python_answers(release), recorded.lines().collect::<Vec<_>>(), "{release}");
+        let mut expected: Vec<_> = recorded.lines().collect();
+        // This step repeats a reserve after a ban, which now ends the hold.
+        assert_eq!(std::mem::replace(&mut expected[37], "Already/Cancelled"), "Already/Held");
+        assert_eq!(python_answers(release), expected, "{release}");
     }
 }
 

@@ -38,7 +38,7 @@ fn resume(shop: &LostShop, flags: &str) -> String {
 fn assert_answers(shop: &LostShop, [paid, open]: &[String; 2]) {
     let text = resume(shop, "--accept-risk");
     assert!(text.contains("sells while its own hold lasts"), "{text}");
-    assert_eq!(shop.ok(&format!("payment settle {paid} p1"))["returned"], 1);
+    assert_eq!(shop.run(&format!("payment settle {paid} p1")).1["outcome"], "returned");
     assert_eq!(shop.run(&format!("payment settle {paid} p2")).1["repeated"], true);
     assert_eq!(shop.ok(&format!("payment return {paid}"))["repeated"], true);
     assert_eq!(settle(shop, open, "p3"), "sold");

@@ -15,7 +15,7 @@ use sluice_client::{
     Client, Error, Lookup, NamedReservation, PaymentState, Product, ProductId, ProductKey,
     ReservationKey, ReservationState, StockChange,
 };
-use sluice_protocol::drops::{DropProduct, DropStatus, NEVER};
+use sluice_protocol::drops::{DropProduct, DropResults, DropStatus, NEVER};
 use sluice_protocol::limits::{QUANTITY_MAX, RESERVATIONS_PAGE_MAX};
 use sluice_protocol::sale::SaleName;
 
@@ -177,8 +177,24 @@ async fn read_leftovers(client: &Client, drop: &DropStatus) -> Result<Vec<Leftov
 async fn sold_products(client: &Client, drop: SaleName) -> Result<Vec<DropProduct>, Error> {
     let mut products = client.drop_calls(drop.as_str())?.products(None).await?;
     let offered = products.iter().filter(|it| it.offer.is_some());
-    let parts: HashSet<_> = offered.flat_map(|it| &it.contains).map(|it| it.0.clone()).collect();
-    products.retain(|it| it.offer.is_some() || parts.contains(&it.product));
+    let mut parts: HashSet<_> =
+        offered.flat_map(|it| &it.contains).map(|it| it.0.clone()).collect();
+    products.retain(|it| parts.remove(&it.product) || it.offer.is_some());
+    // The drop lists a part only after its first order.
+    for key in parts {
+        let Some(part) = client.product(key.clone()).await? else { continue };
+        products.push(DropProduct {
+            product: key,
+            id: part.id,
+            offer: None,
+            results: DropResults::default(),
+            stock: (!part.terms.unlimited).then_some(part.stock),
+            free: part.free,
+            contains: Vec::new(),
+            is_capacity: part.is_capacity,
+        });
+    }
+    products.sort_by_key(|it| it.product.to_string());
     Ok(products)
 }
 
