@@ -87,18 +87,21 @@ fn only_goods_that_nothing_else_sells_are_handed_back() {
         CUP = { stock = 10 }
         SET = { stock = 5, contains = { CUP = 2 } }
         PAD = { stock = 8 }
+        BOW = { stock = 4 }
+        GIFT = { contains = { BOW = 1 } }
         KETTLE = { stock = 3000, quota = 100 }",
     );
     shop.write("second.toml", "drop = 'second'\nproducts.KIT.contains.PAD = 2");
     shop.run("sluice apply first.toml --yes; sluice drop start first");
     released(&shop, "ada", "SEAT", true);
     hold(&shop, "bob", "SET");
-    shop.run("sluice drop end first; sluice product open KETTLE; sluice apply second.toml --yes");
+    shop.run("sluice drop end first; sluice apply second.toml --yes");
+    shop.run("sluice product open KETTLE; sluice product open GIFT");
 
     let plan = shop.expect("sluice drop hand-back first", 1, "confirmation_required");
     let done = shop.expect("sluice drop hand-back first --yes", 0, "handed_back");
     assert_eq!(done["products"], plan["products"]);
-    let units = json!([["CUP", 10], ["KETTLE", 0], ["PAD", 0]]);
+    let units = json!([["BOW", 0], ["CUP", 10], ["KETTLE", 0], ["PAD", 0]]);
     assert_eq!(columns(&done["products"], ["product", "units"]), units);
     let unpaid = json!([["ada", "SEAT"], ["bob", "SET"]]);
     assert_eq!(columns(&plan["to_refund"], ["user", "product"]), unpaid);

@@ -150,6 +150,7 @@ fn write_off_id(drop: &DropStatus, product: ProductId, number: u32) -> Reservati
 
 async fn read_leftovers(client: &Client, drop: &DropStatus) -> Result<Vec<Leftover>, Error> {
     let later_drops = &later_drops(client).await?;
+    let usual_products = &usual_products(client).await?;
     let products = sold_products(client, drop.name).await?;
     let capacities: Vec<_> = products.iter().filter(|it| it.is_capacity).cloned().collect();
     let is_capacity = |part: &ProductKey| capacities.iter().any(|it| it.product == *part);
@@ -166,7 +167,7 @@ async fn read_leftovers(client: &Client, drop: &DropStatus) -> Result<Vec<Leftov
         let (earlier, next_number) = earlier_write_offs(client, drop, product.id).await?;
         let other_use = match later_drops.get(&product.id) {
             Some(name) => Some(format!("the drop {}", name.as_str())),
-            None => sells_outside_drops(client, product.id).await?.then(|| "usual orders".into()),
+            None => usual_products.contains(&product.id).then(|| "usual orders".into()),
         };
         Ok(Leftover { product, is_goods, unpaid, awaited, other_use, earlier, next_number })
     });
@@ -198,10 +199,20 @@ async fn sold_products(client: &Client, drop: SaleName) -> Result<Vec<DropProduc
     Ok(products)
 }
 
-async fn sells_outside_drops(client: &Client, product: ProductId) -> Result<bool, Error> {
-    Ok(client.product(product).await?.is_some_and(|Product { terms, at, .. }| {
-        terms.opens_ms != NEVER && !(1..=at.time_ms).contains(&terms.closes_ms)
-    }))
+/// The products that are on sale outside drops, and their parts.
+async fn usual_products(client: &Client) -> Result<HashSet<ProductId>, Error> {
+    let mut found = HashSet::new();
+    let mut products = client.products();
+    while let Some(Product { id, terms, draws, retired, at, .. }) = products.next().await? {
+        if retired || terms.opens_ms == NEVER || (1..=at.time_ms).contains(&terms.closes_ms) {
+            continue;
+        }
+        found.insert(id);
+        if draws > 0 {
+            found.extend(client.draws(id).await?.into_iter().flatten().map(|(part, _)| part.id));
+        }
+    }
+    Ok(found)
 }
 
 /// A drop that has not ended for each product that has one.
