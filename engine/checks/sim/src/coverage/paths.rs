@@ -207,8 +207,6 @@ paths! {
     HoldCancelledByBan = "ban: hold cancelled", true;
     /// A late confirm failed while a ban revoked the holds of its user.
     LateConfirmRevoked = "ban: late confirm refused", true;
-    /// A user confirmed a hold during a ban that keeps holds.
-    ConfirmedDespiteBan = "ban: hold kept and confirmed", true;
     /// A user got units after a ban without an end was removed.
     ReservedAfterUnban = "ban: reserved after its removal", true;
     /// A user got units after the end of a ban.

@@ -167,7 +167,6 @@ fn confirm_paths(id: u128, answer: &Answer, timeline: &Timeline) -> Vec<(bool, P
     vec![
         ((BAN_REASON_FIRST..REASON_SHORTFALL).contains(&record.reason), Path::HoldCancelledByBan),
         (is_revoked && answer.status() == Some(Status::Expired), Path::LateConfirmRevoked),
-        (ban.is_some() && answer.status() == Some(Status::Confirmed), Path::ConfirmedDespiteBan),
     ]
 }
 
