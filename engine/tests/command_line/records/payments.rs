@@ -58,6 +58,22 @@ fn a_following_backup_has_the_answers_to_payments() {
     assert_answers(&shop, &references);
 }
 
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_refusal_names_an_unpaid_cart_that_a_catch_up_has_brought_back() {
+    let mut shop = LostShop::start();
+    shop.ok("product put PHONE --stock 9 --per-user-limit 1");
+    let mut follower = follow(&shop, "--every 1h");
+    hold(&shop, "ann");
+    sell(&shop, "last");
+    follower.stop();
+    shop.lose_and_restore("backups", &[]);
+    shop.ok("reconcile --catch-up --messages backups");
+    resume(&shop, "--accept-risk");
+    let (_, refusal) = shop.run("cart hold phone PHONE --user ann --one-purchase");
+    assert_eq!(refusal["unpaid_cart"], "ann", "{refusal}");
+}
+
 mod thorough {
     use super::*;
 

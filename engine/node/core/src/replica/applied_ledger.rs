@@ -140,11 +140,16 @@ impl AppliedLedger {
         };
         let previous_ms = self.ledger.now_ms();
         let previous_sequence = self.ledger.sequence();
+        let was_paused = self.ledger.is_paused();
         let applied = self
             .ledger
             .apply(entry.index, entry.term, data, &mut collector)
             .expect("entries from peers and from the disk were checked before");
         let has_refusals = collector.has_refusals;
+        // A catch-up adds and ends holds without events.
+        if was_paused && !self.ledger.is_paused() {
+            self.unpaid_holds = UnpaidHolds::of(&self.ledger, self.published().hash_key());
+        }
         self.published().refusals.expire_inherited(self.ledger.now_ms());
         if self.published().recent_entries.is_on() {
             self.published().recent_entries.push(AppliedEntry {
