@@ -1,6 +1,8 @@
 //! Support finds each payment by any text, and the accountant gets the books of a drop.
 
 use serde_json::{Value, json};
+use sluice_testkit::harness::run;
+use sluice_testkit::until;
 
 use crate::aged_shop::wait_for_folding;
 use crate::console::call;
@@ -97,4 +99,24 @@ fn the_books_have_each_payment_when_the_holds_are_forgotten() {
     for list in [winners, paid].map(|list| list.to_string()) {
         assert!(list.contains("ada") && !list.contains("bob"), "{list}");
     }
+}
+
+#[test]
+fn a_failed_payment_is_in_the_books_and_does_not_hide_a_sell_out() {
+    let shop = TestShop::start();
+    shop.write("d.toml", "drop = 'd'\nproducts.SHOE.stock = 1");
+    shop.run("sluice apply d.toml; sluice drop start d --yes");
+    let failed = hold(&shop, "A", "ada", "SHOE=1");
+    settle(&shop, &failed, "pi_ada", "sold");
+    shop.run(&format!("sluice payment return {failed} --failed-payment pi_ada"));
+    let drop = json!({ "sale": "d" });
+    let books = call(&shop, "books", &drop);
+    let kinds: Value =
+        books["rows"].as_array().unwrap().iter().map(|it| it["kind"].clone()).collect();
+    assert_eq!(kinds, json!(["sale", "failed payment"]));
+
+    settle(&shop, &hold(&shop, "B", "bob", "SHOE=1"), "pi_bob", "sold");
+    let results = || call(&shop, "results", &drop);
+    run(until("the time to sell out", async || results()["rows"][0]["sold_out_after_ms"].is_u64()));
+    assert_eq!(results()["course"]["paid"], 1);
 }

@@ -7,13 +7,15 @@ use std::time::Instant;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Error, Lookup, NamedReservation, ProductId, ReservationKey, ReservationState};
+use sluice_client::{
+    Error, Lookup, NamedReservation, ProductId, ProductKey, ReservationKey, ReservationState,
+};
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
 use sluice_protocol::DropRound;
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_support::{ItemTrail, KnownRefund};
 
-use super::figures::{ChosenRound, ShownDrop};
+use super::figures::{ChosenRound, ProductFigures, ShownDrop};
 use super::overview::DropName;
 use super::winners::{PART_TIME, ROWS_PER_READ, as_text};
 use crate::desk::{StaffDesk, parsed};
@@ -83,8 +85,7 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: BooksQuery) -> ConsoleResu
     let sale = query.name.read(desk.client).await?;
     let shown = ShownDrop::read(desk.client, sale, query.round).await?;
     let figures = shown.figures(desk.client).await?.products;
-    let sold = figures.iter().filter(|it| !it.is_capacity && it.units.sold + it.units.returned > 0);
-    let sold: BTreeSet<u64> = sold.map(|it| it.id.0).collect();
+    let sold = products_with_sales(desk, &figures).await?;
     let mut reader = BookReader {
         desk,
         shown,
@@ -121,6 +122,20 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: BooksQuery) -> ConsoleResu
         part.csv = csv_of(desk, &std::mem::take(&mut part.rows), query.from.is_none());
     }
     Ok(part)
+}
+
+/// The results of a drop have no trace of a failed payment, but the counters of its product do.
+async fn products_with_sales(
+    desk: &StaffDesk<'_>,
+    figures: &[ProductFigures],
+) -> ConsoleResult<BTreeSet<u64>> {
+    let ordered = figures.iter().filter(|it| !it.is_capacity);
+    let (sold, others): (Vec<&ProductFigures>, Vec<_>) =
+        ordered.partition(|it| it.units.sold + it.units.returned > 0);
+    let others: Vec<_> = others.iter().map(|it| ProductKey::from(it.id)).collect();
+    let others = desk.client.find_products(&others).await?.into_iter().flatten();
+    let failed = others.filter(|it| it.returned > 0).map(|it| it.id.0);
+    Ok(sold.iter().map(|it| it.id.0).chain(failed).collect())
 }
 
 impl BookReader<'_> {

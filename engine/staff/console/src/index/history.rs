@@ -45,7 +45,7 @@ pub(crate) struct ProductHistory {
     final_change: Option<i64>,
     /// All units that were put into carts. The change of a cart counts only its difference.
     pub(crate) carted: i64,
-    /// All units that were paid, with those that have come back.
+    /// All units that were paid, with those that have come back. A round counts no failed payment.
     pub(crate) paid: u64,
     /// Whether the events of some orders were gone. The times of the carts are then unknown.
     pub(crate) lacks_carts: bool,
@@ -119,6 +119,9 @@ impl SalesHistory {
                 product.final_sold = product.sold.max(0).unsigned_abs();
                 product.final_change = change;
             }
+        }
+        if key.round.is_some() && event.returned().is_some_and(|it| it.has_failed_payment) {
+            product.paid = product.paid.saturating_sub(event.quantity);
         }
         if sold != 0 {
             self.add_point(key, time_ms, sold);
