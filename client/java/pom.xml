@@ -4,7 +4,7 @@
 
   <groupId>sluice</groupId>
   <artifactId>sluice-client</artifactId>
-  <version>0.1.3</version>
+  <version>0.2.0</version>
   <name>Sluice for Java</name>
   <description>The client of Sluice, the stock engine of flash sales.</description>
   <licenses>

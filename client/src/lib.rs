@@ -50,12 +50,7 @@
 //!
 //! The client works on the current-thread and the multi-thread runtime of tokio.
 //!
-//! # Compatibility
-//! A program that compiles with a release of this crate also compiles with each later one. An enum
-//! without `#[non_exhaustive]` and a struct with only public fields are *frozen*: they never get
-//! another variant or field. Examples are [`EventKind`], [`Status`] and [`ProductTerms`].
-//! Additions go into new `#[non_exhaustive]` types beside them. Items that this documentation does
-//! not show are internal, except the deprecated names of the first release.
+//! Items that this documentation does not show are internal.
 //!
 //! # Overview
 //! - [`Shop`]: all that a checkout needs. `examples/quickstart.rs` is a complete program
@@ -115,7 +110,6 @@
 //!    - `node_events`: the events of one particular node, for the other nodes of its cluster
 //!    - `builder`: the settings of a client, and its creation
 //!    - [`shop`]: the calls of a shop, with their own results
-//!    - `first_release`: deprecated aliases for the names of the first release
 
 mod available;
 mod bans;
@@ -147,7 +141,6 @@ mod drops;
 #[doc(hidden)]
 pub mod entrances;
 mod error;
-mod first_release;
 mod frame_pacer;
 mod handshake;
 mod ids;
@@ -210,8 +203,6 @@ pub use consume::{
 };
 pub use drops::DropCache;
 pub use error::Error;
-#[doc(hidden)]
-pub use first_release::in_root::*;
 pub use ids::{IdGenerator, last_server_time_ms, new_reservation_id};
 pub use line_cache::LineCache;
 pub use lines::Wish;

@@ -20,6 +20,3 @@ pub use sluice_protocol::outcome::{
     SaleProductOutcome, SealOutcome, SetStockOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use sluice_protocol::response::LedgerPosition;
-
-#[doc(hidden)]
-pub use crate::first_release::in_outcome::*;

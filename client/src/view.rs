@@ -25,9 +25,6 @@ pub use drops::{DropPhase, DropSales, DropSlot, DropState, OfferSales, RoundSale
 pub use groups::{DeadLetter, Group, Member, NamedDeadLetter, QueuePosition, StreamBounds};
 pub use line::Line;
 
-#[doc(hidden)]
-pub use crate::first_release::in_view::*;
-
 /// A product as of `at`. For a limited product `stock = free + held + sold`. For an unlimited
 /// product, `stock` and `free` are 0, and only `held` and `sold` contain units. So use
 /// [`Product::available`] to decide whether units are left.

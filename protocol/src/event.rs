@@ -15,9 +15,6 @@ use crate::status::byte_enum;
 use crate::text::Texts;
 use crate::wire_type::layouts;
 
-#[doc(hidden)]
-pub use crate::first_release::in_event::*;
-
 /// The length of an event in bytes.
 pub const EVENT_LEN: usize = size_of::<EventRecord>();
 

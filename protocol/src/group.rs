@@ -16,9 +16,6 @@ use crate::limits::{GROUP_NAME_MAX, GROUP_PRODUCTS_MAX};
 use crate::request::RequestItem;
 use crate::wire_type::{WireType, flags_where, layouts, name_type};
 
-#[doc(hidden)]
-pub use crate::first_release::in_group::*;
-
 name_type! {
     /// The name of a consumer group: 1 to 32 characters of a–z, 0–9, `-`, `_` and `.`. On the wire
     /// it is padded with zeros.

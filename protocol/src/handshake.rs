@@ -9,9 +9,6 @@ use crate::ids::{ClusterId, NodeId};
 use crate::limits::{ADDRESS_MAX, CLIENT_NAME_MAX, CREDENTIALS_MAX, FAULT_TEXT_MAX, limits};
 use crate::wire_type::{WireForm, WireType, layouts};
 
-#[doc(hidden)]
-pub use crate::first_release::in_handshake::*;
-
 limits! {
     /// The largest body of a hello frame in bytes.
     pub const HELLO_BODY_MAX: usize = size_of::<RawHello>() + CLIENT_NAME_MAX + CREDENTIALS_MAX;

@@ -16,9 +16,6 @@ use crate::limits::{BUDGET_MS_MAX, TEXT_REQUEST_BODY_MAX};
 use crate::text::{TextKinds, TextList};
 use crate::wire_type::{WireForm, WireType, layouts};
 
-#[doc(hidden)]
-pub use crate::first_release::in_header::*;
-
 /// The size of a frame header in bytes.
 pub const HEADER_LEN: usize = 32;
 

@@ -36,12 +36,7 @@
 //! Deliberately not here: sockets, growing buffers, and the rules for requests. The ledger may
 //! refuse a request although its frame is valid.
 //!
-//! # Compatibility
-//! A program that compiles with a release of this crate also compiles with each later one. An enum
-//! without `#[non_exhaustive]` and a struct with only public fields are *frozen*: they never get
-//! another variant or field. Examples are [`FrameKind`], [`Status`] and [`event::EventKind`].
-//! Additions go into new `#[non_exhaustive]` types beside them. Items that this documentation does
-//! not show are internal, except the deprecated names of the first release.
+//! Items that this documentation does not show are internal.
 
 #![forbid(unsafe_code)]
 
@@ -63,7 +58,6 @@ pub mod door;
 pub mod drops;
 pub mod error;
 pub mod event;
-mod first_release;
 pub mod folded;
 mod frame_kind;
 pub mod group;
@@ -111,8 +105,6 @@ pub mod waiting;
 pub mod wire_type;
 
 pub use error::{DecodeError, FaultCode};
-#[doc(hidden)]
-pub use first_release::in_root::*;
 pub use frame_kind::FrameKind;
 #[doc(hidden)]
 pub use frame_kind::FrameType;

@@ -3,9 +3,6 @@
 
 use std::ops::RangeInclusive;
 
-#[doc(hidden)]
-pub use crate::first_release::in_limits::*;
-
 /// Defines constants, and lists them for the reference page.
 macro_rules! limits {
     ($($(#[doc = $help:literal])* pub const $name:ident: $type:ty = $value:expr;)*) => {

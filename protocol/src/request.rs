@@ -10,9 +10,6 @@ use crate::ids::{ProductId, ReservationId, UserId};
 use crate::schedule::Schedule;
 use crate::wire_type::{flags_where, layouts};
 
-#[doc(hidden)]
-pub use crate::first_release::in_request::*;
-
 /// An item of a request frame.
 pub trait RequestItem: FromBytes + IntoBytes + KnownLayout + Immutable + Unaligned + Copy {
     /// Checks that the reserved bytes are zero. The layout of the type cannot express this.

@@ -17,8 +17,6 @@ pub use self::record::{
     PRODUCT_REPLY_LEN, ProductRecord, ProductReply, ProductView, RESERVATION_REPLY_LEN,
     ReservationRecord, ReservationReply, ReservationView,
 };
-#[doc(hidden)]
-pub use crate::first_release::in_response::*;
 pub use crate::status::{RefusedField, ReservationState, Status};
 use crate::wire_type::layouts;
 

@@ -4,7 +4,7 @@
 
   <groupId>sluice</groupId>
   <artifactId>sluice-spring-boot-starter</artifactId>
-  <version>0.1.3</version>
+  <version>0.2.0</version>
   <name>Sluice for Spring Boot</name>
   <description>Configures the client of Sluice in Spring Boot 3.5 and 4.</description>
   <licenses>

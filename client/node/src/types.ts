@@ -1,7 +1,7 @@
 // Do not edit: engine/node/ports/client-generator/main.py writes this file from /openapi.json.
 /* oxlint-disable max-lines -- this is a generated table */
 
-export const VERSION = "0.1.3";
+export const VERSION = "0.2.0";
 
 export const STATUSES = [
   "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "failed", "returned",

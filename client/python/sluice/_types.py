@@ -5,7 +5,7 @@ from typing import Literal
 
 from ._record import Record
 
-__version__ = "0.1.3"
+__version__ = "0.2.0"
 
 Status = Literal[
     "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "failed", "returned",

@@ -71,6 +71,3 @@ pub use delivery::{ConsumerMessage, Delivery};
 pub use delivery_states::{CAUSE_PANICKED, CAUSE_TIMED_OUT};
 pub use error::{ConsumeError, RevokedDelivery};
 pub use tracker::acks::Positions;
-
-#[doc(hidden)]
-pub use crate::first_release::in_consume::*;

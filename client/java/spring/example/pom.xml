@@ -20,7 +20,7 @@
     <dependency>
       <groupId>sluice</groupId>
       <artifactId>sluice-spring-boot-starter</artifactId>
-      <version>0.1.3</version>
+      <version>0.2.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -30,12 +30,7 @@
 //! The sink needs a database with durable commits. A pooler in front of PostgreSQL may use session
 //! pooling or transaction pooling.
 //!
-//! # Compatibility
-//! A program that compiles with a release of this crate also compiles with each later one. An enum
-//! without `#[non_exhaustive]` and a struct with only public fields are *frozen*: they never get
-//! another variant or field. Examples are [`SinkTables`] and [`orders::Order`].
-//! Additions go into new `#[non_exhaustive]` types beside them. Items that this documentation does
-//! not show are internal, except the deprecated names of the first release.
+//! Items that this documentation does not show are internal.
 //!
 //! # Overview
 //! - [`PostgresSink`]: the settings, and [`PostgresSink::run`]
@@ -69,14 +64,12 @@
 //! - `first_release_tables`: converts the tables of the first release
 //! - `database`: the statements that the main loop in [`sluice_sink`] runs
 //! - `sink`: the settings
-//! - `first_release`: deprecated aliases for the names of the first release
 
 mod connect;
 mod connection;
 mod connection_string;
 mod database;
 mod error;
-mod first_release;
 mod first_release_tables;
 mod handler;
 pub mod orders;
@@ -95,8 +88,6 @@ mod tls;
 mod values;
 
 pub use error::PostgresSinkError;
-#[doc(hidden)]
-pub use first_release::in_root::*;
 pub use handler::{EventHandler, EventHandlerError};
 pub use postgres_error::{error_text, sqlstate_from_cause};
 pub use schema::{SchemaError, TableName};

@@ -31,13 +31,7 @@
 //!   resume after another one has taken over. Then the destination refuses its messages, because it
 //!   stores each message only directly after its predecessor.
 //!
-//! # Compatibility
-//!
-//! A program that compiles with a release of this crate also compiles with each later one. An enum
-//! without `#[non_exhaustive]` and a struct with only public fields are *frozen*: they never get
-//! another variant or field. Examples are [`Message`] and [`DestinationError`].
-//! Additions go into new `#[non_exhaustive]` types beside them. Items that this documentation does
-//! not show are internal, except the deprecated names of the first release.
+//! Items that this documentation does not show are internal.
 //!
 //! # Modules
 //!
@@ -58,7 +52,6 @@
 
 mod destination;
 mod error;
-mod first_release;
 mod json;
 #[cfg(feature = "kafka")]
 pub mod kafka;
@@ -86,8 +79,6 @@ pub mod webhook;
 pub use destination::DestinationLoss;
 pub use destination::{Destination, DestinationError};
 pub use error::RelayError;
-#[doc(hidden)]
-pub use first_release::in_root::*;
 pub use json::{event_json, kind_name};
 pub use message::{Message, PayloadFormat, TrueMessage};
 pub use notice::{RelayCounts, RelayNotice};

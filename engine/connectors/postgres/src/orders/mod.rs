@@ -48,9 +48,6 @@ pub use sluice_sink::{Order, OrderState};
 use stored::PostgresRows;
 use writer::OrderWriter;
 
-#[doc(hidden)]
-pub use crate::first_release::in_orders::*;
-
 /// The default name of the table.
 pub const TABLE_DEFAULT: &str = "sluice_orders";
 

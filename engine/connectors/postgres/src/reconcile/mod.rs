@@ -24,6 +24,3 @@ pub use sluice_sink::reconcile::{
 };
 #[doc(hidden)]
 pub use statements::PostgresOrders;
-
-#[doc(hidden)]
-pub use crate::first_release::in_reconcile::*;

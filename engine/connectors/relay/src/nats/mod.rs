@@ -71,6 +71,3 @@ pub use settings::{
 };
 pub use stream::{HEADER_EVENT, HEADER_INDEX, HEADER_SEQUENCE, HEADER_SOURCE, HEADER_TIME};
 pub use target::{NatsTarget, NatsTargetError};
-
-#[doc(hidden)]
-pub use crate::first_release::in_nats::*;

@@ -5,7 +5,7 @@ import java.util.List;
 
 /** The routes of the HTTP port. */
 final class Routes {
-    static final String VERSION = "0.1.3";
+    static final String VERSION = "0.2.0";
 
     static final Route RESERVE = new Route(
         "reserve", "POST", "/v1/reservations", Route.Kind.TAKE,
