@@ -208,15 +208,15 @@ class CheckoutTest {
     }
 
     @Test
-    void aPaymentForACartThatWasConfirmedIsLeftToStaff() {
+    void aPaymentForACartThatWasConfirmedIsLeftToStaff() throws Exception {
         String payment = checkOut(id, 100);
-        assertTrue(node.client().confirm(id + "#1").ok());
+        node.send("confirm", id + "#1");
         assertEquals("authorised", pay(payment, "authorised"));
         String sql = "select payment from payments where state = 'unknown'";
         assertEquals(List.of(payment), shop.database().queryForList(sql, String.class));
     }
 
-    /** The undo of a `holdCart` would count as a cancel by staff, and refund this payment. */
+    /** To undo the hold with a cancel would refund this payment. */
     @Test
     void aRollbackLeavesAnEarlierPaymentItsGoods() throws Exception {
         String payment = checkOut(id, 100);

@@ -1,13 +1,13 @@
 package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -15,9 +15,13 @@ import sluice.client.Client;
 import sluice.client.Item;
 import sluice.client.SluiceException;
 import sluice.client.Status;
+import sluice.shop.Held;
+import sluice.shop.Released;
+import sluice.shop.Shop;
+import sluice.shop.Sold;
 
 /** A node that has forgotten unpaid and sold orders, and has folded one, as after some months. */
-record OldNode(Process process, String url, String nativeUrl, Client client, Path folder, String oldId) {
+record OldNode(Process process, String url, String nativeUrl, Client client, Path folder) {
     private static final String BINARY = System.getenv().getOrDefault("SLUICE_BINARY", "sluice");
 
     static OldNode start(Path folder) throws Exception {
@@ -32,27 +36,16 @@ record OldNode(Process process, String url, String nativeUrl, Client client, Pat
         client.putProduct("folded", 2);
         client.putProduct("forgotten", 2);
         assertTrue(client.setReturnTerms("forgotten", options -> options.periodMs(0)).ok());
-        String oldId = client.reserve("folded", "ann", 1).id();
-        client.cancel(oldId);
-        for (String id : List.of("unpaid", "unpaid-cart#1")) {
-            assertTrue(client.reserve("folded", "ann", 1, options -> options.id(id)).ok());
-            client.cancel(id);
-        }
-        var items = List.of(new Item("forgotten", 1));
-        assertTrue(client.basket("ann", items, it -> it.id("forgotten-cart#1").confirm(true)).ok());
-        for (String id : List.of("folded", "forgotten")) {
-            assertTrue(client.basket("ann", List.of(new Item(id, 1)), it -> it.id(id).confirm(true)).ok());
+        var shop = new Shop(client);
+        hold(shop, "unpaid", "folded");
+        assertInstanceOf(Released.class, shop.release("unpaid", "ann"));
+        for (String sku : List.of("folded", "forgotten")) {
+            assertInstanceOf(Sold.class, shop.settle(hold(shop, sku, sku).reference(), "pi_" + sku));
         }
         StarterTest.await(() -> hasForgotten(client));
         var limits = command(BINARY, "limits", "--outcome-retention=1d", "--server", field(ports, "url"));
         assertEquals(0, limits.start().waitFor());
-        return new OldNode(process, url, field(ports, "url"), client, folder, oldId);
-    }
-
-    void openDrop(String name, List<String> skus, String terms) throws Exception {
-        var lines = new ArrayList<>(List.of("drop = '" + name + "'", "opens = '2025-01-01T00:00:00Z'"));
-        skus.forEach(sku -> lines.add("products.'" + sku + "' = { " + terms + " }"));
-        apply(String.join("\n", lines));
+        return new OldNode(process, url, field(ports, "url"), client, folder);
     }
 
     void apply(String drop) throws Exception {
@@ -82,9 +75,13 @@ record OldNode(Process process, String url, String nativeUrl, Client client, Pat
         return command;
     }
 
+    private static Held hold(Shop shop, String cart, String sku) {
+        return assertInstanceOf(Held.class, shop.hold(cart, "ann", List.of(new Item(sku, 1))));
+    }
+
     private static boolean hasForgotten(Client client) {
         try {
-            client.showReservation("forgotten");
+            client.showReservation("forgotten#1");
             return false;
         } catch (SluiceException.Rejected rejected) {
             return rejected.answer().status() == Status.MAYBE_FORGOTTEN;

@@ -1,11 +1,10 @@
 package sluice.spring;
 
-import java.util.function.Function;
+import java.util.function.Supplier;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
-import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
@@ -20,11 +19,11 @@ import sluice.shop.Shop;
 @EnableConfigurationProperties(SluiceProperties.class)
 public class SluiceAutoConfiguration {
     /** Gives an observer to each client that is a bean, also to those of the application. */
-    private record ClientProcessor(Function<Client, CallObserver> observerOf) implements BeanPostProcessor {
+    private record ClientProcessor(Supplier<CallObserver> observer) implements BeanPostProcessor {
         @Override
         public Object postProcessAfterInitialization(Object bean, String name) {
             if (bean instanceof Client client) {
-                client.addObserver(observerOf.apply(client));
+                client.addObserver(observer.get());
             }
             return bean;
         }
@@ -59,22 +58,6 @@ public class SluiceAutoConfiguration {
     }
 
     @Configuration(proxyBeanMethods = false)
-    @ConditionalOnClass(name = "org.springframework.transaction.PlatformTransactionManager")
-    static class Transactions {
-        @Bean
-        static BeanPostProcessor sluiceHoldRollback() {
-            return new ClientProcessor(HoldRollback::new);
-        }
-
-        @Bean
-        @ConditionalOnBean(PendingConfirms.class)
-        SluiceConfirms sluiceConfirms(
-                Client client, ObjectProvider<PendingConfirms> orders, SluiceProperties settings) {
-            return new SluiceConfirms(client, orders, settings.repairInterval());
-        }
-    }
-
-    @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(name = "io.micrometer.core.instrument.MeterRegistry")
     static class Metrics {
         @Bean
@@ -84,7 +67,7 @@ public class SluiceAutoConfiguration {
 
         @Bean
         static BeanPostProcessor sluiceClientMetrics(ObjectProvider<SluiceMetrics> metrics) {
-            return new ClientProcessor(client -> metrics.getObject());
+            return new ClientProcessor(metrics::getObject);
         }
     }
 

@@ -13,15 +13,13 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param token Token of the account, if the cluster has accounts.
  * @param caFile PEM file with the only certificate authorities to trust.
  * @param timeout How long a call is retried.
- * @param repairInterval How often the orders of a PendingConfirms bean are confirmed again.
  */
 @ConfigurationProperties("sluice")
 public record SluiceProperties(
         @DefaultValue List<String> nodes,
         String token,
         File caFile,
-        @DefaultValue("5s") Duration timeout,
-        @DefaultValue("5s") Duration repairInterval) {
+        @DefaultValue("5s") Duration timeout) {
     /** Leaves the token out. */
     @Override
     public String toString() {
