@@ -78,37 +78,6 @@
       <plugin>
         <artifactId>maven-install-plugin</artifactId>
         <version>3.2.0</version>
-        <executions>
-          <!-- Shops that have followed a released manual depend on its version, and get the same jar.
-               Gradle would not follow a relocation to another version. -->
-          <execution>
-            <id>first-version</id>
-            <phase>install</phase>
-            <goals><goal>install-file</goal></goals>
-            <configuration>
-              <file>${project.build.directory}/${project.build.finalName}.jar</file>
-              <pomFile>${project.basedir}/first-version.pom</pomFile>
-            </configuration>
-          </execution>
-          <execution>
-            <id>second-version</id>
-            <phase>install</phase>
-            <goals><goal>install-file</goal></goals>
-            <configuration>
-              <file>${project.build.directory}/${project.build.finalName}.jar</file>
-              <pomFile>${project.basedir}/second-version.pom</pomFile>
-            </configuration>
-          </execution>
-          <execution>
-            <id>third-version</id>
-            <phase>install</phase>
-            <goals><goal>install-file</goal></goals>
-            <configuration>
-              <file>${project.build.directory}/${project.build.finalName}.jar</file>
-              <pomFile>${project.basedir}/third-version.pom</pomFile>
-            </configuration>
-          </execution>
-        </executions>
       </plugin>
     </plugins>
   </build>

@@ -29,6 +29,7 @@ import java.util.logging.LogManager;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import sluice.client.SluiceException.Rejected;
+import sluice.shop.AsyncShop;
 import sluice.shop.Shop;
 
 /** Runs the commands of engine/tests/clients. It is in this package only to borrow its JSON. */
@@ -40,10 +41,14 @@ final class Driver extends View {
     /** The overloads that take options. */
     private static final Map<String, Method> CALLS = callsOf(Client.class, "");
     private static final Map<String, Method> SHOP_CALLS = callsOf(Shop.class, "shop_");
+    private static final Map<String, Method> ASYNC_SHOP_CALLS = callsOf(AsyncShop.class, "shop_");
     private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
+
+    private final Map<?, ?> command;
 
     private Driver(Map<?, ?> command) {
         super(command);
+        this.command = command;
     }
 
     public static void main(String[] args) {
@@ -95,28 +100,36 @@ final class Driver extends View {
                 return Map.of("replies", calls.stream().map(it -> outcomeOf(it::join)).toList());
             }
             default -> {
-                return call(client, "");
+                return call(client, false);
             }
         }
         return Map.of();
     }
 
-    private CompletableFuture<?> start(Driver command, Client client) {
-        return isSet("threads") ? CompletableFuture.supplyAsync(() -> command.call(client, ""), THREADS)
-            : (CompletableFuture<?>) command.call(client, "_async");
+    private CompletableFuture<?> start(Driver call, Client client) {
+        return isSet("threads") ? CompletableFuture.supplyAsync(() -> call.call(client, false), THREADS)
+            : (CompletableFuture<?>) call.call(client, true);
     }
 
     private void open() {
-        var nodes = ((List<?>) with(Map.of()).get("nodes")).stream().map(String::valueOf).toList();
+        var nodes = ((List<?>) command.get("nodes")).stream().map(String::valueOf).toList();
         CLIENTS.put(text("client"), new Client(String.join(",", nodes), this::fill));
     }
 
-    private Object call(Client client, String suffix) {
-        boolean isOfShop = SHOP_CALLS.containsKey(text("call"));
-        var method = (isOfShop ? SHOP_CALLS : CALLS).get(text("call") + suffix);
+    private Object call(Client client, boolean isAsync) {
+        String name = text("call");
+        if (!SHOP_CALLS.containsKey(name)) {
+            return callMethod(CALLS.get(isAsync ? name + "_async" : name), client);
+        }
+        var shop = new Shop(client);
+        return isAsync ? callMethod(ASYNC_SHOP_CALLS.get(name), shop.async())
+            : callMethod(SHOP_CALLS.get(name), shop);
+    }
+
+    private Object callMethod(Method method, Object object) {
         var arguments = Stream.of(method.getParameters())
             .map(it -> valueOf(snake(it.getName()), it.getType()));
-        return invoke(method, isOfShop ? new Shop(client) : client, arguments.toArray());
+        return invoke(method, object, arguments.toArray());
     }
 
     private AtomicBoolean stop() {
@@ -162,20 +175,14 @@ final class Driver extends View {
     }
 
     private Object valueOf(String name, Class<?> type) {
-        if (View.class.isAssignableFrom(type)) {
-            var start = Stream.of(type.getMethods()).filter(it -> it.getName().equals("builder"));
-            Object builder = invoke(start.findAny().orElseThrow(), null);
-            record(name, Driver::new).fill(builder);
-            return invoke(methods(builder, 0).get(0), builder);
-        }
         return switch (type.getSimpleName()) {
             case "Consumer" -> (Consumer<Object>) this::fill;
-            case "long" -> Objects.requireNonNullElse(number(name), 1L);
+            case "long" -> number(name);
             case "int" -> number(name).intValue();
             case "boolean" -> flag(name);
-            case "List" -> ((List<?>) with(Map.of()).get(name)).stream()
+            case "List" -> ((List<?>) command.get(name)).stream()
                 .map(it -> element(name, it)).toList();
-            case "Map" -> with(Map.of()).get(name);
+            case "Map" -> command.get(name);
             case "Path" -> Path.of(text(name));
             case "Duration" -> Duration.ofMillis(number(name));
             default -> text(name);
@@ -243,6 +250,8 @@ final class Driver extends View {
     }
 
     private void print(Map<?, ?> fields) {
-        OUT.println(Json.write(new Driver(fields).with(Map.of("n", number("n")))));
+        var line = new LinkedHashMap<Object, Object>(fields);
+        line.put("n", number("n"));
+        OUT.println(Json.write(line));
     }
 }

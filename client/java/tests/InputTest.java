@@ -25,7 +25,7 @@ final class InputTest {
         var minute = Duration.ofMinutes(1);
         try (var client = new Client(url, options -> options.timeout(minute).attemptTimeout(minute))) {
             expect(NullPointerException.class, () -> client.returnUnits("A-1", it -> it.items(null)));
-            expect(IllegalArgumentException.class, () -> client.reserve("shoe", "\ud83d", 1));
+            expect(IllegalArgumentException.class, () -> client.putBan("\ud83d"));
             expect(IllegalArgumentException.class, () -> new Client(url.replace("http", "sluice")));
             expect(IllegalArgumentException.class, () -> new Client(url + ",https" + url.substring(4)));
             anInterruptedCallNamesItsId(server, client);
@@ -54,14 +54,14 @@ final class InputTest {
     private static void anInterruptedCallNamesItsId(HttpServer server, Client client) {
         var caller = Thread.currentThread();
         var key = new AtomicReference<String>();
-        server.createContext("/v1/reservations", exchange -> {
+        server.createContext("/v1/returns", exchange -> {
             exchange.getRequestBody().readAllBytes();
             key.set(exchange.getRequestHeaders().getFirst("Idempotency-Key"));
             caller.interrupt();
         });
-        String id = expect(OutcomeUnknown.class, () -> client.reserve("shoe", "ada", 1)).id();
+        String id = expect(OutcomeUnknown.class, () -> client.returnUnits("A-1")).id();
         equal(key.get(), "%\"" + id + "\"");
-        expect(Unavailable.class, () -> client.reserve("shoe", "ada", 1));
+        expect(Unavailable.class, () -> client.returnUnits("A-1"));
         equal(true, Thread.interrupted());
     }
 

@@ -16,7 +16,7 @@
     <dependency>
       <groupId>sluice</groupId>
       <artifactId>sluice-client</artifactId>
-      <version>0.1.0</version>
+      <version>0.2.0</version>
     </dependency>
     <dependency>
       <groupId>io.opentelemetry</groupId>

@@ -181,7 +181,7 @@ class PurchaseTest {
     }
 
     @Test
-    void aReleasedCartIsEmptyAndAConfirmedOneIsUnknown() {
+    void aReleasedCartIsEmpty() {
         String reference = hold("ada", 1);
         assertEquals(new Released(null), shop.release("ada", "ada", options -> options.revision(9)));
         assertInstanceOf(Refused.class, shop.hold("ada", "ada", pairs(1), options -> options.revision(8)));
@@ -189,9 +189,19 @@ class PurchaseTest {
         assertInstanceOf(NotHeld.class, shop.paying(reference));
         hold("ada", 1);
         shop.close();
-        assertTrue(client.confirmCart("ada", "ada", pairs(1)).ok());
-        var unknown = assertInstanceOf(Unknown.class, new Shop(client).settle(reference, "pi_1"));
-        assertEquals("sold_without_id", unknown.reason());
+        assertInstanceOf(HeldCart.class, new Shop(client).show("ada"));
+    }
+
+    @Test
+    void aReferenceOfAnotherClusterIsUnknown() {
+        try (var other = SluiceServer.start()) {
+            other.client().putProduct(SHOE, 200);
+            // Like a lost cluster after its last backup, it has had more events than this one.
+            var lost = other.shop();
+            var holds = IntStream.range(0, 200).mapToObj(nth -> lost.hold("A-" + nth, "ada", pairs(1)));
+            String reference = assertInstanceOf(Held.class, holds.toList().getLast()).reference();
+            assertEquals("lost", assertInstanceOf(Unknown.class, shop.settle(reference, "pi_1")).reason());
+        }
     }
 
     @Test
@@ -308,16 +318,13 @@ class PurchaseTest {
         var brief = Duration.ofMillis(50);
         var hour = Duration.ofHours(1);
         List<Consumer<Client>> calls = List.of(
-            slow -> slow.holdCart("A-1", "ada", pairs(1), it -> it.timeout(brief)),
-            slow -> slow.holdCart("x".repeat(123), "ada", pairs(1), it -> it.timeout(brief)),
-            slow -> slow.confirmCart("A-1", "ada", pairs(1), it -> it.timeout(brief)),
+            slow -> new Shop(slow).settle("reference", "pi_1", it -> it.timeout(brief)),
             slow -> new Shop(slow).hold("A-1", "ada", pairs(1), it -> it.timeout(brief)),
-            // A resolve would block the id of this return for good, and here take an hour.
             slow -> new Shop(slow).takeBack("reference", it -> it.timeout(brief)));
         for (var call : calls) {
             try (var silent = new ServerSocket(0, 5, InetAddress.getLoopbackAddress());
                     var slow = new Client("http://localhost:" + silent.getLocalPort(),
-                        options -> options.timeout(hour).attemptTimeout(hour).resolveTimeout(hour))) {
+                        options -> options.timeout(hour).attemptTimeout(hour))) {
                 assertThrows(SluiceException.class, () -> call.accept(slow));
             }
         }

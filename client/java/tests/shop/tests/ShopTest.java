@@ -1,5 +1,4 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -13,8 +12,6 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
-import java.net.Socket;
-import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
@@ -31,27 +28,34 @@ import sluice.client.Answer;
 import sluice.client.Client;
 import sluice.client.Event;
 import sluice.client.EventKind;
+import sluice.client.Item;
 import sluice.client.Listing;
 import sluice.client.Product;
 import sluice.client.SluiceException;
 import sluice.client.Status;
 import sluice.client.testing.SluiceServer;
+import sluice.shop.Held;
+import sluice.shop.HoldResult;
+import sluice.shop.Shop;
+import sluice.shop.Sold;
 
 /** The tests of a shop, and what only Java has: futures. They need SLUICE_BINARY. */
 @Timeout(120)
 class ShopTest {
     private static final String SHOE = "SNK-AIR-42";
+    private static final List<Item> PAIR = List.of(new Item(SHOE, 1));
 
     @AutoClose
     final SluiceServer sluice = SluiceServer.start();
     final Client client = sluice.client();
+    final Shop shop = sluice.shop();
 
     @Test
     void aCallbackMayBlock() {
         client.putProduct(SHOE, 30);
-        var orders = IntStream.range(0, 40).mapToObj(user -> client.reserveAsync(SHOE, "user-" + user, 1)
-            .thenApply(hold -> hold.ok() ? client.confirm(hold.id()) : hold)).toList();
-        assertEquals(30, orders.stream().map(CompletableFuture::join).filter(Answer::ok).count());
+        var orders = IntStream.range(0, 40).mapToObj(user -> holdAsync("user-" + user)
+            .thenApply(it -> it instanceof Held held ? shop.settle(held.reference(), "pi_1") : it)).toList();
+        assertEquals(30, orders.stream().map(CompletableFuture::join).filter(Sold.class::isInstance).count());
         assertEquals(30, client.showProductAsync(SHOE).join().orElseThrow().sold());
         var listing = client.listProductReservations(SHOE, options -> options.pageSize(7));
         assertEquals(30, listing.toListAsync().join().size());
@@ -60,34 +64,31 @@ class ShopTest {
         assertInstanceOf(SluiceException.Rejected.class, failure.getCause());
     }
 
+    /** A call that went on would keep the next one for its cart waiting for an hour. */
     @Test
-    void aCancelledFutureLeavesNoHold() throws IOException {
-        client.putProduct(SHOE, 1);
-        var minute = Duration.ofMinutes(1);
-        try (var proxy = new ServerSocket(0, 5, InetAddress.getLoopbackAddress());
-                var shop = new Client("http://localhost:" + proxy.getLocalPort(),
-                    options -> options.timeout(minute).attemptTimeout(minute))) {
-            var future = shop.reserveAsync(SHOE, "ada", 1);
-            try (var first = proxy.accept()) {
-                passOn(first);
-                assertEquals(1, client.showProduct(SHOE).orElseThrow().held());
-                future.cancel(true);
-                var closed = CompletableFuture.runAsync(shop::close);
-                try (var second = proxy.accept()) {
-                    assertFalse(closed.isDone());
-                    second.getOutputStream().write(passOn(second));
+    void aCancelledHoldEndsItsCall() throws IOException {
+        var hour = Duration.ofHours(1);
+        try (var silent = new ServerSocket(0, 5, InetAddress.getLoopbackAddress());
+                var slow = new Shop("http://localhost:" + silent.getLocalPort(),
+                    options -> options.timeout(hour).attemptTimeout(hour))) {
+            var hold = slow.async().hold("A-1", "ada", PAIR);
+            try (var first = silent.accept()) {
+                assertEquals('P', first.getInputStream().read());
+                var release = slow.async().release("A-1", "ada");
+                hold.cancel(true);
+                try (var second = silent.accept()) {
+                    assertEquals('P', second.getInputStream().read());
+                    release.cancel(true);
                 }
             }
         }
-        assertEquals(0, client.showProduct(SHOE).orElseThrow().held());
     }
 
     @Test
     void slowCallbacksDelayNoBlockingCall() {
         client.putProduct(SHOE, 1000);
         var mayEnd = new CountDownLatch(1);
-        var payments = IntStream.range(0, 300).mapToObj(user -> client.reserveAsync(SHOE, "u" + user, 1))
-            .toList();
+        var payments = IntStream.range(0, 300).mapToObj(user -> holdAsync("u" + user)).toList();
         var tester = Thread.currentThread();
         payments.forEach(hold -> hold.thenRun(() -> {
             while (mayEnd.getCount() > 0 && Thread.currentThread() != tester) {
@@ -95,7 +96,8 @@ class ShopTest {
             }
         }));
         for (int user = 0; user < 3; user++) {
-            assertTrue(client.reserve(SHOE, "ada", 1, it -> it.timeout(Duration.ofMinutes(1))).ok());
+            var hold = shop.hold("A-" + user, "ada", PAIR, it -> it.timeout(Duration.ofMinutes(1)));
+            assertInstanceOf(Held.class, hold);
         }
         mayEnd.countDown();
     }
@@ -104,9 +106,9 @@ class ShopTest {
     void aCancelledPollClosesItsConnection() throws IOException {
         var hour = Duration.ofHours(1);
         try (var silent = new ServerSocket(0, 5, InetAddress.getLoopbackAddress());
-                var shop = new Client("http://localhost:" + silent.getLocalPort(),
+                var slow = new Client("http://localhost:" + silent.getLocalPort(),
                     options -> options.timeout(hour).attemptTimeout(hour))) {
-            var future = shop.takeEventsAsync("mailers", "worker");
+            var future = slow.takeEventsAsync("mailers", "worker");
             try (var poll = silent.accept()) {
                 assertEquals('P', poll.getInputStream().read());
                 future.cancel(true);
@@ -123,9 +125,9 @@ class ShopTest {
             "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7",
             TraceFlags.getSampled(), TraceState.getDefault());
         var scope = Span.wrap(context).makeCurrent();
-        client.reserveAsync(SHOE, "ada", 1).join();
+        holdAsync("ada").join();
         scope.close();
-        client.reserve(SHOE, "bob", 1);
+        shop.hold("bob", "bob", PAIR);
         assertEquals(
             Arrays.asList("00-" + context.getTraceId() + "-" + context.getSpanId() + "-01", null),
             client.poll("orders", 1).events().stream().map(Event::traceparent).toList());
@@ -148,13 +150,7 @@ class ShopTest {
         }
     }
 
-    /** Returns the response of the node. The client writes a short request in one piece. */
-    private byte[] passOn(Socket from) throws IOException {
-        var request = new byte[4096];
-        try (var node = new Socket("127.0.0.1", URI.create(sluice.url()).getPort())) {
-            node.getOutputStream().write(request, 0, from.getInputStream().read(request));
-            node.shutdownOutput();
-            return node.getInputStream().readAllBytes();
-        }
+    private CompletableFuture<HoldResult> holdAsync(String user) {
+        return shop.async().hold(user, user, PAIR);
     }
 }

@@ -17,7 +17,7 @@ public final class BuyerKeys {
 
     /**
      * Hashes a value with the shop's secret, which Sluice never gets. Pass the result in {@code keys}
-     * of a reserve, a basket or a confirm. Bans and lookups take it in the place of a user.
+     * of a hold or a settle. Bans and lookups take it in the place of a user.
      *
      * @param secret at least 16 bytes of UTF-8
      * @param kind what the value is, such as {@code card}

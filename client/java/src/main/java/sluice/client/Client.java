@@ -1,14 +1,11 @@
 package sluice.client;
 
-import java.util.List;
 import java.util.Objects;
-import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import sluice.client.SluiceException.OutcomeUnknown;
 import sluice.client.SluiceException.Unavailable;
 
 /**
@@ -19,8 +16,7 @@ import sluice.client.SluiceException.Unavailable;
  * print those of 2^63 or more with {@link Long#toUnsignedString(long)}.
  *
  * <p>A call whose name ends with {@code Async} does not block. Its future completes on a small pool of
- * threads, so give slow callbacks your own executor. Cancelling the future stops the call. If the
- * client has made the id of a reserve or a basket, it then cancels the hold.
+ * threads, so give slow callbacks your own executor. Cancelling the future stops the call.
  */
 public final class Client extends Calls implements AutoCloseable {
     private static final BiConsumer<Reply, Throwable> UNOBSERVED = (reply, error) -> {};
@@ -43,47 +39,6 @@ public final class Client extends Calls implements AutoCloseable {
         options.accept(chosen);
         cluster = new Cluster(Objects.requireNonNull(nodes, "name the URL of a node"), chosen);
         outcomes = new Outcomes(cluster);
-    }
-
-    /** Like {@link #holdCart(String, String, List, Consumer)}, without options. */
-    public Answer holdCart(String cart, String user, List<Item> items) {
-        return holdCart(cart, user, items, options -> {});
-    }
-
-    /**
-     * Makes the hold of a cart equal to these items, and gives it to this user.
-     *
-     * <p>Repeat it as often as you like: the hold may be new, changed, expired or from another tab. Confirm
-     * the id and the version of the answer. A refusal leaves an earlier hold as it was. {@code CONFIRMED}
-     * means that the cart is sold, and is {@code ok} if it had these items. {@code CHANGED} means that a
-     * newer call has arrived first.
-     *
-     * @param cart names the cart in all its requests, and no other cart ever
-     * @param items without any, the hold is cancelled
-     */
-    public Answer holdCart(String cart, String user, List<Item> items, Consumer<CartOptions> options) {
-        var chosen = new CartOptions();
-        chosen.terms.timeoutMs = cluster.options.timeoutMs;
-        options.accept(chosen);
-        var answer = goals.holdCart(Cart.of(cart, user, items, chosen.last), chosen);
-        cluster.options.observers.forEach(observer -> observer.endCart(answer));
-        return answer;
-    }
-
-    /** Like {@link #confirmCart(String, String, List, Consumer)}, without options. */
-    public Answer confirmCart(String cart, String user, List<Item> items) {
-        return confirmCart(cart, user, items, options -> {});
-    }
-
-    /**
-     * Sells the hold of a cart, if it has this user and exactly these items. Otherwise the answer is
-     * {@code CHANGED}, or {@code UNKNOWN_RESERVATION} if the hold is long gone.
-     */
-    public Answer confirmCart(
-            String cart, String user, List<Item> items, Consumer<ConfirmCartOptions> options) {
-        var chosen = new ConfirmCartOptions();
-        options.accept(chosen);
-        return Cart.of(cart, user, items, chosen.last).send(this, Routes.CONFIRM_CART, chosen.terms);
     }
 
     /** Like {@code returnUnits}, but once for each key of an order. Repeat it after any error. */
@@ -134,12 +89,12 @@ public final class Client extends Calls implements AutoCloseable {
 
     /**
      * Refuses new calls, stops the consumers, and closes the connections. Waits for the calls that have
-     * begun, at most as long as a call can take.
+     * begun, at most for the timeout and one further attempt.
      */
     @Override
     public void close() {
         cluster.isClosed = true;
-        long deadline = Clock.nowMs() + cluster.options.timeoutMs + cluster.options.resolveTimeoutMs;
+        long deadline = Clock.nowMs() + cluster.options.timeoutMs + cluster.options.attemptTimeoutMs;
         var thread = Thread.currentThread();
         boolean mayWait = isConsuming.get() == null;
         while (mayWait && running.get() > 0 && Clock.nowMs() < deadline && !thread.isInterrupted()) {
@@ -153,7 +108,7 @@ public final class Client extends Calls implements AutoCloseable {
         enter();
         BiConsumer<Reply, Throwable> end = UNOBSERVED;
         try {
-            end = observe(route, fields);
+            end = observe(route);
             Reply reply = outcomes.call(route, fields);
             end.accept(reply, null);
             return reply;
@@ -168,12 +123,7 @@ public final class Client extends Calls implements AutoCloseable {
     @Override
     <T> CompletableFuture<T> callAsync(Route route, Fields fields, Function<Reply, T> result) {
         var caller = Caller.inBackground();
-        BiConsumer<Reply, Throwable> end;
-        try {
-            end = observe(route, fields);
-        } catch (SluiceException error) {
-            return CompletableFuture.failedFuture(error);
-        }
+        var end = observe(route);
         CompletableFuture<Reply> call;
         try {
             call = start(route, fields, caller);
@@ -191,7 +141,6 @@ public final class Client extends Calls implements AutoCloseable {
                 caller.stop();
             }
         });
-        boolean hasOwnHold = hasNewId(route, fields);
         call.whenComplete((reply, failure) -> {
             var error = Outcomes.causeOf(failure);
             end.accept(reply, error);
@@ -200,29 +149,20 @@ public final class Client extends Calls implements AutoCloseable {
                 lane.startWaking();
                 Threads.CALLBACKS.execute(() -> {
                     lane.endWaking();
-                    if (!complete(future, reply, error, result) && hasOwnHold) {
-                        abandon(reply, error);
-                    }
+                    complete(future, reply, error, result);
                 });
-            } else if (hasOwnHold) {
-                abandon(reply, error);
             }
             running.decrementAndGet();
         });
         return future;
     }
 
-    private static boolean hasNewId(Route route, Fields fields) {
-        return route.kind() == Route.Kind.TAKE && route.takesId() && !fields.values.containsKey("id")
-            && Ids.ofTicket(fields.values.get("ticket")).isEmpty();
-    }
-
     /** Tells the observers of a call. Returns what tells them of its end. */
-    private BiConsumer<Reply, Throwable> observe(Route route, Fields fields) {
+    private BiConsumer<Reply, Throwable> observe(Route route) {
         BiConsumer<Reply, Throwable> all = UNOBSERVED;
         try {
             for (var observer : cluster.options.observers) {
-                var end = begin(observer, route, fields);
+                var end = observer.begin(new CallObserver.Call(route.operation()));
                 all = all.andThen((reply, error) -> end.accept(reply == null ? null : reply.answer(), error));
             }
         } catch (RuntimeException error) {
@@ -230,20 +170,6 @@ public final class Client extends Calls implements AutoCloseable {
             throw error;
         }
         return all;
-    }
-
-    private static BiConsumer<Answer, Throwable> begin(CallObserver observer, Route route, Fields fields) {
-        var end = observer.begin(new CallObserver.Call(route.operation(), hasNewId(route, fields)));
-        if (route == Routes.HOLD_CART) {
-            Object firstId = fields.values.getOrDefault("last", fields.values.get("cart") + "#1");
-            return end.andThen(observer.beginCart((String) firstId));
-        }
-        if (route != Routes.CHANGE && route != Routes.MOVE_HOLD) {
-            return end;
-        }
-        var version = route == Routes.MOVE_HOLD ? OptionalLong.empty()
-            : OptionalLong.of(Long.parseLong(fields.values.get("version").toString()));
-        return end.andThen(observer.beginChange((String) fields.values.get("id"), version));
     }
 
     private CompletableFuture<Reply> start(Route route, Fields fields, Caller caller) {
@@ -256,25 +182,16 @@ public final class Client extends Calls implements AutoCloseable {
         }
     }
 
-    /** Returns false if the shop has given up the future. */
-    private static <T> boolean complete(
+    private static <T> void complete(
             CompletableFuture<T> future, Reply reply, Throwable error, Function<Reply, T> result) {
-        try {
-            return error == null ? future.complete(result.apply(reply)) : future.completeExceptionally(error);
-        } catch (RuntimeException refused) {
-            return future.completeExceptionally(refused);
+        if (error != null) {
+            future.completeExceptionally(error);
+            return;
         }
-    }
-
-    /** Cancels a hold whose id nobody learns, even in a closed client. If this fails, the hold expires. */
-    private void abandon(Reply reply, Throwable error) {
-        String id = error instanceof OutcomeUnknown unknown ? unknown.id()
-            : reply != null && reply.answer().ok() ? reply.answer().id() : null;
-        if (id != null) {
-            running.incrementAndGet();
-            CompletableFuture.completedFuture(new Fields().put("id", id))
-                .thenCompose(fields -> outcomes.start(Routes.CANCEL, fields, Caller.inBackground()))
-                .whenComplete((cancelled, failure) -> running.decrementAndGet());
+        try {
+            future.complete(result.apply(reply));
+        } catch (RuntimeException refused) {
+            future.completeExceptionally(refused);
         }
     }
 

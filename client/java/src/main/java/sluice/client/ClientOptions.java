@@ -20,7 +20,6 @@ public final class ClientOptions {
     final Map<String, String> headers = new LinkedHashMap<>();
     long timeoutMs = 5000;
     long attemptTimeoutMs = 2500;
-    long resolveTimeoutMs = 5000;
     int callsMax = 100_000;
     final CopyOnWriteArrayList<CallObserver> observers = new CopyOnWriteArrayList<>();
     Supplier<String> trace = Tracing.OF_CURRENT_SPAN;
@@ -75,12 +74,6 @@ public final class ClientOptions {
     /** How long one node may take. Default: 2.5 s. */
     public ClientOptions attemptTimeout(Duration time) {
         attemptTimeoutMs = toMs("attemptTimeout", time);
-        return this;
-    }
-
-    /** The further time for finding out what an unanswered call has done. Default: 5 s. */
-    public ClientOptions resolveTimeout(Duration time) {
-        resolveTimeoutMs = toMs("resolveTimeout", time);
         return this;
     }
 

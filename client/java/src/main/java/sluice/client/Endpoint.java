@@ -6,6 +6,7 @@ import java.net.InetAddress;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -17,8 +18,8 @@ import javax.net.ssl.SSLException;
 
 /** The HTTP port of one node: its connections, the bytes that carry calls to it, and their results. */
 final class Endpoint {
-    /** After this time, a node that has refused a form of request may have been upgraded. */
-    private static final long UPGRADE_MS = 60_000;
+    /** For this time after a proxy has refused a batch, each call gets its own request. */
+    private static final long SINGLES_MS = 60_000;
     /** How long a connect may take, if another address is left. */
     private static final long CONNECT_MS = 500;
 
@@ -29,8 +30,6 @@ final class Endpoint {
     private final String head;
     private final Deque<Connection> idle = new ConcurrentLinkedDeque<>();
     private volatile long batchesFrom = Long.MIN_VALUE;
-    /** Until then, the node counts as one that reads no text of the path from the query. */
-    private volatile long olderUntil = Long.MIN_VALUE;
     private volatile boolean isClosed;
 
     Endpoint(String address, SSLContext tls, ClientOptions options) {
@@ -103,7 +102,7 @@ final class Endpoint {
         var request = attempts.get(0).request;
         String ofAttempt = GivenUp.headers(attempts);
         if (attempts.size() > 1) {
-            // With the lane, a load balancer can spare confirms from its rate limit.
+            // With the lane, a load balancer can spare settles from its rate limit.
             String lane = "Sluice-Lane: " + request.route().kind().name().toLowerCase(Locale.ROOT) + "\r\n";
             var body = new StringBuilder(160 * attempts.size()).append("{\"calls\":[");
             attempts.forEach(attempt -> body.append(attempt.call).append(','));
@@ -120,20 +119,15 @@ final class Endpoint {
         String headers = request.trace().isEmpty() ? key : key + "traceparent: " + request.trace() + "\r\n";
         String body = request.body().isEmpty() ? "{}" : "{" + request.body().substring(1) + "}";
         boolean hasBody = !method.equals("GET") && !method.equals("DELETE");
-        return encode(method, request.target(Clock.nowMs() < olderUntil), headers, hasBody ? body : "");
+        return encode(method, request.target(), headers, hasBody ? body : "");
     }
 
-    /** Returns no results if the node lacks this form of request, and so has done nothing. */
+    /** Returns one result for each attempt. */
     List<Result> decode(ResponseReader.Response response, List<Attempt> attempts) {
         int code = response.code();
         var document = parse(response.body());
         if (attempts.size() == 1) {
-            var request = attempts.get(0).request;
-            if (code == 400 && request.alone().hasPathParameter(document.get("field"))) {
-                olderUntil = Clock.nowMs() + UPGRADE_MS;
-                return List.of();
-            }
-            return List.of(Reply.of(response, code, document, request));
+            return List.of(Reply.of(response, code, document, attempts.get(0).request));
         }
         var results = new ArrayList<Result>(attempts.size());
         if (code == 200) {
@@ -155,12 +149,9 @@ final class Endpoint {
             }
             return results;
         }
-        batchesFrom = Clock.nowMs() + UPGRADE_MS;
-        if (!"invalid".equals(problem)) {
-            var failure = Failure.ofNode("a proxy has answered a batch with HTTP " + code, true);
-            attempts.forEach(attempt -> results.add(failure));
-        }
-        return results;
+        batchesFrom = Clock.nowMs() + SINGLES_MS;
+        var failure = Failure.ofNode("a proxy has answered a batch with HTTP " + code, true);
+        return Collections.nCopies(attempts.size(), failure);
     }
 
     private byte[] encode(String method, String path, String headers, String body) {

@@ -38,11 +38,6 @@ final class Fields {
         return this;
     }
 
-    Fields put(String name, View record) {
-        values.put(name, View.toJson(Objects.requireNonNull(record, name)));
-        return this;
-    }
-
     Fields put(String name, List<Item> items) {
         return put(name, items, List.of());
     }

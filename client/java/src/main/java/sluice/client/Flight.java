@@ -35,11 +35,8 @@ final class Flight {
         return connection != null;
     }
 
-    /**
-     * Sends the request, runs {@code beforeFinish}, and finishes the attempts. Returns those that must be
-     * sent again, in an older form.
-     */
-    List<Attempt> fly(Runnable beforeFinish) {
+    /** Sends the request, runs {@code beforeFinish}, and finishes the attempts. */
+    void fly(Runnable beforeFinish) {
         List<Attempt> ended = new ArrayList<>(attempts.size());
         List<Result> results;
         try {
@@ -56,11 +53,7 @@ final class Flight {
             results = Collections.nCopies(ended.size(), failure);
         }
         beforeFinish.run();
-        if (results.isEmpty()) {
-            return ended;
-        }
         finish(ended, results);
-        return List.of();
     }
 
     private List<Result> exchange(List<Attempt> sent) throws IOException {

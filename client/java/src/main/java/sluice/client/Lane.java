@@ -17,7 +17,7 @@ import java.util.stream.Stream;
  *
  * <p>The threads and callbacks that a response wakes run one by one, and many call again at once. So
  * the carrier of this response holds a small batch back until all of them have run. A buyer goes from
- * the lane of holds to that of confirms, so these two also wait for the callers of each other.
+ * the lane of holds to that of settles, so these two also wait for the callers of each other.
  */
 final class Lane {
     /** With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink. */
@@ -130,9 +130,16 @@ final class Lane {
 
     /** Returns whether a carrier is needed afterwards. */
     private boolean flyOwn(Flight flight) {
-        var unsent = flight.takeIdleConnection() ? flight.fly(() -> {}) : flight.attempts;
+        boolean isConnected = flight.takeIdleConnection();
+        if (isConnected) {
+            flight.fly(() -> {});
+        }
         synchronized (this) {
-            land(flight, unsent);
+            flights.remove(flight);
+            var attempt = flight.attempts.getFirst();
+            if (!isConnected && attempt.enter(Attempt.Stage.QUEUED)) {
+                laterAttempts.addFirst(attempt);
+            }
             return claimCarrier();
         }
     }
@@ -160,7 +167,6 @@ final class Lane {
 
     private void carry() {
         Flight flight = null;
-        List<Attempt> unsent = List.of();
         do {
             var late = new ArrayList<Attempt>(0);
             if (flight != null && waking.decrementAndGet() == 0 && partner != this) {
@@ -176,7 +182,7 @@ final class Lane {
                         endGathering();
                     }
                 } else {
-                    land(flight, unsent);
+                    flights.remove(flight);
                     endGathering();
                 }
                 flight = board(late);
@@ -186,7 +192,9 @@ final class Lane {
                 startCarrier();
             }
             late.forEach(Attempt::giveUp);
-            unsent = flight == null ? List.of() : flight.fly(this::startGathering);
+            if (flight != null) {
+                flight.fly(this::startGathering);
+            }
         } while (flight != null);
     }
 
@@ -238,15 +246,6 @@ final class Lane {
         var flight = new Flight(nodes, attempts);
         flights.add(flight);
         return flight;
-    }
-
-    private void land(Flight flight, List<Attempt> unsent) {
-        flights.remove(flight);
-        for (int index = unsent.size() - 1; index >= 0; index--) {
-            if (unsent.get(index).enter(Attempt.Stage.QUEUED)) {
-                laterAttempts.addFirst(unsent.get(index));
-            }
-        }
     }
 
     private int waiting() {

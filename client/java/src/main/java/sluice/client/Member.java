@@ -32,7 +32,9 @@ final class Member {
     private final EventHandler handler;
     private final ConsumeOptions options;
     private volatile Progress progress;
-    private volatile boolean hasEnded;
+    /** Is held while a heartbeat is in flight, so that none follows the end of the loop. */
+    private final Object heartbeat = new Object();
+    private boolean hasEnded;
     private boolean wasInterrupted;
 
     Member(Cluster cluster, String group, EventHandler handler, ConsumeOptions options) {
@@ -58,7 +60,9 @@ final class Member {
                 }
             }
         } finally {
-            hasEnded = true;
+            synchronized (heartbeat) {
+                hasEnded = true;
+            }
             cluster.once(Routes.LEAVE_GROUP, member);
             if (wasInterrupted) {
                 Thread.currentThread().interrupt();
@@ -111,11 +115,16 @@ final class Member {
 
     /** Acknowledges the progress of a slow handler. A silent member would lose its partitions. */
     private void keepSession() {
-        while (!hasEnded && !Thread.interrupted()) {
-            var work = progress;
-            if (work != null) {
-                cluster.once(Routes.ACK, receipt(work).put("upto", work.handledUpto))
-                    .ifPresent(answer -> work.isLost |= answer.status() == Status.NOT_MEMBER);
+        while (!Thread.interrupted()) {
+            synchronized (heartbeat) {
+                if (hasEnded) {
+                    return;
+                }
+                var work = progress;
+                if (work != null) {
+                    cluster.once(Routes.ACK, receipt(work).put("upto", work.handledUpto))
+                        .ifPresent(answer -> work.isLost |= answer.status() == Status.NOT_MEMBER);
+                }
             }
             Clock.sleep(HEARTBEAT_MS);
         }

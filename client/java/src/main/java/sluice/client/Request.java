@@ -77,24 +77,14 @@ record Request(
         return shortCall == null ? this : of(route, shortCall.longForm(tag), trace);
     }
 
-    /** The path and the query. The query has the fragile texts, if the node reads them there. */
-    String target(boolean isForOlderNode) {
+    /** The path and the query, which has the fragile texts. */
+    String target() {
         String target = path;
         for (var field : fragile.entrySet()) {
-            String placeholder = "{" + field.getKey() + "}";
-            String text = field.getValue();
-            if (isForOlderNode) {
-                boolean isDots = text.equals(".") || text.equals("..");
-                target = target.replace(placeholder, isDots ? "," + text : text);
-            } else {
-                target = withQuery(target.replace(placeholder, ",query"), "path_" + field.getKey(), text);
-            }
+            target = target.replace("{" + field.getKey() + "}", ",query");
+            target = withQuery(target, "path_" + field.getKey(), field.getValue());
         }
         return target;
-    }
-
-    boolean hasPathParameter(Object parameter) {
-        return fragile.keySet().stream().anyMatch(name -> ("path_" + name).equals(parameter));
     }
 
     /** The form in a batch. */

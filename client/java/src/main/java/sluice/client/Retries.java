@@ -1,6 +1,5 @@
 package sluice.client;
 
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import sluice.client.SluiceException.OutcomeUnknown;
@@ -28,11 +27,10 @@ final class Retries {
     /** Null until a node has failed. */
     private String cause;
 
-    Retries(Cluster cluster, Request request, Terms terms, boolean inDoubt) {
+    Retries(Cluster cluster, Request request, Terms terms) {
         this.cluster = cluster;
         this.request = request;
         this.terms = terms;
-        this.inDoubt = inDoubt;
     }
 
     /** Goes on after the result of a first attempt. Can fail as unavailable or unknown. */
@@ -49,11 +47,6 @@ final class Retries {
         return end;
     }
 
-    /** Why the retries have ended without an answer. */
-    String cause() {
-        return Objects.requireNonNullElse(cause, "no answer");
-    }
-
     private void afterReply(Reply reply) {
         var answer = reply.answer();
         if (answer.serverTimeMs() != null) {
@@ -61,7 +54,7 @@ final class Retries {
         }
         String status = answer.text("status");
         // For a payment, `unknown` is an answer, and not a status of a later server.
-        boolean isForStaff = request.route().equals(Routes.SETTLE) && status.equals("unknown");
+        boolean isForStaff = request.route() == Routes.SETTLE && status.equals("unknown");
         if (reply.status() == Status.UNKNOWN && !isForStaff) {
             throw new OutcomeUnknown("the status " + status + " is unknown", request.id());
         }
@@ -77,7 +70,7 @@ final class Retries {
     }
 
     /**
-     * Repeats a hold with the tag that its cart has now, or without one for an older node.
+     * Repeats a hold with the tag that its cart has now.
      *
      * <p>Nobody does so for the late copy of a call that has ended, so that copy changes nothing. The call
      * keeps its turn meanwhile, so no later call of this client for the cart can overtake it.

@@ -14,10 +14,6 @@ record Route(
         String operation, String method, String path, Kind kind,
         boolean takesId, List<String> query, long waitMs, boolean isView) {
 
-    Route copy() {
-        return new Route(operation, method, path, kind, takesId, query, waitMs, isView);
-    }
-
     boolean isRead() {
         return method.equals("GET");
     }

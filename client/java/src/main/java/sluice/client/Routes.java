@@ -7,36 +7,21 @@ import java.util.List;
 final class Routes {
     static final String VERSION = "0.2.0";
 
-    static final Route RESERVE = new Route(
-        "reserve", "POST", "/v1/reservations", Route.Kind.TAKE,
-        true, List.of(), 0, false);
     static final Route EXTEND = new Route(
         "extend", "POST", "/v1/reservations/{id}/extend", Route.Kind.SETTLE,
-        false, List.of(), 0, false);
-    static final Route CONFIRM = new Route(
-        "confirm", "POST", "/v1/reservations/{id}/confirm", Route.Kind.SETTLE,
         false, List.of(), 0, false);
     static final Route CANCEL = new Route(
         "cancel", "POST", "/v1/reservations/{id}/cancel", Route.Kind.SETTLE,
         false, List.of(), 0, false);
-    static final Route RESOLVE = new Route(
-        "resolve", "POST", "/v1/reservations/{id}/resolve", Route.Kind.SETTLE,
-        false, List.of(), 0, false);
     static final Route SHOW_RESERVATION = new Route(
         "showReservation", "GET", "/v1/reservations/{id}", Route.Kind.ASK,
         false, List.of(), 0, false);
-    static final Route BASKET = new Route(
-        "reserveBasket", "POST", "/v1/baskets", Route.Kind.TAKE,
-        true, List.of(), 0, false);
     static final Route HOLD_CART = new Route(
         "holdCart", "PUT", "/v1/carts/{cart}", Route.Kind.TAKE,
         false, List.of(), 0, false);
     static final Route SHOW_CART = new Route(
         "showCart", "GET", "/v1/carts/{cart}", Route.Kind.ASK,
         false, List.of(), 0, true);
-    static final Route CONFIRM_CART = new Route(
-        "confirmCart", "POST", "/v1/carts/{cart}/confirm", Route.Kind.SETTLE,
-        false, List.of(), 0, false);
     static final Route SETTLE = new Route(
         "settle", "POST", "/v1/payments/settle", Route.Kind.SETTLE,
         false, List.of(), 0, false);
@@ -46,18 +31,12 @@ final class Routes {
     static final Route RETURN_PURCHASE = new Route(
         "returnPurchase", "POST", "/v1/payments/return", Route.Kind.ASK,
         true, List.of(), 0, false);
-    static final Route CHANGE = new Route(
-        "changeItems", "PUT", "/v1/reservations/{id}/items", Route.Kind.ASK,
-        false, List.of(), 0, false);
     static final Route SHOW_ORDER = new Route(
         "showOrder", "GET", "/v1/reservations/{id}/items", Route.Kind.ASK,
         false, List.of(), 0, true);
     static final Route RETURN_UNITS = new Route(
         "returnUnits", "POST", "/v1/returns", Route.Kind.ASK,
         true, List.of(), 0, false);
-    static final Route MOVE_HOLD = new Route(
-        "moveHold", "POST", "/v1/reservations/{id}/move", Route.Kind.ASK,
-        false, List.of(), 0, false);
     static final Route EXCHANGE = new Route(
         "exchange", "POST", "/v1/exchanges", Route.Kind.ALONE,
         true, List.of(), 0, false);
@@ -151,41 +130,11 @@ final class Routes {
     static final Route CALL_OFF_DROP = new Route(
         "callOffDrop", "POST", "/v1/drops/{drop}/call-off", Route.Kind.ALONE,
         false, List.of(), 0, false);
-    static final Route LIST_SALES = new Route(
-        "listSales", "GET", "/v1/sales", Route.Kind.ALONE,
-        false, List.of(), 0, true);
     static final Route SHOW_SALE = new Route(
         "showSale", "GET", "/v1/sales/{sale}", Route.Kind.ALONE,
         false, List.of(), 0, true);
-    static final Route PUT_SALE = new Route(
-        "putSale", "PUT", "/v1/sales/{sale}", Route.Kind.ALONE,
-        false, List.of(), 0, false);
     static final Route REMOVE_SALE = new Route(
         "removeSale", "DELETE", "/v1/sales/{sale}", Route.Kind.ALONE,
-        false, List.of(), 0, false);
-    static final Route SET_SALE_LIMIT = new Route(
-        "setSaleLimit", "PUT", "/v1/sales/{sale}/limit", Route.Kind.ALONE,
-        false, List.of(), 0, false);
-    static final Route SET_KEY_LIMIT = new Route(
-        "setKeyLimit", "PUT", "/v1/sales/{sale}/key-limits/{kind}", Route.Kind.ALONE,
-        false, List.of(), 0, false);
-    static final Route LIST_KEY_LIMITS = new Route(
-        "listKeyLimits", "GET", "/v1/sales/{sale}/key-limits", Route.Kind.ALONE,
-        false, List.of(), 0, true);
-    static final Route OPEN_SALE = new Route(
-        "openSale", "POST", "/v1/sales/{sale}/open", Route.Kind.ALONE,
-        false, List.of(), 0, false);
-    static final Route CLOSE_SALE = new Route(
-        "closeSale", "POST", "/v1/sales/{sale}/close", Route.Kind.ALONE,
-        false, List.of(), 0, false);
-    static final Route LIST_SALE_PRODUCTS = new Route(
-        "listSaleProducts", "GET", "/v1/sales/{sale}/products", Route.Kind.ALONE,
-        false, List.of("from", "limit"), 0, true);
-    static final Route ADD_SALE_PRODUCT = new Route(
-        "addSaleProduct", "PUT", "/v1/sales/{sale}/products/{product}", Route.Kind.ALONE,
-        false, List.of(), 0, false);
-    static final Route REMOVE_SALE_PRODUCT = new Route(
-        "removeSaleProduct", "DELETE", "/v1/sales/{sale}/products/{product}", Route.Kind.ALONE,
         false, List.of(), 0, false);
     static final Route ADD_SALE_KEY = new Route(
         "addSaleKey", "PUT", "/v1/sales/{sale}/keys/{key}", Route.Kind.ALONE,
@@ -226,12 +175,6 @@ final class Routes {
     static final Route SHOW_LINE = new Route(
         "showLine", "GET", "/v1/sales/{sale}/line", Route.Kind.ALONE,
         false, List.of(), 0, true);
-    static final Route PUT_LINE = new Route(
-        "putLine", "PUT", "/v1/sales/{sale}/line", Route.Kind.ALONE,
-        false, List.of(), 0, false);
-    static final Route REMOVE_LINE = new Route(
-        "removeLine", "DELETE", "/v1/sales/{sale}/line", Route.Kind.ALONE,
-        false, List.of(), 0, false);
     static final Route SHOW_LINE_BY_ID = new Route(
         "showLineById", "GET", "/v1/sales/{sale}/lines/{line_id}", Route.Kind.ALONE,
         false, List.of(), 0, true);

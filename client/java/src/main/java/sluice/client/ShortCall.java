@@ -81,7 +81,7 @@ record ShortCall(String first, String second, List<Item> items, Fields options, 
             return fields.put("reference", first).put("payment", second);
         }
         List<?> deals = fields.values.remove("deals") instanceof List<?> list ? list : List.of();
-        fields.put("one_purchase", true).put("cart", first).put("user", second);
+        fields.put("cart", first).put("user", second);
         if (tag != null) {
             fields.put("tag", tag);
         }

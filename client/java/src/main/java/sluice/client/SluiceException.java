@@ -10,13 +10,13 @@ public abstract class SluiceException extends RuntimeException {
         this.id = id;
     }
 
-    /** The id of the reservation or the return. Empty if there is none. */
+    /** The id of the order, the return or the change of stock. Empty if there is none. */
     public String id() {
         return id;
     }
 
     /** This call has done nothing. Try again later. */
-    public static class Unavailable extends SluiceException {
+    public static final class Unavailable extends SluiceException {
         private static final long serialVersionUID = 1;
 
         public Unavailable(String cause, String id) {
@@ -24,20 +24,7 @@ public abstract class SluiceException extends RuntimeException {
         }
     }
 
-    /** The client has given up. The id has no units and can never take any, so use a new one. */
-    public static final class Aborted extends Unavailable {
-        private static final long serialVersionUID = 1;
-
-        public Aborted(String id) {
-            this("no answer came in time", id);
-        }
-
-        Aborted(String cause, String id) {
-            super(cause + ", and " + id + " is used up: use a new id", id);
-        }
-    }
-
-    /** The call may have taken effect. Repeat it with its id, or cancel this id. */
+    /** The call may have taken effect. Repeat it, with its id if it has one. */
     public static final class OutcomeUnknown extends SluiceException {
         private static final long serialVersionUID = 1;
 

@@ -1,7 +1,6 @@
 package sluice.client;
 
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +17,7 @@ import sluice.client.SluiceException.Rejected;
  * @hidden
  */
 public final class SluiceShopCall {
-    /** Each has a copy of its route, so that no rollback undoes a hold, and no resolve blocks a return. */
+    /** The routes that a shop uses. */
     public enum Operation {
         OFFER(Routes.SHOW_AVAILABLE),
         HOLD(Routes.HOLD_CART),
@@ -30,7 +29,7 @@ public final class SluiceShopCall {
         final Route route;
 
         Operation(Route route) {
-            this.route = route.copy();
+            this.route = route;
         }
     }
 
@@ -92,10 +91,6 @@ public final class SluiceShopCall {
 
     public <R> CompletableFuture<R> sendAsync(Client client, Function<Map<String, Object>, R> reader) {
         return client.callAsync(route, fields, reply -> read(reply, reader));
-    }
-
-    static boolean uses(Route route) {
-        return Arrays.stream(Operation.values()).anyMatch(operation -> operation.route == route);
     }
 
     private static <R> R read(Reply reply, Function<Map<String, Object>, R> reader) {

@@ -1,7 +1,6 @@
 package sluice.client;
 
 import java.math.BigDecimal;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -42,12 +41,6 @@ abstract class View {
             return BigDecimal.valueOf(number);
         }
         return value instanceof Enum<?> ? value.toString() : value;
-    }
-
-    Map<?, ?> with(Map<String, ?> changes) {
-        var changed = new LinkedHashMap<Object, Object>(fields);
-        changed.putAll(changes);
-        return changed;
     }
 
     String text(String name) {

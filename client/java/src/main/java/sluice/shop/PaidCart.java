@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * A cart that is sold. The note can be null, and so can the reference and the payment after a confirm.
+ * A cart that is sold. The note can be null, and after a sale by staff the reference and the payment.
  *
  * @param returned the units of each product that have come back
  */
