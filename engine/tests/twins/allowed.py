@@ -35,6 +35,14 @@ def has_moved_before_the_night(it: Difference) -> bool:
     return it.step.night_users.get(it.expected["order"]) not in (None, customer)
 
 
+def is_missing_refund(it: Difference) -> bool:
+    return it.got is None and it.expected["answer"] == "refund"
+
+
+def is_refund_of_an_earlier_day(it: Difference) -> bool:
+    return is_missing_refund(it) and it.expected["order"] in it.step.night_users
+
+
 def is_about_forgetting(it: Difference) -> bool:
     # These bytes begin the definitions `Forgotten` and `ForgottenVersions`.
     return it.field != "rows" or (it.expected or it.got)["definition"][:2] in ("11", "12")
@@ -59,6 +67,12 @@ ALLOWED = [
         r"customer page: moved_carts",
         "So is the version that a customer had, before the cart moved to another.",
         has_moved_before_the_night,
+    ),
+    Allowance(
+        "aged",
+        r"customer page: payments",
+        "The page finds a refund by the hold or the version for which it was paid.",
+        is_refund_of_an_earlier_day,
     ),
     Allowance(
         "aged",
@@ -99,6 +113,23 @@ ALLOWED = [
         r"list: reservations.final|customer page: orders.sentences",
         "A catch-up makes each expiry final, because the shop may have refunded its payment.",
         lambda it: "expired" in (it.row.get("status"), it.row.get("state")),
+    ),
+    Allowance(
+        "restored",
+        r"customer page: payments.order",
+        "The console finds the order of a refund by the event of its hold.",
+        lambda it: it.row["answer"] == "refund" and it.got is None,
+    ),
+    Allowance(
+        "restored",
+        r"customer page: payments",
+        "Without that order, it finds the refund only for a reference that the page still shows.",
+        is_missing_refund,
+    ),
+    Allowance(
+        "restored",
+        r"terms: lacks_secret",
+        "No event has the key for the draws of a drop that is newer than the backup.",
     ),
     Allowance(
         "restored",

@@ -16,13 +16,9 @@ class Order:
     # What the first twin has last shown.
     state: str = ""
     items: list[Json] = field(default_factory=list)
-    version: int = 1
+    reference: str = ""
     # An order that was never shown as a hold has a time in the past.
     deadline_ms: int = 1_700_000_000_000
-    # The last version that a change has asked for.
-    asked_version: int = 1
-    refused_cards: set[str] = field(default_factory=set)
-    is_of_cart: bool = False
     is_folded: bool = False
 
     def has_units(self) -> bool:
@@ -43,10 +39,24 @@ class Cart:
     revision: int = 0
     order: Order | None = None
     has_ticket: bool = False
+    # Those that the shop may still pay, with the newest one last.
+    references: list[str] = field(default_factory=list)
+    # The one that it held when the cluster was lost.
+    lost_reference: str = ""
+    # The reference and the payment that have bought it.
+    sale: Json = field(default_factory=dict)
     # The body of the last request that the first twin has applied.
     accepted: Json = field(default_factory=lambda: {"revision": 0})
     # No event has a revision. So this is that of the backup, until a request after the restore.
     restored_revision: int = 0
+
+    def is_held(self) -> bool:
+        return self.order is not None and self.order.state == "reserved"
+
+    def payable_references(self) -> list[str]:
+        """Without its own hold, the restored twin rightly answers a lost one with `unknown`."""
+        held = self.order.reference if self.order and self.is_held() else ""
+        return [it for it in self.references if it != self.lost_reference or it == held]
 
     def is_new_after_restore(self, body: Json) -> bool:
         """Whether only the restored twin applies this request, which is late for the others."""
@@ -77,7 +87,8 @@ class Books:
         self.orders: dict[str, Order] = {}
         self.carts: list[Cart] = []
         self.sent: list[SentRequest] = []
-        self.drops: list[str] = []
+        # The present file of each drop.
+        self.drops: dict[str, str] = {}
         self.is_after_outage = False
         self.night_sequence = 0
         self.lapsed: frozenset[str] = frozenset()
@@ -106,6 +117,12 @@ class Books:
         for cart in self.carts:
             cart.restored_revision = cart.accepted["revision"]
 
+    def note_outage(self) -> None:
+        self.is_after_outage = True
+        for cart in self.carts:
+            if cart.is_held():
+                cart.lost_reference = cart.references[-1]
+
     def record_request(self, kind: str, call: Call, subject: Order | Cart | None) -> Json:
         if isinstance(subject, Cart):
             return self.record_for_cart(kind, call, subject)
@@ -119,6 +136,10 @@ class Books:
             cart.revision += 1
             sent = replace(call, body=call.body | {"revision": cart.revision})
         answer = self.record(kind, sent)
+        if answer.get("status") == "sold":
+            cart.sale = {name: call.body[name] for name in ("reference", "payment")}
+        if answer.get("status") == "reserved" and "reference" in answer:
+            cart.references.append(answer["reference"])
         if call.method == "PUT" and answer.get("status") in ("reserved", "cancelled"):
             cart.accepted = sent.body
             if self.is_after_outage:
@@ -134,11 +155,12 @@ class Books:
         assert answer.get("code") != "invalid", (call, answer)
         if all(sent.call != call for sent in self.sent):
             has_event = is_success(answer) and answer.get("sequence", "0") != "0"
+            has_event |= status_of(answer) in ("sold", "refund")
             self.sent.append(SentRequest(kind, call, subject, has_event))
-        if isinstance(subject, Cart) and answer["status"] == "reserved":
-            new = Order(answer["order"], subject.user, is_of_cart=True)
+        names_order = answer.get("status") in ("reserved", "sold") and "order" in answer
+        if isinstance(subject, Cart) and names_order:
+            new = Order(answer["order"], subject.user)
             subject.order = self.orders.get(new.id, new)
-            subject.order.user = call.body["user"]
         order = order_of(subject)
         if order and (order.state or is_success(answer)):
             self.successes[f"{kind} of a folded order"] += order.is_folded and is_success(answer)
@@ -151,8 +173,9 @@ class Books:
     def show(self, order: Order) -> None:
         shown = self.record("show", Call("GET", path("reservations", order.id, "items")))
         order.state = status_of(shown)
+        order.user = shown.get("user", order.user)
+        order.reference = shown.get("reference", "")
         order.items = shown.get("items", [])
-        order.version = shown.get("version", 1)
         order.deadline_ms = int(shown.get("deadline_ms", 0)) or order.deadline_ms
         self.orders[order.id] = order
 
@@ -168,6 +191,8 @@ class Books:
         for order in self.orders.values():
             order.is_folded = order.state == "confirmed"
         self.carts = [it for it in self.carts if is_lasting(it)]
+        for cart in self.carts:
+            del cart.references[:-1]
         self.sent = [it for it in self.sent if it.has_event and is_lasting(it.subject)]
 
 

@@ -4,16 +4,25 @@ Each hold lasts for whole hours, unless it expires at once. `counterparts.py` re
 """
 
 import time
+from dataclasses import dataclass
 
 from steps import Action, Apply, Call
 
-# The outlet gets its limits later, and the club needs tickets. Both are older sales.
-SALES = {"outlet": ["TEE", "CAP"], "club": ["VINYL"]}
+
+@dataclass(frozen=True)
+class Addition:
+    """A further line for the present file of a drop."""
+
+    drop: str
+    line: str
+
+
 BUNDLE = "GAME SET"
 PARTS = {"CONSOLE": 1, "PAD": 2}
 EVERYDAY_STOCKS = {"TEE": 60, "CAP": 30, "VINYL": 40, "SOCKS": 90, "BAG": 70}
 EVERYDAY_STOCKS |= {"CONSOLE": 60, "PAD": 120, BUNDLE: 90}
 STOCKS = EVERYDAY_STOCKS | {"SNK-42": 6, "SNK-43": 60, "SNK-44": 80, "JACKET": 300}
+OUTSIDE_DROPS = ["SOCKS", "CONSOLE"]
 CUSTOMERS = [f"{name}@example.com" for name in ("ada", "Bob", "cy", "dee", "eve", "fay", "Jörg")]
 CARDS = [f"card:0000000a-{number:016x}" for number in range(1, 6)]
 
@@ -45,18 +54,30 @@ products.BAG = {{ quota = 20 }}
 products."{BUNDLE}" = {{ limit = 4 }}
 """
 
+# It has no limit at first, so each later one must count the earlier buyers.
+OUTLET = """
+products.TEE = { hold = "2h" }
+products.CAP = { hold = "2h" }
+"""
+
+CLUB = """
+needs_ticket = true
+products.VINYL = { limit = 2, hold = "2h", tiers.1 = { limit = 4, set_aside = 18 } }
+"""
+
 FIRST_DROPS = [Apply("air", AIR.format(card="limit = 6", quota=8)), Apply("room", ROOM)]
+FIRST_DROPS += [Apply("outlet", OUTLET), Apply("club", CLUB)]
 
 # A period that does not end during the test.
 PERIOD_H = min(range(100, 110), key=lambda hours: time.time() % (hours * 3600))
 
-LATER_CHANGES: list[Action] = [
+LATER_CHANGES: list[Action | Addition] = [
     Apply("summer", SUMMER),
     Apply("air", AIR.format(card="limit = 10, required = true", quota=14)),
     Apply("air", AIR.format(card="limit = 9, keep_count = true", quota=18)),
-    Call("PUT", "sales/outlet/key-limits/user", {"limit": 5, "renews": f"{PERIOD_H}h"}),
+    Addition("outlet", f'key_limits.user = {{ limit = 5, renews = "{PERIOD_H}h" }}'),
     Call("PATCH", "products/SOCKS", {"per_user_limit": 7}),
     Call("PATCH", "products/PAD", {"per_user_limit": 10}),
-    Call("PUT", "sales/outlet/limit", {"per_user_limit": 8}),
-    Call("PUT", "sales/outlet/key-limits/card", {"limit": 8, "keep_count": True}),
+    Addition("outlet", "limit = 8"),
+    Addition("outlet", "key_limits.card = { limit = 8, keep_count = true }"),
 ]

@@ -22,7 +22,7 @@ TIME_IN_TEXT = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d[:.\d]*")
 
 # The rows of a list are in no order. These fields tell them apart.
 ROW_NAMES = ["reservation", "id", "order", "order_id", "item", "product", "part of a bundle"]
-ROW_NAMES += ["definition"]
+ROW_NAMES += ["definition", "payment"]
 
 
 @dataclass(frozen=True)
@@ -77,6 +77,8 @@ class Comparison:
         are_set = all(it not in (None, 0, "0") for it in (expected, got))
         if are_set and is_deadline(name, row):
             return self.counterparts.is_same_deadline(expected, got)
+        if are_set and name == "reference":
+            return self.counterparts.is_same_reference(expected, got)
         if are_set and row.keys() & SIGNED and name in SIGNED_VALUES:
             return True
         if are_set and OWN_VALUE.fullmatch(name) and row.get("sequence") not in (None, 0, "0"):
@@ -97,6 +99,8 @@ def are_rows(value: Any) -> bool:
 
 
 def name_of(row: Json) -> str:
+    if "payment" in row and "answer" in row:
+        return str(row["payment"])
     return " ".join(str(row[name]) for name in ROW_NAMES if name in row)
 
 

@@ -16,8 +16,8 @@ from catalogue import (
     FIRST_DROPS,
     LATER_CHANGES,
     PARTS,
-    SALES,
     STOCKS,
+    Addition,
 )
 from programs import Json
 from shop import NoSuchOrder, Requests, Shop
@@ -32,6 +32,7 @@ from steps import (
     Page,
     Step,
     Table,
+    is_success,
     path,
 )
 from tickets import TicketHolders
@@ -43,21 +44,25 @@ REQUESTS_PER_DAY = 50
 MISSING_WEIGHT = 100
 
 # The history goes on until each of these has succeeded.
-KINDS = ["reserve", "basket", "purchase", "ticket", "change", "move", "extend", "confirm", "cancel"]
-KINDS += ["resolve", "expiry", "late payment", "restock", "write-off", "ban", "unban", "forget"]
-ON_FOLDED = ["confirm", "return", "return of a part", "exchange", "transfer", "support"]
-KINDS += [f"{kind} of a folded order" for kind in [*ON_FOLDED, "repeated purchase"]]
-KINDS += ["cart", "cart confirm", "cart confirm of a folded order", "set stock", "pause"]
+KINDS = ["cart", "change", "move", "release", "notice", "extend", "cancel", "tombstone", "expiry"]
+KINDS += ["payment", "late payment", "refund", "ticket", "staff order"]
+KINDS += ["restock", "write-off", "set stock", "pause", "ban", "unban", "forget"]
+ON_FOLDED = ["return", "return of a part", "return of a payment", "exchange", "transfer", "support"]
+ON_FOLDED += ["repeated payment", "repeated staff order"]
+KINDS += [f"{kind} of a folded order" for kind in ON_FOLDED]
 KINDS += ["turn", "single-use ticket", "lost ticket", "late copy after the restore"]
 
-TABLES = {name: f"TABLE sluice_{name}" for name in ("orders", "items", "returns", "skipped")}
+TABLES = {name: f"TABLE sluice_{name}" for name in ("orders", "items", "returns", "refunds")}
+TABLES["skipped"] = "TABLE sluice_skipped"
 # The row 0 has only the position of the sink. The definition `HoldTier` contains a sequence,
 # `TicketUse` the id of a ticket, and `DropPiece` has times after its name and its topic.
+# `Refund` has a sequence and a time after the id of its cart.
 # A kept count, which is kind 24, borrows any product of which its customer still has a record.
 TABLES["changes"] = r"""SELECT sequence, kind, id, id_text, quantity,
     CASE get_byte(definition, 0) WHEN 24 THEN 0 ELSE product END AS product,
     CASE get_byte(definition, 0) WHEN 24 THEN '' ELSE product_text END AS product_text,
-    regexp_replace(encode(definition, 'hex'), '^(14.{48}).{16}|^(17).{32}|^(16.{66}).*', '\1\2\3')
+    regexp_replace(encode(definition, 'hex'),
+        '^(14.{48}).{16}|^(17).{32}|^(16.{66}).*|^(19.{32}).{16}(.{8}).{16}', '\1\2\3\4\5')
     AS definition
     FROM sluice_changes WHERE sequence > 0"""
 
@@ -93,7 +98,7 @@ def generate(twin: Twin, seed: int) -> list[Step]:
         end_day(books)
         if day == outage_day:
             books.record("outage", Moment.OUTAGE)
-            books.is_after_outage = True
+            books.note_outage()
             holders.return_after_outage()
             audit(books, "Audit-1.")
         missing = missing_kinds(books)
@@ -129,30 +134,24 @@ def open_shop(books: Books) -> None:
         put(path("products", product), stock=stock, hold_ms=2 * HOUR_MS)
     draws = [{"product": product, "quantity": units} for product, units in PARTS.items()]
     put(path("products", BUNDLE, "draws"), draws=draws)
-    for sale, products in SALES.items():
-        put(path("sales", sale), requires_ticket=sale == "club", opens_ms=1_700_000_000_000)
-        for product in products:
-            put(path("sales", sale, "products", product))
     for drop in FIRST_DROPS:
         change_catalogue(books, drop)
     put("sales/club/keys/1", secret=bytes(range(32)).hex())
-    books.require("catalogue", Call("PATCH", "products/VINYL", {"per_user_limit": 2}))
-    tier = "product tier set VINYL 1 --per-user-limit 4 --set-aside 18"
-    books.require("catalogue", Command(f"{tier} --set-aside-until 2097-01-01T00:00Z"))
     books.require("catalogue", Call("POST", f"{GROUP}/accept-exchanges"))
     books.require("catalogue", Call("PATCH", f"products/{BYGONE}/return-terms", {"period_ms": 0}))
 
     # A node that has long been running has forgotten paid and unpaid ids.
     books.record("morning", Moment.MORNING)
-    for verb in ("confirm", "cancel"):
-        hold_bygone(books, f"old-{verb}")
-        books.require("ageing", Call("POST", f"reservations/old-{verb}/{verb}"))
+    payment = {"reference": hold_bygone(books, "old-paid")["reference"], "payment": "old"}
+    books.require("ageing", Call("POST", "payments/settle", payment))
+    unpaid = hold_bygone(books, "old-unpaid")["order"]
+    books.require("ageing", Call("POST", path("reservations", unpaid, "cancel")))
     end_day(books)
 
 
-def hold_bygone(books: Books, order: str) -> None:
-    body = {"product": BYGONE, "user": "staff", "quantity": 1}
-    books.require("ageing", Call("POST", "reservations", body, order))
+def hold_bygone(books: Books, cart: str) -> Json:
+    body = {"user": "staff", "items": [{"product": BYGONE, "quantity": 1}]}
+    return books.require("ageing", Call("PUT", path("carts", cart), body))
 
 
 def end_day(books: Books) -> None:
@@ -160,10 +159,12 @@ def end_day(books: Books) -> None:
     books.close_day()
 
 
-def change_catalogue(books: Books, change: Action) -> None:
+def change_catalogue(books: Books, change: Action | Addition) -> None:
+    if isinstance(change, Addition):
+        change = Apply(change.drop, f"{books.drops[change.drop]}{change.line}\n")
     books.require("catalogue", change)
-    if isinstance(change, Apply) and change.drop not in books.drops:
-        books.drops.append(change.drop)
+    if isinstance(change, Apply):
+        books.drops[change.drop] = change.text
 
 
 def back_up(shop: Shop, holders: TicketHolders) -> None:
@@ -183,8 +184,9 @@ def send_late_copies(books: Books) -> None:
 
 def audit(books: Books, marker: str) -> None:
     """Reads all that a shop and its staff can see."""
-    hold_bygone(books, marker)
-    books.record("index", Indexed(marker))
+    books.record("index", Indexed(hold_bygone(books, marker)["order"]))
+    for cart in books.carts:
+        books.record("show cart", Call("GET", path("carts", cart.name)))
     for order in list(books.orders.values()):
         books.show(order)
         books.record("show", Call("GET", path("reservations", order.id)))
@@ -216,10 +218,9 @@ def audit(books: Books, marker: str) -> None:
     books.require("bans", Call("GET", "bans"))
     for drop in books.drops:
         books.require("drop", Call("GET", path("drops", drop, "results")))
-    for sale in [*books.drops, *SALES]:
-        books.require("key limits", Call("GET", path("sales", sale, "key-limits")))
-        books.require("results", Page("results", {"sale": sale}))
-        books.require("winners", Page("winners", {"sale": sale}))
+        books.require("terms", Command(f"drop show {drop}"))
+        books.require("results", Page("results", {"sale": drop}))
+        books.require("winners", Page("winners", {"sale": drop}))
     for card in CARDS:
         for product, units in (("SNK-44", 5), ("TEE", 8)):
             probe_card(books, f"{marker}{card[-1]}-{product}", card, product, units)
@@ -228,12 +229,13 @@ def audit(books: Books, marker: str) -> None:
     books.record("reconcile", Moment.RECONCILE)
 
 
-def probe_card(books: Books, order: str, card: str, product: str, units: int) -> None:
+def probe_card(books: Books, cart: str, card: str, product: str, units: int) -> None:
     """No read says how many units count for a card, but the refusal of a new customer does."""
-    body = {"user": order, "items": [{"product": product, "quantity": units}], "keys": [card]}
-    if books.record("card limit", Call("POST", "baskets", body, order))["status"] == "reserved":
-        books.record("card limit", Call("POST", path("reservations", order, "cancel")))
-        books.lapsed |= {order}
+    body = {"user": cart, "items": [{"product": product, "quantity": units}], "keys": [card]}
+    answer = books.record("card limit", Call("PUT", path("carts", cart), body))
+    if is_success(answer):
+        books.record("card limit", Call("PUT", path("carts", cart), {"user": cart, "items": []}))
+        books.lapsed |= {answer["order"]}
         books.night_sequence = books.last_sequence()
 
 

@@ -5,7 +5,7 @@
 3. The restored twin is a cluster. It takes a backup at a random step, is lost later, and catches up
    from the tables of its sink. With an even seed, it also folds its orders.
 
-Most purchases are carts in drops, one of which has a waiting room. Visitors wait there across the
+Most purchases are in drops, one of which has a waiting room. Visitors wait there across the
 restore, and late copies of requests arrive after it. Where the restored twin cannot know enough,
 the step has the answer that the manual promises. `allowed.py` has the other differences.
 
@@ -19,8 +19,8 @@ outlasted the retention time, the twin starts again with a longer one. So a slow
 result.
 
 To add a kind of request, give it a method in `shop.py` and a name in `KINDS`. The history goes on
-until each kind has succeeded. It has no end of a limit's period, and no id that is used for a
-second purchase. The cluster is lost at night, because no record has its refusals.
+until each kind has succeeded. It has no end of a limit's period, and no slow payment. The
+cluster is lost at night, because no record has its refusals.
 """
 
 import argparse

@@ -12,7 +12,7 @@ Its draw is secret, so a seed does not repeat these steps. No offer expires.
 
     first      forgets nothing, and the shop reaches it through a front node
     aged       forgets unpaid holds and folds paid ones each night, and restarts once
-    released   ages too, with the tutorial of release 93e47def: the checks must fail
+    careless   its shop goes by the cart, and ignores the reference: the checks must fail
     any other  a cluster that is lost, and catches up from the source of this name; it ages too if
                the seed is even
 
@@ -40,13 +40,13 @@ from payments.facts import BANNED_CARD, DROP, STOCKS
 from payments.oracle import ONE_CHARGE, ONE_ORDER, TRUE_CAUSE, Oracle, now_ms
 from payments.raffle import Raffle
 from payments.sources import COMPLETE, INCOMPLETE, SourcedTwin
-from payments.tutorial import ReleasedTutorial, Tutorial
+from payments.tutorial import CarelessTutorial, Tutorial
 from programs import Postgres, until
 from sluice.shop import HeldCart
 from steps import HOUR_MS, Call, Moment, is_success, path
 from twin import BYGONE, FOR_EVER_MS, Site
 
-NODES = ["first", "aged", "released"]
+NODES = ["first", "aged", "careless"]
 RETENTION_MS = 3000
 DAY_STEPS = 120
 # The history goes on until it has had each of these, but not for ever.
@@ -56,7 +56,7 @@ CASES |= {f"repeated {it}" for it in ("sold", "returned", "refund", "return")}
 CASES |= {
     f"refund {it}" for it in ("paid_twice", "sold_out", "limit_reached", "banned", "cancelled")
 }
-RELEASED_FAULTS = {ONE_CHARGE, ONE_ORDER, TRUE_CAUSE}
+CARELESS_FAULTS = {ONE_CHARGE, ONE_ORDER, TRUE_CAUSE}
 
 
 def stock_up(twin: SourcedTwin) -> None:
@@ -175,18 +175,17 @@ def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
         oracle.require(not differences, ONE_ORDER, "the tables differ", differences)
 
 
-def play_released(twin: SourcedTwin, buyers: Buyers) -> None:
+def play_carelessly(buyers: Buyers) -> None:
     for _ in range(DAYS_MAX):
         buyers.run(DAY_STEPS)
         buyers.repeat_all_webhooks()
         audit.check_charges(buyers.tutorial)
-        if buyers.oracle.broken_rules() >= RELEASED_FAULTS:
+        if buyers.oracle.broken_rules() >= CARELESS_FAULTS:
             return
-        pass_night(twin, buyers)
 
 
 def is_right(site: Site, seed: int, name: str) -> bool:
-    ages = name != "first" if name in NODES else seed % 2 == 0
+    ages = name == "aged" if name in NODES else seed % 2 == 0
     twin = SourcedTwin(site, name, 1 if name in NODES else 3, RETENTION_MS if ages else FOR_EVER_MS)
     oracle = Oracle(twin.retention_ms)
     failure = ""
@@ -195,12 +194,12 @@ def is_right(site: Site, seed: int, name: str) -> bool:
             twin.open()
             stock_up(twin)
             address = twin.start_front() if name == "first" else twin.nodes[0]["http-listen"]
-            kind = ReleasedTutorial if name == "released" else Tutorial
+            kind = CarelessTutorial if name == "careless" else Tutorial
             tutorial = kind(twin, address, oracle, partial(print, file=log))
             tutorial.has_whole_source = name not in INCOMPLETE
             with tutorial.shop:
-                if name == "released":
-                    play_released(twin, Buyers(tutorial, Random(seed), only_buys=True))
+                if name == "careless":
+                    play_carelessly(Buyers(tutorial, Random(seed), only_buys=True))
                 else:
                     entrants = Entrants(Raffle(tutorial), Random(seed))
                     play(twin, Buyers(tutorial, Random(seed), only_buys=False), entrants)
@@ -209,9 +208,9 @@ def is_right(site: Site, seed: int, name: str) -> bool:
             failure = traceback.format_exc(limit=4)
     broken = oracle.broken_rules()
     lines = [f"seed {seed}, {twin.folder.name}: {dict(sorted(oracle.seen.items()))}"]
-    if name == "released":
+    if name == "careless":
         lines.append(f"  it must break rules, and breaks {sorted(broken)}")
-        is_expected = broken >= RELEASED_FAULTS
+        is_expected = broken >= CARELESS_FAULTS
     else:
         lines += [f"  BROKEN: {rule}: {facts}" for rule, facts in oracle.findings[:10]]
         is_expected = not broken

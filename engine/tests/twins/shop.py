@@ -1,13 +1,14 @@
 """The random requests of buyers, support and merchandisers. Each method makes one kind."""
 
 from collections.abc import Callable
+from functools import partial
 from itertools import count
 from random import Random
 
 from books import Books, Cart, Order
-from catalogue import BUNDLE, CARDS, CUSTOMERS, DEMAND, STOCKS
+from catalogue import BUNDLE, CARDS, CUSTOMERS, DEMAND, OUTSIDE_DROPS, STOCKS
 from programs import Json
-from steps import HOUR_MS, Call, Expiry, Page, is_success, path
+from steps import HOUR_MS, Call, Expiry, Page, is_success, path, status_of
 
 SHORT_HOLD_MS = 100
 
@@ -27,18 +28,21 @@ class Shop:
         self.banned: list[str] = []
         self.requests: Requests = {
             "cart": (self.hold_cart, 26),
-            "cart confirm": (self.confirm_cart, 13),
-            "reserve": (self.reserve, 2),
-            "basket": (self.basket, 4),
-            "purchase": (self.purchase, 4),
-            "change": (self.change, 2),
+            "change": (self.change, 4),
             "move": (self.move, 2),
-            "extend": (self.extend, 4),
-            "confirm": (self.confirm, 4),
-            "cancel": (self.cancel, 4),
-            "resolve": (self.resolve, 2),
+            "release": (self.release, 1),
+            "notice": (self.notice, 2),
+            "payment": (self.pay_any, 16),
+            "purchase": (self.purchase, 5),
             "late payment": (self.late_payment, 3),
-            "repeated purchase": (self.repeat, 16),
+            "staff order": (self.staff_order, 2),
+            "extend": (self.extend, 4),
+            "cancel": (self.cancel, 4),
+            "tombstone": (self.cancel_unused, 1),
+            "repeat": (self.repeat, 14),
+            "repeated payment": (partial(self.repeat_one, "payment"), 3),
+            "repeated staff order": (partial(self.repeat_one, "staff order"), 1),
+            "return of a payment": (self.give_back_payment, 2),
             "return": (self.give_back, 4),
             "return of a part": (self.give_back_part, 2),
             "exchange": (self.exchange, 4),
@@ -52,97 +56,91 @@ class Shop:
             "pause": (self.pause, 1),
         }
 
-    def reserve(self) -> None:
-        order = self.new_order()
-        body = {"user": order.user} | self.items()[0] | self.extras()
-        self.books.send("reserve", Call("POST", "reservations", body, order.id), order)
-
-    def basket(self) -> None:
-        order = self.new_order(self.visitor())
-        body = {"user": order.user, "items": self.items()} | self.extras()
-        self.books.send("basket", Call("POST", "baskets", body, order.id), order)
-
-    def purchase(self) -> None:
-        order = self.new_order()
-        body = {"user": order.user, "items": self.items(), "confirm": True} | self.extras()
-        self.books.send("purchase", Call("POST", "baskets", body, order.id), order)
+    def hold_cart(self) -> None:
+        carts = [it for it in self.books.carts if not it.has_ticket]
+        if not carts or self.chance(0.4):
+            cart = self.new_cart(self.visitor())
+            if self.chance(0.1):
+                self.hold_briefly(cart)
+        else:
+            cart = self.random.choice(carts if self.chance(0.2) else carts[-3:])
+        if cart.user not in CUSTOMERS and self.chance(0.5):
+            cart.user = self.random.choice(CUSTOMERS)
+        self.edit("cart", cart, [] if self.chance(0.1) else self.items(), self.extras())
 
     def change(self) -> None:
-        order = self.mostly_held(lambda it: not it.is_of_cart)
-        order.asked_version = max(order.version, order.asked_version) + 1
-        body = {"user": order.user, "items": self.items(), "version": order.asked_version}
-        route = path("reservations", order.id, "items")
-        self.books.send("change", Call("PUT", route, body | self.extras()), order)
+        cart, _ = self.held_cart()
+        self.edit("change", cart, self.items(), self.extras())
 
     def move(self) -> None:
-        # A move skips a refused version only while this refusal is remembered.
-        order = self.mostly_held(
-            lambda it: (
-                it.user not in CUSTOMERS and not it.is_of_cart and it.asked_version <= it.version
-            )
-        )
-        account = self.random.choice(CUSTOMERS)
-        if is_success(self.post("move", order, {"user": order.user, "to": account})):
-            order.user = account
+        cart, order = self.held_cart()
+        cart.user = self.other_customer(order)
+        self.edit("move", cart, order.left(), {})
+
+    def release(self) -> None:
+        cart, _ = self.held_cart()
+        self.edit("release", cart, [], {})
+
+    def notice(self) -> None:
+        cart = self.payable()
+        body = {"reference": cart.payable_references()[-1]}
+        self.books.send("notice", Call("POST", "payments/notice", body), cart)
+
+    def pay_any(self) -> None:
+        """An old tab has an earlier reference."""
+        cart = self.payable()
+        references = cart.payable_references()
+        reference = self.random.choice(references) if self.chance(0.15) else references[-1]
+        self.pay("payment", cart, reference)
+
+    def purchase(self) -> None:
+        cart = self.new_cart(self.random.choice(CUSTOMERS))
+        self.edit("cart", cart, self.items(), self.extras())
+        if cart.is_held():
+            self.pay("payment", cart)
+
+    def late_payment(self) -> None:
+        cart = self.new_cart(self.random.choice(CUSTOMERS))
+        self.hold_briefly(cart)
+        if cart.references and self.chance(0.7):
+            self.pay("late payment", cart)
+
+    def staff_order(self) -> None:
+        """Its units count in no round, but a catch-up would guess one for their transfer."""
+        order = self.new_order()
+        items = [{"product": self.random.choice(OUTSIDE_DROPS), "quantity": 2}]
+        body = {"user": order.user, "items": items, "staff_reason": "goodwill"}
+        self.books.send("staff order", Call("POST", "staff-orders", body, order.id), order)
 
     def extend(self) -> None:
         order = self.mostly_held()
         deadline_ms = order.deadline_ms + self.random.choice([1, 1, 2]) * HOUR_MS
         self.post("extend", order, {"deadline_ms": deadline_ms})
 
-    def confirm(self) -> None:
-        order = self.mostly_held()
-        body = {"version": order.version} if self.chance(0.3) else {}
-        self.pay("confirm", path("reservations", order.id, "confirm"), body, order, order)
-
     def cancel(self) -> None:
         self.post("cancel", self.mostly_held(), {"reason": self.random.randrange(3)})
 
-    def resolve(self) -> None:
-        order = self.new_order() if self.chance(0.3) else self.pick(lambda _: True)
-        self.post("resolve", order, {})
-        if order.state == "tombstone":
-            body = {"user": order.user, "items": self.items()}
-            self.books.send("basket", Call("POST", "baskets", body, order.id), order)
-
-    def late_payment(self) -> None:
-        order = self.new_order()
-        body = {"user": order.user, "items": self.items(), "hold_ms": SHORT_HOLD_MS}
-        call = Call("POST", "baskets", body | self.extras(), order.id)
-        if is_success(self.books.record("basket", call)):
-            self.expire(order)
-            self.books.send("basket", call, order)
-            if self.chance(0.7):
-                self.pay(
-                    "late payment", path("reservations", order.id, "confirm"), {}, order, order
-                )
-
-    def hold_cart(self) -> None:
-        carts = [it for it in self.books.carts if not it.has_ticket]
-        if not carts or self.chance(0.4):
-            cart = self.new_cart()
-        else:
-            cart = self.random.choice(carts if self.chance(0.2) else carts[-3:])
-        if cart.user not in CUSTOMERS and self.chance(0.5):
-            cart.user = self.random.choice(CUSTOMERS)
-        self.edit(cart, [] if self.chance(0.1) else self.items(), self.extras())
-
-    def confirm_cart(self) -> None:
-        carts = [(it, it.order) for it in self.books.carts if it.order and it.order.left()]
-        if not carts:
-            raise NoSuchOrder
-        held = [it for it in carts if it[1].state == "reserved"]
-        cart, order = self.random.choice(held if held and self.chance(0.7) else carts)
-        body = {"user": order.user, "items": self.items() if self.chance(0.15) else order.left()}
-        self.pay("cart confirm", path("carts", cart.name, "confirm"), body, order, cart)
+    def cancel_unused(self) -> None:
+        """Staff cancel the first order of a cart before its request arrives."""
+        cart = self.new_cart(self.visitor())
+        order = Order(f"{cart.name}#1", cart.user)
+        self.books.send("tombstone", Call("POST", path("reservations", order.id, "cancel")), order)
+        self.edit("cart", cart, self.items(), {})
 
     def repeat(self) -> None:
-        recent = self.books.sent[-10:]
-        if not recent:
-            raise NoSuchOrder
-        purchases = [it for it in self.books.sent if it.kind == "purchase"] or recent
-        [among] = self.random.choices([self.books.sent, recent, purchases], [6, 3, 1])
-        self.books.send_again(self.random.choice(among))
+        among = self.books.sent if self.chance(0.7) else self.books.sent[-10:]
+        self.books.send_again(self.choose(among))
+
+    def repeat_one(self, kind: str) -> None:
+        self.books.send_again(self.choose([it for it in self.books.sent if it.kind == kind]))
+
+    def give_back_payment(self) -> None:
+        cart = self.choose([it for it in self.books.carts if it.sale])
+        body = cart.sale | {"write_off": self.chance(0.2)}
+        if cart.order and (units := self.some_units(cart.order)):
+            body["items"] = units["items"]
+        call = Call("POST", "payments/return", body, self.new_id("R"))
+        self.books.send("return of a payment", call, cart)
 
     def give_back(self) -> None:
         order = self.pick(lambda it: it.state == "confirmed")
@@ -194,7 +192,7 @@ class Shop:
         self.books.send("set stock", Call("PUT", route, body, self.new_id("S")))
 
     def pause(self) -> None:
-        route = path("drops", self.random.choice(self.books.drops))
+        route = path("drops", self.random.choice([*self.books.drops]))
         self.books.require("pause", Call("POST", f"{route}/pause", {"message": "Back soon"}))
         self.hold_cart()
         self.books.require("pause", Call("POST", f"{route}/resume"))
@@ -217,50 +215,54 @@ class Shop:
 
     def return_whole_cart(self) -> None:
         """A repeat for this cart must not buy again, although the cart has no sold units."""
-        cart = Cart(self.new_id("C"), self.new_id("guest"))
-        body = {"user": cart.user, "items": [{"product": "SOCKS", "quantity": 1}]}
-        route = path("carts", cart.name)
-        self.books.send("cart", Call("PUT", route, body | {"revision": 1}), cart)
+        cart = self.new_cart(self.new_id("guest"))
+        self.edit("cart", cart, [{"product": "SOCKS", "quantity": 1}], {})
         if cart.order:
-            self.books.send("cart confirm", Call("POST", f"{route}/confirm", body), cart)
+            self.settle("payment", cart, {"reference": cart.references[-1]})
             self.send_return("return", cart.order, {})
 
     def edit_cart_twice(self) -> None:
         """Leaves a changed hold, and a request for it that is outdated."""
-        cart = Cart(self.new_id("C"), self.new_id("guest"))
-        self.books.carts.append(cart)
+        cart = self.new_cart(self.new_id("guest"))
         for units in (1, 2):
-            self.edit(cart, [{"product": "SNK-44", "quantity": units}], {})
+            self.edit("cart", cart, [{"product": "SNK-44", "quantity": units}], {})
 
-    def edit(self, cart: Cart, items: list[Json], extras: Json) -> None:
+    def edit(self, kind: str, cart: Cart, items: list[Json], extras: Json) -> None:
         cart.revision += 1
         body = {"user": cart.user, "items": items, "revision": cart.revision} | extras
-        self.books.send("cart", Call("PUT", path("carts", cart.name), body), cart)
+        self.books.send(kind, Call("PUT", path("carts", cart.name), body), cart)
 
-    def new_cart(self) -> Cart:
-        """Some carts begin with a hold that has expired."""
-        cart = Cart(self.new_id("C"), self.visitor(), revision=1)
-        self.books.carts.append(cart)
-        if self.chance(0.1):
-            body = {"user": cart.user, "items": self.items(), "revision": 1}
-            call = Call("PUT", path("carts", cart.name), body | {"hold_ms": SHORT_HOLD_MS})
-            answer = self.books.record_for_cart("cart", call, cart)
-            if is_success(answer):
-                cart.order = Order(answer["order"], cart.user, is_of_cart=True)
-                self.expire(cart.order)
-        return cart
+    def new_cart(self, user: str) -> Cart:
+        self.books.carts.append(Cart(self.new_id("C"), user))
+        return self.books.carts[-1]
 
-    def expire(self, order: Order) -> None:
-        self.books.record("expiry", Expiry(order.id))
-        self.books.show(order)
+    def hold_briefly(self, cart: Cart) -> None:
+        """Leaves a hold that has expired. Its request is never repeated."""
+        cart.revision += 1
+        body = {"user": cart.user, "items": self.items(), "revision": cart.revision}
+        body |= self.extras() | {"hold_ms": SHORT_HOLD_MS}
+        call = Call("PUT", path("carts", cart.name), body)
+        answer = self.books.record_for_cart("cart", call, cart)
+        if is_success(answer):
+            cart.order = Order(answer["order"], cart.user)
+            self.books.record("expiry", Expiry(cart.order.id))
+            self.books.show(cart.order)
 
-    def pay(self, kind: str, route: str, body: Json, order: Order, subject: Order | Cart) -> None:
-        # Another attempt with a refused card would be the repeat of a refusal, on any later day.
-        card = self.random.choice(CARDS)
-        if card not in order.refused_cards and self.chance(0.8):
-            body = body | {"keys": [card]}
-        if not is_success(self.books.send(kind, Call("POST", route, body), subject)):
-            order.refused_cards.add(card)
+    def pay(self, kind: str, cart: Cart, reference: str = "") -> None:
+        body: Json = {"reference": reference or cart.references[-1]}
+        if self.chance(0.8):
+            body["keys"] = [self.random.choice(CARDS)]
+        self.settle(kind, cart, body)
+
+    def settle(self, kind: str, cart: Cart, body: Json) -> None:
+        call = Call("POST", "payments/settle", body | {"payment": self.new_id("P")})
+        if status_of(self.books.send(kind, call, cart)) != "refund":
+            return
+        self.books.successes["refund"] += 1
+        # After a refused card, the hold has a new reference.
+        shown = self.books.record("show cart", Call("GET", path("carts", cart.name)))
+        if shown["status"] == "reserved":
+            cart.references.append(shown["reference"])
 
     def post(self, verb: str, order: Order, body: Json) -> Json:
         call = Call("POST", path("reservations", order.id, verb), body)
@@ -287,15 +289,26 @@ class Shop:
         item = self.random.choice(order.left()) | {"quantity": self.random.choice([1, 1, 1, 2])}
         return {"items": [item], "user": order.user}
 
-    def pick(self, fits: Callable[[Order], bool]) -> Order:
-        orders = [order for order in self.books.orders.values() if fits(order)]
-        if not orders:
+    def choose[T](self, candidates: list[T]) -> T:
+        if not candidates:
             raise NoSuchOrder
-        return self.random.choice(orders)
+        return self.random.choice(candidates)
 
-    def mostly_held(self, fits: Callable[[Order], bool] = lambda _: True) -> Order:
+    def pick(self, fits: Callable[[Order], bool]) -> Order:
+        return self.choose([order for order in self.books.orders.values() if fits(order)])
+
+    def mostly_held(self) -> Order:
         takes_any = self.chance(0.3)
-        return self.pick(lambda it: fits(it) and (takes_any or it.state == "reserved"))
+        return self.pick(lambda it: takes_any or it.state == "reserved")
+
+    def held_cart(self) -> tuple[Cart, Order]:
+        carts = [it for it in self.books.carts if it.is_held() and not it.has_ticket]
+        return self.choose([(it, it.order) for it in carts if it.order])
+
+    def payable(self) -> Cart:
+        takes_any = self.chance(0.3)
+        carts = [it for it in self.books.carts if it.payable_references()]
+        return self.choose([it for it in carts if takes_any or it.is_held()])
 
     def returnable(self) -> Order:
         return self.pick(lambda it: it.state == "confirmed" and bool(it.left()))

@@ -30,7 +30,7 @@ class TicketHolders:
             "join": (self.join, 4),
             "turn": (self.take_turn, 4),
             "single-use ticket": (self.single_use, 2),
-            "ticket": (self.basket, 2),
+            "ticket": (self.buy_as_member, 2),
             "used ticket": (self.use_again, 1),
         }
 
@@ -50,10 +50,13 @@ class TicketHolders:
         body = self.for_member(user or self.shop.visitor(), single_use=True)
         self.hold("single-use ticket", body)
 
-    def basket(self) -> None:
-        order = self.shop.new_order()
-        body = self.for_member(order.user, single_use=False) | {"confirm": self.shop.chance(0.6)}
-        self.books.send("ticket", Call("POST", "baskets", body, order.id), order)
+    def buy_as_member(self) -> None:
+        body = self.for_member(self.random.choice(CUSTOMERS), single_use=False)
+        cart = self.shop.new_cart(body["user"])
+        cart.has_ticket = True
+        self.shop.edit("ticket", cart, body["items"], {"ticket": body["ticket"]})
+        if cart.is_held() and self.shop.chance(0.6):
+            self.shop.pay("payment", cart)
 
     def use_again(self) -> None:
         if not self.used:

@@ -226,7 +226,7 @@ class Twin:
 
     def is_serving(self, node: dict[str, str]) -> bool:
         try:
-            return self.exchange(node["http-listen"], Call("GET", "/v1/sales"))[0] == 200
+            return self.exchange(node["http-listen"], Call("GET", "/v1/bans"))[0] == 200
         except ConnectionError:
             return False
 

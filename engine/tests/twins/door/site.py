@@ -38,7 +38,7 @@ class Programs(AsyncExitStack):
         ports = [f"--listen={self.native}", f"--http-listen={self.http}"]
         ports.append(f"--ops-listen={free_address()}")
         self.start("serve", f"--data={self.folder}/data", *ports, *SETTINGS.split())
-        await await_page(f"http://{self.http}/v1/sales")
+        await await_page(f"http://{self.http}/v1/bans")
 
     async def command(self, *words: str) -> None:
         flags = [f"--server={self.native}", "--deadline=60s"]

@@ -157,12 +157,10 @@ class Oracle:
         self.require(decision == expected, FINAL, sale, decision)
 
     def refunded(self, cart: Cart, charge: Charge, cause: str) -> None:
-        """A shop that names no cause is right if there is any."""
         self.seen[f"refund {cause}"] += 1
         _, possible = self.causes(charge)
         promise = cart.promises[charge.reference]
-        is_true = cause in possible if cause else possible
-        self.require(is_true, TRUE_CAUSE, charge.id, cause, possible, promise)
+        self.require(cause in possible, TRUE_CAUSE, charge.id, cause, possible, promise)
         cart.refunds[charge.id] = cause
         if cart.reference == charge.reference:
             self.end_hold(cart, keeps_waiting=True)

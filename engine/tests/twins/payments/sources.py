@@ -101,7 +101,7 @@ class SourcedTwin(Twin):
         flags = [f"--http-listen={address}", f"--ops-listen={free_address()}", self.server_flag()]
         flags += [it for it in SETTINGS.split() if it.startswith(("--net", "--adapter", "--redis"))]
         self.serve([str(self.site.sluice), "front", *flags], address)
-        until("it answers", lambda: self.exchange(address, Call("GET", "/v1/sales"))[0] == 200)
+        until("it answers", lambda: self.exchange(address, Call("GET", "/v1/bans"))[0] == 200)
         return address
 
     def start_nats(self) -> str:

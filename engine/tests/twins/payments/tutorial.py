@@ -8,12 +8,22 @@ import ast
 import re
 import runpy
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import sluice
 from programs import DEADLINE_S
-from sluice.shop import Held, Paid, Refund, Refused, Sold, TakenBack, Unknown, Waiting
+from sluice.shop import (
+    Held,
+    HeldCart,
+    Paid,
+    PaidCart,
+    Refund,
+    Refused,
+    Sold,
+    TakenBack,
+    Unknown,
+    Waiting,
+)
 from steps import Call, Expiry, is_success, path
 from twin import Twin
 
@@ -65,11 +75,10 @@ class Tutorial:
         self.crashes = False
         # A list of paid orders has neither failed payments nor exchanges.
         self.has_whole_source = True
-        self.program = self.load_program()
-
-    def load_program(self) -> dict[str, Any]:
         code = printed_file("docs/start/tutorial.md", "shop.py")
-        return load(code, shop=self, provider=self.call_provider, print=lambda *_, **__: None)
+        self.program = load(
+            code, shop=self, provider=self.call_provider, print=lambda *_, **__: None
+        )
 
     def click(self, form: Form, walks_away: bool = False) -> str | None:
         """Returns the payment to which the page links."""
@@ -117,7 +126,7 @@ class Tutorial:
         items = [{"product": it, "quantity": units} for it, units in self.form.goods.items()]
         body = {"user": self.form.user, "items": items, "note": self.form.note}
         route = path("carts", self.form.cart)
-        held = self.twin.call(Call("PUT", route, body | {"one_purchase": True, "hold_ms": 1}))
+        held = self.twin.call(Call("PUT", route, body | {"hold_ms": 1}))
         return Held(held["reference"], held["order"], 0) if is_success(held) else None
 
     def settle(self, reference: str, payment: str) -> Decision:
@@ -155,28 +164,20 @@ class Tutorial:
         self.oracle.taken_back(sale, own_id, goods, repeated)
 
 
-class ReleasedTutorial(Tutorial):
-    """The shop of release 93e47def. The oracle judges what it tells its buyers."""
-
-    def load_program(self) -> dict[str, Any]:
-        code = Path(__file__).with_name("released_tutorial.txt").read_text(encoding="utf-8")
-        code = code.replace('{"SNK-AIR-42": 1}', "tutorial.form.goods")
-        return load(code, client=self.shop.client, provider=self.call_provider, tutorial=self)
-
-    def click(self, form: Form, walks_away: bool = False) -> str | None:
-        payment = super().click(form)
-        if payment:
-            self.oracle.held(form, self.provider.payments[payment]["key"])
-        return payment
+class CarelessTutorial(Tutorial):
+    """Decides each payment from the present state of its cart. The oracle must reject that."""
 
     def authorise(self, payment: str, form: Form, card: str | None, lapses: bool) -> None:
         super().authorise(payment, form, None, False)
-        self.call_provider("capture", id=payment)
 
-    def webhook(self, payment: str, crashes: bool = False) -> None:
-        page = self.program["settle"](payment)
-        self.log(self.charges[payment], page)
-        order = re.search(r"Your order is (.*)\.", page)
-        self.oracle.settled(
-            self.charges[payment], Sold(order[1], True) if order else Refund("", "")
-        )
+    def settle(self, reference: str, payment: str) -> Decision:
+        charge = self.charges[payment]
+        decision: Decision = Refund("sold_out", "")
+        match self.shop.show(charge.form.cart):
+            case HeldCart(reference=str(newest)):
+                decision = self.shop.settle(newest, payment)
+            case PaidCart() as paid:
+                decision = Sold(paid.order, True)
+        self.log(charge, decision)
+        self.oracle.settled(charge, decision)
+        return decision
