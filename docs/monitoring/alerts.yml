@@ -172,7 +172,7 @@ groups:
         annotations:
           summary: >-
             A sync of the log on {{ $labels.instance }} takes more than 50 ms. The disk limits the
-            rate of reservations.
+            rate of holds.
           runbook: docs/operate/trouble.md#answers-are-slow
 
       # 4 times log.disk_free_min. Change the rule if you change this setting.
@@ -183,7 +183,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The disk of {{ $labels.instance }} is nearly full. Soon no reservation will be
+            The disk of {{ $labels.instance }} is nearly full. Soon no hold will be
             possible.
           runbook: docs/operate/trouble.md#the-disk-is-nearly-full
 
@@ -194,7 +194,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            Buyers of {{ $labels.job }} cannot reserve, because the leader or a majority lacks
+            Buyers of {{ $labels.job }} get no holds, because the leader or a majority lacks
             disk space. `sluice status` names the nodes.
           runbook: docs/operate/trouble.md#the-disk-is-nearly-full
 
@@ -215,7 +215,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            Buyers of {{ $labels.job }} cannot reserve, because the leader or a majority lacks
+            Buyers of {{ $labels.job }} get no holds, because the leader or a majority lacks
             memory.
           runbook: docs/operate/capacity.md#the-memory-limit
 
@@ -353,7 +353,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.job }} rejects requests, and no reservation succeeds. Check the keys and
+            {{ $labels.job }} rejects requests, and no hold succeeds. Check the keys and
             the clock of the gateway.
           runbook: docs/reference/sales.md#refused-tickets
 
@@ -364,7 +364,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The rate limit of a sale on {{ $labels.instance }} delays buyers who have passed all
+            The rate limit of a drop on {{ $labels.instance }} delays buyers who have passed all
             other checks.
           runbook: docs/guides/sales.md#rate-limits
 
@@ -455,8 +455,8 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The line of {{ $labels.sale }} admits no users. A consumer group lags, the disk or the
-            ledger is full, or an operator has postponed the sale.
+            The waiting room of {{ $labels.sale }} admits no users. A consumer group lags, the disk
+            or the ledger is full, or an operator has postponed the drop.
           runbook: docs/operate/reconciliation.md#find-out-why-a-group-lags
 
       - alert: SluiceBeaconValueIsMissing
@@ -465,7 +465,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The beacon of {{ $labels.sale }} has published its value. Pass it in with `sluice line
+            The beacon of {{ $labels.sale }} has published its value. Pass it in with `sluice room
             value` before the start, or the order is not proven.
           runbook: docs/guides/waiting-room.md#add-a-beacon
 
@@ -477,8 +477,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A count in {{ $labels.job }} has found fewer units than buyers hold, so some confirms
-            will fail. The console lists the products first. Count them again, or restock.
+            A count in {{ $labels.job }} has found fewer units than buyers hold, so some payments
+            will be refunded. The console lists the products first. Count them again, or restock.
           runbook: docs/operate/trouble.md#a-product-has-a-shortfall
 
       - alert: SluiceGroupLags

@@ -76,7 +76,7 @@ class Scenario:
     def __init__(self, kubelet: Kubelet) -> None:
         self.kubelet = kubelet
         self.sold = self.retries = 0
-        self.token = self.authority = ""
+        self.token = self.authority = self.reference = ""
 
     def sluice(self, *arguments: str) -> Any:
         return json.loads(self.kubelet.pods["sluice-0"].container.execute("sluice", *arguments, "--json"))
@@ -99,20 +99,24 @@ class Scenario:
         wait_for("the rollout", lambda: is_rolled_out(count))
         return wait_for(f"{count} voters", lambda: has_voters(self.kubelet.pods["sluice-0"].container, count))
 
-    def post(self, service: str, path: str, body: object, **headers: str) -> Any:
+    def send(self, service: str, method: str, path: str, body: object) -> Any:
         request = urllib.request.Request(
             f"https://{service}.{DOMAIN}:7380/v1/{path}", json.dumps(body).encode(),
-            {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json", **headers})
+            {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}, method=method)
         context = ssl.create_default_context(cadata=self.authority)
         with urllib.request.urlopen(request, timeout=5, context=context) as reply:
             return json.load(reply)
 
     def buy(self) -> None:
         """Buys one unit, through the two services in turns."""
-        service, order = ("sluice", "sluice-front")[self.sold % 2], f"order-{self.sold}"
-        self.post(service, "reservations", {"product": "phone", "user": order, "quantity": 1},
-                  **{"Idempotency-Key": order})
-        assert self.post(service, f"reservations/{order}/confirm", {})["status"] == "confirmed"
+        service, cart = ("sluice", "sluice-front")[self.sold % 2], f"cart-{self.sold}"
+        # After a lost answer, only the settle is repeated, because a paid cart refuses a hold.
+        if not self.reference:
+            body = {"user": cart, "items": [{"product": "phone", "quantity": 1}]}
+            self.reference = self.send(service, "PUT", f"carts/{cart}", body)["reference"]
+        payment = {"reference": self.reference, "payment": f"payment-{self.sold}"}
+        assert self.send(service, "POST", "payments/settle", payment)["status"] == "sold"
+        self.reference = ""
         self.sold += 1
 
     @contextlib.contextmanager
@@ -227,7 +231,7 @@ class Scenario:
     def open_a_door(self) -> None:
         self.sluice("door", "capacity", "room", "--visitors", "5", "--rate", "10/s")
         spawn("shop", "python3", "-m", "http.server", "--bind", GATEWAY, "8000")
-        upgrade(f"door.enabled=true,door.args={{--sale=room,--protect=/,--upstream=http://{GATEWAY}:8000}}")
+        upgrade(f"door.enabled=true,door.args={{--drop=room,--protect=/,--upstream=http://{GATEWAY}:8000}}")
         for pod in self.kubelet.pods.copy().values():
             pod.refresh_secrets()
         wait_for("two doors", lambda: len(self.kubelet.ready("door")) == 2)

@@ -47,10 +47,10 @@ def check(sandbox: Sandbox) -> None:
             nodes[0].execute("sluice", "product", "put", "phone", "--stock", "9")
         for node in nodes:
             wait_for(f"the health of {node.name}", partial(node.execute, *health))
-            wait_for("a reservation", partial(
-                run, "curl", "--fail-with-body", f"http://{node.name}:7380/v1/reservations",
-                "--header", f"Idempotency-Key: order-{node.address}",
-                "--json", json.dumps({"product": "phone", "user": node.address, "quantity": 1})))
+            cart = {"user": node.address, "items": [{"product": "phone", "quantity": 1}]}
+            wait_for("a hold", partial(
+                run, "curl", "--fail-with-body", "--request", "PUT", "--json", json.dumps(cart),
+                f"http://{node.name}:7380/v1/carts/cart-{turn}-{node.name}"))
         product = json.loads(nodes[0].execute("sluice", "product", "show", "phone", "--json"))
         assert int(product["held"]) == 3 * turn, product
         for node in nodes:

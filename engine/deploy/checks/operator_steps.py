@@ -68,7 +68,8 @@ def buy(door: str, buyer: str) -> None:
     # Python has added this ending to a host name without a dot.
     run("sed", "-i", r"s/\.local\t/\t/", "cookies.txt")
     wait_for("a hold", lambda: "reserved" in run(*curl, "--cookie", "cookies.txt"))
-    operate(f"sluice confirm '{buyer}-purchase-1#1' --deadline 60s")
+    cart = json.loads(operate(f"sluice cart show {buyer}-purchase-1 --json --deadline 60s"))
+    operate(f"sluice payment settle {cart['reference']} payment-of-{buyer} --deadline 60s")
     wait_for(f"the order of {buyer}", partial(
         query, f"SELECT 1 FROM sluice_orders WHERE state = 'sold' AND user_text = '{buyer}'"))
 

@@ -13,23 +13,17 @@ from threading import Thread
 
 from hosts import query, with_hosts
 from operator_steps import FIND_CLUSTER, INSTALL, PREPARE, commands, operate, shell
-from released_hosts import (
-    as_released,
-    install_program,
-    is_release,
-    prepare_released_hosts,
-)
-from released_shops import PRODUCT, ConfirmingShop, PayingShop, ReleasedShop, TicketEcho
+from released_hosts import as_released, install_program, prepare_released_hosts
+from released_shops import PRODUCT, ReleasedShop, TicketEcho
 from sandbox import wait_for
 
 POSTGRES = PREPARE.splitlines()[-1]
 
 
 def start_drop() -> None:
-    turn = "" if is_release("93e47def") else ', turn = "1h"'
     Path("drop.toml").write_text(f"""drop = "sneakers"
 limit = 1
-waiting_room = {{ rate = "20/s", wave = "2s", ticket_time = "1h"{turn} }}
+waiting_room = {{ rate = "20/s", wave = "2s", ticket_time = "1h", turn = "1h" }}
 products.{PRODUCT} = {{ stock = 10000, hold = "1h" }}
 """)
     as_released(FIND_CLUSTER + "sluice apply drop.toml --deadline 60s; sluice drop start sneakers --yes")
@@ -55,8 +49,7 @@ def check() -> None:
     Thread(target=ThreadingHTTPServer(("shop", 8000), TicketEcho).serve_forever, daemon=True).start()
     hosts = prepare_released_hosts(door_flags="--work 100")
     start_drop()
-    kind = ConfirmingShop if is_release("93e47def") else PayingShop
-    shops: list[ReleasedShop] = [kind(name, host.name) for name, host in zip(("python", "node", "java"), hosts)]
+    shops = [ReleasedShop(name, host.name) for name, host in zip(("python", "node", "java"), hosts)]
     for shop in shops:
         shop.start()
     await_orders(shops, "before the upgrade")
@@ -91,8 +84,7 @@ def check() -> None:
     assert (results["held"], results["sold"]) == (0, len(paid)), results
     assert operate("sluice digest --wait 60s").count(" agrees") == 2
     wait_for("the comparison", partial(operate, "sluice reconcile " + POSTGRES))
-    if kind is PayingShop:
-        assert query("SELECT count(*) FROM sluice_orders WHERE payment = 'payment-of-' || user_text") == str(len(paid))
+    assert query("SELECT count(*) FROM sluice_orders WHERE payment = 'payment-of-' || user_text") == str(len(paid))
     shell("scp -rp root@db1:/var/lib/sluice-backup new-backups")
     for folder in "released-backups", "new-backups":
         check_backups(folder, len(paid))

@@ -26,8 +26,14 @@ def upgrade(hosts: list[Host]) -> None:
     expect_error("orders.env and sluice 0.1.1", shell, INSTALL)
     for host in hosts:
         install_program(host, "common/usr/bin/sluice")
-        host.run("systemctl restart 'sluice*.service'")
+    shell("sed -i 's/--sale/--drop/' production/shared/door/door.env")
     shell(INSTALL)
+    for host in hosts:
+        host.run("systemctl stop sluice")
+    for host in hosts:
+        host.run("systemctl start --no-block sluice")
+    for host in hosts:
+        host.run("systemctl restart 'sluice-*.service'")
     wait_for("the upgraded cluster", partial(has_voters, 3))
 
 

@@ -30,7 +30,7 @@ class TicketEcho(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.send_response(200)
         self.end_headers()
-        self.wfile.write(json.dumps({"ticket": self.headers["Sluice-Ticket"]}).encode())
+        self.wfile.write(json.dumps({"ticket": self.headers["Sluice-Tickets"]}).encode())
 
     def log_message(self, *_: object, **__: object) -> None:
         pass
@@ -76,25 +76,28 @@ def solve(seed: str, work: int) -> int:
 
 
 class ReleasedShop(Thread):
-    """Serves one buyer after another. Each pays only when the next one holds her pair."""
+    """Serves one buyer after another, through the `Shop` of a package.
 
-    def __init__(self, language: str, door: str, command: list[str], environment: dict[str, str]) -> None:
+    It announces a payment with each hold, and settles it only when the next buyer holds her pair.
+    """
+
+    def __init__(self, language: str, door: str) -> None:
         super().__init__(name=language, daemon=True)
         self.door, self.must_stop = door, Event()
         self.paid: list[str] = []
-        environment = {"PATH": os.environ["DRIVER_PATH"], **environment}
-        self.program = Popen(command, stdin=PIPE, stdout=PIPE, text=True, env=environment)
-
-    def ask(self, line: str) -> str:
-        print(line, file=self.program.stdin, flush=True)
-        assert self.program.stdout
-        return self.program.stdout.readline().strip()
-
-    def hold(self, user: str, visitor: Visitor) -> None:
-        raise NotImplementedError
-
-    def pay(self, user: str) -> None:
-        raise NotImplementedError
+        packages = Path(os.environ["RELEASED_PACKAGES"])
+        # Node looks for its package in the folders above the program.
+        folder = shutil.copytree(DEPLOY / "checks/payers", packages / language / "payers", dirs_exist_ok=True)
+        command = {
+            "python": ["python3", "-B", f"{folder}/payer.py"],
+            "node": ["node", f"{folder}/payer.mjs"],
+            "java": ["java", "-cp", f"{packages}/java/classes", f"{folder}/Payer.java"],
+        }[language]
+        environment = {"PATH": os.environ["DRIVER_PATH"], "TOKEN": shop_token(),
+                       "PYTHONPATH": f"{packages}/client/python"}
+        self.program = Popen([*command, ",".join(NODES), AUTHORITY, PRODUCT],
+                             stdin=PIPE, stdout=PIPE, text=True, env=environment)
+        self.references: dict[str, str] = {}
 
     def run(self) -> None:
         """Two slow buyers outlast the whole upgrade: one with a hold, and one with a ticket."""
@@ -112,46 +115,11 @@ class ReleasedShop(Thread):
         for user in slow_payer, slow_shopper, payer:
             self.pay(user)
 
-
-class ConfirmingShop(ReleasedShop):
-    """Holds and confirms carts, through the driver of a package."""
-
-    def __init__(self, language: str, door: str) -> None:
-        super().__init__(language, door, [f"{os.environ['RELEASED_PACKAGES']}/{language}/driver"], {})
-        self.call("open", None, nodes=NODES, ca_file=AUTHORITY, token=shop_token(),
-                  timeout_ms=60_000, attempt_timeout_ms=10_000, resolve_timeout_ms=60_000)
-
-    def call(self, name: str, status: str | None, **arguments: object) -> None:
-        reply = json.loads(self.ask(json.dumps({"n": 1, "client": "shop", "call": name, **arguments})))
-        assert not reply.get("error") and reply.get("status") == status, (self.name, name, arguments, reply)
-
-    def hold(self, user: str, visitor: Visitor) -> None:
-        self.call("hold_cart", "reserved", ticket=visitor.wait_for_ticket(), **cart_of(user))
-
-    def pay(self, user: str) -> None:
-        self.call("confirm_cart", "confirmed", **cart_of(user))
-        self.paid.append(user)
-
-
-class PayingShop(ReleasedShop):
-    """Announces a payment with each hold, and settles it later, through the `Shop` of a package."""
-
-    def __init__(self, language: str, door: str) -> None:
-        packages = Path(os.environ["RELEASED_PACKAGES"])
-        # Node looks for its package in the folders above the program.
-        folder = shutil.copytree(DEPLOY / "checks/payers", packages / language / "payers", dirs_exist_ok=True)
-        command = {
-            "python": ["python3", "-B", f"{folder}/payer.py"],
-            "node": ["node", f"{folder}/payer.mjs"],
-            "java": ["java", "-cp", f"{packages}/java/classes", f"{folder}/Payer.java"],
-        }[language]
-        super().__init__(language, door, [*command, ",".join(NODES), AUTHORITY, PRODUCT],
-                         {"TOKEN": shop_token(), "PYTHONPATH": f"{packages}/client/python"})
-        self.references: dict[str, str] = {}
-
     def expect(self, line: str, result: str) -> str:
         """Returns the rest of the reply."""
-        reply = self.ask(line)
+        print(line, file=self.program.stdin, flush=True)
+        assert self.program.stdout
+        reply = self.program.stdout.readline().strip()
         assert reply.startswith(result), (self.name, line, reply)
         return reply.removeprefix(result).strip()
 
@@ -171,7 +139,3 @@ class PayingShop(ReleasedShop):
 
 def shop_token() -> str:
     return Path("production/tokens/shop.token").read_text().strip()
-
-
-def cart_of(user: str) -> dict[str, Any]:
-    return {"cart": f"cart-of-{user}", "user": user, "items": [{"product": PRODUCT, "quantity": 1}]}

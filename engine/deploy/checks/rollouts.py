@@ -84,8 +84,8 @@ class Rollouts:
         return self.working_nodes()[0].container.execute("sluice", *arguments, "--json")
 
     def sell(self) -> None:
-        order = f"order-{self.sold}"
-        wait_for("a sale", lambda: self.sluice("reserve", "phone", "--user", order, "--id", order))
+        cart = f"cart-{self.sold}"
+        wait_for("a hold", lambda: self.sluice("cart", "hold", cart, "phone", "--user", cart))
         self.sold += 1
 
     def settle(self) -> None:

@@ -126,7 +126,7 @@ def scrape(kubelet: Kubelet, component: str, metric: str) -> None:
 
 def prepare_a_drop(kubelet: Kubelet) -> None:
     sync(STAFF, "monitoring.podMonitor=true,door.enabled=true,door.autoscaler.minReplicas=1",
-         f"door.args={{--sale=shoes,--protect=/,--upstream=http://{GATEWAY}:8000,--shop-health=off}}",
+         f"door.args={{--drop=shoes,--protect=/,--upstream=http://{GATEWAY}:8000,--shop-health=off}}",
          f"connectors[0].name=orders,connectors[0].args={{postgres-sink,--postgres=postgres://shop@{GATEWAY}/shop}}")
     wait_for("three nodes", lambda: len(kubelet.ready("node")) == 3)
     wait_for("the rollout", lambda: kubelet.ready("rollout"))

@@ -13,7 +13,7 @@ from sandbox import DEPLOY, RELEASED_CHART, expect_error, run, unpack_released_c
 CHART = DEPLOY / "chart"
 OWN_SECRETS = "tlsSecret=tls,credentialsSecret=credentials"
 SINK = "connectors[0].name=orders,connectors[0].args={postgres-sink}"
-ALL_PARTS = f"front.enabled=true,door.enabled=true,door.args={{--sale=a}},backup.claim=b,{SINK}"
+ALL_PARTS = f"front.enabled=true,door.enabled=true,door.args={{--drop=a}},backup.claim=b,{SINK}"
 
 
 def render(*values: str, chart: str | Path = CHART) -> str:

@@ -29,7 +29,7 @@ from transcripts import steps_of
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
-FOR_A_TERMINAL = re.compile(r"sluice (sale|line|door|ban|reserve|product tier) (?!.*--(json|csv))")
+FOR_A_TERMINAL = re.compile(r"sluice (door|ban) (?!.*--(json|csv))")
 # A URL must not be broken, and an error is one line.
 TOO_WIDE = re.compile(r"^(?! *https://|sluice: ).{81}", re.MULTILINE)
 PAGE_SECONDS = 480

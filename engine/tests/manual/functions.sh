@@ -89,7 +89,7 @@ hold() {
             ticket=$(sluice room claim sneakers --place "$place" --wait "${flags[@]}") || return
         flags+=(--ticket "$ticket")
     fi
-    sluice cart hold "cart-of-$1" SNK-AIR-43 --one-purchase --json "${flags[@]}" | tee "$results/hold-of-$1"
+    sluice cart hold "cart-of-$1" SNK-AIR-43 --json "${flags[@]}" | tee "$results/hold-of-$1"
     return "${PIPESTATUS[0]}"
 }
 
@@ -116,7 +116,7 @@ start_raffle() {
     PYTHONPATH=$repository/client/python python3 -u "$repository"/engine/tests/manual/winners.py >mails.log 2>&1 &
 }
 
-enter_raffle() { sluice cart hold "entry-of-$1" RARE --user "$1" --enter --one-purchase --deadline 60s; }
+enter_raffle() { sluice cart hold "entry-of-$1" RARE --user "$1" --enter --deadline 60s; }
 
 # Waits until a backup has reported that its log has all that has happened so far.
 await_log() { await_output "has all events" sluice status --drop sneakers; }

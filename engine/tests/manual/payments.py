@@ -84,7 +84,7 @@ class Stage:
         self.stack = stack
         self.program = program
         self.source = source
-        node = stack.enter_context(Server())
+        node = self.node = stack.enter_context(Server())
         self.client = stack.enter_context(sluice.Client(node.url, timeout=60))
         self.shop = sluice.Shop(self.client)
         # The cart of each payment.
@@ -233,7 +233,7 @@ def a_late_repeat_captures_nothing_and_frees_no_unit_that_may_be_shipped(stage: 
 
 def an_unknown_payment_is_neither_captured_nor_voided(stage, cart):
     payment = stage.click(cart)
-    assert stage.client.confirm(f"{cart}#1")
+    subprocess.run(["sluice", "confirm", f"{cart}#1", f"--server={stage.node._native_url}"], check=True)
     stage.pay(payment)
     assert "We are checking" in stage.come_back(payment)
     assert stage.states(cart) == ["authorised"]
@@ -248,10 +248,10 @@ def a_late_payment_gets_a_free_unit(stage, cart):
 
 def a_late_payment_without_a_unit_is_refunded_for_good(stage, cart):
     payment = stage.expired_payment(cart)
-    rival = stage.client.hold_cart("rival", "rival", {SKU: stage.client.show_product(SKU).free})
+    assert stage.shop.hold("rival", "rival", {SKU: stage.client.show_product(SKU).free})
     stage.pay(payment)
     assert "money back" in stage.come_back(payment)
-    assert stage.client.cancel(rival.id).ok
+    assert stage.shop.release("rival", "rival")
     stage.come_back(payment)
     stage.expect(cart, "voided")
 
