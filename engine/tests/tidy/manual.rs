@@ -9,22 +9,11 @@ const PAGES_WITH_RELEASES: [&str; 4] = [
     "docs/CHANGELOG.md",
     "docs/internals/performance.md",
     "docs/reference/compatibility.md",
-    "docs/reference/older-upgrades.md",
+    "docs/reference/older-data.md",
 ];
 
-/// `docs/reference/older.md` says what replaces these commands and flags.
-const OLDER_COMMANDS: [&str; 10] = [
-    "$ sluice room put",
-    "--sale",
-    "sluice basket",
-    "sluice cart confirm",
-    "sluice change",
-    "sluice confirm",
-    "sluice line",
-    "sluice product put",
-    "sluice reserve",
-    "sluice sale",
-];
+/// A guide uses the file of a drop and the settling of a payment instead.
+const OLDER_COMMANDS: [&str; 2] = ["sluice confirm", "sluice product put"];
 
 fn pages_in(places: &[&str]) -> Vec<(String, String)> {
     let mut pages = files(&["md"]);
