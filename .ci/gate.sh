@@ -129,7 +129,7 @@ clippy() {
 instructions() { cargo test --workspace --bench instructions; }
 
 # Runs one history of a shop on a new node, on an aged one, and on a cluster that is restored.
-twins() { twins_with_seeds 1 && payment_twins 1 --twins first aged released postgres && restore_twins 1; }
+twins() { twins_with_seeds 1 && payment_twins 1 --twins first aged careless postgres && restore_twins 1; }
 
 # The same buyers shop with and without a door. They mostly wait.
 door_twins() { python3 -B engine/tests/twins/run_door.py "$built"/sluice --brief; }
