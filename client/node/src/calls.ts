@@ -5,66 +5,13 @@ import type { Listing, Paging } from "./listing.js";
 import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
 import * as routes from "./routes.js";
 import type {
-  Announcement, Answer, Availability, Ban, Draw, DropPlan, DropResults, DropState, EventBatch,
-  EventKind, Group, KeyLimit, Line, Order, Product, Rate, Reservation, ReturnTerms, Sale,
-  TakenEvents, Turn,
+  Answer, Availability, Ban, Draw, DropPlan, DropResults, DropState, EventBatch, EventKind, Group,
+  Line, Order, Product, Reservation, ReturnTerms, Sale, TakenEvents, Turn,
 } from "./types.js";
-
-export interface ReserveOptions extends CallOptions {
-  /** Your own id. Default: a new one. */
-  id?: string | undefined;
-  /** An admission ticket. */
-  ticket?: string | undefined;
-  /** How long the hold lasts. Default: the hold time of the product. */
-  holdMs?: number | undefined;
-  /** Up to 256 bytes that each event of the reservation has. */
-  note?: string | undefined;
-  /** The note in base64, instead of `note`. */
-  noteBase64?: string | undefined;
-  /** Hashes of a card or an address, with one of each kind. */
-  keys?: readonly string[] | undefined;
-}
-
-export interface ConfirmOptions extends CallOptions {
-  /** The version that was paid. If the order has another one, nothing is sold. Default: any. */
-  version?: number | undefined;
-  /** Hashes of a card or an address, with one of each kind. */
-  keys?: readonly string[] | undefined;
-}
 
 export interface CancelOptions extends CallOptions {
   /** A code that your application defines. */
   reason?: number | undefined;
-}
-
-export interface BasketOptions extends CallOptions {
-  /** Your own id. Default: a new one. */
-  id?: string | undefined;
-  /** An admission ticket. */
-  ticket?: string | undefined;
-  /** How long the hold lasts. Default: the shortest hold time of the products. */
-  holdMs?: number | undefined;
-  /** Up to 256 bytes that each event of the reservation has. */
-  note?: string | undefined;
-  /** The note in base64, instead of `note`. */
-  noteBase64?: string | undefined;
-  /** Hashes of a card or an address, with one of each kind. */
-  keys?: readonly string[] | undefined;
-  /** Whether the units are sold at once. */
-  confirm?: boolean | undefined;
-}
-
-export interface ChangeOptions extends CallOptions {
-  /** An admission ticket. */
-  ticket?: string | undefined;
-  /** Up to 256 bytes that each event of the reservation has. */
-  note?: string | undefined;
-  /** The note in base64, instead of `note`. */
-  noteBase64?: string | undefined;
-  /** Hashes of a card or an address, with one of each kind. */
-  keys?: readonly string[] | undefined;
-  /** Whether the units are sold at once. */
-  confirm?: boolean | undefined;
 }
 
 export interface ReturnUnitsOptions extends CallOptions {
@@ -253,39 +200,6 @@ export interface PauseDropOptions extends CallOptions {
   message?: string | undefined;
 }
 
-export interface PutSaleOptions extends CallOptions {
-  /** When selling starts. */
-  opensMs?: number | undefined;
-  /** When selling ends. 0 = never. */
-  closesMs?: number | undefined;
-  /** Whether each reservation needs a ticket. */
-  requiresTicket?: boolean | undefined;
-  /** The limit for each user. All 0 = no limit. */
-  userRate?: Rate | undefined;
-  /** The limit for all users. All 0 = no limit. */
-  saleRate?: Rate | undefined;
-}
-
-export interface SetKeyLimitOptions extends CallOptions {
-  /** Whether an order needs such a key before it is sold. */
-  required?: boolean | undefined;
-  /** Whether the units of a forgotten customer go on counting for their key. */
-  keepCount?: boolean | undefined;
-  /** When the limit starts afresh: each `day`, each `week`, or after a duration such as `6h`. */
-  renews?: string | undefined;
-  /** The zone in which its days begin, such as `Europe/Berlin`. */
-  timeZone?: string | undefined;
-  /** The cluster accepts only keys of the secret with this id from now on. */
-  secretId?: string | undefined;
-  /** When its days or weeks begin, such as `06:00` or `Fri 06:00`. Default: midnight, Monday. */
-  renewsAt?: string | undefined;
-}
-
-export interface ListSaleProductsOptions extends CallOptions {
-  /** How many entries one request fetches. */
-  pageSize?: number | undefined;
-}
-
 export interface TicketOptions extends CallOptions {
   /** The tier of the user. 0 = none. */
   tier?: number | undefined;
@@ -325,19 +239,6 @@ export interface ClaimOptions extends CallOptions {
   items?: readonly Item[] | undefined;
   /** Whether the user waits until the line has all items. */
   all?: boolean | undefined;
-}
-
-export interface PutLineOptions extends CallOptions {
-  /** The most users who get a ticket in a minute. */
-  ratePerMinute?: number | undefined;
-  /** The time in which called users must claim their tickets. */
-  waveMs?: number | undefined;
-  /** The time in which a user must use a ticket. */
-  ticketMs?: number | undefined;
-  /** When and how the order is drawn. It replaces the whole earlier announcement. */
-  announcement?: Announcement | undefined;
-  /** The time for which an absent user keeps the place. */
-  absenceMs?: number | undefined;
 }
 
 export interface CreateGroupOptions extends CallOptions {
@@ -402,30 +303,12 @@ export abstract class Calls {
   protected abstract list<T>(paging: Paging, route: Route, fields: Fields, options?: object): Listing<T>;
 
   /**
-   * Hold units of a product for a user.
-   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
-   * @param user The number of the user, or a name of up to 128 bytes.
-   * @param quantity A number of units.
-   */
-  reserve(product: Name, user: Name, quantity: number = 1, options?: ReserveOptions): Promise<Answer> {
-    return this.call(routes.RESERVE, { product, user, quantity }, options);
-  }
-
-  /**
    * Move the deadline of a hold to a later time.
    * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
    * @param deadlineMs When the hold expires at the earliest.
    */
   extend(id: string, deadlineMs: number, options?: CallOptions): Promise<Answer> {
     return this.call(routes.EXTEND, { id, deadlineMs }, options);
-  }
-
-  /**
-   * Sell the units of a reservation.
-   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
-   */
-  confirm(id: string, options?: ConfirmOptions): Promise<Answer> {
-    return this.call(routes.CONFIRM, { id }, options);
   }
 
   /**
@@ -437,40 +320,11 @@ export abstract class Calls {
   }
 
   /**
-   * Return the outcome of an id, or block an id that has none.
-   * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
-   */
-  resolve(id: string, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.RESOLVE, { id }, options);
-  }
-
-  /**
    * Read a reservation.
    * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
    */
   showReservation(id: string, options?: CallOptions): Promise<Answer> {
     return this.call(routes.SHOW_RESERVATION, { id }, options);
-  }
-
-  /**
-   * Hold all items of a basket, or none.
-   * @param user The number of the user, or a name of up to 128 bytes.
-   * @param items All items of the order. Items of one product count together.
-   */
-  basket(user: Name, items: readonly Item[], options?: BasketOptions): Promise<Answer> {
-    return this.call(routes.BASKET, { user, items }, options);
-  }
-
-  /**
-   * Replace the items of a hold.
-   * @param id The id of the order: a UUID of version 7, or a text such as an order number.
-   * @param user The number of the user, or a name of up to 128 bytes.
-   * @param items All items of the order. Items of one product count together.
-   * @param version Higher than that of each earlier change, also a refused one. A new basket has
-   * version 1.
-   */
-  change(id: string, user: Name, items: readonly Item[], version: number, options?: ChangeOptions): Promise<Answer> {
-    return this.call(routes.CHANGE, { id, user, items, version }, options);
   }
 
   /**
@@ -487,16 +341,6 @@ export abstract class Calls {
    */
   returnUnits(order: string, options?: ReturnUnitsOptions): Promise<Answer> {
     return this.call(routes.RETURN_UNITS, { order }, options);
-  }
-
-  /**
-   * Give a hold to another user.
-   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
-   * @param user The present owner, such as the session of a guest.
-   * @param to The new owner.
-   */
-  moveHold(id: string, user: Name, to: string, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.MOVE_HOLD, { id, user, to }, options);
   }
 
   /**
@@ -757,12 +601,6 @@ export abstract class Calls {
     return this.call(routes.CALL_OFF_DROP, { drop }, options);
   }
 
-  /** List all sales. */
-  listSales(options?: CallOptions): Listing<Sale> {
-    const paging = { type: "Sale", entries: "sales", cursor: "" };
-    return this.list(paging, routes.LIST_SALES, {}, options);
-  }
-
   /**
    * Read a sale. `undefined` if it does not exist.
    * @param sale The name of the sale.
@@ -772,91 +610,11 @@ export abstract class Calls {
   }
 
   /**
-   * Create a sale, or change its settings.
-   * @param sale The name of the sale.
-   */
-  putSale(sale: string, options?: PutSaleOptions): Promise<Answer> {
-    return this.call(routes.PUT_SALE, { sale }, options);
-  }
-
-  /**
    * Remove a sale with its keys.
    * @param sale The name of the sale.
    */
   removeSale(sale: string, options?: CallOptions): Promise<Answer> {
     return this.call(routes.REMOVE_SALE, { sale }, options);
-  }
-
-  /**
-   * Limit the units of each user over all products of a sale.
-   * @param sale The name of the sale.
-   * @param perUserLimit The most units that one user may have of all products of the sale. 0 = no
-   * limit.
-   */
-  setSaleLimit(sale: string, perUserLimit: number, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.SET_SALE_LIMIT, { sale, perUserLimit }, options);
-  }
-
-  /**
-   * Limit the units of each card or address in a sale, or let a limit renew.
-   * @param sale The name of the sale.
-   * @param kind The kind of key, such as `card`, or `user` for a limit of each account that renews.
-   * @param limit The most units of the sale for each key. 0 removes the limit.
-   */
-  setKeyLimit(sale: string, kind: string, limit: number, options?: SetKeyLimitOptions): Promise<Answer> {
-    return this.call(routes.SET_KEY_LIMIT, { sale, kind, limit }, options);
-  }
-
-  /**
-   * Read the limits of a sale for buyer keys.
-   * @param sale The name of the sale.
-   */
-  listKeyLimits(sale: string, options?: CallOptions): Listing<KeyLimit> {
-    const paging = { type: "KeyLimit", entries: "key_limits", cursor: "" };
-    return this.list(paging, routes.LIST_KEY_LIMITS, { sale }, options);
-  }
-
-  /**
-   * Open a sale now.
-   * @param sale The name of the sale.
-   */
-  openSale(sale: string, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.OPEN_SALE, { sale }, options);
-  }
-
-  /**
-   * Close a sale now.
-   * @param sale The name of the sale.
-   */
-  closeSale(sale: string, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.CLOSE_SALE, { sale }, options);
-  }
-
-  /**
-   * List the products of a sale.
-   * @param sale The name of the sale.
-   */
-  listSaleProducts(sale: string, options?: ListSaleProductsOptions): Listing<Product> {
-    const paging = { type: "Product", entries: "products", cursor: "from" };
-    return this.list(paging, routes.LIST_SALE_PRODUCTS, { sale }, options);
-  }
-
-  /**
-   * Add a product to a sale.
-   * @param sale The name of the sale.
-   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
-   */
-  addSaleProduct(sale: string, product: Name, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.ADD_SALE_PRODUCT, { sale, product }, options);
-  }
-
-  /**
-   * Remove a product from a sale.
-   * @param sale The name of the sale.
-   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
-   */
-  removeSaleProduct(sale: string, product: Name, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.REMOVE_SALE_PRODUCT, { sale, product }, options);
   }
 
   /**
@@ -972,22 +730,6 @@ export abstract class Calls {
    */
   showLine(sale: string, options?: CallOptions): Promise<Line | undefined> {
     return this.read("Line", routes.SHOW_LINE, { sale }, options);
-  }
-
-  /**
-   * Give a sale a line, or change the settings of its line.
-   * @param sale The name of the sale.
-   */
-  putLine(sale: string, options?: PutLineOptions): Promise<Answer> {
-    return this.call(routes.PUT_LINE, { sale }, options);
-  }
-
-  /**
-   * Remove a line with its places and tickets.
-   * @param sale The name of the sale.
-   */
-  removeLine(sale: string, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.REMOVE_LINE, { sale }, options);
   }
 
   /**

@@ -2,11 +2,12 @@ import { Calls } from "./calls.js";
 import { type ClientOptions, Cluster } from "./cluster.js";
 import { type ConsumeOptions, Consumer } from "./consumer.js";
 import { RejectedError, UnavailableError } from "./errors.js";
-import { cartOf, type ConfirmCartOptions, Goals, type HoldCartOptions, type ReturnOnceOptions } from "./goals.js";
 import { type Listing, Pages, type Paging } from "./listing.js";
 import { call } from "./outcome.js";
 import { convert, type Reply } from "./reply.js";
-import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
+import type { CallOptions, Fields, Name, Route } from "./request.js";
+import { returnOnce, type ReturnOnceOptions } from "./return_once.js";
+import { SET_STOCK } from "./routes.js";
 import type { Answer, Event } from "./types.js";
 
 /** Lets a `Shop` share the connections of a client. The package does not export it. */
@@ -20,7 +21,6 @@ export let clusterOf: (client: Client) => Cluster;
  */
 export class Client extends Calls {
   readonly #cluster: Cluster;
-  readonly #goals = new Goals(this, (route, fields, options) => this.call(route, fields, options));
 
   static {
     clusterOf = (client) => client.#cluster;
@@ -52,39 +52,20 @@ export class Client extends Calls {
     await new Consumer(this.#cluster, group, handler, options).run();
   }
 
-  /**
-   * Makes the hold of a cart equal to these items, and gives it to this user.
-   *
-   * Repeat it as often as you like: the hold may be new, changed, expired or from another tab.
-   * Confirm the `id` and the `version` of the answer. A refusal leaves an earlier hold as it was.
-   * `confirmed` means that the cart is sold, and is `ok` if it had these items. `changed` means that
-   * a newer call has arrived first.
-   * @param cart Names the cart in all its requests, and no other cart ever.
-   * @param items Without any, the hold is cancelled.
-   */
-  async holdCart(cart: string, user: Name, items: readonly Item[], options?: HoldCartOptions): Promise<Answer> {
-    return this.#goals.holdCart(cartOf(cart, user, items, options?.last), options ?? {});
-  }
-
-  /**
-   * Sells the hold of a cart, if it has this user and exactly these items. Otherwise the answer is
-   * `changed`, or `unknown_reservation` if the hold is long gone.
-   */
-  async confirmCart(cart: string, user: Name, items: readonly Item[], options?: ConfirmCartOptions): Promise<Answer> {
-    return this.#goals.confirmCart(cartOf(cart, user, items, options?.last), options);
-  }
-
   /** Like `returnUnits`, but once for each `key` of an order. Repeat it after any error. */
   returnOnce(order: string, key: string, options?: ReturnOnceOptions): Promise<Answer> {
-    return this.#goals.returnOnce(order, key, options ?? {});
+    return returnOnce(this, order, key, options ?? {});
   }
 
   /**
    * Makes the free, held and sold units of a product add up to `stock`, or creates it. It never
    * touches a hold or a sale. If these need more, the answer is `insufficient`.
    */
-  setStock(product: Name, stock: number, options?: CallOptions): Promise<Answer> {
-    return this.#goals.setStock(product, stock, options);
+  async setStock(product: Name, stock: number, options?: CallOptions): Promise<Answer> {
+    const answer = await this.call(SET_STOCK, { product, stock }, options);
+    if (answer.status !== "unknown_product") return answer;
+    await this.putProduct(product, stock, options);
+    return this.call(SET_STOCK, { product, stock }, options);
   }
 
   /** Refuses new calls, and stops the consumers. Calls that have begun still get their outcome. */

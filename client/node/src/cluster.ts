@@ -41,8 +41,6 @@ export interface ClientOptions {
   timeoutMs?: number | undefined;
   /** How long one node may take. Default: 2,500. */
   attemptTimeoutMs?: number | undefined;
-  /** The further time for finding out what an unanswered call has done. Default: 5,000. */
-  resolveTimeoutMs?: number | undefined;
   /** How many calls of one kind may wait. Further ones are unavailable. Default: 100,000. */
   callsMax?: number | undefined;
   /** Returns the `traceparent` of a call. Default: that of the active span of OpenTelemetry. */
@@ -55,7 +53,6 @@ export class Cluster {
   readonly idOrder = new IdOrder();
   readonly lanes: Record<LaneName, Lane>;
   readonly timeoutMs: number;
-  readonly resolveTimeoutMs: number;
   readonly callsMax: number;
   readonly trace: () => string | undefined;
   isClosed = false;
@@ -74,7 +71,6 @@ export class Cluster {
     }
     this.timeoutMs = duration("timeoutMs", options.timeoutMs ?? 5000);
     const attemptTimeoutMs = duration("attemptTimeoutMs", options.attemptTimeoutMs ?? 2500);
-    this.resolveTimeoutMs = duration("resolveTimeoutMs", options.resolveTimeoutMs ?? 5000);
     this.callsMax = options.callsMax ?? 100_000;
     if (!(this.callsMax >= 1)) throw new RangeError("callsMax must be at least 1");
     this.trace = options.trace ?? ofActiveSpan;
@@ -145,7 +141,6 @@ export class Cluster {
     // A call that has only waited in the client knows nothing about the nodes.
     else if (cause === undefined) cause = result.cause;
     else if (!this.#nodes.outage && !result.isRefusal) void this.#watch();
-    request.cause = cause;
     throw inDoubt ? new OutcomeUnknownError(cause, request.id) : unavailable(cause, request.id);
   }
 

@@ -32,6 +32,8 @@ export interface ConsumeOptions {
 export class Consumer {
   /** The batch in work, and its last handled event. */
   #progress: { receipt: string; upto: bigint } | undefined;
+  /** The last acknowledgement of `#keepSession`, which may be in flight. */
+  #heartbeat: Promise<Answer | undefined> | undefined;
   #hasEnded = false;
 
   constructor(
@@ -57,6 +59,7 @@ export class Consumer {
       }
     } finally {
       this.#hasEnded = true;
+      await this.#heartbeat;
       await this.#once(LEAVE_GROUP, { member });
     }
   }
@@ -96,7 +99,8 @@ export class Consumer {
   async #keepSession(): Promise<void> {
     while (!this.#hasEnded) {
       const progress = this.#progress;
-      const answer = progress && (await this.#once(ACK, progress));
+      this.#heartbeat = progress && this.#once(ACK, progress);
+      const answer = await this.#heartbeat;
       if (answer?.status === "not_member" && this.#progress === progress) this.#progress = undefined;
       await sleep(HEARTBEAT_MS, undefined, { ref: false });
     }

@@ -9,8 +9,8 @@ import { decode, type Failure, type Reply } from "./reply.js";
 import { type Fields, hasBody, idempotencyKey, type LaneName, type Outgoing, type Request } from "./request.js";
 import { ShortCall } from "./short_calls.js";
 
-/** After this time, a node that has refused a form of request may have been upgraded. */
-const UPGRADE_MS = 60_000;
+/** After this time, an address that has refused a batch gets one again. */
+const BATCH_PAUSE_MS = 60_000;
 /** With these codes, a node refuses all calls of a batch, and not the batch. */
 const REFUSALS_OF_CALLS: unknown[] = ["unauthenticated", "forbidden"];
 
@@ -23,8 +23,6 @@ export class Endpoint {
   readonly #idle: Connection[] = [];
   readonly #addresses = new Addresses();
   #batchesFrom = 0;
-  /** Until then, the node counts as one that reads no text of the path from the query. */
-  #olderUntil = 0;
   #isClosed = false;
 
   constructor(address: string, headers: ReadonlyMap<string, string>, trusted: SecureContext | undefined) {
@@ -68,26 +66,20 @@ export class Endpoint {
   }
 
   encodeAlone(request: Request, ofAttempt: string): string {
-    const { route, body, id, trace } = request;
-    const path = request.target(this.#olderUntil > 0 && performance.now() < this.#olderUntil);
+    const { route, path, body, id, trace } = request;
     const key = route.takesId ? `idempotency-key: ${idempotencyKey(id)}\r\n` : ofAttempt;
     const headers = trace ? `${key}traceparent: ${trace}\r\n` : key;
     return this.#encode(route.method, path, headers, hasBody(route) ? `{${body.slice(1)}}` : "");
   }
 
-  /** With the lane, a load balancer can spare confirms from its rate limit. */
+  /** With the lane, a load balancer can spare payments from its rate limit. */
   encodeBatch(lane: LaneName, calls: readonly string[], ofAttempt: string): string {
     return this.#encode("POST", "/v1/batch", `sluice-lane: ${lane}\r\n${ofAttempt}`, `{"calls":[${calls.join(",")}]}`);
   }
 
-  /** Returns nothing if the node lacks this form of request, and so has done nothing. */
-  decode(response: Response, requests: readonly Outgoing[]): (Reply | Failure)[] | undefined {
+  decode(response: Response, requests: readonly Outgoing[]): (Reply | Failure)[] {
     const { code } = response;
     const document = parse(response.body);
-    if (code === 400 && requests[0]!.alone().fragile.some(([name]) => document?.field === `path_${name}`)) {
-      this.#olderUntil = performance.now() + UPGRADE_MS;
-      return undefined;
-    }
     if (requests.length > 1 && code === 200) {
       return decodeBatch(document?.answers, requests, response);
     }
@@ -95,8 +87,7 @@ export class Endpoint {
     const isRefused = code >= 400 && code < 500 && code !== 429;
     const isGroup = requests[0] instanceof HoldGroup;
     if ((requests.length > 1 || isGroup) && isRefused && !REFUSALS_OF_CALLS.includes(problem)) {
-      this.#batchesFrom = performance.now() + UPGRADE_MS;
-      if (problem === "invalid") return isGroup ? [{ cause: "it takes no batch", wasSent: false }] : undefined;
+      this.#batchesFrom = performance.now() + BATCH_PAUSE_MS;
       return requests.map(() => ({ cause: `a proxy has answered a batch with HTTP ${code}`, wasSent: true }));
     }
     return requests.map((request) => decode(code, document, request) ?? failureOfResponse(response));

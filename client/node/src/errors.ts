@@ -6,7 +6,7 @@ export class SluiceError extends Error {
 
   constructor(
     message: string,
-    /** The id of the reservation or the return. Empty if there is none. */
+    /** The id of the order, the return or the change of stock. Empty if there is none. */
     readonly id = "",
   ) {
     super(message);
@@ -18,12 +18,7 @@ export class UnavailableError extends SluiceError {
   override name = "UnavailableError";
 }
 
-/** The client has given up. The id has no units and can never take any, so use a new one. */
-export class AbortedError extends UnavailableError {
-  override name = "AbortedError";
-}
-
-/** The call may have taken effect. Repeat it with `id`, or cancel this id. */
+/** The call may have taken effect. Repeat it, with `id` if it takes one. */
 export class OutcomeUnknownError extends SluiceError {
   override name = "OutcomeUnknownError";
 

@@ -30,7 +30,6 @@ export function commonHeaders(token: string, extra: Readonly<Record<string, stri
     }
     headers.set(key, value.trim());
   }
-  // Without these two, a node takes the client for a package of release eeea3107.
   headers.set("user-agent", `${headers.get("user-agent") ?? ""} sluice-node/${VERSION}`.trim());
   if (!headers.has("accept")) headers.set("accept", "*/*");
   headers.set("sluice-protocol", PROTOCOL);

@@ -14,7 +14,6 @@ export class HoldGroup implements Outgoing {
   readonly #texts: string[] = [];
   readonly #quantities: number[] = [];
   id = "";
-  cause = "no answer";
   trace = "";
   readonly waitMs = 0;
   readonly isOfShop = true;

@@ -15,11 +15,3 @@ export class Ids {
     this.#originMs = serverTimeMs - performance.now();
   }
 }
-
-/** Returns the only id that a single-use ticket allows. docs/internals/frames.md has the layout. */
-export function idOfTicket(ticket: unknown): string | undefined {
-  const bytes = Buffer.from(typeof ticket === "string" ? ticket : "", "base64url");
-  if (bytes.length !== 112 || bytes[0] !== 1) return undefined;
-  const id = bytes.subarray(64, 80).reverse();
-  return id.some(Boolean) ? id.toString("hex") : undefined;
-}

@@ -3,17 +3,15 @@ export { Client } from "./client.js";
 export type { ClientOptions } from "./cluster.js";
 export type { ConsumeOptions } from "./consumer.js";
 export * from "./errors.js";
-export type { ConfirmCartOptions, HoldCartOptions, ReturnOnceOptions } from "./goals.js";
 export type { Listing } from "./listing.js";
 export type { CallOptions, Item, Name } from "./request.js";
+export type { ReturnOnceOptions } from "./return_once.js";
 export * from "./shop.js";
 export type * from "./shop_results.js";
 export type {
-  Announcement,
   Answer,
   Availability,
   Ban,
-  Beacon,
   DealOffer,
   Draw,
   DropResults,
@@ -23,7 +21,6 @@ export type {
   EventKind,
   FailedItem,
   Group,
-  KeyLimit,
   Line,
   LineTier,
   Order,

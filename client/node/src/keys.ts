@@ -1,4 +1,4 @@
-// Buyer keys: hashes of a card or an address, by which a sale can limit units.
+// Buyer keys: hashes of a card or an address, by which a drop can limit units.
 
 import { createHmac } from "node:crypto";
 
@@ -6,9 +6,8 @@ const SECRET_BYTES_MIN = 16;
 
 /**
  * Hashes a value with the shop's secret, which Sluice never gets. Pass the result in `keys` of a
- * reserve, a basket or a confirm. Bans and lookups take it in the place of a user. `value` is the
- * fingerprint from your payment provider, or an address that you have normalised. It is never a
- * card number.
+ * hold or a settle. Bans and lookups take it in the place of a user. `value` is the fingerprint from
+ * your payment provider, or an address that you have normalised. It is never a card number.
  */
 export function buyerKey(secret: string | Uint8Array, kind: string, value: string): string {
   if (Buffer.byteLength(secret) < SECRET_BYTES_MIN) {

@@ -189,7 +189,7 @@ export class Lane {
     const isProbe = request.route.lane === "probe";
     const closesOnAbort = isProbe || request.waitMs > 0;
     let attempts = boarded;
-    let results: (Reply | Failure)[] | undefined;
+    let results: (Reply | Failure)[] = [];
     let connection: Connection | undefined;
     let leader: string | undefined;
     this.#wasCrowded = this.#flights.length > 0 || attempts.length > 1 || request instanceof HoldGroup;
@@ -214,9 +214,8 @@ export class Lane {
     }
     if (connection) endpoint.giveBack(connection);
     this.#flights.splice(this.#flights.indexOf(boarded), 1);
-    if (results) this.#land(node, attempts, results);
-    else this.#queueAgain(attempts);
-    if (leader && results && "answer" in results[0]!) this.nodes.noteLeader(request.route, node, leader);
+    this.#land(node, attempts, results);
+    if (leader && "answer" in results[0]!) this.nodes.noteLeader(request.route, node, leader);
     if (this.#waiting > 0) this.#planFlush();
   }
 
@@ -249,14 +248,6 @@ export class Lane {
       }
     }
     if (!(attempts[0]?.request instanceof HoldGroup)) this.noteRefusals(refusals, attempts.length);
-  }
-
-  #queueAgain(attempts: readonly Attempt[]): void {
-    for (const attempt of attempts) {
-      attempt.stage = "queued";
-      this.#laterAttempts.push(attempt);
-      this.#waiting++;
-    }
   }
 }
 

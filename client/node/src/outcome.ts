@@ -1,13 +1,12 @@
 // Leads a call to an outcome that stays true, whatever copies of its request are on their way.
 
 import { type Cluster, termsOf, unavailable } from "./cluster.js";
-import { AbortedError, OutcomeUnknownError, RejectedError } from "./errors.js";
+import { OutcomeUnknownError, RejectedError } from "./errors.js";
 import { keyOf, type Turns } from "./id_order.js";
-import { idOfTicket } from "./ids.js";
 import { Attempt, type Lane } from "./lane.js";
 import type { Failure, Reply } from "./reply.js";
 import { type CallOptions, duration, type Fields, type Outgoing, Request, type Route } from "./request.js";
-import { HOLD_CART, RESOLVE, RETURN_UNITS } from "./routes.js";
+import { HOLD_CART } from "./routes.js";
 import { refusesTag } from "./short_calls.js";
 import { checked } from "./trace.js";
 import { STATUSES, type Status } from "./types.js";
@@ -18,11 +17,6 @@ const DENIED: Status[] = ["unauthenticated", "forbidden", "full"];
 const BAD: Status[] = ["invalid", "too_old", "maybe_forgotten", "needs_upgrade"];
 /** A first attempt with one of these has the outcome. */
 const OUTCOMES = new Set(STATUSES.filter((it) => !DENIED.includes(it) && !BAD.includes(it)));
-/** After these answers to a resolve, no copy has taken units or can take any. */
-const EMPTY: Status[] = ["tombstone", "refused", ...BAD];
-const DONE: Status[] = ["reserved", "confirmed", "done"];
-/** A return whose id is never resolved, because its caller repeats it until it has an answer. */
-export const RETURN_ONCE: Route = { ...RETURN_UNITS };
 /** A hold follows this many tags at once. Then other calls race for its cart, and it pauses for a random time. */
 const PROMPT_TAGS = 4;
 const TAG_PAUSE_MS_MAX = 25;
@@ -35,12 +29,10 @@ export function call(
   options: CallOptions & Fields = {},
 ): Promise<Reply> {
   const request = new Request(route, fields, options);
-  if (route.takesId && !request.id && options.ticket) request.id = idOfTicket(options.ticket) ?? "";
   // Nobody else knows an id of the client yet.
   const keys = request.id ? [keyOf(request.id)] : [];
   if ("order" in fields && keyOf(String(fields.order)) !== keys[0]) keys.push(keyOf(String(fields.order)));
-  if ("cart" in fields) keys.push(`${String(fields.cart)}#`);
-  return send(cluster, request, keys, options, route === RESOLVE ? readResolve : unchanged);
+  return send(cluster, request, keys, options, (reply) => reply);
 }
 
 /** Makes a call. It throws at once if the call is not admitted. */
@@ -123,7 +115,7 @@ class Call<T> {
   }
 
   private attempt(): void {
-    // A read sees the earlier calls, but a confirm must not wait for it.
+    // A read sees the earlier calls, but a change must not wait for it.
     if (this.request.route.method === "GET") {
       this.cluster.idOrder.leave(this.keys, this.turns);
       this.keys = [];
@@ -169,34 +161,35 @@ async function finish(
   first: Reply | Failure,
   isOwnId: boolean,
 ): Promise<Reply> {
-  let reply: Reply;
-  if (request.route.takesId && request.route !== RETURN_ONCE && !request.isOfShop) {
-    reply = await decide(cluster, request, terms, first, isOwnId);
-    // Such an answer has corrected the clock.
-    if (isOwnId && (reply.answer.status === "too_old" || reply.answer.field === "id_time_ms")) {
-      request.id = cluster.ids.next();
-      const again = termsOf(terms.timeoutMs, terms.signal);
-      reply = await decide(cluster, request, again, await cluster.attempt(request, again), isOwnId);
-    }
-  } else {
-    // Such a request sets a state. No resolve could stop its copies.
-    reply = unlessDenied(await followTags(cluster, request, terms, await cluster.retry(request, terms, first)));
+  let reply = await ask(cluster, request, terms, first);
+  // Such an answer has corrected the clock.
+  if (isOwnId && (reply.answer.status === "too_old" || reply.answer.field === "id_time_ms")) {
+    request.id = cluster.ids.next();
+    const again = termsOf(terms.timeoutMs, terms.signal);
+    reply = await ask(cluster, request, again, await cluster.attempt(request, again));
   }
   const { answer } = reply;
-  if (answer.status === "full" && request.isOfShop && request.route === HOLD_CART) return reply;
+  if (answer.status === "full" && request.route === HOLD_CART) return reply;
   if (DENIED.includes(answer.status) || BAD.includes(answer.status)) throw new RejectedError(answer);
   return reply;
 }
 
+async function ask(cluster: Cluster, request: Outgoing, terms: Terms, first: Reply | Failure): Promise<Reply> {
+  const reply = await followTags(cluster, request, terms, await cluster.retry(request, terms, first));
+  const { status, id } = reply.answer;
+  if (reply.inDoubt && DENIED.includes(status)) throw new OutcomeUnknownError(`a retry was ${status}`, id);
+  return reply;
+}
+
 /**
- * Repeats a hold with the tag that its cart has now, or without one for an older node.
+ * Repeats a hold with the tag that its cart has now.
  *
  * Nobody does so for the late copy of a call that has ended, so that copy changes nothing. The call keeps
  * its turn meanwhile, so no later call of this client for the cart can overtake it.
  */
 async function followTags(cluster: Cluster, request: Outgoing, terms: Terms, reply: Reply): Promise<Reply> {
   for (let tags = 1; refusesTag(reply, request); tags++) {
-    request.tag = reply.document.tag as string | undefined;
+    request.tag = reply.document.tag as string;
     const due = performance.now() + (tags > PROMPT_TAGS ? Math.random() * TAG_PAUSE_MS_MAX : 0);
     if (due >= terms.deadline) {
       const cause = "other calls have changed the cart until the timeout";
@@ -205,59 +198,5 @@ async function followTags(cluster: Cluster, request: Outgoing, terms: Terms, rep
     if (tags > PROMPT_TAGS) await new Turn({ ...terms, deadline: due }).result;
     reply = await cluster.retry(request, terms, await cluster.attempt(request, terms), reply.inDoubt);
   }
-  return reply;
-}
-
-async function decide(
-  cluster: Cluster,
-  request: Outgoing,
-  terms: Terms,
-  first: Reply | Failure,
-  isOwnId: boolean,
-): Promise<Reply> {
-  let refusal: Reply | undefined;
-  try {
-    const reply = await cluster.retry(request, terms, first);
-    if (!reply.inDoubt || reply.answer.ok || reply.answer.status === "invalid") return reply;
-    // A leader that crashes forgets its refusals, and the next one would accept the lost copy.
-    refusal = reply;
-  } catch (error) {
-    if (!(error instanceof OutcomeUnknownError)) throw error;
-  }
-  const { id } = request;
-  const further = termsOf(cluster.resolveTimeoutMs, terms.signal);
-  const found = await askInDoubt(cluster, new Request(RESOLVE, { id }), further);
-  const { status } = found.answer;
-  if (!EMPTY.includes(status)) {
-    // The caller's id may belong to another order. The server compares the two.
-    return isOwnId ? resolved(found, status) : askInDoubt(cluster, request, further);
-  }
-  if (refusal) return refusal;
-  if (status === "tombstone" || (isOwnId && status === "too_old")) {
-    throw new AbortedError(`${request.cause}; ${id} has taken nothing: use a new id`, id);
-  }
-  return resolved(found, (found.answer.refusal as Status | undefined) ?? status);
-}
-
-async function askInDoubt(cluster: Cluster, request: Outgoing, terms: Terms): Promise<Reply> {
-  return unlessDenied(await cluster.retry(request, terms, await cluster.attempt(request, terms), true));
-}
-
-function unlessDenied(reply: Reply): Reply {
-  const { status, id } = reply.answer;
-  if (reply.inDoubt && DENIED.includes(status)) throw new OutcomeUnknownError(`a retry was ${status}`, id);
-  return reply;
-}
-
-function unchanged(reply: Reply): Reply {
-  return reply;
-}
-
-function readResolve(reply: Reply): Reply {
-  return resolved(reply, reply.answer.status);
-}
-
-function resolved(reply: Reply, status: Status): Reply {
-  Object.assign(reply.answer, { status, ok: DONE.includes(status) });
   return reply;
 }

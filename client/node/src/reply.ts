@@ -1,13 +1,10 @@
 // How an attempt ends, and what a document of the server means.
 
 import type { Fields, Outgoing } from "./request.js";
-import { CONFIRM, CONFIRM_CART, HOLD_CART, RESERVE, SET_STOCK } from "./routes.js";
 import type { Refused } from "./shop_results.js";
 import { SHAPES } from "./shapes.js";
 import type { Answer, Status } from "./types.js";
 
-/** Release eeea3107 lacks these. */
-const LATER_ROUTES = [HOLD_CART, CONFIRM_CART, SET_STOCK];
 /** The frequent replies to a `Shop` share these answers. */
 const SHOP_SUCCESSES = bareAnswers(true, ["reserved", "sold"]);
 const SHOP_REFUSALS = bareAnswers(false, ["insufficient", "sold_out", "limit_reached", "not_open", "closed", "bad_ticket"]);
@@ -40,8 +37,6 @@ export function decode(code: number, json: unknown, request: Outgoing): Reply | 
   const document = json as Fields;
   let answer: Answer;
   try {
-    const usual = code === 200 && usualAnswer(document, request);
-    if (usual) return { code, answer: withToJson(usual), document, inDoubt: false };
     const status = code === 200 ? document.status : document.code;
     // The error of a gateway can also have a code, such as `expired`.
     if (typeof status !== "string" || (code !== 200 && typeof document.status !== "number")) return undefined;
@@ -55,41 +50,12 @@ export function decode(code: number, json: unknown, request: Outgoing): Reply | 
   } catch {
     return undefined;
   }
-  if (request.isOfShop && lacksPayments(code, answer)) {
-    const detail = "a Shop needs version 0.1.2 or later on each node: upgrade the servers first";
-    Object.assign(answer, { status: "needs_upgrade", detail });
-  } else if (LATER_ROUTES.includes(request.route) && lacksRoute(code, answer)) {
-    const detail = "a node runs a release without this request: upgrade all nodes";
-    Object.assign(answer, { status: "needs_upgrade", detail });
-  }
   if (code < 500) return { code, answer, document, inDoubt: false };
   return { cause: `${answer.detail}`, wasSent: true, retryAfterMs: answer.retryAfterMs };
 }
 
-/** What `convert` would make of a reserve or a confirm that has succeeded, with less work. */
-function usualAnswer(document: Fields, { route, id }: Outgoing): Answer | undefined {
-  if (route !== RESERVE && route !== CONFIRM) return undefined;
-  const { status, sequence, deadline_ms: deadline, repeated } = document;
-  if (typeof sequence !== "string" || typeof repeated !== "boolean") return undefined;
-  const fields = Object.keys(document).length;
-  if (status === "reserved" && fields === 4 && deadline !== undefined) {
-    return { status, sequence: BigInt(sequence), deadlineMs: Number(deadline), repeated, ok: true, id };
-  }
-  if (status === "confirmed" && fields === 3) return { status, sequence: BigInt(sequence), repeated, ok: true, id };
-  return undefined;
-}
-
 function bareAnswers(ok: boolean, statuses: Status[]): Map<string, Answer> {
   return new Map(statuses.map((status) => [status, { status, ok, id: "" }]));
-}
-
-function lacksPayments(code: number, answer: Answer): boolean {
-  const lacksShortCalls = answer.detail === "a call must be a JSON object";
-  return lacksShortCalls || answer.status === "needs_upgrade" || answer.field === "one_purchase" || lacksRoute(code, answer);
-}
-
-function lacksRoute(code: number, { status, field }: Answer): boolean {
-  return status === "invalid" && (code === 404 || code === 405 || field === "call");
 }
 
 /** Gives the fields of a document the names and the types of a record. Unknown ones stay. */

@@ -37,7 +37,7 @@ export interface Route {
   readonly isView: boolean;
 }
 
-/** Many proxies decode and normalise a path. That changes none of these texts. */
+/** Many proxies decode and normalise a path. That changes none of these texts, and any other goes into the query. */
 const SAFE_SEGMENT = /^(?!\.\.?$)[\w.:@-]+$/;
 /** JSON escapes none of these characters. */
 const PLAIN_TEXT = /^[ !#-[\]-~]*$/;
@@ -46,12 +46,10 @@ const PLAIN_TEXT = /^[ !#-[\]-~]*$/;
 export interface Outgoing {
   readonly route: Route;
   id: string;
-  /** Why the retries have ended without an answer. */
-  cause: string;
   trace: string;
   /** How long the server may wait for events. It adds to the timeouts. */
   readonly waitMs: number;
-  /** A `Shop` reads the document of the reply itself, and never resolves an id. */
+  /** A `Shop` reads the document of the reply itself. */
   readonly isOfShop: boolean;
   /** The form in a batch. */
   asCall(): string;
@@ -62,10 +60,8 @@ export interface Outgoing {
 /** A call with named fields. A value that cannot be sent throws an error here. */
 export class Request implements Outgoing {
   id = "";
-  /** The fields of the path that a proxy could change, each with its escaped text. */
-  readonly fragile: [name: string, text: string][] = [];
-  cause = "no answer";
-  #path: string;
+  /** With the query. */
+  path: string;
   waitMs: number;
   trace = "";
   /** These two are members of a JSON object, each with a comma before it. */
@@ -78,7 +74,7 @@ export class Request implements Outgoing {
     fields: Fields,
     options?: Fields,
   ) {
-    this.#path = route.path;
+    this.path = route.path;
     this.waitMs = route.waitMs;
     for (const name in fields) this.#add(name, fields[name]);
     for (const name in options) {
@@ -97,26 +93,16 @@ export class Request implements Outgoing {
     return `{"call":"${this.route.operation}"${id}${this.inPath}${this.body}${trace}}`;
   }
 
-  /** The path and the query. The query has the fragile texts, if the node reads them there. */
-  target(isForOlderNode: boolean): string {
-    let target = this.#path;
-    for (const [name, text] of this.fragile) {
-      if (isForOlderNode) target = target.replace(`{${name}}`, text === "." || text === ".." ? `,${text}` : text);
-      else target = withQuery(target.replace(`{${name}}`, ",query"), `path_${name}`, text);
-    }
-    return target;
-  }
-
   #add(name: string, value: unknown): void {
     const { member, placeholder, parameter } = spellingOf(name);
     if (name === "id") this.id = textOf(name, value);
     if (this.route.path.includes(placeholder)) {
       const text = textOf(name, value);
-      if (SAFE_SEGMENT.test(text)) this.#path = this.#path.replace(placeholder, text);
-      else this.fragile.push([parameter, encodeURIComponent(text)]);
+      if (SAFE_SEGMENT.test(text)) this.path = this.path.replace(placeholder, text);
+      else this.path = withQuery(this.path.replace(placeholder, ",query"), `path_${parameter}`, encodeURIComponent(text));
       this.inPath += member + quoted(text);
     } else if (this.route.query.includes(name)) {
-      this.#path = withQuery(this.#path, parameter, encodeURIComponent(textOf(name, value)));
+      this.path = withQuery(this.path, parameter, encodeURIComponent(textOf(name, value)));
       if (name === "waitMs") this.waitMs = Math.min(Math.max(Number(value) || 0, 0), 86_400_000);
     } else if (name !== "id" && value !== undefined) {
       if (!hasBody(this.route)) throw new TypeError(`this call has no option ${name}`);

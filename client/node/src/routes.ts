@@ -2,33 +2,17 @@
 
 import type { Route } from "./request.js";
 
-export const RESERVE: Route = {
-  operation: "reserve", method: "POST", path: "/v1/reservations", lane: "take", takesId: true,
-  query: [], waitMs: 0, isView: false,
-};
 export const EXTEND: Route = {
   operation: "extend", method: "POST", path: "/v1/reservations/{id}/extend", lane: "settle",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const CONFIRM: Route = {
-  operation: "confirm", method: "POST", path: "/v1/reservations/{id}/confirm", lane: "settle",
   takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const CANCEL: Route = {
   operation: "cancel", method: "POST", path: "/v1/reservations/{id}/cancel", lane: "settle",
   takesId: false, query: [], waitMs: 0, isView: false,
 };
-export const RESOLVE: Route = {
-  operation: "resolve", method: "POST", path: "/v1/reservations/{id}/resolve", lane: "settle",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
 export const SHOW_RESERVATION: Route = {
   operation: "showReservation", method: "GET", path: "/v1/reservations/{id}", lane: "ask",
   takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const BASKET: Route = {
-  operation: "reserveBasket", method: "POST", path: "/v1/baskets", lane: "take", takesId: true,
-  query: [], waitMs: 0, isView: false,
 };
 export const HOLD_CART: Route = {
   operation: "holdCart", method: "PUT", path: "/v1/carts/{cart}", lane: "take", takesId: false,
@@ -37,10 +21,6 @@ export const HOLD_CART: Route = {
 export const SHOW_CART: Route = {
   operation: "showCart", method: "GET", path: "/v1/carts/{cart}", lane: "ask", takesId: false,
   query: [], waitMs: 0, isView: true,
-};
-export const CONFIRM_CART: Route = {
-  operation: "confirmCart", method: "POST", path: "/v1/carts/{cart}/confirm", lane: "settle",
-  takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const SETTLE: Route = {
   operation: "settle", method: "POST", path: "/v1/payments/settle", lane: "settle", takesId: false,
@@ -54,10 +34,6 @@ export const RETURN_PURCHASE: Route = {
   operation: "returnPurchase", method: "POST", path: "/v1/payments/return", lane: "ask",
   takesId: true, query: [], waitMs: 0, isView: false,
 };
-export const CHANGE: Route = {
-  operation: "changeItems", method: "PUT", path: "/v1/reservations/{id}/items", lane: "ask",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
 export const SHOW_ORDER: Route = {
   operation: "showOrder", method: "GET", path: "/v1/reservations/{id}/items", lane: "ask",
   takesId: false, query: [], waitMs: 0, isView: true,
@@ -65,10 +41,6 @@ export const SHOW_ORDER: Route = {
 export const RETURN_UNITS: Route = {
   operation: "returnUnits", method: "POST", path: "/v1/returns", lane: "ask", takesId: true,
   query: [], waitMs: 0, isView: false,
-};
-export const MOVE_HOLD: Route = {
-  operation: "moveHold", method: "POST", path: "/v1/reservations/{id}/move", lane: "ask",
-  takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const EXCHANGE: Route = {
   operation: "exchange", method: "POST", path: "/v1/exchanges", lane: "alone", takesId: true,
@@ -195,53 +167,13 @@ export const CALL_OFF_DROP: Route = {
   operation: "callOffDrop", method: "POST", path: "/v1/drops/{drop}/call-off", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: false,
 };
-export const LIST_SALES: Route = {
-  operation: "listSales", method: "GET", path: "/v1/sales", lane: "alone", takesId: false,
-  query: [], waitMs: 0, isView: true,
-};
 export const SHOW_SALE: Route = {
   operation: "showSale", method: "GET", path: "/v1/sales/{sale}", lane: "alone", takesId: false,
   query: [], waitMs: 0, isView: true,
 };
-export const PUT_SALE: Route = {
-  operation: "putSale", method: "PUT", path: "/v1/sales/{sale}", lane: "alone", takesId: false,
-  query: [], waitMs: 0, isView: false,
-};
 export const REMOVE_SALE: Route = {
   operation: "removeSale", method: "DELETE", path: "/v1/sales/{sale}", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const SET_SALE_LIMIT: Route = {
-  operation: "setSaleLimit", method: "PUT", path: "/v1/sales/{sale}/limit", lane: "alone",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const SET_KEY_LIMIT: Route = {
-  operation: "setKeyLimit", method: "PUT", path: "/v1/sales/{sale}/key-limits/{kind}",
-  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const LIST_KEY_LIMITS: Route = {
-  operation: "listKeyLimits", method: "GET", path: "/v1/sales/{sale}/key-limits", lane: "alone",
-  takesId: false, query: [], waitMs: 0, isView: true,
-};
-export const OPEN_SALE: Route = {
-  operation: "openSale", method: "POST", path: "/v1/sales/{sale}/open", lane: "alone",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const CLOSE_SALE: Route = {
-  operation: "closeSale", method: "POST", path: "/v1/sales/{sale}/close", lane: "alone",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const LIST_SALE_PRODUCTS: Route = {
-  operation: "listSaleProducts", method: "GET", path: "/v1/sales/{sale}/products", lane: "alone",
-  takesId: false, query: ["from", "limit"], waitMs: 0, isView: true,
-};
-export const ADD_SALE_PRODUCT: Route = {
-  operation: "addSaleProduct", method: "PUT", path: "/v1/sales/{sale}/products/{product}",
-  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const REMOVE_SALE_PRODUCT: Route = {
-  operation: "removeSaleProduct", method: "DELETE", path: "/v1/sales/{sale}/products/{product}",
-  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const ADD_SALE_KEY: Route = {
   operation: "addSaleKey", method: "PUT", path: "/v1/sales/{sale}/keys/{key}", lane: "alone",
@@ -294,14 +226,6 @@ export const LEAVE: Route = {
 export const SHOW_LINE: Route = {
   operation: "showLine", method: "GET", path: "/v1/sales/{sale}/line", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: true,
-};
-export const PUT_LINE: Route = {
-  operation: "putLine", method: "PUT", path: "/v1/sales/{sale}/line", lane: "alone", takesId: false,
-  query: [], waitMs: 0, isView: false,
-};
-export const REMOVE_LINE: Route = {
-  operation: "removeLine", method: "DELETE", path: "/v1/sales/{sale}/line", lane: "alone",
-  takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const SHOW_LINE_BY_ID: Route = {
   operation: "showLineById", method: "GET", path: "/v1/sales/{sale}/lines/{line_id}", lane: "alone",

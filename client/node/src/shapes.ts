@@ -66,7 +66,6 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     opens_ms: Number, closes_ms: Number, user_rate: "Rate", sale_rate: "Rate", keys: "SaleKey",
     time_ms: Number,
   },
-  KeyLimit: {},
   Ban: {
     until_ms: Number, since_ms: Number,
   },
@@ -74,12 +73,6 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
   Line: {
     line_id: BigInt, time_ms: Number, start_ms: Number, early_until_ms: Number, listed_ms: Number,
     beacon_round: BigInt, beacon_ms: Number, wave_ends_ms: Number, tiers: "LineTier",
-  },
-  Beacon: {
-    round: BigInt, time_ms: Number,
-  },
-  Announcement: {
-    early_until_ms: Number, beacon: "Beacon",
   },
   Group: {
     cursor: BigInt, last: BigInt,

@@ -178,7 +178,7 @@ export interface HeldCart {
 export interface PaidCart {
   readonly kind: "paid_cart";
   readonly reference?: string | undefined;
-  /** Absent if a confirm has sold the cart. */
+  /** It can be absent if an earlier release has sold the cart. */
   readonly payment?: string | undefined;
   readonly order: string;
   readonly user: string;

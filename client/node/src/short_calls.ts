@@ -12,7 +12,6 @@ const NEW_CART = "0";
 
 export class ShortCall implements Outgoing {
   id = "";
-  cause = "no answer";
   trace = "";
   readonly waitMs = 0;
   readonly isOfShop = true;
@@ -80,10 +79,10 @@ export function shortHold(cart: string, user: Name, wanted: readonly Item[], opt
   return call;
 }
 
-/** Whether a hold has done nothing because of its tag: the cart has another, or the node knows none. */
+/** Whether a hold has done nothing because its cart has another tag. */
 export function refusesTag({ answer, document }: Reply, request: Outgoing): request is ShortCall {
   if (answer.ok || !(request instanceof ShortCall) || request.tag === undefined) return false;
-  return answer.status === "changed" ? typeof document.tag === "string" : answer.status === "invalid" && document.field === "tag";
+  return answer.status === "changed" && typeof document.tag === "string";
 }
 
 export function shortSettle(reference: string, payment: string, options: object | undefined): ShortCall {
@@ -114,7 +113,7 @@ function holdOptionsJson(items: readonly Item[], options: Fields): string {
 function longHold(cart: unknown, user: unknown, items: readonly Item[], { deals = [], ...options }: Fields): Request {
   const asked = (deals as Name[]).map(String);
   const members = items.map((it) => json("item", asked.includes(String(it.product)) ? { ...it, deal: true } : it));
-  const request = new Request(HOLD_CART, { cart, onePurchase: true, user }, options);
+  const request = new Request(HOLD_CART, { cart, user }, options);
   request.body += `,"items":[${members.join(",")}]`;
   return request;
 }

@@ -477,24 +477,6 @@ export interface Sale {
   readonly perUserLimit: number;
 }
 
-/** The limit of a sale for one kind of buyer key. */
-export interface KeyLimit {
-  /** The kind of key, or `user` for a limit of each account that renews. */
-  readonly kind: string;
-  /** The most units of the sale for each key. */
-  readonly limit: number;
-  /** Whether an order needs such a key before it is sold. */
-  readonly required: boolean;
-  /** Whether the units of a forgotten customer go on counting for their key. */
-  readonly keepCount?: boolean;
-  /** When the limit starts afresh: each `day`, each `week`, or after a duration. */
-  readonly renews?: string;
-  /** The zone in which its days begin. */
-  readonly timeZone?: string;
-  /** When its days or weeks begin, such as `06:00` or `Fri 06:00`. Default: midnight, Monday. */
-  readonly renewsAt?: string;
-}
-
 /** A ban in force. */
 export interface Ban {
   /** The name or the number of the user. */
@@ -586,24 +568,6 @@ export interface Line {
   readonly absenceMs?: number;
   /** Why the line stands still: `paused`, `shop_down` or `held_up`. */
   readonly standstill?: string;
-}
-
-/** A public random value that does not exist yet. */
-export interface Beacon {
-  /** The service that publishes the beacon's value. */
-  readonly source: string;
-  /** The number of the beacon's value at its source. */
-  readonly round: bigint;
-  /** When the source publishes the beacon's value. */
-  readonly timeMs: number;
-}
-
-/** When the early list of a line closes, and the beacon of its draw. */
-export interface Announcement {
-  /** When the early list closes. 0 = at the start. */
-  readonly earlyUntilMs: number;
-  /** The public random value for the draw. Without it, the order is not proven. */
-  readonly beacon?: Beacon;
 }
 
 /** A consumer group. */

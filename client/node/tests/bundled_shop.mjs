@@ -1,6 +1,6 @@
 // A shop that must work with and without a bundler. A CommonJS bundle has no top-level `await`.
 import assert from "node:assert/strict";
-import sluice, { Client, RejectedError } from "sluice-client";
+import sluice, { Client, RejectedError, Shop } from "sluice-client";
 import { startSluice } from "sluice-client/testing";
 
 async function sell() {
@@ -9,8 +9,11 @@ async function sell() {
   const client = new Client(server.url.replace("127.0.0.1", "localhost"), { timeoutMs: 60_000 });
   await client.putProduct("shoe", 1);
   await client.createGroup("orders", { kinds: ["confirmed"] });
-  await client.confirm((await client.reserve("shoe", "ada")).id);
-  await assert.rejects(client.reserve("shoe", "ada", 0), RejectedError);
+  const shop = new Shop(client);
+  const held = await shop.hold("A-1", "ada", [{ product: "shoe", quantity: 1 }]);
+  assert.ok(held.kind === "held");
+  await shop.settle(held.reference, "pi_1");
+  await assert.rejects(client.restock("shoe", 0), RejectedError);
   await client.consume("orders", () => client.close());
   await server.stop();
   console.log("consumed");

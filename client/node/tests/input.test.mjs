@@ -10,7 +10,7 @@ import { buyerKey, Client } from "sluice-client";
 const LARGEST = 2n ** 64n - 1n;
 /** @type {string[]} */
 const bodies = [];
-let members = `"status":"reserved","sequence":"${LARGEST}","deadline_ms":"7","new":[1.5]`;
+const members = `"status":"reserved","sequence":"${LARGEST}","deadline_ms":"7","new":[1.5]`;
 const server = createServer(async (request, response) => {
   bodies.push(await text(request));
   response.end(`{${members}}`);
@@ -28,14 +28,14 @@ test("a buyer key is the same in each language", () => {
 });
 
 test("a value that would change its meaning is not sent", async () => {
-  await assert.rejects(client.confirm("A-1", { version: NaN }), /version/);
-  await assert.rejects(client.reserve("shoe", 2 ** 53), /user/);
-  await assert.rejects(client.reserve("shoe", "ada", 1, { id: "" }), /id/);
+  await assert.rejects(client.cancel("A-1", { reason: NaN }), /reason/);
+  await assert.rejects(client.forgetUser(2 ** 53), /user/);
+  await assert.rejects(client.restock("shoe", 1, { id: "" }), /id/);
   await assert.rejects(client.cancel("\ud83d"), /id/);
   // @ts-expect-error: it would cancel the order "undefined".
   await assert.rejects(client.cancel(undefined), /id/);
-  // @ts-expect-error: it would confirm any version.
-  await assert.rejects(client.confirm("A-1", 2), /options/);
+  // @ts-expect-error: it would cancel without this reason.
+  await assert.rejects(client.cancel("A-1", 2), /options/);
   // @ts-expect-error: it would return all units.
   await assert.rejects(client.returnUnits("A-1", { items: null }), /items/);
   // @ts-expect-error: it would make all events dead letters.
@@ -46,24 +46,10 @@ test("a value that would change its meaning is not sent", async () => {
 });
 
 test("numbers of 64 bits stay exact, also in JSON", async () => {
-  const answer = await client.reserve("shoe", LARGEST);
+  const answer = await client.forgetUser(LARGEST);
   assert.equal(JSON.parse(bodies[0]).user, `${LARGEST}`);
   assert.deepEqual([answer.sequence, answer.deadlineMs], [LARGEST, 7]);
   assert.equal(JSON.parse(JSON.stringify(answer)).sequence, `${LARGEST}`);
-});
-
-test("a usual answer has the same form as one with a further field", async () => {
-  const calls = {
-    '"status":"reserved","deadline_ms":"7"': () => client.reserve("shoe", "ada", 1, { id: "A-1" }),
-    '"status":"confirmed"': () => client.confirm("A-1"),
-  };
-  for (const [start, call] of Object.entries(calls)) {
-    members = `${start},"sequence":"3","repeated":false`;
-    const usual = await call();
-    members += ',"later":1';
-    assert.deepEqual(await call(), { ...usual, later: 1 });
-    assert.equal(JSON.parse(JSON.stringify(usual)).sequence, "3");
-  }
 });
 
 test("a burst of calls that no batch can have waits for the connections that exist", async () => {

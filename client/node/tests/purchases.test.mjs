@@ -127,7 +127,7 @@ test("a consumer gets a bundle without its parts, and no transfer", async () => 
   assert.deepEqual(events.map((it) => `${it.kind} ${it.product} ${it.user}`), ["item_sold kit ada", "item_sold kit bob"]);
 });
 
-test("a crowd gets the units or a reason, and a late payment gets what is left", async () => {
+test("a crowd gets the units or a reason, and a late payment gets what is left", async (context) => {
   const one = await drop("cap", "limit = 1");
   const { units, limit, closesMs, needsTicket } = await expect("on_sale", shop.offer("cap"));
   assert.deepEqual([units, limit, closesMs, needsTicket], [2, 1, undefined, false]);
@@ -144,13 +144,16 @@ test("a crowd gets the units or a reason, and a late payment gets what is left",
   assert.deepEqual(results.filter((it) => it.kind !== "held"), Array(38).fill(alone));
   await awaitOffer("cap", "all_held");
   const [first, second] = results.filter((it) => it.kind === "held");
-  await client.confirm(second.order);
+  const other = await startSluice(context);
+  await other.client.putProduct("cap", 1);
+  const foreign = await expect("held", new Shop(other.client).hold("foreign", "ada", one));
+  await expect("sold", shop.settle(second.reference, "pi_0"));
   const [, refund, unknown] = await Promise.all([
     expect("sold", shop.settle(first.reference, "pi_1")),
     expect("refund", shop.settle(late.reference, "pi_2")),
-    expect("unknown", shop.settle(second.reference, "pi_3")),
+    expect("unknown", shop.settle(foreign.reference, "pi_3")),
   ]);
-  assert.deepEqual([refund.reason, unknown.reason], ["sold_out", "sold_without_id"]);
+  assert.deepEqual([refund.reason, unknown.reason], ["sold_out", "lost"]);
   await awaitOffer("cap", "sold_out");
 });
 

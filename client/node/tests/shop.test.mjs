@@ -5,28 +5,31 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 import { trace } from "@opentelemetry/api";
 import { NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
-import { Client, OutcomeUnknownError, UnavailableError } from "sluice-client";
+import { Client, OutcomeUnknownError, Shop, UnavailableError } from "sluice-client";
 import { startSluice } from "sluice-client/testing";
 
-/** @param {Pick<Client, "reserve" | "confirm">} client */
-async function checkout(client, user = "ada") {
-  const hold = await client.reserve("SNK-AIR-42", user);
-  return (hold.ok ? await client.confirm(hold.id) : hold).status;
+const PAIR = [{ product: "SNK-AIR-42", quantity: 1 }];
+let carts = 0;
+
+/** @param {Client} client */
+async function checkout(client, user = "ada", shop = new Shop(client)) {
+  const hold = await shop.hold(`cart-${carts++}`, user, PAIR);
+  return (hold.kind === "held" ? await shop.settle(hold.reference, "pi_1") : hold).kind;
 }
 
 test("a test has its own node", async (t) => {
   const { client } = await startSluice(t);
   await client.putProduct("SNK-AIR-42", 1);
-  assert.deepEqual([await checkout(client), await checkout(client)], ["confirmed", "insufficient"]);
+  assert.deepEqual([await checkout(client), await checkout(client)], ["sold", "refused"]);
   const listing = client.listProductReservations("SNK-AIR-42");
   assert.equal((await listing.toArray())[0].user, "ada");
   assert.equal(typeof listing.remembersFromMs, "number");
 });
 
 test("results are plain objects", async (t) => {
-  const client = new Client("http://127.0.0.1:1");
-  t.mock.method(client, "reserve", async () => ({ status: "sold_out", ok: false, id: "A-1" }));
-  assert.equal(await checkout(client), "sold_out");
+  const shop = new Shop("http://127.0.0.1:1");
+  t.mock.method(shop, "hold", async () => ({ kind: "paid", message: "This order is paid already." }));
+  assert.equal(await checkout(shop.client, "ada", shop), "paid");
 });
 
 test("each event has the trace of the span of its call", async (t) => {
@@ -49,22 +52,23 @@ test("each event has the trace of the span of its call", async (t) => {
 test("a signal ends its calls, and says which of them have left", async (t) => {
   const { client } = await startSluice(t);
   await client.putProduct("SNK-AIR-42", 100);
-  await client.reserve("SNK-AIR-42", "ada");
+  const shop = new Shop(client);
+  await shop.hold("first", "ada", PAIR);
   const stop = new AbortController();
   const { signal } = stop;
-  const calls = Array.from({ length: 30 }, () => client.reserve("SNK-AIR-42", "ada", 1, { signal }));
-  const other = client.reserve("SNK-AIR-42", "bob");
+  const calls = Array.from({ length: 30 }, (_, nth) => shop.hold(`A-${nth}`, "ada", PAIR, { signal }));
+  const other = shop.hold("B", "bob", PAIR);
   stop.abort();
   const errors = await Promise.all(calls.map((call) => call.catch((error) => error)));
-  assert.equal((await other).status, "reserved");
+  assert.equal((await other).kind, "held");
   // The first call was alone, and so has left at once.
   const [sent, ...kept] = errors;
   assert.ok(sent instanceof OutcomeUnknownError);
-  for (const error of kept) {
+  for (const [nth, error] of kept.entries()) {
     assert.ok(error instanceof UnavailableError);
-    assert.equal((await client.showReservation(error.id)).status, "unknown_reservation");
+    assert.equal((await shop.show(`A-${nth + 1}`)).kind, "empty_cart");
   }
-  await assert.rejects(client.confirm(sent.id, { signal }), UnavailableError);
+  await assert.rejects(shop.release("A-0", "ada", { signal }), UnavailableError);
 });
 
 test("an aborted poll closes its connection", async () => {
@@ -84,10 +88,10 @@ test("an aborted poll closes its connection", async () => {
 test("a blocked event loop is no failure of the node", async (t) => {
   const { client: staff, url } = await startSluice(t);
   await staff.putProduct("SNK-AIR-42", 100);
-  const client = new Client(url, { attemptTimeoutMs: 200, timeoutMs: 60_000 });
-  const calls = Array.from({ length: 50 }, () => client.reserve("SNK-AIR-42", "ada"));
+  const shop = new Shop(url, { attemptTimeoutMs: 200, timeoutMs: 60_000 });
+  const calls = Array.from({ length: 50 }, (_, nth) => shop.hold(`A-${nth}`, "ada", PAIR));
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
-  assert.ok((await Promise.all(calls)).every((hold) => hold.ok));
+  assert.ok((await Promise.all(calls)).every((hold) => hold.kind === "held"));
   assert.equal((await staff.showProduct("SNK-AIR-42"))?.held, 50n);
 });
 

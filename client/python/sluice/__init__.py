@@ -1,22 +1,20 @@
-"""The client of Sluice. Begin with `Shop`. `Client` has the calls of staff and the older ones.
+"""The client of Sluice. Begin with `Shop`. `Client` has the calls for stock, drops and support.
 
 A refusal is a result, and a call without a result raises a `SluiceError`.
 """
 
 from ._async import AsyncClient
 from ._async_shop import AsyncShop
-from ._errors import Aborted, Gap, OutcomeUnknown, Rejected, SluiceError, Unavailable
+from ._errors import Gap, OutcomeUnknown, Rejected, SluiceError, Unavailable
 from ._keys import buyer_key
 from ._listing import AsyncListing, Listing
 from ._plain import Client
 from ._request import Items
 from ._shop import Shop
 from ._types import (
-    Announcement,
     Answer,
     Availability,
     Ban,
-    Beacon,
     DealOffer,
     Draw,
     DropResults,
@@ -26,7 +24,6 @@ from ._types import (
     EventKind,
     FailedItem,
     Group,
-    KeyLimit,
     Line,
     LineTier,
     Order,
@@ -76,15 +73,12 @@ from .shop import (
 )
 
 __all__ = [
-    "Aborted",
-    "Announcement",
     "Answer",
     "AsyncClient",
     "AsyncListing",
     "AsyncShop",
     "Availability",
     "Ban",
-    "Beacon",
     "CartItem",
     "CartLost",
     "CartOffered",
@@ -107,7 +101,6 @@ __all__ = [
     "ItemSold",
     "Items",
     "Kept",
-    "KeyLimit",
     "Line",
     "LineTier",
     "Listing",

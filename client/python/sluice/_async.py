@@ -4,7 +4,7 @@ import asyncio
 import inspect
 import os
 import time
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine
 from operator import attrgetter
 from typing import Any, Self, cast
 
@@ -13,13 +13,11 @@ from ._calls import Calls
 from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
 from ._errors import SluiceError
-from ._goal_runner import reach_async
-from ._goals import Cart
+from ._goals import reach_async, return_once, set_stock
 from ._loop_lane import ConnectionPool, LoopLane
-from ._outcome import Call
+from ._outcome import Call, is_outcome
 from ._reply import Reply
 from ._request import Fields, Items, LaneName, Route
-from ._return_once import return_once
 from ._settings import Settings
 from ._steps import Attempt, Invoke, Sleep, Step, Steps, Turn
 from ._types import Answer, Event
@@ -70,7 +68,7 @@ class Connections(Cluster):
             if is_optional:
                 task.cancel()
         if self._tasks:
-            # One may be cancelling the hold of an interrupted call.
+            # One may be leaving the group of a cancelled consumer.
             _, late = await asyncio.wait(self._tasks, timeout=1)
             for task in late:
                 task.cancel()
@@ -119,38 +117,6 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
         consumer = Consumer(connections, group, handler, stop, on_gap, pass_restores)
         await connections.run(consumer.run(member))
 
-    async def hold_cart(
-        self,
-        cart: str,
-        user: str | int,
-        items: Items,
-        *,
-        ticket: str | None = None,
-        last: str | None = None,
-        revision: int | None = None,
-        hold_ms: int | None = None,
-        note: str | None = None,
-        keys: Iterable[str] | None = None,
-        timeout: float | None = None,
-    ) -> Answer:
-        """Like `Client.hold_cart`."""
-        wanted = Cart(cart, user, items, last, timeout)
-        terms = {"revision": revision, "hold_ms": hold_ms, "note": note, "keys": keys}
-        return await reach_async(self._goals.hold_cart(self, wanted, ticket, terms))
-
-    async def confirm_cart(
-        self,
-        cart: str,
-        user: str | int,
-        items: Items,
-        *,
-        keys: Iterable[str] | None = None,
-        last: str | None = None,
-        timeout: float | None = None,
-    ) -> Answer:
-        """Like `Client.confirm_cart`."""
-        return await reach_async(Cart(cart, user, items, last, timeout).confirm(self, keys))
-
     async def return_once(
         self, order: str, key: str, *, items: Items | None = None, write_off: bool = False
     ) -> Answer:
@@ -159,7 +125,7 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
 
     async def set_stock(self, product: str | int, stock: int) -> Answer:
         """Like `Client.set_stock`."""
-        return await reach_async(self._goals.set_stock(self, product, stock))
+        return await reach_async(set_stock(self, product, stock))
 
     async def close(self) -> None:
         """Like `Client.close`, for the running event loop."""
@@ -196,9 +162,7 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
             if call.must_wait:
                 await connections.run(call.wait_for_turn())
             result = await connections.lanes[route.lane].send(call)
-            reply = (
-                result if call.is_outcome(result) else await connections.run(call.finish(result))
-            )
+            reply = result if is_outcome(result) else await connections.run(call.finish(result))
             return part_of(reply)
         except SluiceError:
             raise

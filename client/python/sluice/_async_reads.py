@@ -18,7 +18,6 @@ from ._types import (
     EventBatch,
     EventKind,
     Group,
-    KeyLimit,
     Line,
     Order,
     Product,
@@ -279,17 +278,6 @@ class AsyncReads(ABC):
         reply = await self._read(routes.APPLY_DROP, fields, timeout, traceparent)
         return reply.record(DropPlan)
 
-    def list_sales(
-        self,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> AsyncListing[Sale]:
-        """List all sales."""
-        fields: Fields = {}
-        read = partial(self._read, routes.LIST_SALES, fields, timeout, traceparent)
-        return AsyncListing(Sale, "sales", "", fields, read)
-
     async def show_sale(
         self,
         sale: str,
@@ -306,42 +294,6 @@ class AsyncReads(ABC):
         }
         reply = await self._read(routes.SHOW_SALE, fields, timeout, traceparent)
         return reply.record_or_none(Sale)
-
-    def list_key_limits(
-        self,
-        sale: str,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> AsyncListing[KeyLimit]:
-        """Read the limits of a sale for buyer keys.
-
-        :param sale: The name of the sale.
-        """
-        fields: Fields = {
-            "sale": sale,
-        }
-        read = partial(self._read, routes.LIST_KEY_LIMITS, fields, timeout, traceparent)
-        return AsyncListing(KeyLimit, "key_limits", "", fields, read)
-
-    def list_sale_products(
-        self,
-        sale: str,
-        *,
-        page_size: int | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> AsyncListing[Product]:
-        """List the products of a sale.
-
-        :param sale: The name of the sale.
-        :param page_size: How many entries one request fetches.
-        """
-        fields: Fields = {
-            "sale": sale, "limit": page_size,
-        }
-        read = partial(self._read, routes.LIST_SALE_PRODUCTS, fields, timeout, traceparent)
-        return AsyncListing(Product, "products", "from", fields, read)
 
     def list_bans(
         self,

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 
 from . import _routes as routes
 from ._request import Fields, Items, Route
-from ._types import Announcement, EventKind, Rate
+from ._types import EventKind
 
 
 class Calls[Result](ABC):
@@ -19,39 +19,6 @@ class Calls[Result](ABC):
     def _call(
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
     ) -> Result: ...
-
-    def reserve(
-        self,
-        product: str | int,
-        user: str | int,
-        quantity: int = 1,
-        *,
-        id: str | None = None,
-        ticket: str | None = None,
-        hold_ms: int | None = None,
-        note: str | None = None,
-        note_base64: str | None = None,
-        keys: Iterable[str] | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Hold units of a product for a user.
-
-        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
-        :param user: The number of the user, or a name of up to 128 bytes.
-        :param quantity: A number of units.
-        :param id: Your own id. Default: a new one.
-        :param ticket: An admission ticket.
-        :param hold_ms: How long the hold lasts. Default: the hold time of the product.
-        :param note: Up to 256 bytes that each event of the reservation has.
-        :param note_base64: The note in base64, instead of `note`.
-        :param keys: Hashes of a card or an address, with one of each kind.
-        """
-        fields: Fields = {
-            "product": product, "user": user, "quantity": quantity, "id": id, "ticket": ticket,
-            "hold_ms": hold_ms, "note": note, "note_base64": note_base64, "keys": keys,
-        }
-        return self._call(routes.RESERVE, fields, timeout, traceparent)
 
     def extend(
         self,
@@ -71,27 +38,6 @@ class Calls[Result](ABC):
         }
         return self._call(routes.EXTEND, fields, timeout, traceparent)
 
-    def confirm(
-        self,
-        id: str,
-        *,
-        version: int | None = None,
-        keys: Iterable[str] | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Sell the units of a reservation.
-
-        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
-        :param version: The version that was paid. If the order has another one, nothing is sold.
-        Default: any.
-        :param keys: Hashes of a card or an address, with one of each kind.
-        """
-        fields: Fields = {
-            "id": id, "version": version, "keys": keys,
-        }
-        return self._call(routes.CONFIRM, fields, timeout, traceparent)
-
     def cancel(
         self,
         id: str,
@@ -110,23 +56,6 @@ class Calls[Result](ABC):
         }
         return self._call(routes.CANCEL, fields, timeout, traceparent)
 
-    def resolve(
-        self,
-        id: str,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Return the outcome of an id, or block an id that has none.
-
-        :param id: The id of a reservation or of a stock change: a UUID, or a text of up to 128
-        bytes.
-        """
-        fields: Fields = {
-            "id": id,
-        }
-        return self._call(routes.RESOLVE, fields, timeout, traceparent)
-
     def show_reservation(
         self,
         id: str,
@@ -143,73 +72,6 @@ class Calls[Result](ABC):
             "id": id,
         }
         return self._call(routes.SHOW_RESERVATION, fields, timeout, traceparent)
-
-    def basket(
-        self,
-        user: str | int,
-        items: Items,
-        *,
-        id: str | None = None,
-        ticket: str | None = None,
-        hold_ms: int | None = None,
-        note: str | None = None,
-        note_base64: str | None = None,
-        keys: Iterable[str] | None = None,
-        confirm: bool | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Hold all items of a basket, or none.
-
-        :param user: The number of the user, or a name of up to 128 bytes.
-        :param items: All items of the order. Items of one product count together.
-        :param id: Your own id. Default: a new one.
-        :param ticket: An admission ticket.
-        :param hold_ms: How long the hold lasts. Default: the shortest hold time of the products.
-        :param note: Up to 256 bytes that each event of the reservation has.
-        :param note_base64: The note in base64, instead of `note`.
-        :param keys: Hashes of a card or an address, with one of each kind.
-        :param confirm: Whether the units are sold at once.
-        """
-        fields: Fields = {
-            "user": user, "items": items, "id": id, "ticket": ticket, "hold_ms": hold_ms,
-            "note": note, "note_base64": note_base64, "keys": keys, "confirm": confirm,
-        }
-        return self._call(routes.BASKET, fields, timeout, traceparent)
-
-    def change(
-        self,
-        id: str,
-        user: str | int,
-        items: Items,
-        version: int,
-        *,
-        ticket: str | None = None,
-        note: str | None = None,
-        note_base64: str | None = None,
-        keys: Iterable[str] | None = None,
-        confirm: bool | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Replace the items of a hold.
-
-        :param id: The id of the order: a UUID of version 7, or a text such as an order number.
-        :param user: The number of the user, or a name of up to 128 bytes.
-        :param items: All items of the order. Items of one product count together.
-        :param version: Higher than that of each earlier change, also a refused one. A new basket
-        has version 1.
-        :param ticket: An admission ticket.
-        :param note: Up to 256 bytes that each event of the reservation has.
-        :param note_base64: The note in base64, instead of `note`.
-        :param keys: Hashes of a card or an address, with one of each kind.
-        :param confirm: Whether the units are sold at once.
-        """
-        fields: Fields = {
-            "id": id, "user": user, "items": items, "version": version, "ticket": ticket,
-            "note": note, "note_base64": note_base64, "keys": keys, "confirm": confirm,
-        }
-        return self._call(routes.CHANGE, fields, timeout, traceparent)
 
     def return_units(
         self,
@@ -237,26 +99,6 @@ class Calls[Result](ABC):
             "keep_limit": keep_limit,
         }
         return self._call(routes.RETURN_UNITS, fields, timeout, traceparent)
-
-    def move_hold(
-        self,
-        id: str,
-        user: str | int,
-        to: str,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Give a hold to another user.
-
-        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
-        :param user: The present owner, such as the session of a guest.
-        :param to: The new owner.
-        """
-        fields: Fields = {
-            "id": id, "user": user, "to": to,
-        }
-        return self._call(routes.MOVE_HOLD, fields, timeout, traceparent)
 
     def exchange(
         self,
@@ -691,33 +533,6 @@ class Calls[Result](ABC):
         }
         return self._call(routes.CALL_OFF_DROP, fields, timeout, traceparent)
 
-    def put_sale(
-        self,
-        sale: str,
-        *,
-        opens_ms: int | None = None,
-        closes_ms: int | None = None,
-        requires_ticket: bool | None = None,
-        user_rate: Rate | None = None,
-        sale_rate: Rate | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Create a sale, or change its settings.
-
-        :param sale: The name of the sale.
-        :param opens_ms: When selling starts.
-        :param closes_ms: When selling ends. 0 = never.
-        :param requires_ticket: Whether each reservation needs a ticket.
-        :param user_rate: The limit for each user. All 0 = no limit.
-        :param sale_rate: The limit for all users. All 0 = no limit.
-        """
-        fields: Fields = {
-            "sale": sale, "opens_ms": opens_ms, "closes_ms": closes_ms,
-            "requires_ticket": requires_ticket, "user_rate": user_rate, "sale_rate": sale_rate,
-        }
-        return self._call(routes.PUT_SALE, fields, timeout, traceparent)
-
     def remove_sale(
         self,
         sale: str,
@@ -733,130 +548,6 @@ class Calls[Result](ABC):
             "sale": sale,
         }
         return self._call(routes.REMOVE_SALE, fields, timeout, traceparent)
-
-    def set_sale_limit(
-        self,
-        sale: str,
-        per_user_limit: int,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Limit the units of each user over all products of a sale.
-
-        :param sale: The name of the sale.
-        :param per_user_limit: The most units that one user may have of all products of the sale. 0
-        = no limit.
-        """
-        fields: Fields = {
-            "sale": sale, "per_user_limit": per_user_limit,
-        }
-        return self._call(routes.SET_SALE_LIMIT, fields, timeout, traceparent)
-
-    def set_key_limit(
-        self,
-        sale: str,
-        kind: str,
-        limit: int,
-        *,
-        required: bool | None = None,
-        keep_count: bool | None = None,
-        renews: str | None = None,
-        time_zone: str | None = None,
-        secret_id: str | None = None,
-        renews_at: str | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Limit the units of each card or address in a sale, or let a limit renew.
-
-        :param sale: The name of the sale.
-        :param kind: The kind of key, such as `card`, or `user` for a limit of each account that
-        renews.
-        :param limit: The most units of the sale for each key. 0 removes the limit.
-        :param required: Whether an order needs such a key before it is sold.
-        :param keep_count: Whether the units of a forgotten customer go on counting for their key.
-        :param renews: When the limit starts afresh: each `day`, each `week`, or after a duration
-        such as `6h`.
-        :param time_zone: The zone in which its days begin, such as `Europe/Berlin`.
-        :param secret_id: The cluster accepts only keys of the secret with this id from now on.
-        :param renews_at: When its days or weeks begin, such as `06:00` or `Fri 06:00`. Default:
-        midnight, Monday.
-        """
-        fields: Fields = {
-            "sale": sale, "kind": kind, "limit": limit, "required": required,
-            "keep_count": keep_count, "renews": renews, "time_zone": time_zone,
-            "secret_id": secret_id, "renews_at": renews_at,
-        }
-        return self._call(routes.SET_KEY_LIMIT, fields, timeout, traceparent)
-
-    def open_sale(
-        self,
-        sale: str,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Open a sale now.
-
-        :param sale: The name of the sale.
-        """
-        fields: Fields = {
-            "sale": sale,
-        }
-        return self._call(routes.OPEN_SALE, fields, timeout, traceparent)
-
-    def close_sale(
-        self,
-        sale: str,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Close a sale now.
-
-        :param sale: The name of the sale.
-        """
-        fields: Fields = {
-            "sale": sale,
-        }
-        return self._call(routes.CLOSE_SALE, fields, timeout, traceparent)
-
-    def add_sale_product(
-        self,
-        sale: str,
-        product: str | int,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Add a product to a sale.
-
-        :param sale: The name of the sale.
-        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
-        """
-        fields: Fields = {
-            "sale": sale, "product": product,
-        }
-        return self._call(routes.ADD_SALE_PRODUCT, fields, timeout, traceparent)
-
-    def remove_sale_product(
-        self,
-        sale: str,
-        product: str | int,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Remove a product from a sale.
-
-        :param sale: The name of the sale.
-        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
-        """
-        fields: Fields = {
-            "sale": sale, "product": product,
-        }
-        return self._call(routes.REMOVE_SALE_PRODUCT, fields, timeout, traceparent)
 
     def add_sale_key(
         self,
@@ -1083,50 +774,6 @@ class Calls[Result](ABC):
             "sale": sale, "user": user, "place": place,
         }
         return self._call(routes.LEAVE, fields, timeout, traceparent)
-
-    def put_line(
-        self,
-        sale: str,
-        *,
-        rate_per_minute: int | None = None,
-        wave_ms: int | None = None,
-        ticket_ms: int | None = None,
-        announcement: Announcement | None = None,
-        absence_ms: int | None = None,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Give a sale a line, or change the settings of its line.
-
-        :param sale: The name of the sale.
-        :param rate_per_minute: The most users who get a ticket in a minute.
-        :param wave_ms: The time in which called users must claim their tickets.
-        :param ticket_ms: The time in which a user must use a ticket.
-        :param announcement: When and how the order is drawn. It replaces the whole earlier
-        announcement.
-        :param absence_ms: The time for which an absent user keeps the place.
-        """
-        fields: Fields = {
-            "sale": sale, "rate_per_minute": rate_per_minute, "wave_ms": wave_ms,
-            "ticket_ms": ticket_ms, "announcement": announcement, "absence_ms": absence_ms,
-        }
-        return self._call(routes.PUT_LINE, fields, timeout, traceparent)
-
-    def remove_line(
-        self,
-        sale: str,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Remove a line with its places and tickets.
-
-        :param sale: The name of the sale.
-        """
-        fields: Fields = {
-            "sale": sale,
-        }
-        return self._call(routes.REMOVE_LINE, fields, timeout, traceparent)
 
     def put_beacon_value(
         self,

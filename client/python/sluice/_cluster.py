@@ -44,7 +44,7 @@ class Cluster(ABC):
 
     def __init__(self, settings: Settings[Any]) -> None:
         self.ids, self.tls = settings._ids, settings._tls
-        self.timeout, self.resolve_timeout = settings._timeout, settings._resolve_timeout
+        self.timeout = settings._timeout
         self.calls_max = settings._calls_max
         first = RANDOM.randrange(len(settings._nodes))
         search = LeaderSearch(self._probe_others)
@@ -92,7 +92,7 @@ class Cluster(ABC):
             in_doubt |= result.was_sent and not request.route.is_read
             if result.is_local:
                 break
-            cause = request.cause = result.cause
+            cause = result.cause
             refusals = refusals + 1 if result.is_refusal else 0
             if refusals == len(self.nodes.all):
                 raise (unknown if in_doubt else unavailable)(request, cause)

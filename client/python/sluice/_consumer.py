@@ -13,7 +13,7 @@ from ._record import Json
 from ._reply import Reply
 from ._request import Request, Route
 from ._routes import ACK, LEAVE_GROUP, NAK, POLL
-from ._steps import Invoke, Sleep, Steps
+from ._steps import Invoke, Sleep, Steps, Turn, Waiter
 from ._types import Event
 
 LOG = logging.getLogger("sluice")
@@ -41,23 +41,32 @@ class Consumer:
     on_gap: Callable[[int, int], object] | None
     passes_restores: bool
     _batch: Batch | None = None
+    # Done when the last heartbeat is no longer in flight.
+    _heartbeat: Waiter | None = None
     _has_ended: bool = False
 
     def run(self, member: int | None) -> Steps[None]:
+        """No request follows its end, unless an interrupt or a cancellation has caused this."""
         member = RANDOM.randrange(1, 2**53) if member is None else member
-        leave = self.cluster.once(self._request(LEAVE_GROUP, member=member))
+        leave = self._leave(self._request(LEAVE_GROUP, member=member))
         self.cluster.spawn(self._keep_session())
         try:
-            yield from self._poll(self._request(POLL, member=member, wait_ms=1000))
+            try:
+                yield from self._poll(self._request(POLL, member=member, wait_ms=1000))
+            finally:
+                self._batch, self._has_ended = None, True
         except GeneratorExit:
             self.cluster.spawn(leave)
             raise
         except Exception:
             yield from leave
             raise
-        finally:
-            self._has_ended = True
         yield from leave
+
+    def _leave(self, request: Request) -> Steps[None]:
+        if self._heartbeat is not None:
+            yield Turn(self._heartbeat, time.monotonic() + self.cluster.nodes.attempt_timeout)
+        yield from self.cluster.once(request)
 
     def _request(self, route: Route, **fields: object) -> Request:
         return Request(route, {"group": self.group, **fields})
@@ -106,11 +115,14 @@ class Consumer:
         """Acknowledges the progress of a slow handler. A silent member would lose its events."""
         while not self._has_ended:
             yield Sleep(0.5)
+            # This comes before the read of the batch. So `_leave` waits for each one that is sent.
+            heartbeat = self._heartbeat = self.cluster.new_waiter()
             if batch := self._batch:
                 ack = self._request(ACK, receipt=batch.receipt, upto=batch.handled_upto)
                 answer = yield from self.cluster.once(ack)
                 if answer is not None and answer.status == "not_member":
                     batch.is_open = False
+            heartbeat.set_result(None)
 
     def _insist(self, request: Request) -> Steps[Reply | None]:
         """Sends a request until it has a reply, or until the loop stops."""

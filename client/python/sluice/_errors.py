@@ -4,7 +4,7 @@ from ._types import Answer
 
 
 class SluiceError(Exception):
-    """A call has no outcome. `id` is that of its reservation or return, or empty."""
+    """A call has no outcome. `id` is that of its order, return or change of stock, or empty."""
 
     def __init__(self, message: str, id: str = "") -> None:
         super().__init__(message, id)
@@ -18,12 +18,8 @@ class Unavailable(SluiceError):
     """This call has done nothing. Try again later."""
 
 
-class Aborted(Unavailable):
-    """The client has given up. The id has no units and can never take any, so use a new one."""
-
-
 class OutcomeUnknown(SluiceError):
-    """The call may have been executed. Repeat it with `id`, or cancel `id`."""
+    """The call may have been executed. Repeat it, with `id` if it takes one."""
 
 
 class Rejected(SluiceError):

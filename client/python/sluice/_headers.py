@@ -34,7 +34,6 @@ def common_headers(token: str | None, extra: Mapping[str, str]) -> dict[str, str
         if not isinstance(value, str) or not re.fullmatch("[ -~]+", value.strip()):
             raise ValueError(f"the header {name} needs a text of printable ASCII characters")
         headers[name.lower()] = value.strip()
-    # Without these two, a node takes the client for a package of release eeea3107.
     headers["user-agent"] = f"{headers.get('user-agent', '')} {USER_AGENT}".lstrip()
     headers.setdefault("accept", "*/*")
     headers["sluice-protocol"] = PROTOCOL

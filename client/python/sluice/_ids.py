@@ -1,6 +1,5 @@
 """The ids that the caller does not choose."""
 
-import base64
 import os
 import time
 
@@ -22,13 +21,3 @@ class Ids:
 
     def set_time(self, server_ms: int) -> None:
         self._server_ms_at_zero = server_ms - time.monotonic_ns() // 10**6
-
-
-def id_of_ticket(ticket: object) -> str | None:
-    """The only id that a single-use ticket allows. The server judges a malformed ticket."""
-    try:
-        signed = base64.urlsafe_b64decode(f"{ticket}==")
-    except ValueError:
-        return None
-    is_single_use = len(signed) == 112 and signed[0] == 1 and any(signed[64:80])
-    return signed[64:80][::-1].hex() if is_single_use else None

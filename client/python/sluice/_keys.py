@@ -1,4 +1,4 @@
-"""Buyer keys: hashes of a card or an address, by which a sale can limit units."""
+"""Buyer keys: hashes of a card or an address, by which a drop can limit units."""
 
 import hmac
 import re
@@ -9,9 +9,9 @@ _SECRET_BYTES_MIN = 16
 def buyer_key(secret: str | bytes, kind: str, value: str) -> str:
     """Hashes a value with the shop's secret, which Sluice never gets.
 
-    Pass the result in `keys` of a reserve, a basket or a confirm. Bans and lookups take it in the
-    place of a user. `value` is the fingerprint from your payment provider, or an address that you
-    have normalised. It is never a card number.
+    Pass the result in `keys` of a hold or a settle. Bans and lookups take it in the place of a
+    user. `value` is the fingerprint from your payment provider, or an address that you have
+    normalised. It is never a card number.
     """
     key = secret.encode() if isinstance(secret, str) else secret
     if len(key) < _SECRET_BYTES_MIN:

@@ -153,32 +153,25 @@ class Lane:
         self.flights.add(flight := Flight(self.nodes, index, attempts, calls))
         return flight
 
-    def results_of(self, flight: Flight, end: Response | Failure) -> list[Reply | Failure] | None:
-        """Returns `None` if the attempts must be sent again, in an older form."""
+    def results_of(self, flight: Flight, end: Response | Failure) -> list[Reply | Failure]:
         requests = [attempt.request for attempt in flight.attempts]
-        results: list[Reply | Failure] | None
+        results: list[Reply | Failure]
         if isinstance(end, Failure):
             results = [end] * len(requests)
-        elif (results := flight.node.decode(end, requests, flight.is_batch)) is None:
-            return None
-        elif Reply in map(type, results):
-            self.nodes.note_answer(requests[0].route, flight.index, end.leader)
+        else:
+            results = flight.node.decode(end, requests, flight.is_batch)
+            if Reply in map(type, results):
+                self.nodes.note_answer(requests[0].route, flight.index, end.leader)
         for position, result in enumerate(results):
             if isinstance(result, Failure) and not result.is_local:
                 self.nodes.move_from(flight.index)
                 results[position] = replace(result, cause=f"{flight.node.url}: {result.cause}")
         return results
 
-    def land(self, flight: Flight, results: list[Reply | Failure] | None) -> None:
+    def land(self, flight: Flight, results: list[Reply | Failure]) -> None:
         self.flights.discard(flight)
-        if results is not None:
-            for attempt, result in zip(flight.attempts, results):
-                self.finish(attempt, result)
-            return
-        for attempt in reversed(flight.attempts):
-            attempt.has_left_queue = attempt.is_sent = False
-            self._later_attempts.appendleft(attempt)
-        self.queued += len(flight.attempts)
+        for attempt, result in zip(flight.attempts, results):
+            self.finish(attempt, result)
 
     def finish(self, attempt: Attempt, result: Reply | Failure) -> None:
         if not attempt.waiter.done():

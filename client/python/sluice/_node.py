@@ -16,8 +16,8 @@ from ._request import Request, escape
 from ._short_calls import ShortCall
 from .shop import Held
 
-# After this many seconds, a node that has refused a form of request may have been upgraded.
-UPGRADE_SECONDS = 60
+# After this many seconds, an address that has refused a batch gets one again.
+BATCH_PAUSE_SECONDS = 60
 # With these codes, a node refuses all calls of a batch, and not the batch.
 REFUSALS_OF_CALLS = ("unauthenticated", "forbidden")
 DECODER = json.JSONDecoder()
@@ -42,8 +42,6 @@ class Node:
         self._head = " HTTP/1.1\r\n" + "".join(lines)
         self._batch_head = f"POST {self._prefix}/v1/batch{self._head}Sluice-Lane: "
         self._batches_from = 0.0
-        # Until then, the node counts as one that reads no text of the path from the query.
-        self._older_until = 0.0
 
     def takes_batches(self) -> bool:
         return not self._batches_from or self._batches_from <= time.monotonic()
@@ -61,47 +59,34 @@ class Node:
             headers = f'Idempotency-Key: %"{key}"\r\n'
         if request.trace:
             headers += f"traceparent: {request.trace}\r\n"
+        # The body is ASCII.
         body = "" if method in ("GET", "DELETE") else f"{{{request.body[1:]}}}"
-        target = request.path
-        if request.fragile:
-            target = request.target(is_for_older_node=time.monotonic() < self._older_until)
-        return self.encode(method, target, headers, body)
+        if body:
+            headers += f"{BODY_HEADERS}{len(body)}\r\n"
+        return f"{method} {self._prefix}{request.path}{self._head}{headers}\r\n{body}".encode()
 
     def encode_batch(self, requests: Sequence[Request], calls: list[str]) -> bytes:
-        """With the lane, a load balancer can spare confirms from its rate limit."""
+        """With the lane, a load balancer can spare payments from its rate limit."""
         body = f'{{"calls":[{",".join(calls)}]}}'
         headers = f"{requests[0].route.lane}\r\n{attempt_headers(requests)}{BODY_HEADERS}"
         return f"{self._batch_head}{headers}{len(body)}\r\n\r\n{body}".encode()
 
     def decode(
         self, response: Response, requests: list[Request], is_batch: bool
-    ) -> list[Reply | Failure] | None:
-        """Returns `None` if the node lacks this form of request, and so has done nothing."""
+    ) -> list[Reply | Failure]:
         document = _parse(response.body)
         code = response.code
         fields = document if isinstance(document, dict) else {}
         if not is_batch:
             [request] = requests
-            fragile = request.alone().fragile if code == 400 else ()
-            if fragile and fields.get("field") in [f"path_{it}" for it, _ in fragile]:
-                self._older_until = time.monotonic() + UPGRADE_SECONDS
-                return None
             return [decode(code, document, request) or failure_of_response(response)]
         if code == 200:
             return _results_of(fields.get("answers"), requests, response)
         problem = fields.get("code") if type(fields.get("status")) is int else None
         if 400 <= code < 500 and code != 429 and problem not in REFUSALS_OF_CALLS:
-            self._batches_from = time.monotonic() + UPGRADE_SECONDS
-            if problem == "invalid":
-                return None
+            self._batches_from = time.monotonic() + BATCH_PAUSE_SECONDS
             return [Failure(f"a proxy has answered a batch with HTTP {code}")] * len(requests)
         return [decode(code, document, it) or failure_of_response(response) for it in requests]
-
-    def encode(self, method: str, path: str, headers: str, body: str) -> bytes:
-        # The body is ASCII.
-        if body:
-            headers += f"{BODY_HEADERS}{len(body)}\r\n"
-        return f"{method} {self._prefix}{path}{self._head}{headers}\r\n{body}".encode()
 
 
 def read_only_answer(body: bytes | bytearray, request: Request) -> Reply | Failure | None:

@@ -5,21 +5,18 @@ import os
 import socket
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, Self, cast
 
 from ._calls import Calls
 from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
 from ._errors import SluiceError
-from ._goal_runner import reach
-from ._goals import Cart
-from ._outcome import Call
+from ._goals import reach, return_once, set_stock
+from ._outcome import Call, is_outcome
 from ._reads import Reads
 from ._reply import Reply
 from ._request import Fields, Items, LaneName, Route
-from ._return_once import return_once
-from ._routes import CONFIRM, RESERVE
 from ._settings import Settings
 from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
 from ._shortcut import Shortcut
@@ -38,7 +35,7 @@ class Sockets(Cluster):
         self.lanes = {name: ThreadLane(self.nodes, name, self._pool) for name in LANE_NAMES}
         self.shortcuts = {
             route: Shortcut(self, route, self.lanes[route.lane], self.run)
-            for route in (RESERVE, CONFIRM, HOLD_PURCHASE, SETTLE_PURCHASE)
+            for route in (HOLD_PURCHASE, SETTLE_PURCHASE)
         }
 
     def make(self, call: Call) -> Reply:
@@ -46,7 +43,7 @@ class Sockets(Cluster):
             if call.must_wait:
                 self.run(call.wait_for_turn())
             result = self.lanes[call.request.route.lane].send(call)
-            return result if call.is_outcome(result) else self.run(call.finish(result))
+            return result if is_outcome(result) else self.run(call.finish(result))
         except SluiceError:
             raise
         except BaseException:
@@ -70,7 +67,13 @@ class Sockets(Cluster):
         try:
             step = next(steps)
             while True:
-                step = steps.send(self._execute(step))
+                try:
+                    result = self._execute(step)
+                # The steps clean up on this thread, before the caller gets the error.
+                except Exception as error:  # noqa: BLE001
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
         except StopIteration as end:
             return cast(T, end.value)
         finally:
@@ -133,57 +136,6 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         sockets = self._sockets()
         sockets.run(Consumer(sockets, group, handler, stop, on_gap, pass_restores).run(member))
 
-    def hold_cart(
-        self,
-        cart: str,
-        user: str | int,
-        items: Items,
-        *,
-        ticket: str | None = None,
-        last: str | None = None,
-        revision: int | None = None,
-        hold_ms: int | None = None,
-        note: str | None = None,
-        keys: Iterable[str] | None = None,
-        timeout: float | None = None,
-    ) -> Answer:
-        """Makes the hold of a cart equal to these items, and gives it to this user.
-
-        Repeat it as often as you like: the hold may be new, changed, expired or from another tab.
-        Confirm the `id` and the `version` of the answer. A refusal leaves an earlier hold as it
-        was. `confirmed` means that the cart is sold, and is `ok` if it had these items. `changed`
-        means that a newer call has arrived first.
-
-        :param cart: Names the cart in all its requests, and no other cart ever.
-        :param items: Without any, the hold is cancelled.
-        :param ticket: The ticket from a door. It may still name the visitor.
-        :param last: The id of the cart's last hold, if an older release may have made it.
-        :param revision: A number from 1 that you raise with each edit. Default: the clock decides.
-        :param hold_ms: How long a new hold lasts. Default: the shortest hold time of the products.
-        :param note: Up to 256 bytes that each event of the hold has.
-        :param keys: Hashes of a card or an address, with one of each kind.
-        :param timeout: The seconds for each request, instead of those of the client.
-        """
-        wanted = Cart(cart, user, items, last, timeout)
-        terms = {"revision": revision, "hold_ms": hold_ms, "note": note, "keys": keys}
-        return reach(self._goals.hold_cart(self, wanted, ticket, terms))
-
-    def confirm_cart(
-        self,
-        cart: str,
-        user: str | int,
-        items: Items,
-        *,
-        keys: Iterable[str] | None = None,
-        last: str | None = None,
-        timeout: float | None = None,
-    ) -> Answer:
-        """Sells the hold of a cart, if it has this user and exactly these items.
-
-        Otherwise the answer is `changed`, or `unknown_reservation` if the hold is long gone.
-        """
-        return reach(Cart(cart, user, items, last, timeout).confirm(self, keys))
-
     def return_once(
         self, order: str, key: str, *, items: Items | None = None, write_off: bool = False
     ) -> Answer:
@@ -195,7 +147,7 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
 
         It never touches a hold or a sale. If these need more, the answer is `insufficient`.
         """
-        return reach(self._goals.set_stock(self, product, stock))
+        return reach(set_stock(self, product, stock))
 
     def close(self) -> None:
         """Closes the connections, and ends the consumer loops. A later call connects again."""
@@ -211,12 +163,7 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
     def _call(
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
     ) -> Answer:
-        sockets = self._sockets()
-        trace = traceparent or self._trace()
-        shortcut = sockets.shortcuts.get(route) if timeout is None and not trace else None
-        if shortcut is not None and (answer := shortcut.call(fields)) is not None:
-            return answer
-        return sockets.make(Call(sockets, route, fields, timeout, trace)).answer
+        return self._read(route, fields, timeout, traceparent).answer
 
     def _read(
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
@@ -227,7 +174,7 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
     def _short_call(self, route: Route, fields: Fields, timeout: float | None) -> Reply:
         sockets = self._sockets()
         trace = self._trace()
-        reply = sockets.shortcuts[route].short_call(fields, trace) if timeout is None else None
+        reply = sockets.shortcuts[route].call(fields, trace) if timeout is None else None
         return reply or sockets.make(Call(sockets, route, fields, timeout, trace))
 
     def _sockets(self) -> Sockets:

@@ -33,12 +33,6 @@ class Layout:
         }
         self._converters = {name: _converter(it) for name, it in get_type_hints(record).items()}
 
-    def create(self, values: Json) -> Any:
-        """The values have their types already, and include the required ones."""
-        record: object = object.__new__(self._record)
-        object.__setattr__(record, "__dict__", self._defaults | values)
-        return record
-
     def read(self, document: Json, changes: Json) -> Any:
         values, converters = self._defaults.copy(), self._converters
         for name, value in document.items():

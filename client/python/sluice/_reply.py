@@ -1,6 +1,6 @@
 """How an attempt ends, and what a document of the server means."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from . import _routes as routes
@@ -21,8 +21,6 @@ SHOP_ROUTES = {
     routes.SHOW_CART,
     routes.RETURN_PURCHASE,
 }
-# An older node lacks these.
-LATER_ROUTES = {routes.HOLD_CART, routes.CONFIRM_CART, routes.SET_STOCK, *SHOP_ROUTES}
 
 
 @dataclass(frozen=True)
@@ -60,18 +58,11 @@ class Reply:
             self._answer = ANSWERS.read(fields, {"status": self.status, "ok": ok, "id": id})
         return self._answer
 
-    @answer.setter
-    def answer(self, answer: Answer) -> None:
-        self._answer = answer
-        self.status = answer.status
-
     def refuses_tag(self) -> bool:
-        """Whether a hold has done nothing because of its tag: the cart has another, or none."""
+        """Whether a hold has done nothing because its cart has another tag."""
         if self.code == 200 or type(self.request) is not ShortCall or self.request.tag is None:
             return False
-        if self.status == "changed":
-            return type(self.document.get("tag")) is str
-        return self.status == "invalid" and self.document.get("field") == "tag"
+        return self.status == "changed" and type(self.document.get("tag")) is str
 
     def record[R: Record](self, kind: type[R]) -> R:
         if not self.answer.ok:
@@ -97,17 +88,6 @@ def decode(code: int, document: Any, request: Request) -> Reply | Failure | None
         answer = reply.answer
     except (ValueError, KeyError, TypeError, AttributeError):
         return None
-    if request.route in LATER_ROUTES and _lacks_route(code, answer):
-        detail = "a node runs a release without this request: upgrade all nodes"
-        if request.route in SHOP_ROUTES:
-            detail += " to version 0.1.2 or later"
-        reply.answer = replace(answer, status="needs_upgrade", detail=detail)
     if code >= 500:
         return Failure(f"{status}: {answer.detail}", retry_after_ms=answer.retry_after_ms or 0)
     return reply
-
-
-def _lacks_route(code: int, answer: Answer) -> bool:
-    is_unknown = code in (404, 405) or answer.field in ("call", "one_purchase")
-    lacks_short_calls = answer.detail == "a call must be a JSON object"
-    return answer.status == "invalid" and (is_unknown or lacks_short_calls)

@@ -1,6 +1,5 @@
 """Turns the arguments of a call into a request of the HTTP port."""
 
-import dataclasses
 import json
 import re
 from collections.abc import Iterable, Mapping
@@ -16,7 +15,8 @@ Items = Mapping[str, int] | Mapping[int, int] | Iterable[tuple[str | int, int]]
 Fields = dict[str, Any]
 LaneName = Literal["take", "settle", "ask", "alone", "wait", "probe"]
 PLAIN = re.compile("[a-zA-Z0-9._-]*")
-# Many proxies decode and normalise a path. That changes none of these texts.
+# Many proxies decode and normalise a path. That changes none of these texts, and any other goes
+# into the query.
 SAFE_SEGMENT = re.compile(r"(?!\.\.?\Z)[a-zA-Z0-9._:@-]+")
 
 
@@ -53,22 +53,16 @@ class Route:
 class Request:
     """What each attempt of a call sends. A value that cannot be sent raises an error here."""
 
-    __slots__ = (
-        "body", "cause", "fragile", "id", "in_path", "path", "route", "trace", "wait", "was_sent"
-    )
+    __slots__ = ("body", "id", "in_path", "path", "route", "trace", "wait", "was_sent")
 
     def __init__(self, route: Route, fields: Fields, trace: str = "") -> None:
         self.route = route
         self.trace = trace
         self.path = route.path
-        # The fields of the path that a proxy could change, each with its escaped text.
-        self.fragile: tuple[tuple[str, str], ...] = ()
         self.id = ""
         # For how many seconds the server may wait on purpose.
         self.wait = route.wait_ms / 1000
         self.was_sent = False
-        # Why the retries have ended without an answer.
-        self.cause = "no answer"
         # These two are members of a JSON object, each with a comma before it.
         self.in_path = body = ""
         for name, value in fields.items():
@@ -93,16 +87,6 @@ class Request:
         """The form on its own route."""
         return self
 
-    def target(self, is_for_older_node: bool) -> str:
-        """The path and the query. The query has the fragile texts, if the node reads them there."""
-        target = self.path
-        for name, text in self.fragile:
-            if is_for_older_node:
-                target = target.replace(f"{{{name}}}", f",{text}" if text in (".", "..") else text)
-            else:
-                target = _with_query(target.replace(f"{{{name}}}", ",query"), f"path_{name}", text)
-        return target
-
     def _locate(self, name: str, value: Any) -> None:
         text = value if type(value) is str else text_of(name, value)
         if name == "id":
@@ -115,7 +99,8 @@ class Request:
             if SAFE_SEGMENT.fullmatch(text):
                 self.path = self.path.replace(f"{{{name}}}", text)
             else:
-                self.fragile += ((name, escape(text)),)
+                path = self.path.replace(f"{{{name}}}", ",query")
+                self.path = _with_query(path, f"path_{name}", escape(text))
             self.in_path += f',"{name}":{string(text)}'
         elif name != "id":
             self.path = _with_query(self.path, name, escape(text))
@@ -166,9 +151,6 @@ def json_of(name: str, value: Any) -> str:
         return f"[{','.join(items)}]"
     if name in ("kinds", "sequences", "keys", "deals"):
         return f"[{','.join(json_of('', element) for element in value)}]"
-    if isinstance(value, Record) and dataclasses.is_dataclass(value):
-        members = (f'"{field}":{json_of(field, it)}' for field, it in vars(value).items())
-        return f"{{{','.join(members)}}}"
     try:
         # NaN is no JSON, and would spoil all calls of its batch.
         return json.dumps(value, allow_nan=False)

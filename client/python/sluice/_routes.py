@@ -2,35 +2,20 @@
 
 from ._request import Route
 
-RESERVE = Route(
-    "reserve", "POST", "/v1/reservations", "take", takes_id=True
-)
 EXTEND = Route(
     "extend", "POST", "/v1/reservations/{id}/extend", "settle"
-)
-CONFIRM = Route(
-    "confirm", "POST", "/v1/reservations/{id}/confirm", "settle"
 )
 CANCEL = Route(
     "cancel", "POST", "/v1/reservations/{id}/cancel", "settle"
 )
-RESOLVE = Route(
-    "resolve", "POST", "/v1/reservations/{id}/resolve", "settle"
-)
 SHOW_RESERVATION = Route(
     "showReservation", "GET", "/v1/reservations/{id}", "ask"
-)
-BASKET = Route(
-    "reserveBasket", "POST", "/v1/baskets", "take", takes_id=True
 )
 HOLD_CART = Route(
     "holdCart", "PUT", "/v1/carts/{cart}", "take"
 )
 SHOW_CART = Route(
     "showCart", "GET", "/v1/carts/{cart}", "ask", is_view=True
-)
-CONFIRM_CART = Route(
-    "confirmCart", "POST", "/v1/carts/{cart}/confirm", "settle"
 )
 SETTLE = Route(
     "settle", "POST", "/v1/payments/settle", "settle"
@@ -41,17 +26,11 @@ ANNOUNCE_PAYMENT = Route(
 RETURN_PURCHASE = Route(
     "returnPurchase", "POST", "/v1/payments/return", "ask", takes_id=True
 )
-CHANGE = Route(
-    "changeItems", "PUT", "/v1/reservations/{id}/items", "ask"
-)
 SHOW_ORDER = Route(
     "showOrder", "GET", "/v1/reservations/{id}/items", "ask", is_view=True
 )
 RETURN_UNITS = Route(
     "returnUnits", "POST", "/v1/returns", "ask", takes_id=True
-)
-MOVE_HOLD = Route(
-    "moveHold", "POST", "/v1/reservations/{id}/move", "ask"
 )
 EXCHANGE = Route(
     "exchange", "POST", "/v1/exchanges", "alone", takes_id=True
@@ -149,42 +128,11 @@ RESUME_DROP = Route(
 CALL_OFF_DROP = Route(
     "callOffDrop", "POST", "/v1/drops/{drop}/call-off", "alone"
 )
-LIST_SALES = Route(
-    "listSales", "GET", "/v1/sales", "alone", is_view=True
-)
 SHOW_SALE = Route(
     "showSale", "GET", "/v1/sales/{sale}", "alone", is_view=True
 )
-PUT_SALE = Route(
-    "putSale", "PUT", "/v1/sales/{sale}", "alone"
-)
 REMOVE_SALE = Route(
     "removeSale", "DELETE", "/v1/sales/{sale}", "alone"
-)
-SET_SALE_LIMIT = Route(
-    "setSaleLimit", "PUT", "/v1/sales/{sale}/limit", "alone"
-)
-SET_KEY_LIMIT = Route(
-    "setKeyLimit", "PUT", "/v1/sales/{sale}/key-limits/{kind}", "alone"
-)
-LIST_KEY_LIMITS = Route(
-    "listKeyLimits", "GET", "/v1/sales/{sale}/key-limits", "alone", is_view=True
-)
-OPEN_SALE = Route(
-    "openSale", "POST", "/v1/sales/{sale}/open", "alone"
-)
-CLOSE_SALE = Route(
-    "closeSale", "POST", "/v1/sales/{sale}/close", "alone"
-)
-LIST_SALE_PRODUCTS = Route(
-    "listSaleProducts", "GET", "/v1/sales/{sale}/products", "alone", query=("from", "limit"),
-    is_view=True
-)
-ADD_SALE_PRODUCT = Route(
-    "addSaleProduct", "PUT", "/v1/sales/{sale}/products/{product}", "alone"
-)
-REMOVE_SALE_PRODUCT = Route(
-    "removeSaleProduct", "DELETE", "/v1/sales/{sale}/products/{product}", "alone"
 )
 ADD_SALE_KEY = Route(
     "addSaleKey", "PUT", "/v1/sales/{sale}/keys/{key}", "alone"
@@ -224,12 +172,6 @@ LEAVE = Route(
 )
 SHOW_LINE = Route(
     "showLine", "GET", "/v1/sales/{sale}/line", "alone", is_view=True
-)
-PUT_LINE = Route(
-    "putLine", "PUT", "/v1/sales/{sale}/line", "alone"
-)
-REMOVE_LINE = Route(
-    "removeLine", "DELETE", "/v1/sales/{sale}/line", "alone"
 )
 SHOW_LINE_BY_ID = Route(
     "showLineById", "GET", "/v1/sales/{sale}/lines/{line_id}", "alone", is_view=True

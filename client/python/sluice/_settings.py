@@ -5,7 +5,6 @@ import os
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypedDict
 
-from ._goals import Goals
 from ._headers import common_headers
 from ._ids import Ids
 from ._node import Node
@@ -23,7 +22,6 @@ class Options(TypedDict, total=False):
     headers: Mapping[str, str] | None
     timeout: float
     attempt_timeout: float
-    resolve_timeout: float
     calls_max: int
     trace: Callable[[], str | None]
 
@@ -40,7 +38,6 @@ class Settings[State]:
         headers: Mapping[str, str] | None = None,
         timeout: float = 5,
         attempt_timeout: float = 2.5,
-        resolve_timeout: float = 5,
         calls_max: int = 100_000,
         trace: Callable[[], str | None] = of_current_span,
     ) -> None:
@@ -54,7 +51,6 @@ class Settings[State]:
         :param headers: Further headers for each request, such as the key of a gateway.
         :param timeout: The seconds for all attempts of a call.
         :param attempt_timeout: The seconds after which a call moves to the next node.
-        :param resolve_timeout: The further seconds to find out what a lost request has done.
         :param calls_max: How many calls of one kind may wait. Further ones raise `Unavailable`.
         :param trace: Returns the `traceparent` of a call. Default: that of OpenTelemetry.
         """
@@ -65,7 +61,7 @@ class Settings[State]:
             raise ValueError("nodes is empty")
         if not calls_max >= 1:
             raise ValueError("calls_max must be at least 1")
-        if not all(0 < time < math.inf for time in (timeout, attempt_timeout, resolve_timeout)):
+        if not all(0 < time < math.inf for time in (timeout, attempt_timeout)):
             raise ValueError("a timeout must be a positive number of seconds")
         has_tls = any(node.has_tls for node in self._nodes)
         if key_file and not cert_file:
@@ -77,14 +73,12 @@ class Settings[State]:
         except OSError as error:
             raise ValueError(str(error)) from error
         self._timeout, self._attempt_timeout = timeout, attempt_timeout
-        self._resolve_timeout = resolve_timeout
         self._calls_max = calls_max
         self._trace = trace
         self._ids = Ids()
-        self._goals = Goals()
         # What belongs to one process, or to one event loop.
         self._states: dict[Any, State] = {}
 
     def new_id(self) -> str:
-        """Makes an id that you can store before you reserve with it. Use it within seconds."""
+        """Makes an id that you can store before the call that uses it. Use it within seconds."""
         return self._ids.new()

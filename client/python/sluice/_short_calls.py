@@ -64,7 +64,6 @@ class ShortCall(Request):
         fields = self._fields.copy()
         fields |= fields.pop("options")
         if self.route is HOLD_PURCHASE:
-            fields["one_purchase"] = True
             fields["tag"] = self.tag
             fields["items"] = items_with_deals(fields["items"], set(fields.pop("deals", ())))
         return Request(self.route, fields, self.trace)

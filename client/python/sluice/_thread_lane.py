@@ -160,10 +160,7 @@ class ThreadLane(Lane):
         flight = Flight(self.nodes, index, [attempt], [])
         node = flight.node
         end = self.exchange(flight, node, deadline, node.encode_alone, attempt.request)
-        results = self.results_of(flight, end)
-        if results is None:
-            return self.send(attempt)
-        return results[0]
+        return self.results_of(flight, end)[0]
 
     def _may_leave(self) -> bool:
         may_grow = self._chain and self.queued < EARLY_BATCH
@@ -211,7 +208,7 @@ class ThreadLane(Lane):
 
     def _fly(self, flight: Flight) -> None:
         deadline = time.monotonic() + flight.seconds
-        results: list[Reply | Failure] | None = [Failure("interrupted")] * len(flight.attempts)
+        results: list[Reply | Failure] = [Failure("interrupted")] * len(flight.attempts)
         try:
             end = self._pool.exchange(flight.node, deadline, self._depart, flight)
             results = self.results_of(flight, end)

@@ -527,26 +527,6 @@ class Sale(Record):
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
-class KeyLimit(Record):
-    """The limit of a sale for one kind of buyer key."""
-
-    kind: str = ""
-    """The kind of key, or `user` for a limit of each account that renews."""
-    limit: int = 0
-    """The most units of the sale for each key."""
-    required: bool = False
-    """Whether an order needs such a key before it is sold."""
-    keep_count: bool | None = None
-    """Whether the units of a forgotten customer go on counting for their key."""
-    renews: str | None = None
-    """When the limit starts afresh: each `day`, each `week`, or after a duration."""
-    time_zone: str | None = None
-    """The zone in which its days begin."""
-    renews_at: str | None = None
-    """When its days or weeks begin, such as `06:00` or `Fri 06:00`. Default: midnight, Monday."""
-
-
-@dataclass(frozen=True, kw_only=True, repr=False)
 class Ban(Record):
     """A ban in force."""
 
@@ -641,28 +621,6 @@ class Line(Record):
     """The time for which an absent user keeps the place."""
     standstill: str | None = None
     """Why the line stands still: `paused`, `shop_down` or `held_up`."""
-
-
-@dataclass(frozen=True, kw_only=True, repr=False)
-class Beacon(Record):
-    """A public random value that does not exist yet."""
-
-    source: str
-    """The service that publishes the beacon's value."""
-    round: int
-    """The number of the beacon's value at its source."""
-    time_ms: int
-    """When the source publishes the beacon's value."""
-
-
-@dataclass(frozen=True, kw_only=True, repr=False)
-class Announcement(Record):
-    """When the early list of a line closes, and the beacon of its draw."""
-
-    early_until_ms: int
-    """When the early list closes. 0 = at the start."""
-    beacon: Beacon | None = None
-    """The public random value for the draw. Without it, the order is not proven."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)

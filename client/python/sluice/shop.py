@@ -220,7 +220,7 @@ class HeldCart:
 
 @dataclass(slots=True)
 class PaidCart:
-    """A sold cart. One that a confirm has sold has no payment."""
+    """A sold cart. One that an earlier release has sold can lack its payment."""
 
     reference: str | None
     payment: str | None

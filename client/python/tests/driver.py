@@ -10,13 +10,15 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
 from types import SimpleNamespace
 
 import sluice
 
 IS_ASYNC = "--async" in sys.argv
 OUTPUT = threading.Lock()
-RECORDS = {"user_rate": sluice.Rate, "announcement": sluice.Announcement, "beacon": sluice.Beacon}
+# A `Shop` has no option for it.
+TRACE = ContextVar("traceparent", default=None)
 clients = {}
 logging.disable()
 
@@ -56,9 +58,9 @@ def on_gap_of(n: int, gap_ms: int | None, fails: bool) -> object:
 
 async def execute(n: int, client: str, call: str, **fields: object) -> dict:
     if call == "open":
-        for name in ("timeout", "attempt_timeout", "resolve_timeout"):
+        for name in ("timeout", "attempt_timeout"):
             fields[name] = fields.pop(f"{name}_ms") / 1000
-        opened = (sluice.AsyncClient if IS_ASYNC else sluice.Client)(**fields)
+        opened = (sluice.AsyncClient if IS_ASYNC else sluice.Client)(**fields, trace=TRACE.get)
         clients[client] = opened, threading.Event()
         return {}
     opened, stop = clients[client]
@@ -75,6 +77,7 @@ async def execute(n: int, client: str, call: str, **fields: object) -> dict:
         calls = (reply(n=n, client=client, **it) for it in fields["calls"])
         return {"replies": await asyncio.gather(*calls)}
     if call.startswith("shop_"):
+        TRACE.set(fields.pop("traceparent", None))
         shop = (sluice.AsyncShop if IS_ASYNC else sluice.Shop)(opened)
         method, fields = getattr(shop, call.removeprefix("shop_")), typed(fields)
         result = await (method(**fields) if IS_ASYNC else asyncio.to_thread(method, **fields))
@@ -91,8 +94,6 @@ async def execute(n: int, client: str, call: str, **fields: object) -> dict:
 def typed(fields: dict) -> dict:
     for name in fields.keys() & {"items", "new_items", "draws"}:
         fields[name] = ((item["product"], item["quantity"]) for item in fields[name])
-    for name in fields.keys() & RECORDS:
-        fields[name] = RECORDS[name](**typed(fields[name]))
     if "timeout_ms" in fields:
         fields["timeout"] = fields.pop("timeout_ms") / 1000
     return fields

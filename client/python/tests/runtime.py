@@ -6,14 +6,16 @@ import json
 import os
 import pickle
 import random
+import re
 import signal
 import socket
 import threading
+import time
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
-from functools import partial
+from contextlib import closing
+from dataclasses import replace
 from importlib import resources
 from unittest import mock
 
@@ -35,9 +37,22 @@ def ask(method: str, path: str, **body: object) -> dict:
 
 class Runtime(unittest.TestCase):
     def setUp(self) -> None:
+        # This runs last. No thread of a test may meet the mocks of the next one.
+        self.addCleanup(self.join_threads)
         self.product = self.id()
+        self.items = {self.product: 1}
         self.created = ask("PUT", f"products/{self.product}", stock=10_000)["sequence"]
         self.client = self.enterContext(sluice.Client(URL, **PATIENT))
+        self.shop = sluice.Shop(self.client)
+
+    def join_threads(self) -> None:
+        for thread in set(threading.enumerate()) - {threading.current_thread()}:
+            thread.join(60)
+            self.assertFalse(thread.is_alive(), thread)
+
+    def hold(self, shop: sluice.Shop | sluice.AsyncShop, **options: object) -> object:
+        """Holds one unit for a new cart."""
+        return shop.hold(uuid.uuid4().hex, "ada", self.items, **options)
 
     def held(self) -> int:
         return int(ask("GET", f"products/{self.product}")["held"])
@@ -50,8 +65,8 @@ class Runtime(unittest.TestCase):
     def test_forks_and_threads_share_no_id_and_no_connection(self) -> None:
         def buy(_: int) -> None:
             random.seed(1)
-            hold = self.client.reserve(self.product, "ada")
-            self.assertEqual(self.client.resolve(hold.id).sequence, hold.sequence)
+            held = self.shop.hold(cart := self.client.new_id(), "ada", self.items)
+            self.assertEqual(self.shop.show(cart).reference, held.reference)
 
         def buy_in_threads() -> None:
             with ThreadPoolExecutor(5) as threads:
@@ -77,48 +92,44 @@ class Runtime(unittest.TestCase):
 
         async def rush() -> None:
             async with client:
-                await asyncio.gather(*(client.reserve(self.product, user) for user in range(400)))
+                await asyncio.gather(*(self.hold(sluice.AsyncShop(client)) for _ in range(400)))
                 self.assertLess(len(os.listdir("/proc/self/fd")), 300)
 
         with ThreadPoolExecutor(2) as threads:
             list(threads.map(asyncio.run, [rush(), rush()]))
         self.assertEqual(self.held(), 800)
 
-    def test_a_cancelled_task_leaves_no_hold(self) -> None:
-        async def swallow_reply(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            replies, node = await asyncio.open_connection(*ADDRESS.split(":"))
-            with closing(node), closing(writer), suppress(asyncio.CancelledError):
-                node.write(await reader.readuntil(b"}"))
-                if b"cancelled" in (reply := await replies.readuntil(b"}")):
-                    writer.write(reply)
-                else:
-                    await reader.read()
+    def test_the_hold_of_a_cancelled_task_is_given_up(self) -> None:
+        async def cancel_twice() -> list[bytes]:
+            connections, heads = asyncio.Queue(), []
+            silent = await asyncio.start_server(lambda *it: connections.put_nowait(it), "127.0.0.1")
+            url = f"http://127.0.0.1:{silent.sockets[0].getsockname()[1]}"
+            async with silent, sluice.AsyncShop(url, **PATIENT) as shop:
+                for _ in range(2):
+                    task = asyncio.create_task(shop.hold(self.product, "ada", self.items))
+                    reader, writer = await connections.get()
+                    with closing(writer):
+                        heads.append(await reader.readuntil(b"\r\n\r\n"))
+                        task.cancel()
+                        await asyncio.wait([task])
+            return heads
 
-        async def cancel() -> None:
-            async with await asyncio.start_server(swallow_reply, "127.0.0.1", 0) as proxy:
-                url = f"http://127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
-                async with sluice.AsyncClient(url, **PATIENT) as client:
-                    task = asyncio.create_task(client.reserve(self.product, "ada"))
-                    while not self.held():
-                        await asyncio.sleep(0.02)
-                    task.cancel()
-                    while self.held():
-                        await asyncio.sleep(0.02)
-
-        asyncio.run(cancel())
+        first, second = asyncio.run(cancel_twice())
+        attempt = re.search(rb"Sluice-Attempt: (\w+)", first)[1]
+        self.assertIn(b"Sluice-Given-Up: " + attempt, second)
 
     def test_cancelled_tasks_send_nothing_and_spare_the_others(self) -> None:
         async def rush() -> None:
-            async with sluice.AsyncClient(URL, **PATIENT) as client:
-                ids = [f"{self.product}-{nth % 50}" for nth in range(100)]
-                tasks = [asyncio.create_task(client.reserve(self.product, 1, id=id)) for id in ids]
+            async with sluice.AsyncShop(URL, **PATIENT) as shop:
+                carts = [f"{self.product}-{nth % 50}" for nth in range(100)]
+                tasks = [asyncio.create_task(shop.hold(cart, 1, self.items)) for cart in carts]
                 await asyncio.sleep(0)
-                # The last 50 wait for the earlier call with their id.
+                # The last 50 wait for the earlier call with their cart.
                 for task in tasks[:20] + tasks[60:80]:
                     task.cancel()
                 await asyncio.wait(tasks)
-                self.assertTrue(all(task.cancelled() or task.result().ok for task in tasks))
-                self.assertEqual((await client.confirm(ids[15])).status, "unknown_reservation")
+                self.assertTrue(all(task.cancelled() or task.result() for task in tasks))
+                self.assertEqual(await shop.show(carts[15]), sluice.EmptyCart())
 
         asyncio.run(rush())
         self.assertEqual(self.held(), 40)
@@ -128,7 +139,7 @@ class Runtime(unittest.TestCase):
 
         def buy(_: int) -> None:
             while not stop.is_set():
-                self.client.resolve(self.product)
+                self.client.cancel(self.product)
                 has_bought.release()
 
         with ThreadPoolExecutor(20) as threads:
@@ -137,8 +148,8 @@ class Runtime(unittest.TestCase):
                 has_bought.acquire()
                 if (child := os.fork()) == 0:
                     try:
-                        self.client.resolve(self.product)
-                        os._exit(not self.client.reserve(self.product, "ada").ok)
+                        self.client.cancel(self.product)
+                        os._exit(not self.hold(self.shop))
                     finally:
                         os._exit(1)
                 self.assertEqual(os.waitpid(child, 0)[1], 0)
@@ -158,12 +169,12 @@ class Runtime(unittest.TestCase):
             for _ in range(6):
                 with self.assertRaises(KeyboardInterrupt):
                     threading.Thread(target=interrupt).start()
-                    client.confirm("A-1")
+                    client.cancel("A-1")
 
     def test_a_caller_that_a_signal_suspends_stops_no_other(self) -> None:
         def buy(nth: int) -> None:
             while not stop.is_set():
-                self.client.resolve(f"{self.product}-{nth}")
+                self.client.cancel(f"{self.product}-{nth}")
                 has_bought.release()
 
         def wait_and_stall(waiter: ThreadWaiter, deadline: float) -> bool:
@@ -179,7 +190,7 @@ class Runtime(unittest.TestCase):
         with mock.patch.object(ThreadWaiter, "wait", wait_and_stall), ThreadPoolExecutor(5) as pool:
             buyers = pool.map(buy, range(5))
             while len(stalls) < 5 and all(stalls):
-                self.client.resolve(self.product)
+                self.client.cancel(self.product)
             stop.set()
             list(buyers)
         self.assertNotIn(False, stalls)
@@ -188,7 +199,7 @@ class Runtime(unittest.TestCase):
         with mock.patch("threading.Thread.start", side_effect=RuntimeError):
             # A caller with less time than a request has does not send it itself.
             for timeout in (50, None, 50):
-                self.assertTrue(self.client.reserve(self.product, "ada", timeout=timeout))
+                self.assertTrue(self.hold(self.shop, timeout=timeout))
 
     def test_a_cancelled_poll_closes_its_connection(self) -> None:
         async def poll() -> None:
@@ -206,12 +217,12 @@ class Runtime(unittest.TestCase):
         asyncio.run(poll())
 
     def test_a_wrong_object_is_no_name(self) -> None:
-        hold = self.client.reserve(self.product, "ada", id=uuid.uuid4())
+        answer = self.client.restock(self.product, 1, id=uuid.uuid4())
         for name, mistake in {
-            "id": lambda: self.client.cancel(hold),
+            "id": lambda: self.client.cancel(answer),
             "user": lambda: self.client.put_ban({"id": 7}),
-            "product": lambda: self.client.reserve(object(), "ada"),
-            "items": lambda: self.client.basket("ada", [{"product": "a", "quantity": 1}]),
+            "quantity": lambda: self.client.restock(self.product, object()),
+            "items": lambda: self.client.return_units("A", items=[{"product": "a", "quantity": 1}]),
         }.items():
             self.assertRaisesRegex(TypeError, f"^{name} ", mistake)
 
@@ -221,42 +232,57 @@ class Runtime(unittest.TestCase):
                 yield
 
         ask("PUT", "groups/runtime", start_after=self.created, kinds=["reserved"])
-        hold, stop, events = self.client.reserve(self.product, 2**64 - 1), threading.Event(), []
+        held, stop, events = self.shop.hold("runtime", 2**64 - 1, self.items), threading.Event(), []
         with self.assertRaisesRegex(TypeError, "AsyncClient"):
             self.client.consume("runtime", lambda _: Awaitable())
         self.client.consume("runtime", lambda event: (events.append(event), stop.set()), stop=stop)
         found = [(event.id, event.user, event.quantity) for event in events]
-        self.assertEqual(found, [(hold.id, str(2**64 - 1), 1)])
+        self.assertEqual(found, [(held.order, str(2**64 - 1), 1)])
 
-    def test_the_shortcut_sends_and_answers_like_the_general_way(self) -> None:
-        def record(*arguments: object) -> object:
-            responses.append(send(*arguments))
-            return responses[-1]
+    def test_no_request_of_a_consumer_outlasts_its_loop(self) -> None:
+        def record(stream: socket.socket, data: bytes, deadline: float) -> object:
+            method, path = data.split()[:2]
+            if is_ack := path.endswith(b"/ack"):
+                is_in_flight.set()
+                time.sleep(0.3)
+            response = send(stream, data, deadline)
+            answered.append(b"ack" if is_ack else method)
+            return response
 
-        send, responses = _sockets._ask, []
-        for call in [
-            partial(self.client.reserve, self.product, 'ü"', 2, id="short.1", hold_ms=600_000),
-            partial(self.client.reserve, self.product, 7, 10_000, id="short.2"),
-            partial(self.client.confirm, "short.1", version=1),
-        ]:
-            with (
-                mock.patch.object(_sockets, "_ask", side_effect=record) as short,
-                mock.patch("sluice._plain.Call", side_effect=AssertionError),
-            ):
-                answer = call()
-            with mock.patch.object(_sockets, "_ask", return_value=responses[-1]) as general:
-                self.assertEqual(vars(call(timeout=600)), vars(answer))
-            self.assertEqual(short.call_args.args[1], general.call_args.args[1])
+        async def never_awaited() -> None: ...
+
+        def end_loop(_: sluice.Event) -> object:
+            self.assertTrue(is_in_flight.wait(60))
+            return self.enterContext(closing(never_awaited()))
+
+        ask("PUT", "groups/ending", start_after=self.created, kinds=["reserved"])
+        self.hold(self.shop)
+        send, is_in_flight, answered = _sockets._ask, threading.Event(), []
+        with mock.patch.object(_sockets, "_ask", record):
+            self.assertRaisesRegex(TypeError, "AsyncClient", self.client.consume, "ending", end_loop)
+            at_return = answered.copy()
+            self.join_threads()
+        self.assertEqual(at_return[-2:], [b"ack", b"DELETE"])
+        self.assertEqual(answered, at_return)
+
+    def test_a_lone_purchase_takes_the_shortcut(self) -> None:
+        with mock.patch("sluice._plain.Call", side_effect=AssertionError):
+            held = self.shop.hold("shortcut", 'ü"', self.items)
+            refused = self.shop.hold("too-many", 7, {self.product: 10_000})
+            sold = self.shop.settle(held.reference, "pi_1")
+        self.assertEqual(self.shop.hold("too-many", 7, {self.product: 10_000}, timeout=600), refused)
+        again = self.shop.settle(held.reference, "pi_1", timeout=600)
+        self.assertEqual(replace(again, repeated=False), sold)
 
     def test_a_refusal_is_false_and_typed(self) -> None:
-        refusal = self.client.basket("ada", {self.product: 10_001})
+        refusal = self.client.staff_order("ada", {self.product: 10_001}, "a gift")
         self.assertFalse(refusal)
         self.assertEqual(refusal.failed_items[0].free, 10_000)
         self.assertTrue((resources.files(sluice) / "py.typed").is_file())
 
     def test_errors_survive_a_pickle(self) -> None:
         with self.assertRaisesRegex(sluice.Rejected, "quantity") as rejected:
-            self.client.reserve(self.product, "ada", -1)
+            self.client.restock(self.product, -1)
         for error in (rejected.exception, sluice.OutcomeUnknown("lost", "A-1"), sluice.Gap(1, 2)):
             self.assertEqual(vars(pickle.loads(pickle.dumps(error))), vars(error))
 

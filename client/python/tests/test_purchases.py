@@ -14,6 +14,7 @@ import pytest
 import sluice
 from sluice import _http, _reply, _sockets
 from sluice import shop as results
+from sluice.testing import Server
 
 DROP = """
 drop = "sneakers"
@@ -121,10 +122,8 @@ def test_a_refusal_says_why(shop, sluice_server, sluice_client, drop):
     assert shop.release("B", "bob") == results.Released()
     assert isinstance(shop.paying(bob.reference), results.NotHeld)
     assert isinstance(shop.settle(bob.reference, "pi_1"), results.Sold)
-    assert sluice_client.confirm_cart("A", "ada", {"SHOE": 2}, timeout=60)
+    assert isinstance(shop.settle(ada.reference, "pi_2"), results.Sold)
     assert shop.offer("SHOE").reason == "sold_out"
-    unknown = shop.settle(ada.reference, "pi_2")
-    assert (type(unknown), unknown.reason) == (results.Unknown, "sold_without_id")
 
     opens_ms = int(time.time() + 3600) * 1000
     sluice_client.put_product("LATER", stock=1, opens_ms=opens_ms)
@@ -132,6 +131,14 @@ def test_a_refusal_says_why(shop, sluice_server, sluice_client, drop):
     drop.write_text('drop = "line"\nproducts.BOOT.stock = 1\n[waiting_room]')
     sluice_server.apply(drop, start=True)
     assert shop.offer("BOOT").needs_ticket
+
+
+def test_a_payment_of_another_cluster_is_unknown(shop, sluice_server, drop):
+    with Server() as other, sluice.Shop(other.url, timeout=60) as elsewhere:
+        other.apply(drop, start=True)
+        reference = elsewhere.hold("A", "ada", {"SHOE": 1}).reference
+    sluice_server.apply(drop, start=True)
+    assert shop.settle(reference, "pi_1") == results.Unknown("lost", ANY)
 
 
 def test_only_an_item_that_asks_gets_the_deal(shop, sluice_server, sluice_client, drop):
@@ -269,12 +276,12 @@ def test_a_short_call_has_the_result_of_its_own_route(sluice_server, sluice_shop
             assert sale == replace(again, repeated=False)
 
 
-@pytest.mark.parametrize("page", [b"<html>", b'{"code":"invalid","status":404}'])
-def test_a_shop_sells_where_batches_are_refused(sluice_shop, monkeypatch, page):
+def test_a_shop_sells_where_batches_are_refused(sluice_shop, monkeypatch):
     def ask(stream, data, deadline):
         paths.append(data.split()[1])
-        is_batch = paths[-1] == b"/v1/batch"
-        return _http.Response(404, page, True, None) if is_batch else send(stream, data, deadline)
+        if paths[-1] == b"/v1/batch":
+            return _http.Response(404, b"<html>", True, None)
+        return send(stream, data, deadline)
 
     sluice_shop.client.put_product("SHOE", stock=1)
     send, paths = _sockets._ask, []
@@ -322,7 +329,7 @@ def test_a_mistake_is_an_error(sluice_shop, sluice_server, drop):
         (ValueError, "needs an id", lambda: shop.take_back("R", items={"SHOE": 1})),
         (ValueError, "no units", lambda: shop.take_back("R", items={}, id="R-1")),
         (sluice.Rejected, "reference", lambda: shop.settle("A#1", "pi_1")),
-        (ValueError, "timeout", lambda: shop.client.hold_cart("A", "ada", {}, timeout=0)),
+        (ValueError, "timeout", lambda: shop.release("A", "ada", timeout=0)),
         (TypeError, "options", lambda: sluice.Shop(shop.client, timeout=1)),
         (TypeError, "match", lambda: bool(results.Sold("A#1"))),
     ):

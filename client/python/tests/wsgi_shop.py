@@ -9,6 +9,7 @@ import sluice
 PRODUCT = os.environ["PRODUCT"]
 login = {"ca_file": os.environ["CA_FILE"], "token": os.environ["TOKEN"]}
 client = sluice.Client(os.environ["NODES"], timeout=60, attempt_timeout=60, **login)
+shop = sluice.Shop(client)
 client.put_product(PRODUCT, stock=100)
 client.create_group(PRODUCT, kinds=["confirmed"])
 
@@ -27,7 +28,8 @@ def consume(count: int) -> str:
 
 def application(request: dict, respond: Callable) -> list[bytes]:
     if request["REQUEST_METHOD"] == "POST":
-        body = client.confirm(client.reserve(PRODUCT, "ada").id).status
+        held = shop.hold(client.new_id(), "ada", {PRODUCT: 1})
+        body = type(shop.settle(held.reference, "pi_1")).__name__
     else:
         body = consume(int(request["QUERY_STRING"]))
     respond("200 OK", [("Content-Length", str(len(body)))])

@@ -6,9 +6,6 @@ operation, and its required fields as arguments.
 
 # The calls with other names or another order of arguments, by operation.
 CALLS = {
-    "reserveBasket": ("basket", "user items"),
-    "changeItems": ("change", "id user items version"),
-    "moveHold": ("move_hold", "id user to"),
     "exchange": ("exchange", "order new_items"),
     "transfer": ("transfer", "order to"),
     "staffOrder": ("staff_order", "user items staff_reason"),
@@ -18,7 +15,6 @@ CALLS = {
     "leaveLine": ("leave", "sale user place"),
     "bindTicket": ("bind_ticket", "ticket user"),
     "movePlace": ("move_place", "sale user place to"),
-    "setKeyLimit": ("set_key_limit", "sale kind limit"),
     "join": ("join_group", "group member"),
     "leave": ("leave_group", "group member"),
 }
@@ -29,23 +25,18 @@ WITHOUT_CALL = {
 }
 
 # Only the `Shop` of a package uses these routes, and it has its own results.
-OF_SHOP = {"settle", "announcePayment", "showCart", "returnPurchase"}
+OF_SHOP = {"holdCart", "settle", "announcePayment", "showCart", "returnPurchase"}
 
 # The packages write the methods for these routes themselves.
-WITHOUT_METHOD = {"holdCart", "confirmCart", "setStock", *OF_SHOP}
+WITHOUT_METHOD = {"setStock", *OF_SHOP}
 
 # Calls wait only behind those of their own lane. The other calls of batches are in `ask`.
 LANES = {
-    "reserve": "take",
-    "reserveBasket": "take",
     "holdCart": "take",
-    "confirm": "settle",
-    "confirmCart": "settle",
     "settle": "settle",
     "announcePayment": "settle",
     "cancel": "settle",
     "extend": "settle",
-    "resolve": "settle",
     "ack": "settle",
     "nak": "settle",
     "ackEvents": "settle",
@@ -70,9 +61,7 @@ RECORD_OF_OPERATION = {
 }
 
 RECORD_OF_FIELD = {
-    "announcement": "Announcement",
     "bans": "Ban",
-    "beacon": "Beacon",
     "by_product": "ProductResults",
     "by_round": "RoundResults",
     "changes": "PlanRemark",
@@ -84,7 +73,6 @@ RECORD_OF_FIELD = {
     "events": "Event",
     "failed_items": "FailedItem",
     "items": "OrderItem",
-    "key_limits": "KeyLimit",
     "keys": "SaleKey",
     "next": "Slot",
     "notes": "PlanRemark",
@@ -94,18 +82,15 @@ RECORD_OF_FIELD = {
     "products": "Product",
     "reservations": "Reservation",
     "sale_rate": "Rate",
-    "sales": "Sale",
     "tiers": "LineTier",
     "user_rate": "Rate",
     "warnings": "PlanRemark",
 }
 
 RECORD_DOCS = {
-    "Announcement": "When the early list of a line closes, and the beacon of its draw.",
     "Answer": "A yes or a no.",
     "Availability": "The units and the terms that a new order of a product meets.",
     "Ban": "A ban in force.",
-    "Beacon": "A public random value that does not exist yet.",
     "DealOffer": "The running or next deal of a product.",
     "Draw": "The units of another product that each unit of a product takes.",
     "DropPlan": "What the file of a drop changes.",
@@ -115,7 +100,6 @@ RECORD_DOCS = {
     "EventBatch": "The events that a member of a consumer group acknowledges together.",
     "FailedItem": "An item that has caused a refusal.",
     "Group": "A consumer group.",
-    "KeyLimit": "The limit of a sale for one kind of buyer key.",
     "Line": "The public state of a line.",
     "LineTier": "How far a line has called the users of one tier.",
     "Order": "An order with all its items.",
@@ -140,4 +124,4 @@ RECORD_DOCS = {
 RECORDS_WITH_STATUS = {"EventBatch", "FailedItem", "Order", "Reservation"}
 
 # A test must set all required fields of these. Those of the other records have defaults.
-RECORDS_WITHOUT_DEFAULTS = {"Announcement", "Answer", "Beacon", "Event", "FailedItem", "Rate"}
+RECORDS_WITHOUT_DEFAULTS = {"Answer", "Event", "FailedItem", "Rate"}

@@ -88,8 +88,6 @@ def route(call: Call) -> str:
 
 def method(call: Call) -> str:
     parameters = [declare(field, True) for field in call.arguments]
-    if call.name == "reserve":
-        parameters[-1] += " = 1"
     parameters.append(f"options?: {pascal(call.name) if call.options else 'Call'}Options")
     fields = ", ".join(camel(field.name) for field in call.arguments)
     arguments = f"routes.{call.name.upper()}, {{{f' {fields} ' if fields else ''}}}, options"

@@ -108,8 +108,6 @@ def head(call: Call, keyword: str, result: str) -> str:
     """The signature, the docstring, and the variable `fields`."""
     fields = call.arguments + call.options
     arguments = [declare(field, True) for field in call.arguments]
-    if call.name == "reserve":
-        arguments[-1] += " = 1"
     options = [declare(field, True) for field in call.options]
     common = ["timeout: float | None = None", "traceparent: str | None = None"]
     parameters = ["self", *arguments, "*", *options, *common]
