@@ -285,8 +285,9 @@ impl Answer {
     }
 
     /// The answer to a [`BuyerItem`] without units. With `has_more`, the client must repeat it.
-    pub fn import_swept(at: LedgerPosition, has_more: bool) -> Self {
-        Self::new(Status::Done, at).with_numbers(0, 0, has_more.into())
+    /// `is_in_drop` says that the limits of the product's drop count its imported buyers.
+    pub fn import_swept(at: LedgerPosition, is_in_drop: bool, has_more: bool) -> Self {
+        Self::new(Status::Done, at).with_numbers(0, is_in_drop.into(), has_more.into())
     }
 
     /// The answer beside a product: its shortfall, and the moment of its last count or 0.

@@ -79,7 +79,9 @@ impl MovingShop {
 
     /// Starts the usual import. Its output replaces that of the last one.
     pub fn spawn_import(&self, redis: SocketAddr) -> ForeignProcess {
-        let line = import_line(&format!("{redis} {KEYS} --per-user-limit 1 --json"));
+        let has_drop = self.sluice.dir.path().join("drop.toml").exists();
+        let limit = if has_drop { "" } else { "--per-user-limit 1" };
+        let line = import_line(&format!("{redis} {KEYS} {limit} --json"));
         let mut command = ForeignProcess::command(sluice_binary());
         command.args(line.split(' ')).args(["--server", &self.sluice.node.url]);
         let log = self.sluice.dir.path().join("import.log");
@@ -128,18 +130,19 @@ pub fn import_line(arguments: &str) -> String {
     format!("product import-redis {arguments} --watch-for 1ms --deadline 60s")
 }
 
-/// Reserves one unit, and pays for it. Returns the status of the reserve.
+/// Holds one unit, and pays for it. Returns the status of the hold.
 pub fn buy(checkout: &mut RespClient, product: &str, user: &str) -> String {
     let mut call = |line: String| {
-        let mut statuses = (0..60).map(|_| checkout.call(&line).unwrap().status().to_owned());
-        statuses.find(|it| !matches!(&**it, "UNAVAILABLE" | "OUTCOME_UNKNOWN")).unwrap()
+        let mut replies = (0..60).map(|_| checkout.call(&format!("{line} JSON")).unwrap());
+        let is_final = |it: &RespValue| !matches!(it.status(), "UNAVAILABLE" | "OUTCOME_UNKNOWN");
+        replies.find(is_final).unwrap().text().parse::<Value>().unwrap()
     };
-    let id = new_reservation_id();
-    let status = call(format!("SLUICE.RESERVE {product} {id} {user} 1"));
-    if status == "reserved" {
-        assert_eq!(call(format!("SLUICE.CONFIRM {product} {id}")), "confirmed");
+    let cart = new_reservation_id();
+    let held = call(format!("SLUICE.CART {cart} HOLD {user} ITEM {product} 1"));
+    if let Some(reference) = held["reference"].as_str() {
+        assert_eq!(call(format!("SLUICE.PAYMENT {reference} SETTLE {cart}"))["status"], "sold");
     }
-    status
+    held["status"].as_str().unwrap().to_owned()
 }
 
 /// Stops each request that contains the marker, and sends the test the means to resume it.

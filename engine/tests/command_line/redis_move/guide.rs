@@ -60,6 +60,9 @@ fn nobody_buys_twice_and_no_unit_is_lost_on_the_way_there_and_back() {
         shop.sluice.run(&block.replace("redis-cli", &cli).replace("localhost:6379", &url))
     };
     let [prepare, import, close, copy, resume] = blocks("sh").try_into().unwrap();
+    let file = blocks("toml")[0].replace("SNK-AIR-42", "SNK-42");
+    let file = format!("{file}[products.7]\nstock = 0\nlimit = 1");
+    fs::write(shop.sluice.dir.path().join("drop.toml"), file).unwrap();
     let ((running, purchases), mut sold) = (start_buyers(&shop), Vec::new());
     let mut sell_in = |is_sluice: bool| {
         sold.extend(purchases.try_iter());
@@ -70,7 +73,7 @@ fn nobody_buys_twice_and_no_unit_is_lost_on_the_way_there_and_back() {
     };
     sell_in(false);
     println!("{}", follow(prepare));
-    shop.expect("unknown_product", &["7 ada"]);
+    shop.expect("insufficient", &["7 ada"]);
     let (unpaused, proceed) = shop.import_until("MULTI");
     sell_in(false);
     drop(proceed);
@@ -83,7 +86,7 @@ fn nobody_buys_twice_and_no_unit_is_lost_on_the_way_there_and_back() {
     follow(&[copy, copy, resume].concat());
     sell_in(false);
     shop.import(KEYS, 1, "already_imported");
-    follow(&format!("sluice sale open drop{} --id second", import.trim_end()));
+    follow(&format!("{} --id second; sluice drop resume sneakers", import.trim_end()));
     sell_in(true);
     drop(running);
     sold.extend(purchases);
@@ -105,7 +108,7 @@ fn imported_buyers_have_no_orders_and_survive_restarts_and_a_restore() {
     shop.import(&format!("{KEYS} --per-user-limit 1"), 0, "done");
     let kinds = shop.sluice.run("sluice tail --from 1h --no-follow --json | jq -r .kind");
     assert_eq!(kinds, "terms_changed\nrestocked\n");
-    shop.sluice.expect("sluice reservations --product A", 0, "listed");
+    shop.sluice.expect("sluice orders --product A", 0, "listed");
     shop.sluice = shop.sluice.kill_and_restart().restart();
     shop.expect("limit_reached", &["A ada", "A 7"]);
     shop.expect("reserved", &["A bob"]);

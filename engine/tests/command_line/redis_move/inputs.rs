@@ -3,7 +3,7 @@
 use sluice_testkit::fixed_address;
 use sluice_testkit::resp_client::RespValue;
 
-use super::fixture::{KEYS, MovingShop, ShopRedis, blocks, import_line};
+use super::fixture::{KEYS, MovingShop, ShopRedis, blocks, expect_end, import_line};
 use crate::shop::TestShop;
 
 /// The keys, the products with their stock, one product with a buyer, and the flags.
@@ -41,7 +41,6 @@ DEL buyers:A |  | finds no buyer
 FLUSHALL |  | finds no product
 PING |  | has no limit
 PING | --per-user-limit 2 | use --buyer-units
-PING | --sale none | there is no sale
 SET stock:OPEN 1 | --per-user-limit 1 | has unsold units in Sluice
 SET stock:SHOE 1 | --per-user-limit 1 | is in a drop
 SET stock:SOLD 1 | --per-user-limit 1 | has sales in Sluice"#;
@@ -73,33 +72,54 @@ fn each_layout_gives_the_stock_and_the_users_of_the_checkout() {
 
 #[test]
 #[ignore = "needs Redis"]
-fn imported_units_count_across_a_sale() {
+fn imported_units_count_across_a_drop() {
     let shop = MovingShop::start();
-    shop.sluice
-        .run("for s in a b; do sluice sale put $s --opens now; sluice sale limit $s 3; done");
+    let open = |name: &str, products: &str| {
+        let lines = String::from_iter(products.split(' ').map(|it| format!("{it}.stock = 0\n")));
+        shop.sluice.open_drop(name, &format!("limit = 3\n[products]\n{lines}"));
+    };
+    open("a", "S M");
     shop.redis.run("MSET stock:S 0 stock:M 9; HSET buyers:S ada 1 bob 2; SADD buyers:M ada");
-    shop.import(&format!("{KEYS} --sale a --buyer-units 2"), 0, "done");
+    shop.import(&format!("{KEYS} --buyer-units 2"), 0, "done");
     shop.expect("reserved", &["M bob"]);
     shop.expect("limit_reached", &["M ada", "M bob"]);
 
     shop.redis.run("MSET s:X 0 s:Y 9 s:Z 9; HSET all ada 2");
     let shared = "--stock-key s:{product} --buyers-key all";
-    shop.import(&format!("{shared} --per-user-limit 3"), 2, "usage");
+    let refused = |flags: &str, cause: &str| {
+        let error = shop.import(&format!("{shared} {flags}"), 2, "usage");
+        assert!(error["message"].as_str().unwrap().contains(cause), "{error}");
+    };
+    refused("--per-user-limit 3", "must be in one drop");
+    open("b", "X Y Z");
+    refused("--product Y", "in one import");
     for kept in [0, 2] {
-        assert_eq!(shop.import(&format!("{shared} --sale b"), 0, "done")["imported_earlier"], kept);
+        assert_eq!(shop.import(shared, 0, "done")["imported_earlier"], kept);
     }
     shop.expect("reserved", &["Z ada"]);
     shop.expect("limit_reached", &["Y ada", "Z ada"]);
 
-    let repeat = shop.import(&format!("{shared} --sale b"), 0, "done");
+    let repeat = shop.import(shared, 0, "done");
     let kept = repeat["actions"].as_array().unwrap().iter().filter(|it| it["action"] == "keep");
     assert_eq!(kept.filter(|it| it["buyers"].is_null()).count(), 2, "{repeat}");
     shop.redis.run("SET s:ZZ 5; HSET all eve 3");
-    for part in ["", "--product ZZ"] {
-        let error = shop.import(&format!("{shared} --sale b {part}"), 2, "usage");
-        assert!(error["message"].as_str().unwrap().contains("in one import"), "{error}");
-    }
-    shop.import(&format!("{shared} --product ZZ --per-user-limit 3"), 2, "usage");
+    open("b", "X Y Z ZZ");
+    refused("", "in one import");
+}
+
+#[test]
+#[ignore = "needs Redis"]
+fn a_drop_forgets_the_buyers_that_only_a_failed_import_has_seen() {
+    let shop = MovingShop::start();
+    shop.sluice.open_drop("air", "products.A = { stock = 0, limit = 1 }");
+    shop.redis.run("SET stock:A 5; SADD buyers:A ada bob");
+    let (import, proceed) = shop.import_until("MULTI");
+    shop.redis.run("SREM buyers:A bob");
+    drop(proceed);
+    expect_end(import, 1, "redis_changed");
+    shop.import(KEYS, 0, "done");
+    shop.expect("reserved", &["A bob"]);
+    shop.expect("limit_reached", &["A ada", "A bob"]);
 }
 
 #[test]

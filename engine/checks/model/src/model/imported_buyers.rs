@@ -7,6 +7,7 @@ use sluice_protocol::stock::BuyerItem;
 use sluice_protocol::{Answer, RefusedField, Status};
 
 use super::applier::ModelApplier;
+use super::drops::RoundId;
 use super::order_record::BuyerTotal;
 
 impl ModelApplier<'_> {
@@ -31,7 +32,10 @@ impl ModelApplier<'_> {
             self.check_space(1).map_or(Ok(()), Err)?;
         }
         let total = total.unwrap_or(BuyerTotal::empty(id, user));
-        let own_units = self.user_units(id, user) - total.imported;
+        let own_units = match self.round_of_import(id) {
+            Some(round) => self.drops().own_units(round, user, Some(id)),
+            None => self.user_units(id, user) - total.imported,
+        };
         self.set_imported(total, units.saturating_sub(own_units), started_ms);
         Ok(Answer::status_only(self.at, Status::Done))
     }
@@ -53,7 +57,8 @@ impl ModelApplier<'_> {
         for total in &outdated[..swept] {
             self.set_imported(*total, 0, started_ms);
         }
-        Answer::import_swept(self.at, swept < outdated.len())
+        let is_in_drop = self.round_of_import(product).is_some();
+        Answer::import_swept(self.at, is_in_drop, swept < outdated.len())
     }
 
     /// Replaces the imported units of a total, and makes it the newest one.
@@ -67,6 +72,13 @@ impl ModelApplier<'_> {
         self.take_units(product, user, new.imported);
         self.return_units(product, user, old.imported);
         self.product_mut(product).has_imported_buyers = true;
+        if let Some(round) = self.round_of_import(product) {
+            self.drops_mut().import(round, user, product, imported);
+        }
+    }
+
+    fn round_of_import(&self, product: u64) -> Option<RoundId> {
+        self.drops().round_of_import(product).filter(|_| self.format >= 7)
     }
 
     fn totals_of(&self, product: u64) -> impl Iterator<Item = BuyerTotal> {

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value as Json, json};
 use sluice_client::{CountEffect, ProductKey};
 
-use super::rules::{KnownProduct, TargetRules};
+use super::rules::{ImportTerms, KnownProduct};
 use crate::command::input::question::QuestionArgs;
 use crate::command::output::{
     CommandError, CommandOutput, count_of, grouped, merged, printable, printer,
@@ -21,8 +21,8 @@ pub(super) struct ProductChange<'a> {
     pub(super) known: Option<KnownProduct>,
     /// `None` if its stock is unlimited.
     pub(super) effect: Option<CountEffect>,
-    /// `None` if it keeps its terms and its sale.
-    pub(super) rules: Option<&'a TargetRules<'a>>,
+    /// `None` if it keeps its terms.
+    pub(super) terms: Option<ImportTerms>,
 }
 
 impl ProductChange<'_> {
@@ -54,16 +54,14 @@ impl ProductChange<'_> {
 
     /// The changed terms of an existing product: a word for the text, the field, and its values.
     fn term_changes(&self) -> Vec<(&'static str, &'static str, Json)> {
-        let Some((product, rules)) = self.known.zip(self.rules) else { return Vec::new() };
+        let Some((product, terms)) = self.known.zip(self.terms) else { return Vec::new() };
         let before = product.terms;
-        let after = rules.terms_after(&product.terms);
-        let sale = rules.target.sale.filter(|_| rules.joins_sale(Some(product.id)));
-        let terms: [(_, _, Json, Json); 5] = [
+        let after = terms.after(&product.terms);
+        let terms: [(_, _, Json, Json); 4] = [
             ("limit", "per_user_limit", before.per_user_limit.into(), after.per_user_limit.into()),
             ("hold", "hold_ms", before.hold_ms.into(), after.hold_ms.into()),
             ("opens", "opens_ms", before.opens_ms.into(), after.opens_ms.into()),
             ("closes", "closes_ms", before.closes_ms.into(), after.closes_ms.into()),
-            ("sale", "sale", Json::Null, sale.into()),
         ];
         let changed = terms.into_iter().filter(|(.., from, to)| from != to);
         changed

@@ -6,8 +6,8 @@ use clap::Args;
 use sluice_client::{Name, Schedule, TermsChange};
 use sluice_protocol::limits::HOLD_MS_MAX;
 
-use super::target::ImportTarget;
-use crate::command::input::arguments::{parse_sale, parse_user_limit};
+use super::rules::ImportTerms;
+use crate::command::input::arguments::parse_user_limit;
 use crate::command::input::file::usage_error;
 use crate::command::input::time::{TimeArg, millis_saturating, parse_duration, parse_time};
 use crate::command::output::CommandError;
@@ -17,9 +17,6 @@ const ID_LEN_MAX: usize = 100;
 
 #[derive(Debug, Args)]
 pub(super) struct ImportTargetArgs {
-    /// Put the products into this sale, which must exist
-    #[arg(long, value_name = "SALE", value_parser = parse_sale)]
-    sale: Option<String>,
     /// Set the maximum units for each user of each product. 0 = no limit
     #[arg(long, value_name = "UNITS", value_parser = parse_user_limit)]
     per_user_limit: Option<u32>,
@@ -35,7 +32,7 @@ pub(super) struct ImportTargetArgs {
 }
 
 impl ImportTargetArgs {
-    pub(super) fn resolve(&self, now_ms: u64) -> Result<ImportTarget<'_>, CommandError> {
+    pub(super) fn resolve(&self, now_ms: u64) -> Result<ImportTerms, CommandError> {
         let resolve = |when: Option<TimeArg>| when.map(|when| when.resolve_ms(now_ms));
         let opens_ms = resolve(self.opens);
         let closes_ms = resolve(self.closes);
@@ -45,8 +42,7 @@ impl ImportTargetArgs {
         }
         let per_user_limit = self.per_user_limit;
         let hold_ms = self.hold.map(millis_saturating);
-        let terms = TermsChange { opens_ms, closes_ms, per_user_limit, hold_ms };
-        Ok(ImportTarget { sale: self.sale.as_deref(), terms })
+        Ok(ImportTerms(TermsChange { opens_ms, closes_ms, per_user_limit, hold_ms }))
     }
 }
 

@@ -2,10 +2,9 @@
 //! the units of a `delivery`.
 //!
 //! - `attempt`: the id and the moment of an import, which a repeat keeps
-//! - `target`: the sale and the terms that the products get
 //! - `plan`: compares the file with the ledger, before anything changes
 //! - `rules`: the refusals that both imports foresee; `changes`: what both show of each product
-//! - `steps`: creates the products, sets their terms and their sale, and then their counts
+//! - `steps`: creates the products, sets their terms, and then their counts
 //! - `progress`: how far a long import is
 //! - `summary`: what the command prints; `file_report`: the part of it about the file alone
 //! - `redis`: `sluice product import-redis`; `flags`: those of both imports
@@ -23,7 +22,6 @@ pub(super) mod redis;
 mod rules;
 mod steps;
 mod summary;
-mod target;
 
 use std::io;
 use std::path::PathBuf;
@@ -117,7 +115,7 @@ pub struct ProductImportArgs {
     decimal_mark: Option<char>,
     /// When the units were counted, such as 2026-11-27T06:00Z. Sales, restocks and write-offs since
     /// then still apply [default: the start of the import]
-    #[arg(long, alias = "at", value_name = "WHEN", value_parser = parse_moment)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_moment)]
     taken_at: Option<TimeArg>,
     /// Id of this import, to repeat it on another machine. It needs --taken-at [default: a new id]
     #[arg(long, value_parser = parse_import_id)]

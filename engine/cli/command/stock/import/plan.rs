@@ -13,8 +13,7 @@ use super::super::count::LOWERS_SET_ASIDE;
 use super::attempt::{AttemptOrigin, ImportAttempt};
 use super::changes::ProductChange;
 use super::progress::{CHUNK_LEN, ImportProgress};
-use super::rules::{KnownProduct, TargetRules, check_room};
-use super::target::ImportTarget;
+use super::rules::{ImportTerms, KnownProduct, check_room};
 use crate::command::input::time::Utc;
 use crate::command::output::{CommandError, grouped};
 
@@ -40,7 +39,7 @@ impl<'a> ProductStep<'a> {
 #[derive(Debug)]
 pub(super) struct ImportPlan<'a> {
     pub(super) steps: Vec<ProductStep<'a>>,
-    pub(super) rules: TargetRules<'a>,
+    pub(super) terms: ImportTerms,
     /// Those of the file, and those about the ledger.
     pub(super) notes: RowRemarks,
 }
@@ -48,12 +47,7 @@ pub(super) struct ImportPlan<'a> {
 impl ImportPlan<'_> {
     pub(super) fn change<'a>(&'a self, step: &ProductStep<'a>) -> ProductChange<'a> {
         let effect = step.row.supply.units().and(Some(step.effect));
-        ProductChange {
-            key: &step.row.product,
-            known: step.known,
-            effect,
-            rules: Some(&self.rules),
-        }
+        ProductChange { key: &step.row.product, known: step.known, effect, terms: Some(self.terms) }
     }
 
     /// Lets the ledger preview the counts of existing products. Only it knows the sales, restocks
@@ -114,14 +108,13 @@ pub(super) async fn check<'a>(
     client: &Client,
     file: &'a StockFile,
     attempt: &ImportAttempt,
-    target: ImportTarget<'a>,
+    terms: ImportTerms,
 ) -> Result<Result<ImportPlan<'a>, RowRemarks>, CommandError> {
-    let target = TargetRules::read(client, target).await?;
     let known = find_all(client, &file.products).await?;
     let has_this_count = |product: &KnownProduct| product.counted_ms == attempt.moment_ms;
     let mut rules = LedgerRules {
         attempt,
-        target,
+        terms,
         is_repeat: match attempt.origin {
             AttemptOrigin::Flags => known.iter().flatten().any(has_this_count),
             origin => origin == AttemptOrigin::Resumed,
@@ -142,13 +135,11 @@ pub(super) async fn check<'a>(
     }
     let new_products = steps.iter().filter(|step| step.known.is_none()).count();
     check_room(client, new_products, steps.iter().filter_map(|step| step.units).count()).await?;
-    let mut plan = ImportPlan { steps, rules: rules.target, notes: rules.notes };
+    let mut plan = ImportPlan { steps, terms, notes: rules.notes };
     plan.preview(client, attempt, &mut faults).await?;
     if faults.count > 0 {
         return Ok(Err(faults));
     }
-    let joins = |step: &&ProductStep<'_>| plan.rules.joins_sale(step.known.map(|it| it.id));
-    plan.rules.check_sale_size(plan.steps.iter().filter(joins).count())?;
     Ok(Ok(plan))
 }
 
@@ -171,18 +162,18 @@ fn count_fault(report: &Report, step: &ProductStep<'_>, attempt: &ImportAttempt)
     )
 }
 
-struct LedgerRules<'a, 'b> {
+struct LedgerRules<'b> {
     attempt: &'b ImportAttempt,
-    target: TargetRules<'a>,
+    terms: ImportTerms,
     is_repeat: bool,
     /// The row that has found each product.
     rows: HashMap<ProductId, u32>,
     notes: RowRemarks,
 }
 
-impl<'a> LedgerRules<'a, '_> {
+impl LedgerRules<'_> {
     /// `None` if the row is left out. An error is the rest of a sentence about the product.
-    fn step(
+    fn step<'a>(
         &mut self,
         row: &'a StockRow,
         product: KnownProduct,
@@ -220,7 +211,7 @@ impl<'a> LedgerRules<'a, '_> {
         if key.text().is_some() && !product.has_name {
             self.notes.push(row.row, format!("{key:?} finds the older product {}", product.id));
         }
-        self.target.check_product(&product)?;
+        self.terms.check_product(&product)?;
         let units = match units {
             Some(units) if self.needs_count(row.row, &product)? => Some(units),
             _ => None,

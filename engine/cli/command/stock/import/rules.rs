@@ -1,19 +1,15 @@
-//! The refusals of the ledger that both imports must foresee: those of terms, of sales, and of its
-//! limits. Each check here mirrors one of the ledger, and changes nothing.
+//! The refusals of the ledger that both imports must foresee: those of terms, and of its limits.
+//! Each check here mirrors one of the ledger, and changes nothing.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, CountEffect, Error, FrameKind, Product, ProductId, ProductTerms, Sale,
+    Client, CountEffect, Error, FrameKind, Product, ProductId, ProductTerms, TermsChange,
 };
-use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_protocol::stock::CountItem;
 use sluice_stock_file::FILE_PRODUCTS_MAX;
 
-use super::target::ImportTarget;
-use crate::command::admission::drop::state::is_drop;
 use crate::command::input::file::usage_error;
 use crate::command::output::{CommandError, grouped};
 
@@ -58,73 +54,23 @@ impl KnownProduct {
     }
 }
 
-/// The terms and the sale of an import, with the sales of the ledger.
-#[derive(Debug)]
-pub(super) struct TargetRules<'a> {
-    pub(super) target: ImportTarget<'a>,
-    pub(super) sale: Option<Sale>,
-    /// The sale of each product that has one. It is empty if the import names no sale.
-    sale_of: HashMap<ProductId, String>,
-}
+/// The terms that an import gives all its products.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ImportTerms(pub(super) TermsChange);
 
-impl<'a> TargetRules<'a> {
-    pub(super) async fn read(
-        client: &Client,
-        target: ImportTarget<'a>,
-    ) -> Result<Self, CommandError> {
-        let mut sale_of = HashMap::new();
-        let Some(name) = target.sale else { return Ok(Self { target, sale: None, sale_of }) };
-        let sales = client.sales().await?;
-        let Some(sale) = sales.iter().find(|sale| sale.name.as_str() == name).cloned() else {
-            return Err(usage_error(format!(
-                "there is no sale {name}: create it with `sluice sale put {name}`. Nothing was done"
-            )));
-        };
-        if is_drop(client, &sale).await? {
-            return Err(usage_error(format!(
-                "{name} is a drop, which gets its products from `sluice apply`: name the stock file \
-                 in its [stock_file]. To set only the stock, omit --sale. Nothing was done"
-            )));
-        }
-        for other in sales.iter().filter(|sale| sale.products > 0) {
-            // A product that a drop offers can still join a sale.
-            if is_drop(client, other).await? {
-                continue;
-            }
-            let name = other.name.to_string();
-            let products = client.sale_products(&name).await?.unwrap_or_default();
-            sale_of.extend(products.iter().map(|product| (product.id, name.clone())));
-        }
-        Ok(Self { target, sale: Some(sale), sale_of })
-    }
-
-    /// 0 = none.
-    pub(super) fn sale_limit(&self) -> u32 {
-        self.sale.as_ref().map_or(0, |sale| sale.per_user_limit)
-    }
-
-    /// Whether the import adds a product to its sale. `None` stands for a new product.
-    pub(super) fn joins_sale(&self, product: Option<ProductId>) -> bool {
-        self.sale.is_some() && product.is_none_or(|id| !self.sale_of.contains_key(&id))
+impl ImportTerms {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0 == TermsChange::default()
     }
 
     /// The terms that the import leaves.
-    pub(super) fn terms_after(&self, before: &ProductTerms) -> ProductTerms {
-        self.target.terms_for(before.opens_ms).terms(before)
+    pub(super) fn after(&self, before: &ProductTerms) -> ProductTerms {
+        self.0.terms(before)
     }
 
-    /// Checks that a product can get the terms and the sale. The error is the rest of a sentence
-    /// about it.
+    /// Checks that a product can get the terms. The error is the rest of a sentence about it.
     pub(super) fn check_product(&self, product: &KnownProduct) -> Result<(), String> {
-        let sale = self.sale_of.get(&product.id).map(String::as_str);
-        if let Some(other) = sale
-            && sale != self.target.sale
-        {
-            return Err(format!(
-                "is in the sale {other}: leave it out, or use `sluice sale product remove`"
-            ));
-        }
-        let terms = self.terms_after(&product.terms);
+        let terms = self.after(&product.terms);
         if !terms.schedule().is_valid_for_product() {
             return Err("would close before it opens: use both --opens and --closes".to_owned());
         }
@@ -134,28 +80,14 @@ impl<'a> TargetRules<'a> {
                     .to_owned(),
             );
         }
-        if product.has_forgotten_buyers && (terms.per_user_limit > 0 || self.sale_limit() > 0) {
-            let flag = if terms.per_user_limit > 0 { "--per-user-limit" } else { "this --sale" };
-            return Err(format!(
+        if product.has_forgotten_buyers && terms.per_user_limit > 0 {
+            return Err(
                 "was sold without a limit, and its buyers are forgotten, so it cannot come under \
-                one: leave it out, or import it without {flag}"
-            ));
+                one: leave it out, or import it without --per-user-limit"
+                    .to_owned(),
+            );
         }
         Ok(())
-    }
-
-    pub(super) fn check_sale_size(&self, joining: usize) -> Result<(), CommandError> {
-        let Some(sale) = &self.sale else { return Ok(()) };
-        match sale.products as usize + joining {
-            ..=SALE_PRODUCTS_MAX => Ok(()),
-            products => Err(usage_error(format!(
-                "the sale {} would have {} products, and a sale has at most {}: divide them \
-                between several sales. Nothing was done",
-                sale.name,
-                grouped(products as u64),
-                grouped(SALE_PRODUCTS_MAX as u64)
-            ))),
-        }
     }
 }
 

@@ -1,19 +1,18 @@
 //! Carries out the plan of an import, some thousand products at a time.
 //!
-//! A product gets its units last, so nobody can buy it without its terms and its sale. Each request
-//! can be repeated: a new product starts with no units, and each count has the same moment.
+//! A product gets its units last, so nobody can buy it without its terms. Each request can be
+//! repeated: a new product starts with no units, and each count has the same moment.
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, Count, CountEffect, Error, FrameKind, ProductId, ProductKey, ProductPut, TermsChange,
+    Client, Count, CountEffect, Error, FrameKind, ProductId, ProductKey, ProductPut,
 };
 use sluice_stock_file::{RowRemarks, StockRow};
 
 use super::attempt::ImportAttempt;
 use super::plan::ImportPlan;
 use super::progress::{CHUNK_LEN, ImportProgress};
-use super::rules::KnownProduct;
-use super::target::{AWAITING_SALE_MS, ImportTarget};
+use super::rules::{ImportTerms, KnownProduct};
 use crate::command::output::CommandError;
 
 /// The answers of the ledger, if each request has a final one.
@@ -33,7 +32,6 @@ struct OpenStep<'a> {
     effect: &'a mut CountEffect,
     /// 0 until a new product has its number.
     id: ProductId,
-    opens_ms: u64,
     is_refused: bool,
 }
 
@@ -44,25 +42,21 @@ pub(super) async fn apply(
     attempt: &ImportAttempt,
 ) -> Result<ImportResult, CommandError> {
     let mut progress = ImportProgress::new("imported", plan.steps.len());
-    let mut sender =
-        StepSender { client, target: plan.rules.target, result: ImportResult::default() };
+    let mut sender = StepSender { client, terms: plan.terms, result: ImportResult::default() };
     // Numbers come first, because the ledger could give one of them to a new name.
     let (mut numbers, mut names): (Vec<_>, Vec<_>) =
         plan.steps.iter_mut().partition(|step| step.row.product.text().is_none());
     for chunk in numbers.chunks_mut(CHUNK_LEN).chain(names.chunks_mut(CHUNK_LEN)) {
         let open = chunk.iter_mut().map(|step| {
-            let (id, opens_ms) = step
-                .known
-                .map_or_else(Default::default, |product| (product.id, product.terms.opens_ms));
+            let id = step.known.map(|product| product.id).unwrap_or_default();
             let row = step.row;
             let known = step.known;
             let units = step.units;
             let effect = &mut step.effect;
-            OpenStep { row, known, units, effect, id, opens_ms, is_refused: false }
+            OpenStep { row, known, units, effect, id, is_refused: false }
         });
         let mut open: Vec<OpenStep<'_>> = open.collect();
         sender.create(&mut open).await.map_err(at_limit(FrameKind::PutProduct))?;
-        sender.join_sale(&mut open).await?;
         sender.set_terms(&mut open).await?;
         sender.set_counts(&mut open, attempt).await.map_err(at_limit(FrameKind::Restock))?;
         progress.advance(open.len());
@@ -72,49 +66,30 @@ pub(super) async fn apply(
 
 struct StepSender<'a> {
     client: &'a Client,
-    target: ImportTarget<'a>,
+    terms: ImportTerms,
     result: ImportResult,
 }
 
 impl StepSender<'_> {
     async fn create(&mut self, open: &mut [OpenStep<'_>]) -> Result<(), Error> {
         let mut new = select(open, |it| it.known.is_none());
-        let put = |it: &&mut OpenStep<'_>| match (it.units, self.target.sale) {
-            (Some(_), _) => ProductPut::new(&it.row.product, 0).terms(self.target.terms),
-            (None, None) => ProductPut::unlimited(&it.row.product).terms(self.target.terms),
-            (None, Some(_)) => {
-                let opens_ms = Some(AWAITING_SALE_MS);
-                let terms = TermsChange { opens_ms, closes_ms: None, ..self.target.terms };
-                ProductPut::unlimited(&it.row.product).terms(terms)
-            }
+        let put = |it: &&mut OpenStep<'_>| match it.units {
+            Some(_) => ProductPut::new(&it.row.product, 0).terms(self.terms.0),
+            None => ProductPut::unlimited(&it.row.product).terms(self.terms.0),
         };
         let results = self.client.put_products(&new.iter().map(put).collect::<Vec<_>>()).await;
         self.record(&mut new, results)?;
         new.retain(|it| !it.is_refused);
         let keys: Vec<ProductKey> = new.iter().map(|it| it.row.product.clone()).collect();
         for (it, product) in new.into_iter().zip(self.client.find_products(&keys).await?) {
-            let product = product.ok_or(Error::Unanswered)?;
-            it.id = product.id;
-            it.opens_ms = product.terms.opens_ms;
+            it.id = product.ok_or(Error::Unanswered)?.id;
         }
         Ok(())
     }
 
-    async fn join_sale(&mut self, open: &mut [OpenStep<'_>]) -> Result<(), Error> {
-        let Some(sale) = self.target.sale else { return Ok(()) };
-        let mut all = select(open, |_| true);
-        let ids: Vec<ProductId> = all.iter().map(|it| it.id).collect();
-        self.record(&mut all, self.client.add_sale_products(sale, &ids).await)
-    }
-
     async fn set_terms(&mut self, open: &mut [OpenStep<'_>]) -> Result<(), Error> {
-        let target = self.target;
-        let has_terms = target.terms != TermsChange::default();
-        let mut changed =
-            select(open, |it| it.opens_ms == AWAITING_SALE_MS || has_terms && it.known.is_some());
-        let put = |it: &&mut OpenStep<'_>| {
-            ProductPut::existing(it.id).terms(target.terms_for(it.opens_ms))
-        };
+        let mut changed = select(open, |it| !self.terms.is_empty() && it.known.is_some());
+        let put = |it: &&mut OpenStep<'_>| ProductPut::existing(it.id).terms(self.terms.0);
         let results = self.client.put_products(&changed.iter().map(put).collect::<Vec<_>>()).await;
         self.record(&mut changed, results)
     }

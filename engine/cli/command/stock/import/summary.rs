@@ -61,15 +61,14 @@ pub(super) fn ask_about_second_counts(
     question.ask("Go on only to correct a mistake.")
 }
 
-/// Names the products that the import opens, although it has neither a sale nor a time for them.
+/// Names the products that the import opens, although it has no time for them.
 pub(super) fn warn_of_open_products(plan: &ImportPlan<'_>, now_ms: u64) {
-    let target = plan.rules.target;
-    if target.sale.is_some() || target.terms.opens_ms.is_some_and(|time_ms| time_ms > 0) {
+    if plan.terms.0.opens_ms.is_some_and(|time_ms| time_ms > 0) {
         return;
     }
     let opens = |step: &&ProductStep<'_>| {
         let before = step.known.map(|product| product.terms);
-        let after = plan.rules.terms_after(&before.unwrap_or_default());
+        let after = plan.terms.after(&before.unwrap_or_default());
         let was_open = before.is_some_and(|terms| terms.schedule().is_open(now_ms));
         !was_open && after.schedule().is_open(now_ms) && step.units != Some(0)
     };
@@ -184,7 +183,6 @@ fn sums(file: &StockFile, plan: &ImportPlan<'_>) -> Json {
         "key_columns": file.key_columns,
         "count_columns": file.count_columns,
         "locations": file.locations,
-        "sale": plan.rules.target.sale,
         "product_count": plan.steps.len(),
         "new_products": count(|step| step.known.is_none()),
         "unlimited_products": count(|step| step.row.supply.units().is_none()),

@@ -44,7 +44,7 @@ impl dyn ShopState + '_ {
         user: u64,
     ) -> u64 {
         match round {
-            Some(round) => self.access().drops.user_units(round, user, |it| it.product == product),
+            Some(round) => self.access().drops.user_units(round, user, Some(product)),
             None => self.units(product, user),
         }
     }
@@ -53,18 +53,40 @@ impl dyn ShopState + '_ {
 impl ModelDrops {
     /// The units that count towards the limit of a drop, in the round that new orders join.
     pub(in crate::model) fn ordered_units(&self, name: SaleName, user: u64) -> u64 {
-        self.user_units(self.all[&name].front(), user, |line| !line.is_drawn)
+        self.user_units(self.all[&name].front(), user, None)
     }
 
-    fn user_units(&self, round: RoundId, user: u64, counts: impl Fn(&RoundLine) -> bool) -> u64 {
+    /// The units of one product, or else the ordered units of all products.
+    fn user_units(&self, round: RoundId, user: u64, product: Option<u64>) -> u64 {
+        let imported = self.imported.range((round, user, 0)..=(round, user, u64::MAX));
+        let imported = imported.filter(|((.., id), _)| product.is_none_or(|it| it == *id));
+        self.own_units(round, user, product) + imported.map(|(_, units)| units).sum::<u64>()
+    }
+
+    pub(in crate::model) fn own_units(
+        &self,
+        round: RoundId,
+        user: u64,
+        product: Option<u64>,
+    ) -> u64 {
+        let counts = |line: &RoundLine| product.map_or(!line.is_drawn, |it| it == line.product);
         let own = self.lines.of_user(user).filter(|it| it.round == round && counts(it));
         own.map(|line| line.units.held + line.units.sold + line.kept).sum()
+    }
+
+    /// The real round of the drop that offers this product.
+    pub(in crate::model) fn round_of_import(&self, product: u64) -> Option<RoundId> {
+        Some(self.owner(self.present_round(product)?).round)
+    }
+
+    pub(in crate::model) fn import(&mut self, round: RoundId, user: u64, product: u64, units: u64) {
+        self.imported.insert((round, user, product), units);
     }
 
     /// The ordered units of a user or of a key in a round.
     fn holder_units(&self, round: RoundId, kind: KeyKind, holder: u64) -> u64 {
         if kind == KeyKind::USER {
-            return self.user_units(round, holder, |line| !line.is_drawn);
+            return self.user_units(round, holder, None);
         }
         self.key_units(&[holder], |line| line.round == round)
             + self.restored_units(&[holder], |kept| kept.round == round)
@@ -84,7 +106,7 @@ impl OrderPlan {
         round: RoundId,
     ) -> Option<Answer> {
         let drops = &shop.access().drops;
-        let units = drops.user_units(round, self.user, |line| !line.is_drawn);
+        let units = drops.user_units(round, self.user, None);
         let more = self.ordered_beyond(&self.old.released, round);
         exceeded(shop, drops.owner(round).terms.limit, units, more)
     }

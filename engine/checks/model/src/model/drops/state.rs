@@ -35,6 +35,8 @@ pub(in crate::model) struct ModelDrops {
     /// Each line that a round has ever had. None is removed.
     pub(super) lines: RoundLines,
     pub(super) kept_keys: Vec<KeptKey>,
+    /// The units from another system, by round, user and product.
+    pub(super) imported: BTreeMap<(RoundId, u64, u64), u64>,
     /// By id. One that has ended stays until each of its carts has its event.
     pub(super) lists: BTreeMap<u64, Arc<ModelList>>,
     /// Whether an entry has had the format in which carts and visitors share one order.

@@ -40,10 +40,11 @@ const EXAMPLES: &str = "\
 In a pattern, {product} stands for the SKU or the number, and all else is exact.
 The command only reads Redis. Try it with --dry-run, and then pause your script.
 If a key changes meanwhile, it exits with 1 and adds no stock. After an
-interruption, repeat it: it never adds the stock twice.
+interruption, repeat it: it never adds the stock twice. To sell the products
+in a drop, first apply its file with a stock of 0. Its limits count the buyers.
 
 Examples:
-  sluice product import-redis redis://cache --per-user-limit 1 \\
+  sluice product import-redis redis://cache \\
     --stock-key 'stock:{product}' --buyers-key 'buyers:{product}' --dry-run
   sluice product import-redis redis://cache/2 --no-buyers \\
     --stock-key stock --stock-field '{product}'";

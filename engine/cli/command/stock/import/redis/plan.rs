@@ -4,15 +4,14 @@ use std::collections::HashSet;
 
 use futures_util::future::try_join_all;
 use sluice_client::{
-    Client, Error, FrameKind, Product, ProductId, ProductKey, ReservationKey, ReservationState,
-    UserId,
+    Client, Error, FrameKind, Product, ProductAvailability, ProductId, ProductKey, ReservationKey,
+    ReservationState, UserId,
 };
 use sluice_protocol::limits::ITEMS_MAX;
 use sluice_protocol::stock::BuyerItem;
 
 use super::super::changes::ProductChange;
-use super::super::rules::{KnownProduct, TargetRules, check_room};
-use super::super::target::ImportTarget;
+use super::super::rules::{ImportTerms, KnownProduct, check_room};
 use super::layout::RedisLayoutArgs;
 use super::source::{KeyRemarks, SourceBuyers, SourceSale};
 use crate::command::input::file::usage_error;
@@ -20,7 +19,7 @@ use crate::command::output::{CommandError, Exit};
 
 pub(super) struct MovePlan<'a> {
     pub(super) steps: Vec<MoveStep>,
-    pub(super) rules: TargetRules<'a>,
+    pub(super) terms: ImportTerms,
     pub(super) notes: KeyRemarks,
     id: Option<&'a str>,
 }
@@ -31,6 +30,8 @@ pub(super) struct MoveStep {
     pub(super) units: u32,
     pub(super) buyers: SourceBuyers,
     pub(super) known: Option<Product>,
+    /// What a new order of a known product meets.
+    offer: Option<ProductAvailability>,
     /// Whether an earlier attempt has added its stock. Then it stays as it is.
     pub(super) is_done: bool,
 }
@@ -39,89 +40,73 @@ pub(super) async fn check<'a>(
     client: &Client,
     source: SourceSale,
     layout: &RedisLayoutArgs,
-    target: ImportTarget<'a>,
+    terms: ImportTerms,
     id: Option<&'a str>,
 ) -> Result<MovePlan<'a>, CommandError> {
-    let rules = TargetRules::read(client, target).await?;
-    let mut plan = MovePlan { steps: Vec::new(), rules, notes: source.notes, id };
+    let mut plan = MovePlan { steps: Vec::new(), terms, notes: source.notes, id };
     for chunk in source.stock.chunks(ITEMS_MAX) {
         let keys = Vec::from_iter(chunk.iter().map(|(product, _)| product.clone()));
-        let pairs = chunk.iter().zip(client.find_products(&keys).await?);
-        let steps =
-            try_join_all(pairs.map(|(stock, known)| plan.step(client, stock, known))).await?;
+        let offers = client.availability(&keys).await?;
+        let found = chunk.iter().zip(client.find_products(&keys).await?).zip(offers);
+        let steps = found.map(|((stock, known), offer)| plan.step(client, stock, known, offer));
+        let steps = try_join_all(steps).await?;
         plan.steps.extend(steps);
     }
     let is_shared = layout.shares_buyers() && (plan.steps.len() > 1 || !layout.product.is_empty());
+    let first = if is_shared { plan.holder_of_shared_buyers(client).await? } else { 0 };
+    plan.steps[first..].iter_mut().zip(source.buyers).for_each(|(step, own)| step.buyers = own);
+
     let mut faults = KeyRemarks::default();
     let mut seen = HashSet::new();
-    if let Some((name, sale)) = target.sale.zip(plan.rules.sale.as_ref()) {
-        if !sale.settings.schedule().is_open(sale.at.time_ms) {
-            plan.notes.push(name, "is not open: use `sluice sale open`");
-        }
-        let joins = |step: &&MoveStep| plan.rules.joins_sale(step.known.map(|it| it.id));
-        let joining = plan.steps.iter().filter(joins).count();
-        let is_started = plan.steps.iter().any(|step| step.is_done);
-        let products = sale.products as usize + joining;
-        // A second part would either lose its new buyers, or count the earlier ones again.
-        if is_shared && (products > plan.steps.len() || is_started && joining > 0) {
-            faults.push(name, "has one --buyers-key, so all its products must move in one import");
-        }
-        plan.rules.check_sale_size(joining)?;
-    }
-    plan.assign_buyers(source.buyers, is_shared)?;
     for step in plan.steps.iter().filter(|step| !step.is_done) {
         let mut causes = vec![plan.limit_fault(step, layout)];
         if let Some(known) = &step.known {
-            if let Err(cause) = plan.rules.check_product(&(*known).into()) {
+            if let Err(cause) = terms.check_product(&(*known).into()) {
                 faults.push(step.product.to_string(), &cause);
             }
             let is_alias = step.product.text().is_none() && known.name.is_some();
             causes.extend([
                 plan.product_fault(known),
                 (is_alias || !seen.insert(known.id)).then_some("is the number of another product"),
+                (step.drop_offer().is_some() && !terms.is_empty()).then_some(
+                    "is in a drop, whose file has its terms: leave out --per-user-limit, --hold, \
+                    --opens and --closes",
+                ),
             ]);
-            let terms = target.terms.terms(&known.terms);
-            if !terms.schedule().is_open(known.at.time_ms) {
-                plan.notes.push(step.product.to_string(), "is not open: see --opens and --closes");
-            }
+            let now_ms = known.at.time_ms;
+            let note = match step.drop_offer() {
+                Some(offer) => (offer.is_paused || !offer.schedule().is_open(now_ms))
+                    .then_some("is not open: see `sluice drop show`"),
+                None => (!terms.after(&known.terms).schedule().is_open(now_ms))
+                    .then_some("is not open: see --opens and --closes"),
+            };
+            note.into_iter().for_each(|it| plan.notes.push(step.product.to_string(), it));
         }
         causes.into_iter().flatten().for_each(|it| faults.push(step.product.to_string(), it));
-    }
-    if layout.buyers_key.is_some() {
-        plan.check_drops(client, &mut faults).await?;
     }
     faults.refuse_if_any()?;
     plan.check_room(client).await?;
     Ok(plan)
 }
 
+impl MoveStep {
+    /// The terms of the drop that offers the product.
+    pub(super) fn drop_offer(&self) -> Option<&ProductAvailability> {
+        self.offer.as_ref().filter(|offer| offer.is_drop)
+    }
+
+    /// The limit of a user for all products of its drop. 0 = none.
+    fn shared_limit(&self) -> u32 {
+        self.offer.map_or(0, |offer| offer.sale_limit)
+    }
+}
+
 impl MovePlan<'_> {
     pub(super) fn change<'a>(&'a self, step: &'a MoveStep) -> ProductChange<'a> {
         let known = step.known.map(KnownProduct::from);
         let effect = KnownProduct::effect(known, (!step.is_done).then_some(step.units));
-        let rules = (!step.is_done).then_some(&self.rules);
-        ProductChange { key: &step.product, known, effect: Some(effect), rules }
-    }
-
-    /// A drop counts only its own orders, so each imported buyer could buy there again.
-    async fn check_drops(&self, client: &Client, faults: &mut KeyRemarks) -> Result<(), Error> {
-        let steps = self.steps.iter().filter(|step| !step.is_done && step.known.is_some());
-        let products = Vec::from_iter(steps.map(|step| step.product.clone()));
-        let found = match client.availability(&products).await {
-            // Such a server has no drops.
-            Err(Error::NeedsUpgrade) => return Ok(()),
-            found => found?,
-        };
-        for (product, availability) in products.iter().zip(found) {
-            if availability.is_some_and(|it| it.is_drop) {
-                faults.push(
-                    product.to_string(),
-                    "is in a drop, whose limits count no imported buyers: remove it from the \
-                    drop, or use --no-buyers",
-                );
-            }
-        }
-        Ok(())
+        let terms = (!step.is_done).then_some(self.terms);
+        ProductChange { key: &step.product, known, effect: Some(effect), terms }
     }
 
     /// Each buyer and each restock needs a record. Buyers that have one already count again.
@@ -150,6 +135,7 @@ impl MovePlan<'_> {
         client: &Client,
         (product, units): &(ProductKey, u32),
         known: Option<Product>,
+        offer: Option<ProductAvailability>,
     ) -> Result<MoveStep, CommandError> {
         let number = match known {
             Some(known) => Some(known.id),
@@ -190,45 +176,53 @@ impl MovePlan<'_> {
                     units: *units,
                     buyers: SourceBuyers::default(),
                     known,
+                    offer,
                     is_done,
                 })
             }
         }
     }
 
-    fn assign_buyers(
-        &mut self,
-        buyers: Vec<SourceBuyers>,
-        is_shared: bool,
-    ) -> Result<(), CommandError> {
-        let mut first = 0;
-        // One key for the whole sale does not say who has bought which product. So one product gets
-        // all its buyers. It has stock, so that a repeat leaves it as it is.
-        if is_shared && !self.steps.is_empty() {
-            first = self.steps.iter().position(|step| step.units > 0).unwrap_or(0);
-            let own_limit = self.product_limit(&self.steps[first]);
-            let sale_limit = self.rules.sale_limit();
-            if sale_limit == 0 || (1..sale_limit).contains(&own_limit) {
-                return Err(usage_error(
-                    "one --buyers-key for several products needs a --sale with a limit \
-                    (`sluice sale limit`), and no lower limit for each product",
-                ));
-            }
+    /// One key for the whole sale does not say who has bought which product. So one product gets
+    /// all its buyers. It has stock, so that a repeat leaves it as it is.
+    async fn holder_of_shared_buyers(&self, client: &Client) -> Result<usize, CommandError> {
+        let first = self.steps.iter().position(|step| step.units > 0).unwrap_or(0);
+        let Some(holder) = self.steps.get(first) else { return Ok(0) };
+        let drop_of = |step: &MoveStep| step.drop_offer().and_then(|offer| offer.sale);
+        let limit = holder.shared_limit();
+        let has_one_limit = limit > 0
+            && !(1..limit).contains(&self.product_limit(holder))
+            && self.steps.iter().all(|step| drop_of(step) == drop_of(holder));
+        let Some(name) = drop_of(holder).filter(|_| has_one_limit) else {
+            return Err(usage_error(
+                "with one --buyers-key for several products, all of them must be in one drop that \
+                has a `limit`, and no lower limit for each product",
+            ));
+        };
+        let products = client.sale(name.as_str()).await?.map_or(0, |drop| drop.products);
+        // The holder gets its stock last. A later part would lose its new buyers.
+        let is_later = holder.is_done && self.steps.iter().any(|it| it.units > 0 && !it.is_done);
+        if products as usize > self.steps.len() || is_later {
+            return Err(usage_error(format!(
+                "{name} has one --buyers-key, so all its products must move in one import"
+            )));
         }
-        self.steps[first..].iter_mut().zip(buyers).for_each(|(step, own)| step.buyers = own);
-        Ok(())
+        Ok(first)
     }
 
     fn product_limit(&self, step: &MoveStep) -> u32 {
+        if let Some(offer) = step.drop_offer() {
+            return offer.per_user_limit;
+        }
         let present = step.known.map_or(0, |known| known.terms.per_user_limit);
-        self.rules.target.terms.per_user_limit.unwrap_or(present)
+        self.terms.0.per_user_limit.unwrap_or(present)
     }
 
     fn limit_fault(&self, step: &MoveStep, layout: &RedisLayoutArgs) -> Option<&'static str> {
-        let sale_limit = self.rules.sale_limit().max(step.known.map_or(0, |it| it.sale_limit));
-        match [self.product_limit(step), sale_limit].into_iter().filter(|it| *it > 0).min() {
+        let limits = [self.product_limit(step), step.shared_limit()];
+        match limits.into_iter().filter(|it| *it > 0).min() {
             _ if layout.buyers_key.is_none() => None,
-            None => Some("has no limit: use --per-user-limit, or a --sale with a limit"),
+            None => Some("has no limit: apply a drop with a `limit`, or use --per-user-limit"),
             Some(2..) if step.buyers.is_set && layout.buyer_units.is_none() => {
                 Some("has a limit above 1, and a set of buyers has no units: use --buyer-units")
             }

@@ -44,11 +44,19 @@ impl LoadedProducts<'_> {
     /// Removes those that only a failed attempt has seen. The ledger also checks again that the
     /// products have no stock.
     pub(super) async fn remove_earlier_buyers(&self, client: &Client) -> Result<(), CommandError> {
+        let last_item = |id: &ProductId| BuyerItem::new(*id, UserId(0), 0, self.started_ms);
         for ids in self.ids.chunks(CHUNK_LEN) {
-            let items = ids.iter().map(|id| BuyerItem::new(*id, UserId(0), 0, self.started_ms));
-            send_buyers(client, &mut items.collect()).await?;
+            send_buyers(client, &mut ids.iter().map(last_item).collect()).await?;
         }
-        Ok(())
+        let mut all = self.steps.iter().zip(&self.ids);
+        let Some((_, id)) = all.find(|(step, _)| step.drop_offer().is_some()) else {
+            return Ok(());
+        };
+        // A node of 0.1.3 accepts the buyers, but its drops do not count them.
+        match client.import_buyers(&[last_item(id)]).await.remove(0)?.numbers() {
+            [_, 0, _] => Err(Error::NeedsUpgrade.into()),
+            _ => Ok(()),
+        }
     }
 
     pub(super) async fn add_stock(
@@ -56,16 +64,20 @@ impl LoadedProducts<'_> {
         client: &Client,
         plan: &MovePlan<'_>,
     ) -> Result<(), CommandError> {
-        let (steps, ids): (Vec<&MoveStep>, Vec<ProductId>) =
-            self.steps.iter().copied().zip(&self.ids).filter(|(step, _)| step.units > 0).unzip();
-        let mut progress = ImportProgress::new("stocked", steps.len());
-        for (steps, ids) in steps.chunks(ITEMS_MAX).zip(ids.chunks(ITEMS_MAX)) {
+        let all = self.steps.iter().copied().zip(self.ids.iter().copied());
+        let mut stocked = Vec::from_iter(all.filter(|(step, _)| step.units > 0));
+        let mut progress = ImportProgress::new("stocked", stocked.len());
+        // The products without buyers come first, so that one with shared buyers is the last.
+        stocked.sort_by_key(|(step, _)| !step.buyers.units.is_empty());
+        let (others, last) = stocked.split_at(stocked.len().saturating_sub(1));
+        for chunk in others.chunks(ITEMS_MAX).chain([last]) {
+            let (steps, ids): (Vec<&MoveStep>, Vec<ProductId>) = chunk.iter().copied().unzip();
             // Without `passed_on`, the client would resolve an id that is in doubt, and use it up.
             let restocks = steps.iter().zip(ids).map(|(step, id)| {
-                let change = StockChange::new(*id, step.units).with_key(plan.restock_id(*id));
+                let change = StockChange::new(id, step.units).with_key(plan.restock_id(id));
                 client.restock_with(change.passed_on())
             });
-            check_all(steps, join_all(restocks).await, FrameKind::Restock)?;
+            check_all(&steps, join_all(restocks).await, FrameKind::Restock)?;
             progress.advance(steps.len());
         }
         Ok(())
@@ -83,8 +95,8 @@ async fn put_products<'a>(
     let mut loaded = LoadedProducts { steps: Vec::new(), ids: Vec::new(), started_ms: 0 };
     for steps in numbers.chunks(CHUNK_LEN).chain(names.chunks(CHUNK_LEN)) {
         let puts = steps.iter().map(|step| match step.known {
-            Some(known) => ProductPut::existing(known.id).terms(plan.rules.target.terms),
-            None => ProductPut::new(&step.product, 0).terms(plan.rules.target.terms),
+            Some(known) => ProductPut::existing(known.id).terms(plan.terms.0),
+            None => ProductPut::new(&step.product, 0).terms(plan.terms.0),
         });
         check_all(steps, client.put_products(&Vec::from_iter(puts)).await, FrameKind::PutProduct)?;
         let keys = Vec::from_iter(steps.iter().map(|step| step.product.clone()));
@@ -92,10 +104,6 @@ async fn put_products<'a>(
             let product = product.ok_or(Error::Unanswered)?;
             loaded.ids.push(product.id);
             loaded.started_ms = product.at.time_ms;
-        }
-        if let Some(sale) = plan.rules.target.sale {
-            let results = client.add_sale_products(sale, &loaded.ids[loaded.steps.len()..]).await;
-            check_all(steps, results, FrameKind::AddSaleProduct)?;
         }
         loaded.steps.extend(steps);
         progress.advance(steps.len());

@@ -26,7 +26,6 @@ pub(super) fn output(outcome: &'static str, plan: &MovePlan<'_>) -> CommandOutpu
     let notes = plan.notes.lines();
     let kept = count - open().count();
     let sums = json!({
-        "sale": plan.rules.target.sale,
         "product_count": count,
         "imported_earlier": kept,
         "units": open().map(|step| u64::from(step.units)).sum::<u64>(),
@@ -46,7 +45,7 @@ pub(super) fn output(outcome: &'static str, plan: &MovePlan<'_>) -> CommandOutpu
         .note_if(
             kept > 0,
             "Products that were imported earlier keep their stock, terms and buyers. To correct \
-            them, close the sale, take the way back to Redis, and import with a new --id.",
+            them, take the way back to Redis, and import with a new --id.",
         );
     notes.into_iter().fold(output, CommandOutput::note)
 }

@@ -33,6 +33,9 @@ const EARLIER_ROUNDS_MAX: usize = 63;
 /// The subject of the alias that has this part. No product and no room has the same.
 const KEPT: u64 = 1 << 31;
 
+/// With the slot of a product, the subject of the alias that has a user's imported units.
+const IMPORTED: u64 = 1 << 30;
+
 /// A portion that belongs to a round.
 #[derive(Clone, Copy)]
 struct RoundPortion {
@@ -143,6 +146,25 @@ impl Offering<'_> {
         if let Some(portion) = self.round_portion(slot) {
             self.count_keys(portion, units, counts);
         }
+    }
+
+    /// The units of a product that a user has got in a round, without the imported ones.
+    pub(crate) fn own_units(&self, round: u32, user: u64, product: u32) -> u64 {
+        let tallies = self.limits.tallies();
+        let imported = tallies.get(round, import_holder(user, product)).units;
+        tallies.product_units(round, user, product).saturating_sub(imported)
+    }
+
+    /// Replaces the units of a product that a user has bought in another system.
+    pub(crate) fn count_import(&mut self, round: u32, user: u64, product: u32, units: u32) {
+        let holder = import_holder(user, product);
+        let growth =
+            i64::from(units) - self.limits.tallies().get(round, holder).units.cast_signed();
+        self.limits.add_to_tally(round, holder, growth);
+        self.limits.tally_product_units((round, user), product, growth, |tally| {
+            tally.units = tally.units.saturating_add_signed(growth);
+        });
+        self.count_in_all_slots(round, user, growth);
     }
 
     fn count_results(&mut self, portion: RoundPortion, delta: UnitsDelta) {
@@ -334,4 +356,8 @@ impl Offering<'_> {
         }
         missing > 0
     }
+}
+
+fn import_holder(user: u64, product: u32) -> u64 {
+    alias(user, IMPORTED | u64::from(product))
 }

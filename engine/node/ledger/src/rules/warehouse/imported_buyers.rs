@@ -1,5 +1,6 @@
 //! Units that users have bought in another system. They are part of the buyer totals, so they count
-//! towards limits, but they are not sold, have no event, and cannot be returned.
+//! towards limits, but they are not sold, have no event, and cannot be returned. If a drop offers
+//! the product, they also count in its present round.
 //!
 //! An import can fail and be repeated with other buyers. So it writes its start into each total,
 //! and moves the total to the end of its product's list. What earlier imports have left is then at
@@ -35,7 +36,10 @@ impl Warehouse<'_, '_> {
         let total = records.find_key(empty.id, true);
         let earlier = total.map_or(0, |total| records.get(total).imported_units());
         // A shop that has moved back and forth names the units from this ledger too.
-        let own = self.limits.unit_counts().units(user, slot) - u64::from(earlier);
+        let own = match self.round_of_import(slot) {
+            Some(round) => self.offering().own_units(round, user, slot),
+            None => self.limits.unit_counts().units(user, slot) - u64::from(earlier),
+        };
         let total = match total {
             Some(total) => total,
             None if self.book().has_capacity() => {
@@ -51,6 +55,12 @@ impl Warehouse<'_, '_> {
         Ok(Outcome::Done { sequence: 0 })
     }
 
+    /// The round that runs or comes next. A trial counts only its own orders.
+    fn round_of_import(&self, slot: u32) -> Option<u32> {
+        let offer = self.stock.get(slot).offer()?;
+        self.log.rules().imports_into_drops.then(|| self.drops.owner(offer.round).round)
+    }
+
     /// Removes the units of earlier imports, as far as this entry may still sweep.
     fn sweep_imports(&mut self, slot: u32, started_ms: u64) -> Outcome {
         loop {
@@ -58,7 +68,8 @@ impl Warehouse<'_, '_> {
             let first = totals.first(self.orders.rows());
             let has_more = first.is_some_and(|total| total.time_ms < started_ms);
             if !has_more || self.entry.budget.sweep_steps().is_err() {
-                return Outcome::ImportSwept { has_more };
+                let is_in_drop = self.round_of_import(slot).is_some();
+                return Outcome::ImportSwept { is_in_drop, has_more };
             }
             self.entry.budget.spend(1);
             self.set_imported_units(totals.head, 0, started_ms);
@@ -78,9 +89,12 @@ impl Warehouse<'_, '_> {
         } else {
             records.push_to(&mut product.buyer_totals, total);
         }
+        if let Some(round) = self.round_of_import(slot) {
+            self.offering().count_import(round, user, slot, units);
+        }
         if units > earlier {
             let fits = self.holds().add_user_units(user, slot, (units - earlier).into());
-            assert!(fits, "an import raises the units of a user to at most QUANTITY_MAX");
+            assert!(fits, "an import adds at most QUANTITY_MAX units");
         } else {
             self.holds().release_user_units(user, slot, (earlier - units).into());
         }

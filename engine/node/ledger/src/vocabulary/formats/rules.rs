@@ -148,6 +148,8 @@ rules! {
     /// The units of a failed payment have a mark in their event, and are no return of their round.
     /// No other use of its order's id hides it.
     marks_failed_payments: 7,
+    /// The limits of a drop count the imported buyers of its products.
+    imports_into_drops: 7,
 }
 
 impl Rules {

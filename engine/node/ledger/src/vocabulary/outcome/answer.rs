@@ -55,7 +55,9 @@ impl ToAnswer for Outcome {
                 Answer::stock_set(at, status, sequence, stock)
             }
             Self::DeliveredEarlier => Answer::already(at, Applied, 0, 0),
-            Self::ImportSwept { has_more } => Answer::import_swept(at, has_more),
+            Self::ImportSwept { is_in_drop, has_more } => {
+                Answer::import_swept(at, is_in_drop, has_more)
+            }
             Self::UserForgotten { sequence, records, untold_group } => {
                 Answer::forgotten(at, sequence, records, untold_group)
             }

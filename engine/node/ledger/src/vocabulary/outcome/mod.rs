@@ -83,6 +83,7 @@ pub(crate) enum Outcome {
     /// The product has got these units from this delivery already.
     DeliveredEarlier,
     ImportSwept {
+        is_in_drop: bool,
         has_more: bool,
     },
     UserForgotten {
