@@ -7,12 +7,10 @@ use std::fmt::Write;
 
 use clap::Args;
 use serde_json::{Value as Json, json};
-use sluice_json::released::add_old_fields;
 use sluice_server::config::{
     ConfigArgs, ConfigErrors, ResolvedConfig, ResolvedSetting, SettingOrigin, SettingValue,
     resolve_config,
 };
-use sluice_server::first_release;
 use sluice_server::node::MemoryLimit;
 
 use crate::command::output::layout::WIDTH;
@@ -125,9 +123,6 @@ fn to_json(resolved: &ResolvedConfig) -> Json {
             other => json!(other.to_string()),
         };
         object[section(setting)][name(setting)] = json!({ "value": value, "origin": setting.origin.to_string(), "default": setting.origin == SettingOrigin::Default });
-    }
-    for (key, old_name) in first_release::SETTINGS {
-        add_old_fields(&mut object, &[(&key.replace('.', "/"), old_name)]);
     }
     object
 }

@@ -14,7 +14,6 @@
 //! - [`config`]: the configuration
 //! - `backup_key`: encrypts the secrets in a backup
 //! - [`metrics`]: what a node reports about itself
-//! - [`first_release`]: the old names of settings, metrics and JSON fields
 //! - [`clock`], `listener`, `thread_waker`, [`http_client`], [`tls_mismatch`]: small tools
 //!
 //! Deliberately not here: decisions about requests (`sluice-core`), files (`sluice-storage`), and
@@ -29,7 +28,6 @@ pub mod config;
 pub mod console;
 mod descriptors;
 pub mod events;
-pub mod first_release;
 pub mod http_client;
 mod listener;
 pub mod metrics;

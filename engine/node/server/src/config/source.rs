@@ -17,7 +17,6 @@ use super::environment::{FILE_VARIABLE, variable_name};
 use super::error::{ConfigError, SettingOrigin, SettingProblem};
 use super::value::{OFF, SettingKind};
 use super::{SETTINGS, SettingDeclaration};
-use crate::first_release;
 
 /// Maximum edit distance between an unknown key and a suggested one.
 const SUGGESTION_DISTANCE_MAX: usize = 3;
@@ -283,19 +282,8 @@ impl ConfigFile<'_> {
     ) {
         for (name, value) in table {
             let key = format!("{prefix}{}", name.get_ref());
-            let current_key = first_release::current_key(&key);
-            let setting = SETTINGS.iter().find(|setting| setting.key == current_key);
-            let has_both_names = current_key != key
-                && table
-                    .iter()
-                    .any(|(name, _)| format!("{prefix}{}", name.get_ref()) == current_key);
+            let setting = SETTINGS.iter().find(|setting| setting.key == key);
             match (setting, value.get_ref()) {
-                (Some(_), _) if has_both_names => {
-                    let why = format!("is the old name of {current_key}: remove one of the two");
-                    let problem = SettingProblem::Conflict { why };
-                    let origin = self.origin(name.span().start);
-                    errors.push(ConfigError::new(&key, &self.plain_text(value), origin, problem));
-                }
                 // Otherwise `["a"]` or `true` would become the name of a folder.
                 (
                     Some(SettingDeclaration {

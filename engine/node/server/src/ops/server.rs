@@ -38,7 +38,6 @@ use super::stream::OpsListener;
 use crate::backup::source::BackupSource;
 use crate::config::OpsConfig;
 use crate::console::{NodeConsole, SharedConsole};
-use crate::first_release;
 use crate::metrics::health::{NodeCondition, NodeHealth};
 use crate::metrics::stats::Stats;
 use crate::metrics::{FrontMetrics, Metrics};
@@ -165,8 +164,8 @@ impl OpsServer {
         })
     }
 
-    /// Enables the reads and changes below `/dashboard`. The node calls this once, after it has
-    /// started its net threads.
+    /// Enables the routes that must ask the leader. The node calls this once, after it has started
+    /// its net threads.
     pub(crate) fn set_adapter(&self, adapter: AdapterHandle) {
         self.dashboard.adapter.set(adapter).expect("a node starts its net threads once");
     }
@@ -300,7 +299,6 @@ async fn metrics_text(State(state): State<OpsState>) -> Response {
     state.metrics.certificate_expiry.set(expiry_seconds.unwrap_or(0));
     let mut text = String::with_capacity(64 * 1024);
     let encoded = encode_registry(&mut text, &state.registry);
-    first_release::add_old_metrics(&mut text);
     match encoded.and_then(|()| encode_eof(&mut text)) {
         Ok(()) => ([(header::CONTENT_TYPE, OPENMETRICS)], text).into_response(),
         Err(error) => error_response(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
@@ -308,9 +306,7 @@ async fn metrics_text(State(state): State<OpsState>) -> Response {
 }
 
 async fn stats(State(state): State<OpsState>) -> Json<Value> {
-    let mut stats = json!(Stats::read(&state.metrics, &state.health));
-    first_release::add_old_fields(&mut stats, first_release::STATS_FIELDS);
-    Json(stats)
+    Json(json!(Stats::read(&state.metrics, &state.health)))
 }
 
 async fn unknown_path(uri: Uri) -> Response {

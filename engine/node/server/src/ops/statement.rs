@@ -22,7 +22,6 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use super::bounded::TimeExtension;
 use super::paths::error_response;
 use super::pieces::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
-use crate::first_release;
 use crate::statement::digest::StatementDigest;
 use crate::statement::{
     ReaderDisconnected, StatementBuilder, StatementError, StatementParts, StatementRequest,
@@ -304,7 +303,6 @@ fn statement_error_response(error: &StatementError) -> Response {
         }
         _ => {}
     }
-    first_release::add_old_fields(&mut body, first_release::DIGEST_ERROR_FIELDS);
     (status, Json(body)).into_response()
 }
 
