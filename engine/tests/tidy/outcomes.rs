@@ -12,7 +12,6 @@ use super::{files, is_test, tidy};
 const OPEN_MATCHES: &[(&str, &str)] = &[
     ("engine/node/ports/src/command/carts.rs", "the wildcard returns the report"),
     ("engine/node/ports/src/command/lines.rs", "the wildcard returns the report"),
-    ("engine/node/ports/src/redis/replies.rs", "the wildcard writes the report"),
     ("engine/node/ports/src/wish_cache.rs", "other outcomes are not cached"),
     ("engine/staff/support/src/obstacle.rs", "other outcomes keep their general advice"),
 ];

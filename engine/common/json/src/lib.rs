@@ -27,7 +27,6 @@ pub mod carts;
 mod declaration;
 pub mod drops;
 pub mod event;
-pub mod key_limits;
 pub mod lookup;
 pub mod port;
 pub mod refusals;

@@ -9,7 +9,7 @@ use sluice_client::{Ban, Name, NamedReservation};
 use sluice_protocol::report::NumberOrText;
 
 use crate::event::EventJson;
-use crate::views::{GroupJson, ProductJson, SaleJson, product_number};
+use crate::views::{GroupJson, ProductJson, product_number};
 
 /// A part of a list of products.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -72,13 +72,6 @@ impl From<&Ban> for ListedBanJson {
     }
 }
 
-/// All sales.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct SaleListJson {
-    /// The sales, sorted by name.
-    pub sales: Vec<SaleJson>,
-}
-
 /// A ticket that a node has signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct IssuedTicketJson {
@@ -90,9 +83,6 @@ pub struct IssuedTicketJson {
     pub earliest_ms: u64,
     /// The latest use.
     pub latest_ms: u64,
-    /// The `Idempotency-Key` that a single-use ticket needs.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub id: Option<String>,
 }
 
 /// A consumer group after a read or a put.

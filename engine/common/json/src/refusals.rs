@@ -3,16 +3,6 @@
 use sluice_client::{Client, ProductAvailability, ProductId, ProductKey, SaleName};
 use sluice_protocol::report::{NumberOrText, Report, ReportStatus};
 
-/// If a draw of the product has caused the refusal of a reserve, names the drawn product.
-pub async fn with_drawn_product(client: &Client, product: &ProductKey, report: Report) -> Report {
-    let Some(position) = report.refusing_draw else { return report };
-    let named = |key: &ProductKey| NumberOrText::new(key.id().0, key.text());
-    match Box::pin(client.drawn_product(product, position)).await {
-        Some(drawn) => report.with_drawn_product(&named(product), named(&drawn)),
-        None => report,
-    }
-}
-
 /// If draws are refused because one of the drawn products is unknown or retired, names this one.
 pub async fn with_refused_draw(
     client: &Client,
@@ -38,15 +28,14 @@ pub async fn with_refused_draw(
     report
 }
 
-/// The product whose sale is paused, if that is the refusal. `single` is that of a reserve.
-pub fn paused_product(report: &Report, single: Option<ProductKey>) -> Option<ProductKey> {
+/// The product whose sale is paused, if that is the refusal.
+pub fn paused_product(report: &Report) -> Option<ProductKey> {
     report.paused?;
     let mut failed = report.failed_items.iter().flatten();
-    match failed.find(|item| item.status == ReportStatus::NotOpen).map(|item| &item.product) {
-        Some(NumberOrText::Number(number)) => Some(ProductId(*number).into()),
-        Some(NumberOrText::Text(name)) => Some(name.as_str().into()),
-        None => single,
-    }
+    Some(match &failed.find(|item| item.status == ReportStatus::NotOpen)?.product {
+        NumberOrText::Number(number) => ProductId(*number).into(),
+        NumberOrText::Text(name) => name.as_str().into(),
+    })
 }
 
 /// The sale or the drop of this product whose pause has caused the refusal.
@@ -57,13 +46,9 @@ pub fn paused_sale(report: &Report, product: &ProductAvailability) -> Option<Sal
 }
 
 /// Adds the message of a pause, unless a read fails. The ports use their caches instead.
-pub async fn with_pause_message(
-    client: &Client,
-    single: Option<ProductKey>,
-    report: Report,
-) -> Report {
+pub async fn with_pause_message(client: &Client, report: Report) -> Report {
     let read = async {
-        let product = paused_product(&report, single)?;
+        let product = paused_product(&report)?;
         let sale = paused_sale(&report, &client.availability(&[product]).await.ok()?.pop()??)?;
         client.drop_state(sale.as_str()).await.ok()??.pause_message
     };

@@ -21,11 +21,11 @@ views! {
         product: NumberOrText = NumberOrText::new(product.id.0, product.name.as_ref().map(Name::as_str)),
         /// All units: free, held and sold.
         stock: u64 = product.total(),
-        /// The units that can be reserved. 2^40 if the stock is unlimited.
+        /// The units that can be held. 2^40 if the stock is unlimited.
         free: u64 = product.available(),
         /// The units in holds.
         held: u64 = product.held,
-        /// The confirmed units that have not come back.
+        /// The sold units that have not come back.
         sold: u64 = product.sold,
         /// Whether the stock has no limit.
         unlimited: bool = product.terms.unlimited,
@@ -41,11 +41,11 @@ views! {
         sealed: bool = product.sealed,
         /// Whether the product can never change again.
         retired: bool = product.retired,
-        /// Whether a new hold can be confirmed after it has expired.
+        /// Whether a new hold can be sold after it has expired.
         late_confirms: bool = product.late_confirms,
         /// When the first held unit can return. 0 = never.
         earliest_return_ms: u64 = product.earliest_return_ms,
-        /// The longest time from a reserve to its deadline.
+        /// The longest time from the start of a hold to its deadline.
         hold_age_ms_max: u32 = product.hold_age_ms_max,
         /// The held units that the last count has not found. Units that return pay it first.
         shortfall: u64 = product.shortfall,
@@ -71,7 +71,7 @@ views! {
         product: NumberOrText = NumberOrText::new(draw.0.id.0, draw.0.key().text()),
         /// The units that each unit of the other product takes.
         quantity: u32 = draw.1,
-        /// Its units that can be reserved. 2^40 if the stock is unlimited.
+        /// Its units that can be held. 2^40 if the stock is unlimited.
         free: u64 = draw.0.available(),
     }
 
@@ -83,7 +83,7 @@ views! {
 
     /// The return terms of a product.
     ReturnTermsJson from |terms: &ReturnTerms| {
-        /// How long after its confirm the return of an order is checked against it.
+        /// How long after its sale the return of an order is checked against it.
         period_ms: u64 = terms.period_ms,
         /// Whether units can come back although their order is forgotten.
         allow_unverified: bool = terms.allows_unverified,
@@ -101,7 +101,7 @@ views! {
         quantity: u32 = item.quantity,
         /// Those that have come back.
         returned: u64 = item.returned.into(),
-        /// Whether other items draw on these units. Leave it out of a change and of a return.
+        /// Whether other items draw on these units. Leave it out of a return.
         drawn: bool = item.is_drawn(),
         /// The drop that has sold the units.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -264,7 +264,7 @@ views! {
         tickets: i64 = count(line.state.tickets),
         /// All tickets that the line has issued.
         issued: i64 = count(line.state.issued),
-        /// The tickets that have reserved units.
+        /// The tickets that have held units.
         used: i64 = count(line.state.used),
         /// The progress of each tier whose users have joined.
         tiers: Vec<LineTierJson> = line.state.tiers.iter().map(Into::into).collect(),
@@ -371,19 +371,6 @@ pub fn order_report(order: &WholeOrder) -> Report {
     .version(order.version)
 }
 
-/// Completes the report of a basket or of a change that has asked for this version, and perhaps
-/// for a confirm.
-pub async fn basket_report(
-    client: &Client,
-    id: ReservationId,
-    version: u16,
-    confirms: bool,
-    report: Report,
-) -> Report {
-    let report = with_basket_terms(report, version, confirms);
-    with_cause(client, id, with_finality(client, id, report).await).await
-}
-
 /// The report of an exchange or a transfer. It names a group that has not accepted them.
 pub async fn replacement_report(client: &Client, result: &Itemised<ReplaceOutcome>) -> Report {
     let mut report = result.report();
@@ -393,16 +380,6 @@ pub async fn replacement_report(client: &Client, result: &Itemised<ReplaceOutcom
         report.group_name = group.map(|group| group.name.to_string());
     }
     report
-}
-
-/// The part of [`basket_report`] that needs no read. It is all, unless the status is `cancelled` or
-/// `expired`.
-pub fn with_basket_terms(report: Report, version: u16, confirms: bool) -> Report {
-    if confirms && report.status == ReportStatus::Reserved {
-        let detail = "An earlier request holds these items, so nothing was sold. Confirm its id.";
-        return Report { is_success: false, ..report }.version(version).detail(detail);
-    }
-    if report.is_success { report.version(version) } else { report }
 }
 
 /// Completes the report of a count, or of its preview, with a later read of the product.
@@ -462,15 +439,6 @@ pub async fn with_cause(client: &Client, id: ReservationId, report: Report) -> R
         }
         cause => Report { cause, ..report },
     }
-}
-
-/// If the report has an expiry that is not known to be final, reads whether it is. If this read
-/// fails, the expiry counts as not final.
-pub async fn with_finality(client: &Client, id: ReservationId, report: Report) -> Report {
-    if report.status != ReportStatus::Expired || report.is_final == Some(true) {
-        return report;
-    }
-    report.is_final(Box::pin(client.is_expiry_final(id)).await.unwrap_or(false))
 }
 
 /// A request that has named an unknown product has a name, but no number.

@@ -8,7 +8,7 @@
 //! The modules from the top down. No module uses one above it:
 //! - [`ports`]: the connections of one net thread
 //! - `threads`: the adapter threads, and the acceptance of connections
-//! - `handle`: the commands and the routes, for the dashboard on the ops port
+//! - `handle`: a client for other parts of the node
 //! - [`redis`]: the Redis protocol; [`http`]: HTTP and JSON
 //! - `session`: what both protocols provide; `link`: the queues between the threads
 //! - [`command`]: the commands of both ports, and their replies

@@ -5,24 +5,16 @@ use serde_json::{Map, Value, json};
 /// What a call asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
-    Reserve,
-    Basket,
-    Change,
     HoldCart,
-    ConfirmCart,
     ShowCart,
     ShowTurn,
     AnnouncePayment,
     Settle,
     ReturnPurchase,
-    Confirm,
     Cancel,
     Extend,
-    Resolve,
-    Show,
     ShowOrder,
     Return,
-    Move,
     Exchange,
     Transfer,
     Join,
@@ -31,11 +23,7 @@ pub enum Verb {
     Bind,
     MovePlace,
     ShowLine,
-    PutLine,
     PutBeaconValue,
-    RemoveLine,
-    SetSaleLimit,
-    SetKeyLimit,
     Forget,
     PutProduct,
     ChangeTerms,
@@ -59,13 +47,12 @@ pub enum Verb {
 pub struct Call {
     pub(super) verb: Verb,
     pub(super) fields: Map<String, Value>,
-    pub(super) is_unmarked: bool,
     pub(super) is_malformed: bool,
 }
 
 impl Call {
     fn new(verb: Verb) -> Self {
-        Self { verb, fields: Map::new(), is_unmarked: false, is_malformed: false }
+        Self { verb, fields: Map::new(), is_malformed: false }
     }
 
     /// Sets a field.
@@ -86,44 +73,14 @@ impl Call {
         call
     }
 
-    /// Lets the native port send a reserve as the other ports send each: a refusal is then not
-    /// stored. Otherwise it says that the id may have been sent before.
-    pub fn unmarked(self) -> Self {
-        Self { is_unmarked: true, ..self }
-    }
-
     /// Says that the call is invalid whatever the state is. HTTP has its own status for this.
     pub fn malformed(self) -> Self {
         Self { is_malformed: true, ..self }
     }
 }
 
-pub fn reserve(id: &str, product: &str, user: &str, quantity: u32) -> Call {
-    Call::new(Verb::Reserve)
-        .with("id", id)
-        .with("product", product)
-        .with("user", user)
-        .with("quantity", quantity)
-}
-
-pub fn basket(id: &str, user: &str, items: &[(&str, u32)]) -> Call {
-    Call::new(Verb::Basket).with("id", id).with("user", user).with("items", item_list(items))
-}
-
-pub fn change(id: &str, user: &str, version: u16, items: &[(&str, u32)]) -> Call {
-    Call::new(Verb::Change)
-        .with("id", id)
-        .with("user", user)
-        .with("version", version)
-        .with("items", item_list(items))
-}
-
 pub fn hold_cart(cart: &str, user: &str, items: &[(&str, u32)]) -> Call {
     Call::new(Verb::HoldCart).with("cart", cart).with("user", user).with_items(items)
-}
-
-pub fn confirm_cart(cart: &str, user: &str, items: &[(&str, u32)]) -> Call {
-    Call::new(Verb::ConfirmCart).with("cart", cart).with("user", user).with_items(items)
 }
 
 pub fn show_cart(cart: &str) -> Call {
@@ -146,10 +103,6 @@ pub fn return_purchase(id: &str, reference: &str) -> Call {
     Call::new(Verb::ReturnPurchase).with("id", id).with("reference", reference)
 }
 
-pub fn confirm(id: &str) -> Call {
-    Call::new(Verb::Confirm).with("id", id)
-}
-
 pub fn cancel(id: &str) -> Call {
     Call::new(Verb::Cancel).with("id", id)
 }
@@ -158,24 +111,12 @@ pub fn extend(id: &str, deadline_ms: u64) -> Call {
     Call::new(Verb::Extend).with("id", id).with("deadline_ms", deadline_ms)
 }
 
-pub fn resolve(id: &str) -> Call {
-    Call::new(Verb::Resolve).with("id", id)
-}
-
-pub fn show(id: &str) -> Call {
-    Call::new(Verb::Show).with("id", id)
-}
-
 pub fn show_order(id: &str) -> Call {
     Call::new(Verb::ShowOrder).with("id", id)
 }
 
 pub fn take_back(id: &str, order: &str) -> Call {
     Call::new(Verb::Return).with("id", id).with("order", order)
-}
-
-pub fn move_hold(id: &str, user: &str, to: &str) -> Call {
-    Call::new(Verb::Move).with("id", id).with("user", user).with("to", to)
 }
 
 pub fn exchange(id: &str, order: &str, new_items: &[(&str, u32)]) -> Call {
@@ -212,24 +153,8 @@ pub fn show_line(sale: &str) -> Call {
     Call::new(Verb::ShowLine).with("sale", sale)
 }
 
-pub fn put_line(sale: &str) -> Call {
-    Call::new(Verb::PutLine).with("sale", sale)
-}
-
 pub fn put_beacon_value(sale: &str, value: &str) -> Call {
     Call::new(Verb::PutBeaconValue).with("sale", sale).with("value", value)
-}
-
-pub fn remove_line(sale: &str) -> Call {
-    Call::new(Verb::RemoveLine).with("sale", sale)
-}
-
-pub fn set_sale_limit(sale: &str, per_user_limit: u32) -> Call {
-    Call::new(Verb::SetSaleLimit).with("sale", sale).with("per_user_limit", per_user_limit)
-}
-
-pub fn set_key_limit(sale: &str, kind: &str, limit: u32) -> Call {
-    Call::new(Verb::SetKeyLimit).with("sale", sale).with("kind", kind).with("limit", limit)
 }
 
 pub fn forget(user: &str) -> Call {

@@ -7,17 +7,16 @@ use serde_json::Value;
 use sluice_client::entrances::EntranceCache;
 use sluice_client::payments::for_buyer;
 use sluice_client::{
-    Basket, Beacon, BeaconSource, BuyerKey, Cart, ClaimOutcome, Client, Count, Error, KeyLimit,
-    LineAnnouncement, LineChange, NamedReserve, Place, ProductKey, ProductPut, Reference,
+    BuyerKey, Cart, ClaimOutcome, Client, Count, Error, Place, ProductKey, ProductPut, Reference,
     Replacement, ReservationKey, Return, StockChange, StockTarget, TermsChange, Wish,
 };
 use sluice_json::carts::cart_view;
 use sluice_json::drops::{AvailableJson, TurnJson};
-use sluice_json::port::{ProductNumberJson, to_value};
-use sluice_json::refusals::{with_drawn_product, with_drop_terms, with_pause_message};
+use sluice_json::port::to_value;
+use sluice_json::refusals::{with_drop_terms, with_pause_message};
 use sluice_json::views::{
-    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReturnTermsJson, basket_report,
-    count_report, order_report, replacement_report, reservation_report, with_cause, with_finality,
+    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReturnTermsJson, count_report,
+    order_report, replacement_report,
 };
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{self, Report, ReportStatus, refusal, success};
@@ -63,18 +62,14 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
     let sale = || call.text("sale");
     let user = || call.text("user");
     let report = match call.verb {
-        Verb::Reserve => reserve(client, call).await?,
-        Verb::Basket | Verb::Change => reserve_basket(client, call).await?,
         Verb::ShowTurn => {
             let turn = TurnJson::from(&client.turn(call.text("drop"), user()).await?);
             return Ok(with_view(success(ReportStatus::Done), &to_value(&turn)));
         }
-        Verb::HoldCart if call.flag("one_purchase") == Some(true) => {
+        Verb::HoldCart => {
             let report = client.hold_cart(&call.to_cart()).await?.report();
             EntranceCache::new(Duration::ZERO).explain(client, report).await
         }
-        Verb::HoldCart => client.hold_cart(&call.to_cart()).await?.report(),
-        Verb::ConfirmCart => client.confirm_cart(&call.to_cart()).await?.report(),
         Verb::ShowCart => {
             let (report, items) = cart_view(&client.read_cart(call.text("cart")).await?);
             return Ok(with_view(report, &to_value(&items)));
@@ -95,23 +90,13 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
             let request = request.for_payment(refunded).for_failed_payment(failed);
             for_buyer(client.return_units(&request).await?.report())
         }
-        Verb::Confirm => {
-            let outcome =
-                client.confirm_with_keys(id(), call.number("version"), &call.keys()).await?;
-            with_cause(client, id().id(), outcome.report()).await
-        }
         Verb::Cancel => {
             client.cancel_order(id(), call.number("reason").unwrap_or(0)).await?.report()
         }
         Verb::Extend => client.extend_order(id(), call.needed("deadline_ms")).await?.report(),
-        Verb::Resolve => {
-            let outcome = client.resolve_with_details(id()).await?;
-            with_finality(client, id().id(), outcome.report()).await
-        }
         Verb::Return => {
             client.return_units(&call.to_return(Return::new(call.text("order")))).await?.report()
         }
-        Verb::Move => client.move_hold(id(), user(), call.text("to")).await?.report(),
         Verb::Exchange | Verb::Transfer => {
             replacement_report(client, &client.replace_order(&call.to_replacement()).await?).await
         }
@@ -124,22 +109,9 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::MovePlace => {
             client.move_place(sale(), &call.place(), user(), call.text("to")).await?.report()
         }
-        Verb::SetKeyLimit => {
-            let secret = call.fields.get("secret_id").map(|_| call.text("secret_id"));
-            let secret_id = secret.map(|digits| u32::from_str_radix(digits, 16).unwrap());
-            client.set_key_limit(sale(), call.to_key_limit(), secret_id).await?.report()
-        }
         Verb::Forget => client.forget_user(user()).await?.report(),
-        Verb::PutLine => {
-            let absence = call.number("absence_ms").map(Duration::from_millis);
-            client.put_room(sale(), call.to_line_change(), absence).await?.report()
-        }
         Verb::PutBeaconValue => {
             client.put_beacon_value(sale(), call.text("value").parse().unwrap()).await?.report()
-        }
-        Verb::RemoveLine => client.remove_line(sale()).await?.report(),
-        Verb::SetSaleLimit => {
-            client.set_sale_limit(sale(), call.needed("per_user_limit")).await?.report()
         }
         Verb::PutProduct | Verb::ChangeTerms | Verb::ReuseName => {
             let report = client.put_product_with_report(call.to_put()).await?.report();
@@ -159,7 +131,6 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
             let (period, allows) = (call.duration("period_ms"), call.flag("allow_unverified"));
             client.set_return_terms(product(), period, allows).await?.report()
         }
-        Verb::Show => return show(client, id()).await,
         Verb::ShowOrder => return show_order(client, id()).await,
         Verb::ShowLine => {
             let room = client.room(sale()).await?;
@@ -186,42 +157,7 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
             return Ok(of_product(found.map(|it| to_value(&ReturnTermsJson::from(&it)))));
         }
     };
-    let single = (call.verb == Verb::Reserve).then(|| product().into());
-    Ok(with_pause_message(client, single, report).await.into())
-}
-
-async fn reserve(client: &Client, call: &Call) -> Result<Report, Error> {
-    let [id, product, user] = ["id", "product", "user"].map(|name| call.text(name));
-    let quantity = call.needed("quantity");
-    let mut order = match call.is_unmarked {
-        true => NamedReserve::unmarked(id.into(), product.into(), user.into(), quantity),
-        false => NamedReserve::new(product, user, quantity).with_id(id),
-    };
-    order = order.hold_for(call.duration("hold_ms")).with_note(call.note()).with_keys(call.keys());
-    if call.fields.contains_key("ticket") {
-        order = order.with_ticket(call.text("ticket").parse().unwrap());
-    }
-    let report = client.reserve_with_details(&order).await?.report();
-    let report = with_finality(client, order.reservation_id(), report).await;
-    Ok(with_drawn_product(client, order.product(), report).await)
-}
-
-async fn reserve_basket(client: &Client, call: &Call) -> Result<Report, Error> {
-    let version = call.number("version").unwrap_or(1);
-    let confirms = call.flag("confirm") == Some(true);
-    let mut basket = Basket::new(call.text("user"))
-        .with_id(call.text("id"))
-        .version(version)
-        .items(call.items("items"))
-        .with_note(call.note())
-        .with_keys(call.keys())
-        .hold_for(call.duration("hold_ms"))
-        .confirm_at_once(confirms);
-    if call.fields.contains_key("ticket") {
-        basket = basket.with_ticket(call.text("ticket").parse().unwrap());
-    }
-    let report = client.reserve_basket(&basket).await?.report();
-    Ok(basket_report(client, basket.reservation_id(), version, confirms, report).await)
+    Ok(with_pause_message(client, report).await.into())
 }
 
 async fn claim(client: &Client, call: &Call) -> Result<Report, Error> {
@@ -259,13 +195,6 @@ async fn count(client: &Client, call: &Call) -> Result<Report, Error> {
     }
     let product = client.product(call.text("product")).await?.unwrap();
     Ok(count_report(counted.report(), counted.effect, &product, 0))
-}
-
-async fn show(client: &Client, id: ReservationKey) -> Result<Reply, Error> {
-    Ok(match client.order(id).await? {
-        Some(it) => with_view(reservation_report(&it), &to_value(&ProductNumberJson::from(&it))),
-        None => refusal(ReportStatus::UnknownReservation).into(),
-    })
 }
 
 async fn show_order(client: &Client, id: ReservationKey) -> Result<Reply, Error> {
@@ -340,30 +269,18 @@ impl Call {
         keys.map(|key| key.as_str().unwrap().parse().unwrap()).collect()
     }
 
-    fn to_key_limit(&self) -> KeyLimit {
-        let limit = KeyLimit::new(self.text("kind").parse().unwrap(), self.needed("limit"))
-            .keeping_count(self.flag("keep_count") == Some(true))
-            .required(self.flag("required") == Some(true));
-        match self.fields.contains_key("renews") {
-            true => limit.renewing(sluice_drop::read_renewal(self.text("renews"), None).unwrap()),
-            false => limit,
-        }
-    }
-
     fn to_cart(&self) -> Cart {
         let text = |name: &str| self.fields.get(name).and_then(Value::as_str);
         let deals = self.fields["items"].as_array().unwrap().iter().filter(|it| it["deal"] == true);
         let cart = Cart::new(self.text("cart"), self.text("user"))
-            .one_purchase(self.flag("one_purchase") == Some(true))
+            .one_purchase(true)
             .wait(self.flag("wait") == Some(true))
             .with_deals(deals.map(|item| item["product"].as_str().unwrap()))
             .items(self.items("items"))
             .with_note(self.note())
             .with_keys(self.keys())
             .hold_for(self.duration("hold_ms"));
-        let cart = self.number("revision").into_iter().fold(cart, Cart::revision);
-        let cart = self.number("sent_us").into_iter().fold(cart, Cart::sent_us);
-        let mut cart = text("last").into_iter().fold(cart, Cart::last);
+        let mut cart = self.number("revision").into_iter().fold(cart, Cart::revision);
         self.number("tag").into_iter().for_each(|tag| cart.set_tag(tag));
         text("ticket").into_iter().fold(cart, Cart::with_tickets)
     }
@@ -409,22 +326,5 @@ impl Call {
         put.terms(terms)
             .late_confirms(self.flag("late_confirms"))
             .hold_age_max(self.duration("hold_age_ms_max"))
-    }
-
-    fn to_line_change(&self) -> LineChange {
-        let to_beacon = |beacon: &Value| Beacon {
-            source: BeaconSource::new(beacon["source"].as_str().unwrap()).unwrap(),
-            round: beacon["round"].as_u64().unwrap(),
-            time_ms: beacon["time_ms"].as_u64().unwrap(),
-        };
-        LineChange {
-            rate_per_minute: self.number("rate_per_minute"),
-            wave_ms: self.number("wave_ms"),
-            ticket_ms: self.number("ticket_ms"),
-            announcement: self.fields.get("announcement").map(|it| LineAnnouncement {
-                early_until_ms: it["early_until_ms"].as_u64().unwrap(),
-                beacon: it.get("beacon").map(to_beacon),
-            }),
-        }
     }
 }

@@ -1,5 +1,5 @@
-//! The inputs and the calls of returns, draws and whole orders. Like a reserve, a return is sent as
-//! unmarked.
+//! The inputs and the calls of returns, draws and whole orders. A return is sent as *unmarked*,
+//! because Redis clients, HTTP clients and proxies repeat requests without saying so.
 
 use std::time::Duration;
 
@@ -27,20 +27,6 @@ pub(super) struct ItemInput {
 }
 
 impl ItemInput {
-    /// Reads the words after `ITEM` without serde.
-    #[inline]
-    pub(super) fn from_words(product: &[u8], quantity: &[u8]) -> Option<Self> {
-        Some(Self {
-            product: ProductValue::from_word(product)?,
-            quantity: QuantityValue::from_word(quantity)?,
-        })
-    }
-
-    #[inline]
-    pub(super) fn as_pair(&self) -> (&ProductKey, u32) {
-        (&self.product.0, self.quantity.get())
-    }
-
     pub(super) fn to_pair(&self) -> (ProductKey, u32) {
         (self.product.0.clone(), self.quantity.get())
     }
@@ -51,7 +37,7 @@ impl ItemInput {
 pub struct ReturnInput {
     /// The id of this return: a UUID of version 7, or a text.
     id: IdValue,
-    /// The id of the confirmed reservation or basket.
+    /// The id of the sold order.
     order: IdValue,
     /// What comes back. Default: all units that are left.
     items: Option<ItemsValue>,
@@ -88,7 +74,7 @@ impl ReturnInput {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct ReturnTermsInput {
     product: ProductValue,
-    /// How long after its confirm the return of an order is checked against it.
+    /// How long after its sale the return of an order is checked against it.
     period_ms: Option<PeriodValue>,
     /// Whether units can come back although their order is forgotten.
     allow_unverified: Option<FlagValue>,
@@ -118,6 +104,5 @@ pub(super) async fn set_draws(client: &Client, input: &DrawsInput) -> AdapterRes
 
 pub(super) async fn show_order(client: &Client, id: &IdValue) -> AdapterResult {
     let order = client.whole_order(&id.0).await?.ok_or(ReportStatus::UnknownReservation)?;
-    let view = if order.items[0].is_folded { ReplyView::FoldedItems } else { ReplyView::Items };
-    Ok(AdapterReply::with_view(order_report(&order), view((&order).into())))
+    Ok(AdapterReply::with_view(order_report(&order), ReplyView::Items((&order).into())))
 }

@@ -1,23 +1,15 @@
-//! The inputs of the commands for buyer keys, and for forgetting a customer.
+//! The buyer keys of a request, and the input for forgetting a customer.
 
 use std::borrow::Cow;
 use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, de};
-use sluice_client::{BuyerKey, BuyerKeyError, Client, KeyLimit};
-use sluice_drop::{read_renewal_at, renewal_hour};
-use sluice_json::key_limits::{KeyLimitJson, KeyLimitListJson};
-use sluice_protocol::limits::{ORDER_KEYS_MAX, SALE_USER_LIMIT_MAX};
-use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::{ReportStatus, refusal};
+use sluice_client::{BuyerKey, BuyerKeyError};
+use sluice_protocol::limits::ORDER_KEYS_MAX;
 
 use super::arguments::Argument;
-use super::reply::{AdapterResult, ReplyView};
-use super::values::{
-    CountValue, FlagValue, HourValue, InputValue, KindValue, RenewsValue, SaleValue, SecretIdValue,
-    UserValue, ZoneValue,
-};
+use super::values::UserValue;
 
 /// The buyer keys of a request. No error repeats one, because it may be a card number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,54 +60,6 @@ impl JsonSchema for KeysValue {
             "items": { "type": "string", "pattern": pattern },
         })
     }
-}
-
-/// The limit of a sale for one kind of buyer key.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct KeyLimitInput {
-    sale: SaleValue,
-    kind: KindValue,
-    /// The most units of the sale for each key. 0 removes the limit.
-    limit: CountValue<0, SALE_USER_LIMIT_MAX>,
-    /// Whether an order needs such a key before it is sold.
-    required: Option<FlagValue>,
-    /// Whether the units of a forgotten customer go on counting for their key.
-    keep_count: Option<FlagValue>,
-    renews: Option<RenewsValue>,
-    time_zone: Option<ZoneValue>,
-    secret_id: Option<SecretIdValue>,
-    renews_at: Option<HourValue>,
-}
-
-impl KeyLimitInput {
-    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
-        let invalid = |field: &'static str, why: String| {
-            refusal(ReportStatus::Invalid).field(field).detail(why)
-        };
-        let zone = self.time_zone.as_ref().map(|zone| zone.0.parse()).transpose();
-        let zone = zone.map_err(|why| invalid("time_zone", why))?;
-        let mut limit = KeyLimit::new(self.kind.get(), self.limit.get())
-            .required(self.required.get() == Some(true))
-            .keeping_count(self.keep_count.get() == Some(true));
-        let hour = self.renews_at.as_ref().map(|hour| hour.0.as_str());
-        if hour.is_some() && self.renews.is_none() {
-            return Err(invalid("renews_at", "renews_at needs renews".to_owned()).into());
-        }
-        if let Some(RenewsValue(text)) = &self.renews {
-            let renewal =
-                read_renewal_at(text, hour, zone.as_ref()).map_err(|why| invalid("renews", why))?;
-            limit = limit.renewing(renewal);
-        }
-        let outcome = client.set_key_limit(self.sale.as_str(), limit, self.secret_id.get()).await?;
-        Ok(outcome.report().into())
-    }
-}
-
-pub(super) async fn list_key_limits(client: &Client, sale: &SaleValue) -> AdapterResult {
-    let limits = client.key_limits(sale.as_str()).await?.ok_or(ReportStatus::UnknownSale)?;
-    let view = |it: &KeyLimit| KeyLimitJson { renews_at: renewal_hour(&it.renewal), ..it.into() };
-    let key_limits = limits.iter().map(view).collect();
-    Ok(ReplyView::KeyLimits(KeyLimitListJson { key_limits }).into())
 }
 
 /// A customer who is to be forgotten. The name is in the body, because proxies log paths.

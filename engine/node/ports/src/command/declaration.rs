@@ -19,9 +19,9 @@
 //!   that the route does not name are the body.
 //! - `redis`, optional: The syntax after `SLUICE.`. Options may have any order. `name:` puts the
 //!   rest of an option into an object. An option with `...` after it can be repeated, and fills a
-//!   list.
+//!   list. No usage shows the options after a `|`.
 //! - `subject`, optional: What the command concerns. Without it, it runs alone in a pipeline.
-//! - `trace`, optional: The trace that the client adds to the call. A reserve carries its own.
+//! - `trace`, optional: The trace that the client adds to the call.
 //! - `direct`, optional: The command as a net thread passes it to its frontend, or an `Option`.
 //! - `call`: It gives a report, a view or a reply, and can use `.await` and `?`.
 

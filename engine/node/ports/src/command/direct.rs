@@ -2,49 +2,33 @@
 //! the meaning of their answers.
 //!
 //! A net thread makes one attempt. An adapter thread makes all further ones with the client. Each
-//! reserve and each basket is unmarked in all its attempts, so only the doubt must travel with it.
+//! hold is unmarked in all its attempts, so only the doubt must travel with it.
 
-use sluice_client::passed_on::{outcome, visit_order, visit_reserve};
-use sluice_client::{CancelOutcome, Client, ConfirmOutcome, Detailed, ReserveOutcome};
-use sluice_json::views::with_cause;
-use sluice_protocol::basket::VersionItem;
+use sluice_client::Client;
 use sluice_protocol::operation::RequestItems;
-use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus;
-use sluice_protocol::request::ReservationIdItem;
 use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::{Answer, ReservationId, Status};
+use sluice_protocol::{Answer, Status};
 
-use super::basket::NewBasketInput;
-use super::carts::{ConfirmCartInput, HoldCartInput};
-use super::customers::KeysValue;
+use super::carts::HoldCartInput;
 use super::payments::{PayingInput, SettleInput};
 use super::refusal_texts::RefusalTexts;
 use super::reply::{AdapterReply, AdapterResult, BatchReply};
-use super::reservations::{CancelInput, ConfirmInput};
-use super::reserve::ReserveInput;
-use super::values::{IdValue, InputValue, ProductValue};
 
 /// A command that can take the direct way. Each needs the role `buy`.
 #[derive(Clone, Copy)]
 pub(crate) enum DirectCommand<'a> {
-    Reserve(&'a ReserveInput),
-    Basket(&'a NewBasketInput),
     HoldCart(&'a HoldCartInput),
-    ConfirmCart(&'a ConfirmCartInput),
     Settle(&'a SettleInput),
     AnnouncePayment(&'a PayingInput),
-    Confirm(&'a ConfirmInput),
-    Cancel(&'a CancelInput),
 }
 
-/// The order in which the frontend gets the commands of one turn. A command that takes units must
-/// not see a later confirm or cancel of its batch.
+/// The order in which the frontend gets the commands of one turn. A hold must not see a later
+/// payment of its batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DirectStage {
-    Take,
-    Confirm,
-    Cancel,
+    Hold,
+    Payment,
 }
 
 /// The texts of the answers to one command.
@@ -103,55 +87,26 @@ impl DirectCommand<'_> {
     #[inline]
     pub(crate) fn stage(self) -> DirectStage {
         match self {
-            Self::Reserve(_) | Self::HoldCart(_) | Self::Basket(_) => DirectStage::Take,
-            Self::ConfirmCart(_)
-            | Self::Confirm(_)
-            | Self::Settle(_)
-            | Self::AnnouncePayment(_) => DirectStage::Confirm,
-            Self::Cancel(_) => DirectStage::Cancel,
+            Self::HoldCart(_) => DirectStage::Hold,
+            Self::Settle(_) | Self::AnnouncePayment(_) => DirectStage::Payment,
         }
     }
 
     #[inline]
     pub(crate) fn item_count(self) -> usize {
         match self {
-            Self::Reserve(_)
-            | Self::Confirm(_)
-            | Self::Cancel(_)
-            | Self::Settle(_)
-            | Self::AnnouncePayment(_) => 1,
-            Self::Basket(it) => it.item_count(),
             Self::HoldCart(it) => it.cart.frame_items(),
-            Self::ConfirmCart(it) => it.cart.item_count(),
+            Self::Settle(_) | Self::AnnouncePayment(_) => 1,
         }
     }
 
     /// Passes each item to `visit`. Does nothing if the command is invalid.
     #[inline]
-    pub(crate) fn visit_items(self, mut visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
+    pub(crate) fn visit_items(self, visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
         match self {
-            Self::Reserve(ReserveInput::Plain(reserve)) => visit_reserve(reserve, visit),
-            Self::Reserve(ReserveInput::Named(order)) => visit_order(order, visit),
-            Self::Reserve(ReserveInput::TwoNotes(_)) => {}
-            Self::Basket(it) => it.visit_items(visit),
             Self::HoldCart(it) => it.visit_items(visit),
-            Self::ConfirmCart(it) => it.visit_items(visit),
             Self::Settle(it) => it.visit_item(visit),
             Self::AnnouncePayment(it) => it.visit_item(visit),
-            Self::Confirm(it) => visit_texts(&it.id, it.product.as_ref(), |texts| {
-                let keys = KeysValue::of(it.keys.as_ref());
-                let texts = TextFields { keys, trace: it.traceparent.0.as_ref(), ..texts };
-                let id = it.id.0.id();
-                match it.version.get().map(|version| VersionItem::new(id, version)) {
-                    Some(item) => visit(RequestItems::ConfirmVersion(&[item]), texts),
-                    None => visit(RequestItems::Confirm(&[ReservationIdItem::new(id)]), texts),
-                }
-            }),
-            Self::Cancel(it) => visit_texts(&it.id, it.product.as_ref(), |texts| {
-                let texts = TextFields { trace: it.traceparent.0.as_ref(), ..texts };
-                let item = ReservationIdItem::with_reason(it.id.0.id(), it.reason.get());
-                visit(RequestItems::Cancel(&[item]), texts);
-            }),
         }
     }
 
@@ -190,20 +145,9 @@ impl DirectCommand<'_> {
         answers: &[Answer],
     ) -> AdapterResult {
         match self {
-            Self::Reserve(it) => {
-                let found: Detailed<ReserveOutcome> = outcome(it.id(), answers[0])?;
-                Ok(it.complete(client, found.report()).await.into())
-            }
-            Self::Basket(it) => it.reply_after_read(client, answers).await,
             Self::HoldCart(it) => it.reply_after_read(client, answers).await,
-            Self::ConfirmCart(it) => it.reply_after_read(client, answers).await,
             Self::Settle(it) => it.send(client).await,
             Self::AnnouncePayment(it) => it.send(client).await,
-            Self::Confirm(it) => {
-                let found: Detailed<ConfirmOutcome> = outcome(it.id.0.id(), answers[0])?;
-                Ok(with_cause(client, it.id.0.id(), found.report()).await.into())
-            }
-            Self::Cancel(it) => Ok(reply_to::<CancelOutcome>(it.id.0.id(), answers[0])),
         }
     }
 
@@ -215,11 +159,6 @@ impl DirectCommand<'_> {
         refusals: &mut RefusalTexts,
     ) -> Option<BatchReply> {
         match self {
-            Self::Reserve(it) => {
-                let reply = BatchReply::from(outcome(it.id(), answers[0]));
-                reply.incomplete_report().is_none().then_some(reply)
-            }
-            Self::Basket(it) => it.reply_without_read(answers),
             // A refusal that names another cart is its user's own.
             Self::HoldCart(it) if names_unpaid_cart(answers, texts) => {
                 it.reply_without_read(answers, texts)
@@ -227,24 +166,8 @@ impl DirectCommand<'_> {
             Self::HoldCart(it) => {
                 refusals.reply_to(&it.cart, answers, || it.reply_without_read(answers, texts))
             }
-            Self::ConfirmCart(it) => it.reply_without_read(answers),
             Self::Settle(_) => Some(SettleInput::reply_to(&answers[0], texts.get(0))),
             Self::AnnouncePayment(_) => Some(BatchReply::Other(PayingInput::reply_to(&answers[0]))),
-            Self::Confirm(it) => {
-                if let Ok(found) = outcome::<Detailed<ConfirmOutcome>>(it.id.0.id(), answers[0])
-                    && let ConfirmOutcome::Confirmed { sequence, repeated: false, .. } =
-                        found.outcome
-                    && found.details.is_empty()
-                {
-                    return Some(BatchReply::Confirmed { sequence });
-                }
-                let reply = reply_to::<Detailed<ConfirmOutcome>>(it.id.0.id(), answers[0]);
-                let lacks_cause = reply.report.status == ReportStatus::Cancelled;
-                (!lacks_cause).then_some(BatchReply::Other(reply))
-            }
-            Self::Cancel(it) => {
-                Some(BatchReply::Other(reply_to::<CancelOutcome>(it.id.0.id(), answers[0])))
-            }
         }
     }
 }
@@ -252,27 +175,6 @@ impl DirectCommand<'_> {
 #[inline]
 fn names_unpaid_cart(answers: &[Answer], texts: AnswerTexts<'_>) -> bool {
     answers[0].status() == Some(Status::LimitReached) && !texts.get(0).id.is_empty()
-}
-
-fn reply_to<O: Outcome>(id: ReservationId, answer: Answer) -> AdapterReply {
-    match outcome::<O>(id, answer) {
-        Ok(found) => found.report().into(),
-        Err(error) => error.into(),
-    }
-}
-
-/// A Redis command also names a product. It travels as a text, even if it is a number. The thread
-/// of the replica compares it with the ledger, and removes it.
-fn visit_texts(id: &IdValue, product: Option<&ProductValue>, visit: impl FnOnce(TextFields<'_>)) {
-    let mut digits = itoa::Buffer::new();
-    let product = match product {
-        Some(ProductValue(key)) if key.text().is_some() => key.checked_bytes(),
-        Some(ProductValue(key)) => Ok(digits.format(key.id().0).as_bytes()),
-        None => Ok(&[][..]),
-    };
-    if let (Ok(id), Ok(product)) = (id.0.checked_bytes(), product) {
-        visit(TextFields { id, product, ..TextFields::NONE });
-    }
 }
 
 #[cfg(test)]
@@ -285,9 +187,9 @@ mod tests {
         let mut batch = [PutOff, PutOff];
         CommandProgress::release_answers(&mut batch);
         assert!(matches!(batch, [PutOff, PutOff]));
-        batch[1] = Answered(BatchReply::Confirmed { sequence: 1 });
+        batch[1] = Answered(BatchReply::Sold { sequence: 1, repeated: false, order: "a#1".into() });
         CommandProgress::release_answers(&mut batch);
         let statuses = batch.map(|it| AdapterReply::from(it.into_reply().unwrap()).report.status);
-        assert_eq!(statuses, [ReportStatus::Unavailable, ReportStatus::Confirmed]);
+        assert_eq!(statuses, [ReportStatus::Unavailable, ReportStatus::Sold]);
     }
 }

@@ -78,7 +78,7 @@ impl PauseInput {
     }
 }
 
-/// Adds the message to the refusal of a paused sale, and the room to that of a purchase's ticket.
+/// Adds the message to the refusal of a paused sale, and the room to that of a cart's ticket.
 /// Both come from the caches of the node, so the work of the engine does not grow with the
 /// refusals. If a read fails, the refusal stays as it is.
 pub(super) async fn with_message(
@@ -87,12 +87,10 @@ pub(super) async fn with_message(
     mut reply: AdapterReply,
 ) -> AdapterReply {
     if reply.report.paused.is_some() {
-        let message = Box::pin(pause_message(context, command, &reply.report)).await;
+        let message = Box::pin(pause_message(context, &reply.report)).await;
         reply.report.message = message.or(reply.report.message.take());
     }
-    if reply.report.status == BadTicket
-        && matches!(command, AdapterCommand::HoldCart(input) if input.cart.is_purchase())
-    {
+    if reply.report.status == BadTicket && matches!(command, AdapterCommand::HoldCart(_)) {
         let entrances = context.drop_cache().entrances();
         let explained = Box::pin(entrances.explain(context.client(), *reply.report));
         return explained.await.into();
@@ -100,16 +98,8 @@ pub(super) async fn with_message(
     reply
 }
 
-async fn pause_message(
-    context: &AdapterContext,
-    command: &AdapterCommand,
-    report: &Report,
-) -> Option<String> {
-    let single = match command {
-        AdapterCommand::Reserve(input) => input.user_and_product().map(|(_, product)| product),
-        _ => None,
-    };
-    let figure = read_figures(context, &[paused_product(report, single)]).await.ok()?.pop()??;
+async fn pause_message(context: &AdapterContext, report: &Report) -> Option<String> {
+    let figure = read_figures(context, &[paused_product(report)]).await.ok()?.pop()??;
     let StockFigure::Whole(found) = figure else { return None };
     let index = report.at?.index;
     let is_outdated =

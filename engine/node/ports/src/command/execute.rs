@@ -1,17 +1,16 @@
 //! Executes commands: checks the permission of the account, makes the call, and logs the changes of
 //! operators.
 
-use futures_util::future::{join_all, join3};
+use futures_util::future::join_all;
 use sluice_access::AUDIT_TARGET;
 use sluice_access::accounts::Login;
-use sluice_access::role::{ALL_GROUPS, Account, Permission};
-use sluice_client::{Client, NamedReserve, Reserve, passed_on};
-use sluice_protocol::operation::Operation;
+use sluice_access::role::{Account, Permission};
+use sluice_client::Client;
 use sluice_protocol::report::ReportStatus;
 
 use super::declaration::CommandBasis;
 use super::drops::with_message;
-use super::{AdapterCommand, AdapterReply, BatchReply, ReserveInput};
+use super::{AdapterCommand, AdapterReply, BatchReply};
 use crate::audit_text::audit_text;
 use crate::context::AdapterContext;
 
@@ -63,8 +62,7 @@ async fn execute_with(
         reply = reply.forgotten_early();
     }
     if let Some(operation) = command.basis().operation() {
-        let is_purchase = matches!(command, AdapterCommand::HoldCart(it) if it.cart.is_purchase());
-        reply = reply.explain_full(if is_purchase { Operation::HoldPurchase } else { operation });
+        reply = reply.explain_full(operation);
     }
     if let Some(command) = &change {
         let status = reply.report.status.name();
@@ -118,97 +116,12 @@ pub(crate) fn authorize_again(
 }
 
 /// Executes commands concurrently. Returns their replies in the order of the commands.
-///
-/// The reserves bypass the call in their row: one call of the client for all of them costs less
-/// than one for each, and their outcomes need no report.
 pub(super) async fn execute_all(
     context: &AdapterContext,
     client: &Client,
     account: &Account,
     commands: &[AdapterCommand],
 ) -> Vec<BatchReply> {
-    let may_buy = account.check_request(Operation::Reserve, ALL_GROUPS).is_ok();
-    let mut replies = match commands {
-        [command] => vec![match ClientCall::of(command, may_buy) {
-            ClientCall::Plain(reserve) => passed_on::reserve(client, reserve).await.into(),
-            // With the box, a shop with numbers does not move the bytes of this future.
-            ClientCall::Named(order) => Box::pin(client.reserve_with_details(order)).await.into(),
-            ClientCall::OfRow => {
-                BatchReply::Other(execute_with(context, client, account, command).await)
-            }
-        }],
-        several => execute_together(context, client, account, several, may_buy).await,
-    };
-    let mut reads = Vec::new();
-    for (command, reply) in commands.iter().zip(&mut replies) {
-        if let AdapterCommand::Reserve(input) = command
-            && let Some(report) = reply.incomplete_report()
-        {
-            reads.push(async move {
-                let completed = input.complete(client, *report).await.into();
-                *reply = BatchReply::Other(with_message(context, command, completed).await);
-            });
-        }
-    }
-    join_all(reads).await;
-    replies
-}
-
-async fn execute_together(
-    context: &AdapterContext,
-    client: &Client,
-    account: &Account,
-    commands: &[AdapterCommand],
-    may_buy: bool,
-) -> Vec<BatchReply> {
-    let mut plain = Vec::with_capacity(commands.len());
-    let mut named = Vec::new();
-    let mut others = Vec::new();
-    for command in commands {
-        match ClientCall::of(command, may_buy) {
-            ClientCall::Plain(reserve) => plain.push(*reserve),
-            ClientCall::Named(order) => named.push(order),
-            ClientCall::OfRow => others.push(execute_with(context, client, account, command)),
-        }
-    }
-    let reserve_named = async {
-        if named.is_empty() {
-            return Vec::new();
-        }
-        Box::pin(passed_on::reserve_orders(client, &named)).await
-    };
-    let (plain, named, others) =
-        join3(passed_on::reserve_many(client, &plain), reserve_named, join_all(others)).await;
-    let mut plain = plain.into_iter().map(BatchReply::from);
-    let mut named = named.into_iter().map(BatchReply::from);
-    let mut others = others.into_iter().map(BatchReply::Other);
-    let replies = commands.iter().map(|command| match ClientCall::of(command, may_buy) {
-        ClientCall::Plain(_) => plain.next(),
-        ClientCall::Named(_) => named.next(),
-        ClientCall::OfRow => others.next(),
-    });
-    replies.map(|reply| reply.expect("each command has a reply")).collect()
-}
-
-/// The call of the client that executes a command of a batch.
-enum ClientCall<'a> {
-    Plain(&'a Reserve),
-    Named(&'a NamedReserve),
-    /// The call in its row. It also refuses a reserve that is forbidden or invalid.
-    OfRow,
-}
-
-impl<'a> ClientCall<'a> {
-    #[inline]
-    fn of(command: &'a AdapterCommand, may_buy: bool) -> Self {
-        let AdapterCommand::Reserve(input) = command else { return Self::OfRow };
-        if !may_buy {
-            return Self::OfRow;
-        }
-        match input {
-            ReserveInput::Plain(reserve) => Self::Plain(reserve),
-            ReserveInput::Named(order) => Self::Named(order),
-            ReserveInput::TwoNotes(_) => Self::OfRow,
-        }
-    }
+    let replies = commands.iter().map(|command| execute_with(context, client, account, command));
+    join_all(replies).await.into_iter().map(BatchReply::Other).collect()
 }

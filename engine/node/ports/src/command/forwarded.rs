@@ -74,7 +74,7 @@ impl ForwardedBatch {
         join_all(replies).await
     }
 
-    /// Answers the purchases with a bad ticket. Those with the same refusal share its explanation.
+    /// Answers the holds with a bad ticket. Those with the same refusal share its explanation.
     async fn explain_tickets(&mut self, context: &AdapterContext) {
         let mut known: Vec<(Vec<u8>, Arc<SharedRefusal>)> = Vec::new();
         let mut key = Vec::new();
@@ -131,10 +131,7 @@ fn after_doubt(reply: BatchReply) -> BatchReply {
     let reply = AdapterReply::from(reply);
     let status = reply.report.status;
     let is_undecided = matches!(status.class(), StatusClass::Later | StatusClass::Unanswered)
-        || matches!(
-            status,
-            ReportStatus::Full | ReportStatus::Forbidden | ReportStatus::NeedsUpgrade
-        );
+        || matches!(status, ReportStatus::Full | ReportStatus::Forbidden);
     BatchReply::Other(if is_undecided { Error::Unanswered.into() } else { reply })
 }
 

@@ -1,4 +1,4 @@
-//! The inputs and the calls of the commands about the line of a sale.
+//! The inputs and the calls of the commands about the line of a waiting room.
 //!
 //! The public state comes from the cache of the node. So does the reply to a claim whose place is
 //! not called. Therefore the load on the engine does not depend on the number of waiting users.
@@ -8,23 +8,17 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use sluice_client::{
-    Beacon, ClaimOutcome, Client, Error, Line, LineAnnouncement, LineChange, UserKey, WaitEstimate,
-    WaitStage, Wish,
-};
+use sluice_client::{ClaimOutcome, Client, Error, Line, UserKey, WaitEstimate, WaitStage, Wish};
 use sluice_json::views::LineJson;
-use sluice_protocol::limits::{
-    LINE_ABSENCE_MS_MAX, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, WISH_ITEMS_MAX,
-};
+use sluice_protocol::limits::WISH_ITEMS_MAX;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, count, refusal};
 
 use super::checkout::ItemInput;
 use super::reply::{AdapterReply, AdapterResult};
 use super::values::{
-    BeaconBytesValue, CountValue, FlagValue, InputValue, ListValue, LongValue, MillisValue, Or,
-    PlaceValue, QuantityValue, RoundValue, SaleValue, SourceValue, TicketValue, TierValue,
-    TimeValue, TraceValue, UserValue,
+    BeaconBytesValue, FlagValue, InputValue, ListValue, LongValue, Or, PlaceValue, QuantityValue,
+    SaleValue, TicketValue, TierValue, TraceValue, UserValue,
 };
 use crate::context::AdapterContext;
 
@@ -63,61 +57,6 @@ pub(super) async fn read_line(
         (None, None) => None,
     };
     Ok(state.map(Box::new))
-}
-
-/// The settings that a line gets. The others do not change.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct LineChangeInput {
-    pub(super) sale: SaleValue,
-    /// The most users who get a ticket in a minute.
-    rate_per_minute: Option<CountValue<1, { u32::MAX }>>,
-    /// The time in which called users must claim their tickets.
-    wave_ms: Option<MillisValue<LINE_PERIOD_MS_MIN, LINE_PERIOD_MS_MAX>>,
-    /// The time in which a user must use a ticket.
-    ticket_ms: Option<MillisValue<LINE_PERIOD_MS_MIN, LINE_PERIOD_MS_MAX>>,
-    /// When and how the order is drawn. It replaces the whole earlier announcement.
-    announcement: Option<AnnouncementInput>,
-    /// The time for which an absent user keeps the place.
-    absence_ms: Option<MillisValue<0, LINE_ABSENCE_MS_MAX>>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-struct AnnouncementInput {
-    /// When the early list closes. 0 = at the start.
-    early_until_ms: TimeValue,
-    /// The public random value for the draw. Without it, the order is not proven.
-    beacon: Option<BeaconInput>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-struct BeaconInput {
-    source: SourceValue,
-    round: RoundValue,
-    /// When the source publishes the beacon's value.
-    time_ms: TimeValue,
-}
-
-impl LineChangeInput {
-    pub(super) fn absence(&self) -> Option<Duration> {
-        self.absence_ms.get().map(|ms| Duration::from_millis(ms.into()))
-    }
-
-    pub(super) fn to_change(&self) -> LineChange {
-        let to_beacon = |beacon: BeaconInput| Beacon {
-            source: beacon.source.get(),
-            round: beacon.round.get(),
-            time_ms: beacon.time_ms.get(),
-        };
-        LineChange {
-            rate_per_minute: self.rate_per_minute.get(),
-            wave_ms: self.wave_ms.get(),
-            ticket_ms: self.ticket_ms.get(),
-            announcement: self.announcement.map(|announcement| LineAnnouncement {
-                early_until_ms: announcement.early_until_ms.get(),
-                beacon: announcement.beacon.map(to_beacon),
-            }),
-        }
-    }
 }
 
 /// The value of the announced beacon.

@@ -7,8 +7,8 @@
 //! - `direct`: the commands that a net thread submits itself; `forwarded`: all other batches
 //! - `execute`: checks the permission, makes the call, and writes the audit log
 //! - `table`: all commands; `declaration`: its columns; `reply_shapes`: the fields of its replies
-//! - `reserve`, `basket`, `reservations`, `checkout`, `replacements`, `customers`, `lookups`,
-//!   `carts`, `products`, `sales`, `lines`, `groups`, `pools`: the inputs, and the longer calls
+//! - `carts`, `reservations`, `checkout`, `replacements`, `customers`, `lookups`, `products`,
+//!   `sales`, `lines`, `groups`, `pools`: the inputs, and the longer calls
 //! - `available`, `explanation`: the same for reads for display, and for support
 //! - `payments`: the same for payments; `drops`: for drops, and the message of a pause
 //! - `consumer_table`: the last rows of the table; `table_imports`: the names that its rows use
@@ -22,7 +22,6 @@
 
 mod arguments;
 mod available;
-mod basket;
 mod carts;
 mod checkout;
 mod consumer_table;
@@ -50,7 +49,6 @@ mod replacements;
 mod reply;
 mod reply_shapes;
 mod reservations;
-mod reserve;
 mod rules;
 mod sales;
 mod table;
@@ -59,8 +57,7 @@ pub mod values;
 
 pub(crate) use self::arguments::{Argument, ArgumentError, check_names};
 pub(crate) use self::available::AvailableInput;
-pub(crate) use self::basket::NewBasketInput;
-pub(crate) use self::carts::HoldCartInput;
+pub(crate) use self::carts::{HIDDEN_HOLD_FIELDS, HoldCartInput};
 pub(crate) use self::declaration::{CommandSubject, ReplyDelivery, ReplyShape, SchemaSource};
 pub(crate) use self::direct::{AnswerTexts, CommandProgress, DirectCommand, DirectStage};
 pub(crate) use self::drop_file::{DROP_FILE_BODY_BYTES_MAX, DROP_FILE_PATH};
@@ -73,9 +70,8 @@ pub(crate) use self::payments::SettleInput;
 pub(crate) use self::refusal_texts::RefusalTexts;
 pub use self::refusal_texts::SharedRefusal;
 pub(crate) use self::reply::SOLD_MESSAGE;
-pub use self::reply::{AdapterReply, BatchReply, HeldBasket, HeldCart};
+pub use self::reply::{AdapterReply, BatchReply, HeldCart};
 pub(crate) use self::reply_shapes::RESERVATION;
-pub(crate) use self::reserve::ReserveInput;
 pub(crate) use self::rules::OTHER_FORMS;
 pub use self::table::AdapterCommand;
 pub(crate) use self::table::{COMMANDS, CommandDeclaration};

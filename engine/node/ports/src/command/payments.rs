@@ -20,7 +20,7 @@ use super::values::{FlagValue, IdValue, InputValue, PaymentValue, ReferenceValue
 /// A payment that is under way.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct PayingInput {
-    pub(super) reference: ReferenceValue,
+    pub reference: ReferenceValue,
     /// Whether the payment takes days, as a bank transfer does.
     slow: Option<FlagValue>,
     #[schemars(skip)]
@@ -30,7 +30,7 @@ pub struct PayingInput {
 /// A payment that the provider has authorised or taken.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct SettleInput {
-    pub(super) reference: ReferenceValue,
+    pub reference: ReferenceValue,
     payment: PaymentValue,
     keys: Option<KeysValue>,
     /// Decides after `unknown`. Staff must have checked that no earlier answer has had an effect.

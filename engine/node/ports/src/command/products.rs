@@ -6,8 +6,8 @@ use futures_util::future::try_join;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{
-    Client, Count, CountReport, Product, ProductId, ProductPut, RetireOutcome, StockChange,
-    StockTarget, TermsChange,
+    Client, Count, CountReport, ProductId, ProductPut, RetireOutcome, StockChange, StockTarget,
+    TermsChange,
 };
 use sluice_json::port::ProductPageJson;
 use sluice_json::refusals::with_drop_terms;
@@ -41,9 +41,9 @@ pub struct TermsInput<Stock> {
     opens_ms: Option<TimeValue>,
     /// When selling ends. 0 = never.
     closes_ms: Option<TimeValue>,
-    /// Whether a new hold can be confirmed after it has expired.
+    /// Whether a new hold can be sold after it has expired.
     late_confirms: Option<FlagValue>,
-    /// The longest time from a reserve to its deadline. 0 = twice `hold_ms`.
+    /// The longest time from the start of a hold to its deadline. 0 = twice `hold_ms`.
     hold_age_ms_max: Option<MillisValue<0, HOLD_AGE_MS_MAX>>,
 }
 
@@ -122,8 +122,7 @@ pub struct SetStockInput {
 impl SetStockInput {
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {
         let target = StockTarget::new(&self.product.0, self.stock.get()).with_id(&self.id.0);
-        let outcome = client.set_stock(target.passed_on()).await;
-        Ok(outcome.map_err(AdapterReply::with_fallback)?.report().into())
+        Ok(client.set_stock(target.passed_on()).await?.report().into())
     }
 }
 
@@ -162,29 +161,18 @@ impl<Id> CountInput<Id> {
 
 /// A part of a list of products, which is sorted by id.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct PageInput<Sale> {
-    pub(super) sale: Sale,
+pub struct PageInput {
     /// The smallest product number to return.
     from: Option<LongValue>,
     /// The most products to return.
     limit: Or<CountValue<1, 1000>, 100>,
 }
 
-impl<Sale> PageInput<Sale> {
-    pub(super) fn first(&self) -> ProductId {
-        ProductId(self.from.get().unwrap_or(0))
-    }
-
-    /// The additional product shows whether there is a next page.
-    pub(super) fn len_to_read(&self) -> u32 {
-        self.limit.get() + 1
-    }
-
-    pub(super) async fn page(
-        &self,
-        client: &Client,
-        products: &[Product],
-    ) -> AdapterResult<ReplyView> {
+impl PageInput {
+    pub(super) async fn read(&self, client: &Client) -> AdapterResult<ReplyView> {
+        let first = ProductId(self.from.get().unwrap_or(0));
+        // The additional product shows whether there is a next page.
+        let products = client.list_products(first, self.limit.get() + 1).await?;
         let limit = self.limit.get() as usize;
         let ids: Vec<_> = products.iter().take(limit).map(|product| product.id.into()).collect();
         let offers = products.iter().zip(client.known_availability(&ids).await?);

@@ -1,4 +1,4 @@
-//! The inputs and the calls of moves, exchanges and transfers. Like a return, the last two are sent
+//! The inputs and the calls of exchanges, transfers and staff orders. Like a return, they are sent
 //! as unmarked.
 
 use schemars::JsonSchema;
@@ -14,31 +14,12 @@ use super::values::{
     FlagValue, GroupValue, IdValue, InputValue, StaffReasonValue, TraceValue, UserValue,
 };
 
-/// A hold, and its new owner.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct MoveInput {
-    /// The id of the reservation: a UUID, or a text of up to 128 bytes.
-    pub(super) id: IdValue,
-    /// The present owner, such as the session of a guest.
-    user: UserValue,
-    /// The new owner.
-    pub(super) to: UserValue,
-    #[schemars(skip)]
-    pub(super) traceparent: TraceValue,
-}
-
-impl MoveInput {
-    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
-        Ok(client.move_hold(&self.id.0, &self.user.0, &self.to.0).await?.report().into())
-    }
-}
-
 /// Sold units that come back, and those that their buyer gets instead.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct ExchangeInput {
     /// The id of the new order: a UUID of version 7, or a text.
     id: IdValue,
-    /// The id of the confirmed reservation or basket.
+    /// The id of the sold order.
     order: IdValue,
     /// What the buyer gets instead.
     new_items: ItemsValue,
@@ -95,7 +76,7 @@ impl StaffOrderInput {
 pub struct TransferInput {
     /// The id of the new order: a UUID of version 7, or a text.
     id: IdValue,
-    /// The id of the confirmed reservation or basket.
+    /// The id of the sold order.
     order: IdValue,
     /// The new owner.
     pub(super) to: UserValue,

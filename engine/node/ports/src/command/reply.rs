@@ -4,26 +4,20 @@ use std::fmt::Display;
 use std::sync::{Arc, LazyLock};
 
 use serde::Serialize;
-use sluice_client::passed_on::ReserveResult;
 use sluice_client::payments::for_buyer;
 use sluice_client::shop::ShownItem;
-use sluice_client::{
-    Error, HoldOutcome, Reference, ReservationId, ReservationKey, ReserveOutcome, Utc,
-    last_server_time_ms,
-};
+use sluice_client::{Error, Reference, ReservationId, ReservationKey, Utc, last_server_time_ms};
 use sluice_json::carts::item_report;
 use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson, TurnJson};
-use sluice_json::key_limits::KeyLimitListJson;
 use sluice_json::port::{
     BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson, ProductPageJson,
-    SaleListJson, TakenEventsJson,
+    TakenEventsJson,
 };
 use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, ReturnTermsJson,
     SaleJson,
 };
 use sluice_protocol::operation::Operation;
-use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use sluice_protocol::{Answer, FrameKind, RefusedField};
 use sluice_support::PurchaseExplanation;
@@ -49,17 +43,8 @@ pub struct AdapterReply {
 /// The reply to a command of a batch.
 #[derive(Clone, Debug)]
 pub enum BatchReply {
-    /// The outcome of a reserve. The Redis port writes the frequent ones without a report.
-    Reserve(ReserveOutcome),
-    /// The frequent outcome of a new basket. The Redis port writes it without a report too.
-    Basket(HeldBasket),
-    /// The same for a cart.
+    /// The frequent outcome of a hold. The ports write it without a report.
     Cart(Box<HeldCart>),
-    /// The frequent outcome of a confirm: it has sold the order, and is no repeat.
-    Confirmed {
-        /// The sequence of its event.
-        sequence: u64,
-    },
     /// The frequent outcome of a settle: the payment has bought an order, and no unit is back.
     Sold {
         /// The sequence of its event.
@@ -75,59 +60,18 @@ pub enum BatchReply {
     Other(AdapterReply),
 }
 
-/// A new basket whose items are held, as its request has asked.
-#[derive(Clone, Copy, Debug)]
-pub struct HeldBasket {
-    pub(crate) sequence: u64,
-    pub(crate) deadline_ms: u64,
-    pub(crate) repeated: bool,
-}
-
 /// A cart whose items are held.
 #[derive(Clone, Debug)]
 pub struct HeldCart {
-    pub(crate) hold: HeldBasket,
+    pub(crate) sequence: u64,
+    pub(crate) deadline_ms: u64,
+    pub(crate) repeated: bool,
     pub(crate) order: ReservationKey,
     pub(crate) version: u16,
     pub(crate) revision: u64,
-    pub(crate) reference: Option<Reference>,
+    pub(crate) reference: Reference,
     pub(crate) turn_ends_ms: Option<u64>,
-    /// Empty unless it is a purchase.
     pub(crate) items: Vec<ShownItem>,
-}
-
-impl HeldBasket {
-    /// The version of each new basket.
-    pub(crate) const VERSION: u16 = 1;
-
-    fn report(self) -> Report {
-        let held = success(ReportStatus::Reserved).sequence(self.sequence);
-        held.deadline_ms(self.deadline_ms).repeated(self.repeated)
-    }
-}
-
-impl BatchReply {
-    /// The report of a reserve that is complete only after a read.
-    #[inline]
-    pub(super) fn incomplete_report(&self) -> Option<Box<Report>> {
-        match self {
-            Self::Reserve(
-                ended @ ReserveOutcome::HoldEnded { outcome: HoldOutcome::Expired, .. },
-            ) => Some(ended.report().into()),
-            Self::Other(reply)
-                if reply.report.refusing_draw.is_some() || reply.report.paused.is_some() =>
-            {
-                Some(reply.report.clone())
-            }
-            Self::Reserve(_)
-            | Self::Basket(_)
-            | Self::Cart(_)
-            | Self::Confirmed { .. }
-            | Self::Sold { .. }
-            | Self::Refused(_)
-            | Self::Other(_) => None,
-        }
-    }
 }
 
 /// What a command has read.
@@ -143,17 +87,14 @@ pub(super) enum ReplyView {
     Reservations(ReservationPageJson),
     Explanation(PurchaseExplanation),
     Items(OrderItemsJson),
-    FoldedItems(OrderItemsJson),
     Draws(DrawListJson),
     ReturnTerms(ReturnTermsJson),
     Bans(BanPageJson),
     Sale(SaleJson),
-    Sales(SaleListJson),
     Drop(DropStateJson),
     DropSales(DropSalesJson),
     DropPlan(Box<DropPlanJson>),
     Turn(TurnJson),
-    KeyLimits(KeyLimitListJson),
     Ticket(IssuedTicketJson),
     Line(Box<LineJson>),
     Group(FoundGroupJson),
@@ -168,15 +109,6 @@ impl AdapterReply {
     /// Creates an error. `detail` says what is wrong, and what the client should do.
     pub fn error(status: ReportStatus, detail: impl Display) -> Self {
         refusal(status).detail(detail.to_string()).into()
-    }
-
-    /// Converts the error of a request whose goal older requests can reach too. During an upgrade,
-    /// `unavailable` would make its sender try the other nodes instead.
-    pub(super) fn with_fallback(error: Error) -> Self {
-        match error {
-            Error::NeedsUpgrade => Self::error(ReportStatus::NeedsUpgrade, error),
-            _ => error.into(),
-        }
     }
 
     pub(super) fn forgotten_early(self) -> Self {
@@ -197,10 +129,6 @@ impl AdapterReply {
     pub(crate) fn figures(&self) -> Option<&[Option<u64>]> {
         let ReplyView::Figures(figures) = self.view.as_deref()? else { return None };
         Some(figures)
-    }
-
-    pub(crate) fn shows_folded_order(&self) -> bool {
-        matches!(self.view.as_deref(), Some(ReplyView::FoldedItems(_)))
     }
 
     /// The page that a lookup has found.
@@ -240,22 +168,24 @@ impl From<Report> for AdapterReply {
 impl From<BatchReply> for AdapterReply {
     fn from(reply: BatchReply) -> Self {
         match reply {
-            BatchReply::Reserve(outcome) => outcome.report().into(),
-            BatchReply::Basket(basket) => basket.report().version(HeldBasket::VERSION).into(),
             BatchReply::Cart(cart) => {
-                let held = cart.hold.report().order(cart.order.to_string());
-                let reference = cart.reference.map(|reference| reference.to_string());
-                let items =
-                    (!cart.items.is_empty()).then(|| cart.items.iter().map(item_report).collect());
-                let held = Report { reference, items, turn_ends_ms: cart.turn_ends_ms, ..held };
-                held.version(cart.version).revision(cart.revision).into()
+                let held = Report {
+                    reference: Some(cart.reference.to_string()),
+                    items: Some(cart.items.iter().map(item_report).collect()),
+                    turn_ends_ms: cart.turn_ends_ms,
+                    ..success(ReportStatus::Reserved)
+                };
+                held.sequence(cart.sequence)
+                    .deadline_ms(cart.deadline_ms)
+                    .repeated(cart.repeated)
+                    .order(cart.order.to_string())
+                    .version(cart.version)
+                    .revision(cart.revision)
+                    .into()
             }
             BatchReply::Sold { sequence, repeated, order } => {
                 let sold = success(ReportStatus::Sold).sequence(sequence).repeated(repeated);
                 for_buyer(sold.order(order)).into()
-            }
-            BatchReply::Confirmed { sequence } => {
-                success(ReportStatus::Confirmed).sequence(sequence).repeated(false).into()
             }
             BatchReply::Refused(refusal) => refusal.reply.clone(),
             BatchReply::Other(reply) => reply,
@@ -290,8 +220,8 @@ impl From<Error> for AdapterReply {
                 id,
                 remembers_from_ms,
                 format_args!(
-                    "the id was created before {}: resolve it or ask your order table, and buy \
-                     with a new id; if the id is new, check the clock of your machine",
+                    "the id was created before {}: ask your own records whether it has had its \
+                     effect, and use a new id; if it is new, check the clock of your machine",
                     Utc(remembers_from_ms)
                 ),
             ),
@@ -312,17 +242,6 @@ impl From<Error> for AdapterReply {
                 ReportStatus::Unavailable,
                 format_args!("{}: send the same request again", unavailable_cause(&error)),
             ),
-        }
-    }
-}
-
-impl From<ReserveResult> for BatchReply {
-    #[inline]
-    fn from(result: ReserveResult) -> Self {
-        match result {
-            Ok(found) if found.details.is_empty() => Self::Reserve(found.outcome),
-            Ok(found) => Self::Other(found.report().into()),
-            Err(error) => Self::Other(AdapterReply::from(error).explain_full(Operation::Reserve)),
         }
     }
 }

@@ -41,10 +41,6 @@ pub(crate) const RESERVATION: ReplyShape = report(
         "staff_reason",
     ],
 );
-pub(super) const BASKET: ReplyShape = report(
-    &["sequence", "repeated", "version"],
-    &["deadline_ms", "returned", "returnable", "detail", "forgotten_early"],
-);
 pub(super) const CART: ReplyShape = report(
     &["sequence", "repeated", "order", "revision"],
     &[
@@ -60,10 +56,6 @@ pub(super) const CART: ReplyShape = report(
         "message",
     ],
 );
-pub(super) const CONFIRMED_CART: ReplyShape = ReplyShape {
-    sometimes: &["version", "deadline_ms", "returned", "detail", "forgotten_early"],
-    ..CART
-};
 pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
     sometimes: &[
         "reference",
@@ -84,8 +76,6 @@ pub(super) const SOLD: ReplyShape = report(
 );
 pub(super) const RETURN: ReplyShape =
     report(&["sequence", "repeated"], &["returned", "folded", "unverified", "detail"]);
-pub(super) const MOVE: ReplyShape =
-    report(&["sequence", "repeated"], &["deadline_ms", "version", "detail"]);
 pub(super) const REPLACEMENT: ReplyShape =
     report(&["sequence", "repeated"], &["returned", "group", "detail"]);
 pub(super) const ORDER: ReplyShape = ReplyShape {

@@ -1,97 +1,26 @@
-//! The inputs and the calls of the commands about sales, their keys and tickets, and bans.
+//! The inputs and the calls of the commands about ticket keys, tickets and bans.
 
 use futures_util::future::try_join;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use sluice_client::{
-    BanTerms, Client, ProductId, RateLimit, ReservationId, SaleChange, TicketClaims,
-};
+use sluice_client::{BanTerms, Client, ReservationId, TicketClaims};
 use sluice_json::port::{BanPageJson, IssuedTicketJson};
-use sluice_protocol::limits::{RATE_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX};
-use sluice_protocol::report::{ReportStatus, refusal};
+use sluice_protocol::report::ReportStatus;
 
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::values::{
-    AnyCount, CountValue, FlagValue, InputValue, LongValue, MillisValue, Or, ProductValue,
-    SaleValue, TierValue, TimeValue, UserValue,
+    AnyCount, CountValue, FlagValue, InputValue, LongValue, MillisValue, Or, SaleValue, TierValue,
+    TimeValue, UserValue,
 };
 use crate::context::AdapterContext;
 
-/// No fields.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct EmptyInput {}
-
-/// A sale.
+/// A drop, or a stored sale.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct SaleInput {
     pub(super) sale: SaleValue,
 }
 
-/// The settings that a sale gets. The others do not change.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct SaleChangeInput {
-    pub(super) sale: SaleValue,
-    /// When selling starts.
-    opens_ms: Option<TimeValue>,
-    /// When selling ends. 0 = never.
-    closes_ms: Option<TimeValue>,
-    /// Whether each reservation needs a ticket.
-    requires_ticket: Option<FlagValue>,
-    /// The limit for each user. All 0 = no limit.
-    user_rate: Option<RateInput>,
-    /// The limit for all users. All 0 = no limit.
-    sale_rate: Option<RateInput>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-struct RateInput {
-    /// The requests in each period.
-    requests: AnyCount,
-    /// The length of the period.
-    period_ms: MillisValue<0, RATE_PERIOD_MS_MAX>,
-    /// The requests that may arrive at once.
-    burst: AnyCount,
-}
-
-impl SaleChangeInput {
-    pub(super) fn to_change(&self) -> SaleChange {
-        let to_limit = |rate: RateInput| RateLimit {
-            requests: rate.requests.get(),
-            period_ms: rate.period_ms.get(),
-            burst: rate.burst.get(),
-        };
-        SaleChange {
-            opens_ms: self.opens_ms.get(),
-            closes_ms: self.closes_ms.get(),
-            requires_ticket: self.requires_ticket.get(),
-            user_rate: self.user_rate.map(to_limit),
-            sale_rate: self.sale_rate.map(to_limit),
-        }
-    }
-}
-
-/// The limit of a sale.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct SaleLimitInput {
-    pub(super) sale: SaleValue,
-    /// The most units that one user may have of all products of the sale. 0 = no limit.
-    pub(super) per_user_limit: CountValue<0, SALE_USER_LIMIT_MAX>,
-}
-
-/// A product of a sale.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct SaleProductInput {
-    pub(super) sale: SaleValue,
-    product: ProductValue,
-}
-
-impl SaleProductInput {
-    pub(super) async fn product_id(&self, client: &Client) -> AdapterResult<ProductId> {
-        Ok(client.product_id(&self.product.0).await?.ok_or(ReportStatus::UnknownProduct)?)
-    }
-}
-
-/// A ticket key of a sale.
+/// A ticket key of a drop.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct SaleKeyInput<Secret> {
     pub(super) sale: SaleValue,
@@ -108,7 +37,7 @@ pub struct TicketInput {
     tier: Or<TierValue, 0>,
     /// How long the ticket is valid.
     valid_ms: Or<MillisValue<1000, 3_600_000>, 60_000>,
-    /// Whether the ticket names a new reservation id.
+    /// Whether the ticket serves only one hold of a cart.
     single_use: Option<FlagValue>,
     /// The id of the key that signs. Default: the highest id.
     key: Option<AnyCount>,
@@ -128,21 +57,12 @@ pub struct BanInput {
     until_ms: Option<TimeValue>,
     /// A code that your application defines.
     reason: Or<AnyCount, 0>,
-    /// Each ban cancels the holds of the user, so this can only be true.
-    cancels_holds: Option<FlagValue>,
 }
 
 impl BanInput {
-    pub(super) fn to_terms(&self) -> AdapterResult<BanTerms> {
-        if self.cancels_holds.get() == Some(false) {
-            let detail = "each ban cancels the holds of its user: leave cancels_holds out";
-            return Err(refusal(ReportStatus::Invalid)
-                .field("cancels_holds")
-                .detail(detail)
-                .into());
-        }
+    pub(super) fn to_terms(&self) -> BanTerms {
         let until_ms = self.until_ms.get().unwrap_or(0);
-        Ok(BanTerms { until_ms, reason: self.reason.get(), cancels_holds: true })
+        BanTerms { until_ms, reason: self.reason.get(), cancels_holds: true }
     }
 }
 
@@ -202,7 +122,6 @@ pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) 
         })?,
     };
     let ticket = ticket.to_string();
-    let id = reservation.map(|id| id.to_string());
-    let issued = IssuedTicketJson { ticket, key: wanted.id, earliest_ms, latest_ms, id };
+    let issued = IssuedTicketJson { ticket, key: wanted.id, earliest_ms, latest_ms };
     Ok(ReplyView::Ticket(issued).into())
 }

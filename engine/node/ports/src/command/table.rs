@@ -7,90 +7,18 @@ use super::table_imports::*;
 pub(crate) type CommandDeclaration = CommandColumns<AdapterCommand>;
 
 with_consumer_rows! { |context, client, it|
-    /// Hold units of a product for a user
-    Reserve(ReserveInput): Sends(Op::Reserve);
-        http "POST /v1/reservations" => RESERVATION;
-        redis "RESERVE product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-            [KEY keys]... [TRACEPARENT traceparent]";
-        subject Reservation(it.id());
-        direct DirectCommand::Reserve(it);
-        call reserve(client, it).await?;
-    /// Move the deadline of a hold to a later time
-    Extend(ExtendInput): Sends(Op::Extend);
-        http "POST /v1/reservations/{id}/extend" => RESERVATION;
-        redis "EXTEND product id deadline_ms [TRACEPARENT traceparent]";
-        subject Reservation(it.id.subject());
-        trace it.traceparent;
-        call client.extend_order(
-            checked_id(client, &it.id, it.product.as_ref()).await?, it.deadline_ms.get()
-        ).await?.report();
-    /// Sell the units of a reservation
-    Confirm(ConfirmInput): Sends(Op::Confirm);
-        http "POST /v1/reservations/{id}/confirm" => RESERVATION;
-        redis "CONFIRM product id [VERSION version] [KEY keys]... [TRACEPARENT traceparent]";
-        subject Reservation(it.id.subject());
-        trace it.traceparent;
-        direct DirectCommand::Confirm(it);
-        call confirm(client, it).await?;
-    /// Free the units of a reservation
-    Cancel(CancelInput): Sends(Op::Cancel);
-        http "POST /v1/reservations/{id}/cancel" => RESERVATION;
-        redis "CANCEL product id [REASON reason] [TRACEPARENT traceparent]";
-        subject Reservation(it.id.subject());
-        trace it.traceparent;
-        direct DirectCommand::Cancel(it);
-        call client.cancel_order(
-            checked_id(client, &it.id, it.product.as_ref()).await?, it.reason.get()
-        ).await?.report();
-    /// Return the outcome of an id, or block an id that has none
-    Resolve(ReservationInput): Sends(Op::Resolve);
-        http "POST /v1/reservations/{id}/resolve" => RESERVATION;
-        redis "RESOLVE product id";
-        subject Reservation(it.id.subject());
-        call resolve(client, it).await?;
-    /// Read a reservation
-    ShowReservation(ReservationInput): Sends(Op::QueryReservation);
-        http "GET /v1/reservations/{id}"
-            => ReplyShape { sometimes: RESERVATION.sometimes, ..view::<ProductNumberJson>() };
-        redis "SHOW product id";
-        subject Reservation(it.id.subject());
-        call show_reservation(client, it).await?;
-    /// Hold all items of a basket, or none
-    ReserveBasket(Box<NewBasketInput>): Sends(Op::ReserveBasket);
-        http "POST /v1/baskets" => BASKET;
-        redis "ORDER id RESERVE user [ITEM items: product quantity]... [TICKET ticket] \
-            [HOLD_MS hold_ms] [NOTE note] [KEY keys]... [CONFIRM confirm] [TRACEPARENT traceparent]";
-        subject Reservation(it.id.subject());
-        trace it.traceparent;
-        direct DirectCommand::Basket(it);
-        call it.reserve(client).await?;
-    /// Make the hold of a cart equal to its items
-    HoldCart(Box<HoldCartInput>): Sends(Op::HoldCart);
+    /// Hold the items of a cart, and return the reference for its payment
+    HoldCart(Box<HoldCartInput>): Sends(Op::HoldPurchase);
         http "PUT /v1/carts/{cart}" => CART;
         redis "CART cart HOLD user [ITEM items: product quantity]... [REVISION revision] \
-            [SENT_US sent_us] [LAST last] [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-            [KEY keys]... [TRACEPARENT traceparent] [ONE_PURCHASE one_purchase] [DEAL deals]... \
-            [WAIT wait] [TAG tag]";
+            [TAG tag] [TICKET ticket] [DEAL deals]... [WAIT wait] [HOLD_MS hold_ms] [NOTE note] \
+            [KEY keys]... [TRACEPARENT traceparent] \
+            | [ONE_PURCHASE one_purchase] [SENT_US sent_us] [LAST last]";
         subject Reservation(it.cart.first_id());
         trace it.traceparent;
         direct DirectCommand::HoldCart(it);
         call it.send(client).await?;
-    /// Sell the hold of a cart, if it has these items
-    ConfirmCart(Box<ConfirmCartInput>): Sends(Op::ConfirmCart);
-        http "POST /v1/carts/{cart}/confirm" => CONFIRMED_CART;
-        redis "CART cart CONFIRM user [ITEM items: product quantity]... [LAST last] [KEY keys]... \
-            [TRACEPARENT traceparent]";
-        subject Reservation(it.cart.first_id());
-        trace it.traceparent;
-        direct DirectCommand::ConfirmCart(it);
-        call it.send(client).await?;
-    /// Read a cart: the status is reserved, waiting, paid or not_held
-    ShowCart(ShowCartInput): Sends(Op::QueryCart);
-        http "GET /v1/carts/{cart}" => SHOWN_CART;
-        redis "CART cart SHOW";
-        subject Reservation(it.first_id());
-        call it.read(client).await?;
-    /// Decide whether a payment buys its cart, or must be refunded
+    /// Sell a cart to its payment, or say that this must be refunded
     Settle(SettleInput): Sends(Op::Settle);
         http "POST /v1/payments/settle" => SOLD;
         redis "PAYMENT reference SETTLE payment [KEY keys]... [ANEW anew] [TRACEPARENT traceparent]";
@@ -107,6 +35,12 @@ with_consumer_rows! { |context, client, it|
         trace it.traceparent;
         direct DirectCommand::AnnouncePayment(it);
         call it.send(client).await?;
+    /// Read a cart: the status is reserved, waiting, paid or not_held
+    ShowCart(ShowCartInput): Sends(Op::QueryCart);
+        http "GET /v1/carts/{cart}" => SHOWN_CART;
+        redis "CART cart SHOW";
+        subject Reservation(it.first_id());
+        call it.read(client).await?;
     /// Take back units that a payment has bought
     ReturnPurchase(Box<PurchaseReturnInput>): Sends(Op::ReturnPurchase);
         http "POST /v1/payments/return" => RETURN;
@@ -115,34 +49,39 @@ with_consumer_rows! { |context, client, it|
             [FAILED_PAYMENT failed_payment] [PAYMENT payment]";
         trace it.traceparent;
         call it.send(client).await?;
-    /// Replace the items of a hold
-    ChangeItems(Box<BasketInput<VersionValue<2>, ()>>): Sends(Op::ReserveBasket);
-        http "PUT /v1/reservations/{id}/items" => BASKET;
-        redis "ORDER id CHANGE user version [ITEM items: product quantity]... [TICKET ticket] \
-            [NOTE note] [KEY keys]... [CONFIRM confirm] [TRACEPARENT traceparent]";
-        subject Reservation(it.id.subject());
-        trace it.traceparent;
-        call it.change(client).await?;
     /// Read an order with all its items
     ShowOrder(ReservationInput): Sends(Op::QueryReservation);
         http "GET /v1/reservations/{id}/items" => ORDER;
         redis "ORDER id SHOW";
         subject Reservation(it.id.subject());
         call show_order(client, &it.id).await?;
-    /// Take sold units back
+    /// Read the first item of an order, or the outcome of a return or a stock change
+    ShowReservation(ReservationInput): Sends(Op::QueryReservation);
+        http "GET /v1/reservations/{id}"
+            => ReplyShape { sometimes: RESERVATION.sometimes, ..view::<ProductNumberJson>() };
+        subject Reservation(it.id.subject());
+        call show_reservation(client, &it.id).await?;
+    /// For staff: move the deadline of a hold to a later time
+    Extend(ExtendInput): Sends(Op::Extend);
+        http "POST /v1/reservations/{id}/extend" => RESERVATION;
+        redis "ORDER id EXTEND deadline_ms [TRACEPARENT traceparent]";
+        subject Reservation(it.id.subject());
+        trace it.traceparent;
+        call client.extend_order(&it.id.0, it.deadline_ms.get()).await?.report();
+    /// For staff: end a hold, so that no payment can buy it
+    Cancel(CancelInput): Sends(Op::Cancel);
+        http "POST /v1/reservations/{id}/cancel" => RESERVATION;
+        redis "ORDER id CANCEL [REASON reason] [TRACEPARENT traceparent]";
+        subject Reservation(it.id.subject());
+        trace it.traceparent;
+        call client.cancel_order(&it.id.0, it.reason.get()).await?.report();
+    /// For staff: take back sold units by the id of their order
     ReturnUnits(Box<ReturnInput>): Sends(Op::Return);
         http "POST /v1/returns" => RETURN;
         redis "ORDER order RETURN id [ITEM items: product quantity]... [USER user] \
             [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
         trace it.traceparent;
         call client.return_units(&it.to_return()).await?.report();
-    /// Give a hold to another user
-    MoveHold(Box<MoveInput>): Sends(Op::MoveHold);
-        http "POST /v1/reservations/{id}/move" => MOVE;
-        redis "ORDER id MOVE user to [TRACEPARENT traceparent]";
-        subject Reservation(it.id.subject());
-        trace it.traceparent;
-        call it.send(client).await?;
     /// Take sold units back, and sell others to their buyer in the same step
     Exchange(Box<ExchangeInput>): Sends(Op::ReplaceOrder);
         http "POST /v1/exchanges" => REPLACEMENT;
@@ -179,9 +118,9 @@ with_consumer_rows! { |context, client, it|
         call it.explain(context, client).await?;
 
     /// List products
-    ListProducts(PageInput<()>): Sends(Op::ListProducts);
+    ListProducts(PageInput): Sends(Op::ListProducts);
         http "GET /v1/products?from&limit" => view::<ProductPageJson>();
-        call it.page(client, &client.list_products(it.first(), it.len_to_read()).await?).await?;
+        call it.read(client).await?;
     /// Read a product
     ShowProduct(ProductInput): Sends(Op::QueryProduct);
         http "GET /v1/products/{product}" => view::<ProductJson>();
@@ -325,68 +264,14 @@ with_consumer_rows! { |context, client, it|
         redis "DROP drop CALLOFF";
         call client.call_off_drop(it.drop.as_str()).await?.report();
 
-    /// List all sales
-    ListSales(EmptyInput): Sends(Op::ListSales);
-        http "GET /v1/sales" => view::<SaleListJson>();
-        call ReplyView::Sales(
-            SaleListJson { sales: client.sales().await?.iter().map(Into::into).collect() }
-        );
-    /// Read a sale
+    /// Read the times, the rates and the ticket keys of a drop or a stored sale
     ShowSale(SaleInput): Sends(Op::ListSales);
         http "GET /v1/sales/{sale}" => view::<SaleJson>();
-        redis "SALE sale SHOW";
         call ReplyView::Sale((&client.sale(it.sale.as_str()).await?.ok_or(UnknownSale)?).into());
-    /// Create a sale, or change its settings
-    PutSale(SaleChangeInput): Sends(Op::PutSale);
-        http "PUT /v1/sales/{sale}" => CHANGED;
-        call client.put_sale(it.sale.as_str(), it.to_change()).await?.report();
-    /// Limit the units of each user over all products of a sale
-    SetSaleLimit(SaleLimitInput): Sends(Op::SetSaleLimit);
-        http "PUT /v1/sales/{sale}/limit" => CHANGED;
-        redis "SALE sale LIMIT per_user_limit";
-        call client.set_sale_limit(it.sale.as_str(), it.per_user_limit.get()).await?.report();
-    /// Limit the units of each card or address in a sale, or let a limit renew
-    SetKeyLimit(Box<KeyLimitInput>): Sends(Op::SetKeyLimit);
-        http "PUT /v1/sales/{sale}/key-limits/{kind}" => CHANGED;
-        redis "SALE sale KEYLIMIT kind limit [REQUIRED required] [RENEWS renews] \
-            [TIME_ZONE time_zone] [SECRET_ID secret_id] [KEEP_COUNT keep_count] \
-            [RENEWS_AT renews_at]";
-        call it.send(client).await?;
-    /// Read the limits of a sale for buyer keys
-    ListKeyLimits(SaleInput): Sends(Op::ListKeyLimits);
-        http "GET /v1/sales/{sale}/key-limits" => view::<KeyLimitListJson>();
-        redis "SALE sale KEYLIMITS";
-        call list_key_limits(client, &it.sale).await?;
-    /// Remove a sale with its keys
+    /// Remove a drop or a stored sale with its keys
     RemoveSale(SaleInput): Sends(Op::RemoveSale);
         http "DELETE /v1/sales/{sale}" => CHANGED;
         call client.remove_sale(it.sale.as_str()).await?.report();
-    /// Open a sale now
-    OpenSale(SaleInput): Sends(Op::OpenSale);
-        http "POST /v1/sales/{sale}/open" => CHANGED;
-        call client.open_sale(it.sale.as_str()).await?.report();
-    /// Close a sale now
-    CloseSale(SaleInput): Sends(Op::CloseSale);
-        http "POST /v1/sales/{sale}/close" => CHANGED;
-        call client.close_sale(it.sale.as_str()).await?.report();
-    /// List the products of a sale
-    ListSaleProducts(PageInput<SaleValue>): Sends(Op::ListSaleProducts);
-        http "GET /v1/sales/{sale}/products?from&limit" => view::<ProductPageJson>();
-        call it.page(
-            client,
-            &client.list_sale_products(it.sale.as_str(), it.first(), it.len_to_read())
-                .await?.ok_or(UnknownSale)?
-        ).await?;
-    /// Add a product to a sale
-    AddSaleProduct(SaleProductInput): Sends(Op::AddSaleProduct);
-        http "PUT /v1/sales/{sale}/products/{product}" => SEQUENCE;
-        call client.add_sale_products(it.sale.as_str(), &[it.product_id(client).await?])
-            .await.remove(0)?.report();
-    /// Remove a product from a sale
-    RemoveSaleProduct(SaleProductInput): Sends(Op::RemoveSaleProduct);
-        http "DELETE /v1/sales/{sale}/products/{product}" => SEQUENCE;
-        call client.remove_sale_products(it.sale.as_str(), &[it.product_id(client).await?])
-            .await.remove(0)?.report();
     /// Add a ticket key
     AddSaleKey(SaleKeyInput<SecretValue>): Sends(Op::AddSaleKey);
         http "PUT /v1/sales/{sale}/keys/{key}" => CHANGED;
@@ -395,7 +280,7 @@ with_consumer_rows! { |context, client, it|
     RemoveSaleKey(SaleKeyInput<()>): Sends(Op::RemoveSaleKey);
         http "DELETE /v1/sales/{sale}/keys/{key}" => CHANGED;
         call client.remove_sale_key(it.sale.as_str(), it.key.get()).await?.report();
-    /// Issue a ticket for a sale that has no line
+    /// Issue a ticket for a drop that has no waiting room
     IssueTicket(TicketInput): IssuesTicket;
         http "POST /v1/sales/{sale}/tickets" => view::<IssuedTicketJson>();
         call issue_ticket(context, it).await?;
@@ -406,7 +291,7 @@ with_consumer_rows! { |context, client, it|
     /// Ban a user, or replace the terms of the ban
     PutBan(BanInput): Sends(Op::AddBan);
         http "PUT /v1/bans/{user}" => CHANGED;
-        call client.add_named_bans(&[(it.user.0.clone(), it.to_terms()?)])
+        call client.add_named_bans(&[(it.user.0.clone(), it.to_terms())])
             .await.remove(0)?.report();
     /// Remove the name, the notes and the keys of a user, and tell the order systems
     ForgetUser(ForgetInput): Sends(Op::ForgetUser);
@@ -419,7 +304,7 @@ with_consumer_rows! { |context, client, it|
         call client.remove_bans(&[client.stored_user(&it.user.0).await?.id()])
             .await.remove(0)?.report();
 
-    /// Add a user to the line of a sale
+    /// Add a user to the line of a waiting room
     JoinLine(JoinLineInput): Sends(Op::JoinLine);
         http "POST /v1/sales/{sale}/line/join" => PLACE;
         redis "JOIN sale user [TIER tier] [TRACEPARENT traceparent]";
@@ -466,21 +351,9 @@ with_consumer_rows! { |context, client, it|
         call ReplyView::Line(
             read_line(context, &it.sale, Some(it.line_id.get())).await?.ok_or(UnknownLine)?
         );
-    /// Give a sale a line, or change the settings of its line
-    PutLine(LineChangeInput): Sends(Op::PutLine);
-        http "PUT /v1/sales/{sale}/line" => CHANGED;
-        redis "LINE sale PUT [RATE_PER_MINUTE rate_per_minute] [WAVE_MS wave_ms] \
-            [TICKET_MS ticket_ms] [ABSENCE_MS absence_ms] \
-            [ANNOUNCE announcement: early_until_ms [BEACON beacon: source round time_ms]]";
-        call client.put_room(it.sale.as_str(), it.to_change(), it.absence()).await?.report();
     /// Pass the value of the announced beacon to a line
     PutBeaconValue(BeaconValueInput): Sends(Op::PutBeaconValue);
         http "PUT /v1/sales/{sale}/line/beacon-value" => CHANGED;
         redis "LINE sale BEACONVALUE value";
         call client.put_beacon_value(it.sale.as_str(), it.value.get()).await?.report();
-    /// Remove a line with its places and tickets
-    RemoveLine(SaleInput): Sends(Op::RemoveLine);
-        http "DELETE /v1/sales/{sale}/line" => CHANGED;
-        redis "LINE sale REMOVE";
-        call client.remove_line(it.sale.as_str()).await?.report();
 }

@@ -3,10 +3,8 @@
 pub(super) use futures_util::future::BoxFuture;
 pub(super) use sluice_access::role::ALL_GROUPS;
 pub(super) use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson, TurnJson};
-pub(super) use sluice_json::key_limits::KeyLimitListJson;
 pub(super) use sluice_json::port::{
-    BanPageJson, BatchJson, IssuedTicketJson, ProductNumberJson, ProductPageJson, SaleListJson,
-    TakenEventsJson,
+    BanPageJson, BatchJson, IssuedTicketJson, ProductNumberJson, ProductPageJson, TakenEventsJson,
 };
 pub(super) use sluice_json::views::{
     DrawListJson, LineJson, ProductJson, ReturnTermsJson, SaleJson,
@@ -19,8 +17,7 @@ pub(super) use sluice_protocol::report::ReportStatus::{
 pub(super) use sluice_support::PurchaseExplanation;
 
 pub(super) use super::available::AvailableInput;
-pub(super) use super::basket::{BasketInput, NewBasketInput};
-pub(super) use super::carts::{ConfirmCartInput, HoldCartInput, ShowCartInput};
+pub(super) use super::carts::{HoldCartInput, ShowCartInput};
 pub(super) use super::checkout::*;
 pub(super) use super::consumer_table::with_consumer_rows;
 pub(super) use super::customers::*;
@@ -43,9 +40,6 @@ pub(super) use super::replacements::*;
 pub(super) use super::reply::{AdapterReply, AdapterResult, ReplyView};
 pub(super) use super::reply_shapes::*;
 pub(super) use super::reservations::*;
-pub(super) use super::reserve::*;
 pub(super) use super::sales::*;
-pub(super) use super::values::{
-    IdValue, InputValue, ProductValue, SaleValue, SecretValue, StockValue, VersionValue,
-};
+pub(super) use super::values::{IdValue, InputValue, ProductValue, SecretValue, StockValue};
 pub(super) use crate::context::AdapterContext;

@@ -9,17 +9,16 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::{self, Deserialize, Deserializer, IntoDeserializer};
 use sluice_client::{
-    BeaconSource, Bytes32, EventType, GroupName, KeySecret, Place, ProductKey, ReservationKey,
-    ReservationState, SaleName, Ticket, TraceParent, UserKey,
+    Bytes32, EventType, GroupName, KeySecret, Place, ProductKey, ReservationKey, ReservationState,
+    SaleName, Ticket, TraceParent, UserKey,
 };
 use sluice_protocol::ReservationId;
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::drops::PAUSE_MESSAGE_MAX;
 use sluice_protocol::limits::{
-    BASKET_VERSION_MAX, CART_NAME_MAX, NOTE_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX,
+    CART_NAME_MAX, NOTE_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX,
 };
 use sluice_protocol::payment::{Reference, is_payment_id};
-use sluice_protocol::text::KeyKind;
 
 use super::arguments::Argument;
 use super::receipt::DeliveryReceipt;
@@ -45,7 +44,7 @@ const PLACE_PATTERN: &str = "g[Q-Za-f][AEIMQUYcgkosw048][AB]\
 pub enum CartTickets {
     /// Exactly one.
     One(Ticket),
-    /// Any other text, which only a purchase accepts.
+    /// Any other text.
     List(String),
 }
 
@@ -125,7 +124,7 @@ owned_values! {
     ProductValue(ProductKey) = KeyRule(1);
     /// The number of the user, or a name of up to 128 bytes.
     UserValue(UserKey) = KeyRule(0);
-    /// The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+    /// The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
     IdValue(ReservationKey) = NameRule;
     /// The name of the cart, of up to 122 bytes.
     CartValue(String) = cart_name();
@@ -135,17 +134,11 @@ owned_values! {
     StaffReasonValue(String) = payment_id();
     /// What buyers are told about the pause, in up to 200 bytes.
     MessageValue(String) = pause_message();
-    /// An admission ticket. With `one_purchase`, also the header `Sluice-Tickets`, or any text.
+    /// The door's header `Sluice-Tickets`, or one ticket. Any other text counts as no ticket.
     TicketsValue(CartTickets) = cart_tickets();
     /// The name of the worker, such as that of its host.
     WorkerValue(String) = worker_name();
-    /// When the limit starts afresh: each `day`, each `week`, or after a duration such as `6h`.
-    RenewsValue(String) = text("[a-z0-9 ]{1,32}", "day, week, or a duration");
-    /// When its days or weeks begin, such as `06:00` or `Fri 06:00`. Default: midnight, Monday.
-    HourValue(String) = text("[A-Za-z0-9: ]{1,32}", "a time such as 06:00");
-    /// The zone in which its days begin, such as `Europe/Berlin`.
-    ZoneValue(String) = text("[A-Za-z0-9_/+-]{1,32}", "the name of a time zone");
-    /// Up to 256 bytes that each event of the reservation has.
+    /// Up to 256 bytes that each event of the order has.
     NoteValue(Vec<u8>) = NoteRule;
     /// The note in base64, instead of `note`.
     NoteBase64Value(Vec<u8>) = base64_note();
@@ -156,20 +149,16 @@ values! {
     MemberValue(u64) = NumberRule::Id(1);
     /// An id or a sequence.
     LongValue(u64) = NumberRule::Id(0);
-    /// A revision, or a time in microseconds.
+    /// The revision of a cart.
     StampValue(u64) = NumberRule::Id(1);
     /// The tag of a cart.
     TagValue(u64) = NumberRule::Count(0, (1 << u32::BITS) - 1);
     /// All units of the product: free, held and sold.
     TotalValue(u64) = NumberRule::Count(0, STOCK_MAX);
-    /// The number of the beacon's value at its source.
-    RoundValue(u64) = NumberRule::Count(0, u64::MAX);
     /// A number of units.
     QuantityValue(u32) = NumberRule::Count(1, QUANTITY_MAX.into());
     /// The tier of the user. 0 = none.
     TierValue(u8) = NumberRule::Count(0, u8::MAX.into());
-    /// The version of an order: 1, or that of its last change.
-    VersionValue<LOW>(u16) = NumberRule::Count(LOW.into(), BASKET_VERSION_MAX.into());
     /// A number.
     CountValue<LOW, HIGH>(u32) = NumberRule::Count(LOW.into(), HIGH.into());
     /// A duration in milliseconds.
@@ -184,20 +173,14 @@ values! {
     FlagValue(bool) = FlagRule;
     /// A kind of events.
     EventTypeValue(EventType) = EventTypeRule;
-    /// The name of the sale.
+    /// The name of the drop.
     SaleValue(SaleName) = name(SaleName::new);
     /// The name of the consumer group.
     GroupValue(GroupName) = name(GroupName::new);
-    /// The service that publishes the beacon's value.
-    SourceValue(BeaconSource) = name(BeaconSource::new);
     /// Only the reservations in this state. `held` and `reserved` are the same.
     StateValue(ReservationState) = STATE_RULE;
     /// The format of the response. Default: `json`.
     IsCsvValue(bool) = ChoiceRule(&[("json", false), ("csv", true)]);
-    /// The kind of key, such as `card`, or `user` for a limit of each account that renews.
-    KindValue(KeyKind) = text("[a-z0-9_]{1,8}", "1 to 8 small letters, digits or '_'");
-    /// The cluster accepts only keys of the secret with this id from now on.
-    SecretIdValue(u32) = secret_id();
     /// What is paid for, as the hold of the cart has returned it.
     ReferenceValue(Reference) = text("r[A-Za-z0-9_-]{43}", "the unchanged reference of a hold");
     /// An admission ticket.
@@ -363,11 +346,6 @@ fn worker_name() -> TextRule<String> {
     };
     let expected = "1 to 128 characters: letters, digits, '-', '_', ':' and '.'";
     TextRule { pattern: "[A-Za-z0-9_.:-]{1,128}", expected, parse }
-}
-
-fn secret_id() -> TextRule<u32> {
-    let parse = |text: &str| u32::from_str_radix(text, 16).ok().filter(|_| text.len() == 8);
-    TextRule { pattern: "[0-9a-f]{8}", expected: "8 hexadecimal digits", parse }
 }
 
 fn base64_note() -> TextRule<Vec<u8>> {

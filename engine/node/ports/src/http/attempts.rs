@@ -12,8 +12,8 @@ use sluice_access::accounts::Login;
 use sluice_access::role::ALL_GROUPS;
 use sluice_protocol::operation::Operation;
 
+use super::caller::HttpCaller;
 use super::problem::HttpProblem;
-use super::released_carts::HttpCaller;
 use crate::command::{AdapterCommand, AdapterReply, ArgumentError};
 use crate::context::AdapterContext;
 use sluice_protocol::report::ReportStatus;

@@ -2,7 +2,7 @@
 //! would send, and an invalid call fails alone.
 //!
 //! The calls run concurrently, in *groups*. A call starts a new group if the present one has a call
-//! for the same reservation, so the calls for one id take effect in their order. If the leader
+//! for the same cart or id, so the calls for one id take effect in their order. If the leader
 //! has not answered a call, later groups do not run, because they could overtake it.
 //!
 //! If no call has an answer, the whole batch gets a 503. A load balancer then tries another node.
@@ -19,9 +19,9 @@ use sluice_client::ReservationId;
 use sluice_protocol::report::{ReportStatus, StatusClass, success};
 
 use super::attempts::stamp_hold;
+use super::caller::HttpCaller;
 use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::problem::{HttpProblem, frequent_conflict, problem_of};
-use super::released_carts::HttpCaller;
 use super::request::parse_body;
 use super::routes::{HttpRoute, ROUTES, TRACE_HEADER};
 use super::short_calls::{ShortAnswers, parse_short_call, read_plain_hold, read_short_call};
@@ -42,21 +42,14 @@ pub(super) const CALL_FIELD: &str = "call";
 
 /// What buyers and consumers cause. A long poll would delay the other calls, and pages of lists
 /// would make a response huge. A proxy can still keep the routes of operators from a shop.
-const BATCHED_COMMANDS: [&str; 28] = [
-    "Reserve",
-    "Confirm",
-    "ReserveBasket",
+const BATCHED_COMMANDS: [&str; 21] = [
     "HoldCart",
     "Settle",
     "AnnouncePayment",
-    "ConfirmCart",
     "Cancel",
     "Extend",
-    "ChangeItems",
-    "Resolve",
     "ReturnUnits",
     "ReturnPurchase",
-    "MoveHold",
     "ShowCart",
     "ShowReservation",
     "ShowOrder",
@@ -74,7 +67,7 @@ const BATCHED_COMMANDS: [&str; 28] = [
 ];
 
 /// The routes of these commands, each with the names of its fields.
-static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 28]> = LazyLock::new(|| {
+static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 21]> = LazyLock::new(|| {
     BATCHED_COMMANDS.map(|name| {
         let route = ROUTES.iter().find(|route| route.command.name == name);
         let route = route.expect("the table has the command");
@@ -229,7 +222,7 @@ impl CallBatch {
             self.write_problems_before(index);
             let mut reply = replies.next().expect("each command has a reply");
             if let BatchReply::Other(reply) = &mut reply {
-                self.caller.adapt_reply(&self.commands[index], reply);
+                self.caller.adapt_reply(reply);
             }
             if let BatchReply::Other(reply) = &reply
                 && reply.report.status.class() == StatusClass::Unanswered
@@ -332,7 +325,8 @@ fn read_command(mut fields: Vec<(&str, Argument<'_>)>) -> Result<AdapterCommand,
     let trace = take(TRACE_HEADER);
     let is_named = |(route, _): &&(&HttpRoute, _)| matches!(operation, Some(Argument::Text(name)) if name == route.operation);
     let (route, names) = BATCHED_ROUTES.iter().find(is_named).ok_or_else(unknown_operation)?;
-    check_names(fields.iter().map(|(name, _)| *name), names)?;
+    let shown = fields.iter().map(|(name, _)| *name).filter(|name| !route.hidden.contains(name));
+    check_names(shown, names)?;
     if let Some(Argument::Text(trace)) = trace
         && route.command.is_traced()
     {
@@ -400,7 +394,7 @@ mod tests {
     fn no_call_overtakes_one_without_an_answer() {
         let calls = r#"{"calls":[{"call":"cancel","id":"a"},
             {"call":"returnUnits","id":"r","order":"b"},
-            {"call":"resolve","id":"r"},{"call":"returnUnits","id":"a","order":"a"}]}"#;
+            {"call":"showOrder","id":"r"},{"call":"returnUnits","id":"a","order":"a"}]}"#;
         let mut batch = CallBatch::parse(calls).unwrap();
         assert_eq!(batch.group().len(), 2);
         let replies = [SoldOut, OutcomeUnknown].map(|status| BatchReply::Other(status.into()));

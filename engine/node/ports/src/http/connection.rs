@@ -30,7 +30,7 @@ use crate::input_end;
 /// The rules of the HTTP port.
 pub(super) const PORT_RULES: RequestRules = RequestRules {
     head_bytes_max: 16 * 1024,
-    // A basket with the longest names has about 45,000 if all characters outside ASCII are escaped.
+    // A cart with the longest names has about 45,000 if all characters outside ASCII are escaped.
     body_bytes_max: 64 * 1024,
     // Most load balancers close an idle connection after 60 seconds, so they do not send a request
     // while this port closes.

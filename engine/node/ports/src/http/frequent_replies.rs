@@ -1,8 +1,8 @@
 //! Writes the replies that nearly each purchase gets, with the bytes of their reports but without
 //! building these.
 
+use sluice_client::Reference;
 use sluice_client::shop::ShownItem;
-use sluice_client::{Reference, ReserveOutcome};
 
 use crate::command::{BatchReply, SOLD_MESSAGE};
 
@@ -13,27 +13,18 @@ pub(super) const FREQUENT_REPLY_BYTES: usize = 384;
 pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> bool {
     let mut digits = itoa::Buffer::new();
     match *reply {
-        BatchReply::Reserve(ReserveOutcome::Reserved {
-            sequence, deadline_ms, repeated, ..
-        }) => write_start("reserved", sequence, Some(deadline_ms), repeated, body),
-        BatchReply::Confirmed { sequence } => write_start("confirmed", sequence, None, false, body),
         BatchReply::Cart(ref cart) => {
             let Some(order) = cart.order.text().filter(|it| is_plain(it)) else { return false };
-            let hold = cart.hold;
-            write_start("reserved", hold.sequence, Some(hold.deadline_ms), hold.repeated, body);
+            write_start("reserved", cart.sequence, Some(cart.deadline_ms), cart.repeated, body);
             body.extend([r#","order":""#, order, r#"","version":"#, digits.format(cart.version)]);
             body.extend([r#","revision":""#, digits.format(cart.revision), "\""]);
-            if let Some(reference) = cart.reference {
-                let mut text = [0; Reference::TEXT_LEN];
-                body.extend([r#","reference":""#, reference.write_text(&mut text), "\""]);
-            }
+            let mut text = [0; Reference::TEXT_LEN];
+            body.extend([r#","reference":""#, cart.reference.write_text(&mut text), "\""]);
             if let Some(time_ms) = cart.turn_ends_ms {
                 body.extend([r#","turn_ends_ms":""#, digits.format(time_ms), "\""]);
             }
-            if !cart.items.is_empty() {
-                body.push_str(r#","items":"#);
-                write_items(&cart.items, body);
-            }
+            body.push_str(r#","items":"#);
+            write_items(&cart.items, body);
         }
         BatchReply::Sold { sequence, repeated, ref order } if is_plain(order) => {
             write_start("sold", sequence, None, repeated, body);

@@ -17,10 +17,10 @@ use sluice_protocol::report::ReportStatus;
 
 use super::attempts::{attempt_in, give_up_listed};
 use super::batch::{BATCH_PATH, CallBatch};
+use super::caller::HttpCaller;
 use super::leader_hint::{LEADER_HEADER, leader_hint};
 use super::openapi::{OPENAPI, OPENAPI_PATH};
 use super::problem::{CACHEABLE, HttpProblem, JSON, problem_of, response};
-use super::released_carts::HttpCaller;
 use super::request::{body_text, find_route, parse_request};
 use super::{event_stream, lookup_csv};
 use crate::command::{
@@ -29,15 +29,7 @@ use crate::command::{
 };
 use crate::context::AdapterContext;
 
-pub(crate) async fn respond(
-    context: Arc<AdapterContext>,
-    head: Parts,
-    body: Vec<u8>,
-) -> Response<Body> {
-    try_respond(context, head, body).await.unwrap_or_else(HttpProblem::into_response)
-}
-
-/// Like [`respond`], but counts the request, and ends its connection if the node stops.
+/// Answers and counts a request, and ends its connection if the node stops.
 pub(super) async fn respond_on_port(
     context: &Arc<AdapterContext>,
     is_late: bool,
@@ -45,7 +37,8 @@ pub(super) async fn respond_on_port(
     body: Vec<u8>,
 ) -> Response<Body> {
     context.node.metrics.http_requests.inc();
-    let mut response = respond(Arc::clone(context), head, body).await;
+    let response = try_respond(Arc::clone(context), head, body).await;
+    let mut response = response.unwrap_or_else(HttpProblem::into_response);
     if response.status() == StatusCode::SERVICE_UNAVAILABLE {
         context.node.metrics.requests_unanswered.inc();
     }
@@ -99,7 +92,7 @@ async fn try_respond(
         give_up_listed(&context, &login, &head.headers).await?;
     }
     let mut reply = run(context, login, &command).await;
-    caller_of(&head).adapt_reply(&command, &mut reply);
+    HttpCaller::of(&head.headers).adapt_reply(&mut reply);
     if !reply.report.is_success {
         return Err(problem_of(reply, &command));
     }
@@ -130,21 +123,14 @@ async fn respond_to_batch(
         return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, "this path takes no query"));
     }
     let attempt = attempt_in(&head.headers)?;
-    let mut batch = CallBatch::parse(&body_text(body)?)?.sent_by(caller_of(head), attempt);
+    let caller = HttpCaller::of(&head.headers);
+    let mut batch = CallBatch::parse(&body_text(body)?)?.sent_by(caller, attempt);
     give_up_listed(context, &login, &head.headers).await?;
     while !batch.group().is_empty() {
         let replies = execute_batch(context, &login, batch.group()).await;
         batch.complete_group(&mut replies.into_iter());
     }
     Ok(response(JSON, batch.into_body()?))
-}
-
-fn caller_of(head: &Parts) -> HttpCaller {
-    // Only a page of this node passes its login on.
-    if head.extensions.get::<Login>().is_some() {
-        return HttpCaller::Other;
-    }
-    HttpCaller::of(&head.headers)
 }
 
 fn require_json(is_json: bool) -> Result<(), HttpProblem> {
@@ -187,9 +173,6 @@ fn check_web_guard(context: &AdapterContext, head: &Parts) -> Result<bool, HttpP
 }
 
 fn log_in(context: &AdapterContext, head: &Parts) -> Result<Login, HttpProblem> {
-    if let Some(login) = head.extensions.get::<Login>() {
-        return Ok(login.clone());
-    }
     let refuse = |detail: String| {
         context.node.metrics.logins_refused.inc();
         HttpProblem::from(AdapterReply::error(ReportStatus::Unauthenticated, detail))

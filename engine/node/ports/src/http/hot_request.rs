@@ -12,9 +12,9 @@ use sluice_input::plain_digits;
 
 use super::attempts::{ATTEMPT_HEADER, GIVEN_UP_HEADER, read_attempt, stamp_hold};
 use super::batch::BATCH_PATH;
-use super::released_carts::HttpCaller;
-use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
-use super::text_forms::{PATH_PARAMETER, SEGMENT_IN_QUERY, read_id_header, read_segment};
+use super::caller::HttpCaller;
+use super::routes::{HttpRoute, ROUTES, TRACE_HEADER, path_field};
+use super::text_forms::{PATH_PARAMETER, SEGMENT_IN_QUERY, read_segment};
 use crate::command::{AdapterCommand, Argument};
 
 /// The most bytes of a head, and of a body. An incomplete request is parsed again after each read.
@@ -25,21 +25,10 @@ const BATCH_BYTES_MAX: usize = 24 * 1024;
 
 const HEADERS_MAX: usize = 48;
 
-/// Each of these is a `POST` or a `PUT` without query fields, whose response no cache may store.
-static HOT_ROUTES: LazyLock<[&HttpRoute; 10]> = LazyLock::new(|| {
-    [
-        "Reserve",
-        "Settle",
-        "AnnouncePayment",
-        "Confirm",
-        "Cancel",
-        "ReserveBasket",
-        "HoldCart",
-        "ConfirmCart",
-        "JoinLine",
-        "ClaimTicket",
-    ]
-    .map(|name| {
+/// Each of these is a `POST` or a `PUT` without query fields and without `Idempotency-Key`, whose
+/// response no cache may store.
+static HOT_ROUTES: LazyLock<[&HttpRoute; 5]> = LazyLock::new(|| {
+    ["HoldCart", "Settle", "AnnouncePayment", "JoinLine", "ClaimTicket"].map(|name| {
         ROUTES.iter().find(|route| route.command.name == name).expect("the table has the command")
     })
 });
@@ -97,7 +86,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
         BATCH_PATH => (None, BATCH_BYTES_MAX),
         path => (Some(find_route(method, path).ok_or(Unusual)?), PART_BYTES_MAX),
     };
-    let [host, origin, content_type, authorization, length, key, trace, attempt] =
+    let [host, origin, content_type, authorization, length, trace, attempt] =
         read_headers(head.headers).ok_or(Unusual)?;
     let attempt = attempt.map(|text| read_attempt(text).ok_or(Unusual)).transpose()?;
     let body_len = match length {
@@ -114,7 +103,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
     });
     let content = match route {
         Some((route, in_path)) => {
-            let mut command = read_command(route, in_path, key, trace, body).ok_or(Unusual)?;
+            let mut command = read_command(route, in_path, trace, body).ok_or(Unusual)?;
             stamp_hold(&mut command, caller, attempt, false);
             HotContent::Command(command, caller)
         }
@@ -150,18 +139,17 @@ fn find_route<'a>(method: &str, path: &'a str) -> Option<(&'static HttpRoute, Pa
 }
 
 /// `None` if one of these headers occurs twice, or if another one needs the general way.
-fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]>; 8]> {
+fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]>; 7]> {
     let names = [
         "host",
         "origin",
         "content-type",
         "authorization",
         "content-length",
-        ID_HEADER,
         TRACE_HEADER,
         ATTEMPT_HEADER,
     ];
-    let mut values = [None; 8];
+    let mut values = [None; 7];
     for header in headers {
         let is = |name: &&str| header.name.eq_ignore_ascii_case(name);
         let is_unusual = match names.iter().position(is) {
@@ -182,23 +170,18 @@ fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]
 fn read_command(
     route: &HttpRoute,
     in_path: PathField<'_>,
-    key: Option<&[u8]>,
     trace: Option<&[u8]>,
     body: &[u8],
 ) -> Option<AdapterCommand> {
-    let of_head: Option<(_, Cow<'_, str>)> = match (in_path, route.has_id_header) {
-        (Some((name, text)), false) if text.contains('%') => {
-            Some((name, read_segment(text)?.into()))
-        }
-        (Some((name, text)), false) => Some((name, text.into())),
-        (None, true) if key?.ends_with(b"\"") => Some((ID_FIELD, read_id_header(key?)?.into())),
-        (None, true) => Some((ID_FIELD, str::from_utf8(key?).ok()?.into())),
-        (None, false) => None,
-        (Some(_), true) => return None,
+    let of_head: Option<(_, Cow<'_, str>)> = match in_path {
+        Some((name, text)) if text.contains('%') => Some((name, read_segment(text)?.into())),
+        Some((name, text)) => Some((name, text.into())),
+        None => None,
     };
     let json = if body.is_empty() { "{}" } else { str::from_utf8(body).ok()? };
     let Argument::Object(mut fields) = serde_json::from_str(json).ok()? else { return None };
-    if !fields.iter().all(|(name, _)| route.body.iter().any(|known| known == name)) {
+    let is_known = |name| route.body.iter().any(|it| it == name) || route.hidden.contains(&name);
+    if !fields.iter().all(|(name, _)| is_known(*name)) {
         return None;
     }
     fields.extend(of_head.as_ref().map(|(name, text)| (*name, Argument::Text(text))));
@@ -215,28 +198,30 @@ mod tests {
     use super::*;
     use crate::http::parse_connection;
 
-    const BODY: &str = r#"{"product":"7","user":8,"quantity":1,"note":null}"#;
+    const BODY: &str = r#"{"user":8,"items":[{"product":"7","quantity":1}],"note":null}"#;
 
     fn post(path: &str, headers: &str, body: &str) -> Vec<u8> {
         let len = body.len();
         format!("POST /v1/{path} HTTP/1.1\r\n{headers}Content-Length: {len}\r\n\r\n{body}").into()
     }
 
+    fn put(path: &str, headers: &str, body: &str) -> Vec<u8> {
+        [b"PUT", &post(path, headers, body)[4..]].concat()
+    }
+
     #[test]
     fn hot_requests_and_their_mutations_have_the_command_that_hyper_gives() {
-        let basket = r#"{"user":"a","items":[{"product":"b","quantity":2}],"confirm":true}"#;
         let trace = "TraceParent: 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01\r\n";
         let attempt = "Sluice-Attempt: 00f067aa0ba902b7\r\n";
-        let purchase = r#"{"user":"a","items":[],"one_purchase":true}"#;
+        let empty = r#"{"user":"a","items":[]}"#;
+        let reference = r#""reference":"rAQAAAAAAAAAAAAAAAAAAAAEAAAAAAAAAAQABAL-Qx7s""#;
         for request in [
-            post("reservations/a/confirm", trace, ""),
-            post("reservations", "idempotency-key: order-1\r\nConnection: Keep-Alive\r\n", BODY),
-            post("baskets", "Idempotency-Key: \"a b\"\r\n", basket),
-            post("reservations/a%2Fb/confirm", "", ""),
-            post("reservations/,query/confirm?path_id=a%2Fb", "", ""),
-            [b"PUT", &post("carts/a%23", trace, r#"{"user":"a","items":[]}"#)[4..]].concat(),
-            [b"PUT", &post("carts/a", attempt, purchase)[4..]].concat(),
-            post("reservations/a/cancel", "", r#"{"reason":3}"#),
+            put("carts/a", "idempotency-key: order-1\r\nConnection: Keep-Alive\r\n", BODY),
+            put("carts/a%23", trace, empty),
+            put("carts/,query?path_cart=a%2Fb", "", empty),
+            put("carts/a", attempt, r#"{"user":"a","items":[],"one_purchase":true}"#),
+            post("payments/notice", "", &format!("{{{reference}}}")),
+            post("payments/settle", trace, &format!(r#"{{{reference},"payment":"a"}}"#)),
             post("sales/s/line/join", "", r#"{"user":"a"}"#),
         ] {
             assert_eq!(parse(&request).map(|hot| hot.len), Ok(request.len()));
@@ -255,17 +240,16 @@ mod tests {
 
     #[test]
     fn a_segment_in_the_query_needs_exactly_one_text() {
-        let confirm = |target: &str| {
+        let cancel = |target: &str| {
             parse_connection(&post(&format!("reservations/{target}"), "", "")).remove(0)
         };
-        assert_eq!(confirm(",query/confirm?path_id=a/b+c"), confirm("a%2Fb%20c/confirm"));
-        assert_eq!(confirm(",query/confirm?path_id=,query"), confirm("%2Cquery/confirm"));
+        assert_eq!(cancel(",query/cancel?path_id=a/b+c"), cancel("a%2Fb%20c/cancel"));
+        assert_eq!(cancel(",query/cancel?path_id=,query"), cancel("%2Cquery/cancel"));
         for query in ["", "?path_id=", "?path_id=%ff", "?path_id=a&path_id=b", "?id=a"] {
-            // The packages take the field `path_id` for the sign of an older node.
-            let problem = confirm(&format!(",query/confirm{query}")).unwrap_err();
+            let problem = cancel(&format!(",query/cancel{query}")).unwrap_err();
             assert_eq!(problem.document()["field"], "id", "{query}");
         }
-        assert!(confirm("a/confirm?path_id=b").is_err());
+        assert!(cancel("a/cancel?path_id=b").is_err());
     }
 
     #[test]
@@ -275,12 +259,11 @@ mod tests {
             ("Transfer-Encoding: chunked", BODY),
             ("Connection: keep-alive, close", BODY),
             ("Expect: 100-continue", BODY),
-            ("Idempotency-Key: b", BODY),
+            ("Host: b", BODY),
             ("A: b", &BODY.replace("note", "user")),
-            ("A: b", &BODY.replace("\"note\":null", "\"id\":\"b\"")),
+            ("A: b", &BODY.replace("\"note\":null", "\"cart\":\"b\"")),
         ] {
-            let request =
-                post("reservations", &format!("Idempotency-Key: a\r\n{header}\r\n"), body);
+            let request = put("carts/a", &format!("Host: a\r\n{header}\r\n"), body);
             assert_eq!(parse(&request).err(), Some(HotMiss::Unusual), "{header} {body}");
         }
     }

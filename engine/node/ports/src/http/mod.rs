@@ -10,7 +10,7 @@
 //! - `request`: converts a request to its command
 //! - `leader_hint`: the header that says which node leads
 //! - `lookup_csv`: a page of reservations as CSV
-//! - `released_carts`: what a released package must read about a folded cart
+//! - `attempts`: the headers against delayed holds; `caller`: which package has sent a request
 //! - `routes`: all routes, from the table of commands
 //! - `schema`: the schemas of requests and responses
 //! - `connection`: runs hyper on a connection; `timed_stream`: its timeouts and its end
@@ -20,6 +20,7 @@
 
 mod attempts;
 mod batch;
+mod caller;
 mod connection;
 mod event_stream;
 mod framing;
@@ -30,7 +31,6 @@ mod leader_hint;
 mod lookup_csv;
 mod openapi;
 mod problem;
-mod released_carts;
 mod request;
 mod routes;
 mod schema;
@@ -44,11 +44,9 @@ pub use self::batch::answer_batch;
 pub use self::connection::serve_routes;
 pub use self::framing::{RequestFault, RequestRules, explain_json};
 pub(crate) use self::frequent_replies::write_items;
-pub(crate) use self::handler::respond;
 pub use self::hot_request::parse_hot;
 pub use self::problem::HttpProblem;
 pub use self::request::parse_connection;
-pub(crate) use self::request::parse_get;
 pub(crate) use self::session::HttpSession;
 
 /// The response to a connection beyond the maximum.

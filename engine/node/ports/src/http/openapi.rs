@@ -23,12 +23,20 @@ pub(super) static OPENAPI: LazyLock<String> = LazyLock::new(|| document().to_str
 /// Marks the operations that a batch can have.
 const BATCHED_MARK: &str = "x-batched";
 
+/// What a reader of the document sees first.
+const INTRODUCTION: &str = "The stock engine of flash sales. A shop sells with two requests. \
+    `holdCart` holds the items of a cart, and returns a `reference`. When the buyer has paid, \
+    `settle` takes this reference and the id of the payment, and sells the cart. Each cart is one \
+    purchase, so the next purchase needs a new name. `applyDrop` sets up what is on sale.\n\n\
+    Numbers of 64 bits are strings. Times are in milliseconds since 1970. A node without accounts \
+    needs no token. Later versions may add fields, statuses and kinds of events to responses.";
+
 /// The HTTP statuses of problems.
 const PROBLEM_STATUSES: [(&str, &str); 9] = [
     ("400", "The request is malformed. Nothing was done."),
     ("401", "The token is missing or unknown. Nothing was done."),
     ("403", "The account, the host or the origin is not allowed. Nothing was done."),
-    ("404", "The product, the reservation, the sale, the line or the group does not exist."),
+    ("404", "The product, the order, the drop, the line or the group does not exist."),
     ("409", "The engine has refused the request. `code` says why."),
     ("413", "The body is too large. Nothing was done."),
     ("415", "The header Content-Type is not application/json. Nothing was done."),
@@ -38,6 +46,8 @@ const PROBLEM_STATUSES: [(&str, &str); 9] = [
 
 fn document() -> Json {
     let mut report = response_object(Report::json_schema)["properties"].take();
+    // Only an answer to the native protocol can have it.
+    report.as_object_mut().expect("a report has fields").shift_remove("sent_us");
     report["status"] = json!({ "$ref": "#/components/schemas/Status" });
     report["failed_items"]["items"]["properties"]["status"] = report["status"].clone();
     let mut document = json!({
@@ -45,9 +55,7 @@ fn document() -> Json {
         "info": {
             "title": "Sluice",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "The stock engine of flash sales. Numbers of 64 bits are strings. \
-                Times are in milliseconds since 1970. A node without accounts needs no token. \
-                Later versions may add fields, statuses and kinds of events to responses.",
+            "description": INTRODUCTION,
         },
         "security": [{ "token": [] }],
         "components": {

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use sluice_json::unmet::explanation;
 use sluice_protocol::report::{ReportStatus, StatusClass, refusal};
 
-use super::text_forms::{query_part, segment};
+use super::text_forms::segment;
 use crate::command::{AdapterCommand, AdapterReply, ArgumentError, BatchReply, SharedRefusal};
 
 /// The media types of responses.
@@ -29,7 +29,7 @@ pub struct HttpProblem {
     pub(super) reply: AdapterReply,
     /// The methods of the path, if the request has another one.
     allow: Option<String>,
-    /// After `limit_reached`, the path and the query that list the reservations of the user.
+    /// After `limit_reached`, the path that lists the orders of the user or the key.
     pub(super) lookup: Option<String>,
 }
 
@@ -150,12 +150,8 @@ pub(super) fn response(media_type: &'static str, body: impl Into<Body>) -> Respo
     response
 }
 
-/// The path and the query that list the reservations which count towards the limit.
+/// The path that lists the orders which count towards the limit.
 fn lookup_target(command: &AdapterCommand, key_kind: Option<&str>) -> Option<String> {
-    let (user, product) = command.limit_lookup(key_kind)?;
-    let path = format!("/v1/users/{}/reservations", segment(user));
-    Some(match product {
-        Some(product) => format!("{path}?limit_of={}", query_part(product)),
-        None => path,
-    })
+    let holder = command.limit_holder(key_kind)?;
+    Some(format!("/v1/users/{}/reservations", segment(holder)))
 }

@@ -6,20 +6,20 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use hyper::http::request::Parts;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, StatusCode};
 use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value as Json};
 
 use super::attempts::{attempt_in, stamp_hold};
+use super::caller::HttpCaller;
 use super::connection::{self, PORT_RULES, WhenIdle};
 use super::framing::RequestRules;
 use super::problem::HttpProblem;
-use super::released_carts::HttpCaller;
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
 use super::text_forms::{
     PATH_PARAMETER, SEGMENT_IN_QUERY, read_id_header, read_query_part, read_segment,
 };
-use crate::command::{AdapterCommand, AdapterReply, ArgumentError, ReplyDelivery, check_names};
+use crate::command::{AdapterCommand, ArgumentError, ReplyDelivery, check_names};
 
 const GZIP_START: &[u8] = b"\x1f\x8b";
 
@@ -54,16 +54,6 @@ pub fn parse_connection(bytes: &[u8]) -> Vec<Result<AdapterCommand, HttpProblem>
     results.into_inner()
 }
 
-/// Converts a path with its query to the command of a `GET`.
-///
-/// # Panics
-/// If `target` has characters that a URL cannot contain.
-pub(crate) fn parse_get(target: &str) -> Result<AdapterCommand, AdapterReply> {
-    let (head, ()) = Request::get(target).body(()).expect("the target is valid").into_parts();
-    let command = find_route(&head).and_then(|route| parse_request(route, &head, &[]));
-    command.map_err(|problem| problem.reply)
-}
-
 /// Converts a request to its command. `route` must be the result of [`find_route`].
 pub(super) fn parse_request(
     route: &HttpRoute,
@@ -77,7 +67,8 @@ pub(super) fn parse_request(
         error
     };
     let mut fields = parse_body(body)?;
-    check_names(fields.keys().map(String::as_str), &route.body)?;
+    let shown = fields.keys().map(String::as_str).filter(|name| !route.hidden.contains(name));
+    check_names(shown, &route.body)?;
     for (name, text) in parameters(route, head)? {
         let Some(text) = text else {
             return Err(

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value as Json};
 
 use super::schema::input_fields;
-use crate::command::{COMMANDS, CommandDeclaration};
+use crate::command::{COMMANDS, CommandDeclaration, HIDDEN_HOLD_FIELDS};
 
 /// The field that is a header, unless the path has it.
 pub(super) const ID_FIELD: &str = "id";
@@ -28,6 +28,8 @@ pub(super) struct HttpRoute {
     pub(super) query: Vec<&'static str>,
     pub(super) has_id_header: bool,
     pub(super) body: Vec<String>,
+    /// Further fields of the body, which neither a schema nor an error shows.
+    pub(super) hidden: &'static [&'static str],
     /// The schema of each field of the input.
     pub(super) fields: Map<String, Json>,
 }
@@ -47,7 +49,8 @@ impl HttpRoute {
         body.retain(|name| name != ID_FIELD);
         let (initial, rest) = command.name.split_at(1);
         let operation = initial.to_ascii_lowercase() + rest;
-        Self { command, operation, method, path, query, has_id_header, body, fields }
+        let hidden: &[_] = if command.name == "HoldCart" { &HIDDEN_HOLD_FIELDS } else { &[] };
+        Self { command, operation, method, path, query, has_id_header, body, hidden, fields }
     }
 
     /// Whether a request of this route has a JSON body.

@@ -9,13 +9,13 @@ use hyper::StatusCode;
 use sluice_access::accounts::Login;
 
 use super::batch::CallBatch;
+use super::caller::HttpCaller;
 use super::connection::PORT_RULES;
 use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::handler::bearer_token;
 use super::hot_request::{self, HotContent, HotMiss};
 use super::leader_hint::{LEADER_HEADER, leader_hint};
 use super::problem::{HttpProblem, JSON, PROBLEM_JSON, frequent_conflict, problem_of};
-use super::released_carts::HttpCaller;
 use super::tunnel::HyperTunnel;
 use crate::command::{AdapterCommand, AdapterReply, BatchReply};
 use crate::link::PortLink;
@@ -184,7 +184,7 @@ impl PortSession for HttpSession<'_> {
             return self.respond(StatusCode::OK, None, &body);
         }
         let mut reply = AdapterReply::from(reply);
-        caller.adapt_reply(&command, &mut reply);
+        caller.adapt_reply(&mut reply);
         if reply.report.is_success {
             return self.respond(StatusCode::OK, None, &sluice_json::port::to_string(&reply));
         }

@@ -94,7 +94,7 @@ impl ShortAnswers {
     pub(super) fn write(&mut self, reply: BatchReply, index: usize, body: &mut String) {
         match reply {
             BatchReply::Refused(refusal) => self.write_refusal(refusal, index, body),
-            BatchReply::Cart(cart) if cart.reference.is_some() => write_held(&cart, body),
+            BatchReply::Cart(cart) => write_held(&cart, body),
             BatchReply::Sold { repeated, order, .. } => {
                 body.push_str(r#"["sold","#);
                 write_string(&order, body);
@@ -120,13 +120,12 @@ impl ShortAnswers {
 
 fn write_held(cart: &HeldCart, body: &mut String) {
     let mut digits = itoa::Buffer::new();
-    let reference = cart.reference.expect("the cart is a purchase");
     body.push_str(r#"["held",""#);
-    body.push_str(reference.write_text(&mut [0; Reference::TEXT_LEN]));
+    body.push_str(cart.reference.write_text(&mut [0; Reference::TEXT_LEN]));
     body.push_str("\",");
     write_string(cart.order.text().expect("no UUID has a #"), body);
     body.push(',');
-    body.push_str(digits.format(cart.hold.deadline_ms));
+    body.push_str(digits.format(cart.deadline_ms));
     body.push_str(",[");
     for (nth, item) in cart.items.iter().enumerate() {
         if nth > 0 {

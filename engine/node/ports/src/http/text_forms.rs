@@ -51,14 +51,9 @@ pub(super) fn read_id_header(value: &[u8]) -> Option<String> {
     Some(text.to_owned())
 }
 
-/// Writes a text as a value of a query.
-pub(super) fn query_part(text: impl Display) -> String {
-    utf8_percent_encode(&text.to_string(), ENCODED).to_string()
-}
-
 /// Writes a text as a segment of a path.
 pub(super) fn segment(text: impl Display) -> String {
-    let encoded = query_part(text);
+    let encoded = utf8_percent_encode(&text.to_string(), ENCODED).to_string();
     if matches!(&encoded[..], "." | "..") { format!(",{encoded}") } else { encoded }
 }
 

@@ -14,7 +14,7 @@ use crate::command::{DirectCommand, DirectStage};
 /// of the last command, and for the entries of items without texts.
 const FULL_BYTES: usize = REQUEST_BODY_MAX * 3 / 4;
 
-/// The most bytes of each further item of a basket or a cart, with the name of its product.
+/// The most bytes of each further item of a cart, with the name of its product.
 const FURTHER_ITEM_BYTES_MAX: usize = size_of::<TicketCartItem>() + NAME_MAX;
 
 /// The frontend of a net thread, as the ports see it.
@@ -94,7 +94,7 @@ impl SharedFrames {
     }
 
     /// Gives a command its place in a frame, and returns the index of this frame. Only the newest
-    /// frame of an operation qualifies, so that a small basket does not pass a large one.
+    /// frame of an operation qualifies, so that a small cart does not pass a large one.
     #[inline]
     fn choose(&mut self, owner: ItemOwner, operation: Operation, stage: DirectStage) -> usize {
         let newest = self.open.iter().rposition(|frame| frame.operation == operation);
@@ -137,7 +137,7 @@ impl SharedFrame {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::NewBasketInput;
+    use crate::command::HoldCartInput;
 
     /// The number, the items and the encoded length of each frame.
     #[derive(Default)]
@@ -155,13 +155,13 @@ mod tests {
         }
     }
 
-    /// Submits one basket of each connection. Returns the connections in each frame.
-    fn frames_of(baskets: &[String]) -> Vec<Vec<u64>> {
+    /// Submits one cart of each connection. Returns the connections in each frame.
+    fn frames_of(carts: &[String]) -> Vec<Vec<u64>> {
         let mut frames = SharedFrames::default();
-        for (connection, line) in (0..).zip(baskets) {
+        for (connection, line) in (0..).zip(carts) {
             let words: Vec<_> = line.split(' ').map(str::as_bytes).collect();
-            let basket = NewBasketInput::from_words(&words).unwrap();
-            assert!(frames.add(connection, 0, DirectCommand::Basket(&basket)));
+            let cart = HoldCartInput::from_words(&words).unwrap();
+            assert!(frames.add(connection, 0, DirectCommand::HoldCart(&cart)));
         }
         let mut frontend = RecordingFrontend::default();
         frames.submit(&mut frontend, 1000);
@@ -174,23 +174,23 @@ mod tests {
         frontend.0.into_iter().map(connections_of).collect()
     }
 
-    fn basket(product: &str, items: usize) -> String {
-        format!("order RESERVE ada{}", format!(" ITEM {product} 1").repeat(items))
+    fn cart(product: &str, items: usize) -> String {
+        format!("cart HOLD ada{}", format!(" ITEM {product} 1").repeat(items))
     }
 
     #[test]
-    fn the_baskets_of_all_connections_share_a_frame() {
-        let baskets = vec![basket("SNK", 3); 50];
-        assert_eq!(frames_of(&baskets), [Vec::from_iter(0..50)]);
+    fn the_carts_of_all_connections_share_a_frame() {
+        let carts = vec![cart("SNK", 3); 50];
+        assert_eq!(frames_of(&carts), [Vec::from_iter(0..50)]);
     }
 
     #[test]
-    fn full_frames_keep_each_basket_whole_and_in_its_order() {
+    fn full_frames_keep_each_cart_whole_and_in_its_order() {
         let ticket = format!(" TICKET {}", "A".repeat(150));
         for (product, options) in [("7", ""), (&"n".repeat(128), ""), (&"n".repeat(128), &ticket)] {
             let sizes = [100, 1, 37, 99, 2].repeat(20);
-            let baskets = sizes.iter().map(|items| basket(product, *items) + options);
-            let frames = frames_of(&baskets.collect::<Vec<_>>());
+            let carts = sizes.iter().map(|items| cart(product, *items) + options);
+            let frames = frames_of(&carts.collect::<Vec<_>>());
             assert!(frames.len() > 1);
             assert_eq!(frames.concat(), Vec::from_iter(0..100));
         }

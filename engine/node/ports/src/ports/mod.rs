@@ -1,7 +1,7 @@
 //! The Redis connections and the HTTP connections of one net thread, as a state machine without
 //! sockets.
 //!
-//! On the leader, the holds, settles, confirms and cancels of one turn go to the thread's own
+//! On the leader, the holds, settles and payment notices of one turn go to the thread's own
 //! frontend, in one frame for each kind. All other batches of the turn go to the adapter threads.
 //! So do those for which the frontend has no capacity: the client then waits in the fair queue for
 //! them.

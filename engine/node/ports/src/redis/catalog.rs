@@ -10,7 +10,7 @@ use crate::command::COMMANDS;
 /// A command of the Redis port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RedisVerb {
-    /// Any command `SLUICE.*`. Its first argument is a product, an order, a sale or a user.
+    /// Any command `SLUICE.*`. Its first argument is a cart, a product or the like.
     ForEngine,
     /// Any command about the stream.
     Stream,

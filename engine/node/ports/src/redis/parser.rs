@@ -5,10 +5,10 @@
 
 use thiserror::Error;
 
-/// The largest command in bytes. A basket of 100 items with the longest names has about 17,000.
+/// The largest command in bytes. A cart of 100 items with the longest names has about 17,000.
 pub const COMMAND_BYTES_MAX: usize = 20 * 1024;
 
-/// The largest number of words in an array. Each item of a basket has three.
+/// The largest number of words in an array. Each item of a cart has three.
 pub const WORDS_MAX: usize = 320;
 
 /// The limits of a stream command. A worker may acknowledge thousands of ids at once.

@@ -8,17 +8,17 @@ pub(super) fn advice(name: &[u8]) -> &'static str {
              ITEM product quantity"
         }
         b"INCR" | b"LPUSH" | b"RPUSH" => {
-            "a rollback without an id could invent a unit; use SLUICE.CANCEL product id, or \
-             SLUICE.PRODUCT product RESTOCK id quantity for new goods"
+            "a rollback without an id could invent a unit; use SLUICE.CART cart HOLD user without \
+             items, or SLUICE.PRODUCT product RESTOCK id quantity for new goods"
         }
         b"INCRBY" | b"HINCRBY" | b"INCRBYFLOAT" | b"HINCRBYFLOAT" | b"ZINCRBY" => {
             "it has no id, so a retry would lose or invent units; use SLUICE.CART to take \
-             units, SLUICE.CANCEL to give them back, or SLUICE.PRODUCT product RESTOCK id quantity"
+             units and to give them back, or SLUICE.PRODUCT product RESTOCK id quantity"
         }
         b"EVAL" | b"EVALSHA" | b"EVAL_RO" | b"EVALSHA_RO" | b"SCRIPT" | b"FCALL" | b"FCALL_RO"
         | b"FUNCTION" => {
             "Sluice runs no scripts; use SLUICE.CART for the script that deducts stock, and \
-             SLUICE.CANCEL for its rollback"
+             for its rollback"
         }
         b"SET" | b"SETNX" | b"SETEX" | b"PSETEX" | b"GETSET" | b"MSET" | b"MSETNX" | b"HSET"
         | b"HSETNX" | b"HMSET" => {

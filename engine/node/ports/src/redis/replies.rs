@@ -3,14 +3,13 @@
 //! The reply to a command `SLUICE.*` is the same in RESP2 and RESP3: an array of strings.
 
 use serde::Serialize;
-use sluice_client::{Reference, ReserveOutcome};
+use sluice_client::Reference;
 use sluice_json::unmet;
-use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{ReportStatus, StatusClass};
 
 use super::array::write_array;
 use super::encoder::RespEncoder;
-use crate::command::{AdapterReply, BatchReply, HeldBasket, HeldCart, SOLD_MESSAGE, SharedRefusal};
+use crate::command::{AdapterReply, BatchReply, HeldCart, SOLD_MESSAGE, SharedRefusal};
 use crate::http::write_items;
 
 /// The field `detail` of `limit_reached`. It is constant, because a refusal must stay cheap.
@@ -43,13 +42,11 @@ impl RespEncoder {
     #[inline]
     pub(super) fn batch_reply(&mut self, reply: &BatchReply, form: ReplyForm) {
         match reply {
-            BatchReply::Reserve(outcome) => self.reserve_outcome(outcome, form),
-            BatchReply::Basket(basket) => self.held_basket(*basket, form),
             BatchReply::Cart(cart) if form == ReplyForm::Array => self.held_cart(cart),
             BatchReply::Sold { sequence, repeated, order } if form == ReplyForm::Array => {
                 self.sold(*sequence, *repeated, order);
             }
-            BatchReply::Cart(_) | BatchReply::Confirmed { .. } | BatchReply::Sold { .. } => {
+            BatchReply::Cart(_) | BatchReply::Sold { .. } => {
                 self.reply(&reply.clone().into(), form);
             }
             BatchReply::Refused(refusal) if form == ReplyForm::Array => self.refused(refusal),
@@ -96,79 +93,24 @@ impl RespEncoder {
         }
     }
 
-    /// Writes the same bytes as [`Self::reply`] for the report of this outcome. Nearly all replies
-    /// of a sale are one of four outcomes, so these need no report.
-    fn reserve_outcome(&mut self, outcome: &ReserveOutcome, form: ReplyForm) {
-        match (*outcome, form) {
-            (
-                ReserveOutcome::Reserved { sequence, deadline_ms, repeated, .. },
-                ReplyForm::Array,
-            ) => {
-                let repeated = repeated.into();
-                self.numbers(
-                    ReportStatus::Reserved,
-                    &[("sequence", sequence), ("deadline_ms", deadline_ms), ("repeated", repeated)],
-                );
-            }
-            (
-                ReserveOutcome::Insufficient { free, held, earliest_return_ms, .. },
-                ReplyForm::Array,
-            ) => {
-                self.numbers(
-                    ReportStatus::Insufficient,
-                    &[("free", free), ("held", held), ("earliest_return_ms", earliest_return_ms)],
-                );
-            }
-            (ReserveOutcome::SoldOut { .. }, ReplyForm::Array) => {
-                self.numbers(ReportStatus::SoldOut, &[]);
-            }
-            (ReserveOutcome::LimitReached { limit, user_units, .. }, ReplyForm::Array) => {
-                self.array(7);
-                self.bulk(ReportStatus::LimitReached.name());
-                self.pair("limit", itoa::Buffer::new().format(limit));
-                self.pair("user_units", itoa::Buffer::new().format(user_units));
-                self.pair("detail", LOOKUP_ADVICE);
-            }
-            _ => self.reply(&outcome.report().into(), form),
-        }
-    }
-
-    fn held_basket(&mut self, basket: HeldBasket, form: ReplyForm) {
-        if form != ReplyForm::Array {
-            return self.reply(&BatchReply::Basket(basket).into(), form);
-        }
-        let fields = [
-            ("sequence", basket.sequence),
-            ("deadline_ms", basket.deadline_ms),
-            ("repeated", basket.repeated.into()),
-            ("version", HeldBasket::VERSION.into()),
-        ];
-        self.numbers(ReportStatus::Reserved, &fields);
-    }
-
+    /// Writes the same bytes as [`Self::reply`] does for its report.
     fn held_cart(&mut self, cart: &HeldCart) {
         let mut digits = itoa::Buffer::new();
-        let has_items = !cart.items.is_empty();
-        let optional = [cart.reference.is_some(), cart.turn_ends_ms.is_some(), has_items];
-        self.array(13 + 2 * optional.into_iter().filter(|is_there| *is_there).count());
+        self.array(if cart.turn_ends_ms.is_some() { 19 } else { 17 });
         self.bulk(ReportStatus::Reserved.name());
-        self.pair("sequence", digits.format(cart.hold.sequence));
-        self.pair("deadline_ms", digits.format(cart.hold.deadline_ms));
-        self.pair("repeated", digits.format(u8::from(cart.hold.repeated)));
+        self.pair("sequence", digits.format(cart.sequence));
+        self.pair("deadline_ms", digits.format(cart.deadline_ms));
+        self.pair("repeated", digits.format(u8::from(cart.repeated)));
         self.pair("order", cart.order.text().expect("no UUID has a #"));
         self.pair("version", digits.format(cart.version));
         self.pair("revision", digits.format(cart.revision));
-        if let Some(reference) = cart.reference {
-            self.pair("reference", reference.write_text(&mut [0; Reference::TEXT_LEN]));
-        }
+        self.pair("reference", cart.reference.write_text(&mut [0; Reference::TEXT_LEN]));
         if let Some(time_ms) = cart.turn_ends_ms {
             self.pair("turn_ends_ms", digits.format(time_ms));
         }
-        if has_items {
-            let mut json = String::with_capacity(128 * cart.items.len());
-            write_items(&cart.items, &mut json);
-            self.pair("items", json.as_str());
-        }
+        let mut json = String::with_capacity(128 * cart.items.len());
+        write_items(&cart.items, &mut json);
+        self.pair("items", json.as_str());
     }
 
     fn refused(&mut self, refusal: &SharedRefusal) {
@@ -193,39 +135,6 @@ impl RespEncoder {
         match form {
             ReplyForm::Json => self.bulk(sluice_json::port::to_string(reply)),
             ReplyForm::Array | ReplyForm::Value => write_array(self, reply),
-        }
-    }
-
-    fn numbers(&mut self, status: ReportStatus, fields: &[(&str, u64)]) {
-        self.array(1 + 2 * fields.len());
-        self.bulk(status.name());
-        for (name, number) in fields {
-            self.pair(name, itoa::Buffer::new().format(*number));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_frequent_outcomes_of_a_reserve_have_the_bytes_of_their_reports() {
-        let (id, at) = Default::default();
-        for outcome in [
-            ReserveOutcome::Reserved { id, sequence: u64::MAX, deadline_ms: 2, repeated: true, at },
-            ReserveOutcome::Reserved { id, sequence: 1, deadline_ms: 2, repeated: false, at },
-            ReserveOutcome::Insufficient { free: 1, held: 2, earliest_return_ms: 3, at },
-            ReserveOutcome::SoldOut { at },
-            ReserveOutcome::LimitReached { limit: 2, user_units: 1, at },
-        ] {
-            let (mut by_hand, mut derived) = (RespEncoder::default(), RespEncoder::default());
-            // The second array must leave the first one as it is.
-            for form in [ReplyForm::Array, ReplyForm::Array, ReplyForm::Json] {
-                by_hand.reserve_outcome(&outcome, form);
-                derived.reply(&outcome.report().into(), form);
-            }
-            assert_eq!(str::from_utf8(&by_hand.bytes), str::from_utf8(&derived.bytes));
         }
     }
 }

@@ -6,10 +6,10 @@
 //! A command starts a new batch in these cases:
 //!
 //! - The batch has a command with the same id, or for the same cart.
-//! - It takes units, and the batch has a cancel, a change or an empty cart, which may free them.
-//! - It or the batch concerns a return, or a whole product, sale or line.
+//! - It takes units, and the batch has a cancel or an empty cart, which may free them.
+//! - It or the batch concerns a return, or a whole product, drop or line.
 //! - It is a join or a claim, and the batch has one of the same user.
-//! - It is a join or a claim and the batch has reservations, or the reverse.
+//! - It is a join or a claim and the batch has orders, or the reverse.
 //! - It is a `GET` or an `MGET` and the batch has other commands, or the reverse.
 
 use std::net::SocketAddr;
@@ -119,7 +119,7 @@ impl<'a> RedisSession<'a> {
         if let (Some(sentinel), Ok(_)) = (&mut self.sentinel, &self.client.login) {
             sentinel.announce(&mut self.out);
         }
-        // A basket with four items fits.
+        // A cart with four items fits.
         let mut words = Vec::with_capacity(16);
         let mut own_replies = 0;
         let mut all_figures = 0;
@@ -232,9 +232,7 @@ impl<'a> RedisSession<'a> {
             return figures.len();
         }
         self.frees_units |= match &command {
-            AdapterCommand::Cancel(_)
-            | AdapterCommand::ChangeItems(_)
-            | AdapterCommand::MoveHold(_) => true,
+            AdapterCommand::Cancel(_) => true,
             AdapterCommand::HoldCart(input) => input.cart.item_count() == 0,
             _ => false,
         };
@@ -303,12 +301,9 @@ impl<'a> RedisSession<'a> {
 
     /// Whether the batch has space for a command, and none on which it may depend.
     fn may_add(&self, command: &AdapterCommand) -> bool {
-        use AdapterCommand::{
-            AnnouncePayment, ChangeItems, HoldCart, MoveHold, Reserve, ReserveBasket, Settle,
-        };
+        use AdapterCommand::{AnnouncePayment, HoldCart, Settle};
         use CommandSubject::{Figures, Reservation, WaitingUser, Whole};
         let takes_units = match command {
-            Reserve(_) | ReserveBasket(_) | ChangeItems(_) | MoveHold(_) => true,
             HoldCart(input) => input.cart.item_count() > 0,
             // A late payment needs free units, and its refund would be final.
             Settle(_) | AnnouncePayment(_) => true,

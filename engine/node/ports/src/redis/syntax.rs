@@ -2,17 +2,14 @@
 
 use super::encoder::quote;
 use super::replies::ReplyForm;
-use crate::command::{
-    AdapterCommand, Argument, CommandDeclaration, HoldCartInput, NewBasketInput, ReserveInput,
-    SettleInput,
-};
+use crate::command::{AdapterCommand, Argument, CommandDeclaration, HoldCartInput, SettleInput};
 
 /// The syntax of one row of the table. Several rows can have the same verb.
 pub(super) struct RedisSyntax {
     pub(super) command: &'static CommandDeclaration,
     /// The word after `SLUICE.`.
     pub(super) verb: &'static str,
-    /// The syntax after the verb.
+    /// The syntax after the verb, without the hidden options.
     pub(super) usage: &'static str,
     clause: SyntaxClause,
 }
@@ -38,16 +35,6 @@ pub(super) fn parse(
         [words @ .., last] if last.eq_ignore_ascii_case(b"JSON") => (words, ReplyForm::Json),
         _ => (words, ReplyForm::Array),
     };
-    if rows[0].verb == "RESERVE"
-        && let Some(input) = ReserveInput::from_words(arguments)
-    {
-        return Ok((AdapterCommand::Reserve(input), form));
-    }
-    if rows[0].verb == "ORDER"
-        && let Some(input) = NewBasketInput::from_words(arguments)
-    {
-        return Ok((AdapterCommand::ReserveBasket(Box::new(input)), form));
-    }
     if rows[0].verb == "CART"
         && let Some(input) = HoldCartInput::from_words(arguments)
     {
@@ -82,8 +69,9 @@ fn read(rows: &[RedisSyntax], words: &[&[u8]]) -> Result<AdapterCommand, String>
 impl RedisSyntax {
     /// Returns `None` if the Redis port lacks the command.
     pub(super) fn new(command: &'static CommandDeclaration) -> Option<Self> {
-        let (verb, usage) = command.syntax.split_once(' ')?;
-        Some(Self { command, verb, usage, clause: SyntaxClause::new(&mut { usage }) })
+        let (verb, mut syntax) = command.syntax.split_once(' ')?;
+        let usage = syntax.split_once(" | ").map_or(syntax, |(shown, _)| shown);
+        Some(Self { command, verb, usage, clause: SyntaxClause::new(&mut syntax) })
     }
 
     /// The position and the keyword that distinguish this row from the others of its verb.
@@ -103,9 +91,7 @@ impl RedisSyntax {
     fn read(&self, mut words: &[&[u8]]) -> Result<AdapterCommand, String> {
         let mut fields = self.clause.read(&mut words)?;
         // Words cannot say that a list is empty.
-        if matches!(self.command.name, "HoldCart" | "ConfirmCart")
-            && fields.iter().all(|(name, _)| *name != "items")
-        {
+        if self.command.name == "HoldCart" && fields.iter().all(|(name, _)| *name != "items") {
             fields.push(("items", Argument::List(Vec::new())));
         }
         let command = (self.command.parse)(&Argument::Object(fields));
@@ -129,7 +115,7 @@ impl SyntaxClause {
         let object = words.clone().find_map(|word| word.strip_suffix(':'));
         let mut options = Vec::new();
         *syntax = rest;
-        while let Some(option) = syntax.trim_start().strip_prefix('[') {
+        while let Some(option) = syntax.trim_start_matches([' ', '|']).strip_prefix('[') {
             *syntax = option;
             let clause = Self::new(syntax);
             *syntax = syntax.strip_prefix(']').expect("the table closes each bracket");
@@ -177,42 +163,12 @@ fn is_word(word: Option<&&[u8]>, keyword: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use sluice_client::Reserve;
-
     use super::*;
     use crate::command::COMMANDS;
 
     #[test]
-    fn a_reserve_without_serde_equals_the_one_from_its_row() {
-        let rows = [RedisSyntax::new(&COMMANDS[0]).unwrap()];
-        let (uuid, ticket) = ("01990000-0000-7000-8000-0000000000a1", "A".repeat(150));
-        for (line, is_plain) in [
-            (format!("7 {uuid} 0 1"), Some(true)),
-            (format!("7 {uuid} 18446744073709551615 1 TICKET {ticket}"), Some(true)),
-            (format!("7 {uuid} 8 1 hold_ms 15m NOTE "), Some(true)),
-            (format!("07 {uuid} 8 1"), Some(false)),
-            (format!("7 {uuid} 00 1"), Some(false)),
-            (format!("7 {uuid} 18446744073709551616 1"), Some(false)),
-            (format!("7 {uuid} 8 1 NOTE gift"), Some(false)),
-            (format!("SKU 2026-1 {uuid} 2 NOTE a HOLD_MS 9 TICKET {ticket}"), Some(false)),
-            (format!("7 {uuid} 8 1 traceparent 00-{:032}-{:016}-01", 1, 2), Some(false)),
-            (format!("7 {uuid} 8 1 TRACEPARENT wrong"), Some(true)),
-            ("7 123 8 1".to_owned(), Some(false)),
-            ("7 123 8 1 NOTE a NOTE a".to_owned(), None),
-            ("7 123 8 1 NOTE".to_owned(), None),
-            ("7  8 1".to_owned(), None),
-        ] {
-            let words: Vec<_> = line.split(' ').map(str::as_bytes).collect();
-            let input = ReserveInput::from_words(&words);
-            let is_found_plain = input.as_ref().map(|it| matches!(it, ReserveInput::Plain(_)));
-            assert_eq!(is_found_plain, is_plain, "{line}");
-            assert_eq!(input.map(AdapterCommand::Reserve), read(&rows, &words).ok(), "{line}");
-        }
-    }
-
-    #[test]
-    fn a_basket_without_serde_equals_the_one_from_its_row() {
-        let row = COMMANDS.iter().find(|row| row.name == "ReserveBasket").unwrap();
+    fn a_hold_without_serde_equals_the_one_from_its_row() {
+        let row = COMMANDS.iter().find(|row| row.name == "HoldCart").unwrap();
         let rows = [RedisSyntax::new(row).unwrap()];
         let ticket = format!("TICKET {}", "A".repeat(150));
         let trace = format!("TRACEPARENT 00-{:032}-{:016}-01", 1, 2);
@@ -223,8 +179,14 @@ mod tests {
             "ITEM 07 0",
             "ITEM 7",
             &many,
-            "CONFIRM 1",
-            "confirm no",
+            "TAG 0",
+            "revision 2",
+            "DEAL 7",
+            "WAIT 1",
+            "KEY card:0000000a-0000000000000001",
+            "ONE_PURCHASE 1",
+            "one_purchase no",
+            "SENT_US 1",
             "NOTE ITEM",
             "HOLD_MS 15m",
             "HOLD_MS 0",
@@ -234,15 +196,15 @@ mod tests {
             "",
         ];
         let mut valid = 0;
-        for start in ["A-1 RESERVE ada", "1 reserve 007", "A-1 CHANGE ada", "A-1 RESERVE "] {
+        for start in ["A-1 HOLD ada", "1 hold 007", "A-1 SHOW ada", "A-1 HOLD "] {
             for nth in 0..parts.len().pow(3) {
                 let chosen = [0, 1, 2].map(|at| parts[nth / parts.len().pow(at) % parts.len()]);
                 let line = format!("{start} {}", chosen.join(" ").trim());
                 let words: Vec<_> = line.split(' ').map(str::as_bytes).collect();
-                let input = NewBasketInput::from_words(&words).map(Box::new);
+                let input = HoldCartInput::from_words(&words).map(Box::new);
                 valid += usize::from(input.is_some());
                 let of_row = read(&rows, &words).ok();
-                assert_eq!(input.map(AdapterCommand::ReserveBasket), of_row, "{line}");
+                assert_eq!(input.map(AdapterCommand::HoldCart), of_row, "{line}");
             }
         }
         assert!(valid > 500, "{valid}");
@@ -250,6 +212,6 @@ mod tests {
 
     #[test]
     fn texts_do_not_enlarge_the_commands_of_a_batch() {
-        assert!(size_of::<AdapterCommand>() <= size_of::<Reserve>() + align_of::<Reserve>());
+        assert!(size_of::<AdapterCommand>() <= 176);
     }
 }

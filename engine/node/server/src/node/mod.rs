@@ -7,7 +7,7 @@
 //! - `listed_start`, `listed_votes`: how a node of `peers.list` becomes a member, and a voter
 //! - `founding`, `old_node_guard`: neither a new nor a restored cluster sells beside an old one
 //! - `scheduler`: which thread runs the replica, and which one writes the log
-//! - `replica_loop`: the turns of the replica; `product_check`: one check of its requests
+//! - `replica_loop`: the turns of the replica
 //! - `peer_port`: loads the cluster secret, and starts the peer thread
 //! - `peer_driver` and `operators`: what the replica thread does for peers and operators
 //! - `cluster_status`: the cluster as this node sees it
@@ -50,7 +50,6 @@ mod old_node_guard;
 mod operators;
 mod peer_driver;
 mod peer_port;
-mod product_check;
 mod readiness;
 mod recovery;
 mod redis_topology;

@@ -21,7 +21,6 @@ use self::log_queue::LogQueue;
 use super::clock_monitor::{ClockMonitor, log_jump};
 use super::drain::Resignation;
 use super::peer_driver::PeerDriver;
-use super::product_check::check_products;
 use super::resources::ResourceMonitor;
 use super::snapshot_worker::{CHUNKS_IN_PROGRESS_MAX, SnapshotJob};
 use crate::metrics::groups::GroupLagMonitor;
@@ -252,15 +251,11 @@ impl ReplicaLoop {
         had_input |= self.peer_driver.receive(&mut self.replica);
         let mut item_count = 0;
         while item_count < ITEMS_PER_ITERATION {
-            let Some(mut request) = self.shared.replica_requests.pop() else { break };
+            let Some(request) = self.shared.replica_requests.pop() else { break };
             had_input = true;
             item_count += request.len();
             failpoint::reach(Point::ReplicaReceived);
-            if check_products(&mut request, &self.replica) {
-                self.resources.old_nodes.submit(request, &mut self.replica);
-            } else {
-                self.actions.completed.push(request);
-            }
+            self.resources.old_nodes.submit(request, &mut self.replica);
         }
         let completed = &mut self.actions.completed;
         self.resources.old_nodes.drive(&self.shared, &mut self.replica, completed);

@@ -69,9 +69,9 @@ pub(super) async fn reject_web_pages(
     }
 }
 
-/// Rejects a request whose account does not have the permission. Otherwise adds the login and its
-/// account to the extensions of the request. A statement or a digest can wait for minutes, so a
-/// read is checked again while it waits, and before it is answered.
+/// Rejects a request whose account does not have the permission. Otherwise adds the account to
+/// the extensions of the request. A statement or a digest can wait for minutes, so a read
+/// is checked again while it waits, and before it is answered.
 pub(super) async fn require(
     State((guard, permission)): State<(OpsGuard, Permission<'static>)>,
     mut request: Request,
@@ -84,7 +84,6 @@ pub(super) async fn require(
         Err(rejection) => return *rejection,
     };
     request.extensions_mut().insert(login.account().clone());
-    request.extensions_mut().insert(login);
     let mut answered = pin!(next.run(request));
     if !is_read {
         return answered.await;

@@ -6,7 +6,7 @@
 //! - `guard`: checks the headers and the token of each request
 //! - `staff_proxy`: the sign-in through an authenticating proxy
 //! - `console`: the pages for staff and operators; `browser_rules`: their headers
-//! - `dashboard`: the figures of the leader, and the other released routes below `/dashboard`
+//! - `dashboard`: the figures of the leader, for the console
 //! - `statement`: the responses to auditors
 //! - `backup`: streams a backup and its log; `pieces`: how both send a long response
 //! - [`payments`]: the payments that staff must decide
