@@ -2,8 +2,8 @@
 //!
 //! The subcommands, by job:
 //!
-//! - `stock`: products and reservations
-//! - `admission`: drops, sales, lines and bans
+//! - `stock`: products and orders
+//! - `admission`: drops, waiting rooms and bans
 //! - `door`: the waiting room in front of a shop
 //! - `stream`: events and consumer groups; `sink` and `relay` run the connectors
 //! - `repair`: reconciliation, dead letters, and the catch-up after a restore
@@ -19,7 +19,7 @@
 //!   `credentials`
 //! - `connector`: the flags, the progress and the metrics of sinks and relays
 //! - `nats_login`: the flags with which the relay and a catch-up log in to NATS
-//! - `first_release`: the old names of commands and flags
+//! - `older`: what only the stored sales and holds of earlier releases need
 //! - `not_built`: stands in for the commands that need the feature `full`
 
 mod admission;
@@ -31,13 +31,13 @@ mod credentials;
 pub mod demo;
 #[cfg(feature = "full")]
 mod door;
-mod first_release;
 mod help;
 mod input;
 #[cfg(feature = "full")]
 mod nats_login;
 #[cfg(not(feature = "full"))]
 mod not_built;
+mod older;
 mod ops_client;
 mod output;
 #[cfg(feature = "full")]
@@ -55,7 +55,7 @@ mod stream;
 
 use std::ffi::OsString;
 
-use admission::sale::rehearse::RehearseArgs;
+use admission::drop::rehearse::RehearseArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use help::{overview, usage};
 use output::{EXIT_HELP, layout};
@@ -132,7 +132,7 @@ pub enum SluiceCommand {
     /// Let a cluster that was restored from a backup sell again
     Resume(ResumeArgs),
     /// Create or change a drop, as its file describes it
-    Apply(admission::sale::apply::ApplyArgs),
+    Apply(admission::drop::apply::ApplyArgs),
     /// Run the file of a drop on a throw-away node, with a simulated crowd
     Rehearse(RehearseArgs),
     /// Start, pause, end and check a drop, and read its results
@@ -141,12 +141,9 @@ pub enum SluiceCommand {
     /// Show and list products; add, remove and count their stock
     #[command(subcommand)]
     Product(stock::product::ProductCommand),
-    /// Manage a sale, which is the older form of a drop
-    #[command(subcommand)]
-    Sale(admission::sale::SaleSubcommand),
     /// Manage the waiting room of a drop, and check that its order is fair
-    #[command(subcommand, name = "room", alias = "line")]
-    Line(admission::line::LineSubcommand),
+    #[command(subcommand)]
+    Room(admission::room::RoomSubcommand),
     /// Run a waiting room in front of a shop, or manage its doors
     Door(Box<DoorArgs>),
     /// Ban users, remove bans, and list them
@@ -162,20 +159,12 @@ pub enum SluiceCommand {
     /// Decide whether a payment buys its cart, and take a purchase back
     #[command(subcommand)]
     Payment(Box<stock::payment::PaymentSubcommand>),
-    /// Reserve units of a product for a user
-    Reserve(Box<stock::reservation::ReserveArgs>),
-    /// Reserve several items for a user: all of them, or none
-    Basket(Box<stock::checkout::BasketArgs>),
-    /// Replace the items of a hold. If this is refused, the hold stays as it is
-    Change(Box<stock::checkout::BasketChangeArgs>),
     /// Move the deadline of a hold to a later time
-    Extend(stock::reservation::ExtendArgs),
-    /// Give a hold to another user, such as a guest who has logged in
-    Move(Box<stock::replacement::MoveArgs>),
-    /// Confirm a reservation after the payment. Its units are sold
-    Confirm(stock::reservation::ConfirmArgs),
+    Extend(stock::order::ExtendArgs),
+    /// Sell a stored hold that has no reference. All others need `sluice payment settle`
+    Confirm(older::holds::ConfirmArgs),
     /// Take sold units of an order back
-    Return(Box<stock::checkout::ReturnArgs>),
+    Return(Box<stock::returns::ReturnArgs>),
     /// Take sold units back, and sell others to their buyer in the same step
     Exchange(Box<stock::replacement::ExchangeArgs>),
     /// Sell units past the waiting room, the times, the quota and the limits
@@ -183,25 +172,22 @@ pub enum SluiceCommand {
     /// Give sold units to another user
     Transfer(Box<stock::replacement::TransferArgs>),
     /// Cancel an order, or prevent it if it does not exist yet
-    Cancel(stock::reservation::CancelArgs),
-    /// Show the outcome of an id. If it has none, make sure that it never gets one
-    Resolve(stock::reservation::ResolveArgs),
+    Cancel(stock::order::CancelArgs),
     /// Show an order with its items
-    Show(stock::reservation::ReservationArgs),
+    Show(stock::order::OrderArgs),
     /// List the held and the paid orders of a product or a customer
-    #[command(name = "orders", alias = "reservations")]
-    Reservations(stock::lookup::ReservationsArgs),
+    Orders(stock::lookup::OrderListArgs),
     /// Find a customer, a cart, an order, a reference or a payment
     Find(stock::find::FindArgs),
     /// Say whether a user can buy a product now, and why not
     Explain(Box<stock::explain::ExplainArgs>),
-    /// Show the state of a reservation, and each change until it has ended
+    /// Show the state of an order, and each change until it has ended
     Watch(stream::position::WatchArgs),
-    /// Show how many events an order system must process until it reaches a reservation
+    /// Show how many events an order system must process until it reaches an order
     Position(stream::position::PositionArgs),
     /// Print the events of all products when they happen
     Tail(stream::tail::TailArgs),
-    /// Maintain a table of orders in PostgreSQL, with one row for each reservation
+    /// Maintain a table of orders in PostgreSQL, with one row for each item
     PostgresSink(PostgresSinkArgs),
     /// Maintain a table of orders in MySQL or MariaDB
     MysqlSink(MysqlSinkArgs),
@@ -223,7 +209,7 @@ impl SluiceCli {
     /// Parses the command line of this process, and runs its subcommand. Returns the exit code of
     /// the process.
     pub fn main() -> Exit {
-        match Self::parse_with_old_names(&Vec::from_iter(std::env::args_os())) {
+        match Self::parse_words(&Vec::from_iter(std::env::args_os())) {
             Ok(cli) => cli.run(),
             Err(error) => usage::print_clap_error(&error),
         }
@@ -255,28 +241,22 @@ impl SluiceCli {
             SluiceCommand::Rehearse(args) => args.run(),
             SluiceCommand::Drop(command) => command.run(),
             SluiceCommand::Product(command) => command.run(),
-            SluiceCommand::Sale(command) => command.run(),
-            SluiceCommand::Line(command) => command.run(),
+            SluiceCommand::Room(command) => command.run(),
             SluiceCommand::Door(args) => args.run(),
             SluiceCommand::Ban(command) => command.run(),
             SluiceCommand::Key(args) => args.run(),
             SluiceCommand::Forget(args) => args.run(),
             SluiceCommand::Cart(command) => command.run(),
             SluiceCommand::Payment(command) => command.run(),
-            SluiceCommand::Reserve(args) => args.run(),
-            SluiceCommand::Basket(args) => args.run(),
-            SluiceCommand::Change(args) => args.run(),
             SluiceCommand::Extend(args) => args.run(),
             SluiceCommand::Confirm(args) => args.run(),
             SluiceCommand::Return(args) => args.run(),
-            SluiceCommand::Move(args) => args.run(),
             SluiceCommand::Exchange(args) => args.run(),
             SluiceCommand::StaffOrder(args) => args.run(),
             SluiceCommand::Transfer(args) => args.run(),
             SluiceCommand::Cancel(args) => args.run(),
-            SluiceCommand::Resolve(args) => args.run(),
             SluiceCommand::Show(args) => args.show(),
-            SluiceCommand::Reservations(args) => args.run(),
+            SluiceCommand::Orders(args) => args.run(),
             SluiceCommand::Find(args) => args.run(),
             SluiceCommand::Explain(args) => args.run(),
             SluiceCommand::Watch(args) => args.run(),
@@ -294,12 +274,11 @@ impl SluiceCli {
 
     /// The commands as the manual describes them.
     pub fn documented() -> clap::Command {
-        overview::with_successors(Self::command())
+        Self::command()
     }
 
-    fn parse_with_old_names(words: &[OsString]) -> Result<Self, clap::Error> {
-        let sluice = first_release::accept_old_names(Self::command());
-        let sluice = overview::without_settings(overview::with_successors(sluice));
+    fn parse_words(words: &[OsString]) -> Result<Self, clap::Error> {
+        let sluice = overview::without_settings(Self::command());
         if words.get(1..).is_some_and(|rest| rest == ["help", "commands"]) {
             let help = overview::with_groups(sluice).try_get_matches_from(["sluice", "--help"]);
             return Err(help.expect_err("clap returns a help as an error"));
@@ -310,10 +289,7 @@ impl SluiceCli {
             Some(name) => sluice.mut_subcommand(name, read_paths),
             None => overview::with_first_page(read_paths(sluice)),
         };
-        let matches = parser.try_get_matches_from(words)?;
-        let mut cli = Self::from_arg_matches(&matches)?;
-        first_release::read_old_flags(&mut cli.command, &matches);
-        Ok(cli)
+        Self::from_arg_matches(&parser.try_get_matches_from(words)?)
     }
 }
 
@@ -332,7 +308,7 @@ mod tests {
     }
 
     fn command() -> Command {
-        let mut command = overview::with_groups(overview::with_successors(SluiceCli::command()));
+        let mut command = overview::with_groups(SluiceCli::command());
         command.build();
         command
     }

@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 
 use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
 use super::input::time::parse_duration;
-use super::output::{CommandError, CommandOutput, Exit, ShellCommand, printer};
+use super::output::{CommandError, CommandOutput, Exit, printer};
 
 /// Error code for requests that may or may not have been executed.
 const UNRESOLVED: &str = "unresolved";
@@ -61,15 +61,15 @@ impl ServerArgs {
         printer::print_result(self.connect_and_run(request), self.json)
     }
 
-    /// Same as `run`, for a confirm, a cancel or a resolve. If its outcome is unknown, a resolve
-    /// would not stop it from being executed later. So the error advises to repeat it.
+    /// Same as `run`, for a request without an id of its own, such as a cancel. If its outcome is
+    /// unknown, the error advises to repeat the command as it is.
     pub(super) fn run_repeatable(
         &self,
         request: impl AsyncFnOnce(Client) -> Result<CommandOutput, CommandError>,
     ) -> Exit {
         let advice = "no answer arrived in time, and the request may have been executed, or may \
             still be. Repeat the command until it has an answer";
-        let result = self.connect_and_request(request);
+        let result = self.connect_and_run(request);
         let result = result
             .map_err(|error| error.reworded(UNRESOLVED, advice).naming_limit(FrameKind::Cancel));
         printer::print_result(result, self.json)
@@ -119,32 +119,6 @@ impl ServerArgs {
 
     /// Same as `run`, but prints nothing.
     pub(super) fn connect_and_run<T>(
-        &self,
-        request: impl AsyncFnOnce(Client) -> Result<T, CommandError>,
-    ) -> Result<T, CommandError> {
-        self.connect_and_request(request).map_err(|error| self.with_resolve_command(error))
-    }
-
-    /// If the outcome of a request is unknown, adds the `sluice resolve` command to the error. The
-    /// command includes `--server`. Without it, the operator might ask another cluster, which would
-    /// answer that the reservation never happened.
-    fn with_resolve_command(&self, error: CommandError) -> CommandError {
-        let id = error.json()["id"].as_str().filter(|_| error.is(UNRESOLVED)).map(str::to_owned);
-        match id {
-            Some(id) => {
-                let mut words = [vec!["resolve".to_owned()], self.arguments()].concat();
-                if id.starts_with('-') {
-                    words.extend(["--".to_owned(), id]);
-                } else {
-                    words.insert(1, id);
-                }
-                error.command(ShellCommand::new(words))
-            }
-            None => error,
-        }
-    }
-
-    fn connect_and_request<T>(
         &self,
         request: impl AsyncFnOnce(Client) -> Result<T, CommandError>,
     ) -> Result<T, CommandError> {
@@ -245,8 +219,8 @@ fn message_of(error: &Error) -> String {
 
 fn unresolved_advice(id: ReservationId) -> String {
     format!(
-        "the outcome of {id} is unknown: no answer arrived in time, and the request may have been \
-        executed. To get the outcome, or to prevent the request from being executed later, resolve the id"
+        "the outcome is unknown: no answer arrived in time, and the request may have been \
+        executed. Repeat the command with --id {id}, so that it takes effect only once"
     )
 }
 
@@ -261,36 +235,22 @@ mod tests {
     }
 
     #[test]
-    fn the_error_for_an_unknown_outcome_suggests_the_resolve_command() {
-        let server = "sluice://10.0.0.1,10.0.0.2";
-        let args = server_args(&format!("--server {server}"));
-        let error = args.with_resolve_command(Error::Unresolved { id: ReservationId(0xab) }.into());
-        let json = error.json();
+    fn the_error_for_an_unknown_outcome_names_the_id_for_the_repeat() {
+        let json = CommandError::from(Error::Unresolved { id: ReservationId(0xab) }).json();
         assert_eq!(json["exit"], 3);
         assert_eq!(json["id"], format!("{:032x}", 0xab));
         assert_eq!(json["retryable"], false);
-        let command = format!(" resolve {:032x} --server {server}", 0xab);
-        assert!(json["message"].as_str().unwrap().ends_with(&command), "{json}");
+        let flag = format!("--id {:032x},", 0xab);
+        assert!(json["message"].as_str().unwrap().contains(&flag), "{json}");
     }
 
     #[test]
-    fn the_suggested_command_keeps_the_credentials() {
-        let flags = "--server db1:7400 --token-file token --trust ca.pem";
-        let args = server_args(flags);
-        let json =
-            args.with_resolve_command(Error::Unresolved { id: ReservationId(1) }.into()).json();
-        assert!(json["message"].as_str().unwrap().ends_with(flags), "{json}");
-    }
-
-    #[test]
-    fn the_suggested_command_has_the_text_of_the_id() {
-        let args = server_args("--server db1:7400");
-        for (text, end) in [("A 1", "'A 1' --server db1:7400"), ("-1", "--server db1:7400 -- -1")] {
+    fn the_suggested_flag_has_the_text_of_the_id() {
+        for (text, flag) in [("A 1", "--id='A 1',"), ("-1", "--id=-1,")] {
             let id = sluice_client::ReservationKey::from(text);
-            let error = CommandError::from(Error::Unresolved { id: id.id() }).naming_id(&id);
-            let json = args.with_resolve_command(error).json();
+            let json = CommandError::from(Error::Unresolved { id: id.id() }).naming_id(&id).json();
             let message = json["message"].as_str().unwrap();
-            assert!(message.ends_with(end) && !message.contains(&id.id().to_string()), "{json}");
+            assert!(message.contains(flag) && !message.contains(&id.id().to_string()), "{json}");
             assert_eq!(json["id"], text);
         }
     }

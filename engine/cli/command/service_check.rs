@@ -11,7 +11,7 @@ use super::output::{CommandError, CommandOutput, Exit, printer};
 use super::{SluiceCli, SluiceCommand};
 
 pub(super) fn run(words: &[OsString], is_json: bool) -> Exit {
-    let command = match SluiceCli::parse_with_old_names(&[&["sluice".into()], words].concat()) {
+    let command = match SluiceCli::parse_words(&[&["sluice".into()], words].concat()) {
         Ok(cli) => cli.command,
         Err(error) => return usage::print_clap_error(&error),
     };

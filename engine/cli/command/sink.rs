@@ -37,7 +37,7 @@ use super::repair::printed_commands::PrintedCommands;
 pub(super) const POSTGRES_LABEL: &str = "PostgreSQL table";
 pub(super) const MYSQL_LABEL: &str = "MySQL table";
 
-/// Maintain a table of orders in PostgreSQL, with one row for each reservation.
+/// Maintain a table of orders in PostgreSQL, with one row for each item.
 #[derive(Debug, Args)]
 pub struct PostgresSinkArgs {
     /// Database to connect to, such as postgres://user:password@10.0.0.5:5432/shop. For TLS, add
@@ -92,7 +92,7 @@ impl PostgresSinkArgs {
     }
 }
 
-/// Maintain a table of orders in MySQL or MariaDB, with one row for each reservation.
+/// Maintain a table of orders in MySQL or MariaDB, with one row for each item.
 #[derive(Debug, Args)]
 pub struct MysqlSinkArgs {
     /// Database to connect to, such as mysql://user:password@10.0.0.5:3306/shop. For TLS, add

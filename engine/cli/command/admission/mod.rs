@@ -1,18 +1,17 @@
-//! The commands that decide who may buy, and when: `sluice sale`, `room`, `ban`, `key` and
-//! `forget`, and `sluice drop`.
+//! The commands that decide who may buy, and when: `sluice drop`, `apply`, `rehearse`, `room`,
+//! `ban`, `key` and `forget`.
 
 pub(super) mod ban;
 pub(super) mod customer;
 pub(super) mod drop;
-pub(super) mod line;
-pub(super) mod sale;
+pub(super) mod room;
 
 use clap::Args;
 
 use crate::command::input::arguments::parse_sale;
 use crate::command::server_client::ServerArgs;
 
-/// The name of a sale, and the servers that have it.
+/// The name of a drop, and the servers that have it.
 #[derive(Debug, Args)]
 pub struct SaleNameArgs {
     /// Name of the drop, such as black-friday

@@ -230,7 +230,7 @@ fn reload_problem(stats: &Stats) -> Option<StatusProblem> {
 fn shortfall_problem(units: u64) -> Option<StatusProblem> {
     (units > 0).then(|| {
         StatusProblem::warning(format!(
-            "Counts have left a shortfall of {}, so some holds cannot be confirmed. To see the \
+            "Counts have left a shortfall of {}, so some holds cannot be sold. To see the \
             products, run `sluice product list`. Then restock them, or cancel holds.",
             count_of(units, "unit")
         ))
@@ -258,7 +258,7 @@ fn group_problem(group: &GroupStats) -> Option<StatusProblem> {
     let lag = count_of(group.lag, "event");
     let text = if group.stops_reservations {
         format!(
-            "Buyers cannot reserve, because consumer group {name} lags by {lag}. Check its \
+            "Buyers cannot order, because consumer group {name} lags by {lag}. Check its \
             consumers, or raise its --max-lag."
         )
     } else if group.is_late && group.members == 0 {
@@ -375,7 +375,7 @@ mod tests {
             "5000 log entries",
             "orders lags by 7",
             "2 dead letters",
-            "cannot reserve, because consumer group bills lags by 1 event.",
+            "cannot order, because consumer group bills lags by 1 event.",
         ];
         assert_eq!(texts.len(), expected.len(), "{texts:?}");
         for (text, part) in texts.iter().zip(expected) {

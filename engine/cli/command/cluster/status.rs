@@ -161,12 +161,12 @@ fn main_fields(stats: &Stats) -> Json {
     if ledger.shortfall > 0 {
         fields["shortfall"] = json!(ledger.shortfall);
     }
-    // Only the leader decides reservations.
+    // Only the leader decides holds.
     if stats.node.condition == "ready" {
         let granted = stats.rates.reserved_per_second;
         let refused = stats.rates.refused_per_second;
         let rates = format!("{granted:.1}/s granted, {refused:.1}/s refused");
-        fields["reservations"] = json!(rates);
+        fields["holds"] = json!(rates);
     }
     if stats.rates.limited_per_second > 0.0 {
         fields["rate_limited"] = json!(format!("{:.1}/s", stats.rates.limited_per_second));

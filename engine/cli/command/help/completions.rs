@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn bash_completes_commands_and_flags() {
         assert_eq!(complete("sluice node pr"), ["promote"]);
-        assert_eq!(complete("sluice reserve 42 --quan"), ["--quantity"]);
+        assert_eq!(complete("sluice cart hold A --revi"), ["--revision"]);
         assert_eq!(complete("sluice completions ba"), ["bash"]);
         assert!(complete("sluice re").contains(&"reconcile".to_owned()));
     }

@@ -56,9 +56,10 @@ const GROUPS: &[(&str, &str)] = &[
     ("Commands for those who prepare a drop", "rehearse product door room ban"),
     (
         "Commands for support staff",
-        "find show orders explain extend cancel return exchange transfer staff-order forget",
+        "find show orders explain extend cancel return exchange transfer staff-order confirm \
+         forget",
     ),
-    ("Commands for a shop's developers", "move resolve watch key"),
+    ("Commands for a shop's developers", "watch key"),
     (
         "Commands for those who run an order system",
         "postgres-sink mysql-sink relay tail group dead position reconcile",
@@ -69,21 +70,6 @@ const GROUPS: &[(&str, &str)] = &[
          completions man",
     ),
     ("Commands for backups and disasters", "backup drill restore recover resume"),
-    ("Commands that newer ones replace", "sale reserve basket change confirm"),
-];
-
-/// Each older command, with the one that does its job today.
-const SUCCESSORS: &[(&str, &str)] = &[
-    ("sale", "`sluice apply` and `sluice drop`"),
-    ("reserve", "`sluice cart hold`"),
-    ("basket", "`sluice cart hold`"),
-    ("change", "`sluice cart hold`"),
-    ("confirm", "`sluice payment settle`"),
-    ("cart confirm", "`sluice payment settle`"),
-    ("product set-stock", "`sluice product count`"),
-    ("product draw", "`contains` in the file of a drop"),
-    ("product tier", "`tiers` in the file of a drop"),
-    ("room put", "`[waiting_room]` in the file of a drop"),
 ];
 
 /// The commands that take the settings of `serve`, and leave their list to it.
@@ -111,16 +97,6 @@ pub(crate) fn with_groups(sluice: Command) -> Command {
     let style = sluice.get_styles().get_header();
     template += &format!("{style}Options:{style:#}\n{{options}}\n\n{EXIT_HELP}");
     sluice.help_template(template)
-}
-
-/// Lets each older command name its successor.
-pub(crate) fn with_successors(sluice: Command) -> Command {
-    SUCCESSORS.iter().fold(sluice, |sluice, (path, successor)| {
-        change_command(sluice, path, &|command| {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            command.about(format!("{about}. Prefer {successor}"))
-        })
-    })
 }
 
 /// Only for the help. The manual pages and the completions still have each setting.

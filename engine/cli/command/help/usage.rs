@@ -65,7 +65,8 @@ mod tests {
         let expected = "invalid value 'x' for '--reason <REASON>': a reason is a number that your shop \
             defines, for example 3";
         assert_eq!(text, expected);
-        let error = SluiceCli::try_parse_from(["sluice", "reserve"]).unwrap_err().to_string();
+        let error =
+            SluiceCli::try_parse_from(["sluice", "product", "show"]).unwrap_err().to_string();
         assert!(summary(&error).ends_with("<PRODUCT>"), "{error}");
     }
 }

@@ -91,7 +91,7 @@ pub(crate) fn parse_listed_user(text: &str) -> Result<UserKey, String> {
     text.parse().map_err(|error| format!("{rule}; {error}"))
 }
 
-/// Parses the id of a reservation or a stock change: a UUID, or else exactly this text.
+/// Parses the id of an order or a stock change: a UUID, or else exactly this text.
 pub(crate) fn parse_reservation_key(text: &str) -> Result<ReservationKey, String> {
     let rule = "an id is a UUID or a text, for example 2026-000123";
     check_blanks(text, trim(text).parse::<ReservationId>().is_ok())?;
@@ -121,10 +121,10 @@ pub(crate) fn parse_note(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parses the version of an order, from `LOW` on.
-pub(crate) fn parse_version<const LOW: u32>(text: &str) -> Result<u16, String> {
+/// Parses the version of an order.
+pub(crate) fn parse_version(text: &str) -> Result<u16, String> {
     let rule = "a new order has version 1, and each change a higher one";
-    parse_small(text, LOW..=BASKET_VERSION_MAX.into(), rule).map(|version| version as u16)
+    parse_small(text, 1..=BASKET_VERSION_MAX.into(), rule).map(|version| version as u16)
 }
 
 /// Parses the id of a node. No node has the id 0.
@@ -133,7 +133,7 @@ pub(crate) fn parse_node(text: &str) -> Result<u64, String> {
     check_range(read_id(text), &(1..=u64::MAX), rule)
 }
 
-/// Parses the number of units in a reservation, a restock or a write-off.
+/// Parses the number of units in an item, a restock or a write-off.
 pub(crate) fn parse_quantity(text: &str) -> Result<u32, String> {
     let rule = "the quantity is a number of units, for example 2";
     parse_small(without_units(text), 1..=QUANTITY_MAX, rule)

@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn text_output_is_aligned() {
-        let text = "reserved\n  quantity  2 units\n  deadline  1970-01-12T14:01:40.000Z (in 15m 0s)\n  sequence  7\n";
+        let text = "held\n  quantity  2 units\n  deadline  1970-01-12T14:01:40.000Z (in 15m 0s)\n  sequence  7\n";
         assert_eq!(reserved().text(), text);
     }
 

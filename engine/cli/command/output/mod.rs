@@ -21,7 +21,7 @@ pub(super) use exit::EXIT_HELP;
 pub use exit::Exit;
 pub(super) use printer::CommandError;
 pub(super) use shell_command::{ShellCommand, shell_word};
-pub(super) use units::{count_of, grouped, printable, staff_word};
+pub(super) use units::{count_of, grouped, printable, state_word};
 
 /// The next step of somebody who has no drop yet.
 pub(super) const FIRST_DROP_ADVICE: &str =

@@ -24,27 +24,14 @@ const ADVICE: &[(Is, &str, &str)] = &[
         "The count is older than the last one or than the ledger remembers, or lies in the future. \
         Count again, or correct --taken-at.",
     ),
-    (Is::BadTicket, "too_many_units", "Use a lower --quantity."),
+    (Is::BadTicket, "too_many_units", "Ask for fewer units."),
     (Is::Folded, "", "The ledger may have forgotten the order. Name its items, and add --user."),
     (Is::Insufficient, "transfer", "Too few units are free. A new attempt needs a new --id."),
-    (
-        Is::Insufficient,
-        "product tier set",
-        "Too few units are free. Set fewer aside, or add stock.",
-    ),
     (Is::Invalid, "records_max", "A limit can only be raised."),
     (Is::Invalid, "retention_ms", "A limit can only be raised."),
     (Is::Invalid, "sale_keys", "Use `sluice drop key remove`."),
     (Is::Invalid, "sales", "Use `sluice drop remove`."),
-    (Is::Invalid, "ticket_ms", "The time must be from 500ms to 1d."),
-    (Is::Invalid, "wave_ms", "The time must be from 500ms to 1d."),
     (Is::Retired, "", "To sell the goods again, use a new product id."),
-    (
-        Is::SaleInUse,
-        "",
-        "Without the sale, its products would be open to all users. Retire them first with \
-        `sluice product retire`.",
-    ),
     (Is::StockDiffers, "", "No term was changed. To change only terms, use --keep-stock."),
     (Is::StockDiffers, "", "To set the unsold units, use `sluice product count`."),
     (
@@ -58,7 +45,6 @@ const ADVICE: &[(Is, &str, &str)] = &[
         "",
         "The drop does not exist, or has no waiting room. Add `[waiting_room]` to its file.",
     ),
-    (Is::UnknownSale, "line put", "Create the drop first with `sluice apply`."),
     (
         Is::Unverifiable,
         "",
@@ -67,12 +53,6 @@ const ADVICE: &[(Is, &str, &str)] = &[
     ),
     (Is::WrongPhase, "awaiting_draw", "The early list has closed."),
     (Is::WrongPhase, "gathering", "The early list is still open."),
-];
-
-/// What to use instead of a command that a drop has refused.
-const FOR_DROPS: &[(&str, &str)] = &[
-    ("sale open", "Use `sluice drop start`, `sluice drop resume` or `sluice drop try`."),
-    ("sale put", "To move its start, use `sluice drop postpone` or `sluice drop start`."),
 ];
 
 const CANCEL_FIRST: &str = "A late payment may still buy the units. Refund a payment only if \
@@ -164,7 +144,7 @@ impl CommandError {
                 )
             }
             (None, Some(id)) if report.status == Is::Queueing => format!(
-                "an order system lags too much, so the server accepts no new reservations: nothing \
+                "an order system lags too much, so the server accepts no new orders: nothing \
                 was done. Try again later with --id {id}"
             ),
             (None, _) => report.explanation().to_owned(),
@@ -189,7 +169,7 @@ fn is_filler(name: &str, report: &Report) -> bool {
     }
 }
 
-/// Whether a command for sales was refused because its sale is a drop.
+/// Whether a change was refused because only the file of a drop can make it.
 fn is_about_drop(report: &Report) -> bool {
     report.field.as_deref() == Some("sale_name") && report.explanation().contains("sluice apply")
 }
@@ -217,9 +197,6 @@ fn notes(command: &str, report: &Report) -> Vec<String> {
         .as_deref()
         .filter(|_| report.scheduled != Some(false) || report.paused.is_some());
     let mut notes: Vec<&str> = detail.into_iter().chain(advice.map(|(.., text)| *text)).collect();
-    if is_about_drop(report) {
-        notes.extend(FOR_DROPS.iter().filter(|(name, _)| *name == command).map(|(_, text)| *text));
-    }
     if report.status == Is::Expired && report.is_final == Some(false) {
         notes.push(CANCEL_FIRST);
     }

@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::command_output::{CommandOutput, OutputFields};
 use super::layout::{TableCell, WIDTH, table, wrap, wrap_after};
-use super::units::{drop_word, format_cell, format_value, label, staff_word};
+use super::units::{format_cell, format_value, label, manual_word};
 
 impl CommandOutput {
     /// A table without other fields is printed without the outcome, unless it explains a refusal.
@@ -18,11 +18,9 @@ impl CommandOutput {
 
     /// The outcome of a failed request can be the state of its order, which reads like a success.
     fn headline(&self) -> String {
-        match self.outcome {
-            "reserved" | "confirmed" if !self.is_success() => {
-                format!("not done: {} before", self.outcome)
-            }
-            outcome => staff_word(drop_word(outcome)).replace('_', " "),
+        match manual_word(self.outcome) {
+            state @ ("held" | "sold") if !self.is_success() => format!("not done: {state} before"),
+            word => word.replace('_', " "),
         }
     }
 

@@ -72,7 +72,7 @@ fn word_for(object: &OutputFields, name: &str, number: u64) -> Option<&'static s
 
 /// The name of a field in the text.
 pub(super) fn label(name: &str) -> String {
-    match drop_word(name) {
+    match manual_word(name) {
         "hold_age_ms_max" => "max hold age".to_owned(),
         "product_count" => "products".to_owned(),
         "retention_ms" => "outcome retention".to_owned(),
@@ -80,43 +80,36 @@ pub(super) fn label(name: &str) -> String {
     }
 }
 
-/// JSON has the words of the API. The commands with which staff read orders have the console's.
-pub(crate) fn staff_word(name: &str) -> &str {
-    let word = match name {
-        "reservation" => "order",
-        "reserved" => "held",
-        "confirmed" => "paid",
-        _ => return name,
-    };
-    let typed: Vec<_> = std::env::args_os().skip(1).take(2).collect();
-    let is_for_staff =
-        typed == ["cart", "show"] || typed.first().is_some_and(|it| it == "orders" || it == "show");
-    if is_for_staff { word } else { name }
+/// The state of an order, as the console names it too.
+pub(crate) fn state_word(state: &str) -> &str {
+    if state == "confirmed" { "paid" } else { state }
 }
 
-/// JSON has the names from before drops. The text keeps them only for those who type the older
-/// commands and flags.
-pub(super) fn drop_word(name: &str) -> &str {
-    let word = match name {
+/// JSON has the names of the protocol for outcomes and fields, and the text those of the manual.
+pub(super) fn manual_word(name: &str) -> &str {
+    match name {
+        "already_confirmed" => "already_sold",
+        "confirmed" => "sold",
+        "line" => "waiting_room",
         "line_id" => "draw_id",
+        "lines" => "draws",
         "not_in_sale" => "not_in_drop",
+        "reservation" => "order",
+        "reserved" => "held",
         "sale" => "drop",
         "sale_rate" => "drop_rate",
         "unknown_line" => "no_waiting_room",
+        "unknown_reservation" => "unknown_order",
         "unknown_sale" => "unknown_drop",
-        _ => return name,
-    };
-    let mut words = std::env::args_os().skip(1);
-    let is_older = words.next().is_some_and(|it| it == "sale" || it == "line")
-        || words.any(|it| it == "--sale");
-    if is_older { name } else { word }
+        _ => name,
+    }
 }
 
 /// Formats a field of an object. `now_ms` is ledger time, because holds expire by this clock.
 pub(super) fn format_value(object: &OutputFields, name: &str, now_ms: Option<u64>) -> String {
     let value = object.get(name).unwrap_or(&Json::Null);
     if let Some(state) = value.as_str().filter(|_| name == "state") {
-        return printable(staff_word(state));
+        return printable(state_word(state));
     }
     let Some(number) = value.as_u64() else { return format_other(value) };
     if let Some(word) = word_for(object, name, number) {

@@ -26,7 +26,7 @@ pub(super) struct ServiceArgs {
     #[arg(long, value_name = "URL", value_parser = check_as::<SiteUrl>, requires = "sale")]
     upstream: Option<String>,
     /// Let the doors admit visitors to this drop
-    #[arg(long = "drop", alias = "sale", value_name = "DROP", value_parser = parse_sale)]
+    #[arg(long = "drop", value_name = "DROP", value_parser = parse_sale)]
     #[arg(requires = "upstream")]
     sale: Option<String>,
     /// Let the doors require a turn for this path, and not for ?drop=DROP. Repeat it for more

@@ -176,7 +176,7 @@ fn summary(
         )
         .note_if(
             !split.is_empty(),
-            "split: the record has only a part of this basket. Sold items stay sold, and held ones \
+            "split: the record has only a part of this order. Sold items stay sold, and held ones \
              are cancelled.",
         )
         .note_if(!added.is_empty(), "stock_raised: the record lacks a restock of this product.")

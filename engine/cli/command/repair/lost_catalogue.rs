@@ -66,13 +66,13 @@ pub(super) fn describe(
         )
         .note_if(
             lacks_key,
-            "needs_key: events have no secrets, so this sale accepts no ticket of this key. \
-             Repeat `sluice sale key add` with the key of the gateway.",
+            "needs_key: events have no secrets, so this drop accepts no ticket of this key. \
+             Repeat `sluice drop key add` with the key of the gateway.",
         )
         .note_if(
             lacks_line,
-            "needs_line: this sale had a line. Repeat `sluice line put`. Its buyers must join \
-             again.",
+            "needs_line: this stored sale had a waiting room. `sluice door on` gives it a new one, \
+             with the default settings. Its buyers must join again.",
         );
     output = describe_drops(output, report, status);
     if status.has_log() {
@@ -121,7 +121,7 @@ fn describe_drops(
         .note_if(
             report.secrets.iter().any(|secret| matches!(secret, LostSecret::Draws(_))),
             "needs_apply: this drop lacks the secret of its draws, and admits nobody. Apply its \
-             file, or the one from `sluice sale export`. Its buyers must join again, so postpone \
+             file, or the one from `sluice drop export`. Its buyers must join again, so postpone \
              a start that has passed, or the fastest are served first.",
         )
 }

@@ -63,7 +63,7 @@ impl RepairRun<'_> {
         let is_final = counts == RepairCounts::default() && orders.extra == 0;
         let accepted = if is_final { sums.accept(orders, database).await? } else { 0 };
         printer::try_print(&if as_json {
-            printer::row_line(json!({ "accepted_differences": accepted }))
+            printer::json_line(json!({ "accepted_differences": accepted }))
         } else if is_final {
             format!("accepted: {} of sums\n", count_of(accepted as u64, "difference"))
         } else {
@@ -142,5 +142,5 @@ fn json_text(counts: RepairCounts, lost: &[(ProductKey, LostOrders)]) -> String 
     if !lost.is_empty() {
         repaired["lost"] = lost.iter().map(row).collect::<Json>();
     }
-    printer::row_line(json!({ "repaired": repaired }))
+    printer::json_line(json!({ "repaired": repaired }))
 }

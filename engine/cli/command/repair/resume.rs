@@ -29,10 +29,10 @@ pub struct ResumeArgs {
     /// Do not require `sluice reconcile --catch-up`, for a shop without an order table
     #[arg(long)]
     skip_catch_up: bool,
-    /// Sell with the present products, sales and bans, although later changes may be missing
+    /// Sell with the present products, drops and bans, although later changes may be missing
     #[arg(long)]
     accept_catalogue: bool,
-    /// Let no hold expire for this long, so that the shop can confirm what was paid
+    /// Let no hold expire for this long, so that the shop can settle its payments
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_grace)]
     grace: u32,
     #[command(flatten)]

@@ -8,23 +8,18 @@ use sluice_protocol::report::{NumberOrText, Report, ReportStatus};
 
 use crate::command::output::{CommandOutput, printable};
 
-/// Explains the first product of a refusal that has too few units. `single` is that of a reserve.
+/// Explains the first product of a refusal that has too few units.
 pub(super) async fn with_refusal_advice(
     client: &Client,
-    single: Option<&ProductKey>,
     report: &Report,
     output: CommandOutput,
 ) -> CommandOutput {
-    let item =
-        report.failed_items.iter().flatten().find(|it| it.status == ReportStatus::Insufficient);
-    let product = match (item, single) {
-        (Some(item), _) => key_of(item.drawn_product.as_ref().unwrap_or(&item.product)),
-        (None, Some(single)) if report.status == ReportStatus::Insufficient => {
-            report.drawn_product.as_ref().map_or_else(|| single.clone(), key_of)
-        }
-        _ => return output,
+    let mut items = report.failed_items.iter().flatten();
+    let Some(item) = items.find(|it| it.status == ReportStatus::Insufficient) else {
+        return output;
     };
-    match Binding::ALL.iter().find(|it| Some(it.name()) == item.and_then(|item| item.binds)) {
+    let product = key_of(item.drawn_product.as_ref().unwrap_or(&item.product));
+    match Binding::ALL.iter().find(|it| Some(it.name()) == item.binds) {
         Some(binding) => with_advice(output, &product, &[*binding]),
         None => with_bindings(client, &product, output).await,
     }

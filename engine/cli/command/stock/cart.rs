@@ -1,4 +1,4 @@
-//! `sluice cart hold`, `show` and `confirm`.
+//! `sluice cart hold` and `show`.
 
 use std::time::Duration;
 
@@ -7,18 +7,15 @@ use serde_json::{Value as Json, json};
 use sluice_client::entrances::EntranceCache;
 use sluice_client::payments::CartReading;
 use sluice_client::{
-    Cart, Client, NamedReservation, ProductKey, ReservationKey, ReservationState, UserKey,
-    WholeOrder,
+    Cart, Client, NamedReservation, ProductKey, ReservationState, UserKey, WholeOrder,
 };
 use sluice_json::refusals::with_pause_message;
-use sluice_json::views::with_cause;
 use sluice_protocol::report::{CartItemReport, NumberOrText, Report, ReportStatus, success};
 
 use super::bindings::with_refusal_advice;
-use super::checkout::{parse_item, with_items};
+use super::items::{parse_item, with_items};
 use crate::command::input::arguments::{
-    parse_note, parse_number, parse_product_key, parse_reservation_key, parse_ticket,
-    parse_user_key,
+    parse_note, parse_number, parse_product_key, parse_ticket, parse_user_key,
 };
 use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::time::parse_duration;
@@ -30,26 +27,19 @@ use crate::command::server_client::ServerArgs;
 
 const EXAMPLES: &str = "\
 Examples:
-  sluice cart hold cart-1 SNK-AIR-42 LACES=2 --user ada --one-purchase
+  sluice cart hold cart-1 SNK-AIR-42 LACES=2 --user ada
   sluice cart show cart-1";
 
-const CONFIRM_EXAMPLES: &str = "\
-Examples:
-  sluice cart hold cart-1 SNK-AIR-42 LACES=2 --user ada
-  sluice cart confirm cart-1 SNK-AIR-42 LACES=2 --user ada";
-
-/// Hold, show and confirm carts.
+/// Hold and show carts.
 #[derive(Debug, Subcommand)]
 pub enum CartSubcommand {
-    /// Make the hold of a cart equal to these items. Without items, the hold ends
+    /// Make the hold of a cart equal to these items, and print its reference. Without items, the
+    /// hold ends
     #[command(after_help = EXAMPLES)]
     Hold(Box<CartHoldArgs>),
     /// Show what a cart holds or waits for, or what its payment has bought
     #[command(after_help = EXAMPLES)]
     Show(Box<CartShowArgs>),
-    /// Sell the hold of a cart without a payment's id, if it has this user and these items
-    #[command(after_help = CONFIRM_EXAMPLES)]
-    Confirm(Box<CartArgs>),
 }
 
 impl CartSubcommand {
@@ -57,15 +47,14 @@ impl CartSubcommand {
         match self {
             Self::Hold(args) => args.run(),
             Self::Show(args) => args.run(),
-            Self::Confirm(args) => args.confirm(),
         }
     }
 }
 
-/// A cart with its user and its items.
+/// Arguments of `sluice cart hold`.
 #[derive(Debug, Args)]
-pub struct CartArgs {
-    /// Name of the cart, such as cart-7
+pub struct CartHoldArgs {
+    /// Name of the cart, such as cart-7. It serves one purchase
     name: String,
     /// All items of the cart as PRODUCT=UNITS, such as LACES=2. A product alone is one unit
     #[arg(value_name = "ITEM", value_parser = parse_cart_item)]
@@ -73,66 +62,16 @@ pub struct CartArgs {
     /// Number or name of the user, such as 7 or ann@example.com
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     user: UserKey,
-    /// Name the cart's last order, if a client has made its holds itself
-    #[arg(long, value_name = "ID", value_parser = parse_reservation_key)]
-    last: Option<ReservationKey>,
-    #[command(flatten)]
-    buyer: BuyerKeyArgs,
-    #[command(flatten)]
-    trace: TraceArgs,
-    #[command(flatten)]
-    remote: ServerArgs,
-}
-
-impl CartArgs {
-    fn confirm(&self) -> Exit {
-        self.remote.run(async |client| {
-            let found = self.trace.apply(&client).confirm_cart(&self.to_cart()).await?;
-            let report = match &found.order {
-                Some(order) => with_cause(&client, order.id(), found.report()).await,
-                None => found.report(),
-            };
-            self.output(&client, "cart confirm", &report).await
-        })
-    }
-
-    fn to_cart(&self) -> Cart {
-        let cart = Cart::new(&self.name, &self.user).items(self.items.iter().cloned());
-        self.last.iter().fold(cart, Cart::last).with_keys(self.buyer.keys.clone())
-    }
-
-    async fn output(
-        &self,
-        client: &Client,
-        command: &str,
-        report: &Report,
-    ) -> Result<CommandOutput, CommandError> {
-        let fields =
-            json!({ "cart": self.name, "user": stored_user_json(client, &self.user).await });
-        let output = CommandOutput::of(command, fields, report)?.hide(&["sent_us"]);
-        if let Some(items) = &report.items {
-            let rows = items.iter().map(|item| json!(item)).collect();
-            return Ok(with_rounds(output.hide(&["items"]), rows));
-        }
-        let items: Vec<_> = self.items.iter().filter(|(_, units)| *units > 0).cloned().collect();
-        Ok(if items.is_empty() { output } else { with_items(output, "items", &items) })
-    }
-}
-
-/// Arguments of `sluice cart hold`.
-#[derive(Debug, Args)]
-pub struct CartHoldArgs {
-    /// Print a reference for `sluice payment`, and keep the cart closed once it is paid
-    #[arg(long, conflicts_with = "last")]
-    one_purchase: bool,
+    /// Has no effect, because each cart is one purchase
+    #[arg(long = "one-purchase", hide = true)]
+    _one_purchase: bool,
     /// Enter the raffle or the waiting list of the one item's drop
-    #[arg(long, requires = "one_purchase", conflicts_with_all = ["hold", "ticket"])]
+    #[arg(long, conflicts_with_all = ["hold", "ticket"])]
     enter: bool,
     /// Ask for the deal of this product, and never get its usual terms. Repeat it for several
-    #[arg(long = "deal", value_name = "PRODUCT", requires = "one_purchase")]
-    #[arg(value_parser = parse_product_key)]
+    #[arg(long = "deal", value_name = "PRODUCT", value_parser = parse_product_key)]
     deals: Vec<ProductKey>,
-    /// Change nothing if the cart has had a higher number [default: the time orders the requests]
+    /// Change nothing if the cart has had a higher number [default: the last request wins]
     #[arg(long, value_name = "N", value_parser = parse_revision)]
     revision: Option<u64>,
     /// How long a new hold lasts, such as 20m [default: the shortest hold time of the products]
@@ -141,40 +80,61 @@ pub struct CartHoldArgs {
     /// Add this text of up to 256 bytes to each event of the order
     #[arg(long, value_name = "TEXT", value_parser = parse_note)]
     note: Option<String>,
-    /// Ticket of the user or of the visitor. With --one-purchase also several, as air=…&dunk=…
+    /// Ticket of the user or of the visitor, or several, as air=…&dunk=…
     #[arg(long, value_name = "TICKET", value_parser = parse_tickets)]
     ticket: Option<String>,
     #[command(flatten)]
-    cart: CartArgs,
+    buyer: BuyerKeyArgs,
+    #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
+    remote: ServerArgs,
 }
 
 impl CartHoldArgs {
     fn run(&self) -> Exit {
-        let cart = self
-            .cart
-            .to_cart()
-            .one_purchase(self.one_purchase)
+        self.remote.run(async |client| {
+            let has_item = |deal| self.items.iter().any(|(product, _)| product == deal);
+            if let Some(deal) = self.deals.iter().find(|deal| !has_item(*deal)) {
+                let message = format!("--deal {deal} names no item of the cart");
+                return Err(CommandError::new(Exit::Usage, "usage", message));
+            }
+            let report = self.trace.apply(&client).hold_cart(&self.to_cart()).await?.report();
+            let report = with_pause_message(&client, report).await;
+            let report = EntranceCache::new(Duration::MAX).explain(&client, report).await;
+            let output = self.output(&client, &report).await?;
+            let output = with_refusal_advice(&client, &report, output).await;
+            Ok(output.note_if(report.failed_items.is_some(), "The cart is as it was."))
+        })
+    }
+
+    fn to_cart(&self) -> Cart {
+        let cart = Cart::new(&self.name, &self.user)
+            .items(self.items.iter().cloned())
+            .with_keys(self.buyer.keys.clone())
+            .one_purchase(true)
             .wait(self.enter)
             .with_deals(&self.deals)
             .hold_for(self.hold)
             .with_note(self.note.clone().unwrap_or_default());
         let cart = self.revision.into_iter().fold(cart, Cart::revision);
-        let cart = self.ticket.as_deref().into_iter().fold(cart, Cart::with_tickets);
-        self.cart.remote.run(async |client| {
-            let has_item = |deal| self.cart.items.iter().any(|(product, _)| product == deal);
-            if let Some(deal) = self.deals.iter().find(|deal| !has_item(*deal)) {
-                let message = format!("--deal {deal} names no item of the cart");
-                return Err(CommandError::new(Exit::Usage, "usage", message));
-            }
-            let report = self.cart.trace.apply(&client).hold_cart(&cart).await?.report();
-            let mut report = with_pause_message(&client, None, report).await;
-            if self.one_purchase {
-                report = EntranceCache::new(Duration::MAX).explain(&client, report).await;
-            }
-            let output = self.cart.output(&client, "cart hold", &report).await?;
-            let output = with_refusal_advice(&client, None, &report, output).await;
-            Ok(output.note_if(report.failed_items.is_some(), "The cart is as it was."))
-        })
+        self.ticket.as_deref().into_iter().fold(cart, Cart::with_tickets)
+    }
+
+    async fn output(
+        &self,
+        client: &Client,
+        report: &Report,
+    ) -> Result<CommandOutput, CommandError> {
+        let fields =
+            json!({ "cart": self.name, "user": stored_user_json(client, &self.user).await });
+        let output = CommandOutput::of("cart hold", fields, report)?;
+        if let Some(items) = &report.items {
+            let rows = items.iter().map(|item| json!(item)).collect();
+            return Ok(with_rounds(output.hide(&["items"]), rows));
+        }
+        let items: Vec<_> = self.items.iter().filter(|(_, units)| *units > 0).cloned().collect();
+        Ok(if items.is_empty() { output } else { with_items(output, "items", &items) })
     }
 }
 

@@ -51,7 +51,7 @@ pub struct ProductCountArgs {
     unshipped: Option<u32>,
     /// When the units were counted, such as 2026-11-27T06:00Z. Sales, restocks and write-offs since
     /// then still apply [default: now]
-    #[arg(long, alias = "at", value_name = "WHEN", value_parser = parse_moment)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_moment)]
     taken_at: Option<TimeArg>,
     /// Print what would change, but change nothing
     #[arg(long)]

@@ -26,7 +26,7 @@ pub struct ProductExportArgs {
     /// The CSV file to write or replace [default: standard output]
     file: Option<PathBuf>,
     /// Export only the products of this drop
-    #[arg(long = "drop", alias = "sale", value_name = "DROP", value_parser = parse_sale)]
+    #[arg(long = "drop", value_name = "DROP", value_parser = parse_sale)]
     sale: Option<String>,
     #[command(flatten)]
     remote: ServerArgs,

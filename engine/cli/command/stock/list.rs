@@ -1,4 +1,4 @@
-//! `sluice product list`, and the table of products that `sluice sale product list` shares.
+//! `sluice product list`.
 
 use clap::Args;
 use serde_json::{Value as Json, json};
@@ -16,7 +16,7 @@ const STOCK_FIELDS: [&str; 8] =
     ["product", "stock", "free", "held", "sold", "unlimited", "sealed", "retired"];
 
 /// The text shows these only if they are not 0 for some product, and the limits only with that of
-/// a sale.
+/// a stored sale.
 const RARE_FIELDS: [&str; 3] = ["shortfall", "per_user_limit", "sale_limit"];
 
 /// Arguments of `sluice product list`.
@@ -60,7 +60,7 @@ impl ProductListArgs {
     }
 }
 
-pub(crate) fn product_row(product: &Product) -> Json {
+fn product_row(product: &Product) -> Json {
     let mut view = json!(ProductJson::from(product));
     let number = product.name.and(Some("product_number"));
     let names = STOCK_FIELDS.into_iter().chain(RARE_FIELDS).chain(number);
@@ -69,7 +69,7 @@ pub(crate) fn product_row(product: &Product) -> Json {
 }
 
 /// The list of rows that [`product_row`] has made.
-pub(crate) fn product_list(rows: Vec<Json>) -> CommandOutput {
+fn product_list(rows: Vec<Json>) -> CommandOutput {
     let has = |name: &str| rows.iter().any(|row| row[name] != 0);
     let mut columns = STOCK_FIELDS.to_vec();
     columns.extend(has("shortfall").then_some("shortfall"));

@@ -1,4 +1,4 @@
-//! `sluice orders`: lists the reservations of a user or of a product.
+//! `sluice orders`: lists the orders of a user or of a product.
 //!
 //! Each page is printed when it arrives, so the memory does not grow with the list.
 
@@ -16,14 +16,14 @@ use sluice_protocol::payment::PaymentState;
 use sluice_protocol::report::ReportStatus;
 use sluice_support::ItemTrail;
 
+use super::order::reservation_output;
 use super::product_output::unknown_product;
-use super::reservation::reservation_output;
 use crate::command::input::arguments::{
     parse_number, parse_product_key, parse_sale, parse_user_key,
 };
 use crate::command::output::layout::wrap;
 use crate::command::output::{
-    CommandError, CommandOutput, Exit, count_of, printable, printer, staff_word,
+    CommandError, CommandOutput, Exit, count_of, printable, printer, state_word,
 };
 use crate::command::server_client::ServerArgs;
 
@@ -31,8 +31,8 @@ use crate::command::server_client::ServerArgs;
 const EXAMPLES: &str = "\
 The list has no particular order, and no refused requests. It ends with how far
 back the ledger remembers. With --json, the command prints one object for each
-reservation, and then one with the outcome `listed`. Each item of a cart has
-a row, which the text shows under the id of its order.
+row, and then one with the outcome `listed`. Each item of a cart has a row,
+which the text shows under the id of its order.
 
 Examples:
   sluice orders --user ann@example.com
@@ -48,7 +48,7 @@ const TABLE_COLUMNS: [&str; 7] =
     override_usage = "sluice orders <--user <USER>|--product <PRODUCT>> [OPTIONS]",
     group = ArgGroup::new("subject").args(["user", "product"]).required(true).multiple(true)
 )]
-pub struct ReservationsArgs {
+pub struct OrderListArgs {
     /// List those of this user, such as 7 or ann@example.com
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     user: Option<UserKey>,
@@ -71,17 +71,17 @@ pub struct ReservationsArgs {
     remote: ServerArgs,
 }
 
-/// The states in which a reservation has taken units.
+/// The states in which an order has taken units.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum ListedState {
     Held,
-    #[value(name = "paid", alias = "confirmed")]
+    #[value(name = "paid")]
     Confirmed,
     Cancelled,
     Expired,
 }
 
-impl ReservationsArgs {
+impl OrderListArgs {
     pub(crate) fn run(&self) -> Exit {
         self.remote.run_lines(async |client| self.print(&client).await)
     }
@@ -129,7 +129,7 @@ impl ReservationsArgs {
                     if let Some(came_by) = origins.next() {
                         output = output.field("came_by", came_by);
                     }
-                    text += &printer::row_line(output.into_json());
+                    text += &printer::json_line(output.into_json());
                 }
             } else {
                 let remarks = self.remarks_on_returns(client, &page.reservations).await?;
@@ -252,8 +252,7 @@ impl ReservationsArgs {
             true => " Space was short, so paid orders may be missing within their return period.",
             false => "",
         };
-        let summary =
-            format!("{}{more}. {memory}{early}", count_of(listed, staff_word("reservation")));
+        let summary = format!("{}{more}. {memory}{early}", count_of(listed, "order"));
         if self.csv {
             printer::report(&summary);
             return Exit::Done;
@@ -264,7 +263,7 @@ impl ReservationsArgs {
 }
 
 fn parse_list_limit(text: &str) -> Result<u64, String> {
-    parse_number(text, 1..=u64::MAX, "the limit is a number of reservations, for example 10")
+    parse_number(text, 1..=u64::MAX, "the limit is a number of rows, for example 10")
 }
 
 /// Formats one page. `widths` are 0 before the header, and grow if a later page needs more.
@@ -292,7 +291,7 @@ fn table_lines(
 fn table_cells(found: &NamedReservation, on_returns: Vec<String>) -> [String; TABLE_COLUMNS.len()] {
     let (state, on_returns) = match found.payment_state {
         Some(PaymentState::Failed) => ("payment failed", Vec::new()),
-        _ => (staff_word(found.state.name()), on_returns),
+        _ => (state_word(found.state.name()), on_returns),
     };
     let remarks =
         [cause_of(found.reason).map(str::to_owned), found.is_drawn().then(|| "drawn".to_owned())];

@@ -7,7 +7,7 @@ use sluice_client::payments::for_buyer;
 use sluice_client::{ProductKey, Reference, ReservationKey, Return};
 use sluice_protocol::report::ReportStatus;
 
-use super::checkout::parse_item;
+use super::items::parse_item;
 use super::unknown_payments::{PaymentDecideArgs, PaymentDismissArgs, PaymentUnknownArgs};
 use crate::command::input::arguments::parse_reservation_key;
 use crate::command::input::buyer_keys::BuyerKeyArgs;
@@ -16,7 +16,7 @@ use crate::command::output::{CommandOutput, Exit};
 use crate::command::server_client::ServerArgs;
 
 const EXAMPLES: &str = "\
-Examples, with the reference that `sluice cart hold --one-purchase` has printed:
+Examples, with the reference that `sluice cart hold` has printed:
   sluice payment notice $reference
   sluice payment settle $reference pay-1
   sluice payment return $reference LACES=1 --id parcel-1

@@ -7,7 +7,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, Error, FrameKind, Product, ProductKey, ProductPut, ProductTerms, TermsChange,
+    Client, FrameKind, Product, ProductKey, ProductPut, ProductTerms, TermsChange,
 };
 use sluice_json::refusals::with_drop_terms;
 use sluice_json::views::{DrawListJson, ProductJson};
@@ -15,18 +15,18 @@ use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 
 use super::bindings::with_bindings;
 use super::change::{ProductStockArgs, RestockArgs, SetStockArgs};
-use super::checkout::ProductDrawArgs;
 use super::count::ProductCountArgs;
 use super::export::ProductExportArgs;
 use super::import::ProductImportArgs;
 use super::import::redis::RedisImportArgs;
 use super::list::ProductListArgs;
 use super::open_products::{switch, warn_if_open};
+use super::parts::ProductDrawArgs;
 use super::product_output::{
     as_stored, id_field, unknown_product, with_availability, with_selling, with_shortfall_note,
+    with_tiers,
 };
 use super::return_terms::ProductReturnsArgs;
-use super::tier::{TierSubcommand, with_tiers};
 use crate::command::input::arguments::{parse_product_key, parse_stock, parse_user_limit};
 use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
@@ -64,7 +64,8 @@ pub enum ProductCommand {
     Restock(RestockArgs),
     /// Remove free units from the stock, for example because they are damaged
     WriteOff(ProductStockArgs),
-    /// Restock or write off, so that the free, held and sold units add up to a number
+    /// Restock or write off, so that the free, held and sold units add up to a number.
+    /// For the unsold units, use `count`
     SetStock(SetStockArgs),
     /// Set the unsold units to what the warehouse has counted
     Count(ProductCountArgs),
@@ -86,11 +87,8 @@ pub enum ProductCommand {
     Retire(ProductEndArgs),
     /// Create a product that sells without a drop, or change its own terms
     Put(ProductPutArgs),
-    /// Let each unit also take units of other products, such as the parts of a bundle
+    /// Let each unit also take units of other products, as `contains` does in the file of a drop
     Draw(ProductDrawArgs),
-    /// Give a tier of users an earlier opening, its own limit, or units that are set aside
-    #[command(subcommand)]
-    Tier(TierSubcommand),
 }
 
 impl ProductCommand {
@@ -111,7 +109,6 @@ impl ProductCommand {
             Self::Import(args) => args.run(),
             Self::ImportRedis(args) => args.run(),
             Self::Export(args) => args.run(),
-            Self::Tier(command) => command.run(),
             Self::List(args) => args.run(),
             Self::Restock(args) => args.run(),
             Self::WriteOff(args) => args.write_off(),
@@ -205,7 +202,7 @@ pub struct ProductPutArgs {
     /// How long units are held for the payment, such as 10m [default: 15m]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     hold: Option<Duration>,
-    /// The longest time from a reserve to its deadline, which no extension can exceed. 0 = twice
+    /// The longest time from the start of a hold to its end, which no extension can exceed. 0 = twice
     /// the hold time [default: 0]
     #[arg(long, value_name = "TIME", value_parser = parse_hold_age)]
     max_hold_age: Option<Duration>,
@@ -217,7 +214,7 @@ pub struct ProductPutArgs {
     /// [default: never]
     #[arg(long, value_name = "WHEN", value_parser = parse_time)]
     closes: Option<TimeArg>,
-    /// Whether a new hold can be confirmed after it has expired [default: yes]
+    /// Whether a new hold can be paid after it has expired [default: yes]
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
     #[arg(hide_possible_values = true)]
     late_confirms: Option<bool>,
@@ -241,13 +238,7 @@ impl ProductPutArgs {
         let before = found.filter(|old| !is_replaced(old));
         let key = before.map_or_else(|| self.product.clone(), |product| product.key());
         let before = before.map(|product| product.terms);
-        let report = match client.put_product_with_report(self.request(change)).await {
-            Err(error @ Error::Unanswered) if self.late_confirms.is_some() => {
-                let advice = "A leader of an older release never answers --late-confirms";
-                return Err(CommandError::from(error).with_advice(advice));
-            }
-            result => result?.report(),
-        };
+        let report = client.put_product_with_report(self.request(change)).await?.report();
         let key = as_stored(client, &key).await;
         let report =
             if before.is_some() { with_drop_terms(client, &key, report).await } else { report };
@@ -298,7 +289,7 @@ impl ProductPutArgs {
             None => warn_if_open(client, std::slice::from_ref(&self.product)).await,
             Some(TimeArg::Never) => printer::warn(
                 "--opens never removes the opening time, so the product is open now, unless its \
-                 sale is not. To keep it shut, use `sluice product close`",
+                 drop is not. To keep it shut, use `sluice product close`",
             ),
             Some(_) => {}
         }

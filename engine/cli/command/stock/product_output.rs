@@ -1,7 +1,7 @@
 //! What the outputs of several commands say about a product.
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Client, Product, ProductAvailability, ProductKey, Utc};
+use sluice_client::{Client, Product, ProductAvailability, ProductKey, Tier, Utc};
 use sluice_drop::sells_outside_drops;
 use sluice_json::drops::AvailableJson;
 use sluice_protocol::limits::STOCK_MAX;
@@ -29,7 +29,7 @@ pub(super) fn unknown_product(product: &ProductKey) -> CommandOutput {
 }
 
 pub(super) fn with_shortfall_note(output: CommandOutput, shortfall: u64) -> CommandOutput {
-    let note = "More units are held than exist. The first confirms win, and a confirm beyond the \
+    let note = "More units are held than exist. The first payments win, and a payment beyond the \
         count cancels its hold. Units that return or are restocked pay the shortfall first.";
     output.note_if(shortfall > 0, note)
 }
@@ -85,4 +85,23 @@ pub(super) fn with_selling(
         }
         None => output,
     }
+}
+
+/// Adds the tiers of a product to its output. If there are none, only the JSON format says so.
+pub(super) fn with_tiers(output: CommandOutput, tiers: &[Tier]) -> CommandOutput {
+    if tiers.is_empty() {
+        return output.json_only(json!({ "tiers": [] }));
+    }
+    let row = |tier: &Tier| {
+        json!({
+            "tier": tier.number,
+            "early_ms": tier.terms.early_ms,
+            "per_user_limit": tier.terms.per_user_limit,
+            "set_aside": tier.terms.set_aside,
+            "set_aside_until_ms": tier.terms.set_aside_until_ms,
+            "taken": tier.taken,
+            "free": tier.free,
+        })
+    };
+    output.table("tiers", tiers.iter().map(row))
 }

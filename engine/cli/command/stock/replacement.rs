@@ -1,9 +1,8 @@
-//! `sluice move`, `exchange` and `transfer`: an order gets another owner or other items.
+//! `sluice exchange` and `transfer`: an order gets another owner or other items.
 //! `sluice staff-order` is the same request without an old order.
 
 use clap::Args;
 use serde_json::{Value as Json, json};
-use sluice_client::outcome::Outcome;
 use sluice_client::{
     Client, Error, NamedReservation, ProductKey, Replacement, ReservationKey, ReservationState,
     UserKey, Utc,
@@ -13,40 +12,12 @@ use sluice_json::views::replacement_report;
 use sluice_protocol::report::ReportStatus;
 use sluice_support::{BanReasons, ItemTrail, OrderObstacle, SupportWords, ToldTrail};
 
-use super::checkout::parse_item;
+use super::items::parse_item;
 use crate::command::input::arguments::{parse_reservation_key, parse_user_key};
 use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::trace::TraceArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, printable};
 use crate::command::server_client::ServerArgs;
-
-/// Give a hold to another user.
-#[derive(Debug, Args)]
-pub struct MoveArgs {
-    /// Id of the order
-    #[arg(value_parser = parse_reservation_key)]
-    id: ReservationKey,
-    /// The present owner, such as the session of a guest
-    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
-    user: UserKey,
-    /// The new owner
-    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
-    to_user: UserKey,
-    #[command(flatten)]
-    trace: TraceArgs,
-    #[command(flatten)]
-    remote: ServerArgs,
-}
-
-impl MoveArgs {
-    pub(crate) fn run(&self) -> Exit {
-        self.remote.run_repeatable(async |client| {
-            let client = self.trace.apply(&client);
-            let outcome = client.move_hold(&self.id, &self.user, &self.to_user).await?;
-            CommandOutput::of("move", json!({ "id": self.id.to_string() }), &outcome.report())
-        })
-    }
-}
 
 /// What an exchange and a transfer have in common.
 #[derive(Debug, Args)]
@@ -214,7 +185,7 @@ impl NewOrderCommand {
         let naming_id = |error: CommandError| error.naming_id(&request.key());
         let result = client.replace_order(request).await.map_err(|it| naming_id(it.into()))?;
         let report = replacement_report(client, &result).await;
-        let report = with_pause_message(client, None, report).await;
+        let report = with_pause_message(client, report).await;
         let (name, obstacle) = match self {
             Self::Exchange { .. } => ("exchange", OrderObstacle::read(client, &result).await),
             Self::StaffOrder => ("staff-order", OrderObstacle::read(client, &result).await),

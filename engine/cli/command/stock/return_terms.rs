@@ -31,7 +31,7 @@ pub struct ProductReturnsArgs {
     /// Number or name of the product, such as 42 or SNK-42
     #[arg(value_parser = parse_product_key)]
     product: ProductKey,
-    /// Remember each order for this time after its confirm, such as 45d. A new product has 90d
+    /// Remember each order for this time after its payment, such as 45d. A new product has 90d
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     period: Option<Duration>,
     /// Whether units can come back although their order is forgotten. A new product allows it

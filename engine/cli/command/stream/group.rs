@@ -136,11 +136,11 @@ pub struct GroupCreateArgs {
     /// Remove a member that sends nothing for this long [default: 10s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     session_timeout: Option<Duration>,
-    /// Cancel a held reservation if its event becomes a dead letter. The value is the reason for
+    /// Cancel a hold if its event becomes a dead letter. The value is the reason for
     /// the cancellation, such as 3, or `no` [default: no]
     #[arg(long, value_name = "REASON", value_parser = parse_reason_or_no)]
     dead_letter_cancel_reason: Option<DeadLetterCancelReason>,
-    /// Accept no new reservations while the group lags by this number or more. 0 disables the check
+    /// Accept no new holds while the group lags by this number or more. 0 disables the check
     /// [default: 0]
     #[arg(long, value_name = "EVENTS", value_parser = parse_limit)]
     max_lag: Option<u64>,
@@ -153,9 +153,6 @@ pub struct GroupCreateArgs {
     /// Change an existing group. Its position, and all settings that are not given, stay unchanged
     #[arg(long)]
     update: bool,
-    /// Whether an existing group gets exactly these settings. Only `first_release` sets it.
-    #[arg(skip)]
-    pub(crate) replaces: bool,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -193,9 +190,7 @@ impl GroupCreateArgs {
                 settings_fields(client, &change.settings(&before.settings)).await?,
             ));
         }
-        if let Some(group) = before.as_ref()
-            && !self.replaces
-        {
+        if let Some(group) = before.as_ref() {
             return Ok(exists(group));
         }
         let settings = change.settings(&GroupSettings::default());
@@ -207,11 +202,6 @@ impl GroupCreateArgs {
         let settings = GroupSettings { retry_delay_ms_max, ..settings };
         if self.pool {
             return pool::create(client, &self.name, self.from, &settings).await;
-        }
-        if self.replaces {
-            let outcome = client.put_group(&self.name, self.from, &settings).await?;
-            let word = if before.is_some() { "changed" } else { "created" };
-            return output(word, outcome);
         }
         let outcome = client.create_group(&self.name, self.from, &settings).await?;
         // Another client may have created a group of this name since the check above. Then
@@ -255,7 +245,7 @@ impl GroupCreateArgs {
     }
 }
 
-/// The cancellation reason for dead letters of held reservations. `None` disables the cancellation.
+/// The cancellation reason for dead letters of holds. `None` disables the cancellation.
 #[derive(Clone, Copy, Debug)]
 struct DeadLetterCancelReason(Option<u32>);
 

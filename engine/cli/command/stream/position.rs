@@ -8,11 +8,9 @@ use super::group::unknown_group;
 use crate::command::input::arguments::{parse_group, parse_reservation_key};
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 use crate::command::server_client::ServerArgs;
-use crate::command::stock::reservation::{
-    find_reservation, reservation_output, unknown_reservation,
-};
+use crate::command::stock::order::{find_reservation, reservation_output, unknown_reservation};
 
-/// Show how many events an order system must process until it reaches a reservation.
+/// Show how many events an order system must process until it reaches an order.
 #[derive(Debug, Args)]
 pub struct PositionArgs {
     /// Name of the consumer group
@@ -50,7 +48,7 @@ impl PositionArgs {
 
 /// Converts a queue position into output. `events_ahead` is 0 for the next event, and also for an
 /// event that was already acknowledged. In the second case, the group's cursor has reached
-/// `sequence`, the reservation's event.
+/// `sequence`, the order's event.
 fn position_output(request: Json, position: &QueuePosition, sequence: u64) -> CommandOutput {
     let word = match position.events_ahead {
         _ if position.cursor >= sequence => "acknowledged",
@@ -68,11 +66,11 @@ fn position_output(request: Json, position: &QueuePosition, sequence: u64) -> Co
     }
 }
 
-/// Show the state of a reservation and each change until it has ended. The exit code is 0 if it was
-/// confirmed, else 1.
+/// Show the state of an order and each change until it has ended. The exit code is 0 if it was
+/// sold, else 1.
 #[derive(Debug, Args)]
 pub struct WatchArgs {
-    /// Id of the reservation. If it does not exist yet, the command waits for it
+    /// Id of the order. If it does not exist yet, the command waits for it
     #[arg(value_parser = parse_reservation_key)]
     id: ReservationKey,
     #[command(flatten)]
@@ -99,7 +97,7 @@ impl WatchArgs {
                 };
                 let output = reservation_output(&named)?;
                 let text =
-                    if as_json { printer::row_line(output.into_json()) } else { output.text() };
+                    if as_json { printer::json_line(output.into_json()) } else { output.text() };
                 if !printer::try_print(&text)? {
                     break;
                 }

@@ -127,7 +127,7 @@ fn gap_line(from: u64, to: u64, as_json: bool) -> String {
 
 fn event_line(event: &Event, texts: &Texts, as_json: bool) -> String {
     if as_json {
-        printer::row_line(json!(EventJson::new(event, texts)))
+        printer::json_line(json!(EventJson::new(event, texts)))
     } else {
         event_text(event, texts)
     }

@@ -53,7 +53,7 @@ export function actionsOf(drop, refresh) {
   const { sale, state, is_drop, has_slots, opens_ms } = drop;
   const steer = (/** @type {Steering} */ steering) => steeringButton(drop, steering, refresh);
   const isWaiting = state === "scheduled" || state === "unscheduled";
-  const mayPostpone = opens_ms !== null && (state === "scheduled" || state === "paused");
+  const mayPostpone = is_drop && opens_ms !== null && (state === "scheduled" || state === "paused");
   const postponeAll = () =>
     postponeByForm(drop, refresh).catch((error) => tell("The drop cannot be postponed", error));
   return [
@@ -63,10 +63,10 @@ export function actionsOf(drop, refresh) {
     is_drop && isWaiting && !drop.trial && steer(trial()),
     // Without a start, no slot is the next one.
     isWaiting && !(has_slots && opens_ms === null) && steer(earlyStart(drop)),
-    mayPostpone && is_drop && steer(postponement(drop, opens_ms)),
-    mayPostpone && (has_slots || !is_drop) && button("Postpone", postponeAll),
-    buttonLink("Repeat", address("copy", { sale })),
-    !drop.is_called_off && buttonLink("Edit", address("edit", { sale }), "primary"),
+    mayPostpone && steer(postponement(drop, opens_ms)),
+    mayPostpone && has_slots && button("Postpone", postponeAll),
+    is_drop && buttonLink("Repeat", address("copy", { sale })),
+    is_drop && !drop.is_called_off && buttonLink("Edit", address("edit", { sale }), "primary"),
   ];
 }
 
@@ -128,7 +128,7 @@ export const hasBegun = ({ presale_ms, opens_ms, now_ms }) =>
 /** @param {Drop} drop */
 function begunWarning(drop) {
   const effect = `It takes no order until its new start. All places in a waiting room end, and there is a new draw. ${OWN_TERMS} A pause does not stop that.`;
-  return drop.is_drop && hasBegun(drop) && banner("warn", "The drop has begun", h("p", {}, effect));
+  return hasBegun(drop) && banner("warn", "The drop has begun", h("p", {}, effect));
 }
 
 /** @param {Drop} drop @returns {Steering} */
@@ -207,16 +207,14 @@ function postponement(drop, opensMs) {
   };
 }
 
-/** Postpones all slots of a drop, or a sale. @param {Drop} drop @param {Refresh} refresh */
+/** Postpones all slots of a drop. @param {Drop} drop @param {Refresh} refresh */
 async function postponeByForm(drop, refresh) {
-  const { sale, has_slots } = drop;
+  const { sale } = drop;
   const { form, revision } = await loadDrop(sale);
   const value = toInput(form.opens, form.time_zone);
   const start = h("input", { type: "datetime-local", required: true, value });
-  const movesEnd = !has_slots || isFuture(form.opens, form.time_zone);
-  const effect = has_slots
-    ? `The slots keep their hours, and those before this time are left out. The end ${movesEnd ? "moves by as much" : "stays"}.`
-    : "The end, and all other times of the drop, move by as much.";
+  const movesEnd = isFuture(form.opens, form.time_zone);
+  const effect = `The slots keep their hours, and those before this time are left out. The end ${movesEnd ? "moves by as much" : "stays"}.`;
   const content = field("New start", start, `In ${form.time_zone}. ${effect}`);
   const dialog = ask({
     title: `Postpone ${sale}`,

@@ -25,7 +25,8 @@ export function dropCheck(sale, session) {
   async function follow(drop) {
     const facts = JSON.stringify([drop.revision, drop.state, drop.binds]);
     if (facts === checked && performance.now() < dueMs) return;
-    const { problems } = drop.state === "ended" ? { problems: [] } : await call("check", { sale });
+    const isChecked = drop.is_drop && drop.state !== "ended";
+    const { problems } = isChecked ? await call("check", { sale }) : { problems: [] };
     checked = facts;
     dueMs = performance.now() + INTERVAL_MS;
     // Drawing would fold the hints again.
@@ -33,7 +34,7 @@ export function dropCheck(sale, session) {
     drawn = JSON.stringify([problems, drop.state]);
     const open = () => addKey(sale).then(() => (dueMs = 0));
     const keyButton = session.may_operate && h("p", {}, button("Add a ticket key", open));
-    fill(element, drop.state !== "ended" && verdict(problems, drop, keyButton));
+    fill(element, isChecked && verdict(problems, drop, keyButton));
     element.hidden = !element.hasChildNodes();
   }
 

@@ -37,7 +37,7 @@ export function downloads({ sale, is_drop }, round) {
     () => file().catch((error) => tell("Nothing was downloaded", error)),
     "plain",
   );
-  return buttons(asFile, winners);
+  return buttons(is_drop && asFile, winners);
 }
 
 /**

@@ -94,7 +94,7 @@ export async function dropPage(root, { session, query, left }) {
 /** @param {Results} results */
 function cards(results) {
   const { drop } = results;
-  const advice = "A save was interrupted, so they stay closed. Edit the drop, and save it again.";
+  const advice = "An earlier release has not finished a save, so they stay closed. End this sale, and create a drop with them.";
   const incomplete = `The terms of ${plural(results.unfinished, "product")} are incomplete`;
   return [
     results.unfinished > 0 && banner("warn", incomplete, h("p", {}, advice)),
@@ -138,7 +138,7 @@ function head({ drop, round, sold_in_trials }, refresh) {
     trialBanner(drop, sold_in_trials, refresh),
     !drop.is_drop &&
       note(
-        "This is a sale of the older kind. Its figures are those of its products, with what they have sold elsewhere.",
+        "This is a stored sale of an earlier release, which cannot be edited. Its figures are those of its products, with what they have sold elsewhere.",
       ),
   ];
 }

@@ -5,7 +5,7 @@ import { address, h, heading } from "./view.js";
 
 /** @typedef {Pick<import("./replies.js").RoundRow, "slot_ms" | "is_trial">} RoundKey */
 
-/** A sale and a round have only the first three. */
+/** A stored sale and a round have only the first three. */
 const TABS = [
   ["drop", "Results"],
   ["orders", "Orders"],

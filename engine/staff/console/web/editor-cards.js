@@ -1,7 +1,7 @@
 // The cards of the editor with the schedule, the limits and the waiting room.
 
 import { setZone } from "./api.js";
-import { NAME_MAX, fromInput, fromMinutes, isDrop, nameOf, toInput, toMinutes } from "./form.js";
+import { NAME_MAX, fromInput, fromMinutes, toInput, toMinutes } from "./form.js";
 import { zoneChoices } from "./format.js";
 import { banner, card, choice, field, h, select, textInput } from "./view.js";
 
@@ -13,7 +13,7 @@ import { banner, card, choice, field, h, select, textInput } from "./view.js";
 
 export const USER_RATE = "5/s";
 const ROOM_RATE = "6000/min";
-/** What a new room of a drop gets. The room of an older sale has no such keys. */
+/** What a new room of a drop gets. */
 const NEW_ROOM = { turn: "10m", lots_per_address: "3" };
 const DEFAULT_HOLD = "15m";
 const NUMBER = { inputmode: "numeric", placeholder: "No limit" };
@@ -61,7 +61,7 @@ export function scheduleCard(form, isNew) {
     { value: form.drop, required: true, maxlength: NAME_MAX, placeholder: "summer-sneakers" },
     (text) => (form.drop = (text ?? "").toLowerCase().replaceAll(/\s+/g, "-")),
   );
-  name.addEventListener("change", () => (name.value = nameOf(form)));
+  name.addEventListener("change", () => (name.value = form.drop));
   /** @param {"opens" | "closes"} key */
   function time(key) {
     // Without a value, the node keeps the time that the drop has.
@@ -105,11 +105,11 @@ export function slotsCard(form, isNew, schedule) {
     h(
       "div",
       { class: "fields" },
-      isDrop(form) && field("Title for customers", title, "The waiting page shows it."),
+      field("Title for customers", title, "The waiting page shows it."),
       isNew && field("Time zone", zones, "The console then shows all times in this zone."),
-      isDrop(form) && keepField(form),
+      keepField(form),
     ),
-    isDrop(form) && slotFields(form),
+    slotFields(form),
   );
 }
 
@@ -163,11 +163,8 @@ function keyLimitFields(form, kind, label, hint) {
   );
   return [
     field(label, input, terms.renews === usual ? hint : `This limit renews each ${terms.renews}.`),
-    isDrop(form) &&
-      !terms.renews &&
-      choice(`Count each ${kind} over all slots`, flagBox(terms, "all_slots")),
-    isDrop(form) &&
-      terms.renews === "day" &&
+    !terms.renews && choice(`Count each ${kind} over all slots`, flagBox(terms, "all_slots")),
+    terms.renews === "day" &&
       field(kind === "user" ? "A day begins at" : `A day of each ${kind} begins at`, hour),
   ];
 }
@@ -210,8 +207,7 @@ export function limitsCard(form, products) {
   slows.addEventListener("change", () => (form.user_rate = slows.checked ? firstRate : undefined));
   return card(
     "For each customer",
-    isDrop(form) &&
-      field("Most units in all slots", number("limit_in_all_slots"), "No new slot renews this limit."),
+    field("Most units in all slots", number("limit_in_all_slots"), "No new slot renews this limit."),
     keyLimitFields(form, "user", "Most units a day", "Days follow the clocks of the drop's zone."),
     keyLimitFields(form, "card", "Most units for each card", "Your shop must send the card."),
     keyLimitFields(form, "address", "Most units for each address", "Your shop must send it."),
@@ -220,13 +216,12 @@ export function limitsCard(form, products) {
       hold,
       "After this time, the units of an unpaid cart go to somebody else.",
     ),
-    isDrop(form) && paymentFields(form),
-    isDrop(form) &&
-      field(
-        "Most unpaid carts",
-        number("unpaid_holds"),
-        "How often a customer can hold units without paying.",
-      ),
+    paymentFields(form),
+    field(
+      "Most unpaid carts",
+      number("unpaid_holds"),
+      "How often a customer can hold units without paying.",
+    ),
     choice(
       "Slow scripts down",
       slows,
@@ -268,7 +263,7 @@ function doorFields(room) {
 
 /** @param {Form} form */
 export function roomCard(form) {
-  const room = form.waiting_room ?? { rate: ROOM_RATE, ...(isDrop(form) && NEW_ROOM) };
+  const room = form.waiting_room ?? { rate: ROOM_RATE, ...NEW_ROOM };
   const firstNeed = form.waiting_room ? "false" : form.needs_ticket;
   const attributes = { value: room.rate?.replace("/min", ""), inputmode: "numeric" };
   const rate = bound(
@@ -280,7 +275,7 @@ export function roomCard(form) {
     "div",
     { class: "stack", hidden: !form.waiting_room },
     field("Customers admitted each minute", rate, "Choose what your checkout can handle."),
-    isDrop(form) && doorFields(room),
+    doorFields(room),
     banner(
       "info",
       "The shop must send its customers through it",

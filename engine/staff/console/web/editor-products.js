@@ -1,6 +1,5 @@
 // The table of products in the editor. It shows one page at a time, because a drop can have 16,000.
 
-import { isDrop, nameOf } from "./form.js";
 import { count, plural } from "./format.js";
 import { uploadButton } from "./upload.js";
 import {
@@ -32,7 +31,6 @@ export class ProductEditor {
   onChange = () => {};
 
   #form;
-  #isDrop;
   /** @type {string[]} */
   #capacities = [];
   #products;
@@ -57,7 +55,6 @@ export class ProductEditor {
    */
   constructor(form, stock, session, touch) {
     const products = form.products ?? {};
-    this.#isDrop = isDrop(form);
     this.#products = new Map(Object.entries(products));
     this.#form = form;
     this.#stock = stock;
@@ -80,7 +77,7 @@ export class ProductEditor {
     const upload = uploadButton(
       session,
       () => this.#products.size,
-      { reads_titles: this.#isDrop },
+      { reads_titles: true },
       (file, terms) => this.#take(file, terms),
     );
     this.element = card(
@@ -95,10 +92,9 @@ export class ProductEditor {
         field("Units", this.#units),
         add,
       ),
-      this.#isDrop &&
-        note(
-          "The units are the stock of a new product, or “unlimited”. If Sluice has the product already, they are its quota.",
-        ),
+      note(
+        "The units are the stock of a new product, or “unlimited”. If Sluice has the product already, they are its quota.",
+      ),
     );
     this.#draw();
   }
@@ -160,7 +156,7 @@ export class ProductEditor {
   /** @param {string} sku */
   #earlierDrop(sku) {
     const drop = this.#stock.shelves.get(sku)?.next_drop;
-    return this.#isDrop && drop !== nameOf(this.#form) && drop;
+    return drop !== this.#form.drop && drop;
   }
 
   /** Takes the typed units from those of these products that exist. @param {string[]} skus */
@@ -171,9 +167,8 @@ export class ProductEditor {
       const product = this.#products.get(sku);
       if (!product?.stock || product.stock === "unlimited") continue;
       if (this.#stock.entries.get(sku)?.count === undefined) {
-        if (this.#isDrop) product.quota = product.stock;
-        const effect = this.#isDrop ? `${product.stock} is its quota` : "enter a delivery or a count";
-        toast(`Sluice has ${sku} already, so ${effect}. Its stock stays.`);
+        product.quota = product.stock;
+        toast(`Sluice has ${sku} already, so ${product.stock} is its quota. Its stock stays.`);
       }
       delete product.stock;
     }
@@ -279,11 +274,11 @@ export class ProductEditor {
       stackedTable(
         [
           ["SKU"],
-          [this.#isDrop ? "Title" : "", "whole"],
+          ["Title", "whole"],
           ["Unsold units"],
           [hasShelves ? "Delivery" : ""],
           [hasShelves ? "Count" : ""],
-          [this.#isDrop ? "Quota" : ""],
+          ["Quota"],
           ["Most for each customer"],
           ...this.#capacities.map((capacity) => /** @type {[string]} */ ([`In ${capacity}`])),
           ["", "number"],
@@ -370,11 +365,8 @@ export class ProductEditor {
     const terms = [
       Object.keys(product.contains ?? {}).some((it) => !this.#capacities.includes(it)) && "bundle",
       product.tiers && "tiers",
-      this.#isDrop && this.#stock.shelves.get(sku)?.sells_outside_drops && "sells outside drops",
-      product.opens === "never"
-        ? "closed"
-        : (product.opens ?? product.closes ?? product.opens_after ?? product.closes_after) !==
-            undefined && "own times",
+      this.#stock.shelves.get(sku)?.sells_outside_drops && "sells outside drops",
+      (product.opens_after ?? product.closes_after) !== undefined && "own times",
     ];
     return [
       h(
@@ -383,10 +375,10 @@ export class ProductEditor {
         name(sku),
         terms.map((term) => term && badge("quiet", term)),
       ),
-      this.#isDrop && input("title", "Title", ""),
+      input("title", "Title", ""),
       this.#unsold(sku) ?? input("stock", "Units", ""),
       ...(this.#stock.isLimited(sku) ? this.#stockInputs(sku, product, quota) : [null, null]),
-      this.#isDrop && quota,
+      quota,
       input("limit", "Limit", "No limit"),
       ...this.#capacities.map((capacity) => capacityBox(sku, product, capacity)),
       h(

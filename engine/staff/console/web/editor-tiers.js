@@ -1,7 +1,7 @@
 // The tiers in the editor: what classes of customers get, at all products or at one.
 
 import { forAll } from "./editor-cards.js";
-import { fromMinutes, isDrop, toMinutes } from "./form.js";
+import { fromMinutes, toMinutes } from "./form.js";
 import { button, card, field, fill, h, note, textInput } from "./view.js";
 
 /**
@@ -10,7 +10,7 @@ import { button, card, field, fill, h, note, textInput } from "./view.js";
  * @typedef {{key: keyof Tier, label: string, empty: string, isTime?: boolean}} TierTerm
  */
 
-/** @type {TierTerm[]} A sale lacks the last one. */
+/** @type {TierTerm[]} */
 const TERMS = [
   { key: "early", label: "Minutes of presale", empty: "None", isTime: true },
   { key: "limit", label: "Most for each customer", empty: "As for all" },
@@ -21,7 +21,6 @@ const TERMS = [
 /** @param {Form} form @param {ProductEditor} products @param {() => void} touch */
 export function tierEditor(form, products, touch) {
   const numbers = new Set(products.all().flatMap((product) => Object.keys(product.tiers ?? {})));
-  const terms = isDrop(form) ? TERMS : TERMS.slice(0, -1);
   const rows = h("div", { class: "stack" });
   const sku = textInput({ placeholder: "All products", maxlength: 128, oninput: draw });
   const scopeField = field("Only for the SKU", sku);
@@ -36,7 +35,7 @@ export function tierEditor(form, products, touch) {
       draw();
     };
     const title = [h("h3", {}, `Tier ${tier}`), button(`Remove tier ${tier}`, remove, "plain")];
-    const fields = terms.map((term) => termField(scope, tier, term));
+    const fields = TERMS.map((term) => termField(scope, tier, term));
     return [h("div", { class: "line spread" }, title), h("div", { class: "fields narrow" }, fields)];
   }
 

@@ -9,8 +9,8 @@ import { listCard } from "./editor-list.js";
 import { ProductEditor } from "./editor-products.js";
 import { StockEditor } from "./editor-stock.js";
 import { tierEditor } from "./editor-tiers.js";
-import { isDrop, loadDrop, moveStart, nameOf, repeatLater } from "./form.js";
-import { plural, sentence } from "./format.js";
+import { loadDrop, repeatLater } from "./form.js";
+import { sentence } from "./format.js";
 import { review } from "./plan.js";
 import { address, banner, buttonLink, fill, h, heading, note } from "./view.js";
 
@@ -36,15 +36,12 @@ export function newPage(root, visit) {
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function editPage(root, visit) {
   const sale = visit.query.get("sale") ?? "";
-  const { form, revision, unfinished, has_ended } = await loadDrop(sale);
-  const advice = `It has left ${plural(unfinished, "product")} closed, whose terms may be incomplete. If the drop comes from a file, apply this file again. Otherwise check them below, and let them open.`;
-  const notice = unfinished > 0 && banner("warn", "A save was interrupted", h("p", {}, advice));
+  const { form, revision, has_ended } = await loadDrop(sale);
   await edit(root, visit, {
     title: `Edit ${sale}`,
     back: [sale, address("drop", { sale })],
     form,
     loaded: revision,
-    notice,
     hasEnded: has_ended,
   });
 }
@@ -52,7 +49,7 @@ export async function editPage(root, visit) {
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function copyPage(root, visit) {
   const sale = visit.query.get("sale") ?? "";
-  const { form } = await loadDrop(sale, true);
+  const { form } = await loadDrop(sale);
   repeatLater(form);
   const effect = `It has quotas, limits and results of its own, and ${sale} stays as it is. Check its times. Both share the stock, so enter a delivery if units have arrived.`;
   const notice = banner("info", "The same drop in a later week", h("p", {}, effect));
@@ -87,7 +84,7 @@ async function edit(root, visit, draft) {
     h(
       "div",
       { class: "stack" },
-      isDrop(form) && slotsCard(form, !isEdit, schedule),
+      slotsCard(form, !isEdit, schedule),
       h(
         "div",
         { class: "columns" },
@@ -95,9 +92,10 @@ async function edit(root, visit, draft) {
         h(
           "div",
           { class: "stack" },
-          isDrop(form) && [quotaCard(form, products, !isEdit), capacities.element],
+          quotaCard(form, products, !isEdit),
+          capacities.element,
           roomCard(form),
-          isDrop(form) && listCard(form),
+          listCard(form),
         ),
       ),
       tierEditor(form, products, touch),
@@ -134,8 +132,8 @@ async function edit(root, visit, draft) {
     submit.disabled = false;
     if (result !== "saved" && result !== "reload") return;
     isChanged = false;
-    if (result === "saved") location.hash = address("drop", { sale: nameOf(form) });
-    else if (!isEdit) location.hash = address("edit", { sale: nameOf(form) });
+    if (result === "saved") location.hash = address("drop", { sale: form.drop });
+    else if (!isEdit) location.hash = address("edit", { sale: form.drop });
     else await editPage(root, visit).catch((error) => tell("The drop cannot be loaded", error));
   });
   fill(root, page);
@@ -155,16 +153,11 @@ async function reviewDraft(draft, products, restocked, firstStart) {
 }
 
 /**
- * The times that the editor does not show follow the start.
  * @param {Draft} draft @param {ProductEditor} products @param {string | undefined} firstStart
  */
 function wholeForm({ form, hasEnded }, products, firstStart) {
   /** @type {Form} */
   const whole = structuredClone({ ...form, products: products.toForm() });
-  if (form.opens !== undefined) {
-    whole.opens = firstStart;
-    moveStart(whole, form.opens, { movesEnd: false });
-  }
   // A drop that has ended before its start has no end in its form. A new start revives it.
   if (hasEnded && form.opens !== firstStart) whole.closes ??= "never";
   return whole;

@@ -1,5 +1,4 @@
 // The form of a drop: its file as JSON, with a text for each value. The node checks it.
-// A sale, which older files make, has the key `sale` in the place of `drop`.
 
 import { call } from "./api.js";
 
@@ -18,13 +17,7 @@ const WEEK_MS = 7 * UNIT_MS.d;
 export const NAME_MAX = 32;
 
 /** @param {string} sale */
-export const loadDrop = (sale, is_copy = false) => call("drop-form", { sale, is_copy });
-
-/** @param {Form} form */
-export const isDrop = (form) => form.drop !== undefined;
-
-/** @param {Form} form */
-export const nameOf = (form) => form.drop ?? form.sale ?? "";
+export const loadDrop = (sale) => call("drop-form", { sale });
 
 /**
  * The value for a field of the type `datetime-local`.
@@ -35,26 +28,14 @@ export const toInput = (time, zone) => onClock(time, zone).slice(0, "2027-01-15T
 /** @param {string} value */
 export const fromInput = (value) => value.replace("T", " ");
 
-/** The times of a sale that the editor hides, each as its table and key. @param {Form} form */
-function hiddenTimes(form) {
-  /** @type {[object | undefined, string][]} */
-  const places = [[form.waiting_room, "early_until"]];
-  for (const product of Object.values(form.products ?? {})) {
-    places.push([product, "opens"], [product, "closes"]);
-    for (const tier of Object.values(product.tiers ?? {})) places.push([tier, "set_aside_until"]);
-  }
-  const tables = /** @type {[Record<string, string> | undefined, string][]} */ (places);
-  return tables.flatMap(([table, key]) => (table && isTime(table[key]) ? [{ table, key }] : []));
-}
-
 /**
  * Gives a drop the next name, and the same times in the first later week that is still to come.
  * @param {Form} form
  */
 export function repeatLater(form) {
-  const [, stem, number] = /^(.*?)(\d{1,9})$/.exec(nameOf(form)) ?? [];
+  const [, stem, number] = /^(.*?)(\d{1,9})$/.exec(form.drop) ?? [];
   const ending = number ? String(Number(number) + 1).padStart(number.length, "0") : "-2";
-  form.drop = (stem ?? nameOf(form)).slice(0, NAME_MAX - ending.length) + ending;
+  form.drop = (stem ?? form.drop).slice(0, NAME_MAX - ending.length) + ending;
   const times = [form.opens, form.closes, new Date().toISOString()];
   const [opensMs, closesMs, nowMs] = times.map((time) => clockMs(time, form.time_zone));
   if (Number.isNaN(opensMs)) {
@@ -67,8 +48,7 @@ export function repeatLater(form) {
 }
 
 /**
- * Sets the start, and moves the hidden times of a sale by as much on the clock. What has passed
- * stays: a product that was withdrawn must not open again.
+ * Sets the start. The end can move by as much on the clock.
  * @param {Form} form
  * @param {string} opens
  * @param {{movesEnd: boolean}} how
@@ -77,18 +57,8 @@ export function moveStart(form, opens, { movesEnd }) {
   const zone = form.time_zone;
   const byMs = clockMs(opens, zone) - clockMs(form.opens, zone);
   form.opens = opens;
-  if (Number.isNaN(byMs) || byMs === 0) return;
-  const moved = (/** @type {string} */ time) => fromClock(clockMs(time, zone) + byMs);
-  if (movesEnd && form.closes && isTime(form.closes)) form.closes = moved(form.closes);
-  for (const { table, key } of hiddenTimes(form)) {
-    if (!isFuture(table[key], zone)) continue;
-    table[key] = moved(table[key]);
-    if (key === "early_until" && table.beacon?.startsWith("drand-")) {
-      // The node chooses the round that fits the new time.
-      delete table.beacon_round;
-      delete table.beacon_time;
-    }
-  }
+  if (movesEnd && byMs && isTime(form.closes))
+    form.closes = fromClock(clockMs(form.closes, zone) + byMs);
 }
 
 /** @param {string | undefined} time @param {string} zone */

@@ -2,7 +2,6 @@
 
 import { CallError, call } from "./api.js";
 import { ask } from "./dialog.js";
-import { nameOf } from "./form.js";
 import { count, plural, some } from "./format.js";
 import { problemList } from "./problems.js";
 import { lossBanner } from "./stock-words.js";
@@ -34,12 +33,8 @@ export async function review(edited, warning) {
 
   async function save() {
     try {
-      const { matches } = await call("save", { ...edited, planned: plan.planned });
-      toast(
-        matches
-          ? "The drop is saved."
-          : "Saved, but somebody else has changed the drop at the same time. Check it.",
-      );
+      await call("save", { ...edited, planned: plan.planned });
+      toast("The drop is saved.");
     } catch (error) {
       // It may be saved, so the drop may exist by now.
       if (error instanceof CallError && [0, 503].includes(error.status)) {
@@ -72,7 +67,7 @@ export async function review(edited, warning) {
     dialog.submit.hidden = plan.obstacles.length > 0 || plan.changes.length === 0;
   }
 
-  const title = `Review ${nameOf(edited.form)}`;
+  const title = `Review ${edited.form.drop}`;
   const dialog = ask({
     title,
     content: null,
@@ -114,12 +109,6 @@ function planContent(plan, zone) {
       ),
     plan.closes_now &&
       banner("warn", "The end is in the past", h("p", {}, "The drop ends as soon as you save.")),
-    plan.pauses_buyers &&
-      banner(
-        "warn",
-        "The drop is on sale",
-        h("p", {}, "For a moment, customers cannot order the products that change."),
-      ),
     plan.warnings.length > 0 && banner("warn", "Check this first", blocks(plan.warnings)),
     errors.length > 0 &&
       banner("warn", "You can save, but correct this before the start", problemList(errors)),

@@ -185,7 +185,7 @@ async function switchOutside(shelf, sells) {
     : "Nobody can buy it on its own terms any more. Customers can still pay for their carts.";
   const remarks = [
     deal && `The terms of the drop ${deal.drop} stay as they are. To stop it, pause the drop.`,
-    sale && !is_in_drop && `This also applies to its orders in the older sale ${sale}.`,
+    sale && !is_in_drop && `This also applies to its orders in the stored sale ${sale}.`,
   ];
   const content = [effect, ...remarks].map((text) => text && h("p", {}, text));
   const act = () => call("outside-drops", { number, sells });

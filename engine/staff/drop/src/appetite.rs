@@ -138,8 +138,14 @@ impl DropAppetite {
             let next = other.ends_ms.partition_point(|other_ms| other_ms <= start_ms);
             other.starts_ms.get(next).is_some_and(|other_ms| other_ms < end_ms)
         });
-        let parts = other.parts.intersection(&self.offered);
+        let parts = other.parts.intersection(&self.offered).filter(|it| !other.counts_seats(it));
         parts.filter(|_| overlaps && !self.has_usual_orders).collect()
+    }
+
+    /// Whether this is a room that counts visitors in that product. Nobody buys its bundle.
+    fn counts_seats(&self, part: &ProductKey) -> bool {
+        let room = part.text().and_then(sluice_protocol::door::room_of_seats);
+        room.is_some_and(|room| self.offered.contains(&format!("{room}.turns").into()))
     }
 
     pub(crate) fn has_later_slots(&self) -> bool {

@@ -1,13 +1,12 @@
-//! What a drop or a sale asks of the cluster and of the programs around it.
+//! What a drop asks of the cluster and of the programs around it.
 
 use std::collections::HashMap;
 
-use sluice_client::{Client, ProductId, ProductKey, Sale};
+use sluice_client::{Client, ProductId, ProductKey, SaleName};
 use sluice_protocol::drops::NO_QUOTA;
 
 use crate::catalogue::{CatalogueProduct, DropCatalogue};
 use crate::error::DropError;
-use crate::sale::SaleCatalogue;
 
 /// The most rounds that are counted: one each minute for a week.
 const ROUNDS_MAX: usize = 7 * 24 * 60;
@@ -25,72 +24,44 @@ pub struct DropDemand {
     pub has_room: bool,
 }
 
-/// A product on offer.
-struct OfferedProduct<'a> {
-    id: Option<ProductId>,
-    key: &'a ProductKey,
-    parts: &'a [(ProductKey, u32)],
-}
-
 impl DropDemand {
-    /// Reads a drop, or any other sale. The ledger frees a record after `retention_ms`.
+    /// `None` if no drop has this name. The ledger frees a record after `retention_ms`.
     ///
     /// # Errors
     /// As [`DropCatalogue::read`].
-    pub async fn read(client: &Client, sale: &Sale, retention_ms: u64) -> Result<Self, DropError> {
-        Ok(match DropCatalogue::read(client, sale.name).await? {
-            Some(drop) => Self::of_drop(&drop, retention_ms),
-            None => Self::of_sale(&SaleCatalogue::read(client, sale).await?),
-        })
+    pub async fn read(
+        client: &Client,
+        name: SaleName,
+        retention_ms: u64,
+    ) -> Result<Option<Self>, DropError> {
+        Ok(DropCatalogue::read(client, name).await?.map(|drop| Self::of(&drop, retention_ms)))
     }
 
-    fn of_drop(drop: &DropCatalogue, retention_ms: u64) -> Self {
-        let products = drop.offers().map(|(product, _)| product).filter(|it| !it.is_capacity);
-        let offered = products.map(|it| OfferedProduct {
-            id: it.stored.map(|stored| stored.id),
-            key: &it.key,
-            parts: &it.contains,
-        });
+    fn of(drop: &DropCatalogue, retention_ms: u64) -> Self {
         let rounds = most_rounds_within(drop, retention_ms);
         let units_left = |product: &CatalogueProduct| match &product.offer {
             Some(offer) => offer.quota.saturating_mul(rounds).min(product.unsold()),
             None => product.unsold(),
         };
         let left = |key: &ProductKey| drop.find(key).map_or(NO_QUOTA, units_left);
-        let demand = Self::new(offered, left, drop.terms.key_limits.len());
-        let shared = Some(drop.terms.added.shared_quota).filter(|quota| *quota > 0);
-        let units = demand.units.into_iter().chain(shared.map(|quota| quota * rounds)).min();
-        Self { has_room: drop.terms.room.is_some(), units, ..demand }
-    }
-
-    fn of_sale(sale: &SaleCatalogue) -> Self {
-        let offered =
-            sale.members().map(|it| OfferedProduct { id: it.id, key: &it.key, parts: &it.draws });
-        let left = |key: &ProductKey| sale.find(key).map_or(NO_QUOTA, |it| it.unsold());
-        Self { has_room: sale.line.is_some(), ..Self::new(offered, left, sale.key_limits.len()) }
-    }
-
-    /// Products that share their scarcest part count its units only once.
-    fn new<'a>(
-        offered: impl Iterator<Item = OfferedProduct<'a>>,
-        left: impl Fn(&ProductKey) -> u64,
-        key_limits: usize,
-    ) -> Self {
         let mut products = Vec::new();
+        // Products that share their scarcest part count its units only once.
         let mut scarcest = HashMap::new();
         let mut parts_max = 0;
-        for OfferedProduct { id, key, parts } in offered {
-            products.extend(id.map(|id| (id, key.clone())));
-            parts_max = parts_max.max(parts.len());
-            let sources = parts.iter().map(|(part, _)| part).chain([key]);
+        for (product, _) in drop.offers().filter(|(it, _)| !it.is_capacity) {
+            products.extend(product.stored.map(|stored| (stored.id, product.key.clone())));
+            parts_max = parts_max.max(product.contains.len());
+            let sources = product.contains.iter().map(|(part, _)| part).chain([&product.key]);
             scarcest.extend(sources.map(|it| (it, left(it))).min_by_key(|(_, units)| *units));
         }
-        let units = scarcest.into_values().fold(0, u64::saturating_add);
+        let own = scarcest.into_values().fold(0, u64::saturating_add);
+        let own = (own < NO_QUOTA).then_some(own);
+        let shared = Some(drop.terms.added.shared_quota).filter(|quota| *quota > 0);
         Self {
             products,
-            units: (units < NO_QUOTA).then_some(units),
-            item_records: (2 + parts_max + key_limits) as u64,
-            has_room: false,
+            units: own.into_iter().chain(shared.map(|quota| quota * rounds)).min(),
+            item_records: (2 + parts_max + drop.terms.key_limits.len()) as u64,
+            has_room: drop.terms.room.is_some(),
         }
     }
 }

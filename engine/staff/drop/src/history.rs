@@ -50,7 +50,7 @@ pub(crate) fn summarise(changes: &[PlanRemark]) -> String {
 
 fn subject_words(subjects: &[&PlanSubject]) -> String {
     let name = |subject: &&PlanSubject| match subject {
-        PlanSubject::Drop | PlanSubject::Sale | PlanSubject::StockFile => String::new(),
+        PlanSubject::Drop | PlanSubject::StockFile => String::new(),
         PlanSubject::WaitingRoom => "The waiting room".to_owned(),
         PlanSubject::WaitingList => "The waiting list".to_owned(),
         PlanSubject::Product(key) => key.to_string(),

@@ -16,8 +16,7 @@
 //! - `plan`: merges the file, the memo and the catalogue into one change, and makes it
 //! - `steer`: moves a start, and ends a trial; `rehearsal`: prepares a file for an empty node
 //! - `room`: resets a waiting room, or brings it back
-//! - `sale`: the same for the older form of the file; `shop_file`: reads either form
-//! - `demand`: what a drop of either form asks of the cluster
+//! - `demand`: what a drop asks of the cluster
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
@@ -45,8 +44,6 @@ mod remarks;
 mod renewal;
 mod room;
 mod rules;
-mod sale;
-mod shop_file;
 mod skips;
 mod slots;
 mod steer;
@@ -60,8 +57,8 @@ pub use demand::DropDemand;
 pub use entries::describe_shut_entries;
 pub use error::DropError;
 pub use file::{
-    JsonFileError, ROUND_GAP_MS, SENT_SHEET_BYTES_MAX, drop_schema, read_as_json, read_drop_text,
-    read_sent_drop, sent_sheet_options, write_drop_file,
+    JsonFileError, ROUND_GAP_MS, SENT_SHEET_BYTES_MAX, drop_schema, read_as_json, read_drop_file,
+    read_drop_text, read_sent_drop, sent_sheet_options, write_drop_file,
 };
 pub use history::describe_edit;
 pub use loss::StockLoss;
@@ -73,11 +70,6 @@ pub use refusal::explain_refusal;
 pub use remarks::{PlanOptions, PlanRemark, PlanSubject, RemarkBlock};
 pub use renewal::{read_renewal, read_renewal_at, renewal_hour};
 pub use room::{reset_room, restore_room};
-pub use sale::{
-    ConvertedFile, SaleCatalogue, SalePlan, WantedSale, convert_file, convert_sale_text,
-    read_sale_text, sale_schema, write_sale_file,
-};
-pub use shop_file::{ShopFile, read_shop_file};
 pub use slots::slot_texts;
 pub use steer::{NewStart, end_trial, move_start};
 pub use values::ShopZone;

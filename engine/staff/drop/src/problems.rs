@@ -1,9 +1,9 @@
-//! What `sluice sale check` finds in a drop or a sale.
+//! What `sluice drop check` finds.
 //!
 //! An *error* means that buyers cannot get what was prepared for them, or can get it without the
-//! rules of the sale. A *hint* names something that is allowed, but often a mistake.
+//! rules of the drop. A *hint* names something that is allowed, but often a mistake.
 
-use sluice_client::{LinePhase, ProductKey};
+use sluice_client::ProductKey;
 
 pub(crate) const PAUSED_RULE: ReadinessRule<bool> = ReadinessRule {
     severity: ProblemSeverity::Error,
@@ -12,7 +12,7 @@ pub(crate) const PAUSED_RULE: ReadinessRule<bool> = ReadinessRule {
     applies: |is_paused| *is_paused,
 };
 
-/// Whether a problem makes the sale not ready.
+/// Whether a problem makes the drop not ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ProblemSeverity {
     /// It does.
@@ -21,7 +21,7 @@ pub enum ProblemSeverity {
     Hint,
 }
 
-/// One condition that a sale or a product should not meet.
+/// One condition that a drop or a product should not meet.
 pub(crate) struct ReadinessRule<T: 'static> {
     pub(crate) severity: ProblemSeverity,
     /// The name of the problem for scripts.
@@ -38,10 +38,10 @@ impl<T> ReadinessRule<T> {
     }
 }
 
-/// A rule that applies, with the products to which it applies. A rule for the whole sale has none.
+/// A rule that applies, with the products to which it applies. A rule for the whole drop has none.
 #[derive(Debug)]
 pub struct SaleProblem {
-    /// Whether it makes the sale not ready.
+    /// Whether it makes the drop not ready.
     pub severity: ProblemSeverity,
     /// Its name for scripts.
     pub code: &'static str,
@@ -60,13 +60,11 @@ impl SaleProblem {
     }
 }
 
-/// What is missing in a sale.
+/// What is missing in a drop.
 #[derive(Debug)]
 pub struct SaleReadiness {
     /// The errors come first.
     pub problems: Vec<SaleProblem>,
-    /// `None` if the sale has no line.
-    pub line_phase: Option<LinePhase>,
     /// Whether the account may list the consumer groups. Otherwise their rules are not applied.
     pub knows_groups: bool,
 }

@@ -18,7 +18,7 @@ pub async fn explain_refusal(client: &Client, refusal: DropRefusal, zone: &ShopZ
                 return format!("{text} This begins at {time}.");
             };
             format!(
-                "At {time}, {} is also in {other}. A product can be in one drop or sale at a time, \
+                "At {time}, {} is also in {other}. A product can be in one drop at a time, \
                  so one of them must close before the other begins. Set `closes` in its file, or \
                  use `sluice drop end`. A drop with slots can also `skip` a date.",
                 product.key()
@@ -28,7 +28,7 @@ pub async fn explain_refusal(client: &Client, refusal: DropRefusal, zone: &ShopZ
         DropFault::TrialTooLate => format!("{text} That is at {time}."),
         DropFault::Outdated | DropFault::StockChanged => format!("{text} Make the plan again."),
         DropFault::NotADrop => {
-            "A sale with buyers has this name. Give the drop another one.".into()
+            "A stored sale with buyers has this name. Give the drop another one.".into()
         }
         DropFault::Ended => "All times of the drop have passed.".to_owned(),
         _ => text.to_owned(),

@@ -9,14 +9,12 @@ pub(crate) const NOT_IN_FILE: &str = "is not in the file, and stays. --prune rem
 /// The changes that a plan makes only on request.
 #[derive(Clone, Debug, Default)]
 pub struct PlanOptions {
-    /// Removes the products, the tiers, the waiting room and the waiting list that the file lacks.
+    /// Removes the products, the waiting room and the waiting list that the file lacks.
     pub prunes: bool,
     /// The existing products that get the stock of the file in any case. An empty set means all.
     pub changes_stock: Option<HashSet<ProductKey>>,
-    /// Opens a sale or a product again that has closed.
+    /// Opens a drop again that has ended.
     pub reopens: bool,
-    /// Takes products out of another sale that has closed.
-    pub moves_products: bool,
     /// Lets the file of a drop undo the settings that staff have changed, but not the stock.
     pub overwrites: bool,
     /// The text is a person's edit of the whole drop, and not its file. So it wins, and is not
@@ -37,8 +35,6 @@ impl PlanOptions {
 pub enum PlanSubject {
     /// The drop itself.
     Drop,
-    /// The sale itself.
-    Sale,
     /// Its waiting room.
     WaitingRoom,
     /// Its list of waiting carts.
@@ -56,7 +52,6 @@ impl PlanSubject {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Drop => "drop",
-            Self::Sale => "sale",
             Self::WaitingRoom => "waiting_room",
             Self::WaitingList => "waiting_list",
             Self::StockFile => "stock_file",

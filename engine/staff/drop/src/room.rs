@@ -18,7 +18,8 @@ pub async fn reset_room(client: &Client, name: &str) -> Result<(), DropError> {
     let calls = client.drop_calls(name)?;
     let Some((revision, terms)) = read_terms(calls).await? else {
         return Err(DropError::Refused(format!(
-            "{name} is a sale. Use `sluice room remove`, and then `sluice room put`."
+            "{name} is a stored sale of an earlier release. Use `sluice room remove`, and then \
+             `sluice door on`."
         )));
     };
     if client.line(name).await?.is_none() {

@@ -12,8 +12,6 @@ pub(crate) struct StockRemarks {
     pub(crate) warnings: Vec<PlanRemark>,
     /// The question for a column that was read as a count, although nothing says that it is one.
     pub(crate) assumption: Option<PlanRemark>,
-    /// Whether its header says that the counts lack the sold units.
-    pub(crate) says_free_units: bool,
     pub(crate) titles: HashMap<ProductKey, String>,
     /// SKUs as a sheet shows them, each with the number that earlier releases have read.
     pub(crate) formatted: Vec<[ProductKey; 2]>,

@@ -5,7 +5,7 @@ use std::ops::Range;
 use serde::Serialize;
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Cart, CartOutcome, ClaimOutcome, Error, Place, ReservationKey, Ticket, UserKey, WholeOrder,
+    Cart, CartOutcome, ClaimOutcome, Error, Place, Reference, Ticket, UserKey, WholeOrder,
 };
 use sluice_protocol::drops::NEVER;
 use sluice_protocol::report::{Report, ReportStatus};
@@ -39,7 +39,7 @@ pub enum Disappointment {
     Limit,
     /// The product did not open in time.
     NotOpen,
-    /// The sale or the product had closed.
+    /// The drop or the product had closed.
     Closed,
     /// The waiting room or a rate limit did not let the customer order in time.
     NoTurn,
@@ -56,7 +56,7 @@ pub(crate) enum CustomerStep {
     Claim,
     Order,
     Enter { product: usize },
-    Pay { order: ReservationKey, version: u16, product: usize, units: u32 },
+    Pay { reference: Reference, product: usize, units: u32 },
 }
 
 /// How far a customer has come in the list of waiting carts. Each tries it once.
@@ -140,8 +140,10 @@ impl Customer {
             CustomerStep::Claim => self.claim(shop, now_ms).await?,
             CustomerStep::Order => self.order(shop, now_ms).await?,
             CustomerStep::Enter { product } => self.enter(shop, product, now_ms).await?,
-            CustomerStep::Pay { order, version, product, units } => {
-                match shop.client.confirm_version(order, version).await?.report().is_success {
+            CustomerStep::Pay { reference, product, units } => {
+                let payment = format!("pay-{reference}");
+                let decision = shop.client.settle_payment(reference, &payment, &[], false).await?;
+                match decision.report().status == ReportStatus::Sold {
                     true => self.purchases.push((product, units, now_ms)),
                     false => self.disappointment = Disappointment::PaidTooLate,
                 }
@@ -171,7 +173,8 @@ impl Customer {
         self.wait = WaitStage::Offered;
         self.first_cart_ms = Some(now_ms);
         let read_ms = now_ms + self.random.u64(..=offer.deadline_ms.saturating_sub(now_ms) / 2);
-        let payment = CustomerStep::Pay { order: offer.id, version: offer.version, product, units };
+        let reference = offer.reference().expect("an offer has a reference");
+        let payment = CustomerStep::Pay { reference, product, units };
         self.fill_cart(payment, units, read_ms)
     }
 
@@ -276,8 +279,8 @@ impl Customer {
         };
         let hold = shop.client.hold_cart(&self.cart(shop, product, units, now_ms)).await?;
         if hold.is_reserved() {
-            let order = hold.order.expect("a cart that is held has an order");
-            let payment = CustomerStep::Pay { order, version: hold.version, product, units };
+            let reference = hold.reference.expect("a hold has a reference");
+            let payment = CustomerStep::Pay { reference, product, units };
             return Ok(self.fill_cart(payment, units, now_ms));
         }
         let report = hold.report();
@@ -289,10 +292,11 @@ impl Customer {
 
     fn cart(&self, shop: &RehearsalShop, product: usize, units: u32, now_ms: u64) -> Cart {
         let user = self.name();
-        let cart = Cart::new(self.cart_name(), &user).with_keys(shop.keys_of(&user));
+        let cart =
+            Cart::new(self.cart_name(), &user).one_purchase(true).with_keys(shop.keys_of(&user));
         let product = shop.shelf[product].product.key();
         let cart = match shop.must_ask {
-            true => cart.one_purchase(true).deal_item(product, units),
+            true => cart.deal_item(product, units),
             false => cart.item(product, units),
         };
         match self.turn.or_else(|| shop.own_ticket(&user, self.tier, now_ms)) {

@@ -30,9 +30,7 @@ pub use findings::RehearsalFinding;
 pub use node::MemoryNode;
 pub use report::{GroupResult, ProductResult, RehearsalReport, RoundResult};
 use sluice_client::{Client, NOT_SCHEDULED, ProductTerms};
-use sluice_drop::{
-    DropError, DropPlan, PlanOptions, PlanRemark, SalePlan, SaleReadiness, ShopFile,
-};
+use sluice_drop::{DropError, DropPlan, PlanOptions, PlanRemark, SaleReadiness, WantedDrop};
 use sluice_protocol::drops::SLOT_SERIES_MAX;
 pub use worker::{RehearsalDigest, RehearsalJob, RehearsalState, start_worker, work_if_asked};
 
@@ -49,7 +47,7 @@ const ROUNDS_MIN: usize = 3;
 pub enum RehearsalResult {
     /// An empty cluster refuses the file, because of these obstacles.
     Refused(Vec<PlanRemark>),
-    /// The crowd has gone. The readiness is that of the sale before its start.
+    /// The crowd has gone. The readiness is that of the drop before its start.
     Finished(Box<RehearsalReport>, SaleReadiness),
 }
 
@@ -59,26 +57,20 @@ pub enum RehearsalResult {
 /// # Errors
 /// The node has refused a step that the plan allows.
 pub async fn rehearse(
-    mut file: ShopFile,
+    mut file: WantedDrop,
     settings: &CrowdSettings,
     default_ms: u64,
     mut progress: impl FnMut(u64, usize),
 ) -> Result<RehearsalResult, DropError> {
-    let mut assumed = HashSet::new();
-    let (first_ms, name, zone) = match &mut file {
-        ShopFile::Drop(drop) => {
-            assumed.extend(drop.products_without_stock());
-            (drop.prepare_rehearsal(default_ms), drop.name, drop.zone.clone())
-        }
-        ShopFile::Sale(sale) => (sale.prepare_rehearsal(default_ms), sale.sale, sale.zone.clone()),
-    };
+    let assumed = HashSet::from_iter(file.products_without_stock());
+    let first_ms = file.prepare_rehearsal(default_ms);
     let node = MemoryNode::start(first_ms.saturating_sub(GATHERING_MS));
     let client = node.client()?;
     let readiness = match apply(&client, &file).await? {
         Ok(readiness) => readiness,
         Err(obstacles) => return Ok(RehearsalResult::Refused(obstacles)),
     };
-    let shop = RehearsalShop::open(node, client, name).await?;
+    let shop = RehearsalShop::open(node, client, file.name).await?;
     let count = count_rounds(&shop, settings);
     let mut arrivals = CrowdArrivals::new(&shop, settings, count);
     let mut crowd = Crowd::default();
@@ -95,42 +87,27 @@ pub async fn rehearse(
         rounds.push(round);
     }
     crowd.finish(&shop).await?;
-    let report = RehearsalReport::new(&shop, &rounds, &crowd.customers, &assumed, &zone);
+    let report = RehearsalReport::new(&shop, &rounds, &crowd.customers, &assumed, &file.zone);
     Ok(RehearsalResult::Finished(Box::new(report), readiness))
 }
 
 /// The inner error has the obstacles of the plan.
 async fn apply(
     client: &Client,
-    file: &ShopFile,
+    file: &WantedDrop,
 ) -> Result<Result<SaleReadiness, Vec<PlanRemark>>, DropError> {
-    match file {
-        ShopFile::Drop(drop) => {
-            // Bundles can contain products that the shop has, and that the file does not list.
-            let terms = ProductTerms {
-                unlimited: true,
-                opens_ms: NOT_SCHEDULED,
-                ..ProductTerms::default()
-            };
-            for part in drop.products_without_stock() {
-                let _ = client.put_product(part, 0, terms).await?;
-            }
-            let plan = DropPlan::read(client, drop, &PlanOptions::default()).await?;
-            if !plan.obstacles.is_empty() {
-                return Ok(Err(plan.obstacles));
-            }
-            plan.apply(client, |_| {}).await?;
-            Ok(Ok(plan.readiness()))
-        }
-        ShopFile::Sale(sale) => {
-            let plan = SalePlan::read(client, sale, &PlanOptions::default()).await?;
-            if !plan.obstacles.is_empty() {
-                return Ok(Err(plan.obstacles));
-            }
-            plan.apply(client, |_| {}).await?;
-            Ok(Ok(plan.readiness()))
-        }
+    // Bundles can contain products that the shop has, and that the file does not list.
+    let terms =
+        ProductTerms { unlimited: true, opens_ms: NOT_SCHEDULED, ..ProductTerms::default() };
+    for part in file.products_without_stock() {
+        let _ = client.put_product(part, 0, terms).await?;
     }
+    let plan = DropPlan::read(client, file, &PlanOptions::default()).await?;
+    if !plan.obstacles.is_empty() {
+        return Ok(Err(plan.obstacles));
+    }
+    plan.apply(client, |_| {}).await?;
+    Ok(Ok(plan.readiness()))
 }
 
 fn count_rounds(shop: &RehearsalShop, settings: &CrowdSettings) -> usize {

@@ -1,4 +1,4 @@
-//! What one round offers, as the node's ledger has it before the start. A sale has one round.
+//! What one round offers, as the node's ledger has it before the start.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -50,7 +50,7 @@ pub(crate) struct ShopPage {
 }
 
 impl RehearsalShop {
-    /// Without a line, the shop issues the tickets itself, so the sale gets a key.
+    /// Without a waiting room, the shop issues the tickets itself, so the drop gets a key.
     pub(crate) async fn open(
         node: MemoryNode,
         client: Client,

@@ -9,7 +9,7 @@ use std::{env, thread};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_drop::{PlanSubject, SaleReadiness, ShopFile, read_drop_text};
+use sluice_drop::{PlanSubject, SaleReadiness, read_drop_text};
 
 use crate::{
     CrowdSettings, GroupResult, ProductResult, RehearsalReport, RehearsalResult, RoundResult,
@@ -98,7 +98,7 @@ fn work() -> Result<RehearsalState, Box<dyn std::error::Error>> {
         let _ = io::stdin().read_line(&mut line);
         process::exit(1)
     });
-    let file = ShopFile::Drop(read_drop_text(&job.file)?);
+    let file = read_drop_text(&job.file)?;
     let progress = |minutes, finished| tell(&RehearsalState::Running { minutes, finished });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
     match runtime.block_on(rehearse(file, &job.crowd, job.default_ms, progress))? {

@@ -103,10 +103,6 @@ impl SideColumns {
         side
     }
 
-    pub(crate) fn subtracts(&self) -> bool {
-        self.roles.values().any(|role| *role == ColumnRole::Withheld)
-    }
-
     /// An error says why the row is unclear.
     pub(crate) fn read(
         &mut self,

@@ -125,8 +125,6 @@ pub struct StockFile {
     pub warnings: Vec<String>,
     /// The header of the column with the titles, if they were read.
     pub title_column: Option<String>,
-    /// Whether the file itself says that its counts lack the sold units, as `Available` does.
-    pub says_free_units: bool,
     /// The headers of the columns that have no effect.
     pub unread_columns: Vec<String>,
     /// The locations that count.

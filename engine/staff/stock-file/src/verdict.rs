@@ -199,7 +199,6 @@ fn accept(records: StockRecords, mut totals: StockTotals, options: &StockOptions
         is_meaning_assumed,
         warnings,
         title_column,
-        says_free_units: !is_table || layout.side.is_net || layout.side.subtracts(),
         unread_columns,
         locations: counted.map(|it| it.name).filter(|name| !name.is_empty()).collect(),
         products: totals.products,

@@ -122,7 +122,7 @@ pub(crate) fn find_term_flags(header: &str, name: &str) -> Option<&'static str> 
     {
         Some("--opens and --closes")
     } else {
-        is_among(name, "sale salename").then_some("--sale")
+        None
     }
 }
 

@@ -130,9 +130,6 @@ pub struct BanAddArgs {
     /// Reason code that your shop defines, such as 3
     #[arg(long, value_name = "REASON", default_value = "0", value_parser = parse_reason)]
     reason: u32,
-    /// Has no effect, because each ban cancels the holds of its user
-    #[arg(long, hide = true)]
-    cancel: bool,
     #[command(flatten)]
     users: BanUsersArgs,
 }
@@ -259,7 +256,7 @@ fn ban_output(ban: &Ban, user: &UserKey) -> CommandOutput {
 
 fn ban_line(ban: &Ban, as_json: bool) -> String {
     if as_json {
-        return printer::row_line(ban_output(ban, &ban.user_key()).into_json());
+        return printer::json_line(ban_output(ban, &ban.user_key()).into_json());
     }
     let BanTerms { until_ms, reason, .. } = ban.terms;
     let until = if until_ms == 0 { "never".to_owned() } else { Utc(until_ms).to_string() };

@@ -61,7 +61,7 @@ struct Leftover {
 
 impl HandBackArgs {
     pub(super) fn run(&self) -> Exit {
-        self.drop.run_on_drop("sluice product write-off", async |client, status, at| {
+        self.drop.run_on_drop(async |client, status, at| {
             let fields = json!({ "drop": self.drop.name });
             if !has_ended(&status, at.time_ms) {
                 let hint = "End the drop first, with `sluice drop end`.";

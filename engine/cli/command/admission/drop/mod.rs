@@ -1,12 +1,25 @@
 //! `sluice drop …`: shows and steers a drop. `sluice apply` creates and changes it.
 //!
-//! - `state`: its state; `results`: what it has sold
-//! - `steering`: pauses, another start, ending and calling off; `hand_back`: the last step
+//! - `apply`, `plan_text`, `export`, `rehearse`: its file; `readiness`: what is missing in it
+//! - `list`: all drops; `state`: its state; `results`, `payments`: what it has sold
+//! - `steering`: pauses, another start, ending and calling off
+//! - `hand_back`, `remove`: the last steps
 //! - `trial`: a round for testers; `waiting`: the carts that wait
+//! - `keys`, `key_file`: the keys that sign tickets; `secret`: the secret of buyer keys
 
+pub(crate) mod apply;
+mod export;
 mod hand_back;
+mod key_file;
+mod keys;
+mod list;
 mod payments;
+mod plan_text;
+pub(crate) mod readiness;
+pub(crate) mod rehearse;
+mod remove;
 mod results;
+mod secret;
 pub(crate) mod state;
 mod steering;
 mod trial;
@@ -18,11 +31,10 @@ use sluice_client::{Client, LedgerPosition};
 use sluice_protocol::drops::DropStatus;
 use sluice_protocol::report::ReportStatus;
 
-use super::sale::convert::ConvertArgs;
-use super::sale::export::SaleExportArgs;
-use super::sale::keys::{KeySubcommand, TicketArgs};
-use super::sale::{CHECK_EXIT_CODES, SaleListArgs, SaleRemoveArgs, check};
+use self::keys::{KeySubcommand, TicketArgs};
+use self::readiness::{CHECK_EXIT_CODES, check};
 use crate::command::input::arguments::parse_sale;
+use crate::command::older;
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 use crate::command::server_client::ServerArgs;
 
@@ -30,11 +42,11 @@ use crate::command::server_client::ServerArgs;
 #[derive(Debug, Subcommand)]
 pub enum DropSubcommand {
     /// List the drops, ordered by name
-    List(SaleListArgs),
+    List(list::DropListArgs),
     /// Check that a drop is ready for buyers, and list what is missing
     #[command(after_help = CHECK_EXIT_CODES)]
     Check(DropNameArgs),
-    /// Show the state of a drop, with its current and its next round
+    /// Show the state of a drop, with its current and its next round, and its keys
     Show(DropNameArgs),
     /// Show what a drop has sold
     Results(results::DropResultsArgs),
@@ -59,7 +71,9 @@ pub enum DropSubcommand {
     /// End a drop for good, and cancel its unpaid carts
     CallOff(steering::ConfirmedDropArgs),
     /// Remove a drop that does not run, and has no held or sold units
-    Remove(SaleRemoveArgs),
+    Remove(remove::DropRemoveArgs),
+    /// Accept only the buyer keys of another secret from now on, in all drops
+    ChangeSecret(secret::ChangeSecretArgs),
     /// Add and remove the keys with which your shop signs tickets
     #[command(subcommand)]
     Key(KeySubcommand),
@@ -69,9 +83,7 @@ pub enum DropSubcommand {
     )]
     Ticket(TicketArgs),
     /// Print a drop as a file for `sluice apply`, without its secrets
-    Export(SaleExportArgs),
-    /// Print a file with the key `sale` as the file of a drop
-    Convert(ConvertArgs),
+    Export(export::DropExportArgs),
     /// Print the JSON schema of a drop's file, with which editors complete it
     Schema,
 }
@@ -79,8 +91,8 @@ pub enum DropSubcommand {
 impl DropSubcommand {
     pub(crate) fn run(&self) -> Exit {
         match self {
-            Self::List(args) => args.run("drops"),
-            Self::Check(args) => args.remote.run(async |client| check(&client, &args.name).await),
+            Self::List(args) => args.run(),
+            Self::Check(args) => args.remote.run(async |client| check(&client, args).await),
             Self::Show(args) => args.remote.run(async |client| state::show(&client, args).await),
             Self::Results(args) => args.run(),
             Self::Payments(args) => args.run(),
@@ -94,10 +106,10 @@ impl DropSubcommand {
             Self::HandBack(args) => args.run(),
             Self::CallOff(args) => args.call_off(),
             Self::Remove(args) => args.run(),
+            Self::ChangeSecret(args) => args.run(),
             Self::Key(command) => command.run(),
             Self::Ticket(args) => args.run(),
             Self::Export(args) => args.run(),
-            Self::Convert(args) => args.run(),
             Self::Schema => printer::print(&sluice_drop::drop_schema(), Exit::Done),
         }
     }
@@ -115,10 +127,9 @@ pub struct DropNameArgs {
 }
 
 impl DropNameArgs {
-    /// Runs a command that only a drop has. `for_sale` says what does the same for a sale.
+    /// Runs a command that only a drop has.
     fn run_on_drop(
         &self,
-        for_sale: &str,
         command: impl AsyncFnOnce(
             &Client,
             DropStatus,
@@ -127,16 +138,14 @@ impl DropNameArgs {
     ) -> Exit {
         self.remote.run(async |client| match client.drop_calls(&self.name)?.status().await? {
             Some((status, at)) if status.terms.is_some() => command(&client, status, at).await,
-            Some(_) => {
-                let hint = format!("This is a sale, and not a drop. Use `{for_sale}`.");
-                Ok(CommandOutput::refusal("not_a_drop", json!({ "drop": self.name, "hint": hint })))
-            }
+            Some(_) => Ok(older::sales::not_a_drop(&self.name)),
             None => Ok(self.unknown()),
         })
     }
 
     fn unknown(&self) -> CommandOutput {
         CommandOutput::missing(ReportStatus::UnknownSale, json!({ "drop": self.name }))
+            .json_only(json!({ "sale": self.name }))
             .note("`sluice drop list` lists all drops.")
     }
 }

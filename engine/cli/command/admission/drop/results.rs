@@ -28,7 +28,7 @@ pub struct DropResultsArgs {
 
 impl DropResultsArgs {
     pub(super) fn run(&self) -> Exit {
-        self.drop.run_on_drop("sluice sale product list", async |client, status, at| {
+        self.drop.run_on_drop(async |client, status, at| {
             let slot_ms = self.slot.map(|slot| slot.resolve_ms(at.time_ms));
             let mut fields = json!({ "drop": self.drop.name });
             if let Some(slot_ms) = slot_ms {

@@ -1,27 +1,31 @@
 //! `sluice drop show`, and the state of a drop in the output of other commands.
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use sluice_client::{Client, DropPhase, DropState, Error, Sale};
 use sluice_drop::DropCatalogue;
 use sluice_json::drops::DropStateJson;
+use sluice_json::views::KeyJson;
 use sluice_protocol::drops::{AddedTerms, DropStatus};
 
 use super::DropNameArgs;
+use super::readiness::{problem_json, problem_sentences};
 use super::waiting::count_carts;
-use crate::command::admission::sale::readiness::{problem_json, problem_sentences};
 use crate::command::output::{CommandError, CommandOutput};
 
-/// Whether a sale is a drop, and its state. `None` on a server of a release without drops.
-pub(crate) async fn state_of_sale(
+/// Whether it is a drop and no stored sale, and its state. `None` if it has been removed since.
+pub(super) async fn state_of_sale(
     client: &Client,
     sale: &Sale,
 ) -> Result<Option<(bool, DropState)>, Error> {
-    let found = match client.drop_calls(sale.name.as_str())?.status().await {
-        Err(Error::NeedsUpgrade) => None,
-        found => found?,
-    };
+    let found = client.drop_calls(sale.name.as_str())?.status().await?;
     let schedule = sale.settings.schedule();
     Ok(found.map(|(status, at)| (status.terms.is_some(), DropState::new(&status, schedule, at))))
+}
+
+/// The fields that `sluice drop list` and `check` begin with.
+pub(super) fn state_fields(is_drop: bool, state: &DropState) -> Json {
+    let kind = if is_drop { "drop" } else { "sale" };
+    json!({ "sale": state.name.as_str(), "kind": kind, "state": state.phase.name() })
 }
 
 pub(crate) async fn is_drop(client: &Client, sale: &Sale) -> Result<bool, Error> {
@@ -29,7 +33,7 @@ pub(crate) async fn is_drop(client: &Client, sale: &Sale) -> Result<bool, Error>
 }
 
 /// Adds the message of a pause, and says how to end it.
-pub(crate) fn with_pause(output: CommandOutput, state: &DropState) -> CommandOutput {
+fn with_pause(output: CommandOutput, state: &DropState) -> CommandOutput {
     let note =
         format!("It is paused, and takes no order until `sluice drop resume {}`.", state.name);
     let output = output.note_if(state.phase == DropPhase::Paused, note);
@@ -45,6 +49,7 @@ pub(super) async fn show(
 ) -> Result<CommandOutput, CommandError> {
     let Some(state) = client.drop_state(&args.name).await? else { return Ok(args.unknown()) };
     let output = with_state(CommandOutput::success("drop", json!({})), &state);
+    let output = with_keys(client, &args.name, output).await?;
     let status = client.drop_calls(&args.name)?.status().await?;
     let Some((status @ DropStatus { terms: Some(terms), .. }, _)) = &status else {
         return Ok(output.field("kind", "sale"));
@@ -61,6 +66,19 @@ pub(super) async fn show(
         output = output.field("waiting_carts", carts);
     }
     Ok(with_effects(client, &state, output).await)
+}
+
+/// A shop compares the fingerprint with that of its own secret.
+async fn with_keys(
+    client: &Client,
+    name: &str,
+    output: CommandOutput,
+) -> Result<CommandOutput, Error> {
+    let keys = client.sale(name).await?.map(|drop| drop.keys).unwrap_or_default();
+    if keys.is_empty() {
+        return Ok(output.json_only(json!({ "keys": [] })));
+    }
+    Ok(output.table("keys", keys.iter().map(|key| json!(KeyJson::from(key)))))
 }
 
 fn with_sharing(output: CommandOutput, added: &AddedTerms) -> CommandOutput {

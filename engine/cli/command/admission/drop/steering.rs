@@ -63,7 +63,7 @@ pub struct PostponeArgs {
 impl PostponeArgs {
     pub(super) fn run(&self) -> Exit {
         let ConfirmedDropArgs { question, drop } = &self.confirmed;
-        drop.run_on_drop("sluice sale put --opens", async |client, status, at| {
+        drop.run_on_drop(async |client, status, at| {
             let now_ms = now_ms();
             let terms = status.terms.as_ref().expect("it is a drop");
             let until = self.until.as_deref().map(|text| read_start(text, &terms.zone));
@@ -124,7 +124,7 @@ pub struct ConfirmedDropArgs {
 impl ConfirmedDropArgs {
     pub(super) fn start(&self) -> Exit {
         let name = &self.drop.name;
-        self.drop.run_on_drop("sluice sale open", async |client, status, at| {
+        self.drop.run_on_drop(async |client, status, at| {
             if let Some(round) = status.round.as_ref().filter(|it| it.closes_ms > at.time_ms) {
                 let planned = match Opening::from_field(round.opens_ms).time_ms() {
                     Some(time_ms) if time_ms <= at.time_ms => {
@@ -146,20 +146,23 @@ impl ConfirmedDropArgs {
     }
 
     pub(super) fn end(&self) -> Exit {
-        let name = &self.drop.name;
-        self.drop.run_on_drop("sluice sale close", async |client, status, _| {
-            let loss = describe_loss(client, &status).await?;
+        let DropNameArgs { name, remote } = &self.drop;
+        remote.run(async |client| {
+            let Some((status, _)) = client.drop_calls(name)?.status().await? else {
+                return Ok(self.drop.unknown());
+            };
+            let loss = describe_loss(&client, &status).await?;
             self.question.ask(&format!(
                 "{name} will end now, with all its slots.{loss} `sluice drop pause` only \
                  interrupts it."
             ))?;
-            steering_output(client, "sale close", name, client.close_sale(name).await?).await
+            steering_output(&client, "drop end", name, client.close_sale(name).await?).await
         })
     }
 
     pub(super) fn call_off(&self) -> Exit {
         let name = &self.drop.name;
-        self.drop.run_on_drop("sluice sale close", async |client, status, _| {
+        self.drop.run_on_drop(async |client, status, _| {
             if self.question.must_ask() && status.called_off_ms.is_none() {
                 let rounds = client.drop_calls(name)?.rounds().await?;
                 let held = count_of(rounds.iter().map(|it| it.results.ordered.held).sum(), "unit");

@@ -54,7 +54,7 @@ pub struct TrialArgs {
 
 impl TrialArgs {
     pub(super) fn run(&self) -> Exit {
-        self.confirmed.drop.run_on_drop("sluice rehearse", async |client, status, _| {
+        self.confirmed.drop.run_on_drop(async |client, status, _| {
             if self.end {
                 self.end(client, &status).await
             } else {

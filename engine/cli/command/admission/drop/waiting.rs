@@ -26,7 +26,7 @@ pub struct DropWaitingArgs {
 
 impl DropWaitingArgs {
     pub(super) fn run(&self) -> Exit {
-        self.drop.run_on_drop("sluice room show", async |client, status, at| {
+        self.drop.run_on_drop(async |client, status, at| {
             let lists = read_lists(client, Some(&status)).await?;
             let terms = status.terms.as_ref().and_then(|terms| terms.list());
             let Some((list, terms)) = lists.first().zip(terms) else {

@@ -39,7 +39,7 @@ const EVENTS_NOTE: &str = "The folder also has the events since this backup. The
     above gives them to the restored cluster.";
 
 const LEFT_OUT_NOTE: &str = "The sales without secrets admit nobody who needs a ticket, until you \
-    run `sluice sale key add` or `sluice line put` again.";
+    run `sluice drop key add` or `sluice door on`.";
 
 const DROPS_NOTE: &str = "The drops without secrets admit nobody, until you apply their files \
     again after the catch-up. Their buyers must then join again.";

@@ -36,7 +36,7 @@ pub(super) struct DropStatusArgs {
     /// With --drop, leave out these checks
     #[arg(long, value_name = "CHECK,…", requires = "drop", value_delimiter = ',')]
     skip: Vec<DropCheck>,
-    /// With --drop, expect this many reserved items, paid or not [default: two for each unit]
+    /// With --drop, expect this many held items, paid or not [default: two for each unit]
     #[arg(long, value_name = "N", requires = "drop", value_parser = parse_holds)]
     holds: Option<u64>,
     /// With --drop, use these client ports [default: SLUICE_SERVER, or those that the nodes name]
@@ -90,9 +90,11 @@ impl DropStatusArgs {
             return Ok(None);
         };
         let readiness = SaleReadiness::read(client, &sale).await?;
-        let demand = DropDemand::read(client, &sale, setup.retention_ms()).await?;
-        let failed = |error| vec![DropFinding::failed(&error)];
         report.add(DropCheck::Drop, drop_findings(&readiness));
+        let Some(demand) = DropDemand::read(client, sale.name, setup.retention_ms()).await? else {
+            return Ok(Some(sale));
+        };
+        let failed = |error| vec![DropFinding::failed(&error)];
         report.add(DropCheck::Ledger, ledger::check(setup, &demand, self.holds));
         let findings = sink::check(client, sale.name, &demand, services).await;
         report.add(DropCheck::Sink, findings.unwrap_or_else(failed));

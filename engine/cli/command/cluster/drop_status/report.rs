@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use serde_json::{Value as Json, json};
 use sluice_drop::{ProblemSeverity, SaleProblem};
 
-use crate::command::admission::sale::readiness::problem_sentences;
+use crate::command::admission::drop::readiness::problem_sentences;
 use crate::command::output::layout::{wrap, wrap_after};
 use crate::command::output::{CommandError, Exit, printable, printer};
 

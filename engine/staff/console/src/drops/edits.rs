@@ -30,7 +30,7 @@ struct EditRow {
 pub(crate) async fn list(desk: &StaffDesk<'_>, name: DropName) -> ConsoleResult<EditList> {
     let shown = ShownDrop::read(desk.client, name.read(desk.client).await?, None).await?;
     let Some(terms) = shown.status.as_ref().and_then(|status| status.terms.as_ref()) else {
-        return Err(ConsoleError::not_found("A sale of the older kind has no history."));
+        return Err(ConsoleError::not_found("A stored sale has no history."));
     };
     let history = shown.calls(desk.client).history().await?;
     let row = |edit: DropEdit| EditRow {

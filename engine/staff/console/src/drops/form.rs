@@ -9,9 +9,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use sluice_client::ProductKey;
-use sluice_drop::{
-    DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema, read_as_json, sale_schema,
-};
+use sluice_drop::{DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema, read_as_json};
 
 use crate::desk::parsed;
 use crate::error::{ConsoleError, ConsoleResult};
@@ -26,9 +24,6 @@ pub(super) struct DropForm(Json);
 pub(crate) struct LoadedDrop {
     pub(super) form: DropForm,
     pub(super) revision: String,
-    pub(super) unfinished: usize,
-    /// A release had this field. The pages use the call `shelves`.
-    pub(super) ordered: Vec<(String, u64)>,
     pub(super) has_ended: bool,
 }
 
@@ -73,12 +68,8 @@ impl EditedDrop {
         let loaded = self.loaded.as_deref().filter(|it| !it.is_empty()).unwrap_or("0");
         let text = "has changed since you opened it, so your delivery may be in the stock already. \
             Load it again, and check the unsold units";
-        (loaded != revision && self.deliveries.iter().any(|it| it.id.is_none() || self.is_sale()))
+        (loaded != revision && self.deliveries.iter().any(|it| it.id.is_none()))
             .then(|| PlanRemark { subject: PlanSubject::Drop, text: text.to_owned() })
-    }
-
-    pub(super) fn is_sale(&self) -> bool {
-        self.form.contains_key("sale")
     }
 
     /// The editor shows the whole drop. So what the form lacks or reopens, a person has chosen.
@@ -88,25 +79,21 @@ impl EditedDrop {
             prunes: true,
             changes_stock: Some(restocked).filter(|keys| !keys.is_empty()),
             reopens: true,
-            moves_products: self.is_sale(),
             is_by_staff: true,
             ..PlanOptions::default()
         }
     }
 }
 
-/// It has the keys of both kinds of files.
 impl JsonSchema for DropForm {
     fn schema_name() -> Cow<'static, str> {
         "DropForm".into()
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let mut form = json!({ "required": ["time_zone"] });
-        for file in [drop_schema(), sale_schema()] {
-            let file: Json = file.parse().expect("a schema is JSON");
-            add_schema(&mut form, &file, &file);
-        }
+        let mut form = json!({ "required": ["drop", "time_zone"] });
+        let file: Json = drop_schema().parse().expect("a schema is JSON");
+        add_schema(&mut form, &file, &file);
         let keys = form["properties"].as_object_mut().expect("a file has keys");
         keys.retain(|key, _| {
             ![OPERATORS_TABLE, "stock_file", "each_product"].contains(&key.as_str())

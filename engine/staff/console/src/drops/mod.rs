@@ -1,11 +1,11 @@
-//! The calls of merchandisers. The pages show a sale, which older files make, like a drop.
+//! The calls of merchandisers. The pages show a stored sale like a drop, but cannot edit it.
 //!
 //! - `figures`: the units of a drop or a round; `overview`: the list of the drops
 //! - `bounds`: what limits the units of a round; `sell_out`: whether it has sold them all
 //! - `check`: what a drop still lacks
 //! - `steering`: pauses, postpones, tries and ends one
 //! - `form`: a drop as the editor has it; `review`: a plan as its page shows it
-//! - `saving`: loads, plans and saves a drop; `sale_saving`: the same for a sale
+//! - `saving`: loads, plans and saves a drop
 //! - `upload`: the preview of a stock file
 //! - `results`: the page of a drop; `winners`: its paid orders as a spreadsheet
 //! - `books`: its sales and refunds with their payments
@@ -23,7 +23,6 @@ pub(crate) mod overview;
 pub(crate) mod rehearsal;
 pub(crate) mod results;
 mod review;
-mod sale_saving;
 pub(crate) mod saving;
 mod sell_out;
 pub(crate) mod slots;

@@ -88,9 +88,6 @@ pub(crate) async fn read(
 
 /// The stock in this file lacks what other drops have sold of the same products.
 async fn rehearsed_file(desk: &StaffDesk<'_>, shown: &ShownDrop) -> ConsoleResult<String> {
-    if !shown.is_drop() {
-        return Err(ConsoleError::refused("Repeat this sale as a drop, and rehearse that."));
-    }
     let catalogue = read_catalogue(desk, shown.sale.name).await?;
     let mut file: toml::Table = write_drop_file(&catalogue).parse().expect("an export is valid");
     for product in shown.calls(desk.client).products(None).await? {

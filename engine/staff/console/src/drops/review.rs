@@ -8,14 +8,13 @@ use super::form::EditedDrop;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::wording::without_commands;
 
-pub(super) const CHANGED_MEANWHILE: &str = "Somebody else has just changed this drop, or is saving \
-    it. Nothing was saved. Review the changes again.";
+const CHANGED_MEANWHILE: &str =
+    "Somebody else has just changed this drop. Nothing was saved. Review the changes again.";
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct ReviewedPlan {
     pub(super) planned: String,
     pub(super) is_outdated: bool,
-    pub(super) pauses_buyers: bool,
     pub(super) opens_now: bool,
     pub(super) closes_now: bool,
     pub(super) effects: Vec<String>,
@@ -43,10 +42,7 @@ pub(super) struct ReviewProblem {
 }
 
 #[derive(Serialize, JsonSchema)]
-pub(crate) struct SavedDrop {
-    /// False if somebody else has changed a sale at the same time.
-    pub(super) matches: bool,
-}
+pub(crate) struct SavedDrop {}
 
 /// The revision and the obstacles are those of a plan that was made for the save.
 pub(super) fn check_reviewed(
@@ -64,15 +60,14 @@ pub(super) fn check_reviewed(
     Ok(())
 }
 
-/// The mistake of a new drop, in the field with this key.
-pub(super) fn name_is_taken(key: &str) -> ConsoleError {
-    ConsoleError::invalid("another drop has this name").at(vec![key.to_owned()])
+pub(super) fn name_is_taken() -> ConsoleError {
+    ConsoleError::invalid("another drop has this name").at(vec!["drop".to_owned()])
 }
 
 pub(super) fn review_blocks(remarks: &[PlanRemark]) -> Vec<ReviewBlock> {
     let block = |block: RemarkBlock<'_>| {
         let name = |subject: &&PlanSubject| match subject {
-            PlanSubject::Drop | PlanSubject::Sale => "The drop".to_owned(),
+            PlanSubject::Drop => "The drop".to_owned(),
             PlanSubject::WaitingRoom => "The waiting room".to_owned(),
             PlanSubject::WaitingList => "The waiting list".to_owned(),
             PlanSubject::StockFile => "The stock file".to_owned(),

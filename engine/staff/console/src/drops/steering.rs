@@ -41,8 +41,6 @@ enum SteeringAction {
     },
     Resume,
     Start,
-    /// What the pages of earlier releases send, both to resume and to start.
-    Open,
     Postpone {
         start: String,
     },
@@ -102,8 +100,7 @@ impl DropSteering<'_> {
             }
             SteeringAction::Pause { message } => self.pause(message.trim()).await?,
             SteeringAction::Resume => self.resume().await?,
-            SteeringAction::Open if self.is_paused() => self.resume().await?,
-            SteeringAction::Open | SteeringAction::Start => self.start().await?,
+            SteeringAction::Start => self.start().await?,
             SteeringAction::Postpone { start } => self.postpone(start).await?,
             SteeringAction::Try { testers, wait_minutes, minutes } => {
                 self.begin_trial(testers, *wait_minutes, *minutes).await?;

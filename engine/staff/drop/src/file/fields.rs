@@ -19,9 +19,10 @@ pub(crate) const EARLY_MS_MAX: u64 = 36_500 * 24 * 3600 * 1000;
 
 pub(crate) const NAME_RULE: &str = "a name has 1 to 32 characters: a-z, 0-9, '-', '_' and '.'";
 
-/// The keys that only the older form has, each with what a drop has instead.
-const OLDER_KEYS: [(&str, &str); 5] = [
+/// Wrong keys whose spelling does not lead to the right one.
+const MISTAKEN_KEYS: [(&str, &str); 6] = [
     ("sale", "drop"),
+    ("sale_rate", "drop_rate"),
     ("opens", "opens_after"),
     ("closes", "closes_after"),
     ("set_aside_until", "set_aside_for"),
@@ -44,8 +45,8 @@ impl FieldReader<'_> {
         if message.starts_with("unknown field") {
             let mut words = error.message().split('`').skip(1).step_by(2);
             let key = words.next().unwrap_or_default();
-            let newer = words.clone().find(|word| OLDER_KEYS.contains(&(key, word)));
-            let advice = match newer.or_else(|| nearest(key, words.clone())) {
+            let meant = words.clone().find(|word| MISTAKEN_KEYS.contains(&(key, word)));
+            let advice = match meant.or_else(|| nearest(key, words.clone())) {
                 Some(right) => format!("did you mean {right}?"),
                 None => format!("it has {}", words.collect::<Vec<_>>().join(", ")),
             };

@@ -83,9 +83,6 @@ pub(crate) struct DropFileTable {
     /// The most requests of all customers together, such as "2000/s".
     #[schemars(with = "Option<String>")]
     pub(crate) drop_rate: FileField,
-    /// The older name of `drop_rate`.
-    #[schemars(with = "Option<String>")]
-    pub(crate) sale_rate: FileField,
     /// The terms of each product that has none of its own.
     #[serde(default)]
     pub(crate) each_product: ProductTable,

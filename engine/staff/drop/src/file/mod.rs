@@ -8,8 +8,8 @@
 //! - `writer`: writes values; `write`: turns a catalogue into a file
 
 mod beacon;
-pub(crate) mod fields;
-pub(crate) mod format;
+mod fields;
+mod format;
 mod json;
 mod list;
 mod products;
@@ -17,37 +17,52 @@ mod read;
 mod stock_file;
 mod tables;
 mod write;
-pub(crate) mod writer;
+mod writer;
 
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
 use sluice_input::decode;
-use toml::de::DeTable;
 
 pub use self::format::drop_schema;
 pub use self::json::{JsonFileError, read_as_json};
-pub(crate) use self::read::read_drop;
+use self::read::read_drop;
 pub use self::read::{read_drop_text, read_sent_drop};
-pub(crate) use self::stock_file::{ListedProducts, SheetSource};
+use self::stock_file::SheetSource;
 pub use self::stock_file::{SENT_SHEET_BYTES_MAX, sent_sheet_options};
 pub use self::write::write_drop_file;
+use crate::error::DropError;
+use crate::wanted::WantedDrop;
 
 /// A chosen round of a beacon is at least this many milliseconds after the end of the early list.
 /// In this time the line publishes its root, and observers save it.
 pub const ROUND_GAP_MS: u64 = 10_000;
 
-/// The largest sale needs less.
+/// The largest drop needs less.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
-pub(crate) fn has_older_form(text: &str) -> bool {
-    let table = DeTable::parse_recoverable(text).0.into_inner();
-    let has = |name: &str| table.keys().any(|key| key.get_ref() == name);
-    has("sale") && !has("drop")
+/// Reads a file, and the stock file that it names.
+///
+/// # Errors
+/// [`DropError::File`] with the first mistake.
+pub fn read_drop_file(path: &Path) -> Result<WantedDrop, DropError> {
+    let ending = path.extension().unwrap_or_default();
+    if ["csv", "tsv", "xlsx"].iter().any(|it| ending.eq_ignore_ascii_case(it)) && is_no_toml(path) {
+        let message = "this is a sheet. Name it in the file of a drop, as `path` in the table \
+            `[stock_file]`, and say there what its numbers are, such as with `quota_column`. For \
+            stock without a drop, use `sluice product import`";
+        return Err(DropError::File { line: None, message: message.to_owned() });
+    }
+    let text = read_text(path).map_err(|message| DropError::File { line: None, message })?;
+    read_drop(&text, SheetSource::of_folder(path.parent()))
 }
 
-pub(crate) fn read_text(path: &Path) -> Result<String, String> {
+fn is_no_toml(path: &Path) -> bool {
+    path.exists() && !read_text(path).is_ok_and(|text| text.parse::<toml::Table>().is_ok())
+}
+
+fn read_text(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     if read.map_err(|error| error.to_string())? as u64 > FILE_BYTES_MAX {

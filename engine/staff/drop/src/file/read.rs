@@ -9,6 +9,7 @@ use sluice_protocol::limits::{
     PAYMENT_HOLD_MS_MAX, RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX, TURN_MS_MAX,
 };
 use toml::Value;
+use toml::de::DeTable;
 
 use super::beacon::BeaconKeys;
 use super::fields::{EARLY_MS_MAX, FieldReader, parse_count};
@@ -26,6 +27,9 @@ use crate::wanted::{WantedDrop, WantedProduct};
 
 const LASTING_KEY: &str = "limit_in_all_slots";
 
+const CONVERT_FIRST: &str = "the key `sale` describes a sale, which this release no longer reads. \
+    Convert it with `sluice drop convert` of Sluice 0.1.3, which prints the file of a drop";
+
 /// Reads the text of a file. It may name no stock file, so a server can take it from a browser.
 ///
 /// # Errors
@@ -42,7 +46,10 @@ pub fn read_sent_drop(text: &str, sheet: &[u8]) -> Result<WantedDrop, DropError>
     read_drop(text, SheetSource::Sent(Some(sheet)))
 }
 
-pub(crate) fn read_drop(text: &str, source: SheetSource<'_>) -> Result<WantedDrop, DropError> {
+pub(super) fn read_drop(text: &str, source: SheetSource<'_>) -> Result<WantedDrop, DropError> {
+    if describes_sale(text) {
+        return Err(DropError::File { line: None, message: CONVERT_FIRST.to_owned() });
+    }
     let mut reader = FieldReader { text, zone: None };
     let file: DropFileTable = toml::from_str(text).map_err(|error| reader.syntax_error(&error))?;
     reader.zone = reader.field(&file.time_zone, str::parse)?;
@@ -66,6 +73,12 @@ pub(crate) fn read_drop(text: &str, source: SheetSource<'_>) -> Result<WantedDro
     })
 }
 
+fn describes_sale(text: &str) -> bool {
+    let table = DeTable::parse_recoverable(text).0.into_inner();
+    let has = |name: &str| table.keys().any(|key| key.get_ref() == name);
+    has("sale") && !has("drop")
+}
+
 impl FieldReader<'_> {
     fn rules(&self, file: &DropFileTable) -> Result<DropRules, DropError> {
         let opens_ms = self.time(&file.opens, NEVER)?.unwrap_or(NEVER);
@@ -79,12 +92,6 @@ impl FieldReader<'_> {
         {
             return Err(self.error(at, "with a waiting room, each buyer needs a ticket"));
         }
-        let drop_rate = match (&file.drop_rate, &file.sale_rate) {
-            (Some(_), Some(at)) => {
-                return Err(self.error(at, "sale_rate is the older name of drop_rate: omit it"));
-            }
-            (None, rate) | (rate, None) => rate,
-        };
         let keep_ms = self.span(&file.keep_results, 0..=RETURN_PERIOD_MS_MAX)?;
         Ok(DropRules {
             added: self.added_terms(file)?,
@@ -98,7 +105,7 @@ impl FieldReader<'_> {
             key_limits: self.key_limits(file)?,
             needs_ticket: needs_ticket.unwrap_or(false),
             user_rate: self.rate(&file.user_rate)?,
-            sale_rate: self.rate(drop_rate)?,
+            sale_rate: self.rate(&file.drop_rate)?,
             room: file.waiting_room.as_ref().map(|room| self.room(room)).transpose()?,
             keep_ms: keep_ms.unwrap_or(default_terms().keep_ms),
         })

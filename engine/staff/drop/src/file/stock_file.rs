@@ -108,7 +108,6 @@ impl FieldReader<'_> {
             notes: summarise(&file).iter().map(remark).collect(),
             warnings: file.warnings.iter().map(remark).collect(),
             assumption: assumption.as_ref().map(remark),
-            says_free_units: file.says_free_units,
             formatted: formatted.collect(),
             titles: titles.collect(),
         };

@@ -38,7 +38,7 @@ pub fn write_drop_file(catalogue: &DropCatalogue) -> String {
     file.span("slow_payment_hold", rules.added.slow_payment_hold_ms.into());
     file.plain("needs_ticket", rules.needs_ticket.then_some(true));
     file.rate("user_rate", rules.user_rate);
-    file.rate("sale_rate", rules.sale_rate);
+    file.rate("drop_rate", rules.sale_rate);
     if rules.keep_ms != default_terms().keep_ms {
         file.text("keep_results", Some(&format_span(rules.keep_ms)));
     }

@@ -174,7 +174,7 @@ impl DropPlan {
         }))
     }
 
-    /// What `sluice sale check` would say afterwards.
+    /// What `sluice drop check` would say afterwards.
     pub fn readiness(&self) -> SaleReadiness {
         self.after.readiness()
     }

@@ -20,7 +20,6 @@ use self::sharing_rules::sharing_problems;
 use crate::catalogue::DropCatalogue;
 use crate::error::DropError;
 use crate::problems::{PAUSED_RULE, ProblemSeverity, ReadinessRule, SaleProblem, SaleReadiness};
-use crate::sale::SaleCatalogue;
 
 /// It applies only if no other error names the cause.
 const NOTHING_TO_BUY_RULE: ReadinessRule<bool> = ReadinessRule {
@@ -30,14 +29,23 @@ const NOTHING_TO_BUY_RULE: ReadinessRule<bool> = ReadinessRule {
     applies: |has_offer| !has_offer,
 };
 
+const NOT_A_DROP_RULE: ReadinessRule<()> = ReadinessRule {
+    severity: ProblemSeverity::Error,
+    code: "not_a_drop",
+    message: "This is a stored sale of an earlier release. It goes on selling, but cannot be \
+        checked or changed. End it, and apply the file of a drop.",
+    applies: |()| true,
+};
+
 impl SaleReadiness {
-    /// Checks a drop with its doors, or any other sale. All commands and pages show this check.
+    /// Checks a drop with its doors. All commands and pages show this check.
     ///
     /// # Errors
     /// As [`DropCatalogue::read`].
     pub async fn read(client: &Client, sale: &Sale) -> Result<Self, DropError> {
         let Some(drop) = DropCatalogue::read(client, sale.name).await? else {
-            return Ok(Self::of(&SaleCatalogue::read(client, sale).await?));
+            let problems = Vec::from_iter(NOT_A_DROP_RULE.check(&()));
+            return Ok(Self { problems, knows_groups: true });
         };
         let mut readiness = drop.readiness();
         if drop.terms.room.is_some()
@@ -82,8 +90,7 @@ impl DropCatalogue {
             problem.products.sort_by_cached_key(|(key, _)| key.to_string());
         }
         problems.sort_by_key(|problem| problem.severity);
-        let line_phase = self.line.as_ref().map(|line| line.phase);
-        SaleReadiness { problems, line_phase, knows_groups: self.groups.is_some() }
+        SaleReadiness { problems, knows_groups: self.groups.is_some() }
     }
 
     /// Whether it has a limit over all products that no buyer can avoid.

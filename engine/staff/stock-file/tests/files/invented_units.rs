@@ -131,9 +131,7 @@ fn ordered_and_damaged_units_are_found_in_compound_words() {
         "sku,location,available\nA,Leeds,7\nA,Leeds (damaged),2",
     ] {
         assert_eq!(read(file, ""), "A=7", "{file}");
-        assert!(try_read(file, "").unwrap().says_free_units, "{file}");
     }
-    assert!(!try_read("sku,stock\nA,7", "").unwrap().says_free_units);
     // The last column is 锁定 in GBK.
     assert_eq!(read(b"sku,qty,\xCB\xF8\xB6\xA8\nA,10,3", ""), "A=7");
 }

@@ -180,7 +180,6 @@ fn a_column_that_looks_like_a_term_is_named_as_ignored() {
         ("holdTime", "10m", "--hold"),
         ("opens_at", "2027-01-15", "--opens"),
         ("Sale end", "2027-01-15", "--opens and --closes"),
-        ("sale", "drop", "--sale"),
     ] {
         for (start, row) in
             [("sku,stock", "TEE,5"), ("Handle,Option1 Value,SKU,COO,North", "t,M,TEE,,5")]
