@@ -3,6 +3,7 @@
 //!
 //! - [`TestServer`]: a Sluice server inside the test process
 //! - [`site`]: a folder with a node, in which a test runs commands and further processes
+//! - [`older`]: makes the data that programs of earlier releases have stored
 //! - `door`, with the feature of this name: a door as a process, its visitors, and a shop
 //! - [`harness`]: nodes as processes, with a sale, its callers and its audit
 //! - [`command`], [`command_process`], [`process`]: run `sluice` and other programs
@@ -64,6 +65,7 @@ pub mod launch;
 mod memory_dir;
 mod mysql;
 mod nats;
+pub mod older;
 mod pgbouncer;
 #[allow(missing_docs, reason = "the names of most fields and steps say everything")]
 pub mod ports;

@@ -10,6 +10,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::command::{CommandResult, json_of, sluice_command};
+use crate::site::run_step;
 
 /// Flags for free ports. The server prints its addresses as JSON.
 pub const FREE_PORTS: &[&str] =
@@ -132,10 +133,10 @@ impl ServingProcess {
         Self { url: text("url"), ops: text("ops"), redis: text("redis"), http: text("http"), child }
     }
 
-    /// Runs a command against the server. Returns the exit code and the JSON object that it
-    /// printed. A resume declares the old nodes gone, because each server has other ports.
+    /// Runs a command or a [step](run_step) against the server. Returns the exit code and the JSON
+    /// object. A resume declares the old nodes gone, because each server has other ports.
     pub fn run_command(&self, line: &str) -> (i32, Value) {
-        let (exit, output) = self.run_once(line);
+        let (exit, output) = run_step(line, |line| self.run_once(line));
         if output["outcome"] != "old_nodes_not_reached" {
             return (exit, output);
         }

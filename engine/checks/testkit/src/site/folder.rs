@@ -7,6 +7,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::purchases::SHELL_STEPS;
 use crate::command::{json_of, shell_command, sluice_command, succeed};
 
 /// A temporary folder. It is the working directory of its commands.
@@ -51,10 +52,11 @@ impl SiteFolder {
         command
     }
 
-    /// A shell for a script that stops at its first failure.
+    /// A shell for a script that stops at its first failure. It has the steps `buy` and `pay`.
     pub fn script(&self, script: &str) -> Command {
         let mut shell = shell_command();
-        shell.args(["-ec", script]).current_dir(&self.dir).envs(self.variables.clone());
+        shell.arg("-ec").arg(format!("{SHELL_STEPS}{script}"));
+        shell.current_dir(&self.dir).envs(self.variables.clone());
         shell
     }
 

@@ -3,11 +3,13 @@
 //! - [`Site`]: a folder with one node. Most tests of commands, doors and sinks start here
 //! - [`SiteFolder`]: the files and the commands of each site
 //! - [`OperatorSite`]: a folder with keys for backups, in which a test starts each node itself
+//! - [`TestHold`], [`run_step`]: holding, paying and buying, and the file of a drop
 //!
 //! Deliberately not here: clusters under load ([`crate::harness`]).
 
 mod folder;
 mod operator;
+mod purchases;
 
 use std::fs;
 use std::ops::Deref;
@@ -18,6 +20,7 @@ use tempfile::TempDir;
 
 pub use self::folder::SiteFolder;
 pub use self::operator::OperatorSite;
+pub use self::purchases::{TestHold, run_step};
 use crate::command::{sluice_command, succeed};
 use crate::command_process::CommandProcess;
 use crate::process::{ServingProcess, TestProcess, add_serve, append_to, with_free_ports};

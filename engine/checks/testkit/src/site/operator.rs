@@ -8,7 +8,7 @@ use serde_json::Value;
 use sluice_launcher::{ServerLaunch, ServerProcess};
 use tempfile::TempDir;
 
-use super::SiteFolder;
+use super::{SiteFolder, run_step};
 use crate::TIMEOUT;
 use crate::command::{expect_exit, json_lines, json_of};
 use crate::launch::server_launch;
@@ -58,7 +58,10 @@ impl OperatorSite {
     /// A command that prints JSON, and waits for a busy node.
     pub fn command(&self, line: &str) -> Command {
         let mut command = self.sluice(&format!("{line} --json"));
-        if !["restore", "recover", "sale ticket"].iter().any(|offline| line.starts_with(offline)) {
+        if !["restore", "recover", "sale ticket", "drop ticket"]
+            .iter()
+            .any(|offline| line.starts_with(offline))
+        {
             command.args(["--deadline", "60s"]);
         }
         command
@@ -70,10 +73,17 @@ impl OperatorSite {
         json_lines(&expect_exit(&mut self.command(line), code))
     }
 
-    /// Runs commands that `; ` separates, and returns the output of the last.
+    /// Runs commands and [steps](run_step) that `; ` separates, and returns the output of the last.
     #[track_caller]
     pub fn ok(&self, lines: &str) -> Value {
-        lines.split("; ").flat_map(|line| self.lines(0, line)).last().unwrap()
+        let mut last = Value::Null;
+        for line in lines.split("; ") {
+            let run = |line: &str| (0, self.lines(0, line).pop().unwrap_or_default());
+            let (exit, output) = run_step(line, run);
+            assert_eq!(exit, 0, "{line}: {output}");
+            last = output;
+        }
+        last
     }
 
     /// Runs a command that must exit with this code, and name the cause in its first line.
@@ -96,6 +106,12 @@ impl OperatorSite {
     /// All events of the node.
     pub fn events(&self) -> Vec<Value> {
         self.lines(0, "tail --from beginning --no-follow")
+    }
+
+    /// A command that holds product 2 with a ticket of the drop `drop`, signed with this key.
+    pub fn hold_with_ticket(&self, key_file: &str) -> String {
+        let issued = self.ok(&format!("drop ticket drop --key 1 --key-file {key_file} --user 9"));
+        format!("cart hold ticketed 2 --user 9 --ticket {}", issued["ticket"].as_str().unwrap())
     }
 
     /// A command that reserves with a ticket of the sale `drop`, signed with this key.
