@@ -76,7 +76,7 @@ impl ModelDrops {
 
     /// The real round of the drop that offers this product.
     pub(in crate::model) fn round_of_import(&self, product: u64) -> Option<RoundId> {
-        Some(self.owner(self.present_round(product)?).round)
+        Some(self.owner(*self.present.get(&product)?).round)
     }
 
     pub(in crate::model) fn import(&mut self, round: RoundId, user: u64, product: u64, units: u64) {
