@@ -181,3 +181,6 @@ class CarelessTutorial(Tutorial):
         self.log(charge, decision)
         self.oracle.settled(charge, decision)
         return decision
+
+    def take_back(self, *_: object, **__: object) -> None:
+        """It leaves the units of a voided payment sold."""
