@@ -85,7 +85,7 @@ async def measure(shop, way, nodes, buyers):
         await shop.hand_over()
 
         async def is_handed_over():
-            return await nodes[0].products()
+            return await world.products(nodes[0])
 
         await until("Sluice has the product", is_handed_over)
     # Each worker serves its first requests, and reads the drop.

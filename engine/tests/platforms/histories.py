@@ -26,7 +26,7 @@ async def check_payments(shop: Shop, sluice: str, seeds: range) -> str:
 
         async def is_handed_over() -> bool:
             await shop.repair()
-            return bool(await node.products())
+            return bool(await world.products(node))
 
         await world.until("Sluice has the drop", is_handed_over)
         return f"the charges have got {dict(await payments.check(shop, node, link, seeds))}"

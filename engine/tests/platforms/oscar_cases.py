@@ -1,6 +1,7 @@
 """The cases that only Oscar has. Each gets a drop of its own, with two units."""
 
 import asyncio
+import re
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -9,7 +10,7 @@ from aiohttp import ClientError
 from link import Link
 from shops import Buyer, pages_are_current, refusal
 from sluice import Shop as Purchases
-from world import DROP, ORDINARY, returns_of, servers, until
+from world import DROP, ORDINARY, products, returns_of, servers, until
 
 if TYPE_CHECKING:
     from oscar_shop import OscarShop
@@ -24,7 +25,7 @@ class Case:
 
         async def is_equal() -> bool:
             await self.shop.repair()
-            found = [it for it in await self.node.products() if it["product"] == self.sku]
+            found = [it for it in await products(self.node) if it["product"] == self.sku]
             return tuple(int(it[name]) for it in found for name in ("free", "held", "sold")) == units
 
         await until(f"Sluice has {units}", is_equal, pause=1)
@@ -60,7 +61,7 @@ class Case:
         intent = await buyer.go_to_payment()
         await self.shop.payments.charge(intent)
         key, basket = await self.shop.call("edit_newest_cart")
-        await self.node.ask("PUT", f"carts/{key}", user=f"guest-{basket}", items=[], one_purchase=True)
+        await self.node.ask("PUT", f"carts/{key}", user=f"guest-{basket}", items=[])
         return buyer, intent, f"{key}#1"
 
     async def pay_without_the_reference(self, **cart: object) -> None:
@@ -79,8 +80,7 @@ class Case:
                 continue
             await buyer.come_back(intent)
             sold = await self.node.ask("GET", f"carts/{key}")
-            # A hold that lasts is confirmed, and only a new one is settled.
-            assert sold.get("payment") == (None if units == "held" else f"basket-{basket}"), sold
+            assert sold["payment"] == f"basket-{basket}", sold
             line, *_ = (await self.shop.lines(self.sku))[-1]
             assert await self.shop.call("may_capture", line=line)
         await self.has(0, 1, 2)
@@ -259,6 +259,31 @@ async def a_payment_without_a_reference_is_decided(case: Case) -> None:
     await case.pay_without_the_reference(reference="")
 
 
+async def staff_decide_a_hold_without_a_reference_in_a_pause(case: Case) -> None:
+    await case.node.command("product", "close", case.sku)
+    await case.start_drop("older", 'each_product.hold = "1s"')
+    payers = []
+    for _ in range(2):
+        buyer = await case.buyer_with(1)
+        intent = await buyer.go_to_payment()
+        await case.shop.payments.charge(intent)
+        key, _ = await case.shop.call("edit_newest_cart", reference="")
+        payers.append((buyer, intent, key))
+    await case.has(2, 0, 0)
+    await case.node.ask("POST", "drops/older/pause")
+    for (buyer, intent, key), command in zip(payers, ("confirm", "cancel"), strict=True):
+        await buyer.come_back(intent)
+        line, *_ = (await case.shop.lines(case.sku))[-1]
+        [hold] = re.findall(rf"`sluice {command} '({key}#\d+)'`", await case.shop.repair())
+        assert not await case.shop.call("may_capture", line=line)
+        await case.node.command(command, hold)
+        assert "no reference" not in await case.shop.repair()
+        assert await case.shop.call("may_capture", line=line) == (command == "confirm")
+    await case.has(1, 0, 1)
+    await case.refund_one_payment()
+    assert await case.shop.repair() == ""
+
+
 async def a_buyer_learns_when_a_drop_opens(case: Case) -> None:
     buyer = await case.buyer_with(1)
 
@@ -352,6 +377,7 @@ CASES = [
         a_buyer_who_goes_back_buys_once_with_either_payment,
         a_payment_that_sluice_does_not_know_is_decided,
         a_payment_without_a_reference_is_decided,
+        staff_decide_a_hold_without_a_reference_in_a_pause,
         oscar_payers.a_hold_lasts_for_the_payment_time_of_its_drop,
         oscar_payers.a_failed_capture_is_no_return,
         oscar_payers.a_payment_after_the_hand_back_gets_only_free_units,

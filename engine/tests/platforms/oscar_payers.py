@@ -91,7 +91,7 @@ async def a_buyer_reads_that_her_unpaid_cart_is_in_the_way(case: Case) -> None:
     await case.shop.call("add_customer", email="phone@example.org")
     [(number,)] = await case.shop.rows("SELECT max(id) FROM auth_user")
     items = [{"product": case.sku, "quantity": 1}]
-    await case.node.ask("PUT", "carts/laptop", user=f"customer-{number}", items=items, one_purchase=True)
+    await case.node.ask("PUT", "carts/laptop", user=f"customer-{number}", items=items)
     phone = await case.buyer_with(1)
     await phone.log_in("phone@example.org")
     assert "not paid yet" in await refusal(phone.begin())

@@ -189,7 +189,7 @@ async def after_her_turn_she_pays_for_what_she_holds(scene: Scene) -> None:
 
 async def without_turns_she_gets_a_message(scene: Scene) -> None:
     drop, small, large = await scene.drop(turn=None)
-    buyer = await scene.buyer_at_door(f"--sale={drop}", "--protect=/basket", "--protect=/checkout")
+    buyer = await scene.buyer_at_door(f"--drop={drop}", "--protect=/basket", "--protect=/checkout")
     buyer.browser.set_cookie("sluice_units", "1")
     await wait(buyer, drop)
     await buyer.add(small)

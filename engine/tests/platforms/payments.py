@@ -2,6 +2,7 @@
 repair job has run, each charge has exactly one order with its units, or is reported for a refund."""
 
 import asyncio
+import itertools
 import re
 from collections import Counter
 from contextlib import suppress
@@ -10,7 +11,7 @@ from random import Random
 
 from link import Link
 from shops import Buyer, Refused, Shop, pages_are_current
-from world import DROP, servers, until
+from world import DROP, apply_drop, servers, until
 
 # A step is the name of a method of `History`, and perhaps the number of a buyer.
 LATE = ["linger 0", "require_tickets", "charge 0", "webhooks 0", "come_back 0"]
@@ -28,7 +29,7 @@ EXAMPLES = [
 AFTER_CHARGE = ["webhook", "webhooks", "come_back", "die_before_commit", "die_after_commit"]
 TROUBLES = [("cut", "mend"), ("lose_answer", "mend"), ("pause", "resume"), ("repair", "repair")]
 RAW_STATUS = re.compile(r"\b[a-z]+_[a-z_]+\b|\((insufficient|closed|expired|banned|changed)\)")
-HOUR_MS = 3_600_000
+NUMBERS = itertools.count()
 
 
 def generate(random: Random, buyers: int) -> list[str]:
@@ -60,10 +61,12 @@ class Payer:
 
 
 class History:
-    """The shop must reach the node through the link, and its drop must be in no sale."""
+    """The shop must reach the node through the link, and its product must be in no drop."""
 
     def __init__(self, shop: Shop, node: servers.Node, link: Link) -> None:
         self.shop, self.node, self.link = shop, node, link
+        self.drop = f"history-{next(NUMBERS)}"
+        self.room = ""
         self.payers: list[Payer] = []
         self.delivered: set[str] = set()
         self.outcomes: Counter[str] = Counter()
@@ -78,8 +81,7 @@ class History:
         except Exception as error:
             error.add_note(f"{units} units, the quantities {quantities}, and {steps}")
             raise
-        await self.node.ask("DELETE", f"sales/history/products/{DROP}")
-        await self.node.ask("DELETE", "sales/history")
+        await self.node.ask("POST", f"drops/{self.drop}/call-off")
         return self.outcomes
 
     async def begin(self, payer: Payer) -> None:
@@ -98,9 +100,9 @@ class History:
     async def linger(self, payer: Payer) -> None:
         """Her hold expires while she is on the other site."""
         others = await self._holds()
-        await self.node.ask("PATCH", f"products/{DROP}", hold_ms=1000)
+        await self._apply(hold="1s")
         await self.begin(payer)
-        await self.node.ask("PATCH", f"products/{DROP}", hold_ms=HOUR_MS)
+        await self._apply()
         payer.has_lost_hold = True
 
         async def has_expired() -> bool:
@@ -150,16 +152,23 @@ class History:
         self.link.mend()
 
     async def pause(self) -> None:
-        await self.node.ask("POST", "drops/history/pause")
+        await self.node.ask("POST", f"drops/{self.drop}/pause")
 
     async def resume(self) -> None:
-        await self.node.ask("POST", "drops/history/resume")
+        await self.node.ask("POST", f"drops/{self.drop}/resume")
 
     async def require_tickets(self) -> None:
-        await self.node.ask("PUT", "sales/history/line", rate_per_minute=6000)
+        self.room = "[waiting_room]"
+        await self._apply()
 
     async def repair(self) -> None:
         await self.shop.repair()
+
+    async def follow_report(self, report: str) -> None:
+        """What staff do about the findings. Today's orders must need nothing."""
+
+    async def _apply(self, hold: str = "1h") -> None:
+        await apply_drop(self.node, self.drop, f'products.{DROP}.hold = "{hold}"\n{self.room}')
 
     async def _die(self, when: str, payer: Payer) -> None:
         await self.shop.arm_crash(when)
@@ -173,9 +182,8 @@ class History:
         _, self.sold_before = await self._in_sluice()
         for hold in await self._holds():
             await self.node.command("cancel", hold)
-        await self.node.ask("PATCH", f"products/{DROP}", hold_ms=HOUR_MS)
-        await self.node.ask("PUT", "sales/history", opens_ms=0)
-        await self.node.ask("PUT", f"sales/history/products/{DROP}")
+        await self._apply()
+        await self.node.command("drop", "start", self.drop, "--yes")
         await self.shop.set_on_hand(self.ordered_before + units)
 
         async def is_stocked() -> bool:
@@ -197,7 +205,9 @@ class History:
             for payer in self.payers:
                 if payer.charges - self.delivered:
                     await self.webhook(payer)
-            problems[:] = await self._problems(await self.shop.repair())
+            report = await self.shop.repair()
+            problems[:] = await self._problems(report)
+            await self.follow_report(report)
             return not problems
 
         with suppress(AssertionError):

@@ -4,7 +4,6 @@ import asyncio
 import json
 import signal
 import sys
-import tempfile
 from contextlib import suppress
 from pathlib import Path
 
@@ -33,7 +32,7 @@ class Situations:
         """Waits until Sluice has these units."""
 
         async def is_equal():
-            listed = await self.node.products()
+            listed = await world.products(self.node)
             found = [[int(it[name]) for name in ("free", "held", "sold")] for it in listed]
             return found == [[free, held, sold]]
 
@@ -60,10 +59,7 @@ class Situations:
         await self.has(3, 0, 0)
 
     async def start_drop(self, name: str) -> None:
-        with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
-            file.write(f'drop = "{name}"\nproducts.{DROP} = {{ quota = 1 }}\n')
-            file.flush()
-            await self.node.command("apply", file.name, "--yes")
+        await world.apply_drop(self.node, name, f"products.{DROP}.quota = 1")
         await self.node.command("drop", "start", name)
 
     @situation
@@ -86,7 +82,7 @@ class Situations:
         await self.node.ask("POST", "drops/week/pause", message="Back soon")
         assert "Back soon" in await refusal(buyer.pay())
         await self.node.ask("POST", "drops/week/call-off")
-        await self.node.ask("DELETE", "sales/week")
+        await self.node.command("drop", "remove", "week", "--yes")
         await pages_are_current()
 
     @situation
@@ -139,12 +135,15 @@ class Situations:
         assert [it["user"][:9] for it in sold["reservations"] if it["quantity"] == 1] == ["customer-"]
 
     async def sell_without_an_order(self):
-        """A worker that dies between the confirm and its commit leaves this."""
+        """A worker that dies between the settle and its commit leaves this."""
         buyer = await self.buyer_with(1)
         await buyer.begin()
         await self.has(1, 1, 1)
         [hold] = (await self.node.ask("GET", f"products/{DROP}/reservations?state=held"))["reservations"]
-        await self.node.command("confirm", hold.get("order", hold["id"]))
+        cart = await self.node.ask("GET", "carts/" + hold.get("order", hold["id"]).rpartition("#")[0])
+        # Vendure settles with this id if a shop allocates before it has a payment.
+        payment = "unpaid-" + cart["reference"]
+        await self.node.ask("POST", "payments/settle", reference=cart["reference"], payment=payment)
         return buyer
 
     @situation
@@ -241,7 +240,7 @@ class Situations:
         await self.shop.hand_over_successor(units=7)
 
         async def is_listed():
-            listed = await self.node.products()
+            listed = await world.products(self.node)
             return {it["product"]: int(it["free"]) for it in listed} == {DROP: 0, f"{DROP}-3": 7}
 
         await until("Sluice has both products", is_listed)

@@ -4,7 +4,7 @@ from random import Random
 from typing import Protocol
 
 from shops import Failed, Refused
-from world import servers, until
+from world import products, servers, until
 
 
 class Twins(Protocol):
@@ -29,7 +29,7 @@ async def check(twins: Twins, node: servers.Node, seed: int) -> None:
     done = [f"seed {seed}: {units} units"]
 
     async def sluice_agrees() -> bool:
-        found = [it for it in await node.products() if it["product"] == drop]
+        found = [it for it in await products(node) if it["product"] == drop]
         unsold = [int(it["free"]) + int(it["held"]) for it in found]
         return unsold == [max(await twins.for_sale(drop), 0)]
 

@@ -1,7 +1,15 @@
-"""The shop of each release replaces its plug-in with today's, in the middle of a drop."""
+"""The shop of each release gets today's plug-in and today's node, in the middle of a drop.
+
+Usage: upgrade.py FOLDER SLUICE RELEASED_SLUICE [oscar|vendure]
+"""
 
 import asyncio
+import re
 import sys
+import tempfile
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
 import aiohttp
@@ -14,6 +22,41 @@ from shops import Shop
 from situations import Situations
 from vendure_shop import VendureShop
 from world import DROP, servers
+
+
+@dataclass
+class Site:
+    """A shop of a release, and a node that still has the calls of its plug-in."""
+
+    shop: Shop
+    node: servers.Node
+    link: Link
+    data: Path
+
+    async def upgrade(self, sluice: str) -> None:
+        before = self.shop.folder
+        await self.shop.stop()
+        await servers.kill(self.node.process)
+        await self.node.start(sluice, self.data)
+        self.link.lead_to(self.node.http)
+        self.shop.folder = before.parents[1]
+        await servers.output(self.shop.command("migrate"), self.shop.environment)
+        self.shop.folder = before.with_name("after")
+        await self.shop.start()
+
+
+@asynccontextmanager
+async def released_site(shop: Shop, released_sluice: str) -> AsyncIterator[Site]:
+    with tempfile.TemporaryDirectory() as data:
+        node = await servers.Node().start(released_sluice, Path(data))
+        try:
+            await node.command("limits", "--outcome-retention=1d")
+            async with Link(node.http) as link, shop.running([link]):
+                await shop.hand_over()
+                await Situations(shop, node).has(20, 0, 0)
+                yield Site(shop, node, link, Path(data))
+        finally:
+            await servers.kill(node.process)
 
 
 async def check_list(shop: Shop, recorded: Path) -> None:
@@ -34,42 +77,36 @@ async def crash_after_the_sale(drop: Situations) -> None:
     raise AssertionError("the worker has not crashed")
 
 
-async def switch_to_today(shop: Shop, today: Path, release: str) -> None:
-    await shop.stop()
-    shop.folder = today
-    await servers.output(shop.command("migrate"), shop.environment)
-    shop.folder = today / release / "after"
-    await shop.start()
-
-
-async def finish_begun_payments(shop: Shop, release: str, sluice: str) -> None:
+async def finish_begun_payments(shop: Shop, release: str, sluice: str, released_sluice: str) -> None:
     """At the upgrade, one hold has expired, one lasts, and one order waits for Sluice."""
-    today = shop.folder
-    shop.folder = today / release / "before"
+    shop.folder /= f"{release}/before"
+    sold_by_staff = []
 
     class History(payments.History):
         async def upgrade(self) -> None:
-            await switch_to_today(shop, today, release)
+            await site.upgrade(sluice)
+
+        async def follow_report(self, report: str) -> None:
+            for hold in re.findall(r"`sluice confirm '(.*?)'`", report):
+                await self.node.command("confirm", hold)
+                sold_by_staff.append(hold)
 
     before = ["linger 0", "begin 1", "begin 2", "require_tickets", "charge 2", "cut", "webhook 2"]
     steps = [*before, "upgrade", "mend", "charge 0", "charge 1"]
-    async with world.cluster(sluice, 1) as [node], Link(node.http) as link, shop.running([link]):
-        await shop.hand_over()
-        await Situations(shop, node).has(20, 0, 0)
-        assert await History(shop, node, link).play(3, [1, 1, 1], steps) == {"orders": 3}
+    async with released_site(shop, released_sluice) as site:
+        assert await History(shop, site.node, site.link).play(3, [1, 1, 1], steps) == {"orders": 3}
+    # The later plug-ins hold with references.
+    assert bool(sold_by_staff) == (release == "93e47def"), sold_by_staff
     print(f"{shop.NAME}: the payments that {release} has begun get their orders", flush=True)
 
 
-async def upgrade(shop: Shop, recorded: Path, sluice: str) -> None:
+async def upgrade(shop: Shop, recorded: Path, sluice: str, released_sluice: str) -> None:
     release = recorded.parents[1].name
-    today = shop.folder
-    shop.folder = today / release / "before"
+    shop.folder /= f"{release}/before"
     await shop.populate()
     await check_list(shop, recorded)
-    async with world.cluster(sluice, 1) as nodes, shop.running(nodes):
-        drop = Situations(shop, nodes[0])
-        await shop.hand_over()
-        await drop.has(20, 0, 0)
+    async with released_site(shop, released_sluice) as site:
+        drop = Situations(shop, site.node)
         await (await drop.buyer_with(4)).pay()
         # Only the shops of this release know the header `Crash`.
         orphans = int(release == "eeea3107")
@@ -79,7 +116,7 @@ async def upgrade(shop: Shop, recorded: Path, sluice: str) -> None:
         await paying.begin()
         await drop.has(14 - orphans, 2, 4 + orphans)
 
-        await switch_to_today(shop, today, release)
+        await site.upgrade(sluice)
 
         await paying.pay()
         await drop.has(14 - orphans, 0, 6 + orphans)
@@ -93,16 +130,18 @@ async def upgrade(shop: Shop, recorded: Path, sluice: str) -> None:
     print(f"{shop.NAME}: the shop of {release} goes on with today's plug-in", flush=True)
 
 
-async def main(folder: str, sluice: str, *names: str) -> None:
+async def main(folder: str, sluice: str, released_sluice: str, *names: str) -> None:
     for kind in (OscarShop, VendureShop):
         if names and kind.NAME not in names:
             continue
         for recorded in plug_in_surface.recorded_lists(kind.NAME):
             async with world.postgres() as postgres:
-                await upgrade(kind(Path(folder), postgres), recorded, sluice)
+                await upgrade(kind(Path(folder), postgres), recorded, sluice, released_sluice)
                 # The shops of this release have no payment service.
                 if (release := recorded.parents[1].name) != "eeea3107":
-                    await finish_begun_payments(kind(Path(folder), postgres), release, sluice)
+                    shop = kind(Path(folder), postgres)
+                    await finish_begun_payments(shop, release, sluice, released_sluice)
 
 
-asyncio.run(main(*sys.argv[1:]))
+if __name__ == "__main__":
+    asyncio.run(main(*sys.argv[1:]))

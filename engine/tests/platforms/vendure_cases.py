@@ -3,6 +3,7 @@
 import asyncio
 import hmac
 import json
+import re
 import time
 from typing import TYPE_CHECKING
 
@@ -11,7 +12,7 @@ import vendure_payers
 from link import Link
 from payment_service import WEBHOOK_SECRET
 from shops import pages_are_current, refusal
-from world import DROP, ORDINARY, returns_of, servers, until
+from world import DROP, ORDINARY, products, returns_of, servers, until
 
 if TYPE_CHECKING:
     from vendure_shop import VendureBuyer, VendureShop
@@ -26,7 +27,7 @@ class Case:
 
         async def is_equal() -> bool:
             await self.shop.repair()
-            found = [it for it in await self.node.products() if it["product"] == self.sku]
+            found = [it for it in await products(self.node) if it["product"] == self.sku]
             return tuple(int(it[name]) for it in found for name in ("free", "held", "sold")) == units
 
         await until(f"Sluice has {units}", is_equal, pause=1)
@@ -45,7 +46,7 @@ class Case:
         [hold] = await self.holds()
         cart = f"carts/{hold.partition('#')[0]}"
         user = (await self.node.ask("GET", cart))["user"]
-        await self.node.ask("PUT", cart, user=user, items=[], one_purchase=True)
+        await self.node.ask("PUT", cart, user=user, items=[])
 
     async def apply(self, name: str, terms: str = "") -> None:
         file = self.shop.postgres.folder / "drop.toml"
@@ -238,22 +239,21 @@ async def a_payment_whose_worker_has_died_is_not_taken_again(case: Case) -> None
     await case.has(2, 0, 0)
 
 
-async def a_hold_of_an_older_plug_in_is_paid_late_in_a_pause(case: Case) -> None:
-    await case.apply("older")
+async def staff_decide_a_hold_without_a_reference_in_a_pause(case: Case) -> None:
+    await case.apply("older", 'each_product.hold = "1s"')
     await case.node.command("drop", "start", "older")
-    buyer = await case.buyer_with(1)
-    intent = await buyer.go_to_payment()
-    user = (await case.cart(*await case.holds()))["user"]
-    await case.end_hold()
-    items = [{"product": case.sku, "quantity": 1}]
-    await case.node.ask("PUT", "carts/vendure-OLD", user=user, items=items, hold_ms=1000)
+    intents = [await (await case.buyer_with(1)).go_to_payment() for _ in range(2)]
     await case.shop.rows(f"""
-        UPDATE sluice_cart SET key = 'vendure-OLD', hold = 'vendure-OLD#1'
-        WHERE "orderId" = '{await order_of(buyer)}'""")
+        UPDATE sluice_cart SET hold = split_part(hold, ' ', 1) WHERE items LIKE '%{case.sku}%'""")
     await case.has(2, 0, 0)
     await case.node.ask("POST", "drops/older/pause")
-    await case.charge(intent)
-    assert await case.shop.units(case.sku) == (1, 1)
+    for intent, command in zip(intents, ("confirm", "cancel"), strict=True):
+        await case.charge(intent)
+        [hold] = re.findall(rf"`sluice {command} '(.*?)'`", await case.shop.repair())
+        await case.node.command(command, hold)
+        assert "no reference" not in await case.shop.repair()
+        assert await case.shop.units(case.sku) == (1, 1)
+    await case.refund(intents[1], 1690)
 
 
 async def waiting_orders_get_only_what_a_former_drop_has_left(case: Case) -> None:
@@ -374,7 +374,7 @@ CASES = [
         an_old_tab_pays_for_a_refilled_cart_in_a_pause,
         a_drop_says_when_it_opens_and_waits_for_a_debit,
         a_payment_whose_worker_has_died_is_not_taken_again,
-        a_hold_of_an_older_plug_in_is_paid_late_in_a_pause,
+        staff_decide_a_hold_without_a_reference_in_a_pause,
         waiting_orders_get_only_what_a_former_drop_has_left,
         a_login_from_a_refused_cart_keeps_the_hold,
         a_login_from_an_expired_cart_keeps_the_units_and_the_charge,

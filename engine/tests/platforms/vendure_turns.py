@@ -8,7 +8,7 @@ from pathlib import Path
 
 from vendure_door import VendureAdapter, VendureShopper
 from vendure_shop import VendureShop
-from world import cluster, free_port, postgres, servers, until
+from world import cluster, free_port, postgres, products, servers, until
 
 sys.path.append(str(Path(__file__).parents[1] / "twins"))
 from door.adapter import SOCKS, Told
@@ -191,7 +191,7 @@ async def check(shop: VendureShop, node: servers.Node, cases: list = CASES) -> N
             buyers.create_task(case(site))
 
     async def nothing_is_held() -> bool:
-        return not any(int(it["held"]) for it in await node.products())
+        return not any(int(it["held"]) for it in await products(node))
 
     await until("no order has left a hold behind", nothing_is_held)
     await servers.kill(door)

@@ -161,6 +161,12 @@ async def cluster(sluice, size):
                 await servers.kill(node.process)
 
 
+async def products(node: servers.Node) -> list[dict]:
+    """Those of the shop."""
+    listed = (await node.ask("GET", "products"))["products"]
+    return [it for it in listed if it["product"] not in servers.OLD_PRODUCTS]
+
+
 async def returns_of(node: servers.Node, sku: str) -> list[str]:
     """For each event of a return, whether it says `failed` or `returned`."""
     flags = ["--from=beginning", "--no-follow", "--json", "--kind=returned", f"--product={sku}"]
@@ -188,15 +194,21 @@ async def pass_ten_days(node: servers.Node, data: Path, link: Link, hold: str) -
     await until("Sluice has forgotten the hold", is_forgotten, pause=0.5)
 
 
+async def apply_drop(node: servers.Node, name: str, terms: str) -> None:
+    with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
+        file.write(f'drop = "{name}"\n{terms}\n')
+        file.flush()
+        await node.command("apply", file.name, "--yes")
+
+
 async def start_door(nodes, shop):
-    """Puts the drop into a sale with a line. Returns the URL of a door in front of the shop."""
-    await nodes[0].ask("PUT", "sales/drop", opens_ms=0)
-    await nodes[0].ask("PUT", f"sales/drop/products/{DROP}")
-    await nodes[0].ask("PUT", "sales/drop/line", rate_per_minute=6000, wave_ms=500)
+    """Starts a drop with a waiting room. Returns the URL of a door in front of the shop."""
+    await apply_drop(nodes[0], "drop", f'products.{DROP} = {{}}\nwaiting_room.wave = "1s"')
+    await nodes[0].command("drop", "start", "drop", "--yes")
     address = f"127.0.0.1:{free_port()}"
     # All buyers of a test have one address.
     limits = ["--work=1", "--join-rate=10000/s", "--address-rate=100000/s"]
-    door = [nodes[0].sluice, "door", "--sale=drop", f"--listen={address}", f"--upstream={shop.url}"]
+    door = [nodes[0].sluice, "door", "--drop=drop", f"--listen={address}", f"--upstream={shop.url}"]
     server = ["--server=" + ",".join(node.native for node in nodes)]
     process = await servers.start([*door, *server, *limits, *(f"--protect={it}" for it in shop.PATHS)])
 

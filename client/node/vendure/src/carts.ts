@@ -229,9 +229,8 @@ export function lastHold(row: SluiceCart): { cart: string; order: string; refere
   return { cart: cartOf(order), order, reference };
 }
 
-/** Doors before version 0.1.2 send the list only for several rooms. */
 export function ticketsOf({ req }: RequestContext): string | undefined {
-  return req?.get("Sluice-Tickets") || req?.get("Sluice-Ticket");
+  return req?.get("Sluice-Tickets");
 }
 
 export function lastItems(row: SluiceCart): CartItem[] {

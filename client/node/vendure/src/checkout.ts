@@ -185,7 +185,7 @@ export class SluiceCheckout {
     const failed = typeof reason === "string" ? undefined : reason;
     row.pending = { state, languageCode: ctx.languageCode, failed };
     row.channelId = ctx.channelId;
-    return reason === UNAVAILABLE || failed?.kind === "unknown" ? PENDING : NO_UNITS;
+    return reason === UNAVAILABLE || (failed && failed.kind !== "refund") ? PENDING : NO_UNITS;
   }
 
   /** An order that is not placed has a sale only if the shop allocates before the payment. */

@@ -24,12 +24,10 @@ export interface Round {
 }
 
 /** A payment that Sluice has not answered with a sale. */
-export interface FailedPayment {
-  kind: "refund" | "unknown";
-  reference: string;
-  payment: string;
-  message: string;
-}
+export type FailedPayment =
+  | { kind: "refund" | "unknown"; reference: string; payment: string; message: string }
+  /** Its hold is from before version 0.1.2, so only staff can sell it. */
+  | { kind: "no_reference"; hold: string; message: string };
 
 /** An order with drops, from its first hold until each payment has its units or its refund. */
 @Entity()

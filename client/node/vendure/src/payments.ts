@@ -118,6 +118,10 @@ export class SluicePayments {
       const command = `sluice payment settle ${failed.reference} ${failed.payment} --anew`;
       return [`has a payment that Sluice may have answered before: unless it was refunded, run \`${command}\``];
     }
+    if (failed?.kind === "no_reference") {
+      const choice = `run \`sluice confirm '${failed.hold}'\`, or \`sluice cancel '${failed.hold}'\` for a refund`;
+      return [`is paid, but its hold has no reference: ${choice}`];
+    }
     if (row.pending) return ["is paid, and waits for Sluice"];
     if (order.active) return ["has a payment, but no sale: place it, or refund it"];
     const digits = this.config.entityOptions.moneyStrategy.precision ?? 2;

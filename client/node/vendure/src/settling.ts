@@ -6,10 +6,14 @@ import type { Payment } from "@vendure/core";
 import { type CartItem, Client, type Refused, RejectedError, Shop } from "sluice-client";
 import { type Cart, lastHold, lastItems, serves, SluiceCarts, userOf } from "./carts.js";
 import type { FailedPayment } from "./entities.js";
+import { PENDING } from "./messages.js";
 import { paidAmount } from "./payments.js";
 
 /** Begins the id of the payment, if a shop allocates before it has one. */
 export const NO_PAYMENT = "unpaid-";
+
+/** These refusals stop a new hold, but not the sale of one that a cart has had. */
+const ONLY_FOR_NEW_HOLDS: Refused["reason"][] = ["bad_ticket", "not_open", "paused", "closed"];
 
 type Decision = { kind: "sold"; order: string; items: readonly CartItem[] } | Refused | FailedPayment;
 
@@ -38,18 +42,21 @@ export class SluiceSettling {
     if (late && payment && (await unlessRejected(this.client.showOrder(last.order)))?.user === user) {
       return this.settle(late, lastHeld, payment);
     }
-    if (isForLast && !late) {
-      // Plug-ins before version 0.1.2 have made holds without references.
-      const sale = await unlessRejected(this.client.confirmCart(last.cart, user, items, { last: last.order }));
-      if (sale?.ok) return { kind: "sold", order: sale.id, items: lastHeld };
-    }
 
     const held = await this.carts.hold(cart, items);
     if (held.kind === "held") return this.settle(held.reference, held.items, payment);
     if (held.kind === "paid_cart") return { kind: "sold", order: held.order, items: held.items };
+    if (isForLast && !late && payment && ONLY_FOR_NEW_HOLDS.includes(held.reason) && (await this.staffCanSell(last.order, user))) {
+      return { kind: "no_reference", hold: last.order, message: PENDING };
+    }
     // The reference of a guest must not lead a customer past her limit.
     const isBarred = held.reason === "limit_reached" || held.reason === "banned";
     return late && !isBarred ? this.settle(late, lastHeld, payment) : held;
+  }
+
+  private async staffCanSell(hold: string, user: string): Promise<boolean> {
+    const order = await unlessRejected(this.client.showOrder(hold));
+    return order?.user === user && (order.status === "reserved" || order.status === "expired") && !order.final;
   }
 
   private async settle(reference: string, items: readonly CartItem[], paid?: Payment): Promise<Decision> {

@@ -21,9 +21,7 @@ def has_badge(request: Any) -> bool:
 
 
 def tickets(request: Any) -> str:
-    """A door before version 0.1.2 sends the list only for several rooms."""
-    headers = getattr(request, "headers", {})
-    return str(headers.get("Sluice-Tickets") or headers.get("Sluice-Ticket", ""))
+    return str(getattr(request, "headers", {}).get("Sluice-Tickets", ""))
 
 
 def rooms_with_turns(skus: Iterable[str], asked: Container[str]) -> set[str]:
@@ -51,10 +49,9 @@ def waiting_page(request: Any, refused: results.Refused) -> str | None:
     if not refused.wait_path:
         return None
     back = quote(reverse("checkout:index"))
-    # A door before version 0.1.2 renews a ticket only if it is asked to. It sends a single ticket
-    # without a list. With several, it shows itself by sending her back with the same.
+    # A room without turns sends her back with a used ticket, unless it is asked for a new one.
     sent = tickets(request)
-    if sent and sent in (request.headers.get("Sluice-Ticket"), request.session.get(SESSION_KEY)):
+    if sent and sent == request.session.get(SESSION_KEY):
         return f"{refused.wait_path}?again&to={back}"
     return f"{refused.wait_path}?to={back}"
 

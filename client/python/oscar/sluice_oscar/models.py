@@ -35,7 +35,7 @@ class Cart(models.Model):
     # 0 once Sluice has heard that its payment may be slow.
     deadline_ms = models.BigIntegerField(default=0, db_default=0)
     reference = models.CharField(max_length=64, default="", db_default="")
-    # What the reference buys. During an upgrade, a worker of an earlier release changes only `items`.
+    # What the reference buys. A row of an earlier release can have other `items`.
     reference_items = models.JSONField(default=dict, db_default={})
     # The drop and the slot of those among them that have a deal.
     rounds = models.JSONField(default=dict, db_default={})

@@ -17,6 +17,13 @@ from .client import client, shop
 from .models import Cart, Drop, Refund, Sale, SoldLine
 from .refusals import Refused
 
+# These refusals stop a new hold, but not the sale of one that a cart has had.
+ONLY_FOR_NEW_HOLDS = ("bad_ticket", "not_open", "paused", "closed")
+
+
+class NeedsStaff(Exception):
+    """No reference can sell the hold of a paid order. Its argument is the id of this hold."""
+
 
 def may_capture(order: Any) -> bool:
     """Whether a placed order has its units. One from an outage gets them from the repair job."""
@@ -60,7 +67,7 @@ def sell(basket: Any, order: Any, request: Any) -> None:
     getattr(request, "session", {}).pop(checkout.SESSION_KEY, None)
     try:
         _confirm(sale, door.tickets(request))
-    except sluice.SluiceError as error:
+    except (sluice.SluiceError, NeedsStaff) as error:
         if not _may_be_paid(basket):
             raise Refused(refusals.try_again()) from error
     Cart.objects.filter(basket=basket.pk).update(items={}, turn_ends_ms=0)
@@ -179,9 +186,13 @@ def _settle(pending: Sale, items: Counter[str], ticket: str | None, titles: dict
     # After `Unknown`, the shop's tables still know that this payment has no order and no refund.
     if result is None or isinstance(result, results.Unknown):
         asked = dict(pending.soldline_set.exclude(deal="").values_list("drop__sku", "deal"))
-        if not asked and (order := _confirm_without_reference(pending, items)):
-            return order
-        result = shop().settle(_hold_anew(pending, items, asked, ticket, titles), payment)
+        match None if asked else _matching_cart(pending, items):
+            case results.PaidCart(order=order, returned=returned) if not any(returned.values()):
+                return order
+            case results.HeldCart(reference=str(reference)):
+                result = shop().settle(reference, payment)
+            case _:
+                result = shop().settle(_hold_anew(pending, items, asked, ticket, titles), payment)
     match result:
         case results.Sold(order):
             return order
@@ -195,23 +206,38 @@ def _can_sell(pending: Sale) -> bool:
     if not pending.reference:
         return False
     cart = Cart.objects.filter(basket__order=pending.order_id, reference=pending.reference).first()
-    try:
-        return cart is None or client().show_order(cart.hold) is not None
-    except sluice.Rejected as error:
-        if error.answer.status != "maybe_forgotten":
-            raise
-        return False
+    return cart is None or _find_order(cart.hold) is not None
 
 
-def _confirm_without_reference(pending: Sale, items: Counter[str]) -> str | None:
-    """For the hold of an earlier release. Unlike a new one, it needs no ticket and no open sale."""
+def _find_order(hold: str) -> sluice.Order | None:
     try:
-        answer = client().confirm_cart(pending.hold, pending.pending_user, items)
+        return client().show_order(hold)
     except sluice.Rejected as error:
         if error.answer.status != "maybe_forgotten":
             raise
         return None
-    return answer.id if answer.ok and not answer.returned else None
+
+
+def _matching_cart(pending: Sale, items: Counter[str]) -> object:
+    """The cart in Sluice, if it holds or has sold exactly these items to this buyer."""
+    cart = shop().show(pending.hold)
+    if not isinstance(cart, results.HeldCart | results.PaidCart):
+        return None
+    units = {item.product: item.quantity for item in cart.items}
+    return cart if cart.user == pending.pending_user and units == items else None
+
+
+def _hold_without_reference(pending: Sale, items: Counter[str]) -> str | None:
+    """The id of a hold from before version 0.1.2, if staff can still sell it for this order."""
+    if pending.reference:
+        return None
+    cart = Cart.objects.filter(key=pending.hold).exclude(hold="").last()
+    hold = cart.hold if cart else f"{pending.hold}#1"
+    order = _find_order(hold)
+    if order is None or order.status not in ("reserved", "expired") or order.final:
+        return None
+    units = {item.product: item.quantity for item in order.items if not item.drawn}
+    return hold if order.user == pending.pending_user and units == items else None
 
 
 def _hold_anew(
@@ -232,5 +258,7 @@ def _hold_anew(
             return reference
         case results.Refused(reason) if reason in refusals.TEMPORARY:
             raise sluice.Unavailable(f"the hold has got {reason}")
-        case _:
-            raise refusals.refusal_of(result, items, titles, asked)
+        case results.Refused(reason) if reason in ONLY_FOR_NEW_HOLDS and not asked:
+            if hold := _hold_without_reference(pending, items):
+                raise NeedsStaff(hold)
+    raise refusals.refusal_of(result, items, titles, asked)

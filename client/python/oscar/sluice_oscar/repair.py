@@ -23,6 +23,9 @@ def repair_all() -> Findings:
         try:
             with transaction.atomic():
                 orders.finish(sale.hold)
+        except orders.NeedsStaff as hold:
+            choice = f"run `sluice confirm '{hold}'`, or `sluice cancel '{hold}'` for a refund"
+            yield f"{sale.hold}: is paid, but its hold has no reference: {choice}", True
         except (sluice.SluiceError, OperationalError) as error:
             yield f"{sale.hold}: not confirmed yet: {error}", True
     try:

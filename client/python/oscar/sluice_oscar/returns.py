@@ -57,7 +57,7 @@ def take_back(
             if has_failed:
                 result = shop().take_back(reference, failed_payment=payment, write_off=write_off)
             else:
-                # `return_once` has the same id, so a worker of an earlier release only repeats it.
+                # `return_once` has the same id, so a return that it has made is only repeated.
                 id = f"{hold}/{key}/1"
                 result = shop().take_back(reference, items=items, id=id, write_off=write_off)
             status = result.reason if isinstance(result, Refused) else "done"

@@ -61,7 +61,7 @@ if "SHOP_STATUSES_CHANGE_STOCK" in os.environ:
     SLUICE_STATUSES_CHANGE_STOCK = True
 if "SHOP_SLUICE_TIMEOUT_MS" in os.environ:
     SECONDS = int(os.environ["SHOP_SLUICE_TIMEOUT_MS"]) / 1000
-    SLUICE_OPTIONS = dict.fromkeys(["timeout", "attempt_timeout", "resolve_timeout"], SECONDS)
+    SLUICE_OPTIONS = dict.fromkeys(["timeout", "attempt_timeout"], SECONDS)
 AUTHENTICATION_BACKENDS = ["oscar.apps.customer.auth_backends.EmailBackend"]
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
 HAYSTACK_CONNECTIONS = {"default": {"ENGINE": "haystack.backends.simple_backend.SimpleEngine"}}

@@ -17,7 +17,7 @@ const repairSchedule = command === "work" ? "* * * * * *" : "0 0 29 2 *";
 const { SHOP_CHANNEL, SHOP_DATABASE, SHOP_DATABASE_PORT, SHOP_FILES, SHOP_SQLITE, SLUICE_NODES } = process.env;
 const { SHOP_IDS, SHOP_POOL = 10, SHOP_RULES, SHOP_SLUICE_TIMEOUT_MS, SHOP_WORKERS = 2 } = process.env;
 const timeoutMs = Number(SHOP_SLUICE_TIMEOUT_MS) || undefined;
-const timeouts = { timeoutMs, attemptTimeoutMs: timeoutMs, resolveTimeoutMs: timeoutMs };
+const timeouts = { timeoutMs, attemptTimeoutMs: timeoutMs };
 const deals = !SHOP_CHANNEL;
 
 const config = {
