@@ -95,7 +95,7 @@ class StarterTest {
         assertInstanceOf(Refused.class, shop.hold("P-2", "bob", List.of(new Item("SHOE", 1))));
         await(() -> parcels().containsAll(List.of("P-1#1", "folded#1", "forgotten#1")));
         var calls = application.getBean(MeterRegistry.class).get("sluice.calls");
-        assertEquals(1, calls.tags("operation", "holdCart", "outcome", "sold_out").timer().count());
+        assertEquals(1, calls.tags("operation", "holdCart", "outcome", "insufficient").timer().count());
         assertTrue(health(application).contains("\"sluice\":{\"status\":\"UP\""), health(application));
     }
 
