@@ -92,9 +92,9 @@ export interface PutProductOptions extends CallOptions {
   opensMs?: number | undefined;
   /** When selling ends. 0 = never. */
   closesMs?: number | undefined;
-  /** Whether a new hold can be confirmed after it has expired. */
+  /** Whether a new hold can be sold after it has expired. */
   lateConfirms?: boolean | undefined;
-  /** The longest time from a reserve to its deadline. 0 = twice `hold_ms`. */
+  /** The longest time from the start of a hold to its deadline. 0 = twice `hold_ms`. */
   holdAgeMsMax?: number | undefined;
 }
 
@@ -107,9 +107,9 @@ export interface ChangeTermsOptions extends CallOptions {
   opensMs?: number | undefined;
   /** When selling ends. 0 = never. */
   closesMs?: number | undefined;
-  /** Whether a new hold can be confirmed after it has expired. */
+  /** Whether a new hold can be sold after it has expired. */
   lateConfirms?: boolean | undefined;
-  /** The longest time from a reserve to its deadline. 0 = twice `hold_ms`. */
+  /** The longest time from the start of a hold to its deadline. 0 = twice `hold_ms`. */
   holdAgeMsMax?: number | undefined;
 }
 
@@ -148,9 +148,9 @@ export interface ReuseNameOptions extends CallOptions {
   opensMs?: number | undefined;
   /** When selling ends. 0 = never. */
   closesMs?: number | undefined;
-  /** Whether a new hold can be confirmed after it has expired. */
+  /** Whether a new hold can be sold after it has expired. */
   lateConfirms?: boolean | undefined;
-  /** The longest time from a reserve to its deadline. 0 = twice `hold_ms`. */
+  /** The longest time from the start of a hold to its deadline. 0 = twice `hold_ms`. */
   holdAgeMsMax?: number | undefined;
 }
 
@@ -160,7 +160,7 @@ export interface SetDrawsOptions extends CallOptions {
 }
 
 export interface SetReturnTermsOptions extends CallOptions {
-  /** How long after its confirm the return of an order is checked against it. */
+  /** How long after its sale the return of an order is checked against it. */
   periodMs?: number | undefined;
   /** Whether units can come back although their order is forgotten. */
   allowUnverified?: boolean | undefined;
@@ -205,7 +205,7 @@ export interface TicketOptions extends CallOptions {
   tier?: number | undefined;
   /** How long the ticket is valid. */
   validMs?: number | undefined;
-  /** Whether the ticket names a new reservation id. */
+  /** Whether the ticket serves only one hold of a cart. */
   singleUse?: boolean | undefined;
   /** The id of the key that signs. Default: the highest id. */
   key?: number | undefined;
@@ -223,8 +223,6 @@ export interface PutBanOptions extends CallOptions {
   untilMs?: number | undefined;
   /** A code that your application defines. */
   reason?: number | undefined;
-  /** Each ban cancels the holds of the user, so this can only be true. */
-  cancelsHolds?: boolean | undefined;
 }
 
 export interface JoinOptions extends CallOptions {
@@ -303,8 +301,24 @@ export abstract class Calls {
   protected abstract list<T>(paging: Paging, route: Route, fields: Fields, options?: object): Listing<T>;
 
   /**
-   * Move the deadline of a hold to a later time.
-   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+   * Read an order with all its items. `undefined` if it does not exist.
+   * @param id The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
+   */
+  showOrder(id: string, options?: CallOptions): Promise<Order | undefined> {
+    return this.read("Order", routes.SHOW_ORDER, { id }, options);
+  }
+
+  /**
+   * Read the first item of an order, or the outcome of a return or a stock change.
+   * @param id The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
+   */
+  showReservation(id: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.SHOW_RESERVATION, { id }, options);
+  }
+
+  /**
+   * For staff: move the deadline of a hold to a later time.
+   * @param id The id of the order, such as `cart-7#1`.
    * @param deadlineMs When the hold expires at the earliest.
    */
   extend(id: string, deadlineMs: number, options?: CallOptions): Promise<Answer> {
@@ -312,32 +326,16 @@ export abstract class Calls {
   }
 
   /**
-   * Free the units of a reservation.
-   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+   * For staff: end a hold, so that no payment can buy it.
+   * @param id The id of the order, such as `cart-7#1`.
    */
   cancel(id: string, options?: CancelOptions): Promise<Answer> {
     return this.call(routes.CANCEL, { id }, options);
   }
 
   /**
-   * Read a reservation.
-   * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
-   */
-  showReservation(id: string, options?: CallOptions): Promise<Answer> {
-    return this.call(routes.SHOW_RESERVATION, { id }, options);
-  }
-
-  /**
-   * Read an order with all its items. `undefined` if it does not exist.
-   * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
-   */
-  showOrder(id: string, options?: CallOptions): Promise<Order | undefined> {
-    return this.read("Order", routes.SHOW_ORDER, { id }, options);
-  }
-
-  /**
-   * Take sold units back.
-   * @param order The id of the confirmed reservation or basket.
+   * For staff: take back sold units by the id of their order.
+   * @param order The id of the sold order.
    */
   returnUnits(order: string, options?: ReturnUnitsOptions): Promise<Answer> {
     return this.call(routes.RETURN_UNITS, { order }, options);
@@ -345,7 +343,7 @@ export abstract class Calls {
 
   /**
    * Take sold units back, and sell others to their buyer in the same step.
-   * @param order The id of the confirmed reservation or basket.
+   * @param order The id of the sold order.
    * @param newItems What the buyer gets instead.
    */
   exchange(order: string, newItems: readonly Item[], options?: ExchangeOptions): Promise<Answer> {
@@ -365,7 +363,7 @@ export abstract class Calls {
 
   /**
    * Give sold units to another user.
-   * @param order The id of the confirmed reservation or basket.
+   * @param order The id of the sold order.
    * @param to The new owner.
    */
   transfer(order: string, to: string, options?: TransferOptions): Promise<Answer> {
@@ -602,16 +600,17 @@ export abstract class Calls {
   }
 
   /**
-   * Read a sale. `undefined` if it does not exist.
-   * @param sale The name of the sale.
+   * Read the times, the rates and the ticket keys of a drop or a stored sale. `undefined` if it
+   * does not exist.
+   * @param sale The name of the drop.
    */
   showSale(sale: string, options?: CallOptions): Promise<Sale | undefined> {
     return this.read("Sale", routes.SHOW_SALE, { sale }, options);
   }
 
   /**
-   * Remove a sale with its keys.
-   * @param sale The name of the sale.
+   * Remove a drop or a stored sale with its keys.
+   * @param sale The name of the drop.
    */
   removeSale(sale: string, options?: CallOptions): Promise<Answer> {
     return this.call(routes.REMOVE_SALE, { sale }, options);
@@ -619,7 +618,7 @@ export abstract class Calls {
 
   /**
    * Add a ticket key.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    * @param key The id of a ticket key.
    * @param secret 32 random bytes.
    */
@@ -629,7 +628,7 @@ export abstract class Calls {
 
   /**
    * Remove a ticket key.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    * @param key The id of a ticket key.
    */
   removeSaleKey(sale: string, key: number, options?: CallOptions): Promise<Answer> {
@@ -637,8 +636,8 @@ export abstract class Calls {
   }
 
   /**
-   * Issue a ticket for a sale that has no line.
-   * @param sale The name of the sale.
+   * Issue a ticket for a drop that has no waiting room.
+   * @param sale The name of the drop.
    * @param user The number of the user, or a name of up to 128 bytes.
    */
   ticket(sale: string, user: Name, options?: TicketOptions): Promise<Answer> {
@@ -676,8 +675,8 @@ export abstract class Calls {
   }
 
   /**
-   * Add a user to the line of a sale.
-   * @param sale The name of the sale.
+   * Add a user to the line of a waiting room.
+   * @param sale The name of the drop.
    * @param user The number of the user, or a name of up to 128 bytes.
    */
   join(sale: string, user: Name, options?: JoinOptions): Promise<Answer> {
@@ -686,7 +685,7 @@ export abstract class Calls {
 
   /**
    * Present a place: the status is admitted, or queueing while the user waits.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    * @param user The number of the user, or a name of up to 128 bytes.
    * @param place The signed proof of a join.
    */
@@ -705,7 +704,7 @@ export abstract class Calls {
 
   /**
    * Give a place to another user, such as a guest's to the account.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    * @param user The present holder, such as the session of a guest.
    * @param place The signed proof of a join.
    * @param to The new holder.
@@ -716,7 +715,7 @@ export abstract class Calls {
 
   /**
    * Give back the unused ticket of a place, or withdraw its claim.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    * @param user The number of the user, or a name of up to 128 bytes.
    * @param place The signed proof of a join.
    */
@@ -726,7 +725,7 @@ export abstract class Calls {
 
   /**
    * Read the public state of a line from the cache of the node. `undefined` if it does not exist.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    */
   showLine(sale: string, options?: CallOptions): Promise<Line | undefined> {
     return this.read("Line", routes.SHOW_LINE, { sale }, options);
@@ -735,7 +734,7 @@ export abstract class Calls {
   /**
    * Read the public state of one line of a drop, also that of a later draw. `undefined` if it does
    * not exist.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    * @param lineId The id from the answer to a join.
    */
   showLineById(sale: string, lineId: number | bigint, options?: CallOptions): Promise<Line | undefined> {
@@ -744,7 +743,7 @@ export abstract class Calls {
 
   /**
    * Pass the value of the announced beacon to a line.
-   * @param sale The name of the sale.
+   * @param sale The name of the drop.
    * @param value The value that the beacon's source has published.
    */
   putBeaconValue(sale: string, value: string, options?: CallOptions): Promise<Answer> {

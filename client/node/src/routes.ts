@@ -2,18 +2,6 @@
 
 import type { Route } from "./request.js";
 
-export const EXTEND: Route = {
-  operation: "extend", method: "POST", path: "/v1/reservations/{id}/extend", lane: "settle",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const CANCEL: Route = {
-  operation: "cancel", method: "POST", path: "/v1/reservations/{id}/cancel", lane: "settle",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const SHOW_RESERVATION: Route = {
-  operation: "showReservation", method: "GET", path: "/v1/reservations/{id}", lane: "ask",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
 export const HOLD_CART: Route = {
   operation: "holdCart", method: "PUT", path: "/v1/carts/{cart}", lane: "take", takesId: false,
   query: [], waitMs: 0, isView: false,
@@ -37,6 +25,18 @@ export const RETURN_PURCHASE: Route = {
 export const SHOW_ORDER: Route = {
   operation: "showOrder", method: "GET", path: "/v1/reservations/{id}/items", lane: "ask",
   takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const SHOW_RESERVATION: Route = {
+  operation: "showReservation", method: "GET", path: "/v1/reservations/{id}", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const EXTEND: Route = {
+  operation: "extend", method: "POST", path: "/v1/reservations/{id}/extend", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const CANCEL: Route = {
+  operation: "cancel", method: "POST", path: "/v1/reservations/{id}/cancel", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const RETURN_UNITS: Route = {
   operation: "returnUnits", method: "POST", path: "/v1/returns", lane: "ask", takesId: true,

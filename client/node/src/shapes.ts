@@ -99,8 +99,8 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     value: BigInt, min: BigInt, max: BigInt, last_sequence: BigInt, products: BigInt,
     records: BigInt, records_max: BigInt, retention_ms: Number, shortfall: BigInt,
     returnable: BigInt, returned: BigInt, failed_items: "FailedItem", free_before: BigInt,
-    may_be_sold: BigInt, erased: BigInt, revision: BigInt, sent_us: BigInt,
-    remembers_from_ms: Number, renews_ms: Number, unpaid_holds: BigInt, slot_ms: Number,
-    turn_ends_ms: Number, tag: BigInt, product_number: BigInt, time_ms: Number,
+    may_be_sold: BigInt, erased: BigInt, revision: BigInt, remembers_from_ms: Number,
+    renews_ms: Number, unpaid_holds: BigInt, slot_ms: Number, turn_ends_ms: Number, tag: BigInt,
+    product_number: BigInt, time_ms: Number,
   },
 };

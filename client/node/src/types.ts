@@ -30,7 +30,7 @@ export interface OrderItem {
   readonly quantity: number;
   /** Those that have come back. */
   readonly returned: bigint;
-  /** Whether other items draw on these units. Leave it out of a change and of a return. */
+  /** Whether other items draw on these units. Leave it out of a return. */
   readonly drawn: boolean;
   /** The drop that has sold the units. */
   readonly drop?: string;
@@ -194,7 +194,7 @@ export interface DealOffer {
 export interface Availability {
   /** The free units that its quota and its draws allow. 2^40 if nothing limits them. */
   readonly available: bigint;
-  /** Those that users without a tier can reserve now. 0 unless the state is `open`. */
+  /** Those that users without a tier can hold now. 0 unless the state is `open`. */
   readonly forPublic?: bigint;
   /** The units that can still become available, such as those in holds. */
   readonly held?: bigint;
@@ -228,11 +228,11 @@ export interface Product {
   readonly product: string;
   /** All units: free, held and sold. */
   readonly stock: bigint;
-  /** The units that can be reserved. 2^40 if the stock is unlimited. */
+  /** The units that can be held. 2^40 if the stock is unlimited. */
   readonly free: bigint;
   /** The units in holds. */
   readonly held: bigint;
-  /** The confirmed units that have not come back. */
+  /** The sold units that have not come back. */
   readonly sold: bigint;
   /** Whether the stock has no limit. */
   readonly unlimited: boolean;
@@ -248,11 +248,11 @@ export interface Product {
   readonly sealed: boolean;
   /** Whether the product can never change again. */
   readonly retired: boolean;
-  /** Whether a new hold can be confirmed after it has expired. */
+  /** Whether a new hold can be sold after it has expired. */
   readonly lateConfirms: boolean;
   /** When the first held unit can return. 0 = never. */
   readonly earliestReturnMs: number;
-  /** The longest time from a reserve to its deadline. */
+  /** The longest time from the start of a hold to its deadline. */
   readonly holdAgeMsMax: number;
   /** The held units that the last count has not found. Units that return pay it first. */
   readonly shortfall: bigint;
@@ -276,13 +276,13 @@ export interface Draw {
   readonly product: string;
   /** The units that each unit of the other product takes. */
   readonly quantity: number;
-  /** Its units that can be reserved. 2^40 if the stock is unlimited. */
+  /** Its units that can be held. 2^40 if the stock is unlimited. */
   readonly free: bigint;
 }
 
 /** How the returns of a product are checked. */
 export interface ReturnTerms {
-  /** How long after its confirm the return of an order is checked against it. */
+  /** How long after its sale the return of an order is checked against it. */
   readonly periodMs: number;
   /** Whether units can come back although their order is forgotten. */
   readonly allowUnverified: boolean;
@@ -560,7 +560,7 @@ export interface Line {
   readonly tickets: number;
   /** All tickets that the line has issued. */
   readonly issued: number;
-  /** The tickets that have reserved units. */
+  /** The tickets that have held units. */
   readonly used: number;
   /** The progress of each tier whose users have joined. */
   readonly tiers: readonly LineTier[];
@@ -638,13 +638,13 @@ export interface Event {
   readonly shortfall?: bigint;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
-  /** The id of the basket, or of the order whose units come back. */
+  /** The id of the order, also if its units come back. */
   readonly order?: string;
   /** The version of this order, unless it is folded. */
   readonly version?: number;
-  /** The number of this item in its basket or return, from 1. */
+  /** The number of this item in its order or return, from 1. */
   readonly item?: number;
-  /** The items of the basket or the return, with the drawn ones. */
+  /** The items of the order or the return, with the drawn ones. */
   readonly itemCount?: number;
   /** The sequence of the same event of item 1. Exactly `item_count` events share it. */
   readonly firstSequence?: bigint;
@@ -661,8 +661,8 @@ export interface Event {
   /** What the catch-up after a restore needs to repeat this change, in base64. Keep it as it is. */
   readonly definition?: string;
   /**
-   * `exchange` or `transfer`, if this return or confirm is a part of one. No money is due for it,
-   * and after a transfer nothing must be shipped.
+   * `exchange` or `transfer`, if this return or sale is a part of one. No money is due for it, and
+   * after a transfer nothing must be shipped.
    */
   readonly partOf?: string;
   /** The buyer keys of the reservation. */
@@ -913,8 +913,6 @@ export interface Answer {
   readonly erased?: bigint;
   /** The revision of the cart. */
   readonly revision?: bigint;
-  /** The latest time that a request for the cart has named, in microseconds since 1970. */
-  readonly sentUs?: bigint;
   /** The nodes remember ids from this time on. */
   readonly remembersFromMs?: number;
   /** True if space was short, so that an order with this id may have been forgotten early. */
@@ -955,11 +953,11 @@ export interface Answer {
   readonly lookup?: string;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
-  /** Whether a reserve without keys would succeed. */
+  /** Whether a hold without keys would succeed. */
   readonly canBuy?: boolean;
   /** The kinds of keys, such as `card`, whose limit or ban can still refuse it. */
   readonly uncheckedKeys?: readonly string[];
-  /** The status that this reserve would get, such as `reserved` or `limit_reached`. */
+  /** The status that this hold would get, such as `reserved` or `limit_reached`. */
   readonly answer?: string;
   /** One sentence for each obstacle that was found. The first is that of `answer`. */
   readonly obstacles?: readonly string[];

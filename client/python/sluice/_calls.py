@@ -20,6 +20,22 @@ class Calls[Result](ABC):
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
     ) -> Result: ...
 
+    def show_reservation(
+        self,
+        id: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Read the first item of an order, or the outcome of a return or a stock change.
+
+        :param id: The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
+        """
+        fields: Fields = {
+            "id": id,
+        }
+        return self._call(routes.SHOW_RESERVATION, fields, timeout, traceparent)
+
     def extend(
         self,
         id: str,
@@ -28,9 +44,9 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Move the deadline of a hold to a later time.
+        """For staff: move the deadline of a hold to a later time.
 
-        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
+        :param id: The id of the order, such as `cart-7#1`.
         :param deadline_ms: When the hold expires at the earliest.
         """
         fields: Fields = {
@@ -46,32 +62,15 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Free the units of a reservation.
+        """For staff: end a hold, so that no payment can buy it.
 
-        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
+        :param id: The id of the order, such as `cart-7#1`.
         :param reason: A code that your application defines.
         """
         fields: Fields = {
             "id": id, "reason": reason,
         }
         return self._call(routes.CANCEL, fields, timeout, traceparent)
-
-    def show_reservation(
-        self,
-        id: str,
-        *,
-        timeout: float | None = None,
-        traceparent: str | None = None,
-    ) -> Result:
-        """Read a reservation.
-
-        :param id: The id of a reservation or of a stock change: a UUID, or a text of up to 128
-        bytes.
-        """
-        fields: Fields = {
-            "id": id,
-        }
-        return self._call(routes.SHOW_RESERVATION, fields, timeout, traceparent)
 
     def return_units(
         self,
@@ -85,9 +84,9 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Take sold units back.
+        """For staff: take back sold units by the id of their order.
 
-        :param order: The id of the confirmed reservation or basket.
+        :param order: The id of the sold order.
         :param id: Your own id. Default: a new one.
         :param items: What comes back. Default: all units that are left.
         :param user: The buyer. A return after the return period needs this, and `items`.
@@ -117,7 +116,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Take sold units back, and sell others to their buyer in the same step.
 
-        :param order: The id of the confirmed reservation or basket.
+        :param order: The id of the sold order.
         :param new_items: What the buyer gets instead.
         :param id: Your own id. Default: a new one.
         :param items: What comes back. Default: all units that are left.
@@ -172,7 +171,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Give sold units to another user.
 
-        :param order: The id of the confirmed reservation or basket.
+        :param order: The id of the sold order.
         :param to: The new owner.
         :param id: Your own id. Default: a new one.
         :param items: What the new owner gets. Default: all units that are left.
@@ -229,8 +228,8 @@ class Calls[Result](ABC):
         :param hold_ms: How long a hold lasts.
         :param opens_ms: When selling starts.
         :param closes_ms: When selling ends. 0 = never.
-        :param late_confirms: Whether a new hold can be confirmed after it has expired.
-        :param hold_age_ms_max: The longest time from a reserve to its deadline. 0 = twice
+        :param late_confirms: Whether a new hold can be sold after it has expired.
+        :param hold_age_ms_max: The longest time from the start of a hold to its deadline. 0 = twice
         `hold_ms`.
         """
         fields: Fields = {
@@ -260,8 +259,8 @@ class Calls[Result](ABC):
         :param hold_ms: How long a hold lasts.
         :param opens_ms: When selling starts.
         :param closes_ms: When selling ends. 0 = never.
-        :param late_confirms: Whether a new hold can be confirmed after it has expired.
-        :param hold_age_ms_max: The longest time from a reserve to its deadline. 0 = twice
+        :param late_confirms: Whether a new hold can be sold after it has expired.
+        :param hold_age_ms_max: The longest time from the start of a hold to its deadline. 0 = twice
         `hold_ms`.
         """
         fields: Fields = {
@@ -434,8 +433,8 @@ class Calls[Result](ABC):
         :param hold_ms: How long a hold lasts.
         :param opens_ms: When selling starts.
         :param closes_ms: When selling ends. 0 = never.
-        :param late_confirms: Whether a new hold can be confirmed after it has expired.
-        :param hold_age_ms_max: The longest time from a reserve to its deadline. 0 = twice
+        :param late_confirms: Whether a new hold can be sold after it has expired.
+        :param hold_age_ms_max: The longest time from the start of a hold to its deadline. 0 = twice
         `hold_ms`.
         """
         fields: Fields = {
@@ -475,7 +474,7 @@ class Calls[Result](ABC):
         """Change how long the returns of a product are checked.
 
         :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
-        :param period_ms: How long after its confirm the return of an order is checked against it.
+        :param period_ms: How long after its sale the return of an order is checked against it.
         :param allow_unverified: Whether units can come back although their order is forgotten.
         """
         fields: Fields = {
@@ -540,9 +539,9 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Remove a sale with its keys.
+        """Remove a drop or a stored sale with its keys.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         """
         fields: Fields = {
             "sale": sale,
@@ -560,7 +559,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Add a ticket key.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param key: The id of a ticket key.
         :param secret: 32 random bytes.
         """
@@ -579,7 +578,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Remove a ticket key.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param key: The id of a ticket key.
         """
         fields: Fields = {
@@ -599,13 +598,13 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Issue a ticket for a sale that has no line.
+        """Issue a ticket for a drop that has no waiting room.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param tier: The tier of the user. 0 = none.
         :param valid_ms: How long the ticket is valid.
-        :param single_use: Whether the ticket names a new reservation id.
+        :param single_use: Whether the ticket serves only one hold of a cart.
         :param key: The id of the key that signs. Default: the highest id.
         """
         fields: Fields = {
@@ -620,7 +619,6 @@ class Calls[Result](ABC):
         *,
         until_ms: int | None = None,
         reason: int | None = None,
-        cancels_holds: bool | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
@@ -629,10 +627,9 @@ class Calls[Result](ABC):
         :param user: The number of the user, or a name of up to 128 bytes.
         :param until_ms: When the ban ends. Default: 0 = never.
         :param reason: A code that your application defines.
-        :param cancels_holds: Each ban cancels the holds of the user, so this can only be true.
         """
         fields: Fields = {
-            "user": user, "until_ms": until_ms, "reason": reason, "cancels_holds": cancels_holds,
+            "user": user, "until_ms": until_ms, "reason": reason,
         }
         return self._call(routes.PUT_BAN, fields, timeout, traceparent)
 
@@ -677,9 +674,9 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Add a user to the line of a sale.
+        """Add a user to the line of a waiting room.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param tier: The tier of the user. 0 = none.
         """
@@ -702,7 +699,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Present a place: the status is admitted, or queueing while the user waits.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param place: The signed proof of a join.
         :param quantity: The wanted units of any products, if there are no items.
@@ -745,7 +742,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Give a place to another user, such as a guest's to the account.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param user: The present holder, such as the session of a guest.
         :param place: The signed proof of a join.
         :param to: The new holder.
@@ -766,7 +763,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Give back the unused ticket of a place, or withdraw its claim.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param place: The signed proof of a join.
         """
@@ -785,7 +782,7 @@ class Calls[Result](ABC):
     ) -> Result:
         """Pass the value of the announced beacon to a line.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param value: The value that the beacon's source has published.
         """
         fields: Fields = {

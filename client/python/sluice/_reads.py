@@ -46,8 +46,7 @@ class Reads(ABC):
     ) -> Order | None:
         """Read an order with all its items. `None` if it does not exist.
 
-        :param id: The id of a reservation or of a stock change: a UUID, or a text of up to 128
-        bytes.
+        :param id: The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
         """
         fields: Fields = {
             "id": id,
@@ -194,7 +193,8 @@ class Reads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> DropState | None:
-        """Read the state of a drop or a sale, with its current and next slot, from the node's cache. `None` if it does not exist.
+        """Read the state of a drop or a sale, with its current and next slot, from the node's
+        cache. `None` if it does not exist.
 
         :param drop: The name of the drop.
         """
@@ -232,7 +232,8 @@ class Reads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Turn | None:
-        """Read what has become of the last ticket that a waiting room has given to a user. `None` if it does not exist.
+        """Read what has become of the last ticket that a waiting room has given to a user. `None`
+        if it does not exist.
 
         :param drop: The name of the drop.
         :param user: The user whom the ticket names. A cart can have another.
@@ -285,9 +286,10 @@ class Reads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Sale | None:
-        """Read a sale. `None` if it does not exist.
+        """Read the times, the rates and the ticket keys of a drop or a stored sale. `None` if it
+        does not exist.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         """
         fields: Fields = {
             "sale": sale,
@@ -323,7 +325,7 @@ class Reads(ABC):
     ) -> Line | None:
         """Read the public state of a line from the cache of the node. `None` if it does not exist.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         """
         fields: Fields = {
             "sale": sale,
@@ -339,9 +341,10 @@ class Reads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Line | None:
-        """Read the public state of one line of a drop, also that of a later draw. `None` if it does not exist.
+        """Read the public state of one line of a drop, also that of a later draw. `None` if it does
+        not exist.
 
-        :param sale: The name of the sale.
+        :param sale: The name of the drop.
         :param line_id: The id from the answer to a join.
         """
         fields: Fields = {

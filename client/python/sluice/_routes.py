@@ -2,15 +2,6 @@
 
 from ._request import Route
 
-EXTEND = Route(
-    "extend", "POST", "/v1/reservations/{id}/extend", "settle"
-)
-CANCEL = Route(
-    "cancel", "POST", "/v1/reservations/{id}/cancel", "settle"
-)
-SHOW_RESERVATION = Route(
-    "showReservation", "GET", "/v1/reservations/{id}", "ask"
-)
 HOLD_CART = Route(
     "holdCart", "PUT", "/v1/carts/{cart}", "take"
 )
@@ -28,6 +19,15 @@ RETURN_PURCHASE = Route(
 )
 SHOW_ORDER = Route(
     "showOrder", "GET", "/v1/reservations/{id}/items", "ask", is_view=True
+)
+SHOW_RESERVATION = Route(
+    "showReservation", "GET", "/v1/reservations/{id}", "ask"
+)
+EXTEND = Route(
+    "extend", "POST", "/v1/reservations/{id}/extend", "settle"
+)
+CANCEL = Route(
+    "cancel", "POST", "/v1/reservations/{id}/cancel", "settle"
 )
 RETURN_UNITS = Route(
     "returnUnits", "POST", "/v1/returns", "ask", takes_id=True

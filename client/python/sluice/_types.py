@@ -38,7 +38,7 @@ class OrderItem(Record):
     returned: int = 0
     """Those that have come back."""
     drawn: bool = False
-    """Whether other items draw on these units. Leave it out of a change and of a return."""
+    """Whether other items draw on these units. Leave it out of a return."""
     drop: str | None = None
     """The drop that has sold the units."""
     slot_ms: int | None = None
@@ -214,7 +214,7 @@ class Availability(Record):
     available: int = 0
     """The free units that its quota and its draws allow. 2^40 if nothing limits them."""
     for_public: int | None = None
-    """Those that users without a tier can reserve now. 0 unless the state is `open`."""
+    """Those that users without a tier can hold now. 0 unless the state is `open`."""
     held: int | None = None
     """The units that can still become available, such as those in holds."""
     needs_ticket: bool | None = None
@@ -250,11 +250,11 @@ class Product(Record):
     stock: int = 0
     """All units: free, held and sold."""
     free: int = 0
-    """The units that can be reserved. 2^40 if the stock is unlimited."""
+    """The units that can be held. 2^40 if the stock is unlimited."""
     held: int = 0
     """The units in holds."""
     sold: int = 0
-    """The confirmed units that have not come back."""
+    """The sold units that have not come back."""
     unlimited: bool = False
     """Whether the stock has no limit."""
     per_user_limit: int = 0
@@ -270,11 +270,11 @@ class Product(Record):
     retired: bool = False
     """Whether the product can never change again."""
     late_confirms: bool = False
-    """Whether a new hold can be confirmed after it has expired."""
+    """Whether a new hold can be sold after it has expired."""
     earliest_return_ms: int = 0
     """When the first held unit can return. 0 = never."""
     hold_age_ms_max: int = 0
-    """The longest time from a reserve to its deadline."""
+    """The longest time from the start of a hold to its deadline."""
     shortfall: int = 0
     """The held units that the last count has not found. Units that return pay it first."""
     counted_ms: int = 0
@@ -300,7 +300,7 @@ class Draw(Record):
     quantity: int = 0
     """The units that each unit of the other product takes."""
     free: int = 0
-    """Its units that can be reserved. 2^40 if the stock is unlimited."""
+    """Its units that can be held. 2^40 if the stock is unlimited."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -308,7 +308,7 @@ class ReturnTerms(Record):
     """How the returns of a product are checked."""
 
     period_ms: int = 0
-    """How long after its confirm the return of an order is checked against it."""
+    """How long after its sale the return of an order is checked against it."""
     allow_unverified: bool = False
     """Whether units can come back although their order is forgotten."""
     verifiable: int = 0
@@ -614,7 +614,7 @@ class Line(Record):
     issued: int = 0
     """All tickets that the line has issued."""
     used: int = 0
-    """The tickets that have reserved units."""
+    """The tickets that have held units."""
     tiers: tuple[LineTier, ...] = ()
     """The progress of each tier whose users have joined."""
     absence_ms: int | None = None
@@ -694,13 +694,13 @@ class Event(Record):
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
     order: str | None = None
-    """The id of the basket, or of the order whose units come back."""
+    """The id of the order, also if its units come back."""
     version: int | None = None
     """The version of this order, unless it is folded."""
     item: int | None = None
-    """The number of this item in its basket or return, from 1."""
+    """The number of this item in its order or return, from 1."""
     item_count: int | None = None
-    """The items of the basket or the return, with the drawn ones."""
+    """The items of the order or the return, with the drawn ones."""
     first_sequence: int | None = None
     """The sequence of the same event of item 1. Exactly `item_count` events share it."""
     drawn: bool | None = None
@@ -717,7 +717,7 @@ class Event(Record):
     """What the catch-up after a restore needs to repeat this change, in base64. Keep it as it
     is."""
     part_of: str | None = None
-    """`exchange` or `transfer`, if this return or confirm is a part of one. No money is due for it,
+    """`exchange` or `transfer`, if this return or sale is a part of one. No money is due for it,
     and after a transfer nothing must be shipped."""
     keys: tuple[str, ...] | None = None
     """The buyer keys of the reservation."""
@@ -972,8 +972,6 @@ class Answer(Record):
     """The records, bans and dead letters from which texts were removed."""
     revision: int | None = None
     """The revision of the cart."""
-    sent_us: int | None = None
-    """The latest time that a request for the cart has named, in microseconds since 1970."""
     remembers_from_ms: int | None = None
     """The nodes remember ids from this time on."""
     forgotten_early: bool | None = None
@@ -1016,11 +1014,11 @@ class Answer(Record):
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
     can_buy: bool | None = None
-    """Whether a reserve without keys would succeed."""
+    """Whether a hold without keys would succeed."""
     unchecked_keys: tuple[str, ...] | None = None
     """The kinds of keys, such as `card`, whose limit or ban can still refuse it."""
     answer: str | None = None
-    """The status that this reserve would get, such as `reserved` or `limit_reached`."""
+    """The status that this hold would get, such as `reserved` or `limit_reached`."""
     obstacles: tuple[str, ...] | None = None
     """One sentence for each obstacle that was found. The first is that of `answer`."""
     orders: tuple[str, ...] | None = None

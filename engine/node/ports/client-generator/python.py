@@ -113,13 +113,14 @@ def head(call: Call, keyword: str, result: str) -> str:
     parameters = ["self", *arguments, "*", *options, *common]
     doc = call.doc + (" `None` if it does not exist." if call.result == "read" else "")
     tags = "".join(wrap(f":param {it.name}: {it.doc}", 8) for it in fields if it.doc)
+    summary = wrap(f'"""{doc}', 8)
     key = {"page_size": "limit"}
     members = " ".join(f'"{key.get(it.name, it.name)}":\xa0{it.name},' for it in fields)
     return (
         f"\n    {keyword} {call.name}(\n"
         + "".join(f"        {parameter},\n" for parameter in parameters)
         + f"    ) -> {result}:\n"
-        + (f'        """{doc}\n\n{tags}        """\n' if tags else f'        """{doc}"""\n')
+        + (f'{summary}\n{tags}        """\n' if tags else f'        """{doc}"""\n')
         + "        fields: Fields = {"
         + (f"\n{wrap(members, 12)}        }}\n" if fields else "}\n")
     )

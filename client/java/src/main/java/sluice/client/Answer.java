@@ -276,9 +276,6 @@ public final class Answer extends View {
     /** The revision of the cart. */
     public Long revision() { return number("revision"); }
 
-    /** The latest time that a request for the cart has named, in microseconds since 1970. */
-    public Long sentUs() { return number("sent_us"); }
-
     /** The nodes remember ids from this time on. */
     public Long remembersFromMs() { return number("remembers_from_ms"); }
 
@@ -344,15 +341,13 @@ public final class Answer extends View {
     /** The number that the ledger has given to a product with a name. */
     public Long productNumber() { return number("product_number"); }
 
-    /** Whether a reserve without keys would succeed. */
+    /** Whether a hold without keys would succeed. */
     public Boolean canBuy() { return flag("can_buy"); }
 
     /** The kinds of keys, such as {@code card}, whose limit or ban can still refuse it. */
     public List<String> uncheckedKeys() { return texts("unchecked_keys"); }
 
-    /**
-     * The status that this reserve would get, such as {@code reserved} or {@code limit_reached}.
-     */
+    /** The status that this hold would get, such as {@code reserved} or {@code limit_reached}. */
     public String answer() { return text("answer"); }
 
     /** One sentence for each obstacle that was found. The first is that of {@code answer}. */
@@ -505,7 +500,6 @@ public final class Answer extends View {
         public Builder keys(List<String> value) { return set("keys", value); }
         public Builder erased(long value) { return set("erased", Long.toUnsignedString(value)); }
         public Builder revision(long value) { return set("revision", Long.toUnsignedString(value)); }
-        public Builder sentUs(long value) { return set("sent_us", Long.toUnsignedString(value)); }
         public Builder remembersFromMs(long value) {
             return set("remembers_from_ms", Long.toUnsignedString(value));
         }

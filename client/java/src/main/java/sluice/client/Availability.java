@@ -16,7 +16,7 @@ public final class Availability extends View {
     /** The free units that its quota and its draws allow. 2^40 if nothing limits them. */
     public long available() { return numberOrZero("available"); }
 
-    /** Those that users without a tier can reserve now. 0 unless the state is {@code open}. */
+    /** Those that users without a tier can hold now. 0 unless the state is {@code open}. */
     public Long forPublic() { return number("for_public"); }
 
     /** The units that can still become available, such as those in holds. */

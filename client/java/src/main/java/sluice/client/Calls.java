@@ -20,15 +20,79 @@ public abstract class Calls {
     abstract <T> CompletableFuture<T> callAsync(Route route, Fields fields, Function<Reply, T> result);
 
     /**
-     * Move the deadline of a hold to a later time.
-     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * Read an order with all its items. Empty if it does not exist.
+     * @param id The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public Optional<Order> showOrder(String id) {
+        return showOrder(id, options -> {});
+    }
+
+    /** Read an order with all its items. Empty if it does not exist. */
+    public Optional<Order> showOrder(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return call(Routes.SHOW_ORDER, fields).recordIfAny(Order::new);
+    }
+
+    /**
+     * Read an order with all its items. Empty if it does not exist.
+     * @param id The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public CompletableFuture<Optional<Order>> showOrderAsync(String id) {
+        return showOrderAsync(id, options -> {});
+    }
+
+    /** Read an order with all its items. Empty if it does not exist. */
+    public CompletableFuture<Optional<Order>> showOrderAsync(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return callAsync(Routes.SHOW_ORDER, fields, reply -> reply.recordIfAny(Order::new));
+    }
+
+    /**
+     * Read the first item of an order, or the outcome of a return or a stock change.
+     * @param id The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public Answer showReservation(String id) {
+        return showReservation(id, options -> {});
+    }
+
+    /** Read the first item of an order, or the outcome of a return or a stock change. */
+    public Answer showReservation(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return call(Routes.SHOW_RESERVATION, fields).answer();
+    }
+
+    /**
+     * Read the first item of an order, or the outcome of a return or a stock change.
+     * @param id The id of an order or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> showReservationAsync(String id) {
+        return showReservationAsync(id, options -> {});
+    }
+
+    /** Read the first item of an order, or the outcome of a return or a stock change. */
+    public CompletableFuture<Answer> showReservationAsync(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return callAsync(Routes.SHOW_RESERVATION, fields, reply -> reply.answer());
+    }
+
+    /**
+     * For staff: move the deadline of a hold to a later time.
+     * @param id The id of the order, such as {@code cart-7#1}.
      * @param deadlineMs When the hold expires at the earliest.
      */
     public Answer extend(String id, long deadlineMs) {
         return extend(id, deadlineMs, options -> {});
     }
 
-    /** Move the deadline of a hold to a later time. */
+    /** For staff: move the deadline of a hold to a later time. */
     public Answer extend(String id, long deadlineMs,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -37,15 +101,15 @@ public abstract class Calls {
     }
 
     /**
-     * Move the deadline of a hold to a later time.
-     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * For staff: move the deadline of a hold to a later time.
+     * @param id The id of the order, such as {@code cart-7#1}.
      * @param deadlineMs When the hold expires at the earliest.
      */
     public CompletableFuture<Answer> extendAsync(String id, long deadlineMs) {
         return extendAsync(id, deadlineMs, options -> {});
     }
 
-    /** Move the deadline of a hold to a later time. */
+    /** For staff: move the deadline of a hold to a later time. */
     public CompletableFuture<Answer> extendAsync(String id, long deadlineMs,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -54,14 +118,14 @@ public abstract class Calls {
     }
 
     /**
-     * Free the units of a reservation.
-     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * For staff: end a hold, so that no payment can buy it.
+     * @param id The id of the order, such as {@code cart-7#1}.
      */
     public Answer cancel(String id) {
         return cancel(id, options -> {});
     }
 
-    /** Free the units of a reservation. */
+    /** For staff: end a hold, so that no payment can buy it. */
     public Answer cancel(String id,
             Consumer<CancelOptions> options) {
         var fields = CancelOptions.of(options)
@@ -70,14 +134,14 @@ public abstract class Calls {
     }
 
     /**
-     * Free the units of a reservation.
-     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * For staff: end a hold, so that no payment can buy it.
+     * @param id The id of the order, such as {@code cart-7#1}.
      */
     public CompletableFuture<Answer> cancelAsync(String id) {
         return cancelAsync(id, options -> {});
     }
 
-    /** Free the units of a reservation. */
+    /** For staff: end a hold, so that no payment can buy it. */
     public CompletableFuture<Answer> cancelAsync(String id,
             Consumer<CancelOptions> options) {
         var fields = CancelOptions.of(options)
@@ -117,78 +181,14 @@ public abstract class Calls {
     }
 
     /**
-     * Read a reservation.
-     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
-     */
-    public Answer showReservation(String id) {
-        return showReservation(id, options -> {});
-    }
-
-    /** Read a reservation. */
-    public Answer showReservation(String id,
-            Consumer<CallOptions> options) {
-        var fields = CallOptions.of(options)
-            .put("id", id);
-        return call(Routes.SHOW_RESERVATION, fields).answer();
-    }
-
-    /**
-     * Read a reservation.
-     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
-     */
-    public CompletableFuture<Answer> showReservationAsync(String id) {
-        return showReservationAsync(id, options -> {});
-    }
-
-    /** Read a reservation. */
-    public CompletableFuture<Answer> showReservationAsync(String id,
-            Consumer<CallOptions> options) {
-        var fields = CallOptions.of(options)
-            .put("id", id);
-        return callAsync(Routes.SHOW_RESERVATION, fields, reply -> reply.answer());
-    }
-
-    /**
-     * Read an order with all its items. Empty if it does not exist.
-     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
-     */
-    public Optional<Order> showOrder(String id) {
-        return showOrder(id, options -> {});
-    }
-
-    /** Read an order with all its items. Empty if it does not exist. */
-    public Optional<Order> showOrder(String id,
-            Consumer<CallOptions> options) {
-        var fields = CallOptions.of(options)
-            .put("id", id);
-        return call(Routes.SHOW_ORDER, fields).recordIfAny(Order::new);
-    }
-
-    /**
-     * Read an order with all its items. Empty if it does not exist.
-     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
-     */
-    public CompletableFuture<Optional<Order>> showOrderAsync(String id) {
-        return showOrderAsync(id, options -> {});
-    }
-
-    /** Read an order with all its items. Empty if it does not exist. */
-    public CompletableFuture<Optional<Order>> showOrderAsync(String id,
-            Consumer<CallOptions> options) {
-        var fields = CallOptions.of(options)
-            .put("id", id);
-        return callAsync(Routes.SHOW_ORDER, fields, reply -> reply.recordIfAny(Order::new));
-    }
-
-    /**
-     * Take sold units back.
-     * @param order The id of the confirmed reservation or basket.
+     * For staff: take back sold units by the id of their order.
+     * @param order The id of the sold order.
      */
     public Answer returnUnits(String order) {
         return returnUnits(order, options -> {});
     }
 
-    /** Take sold units back. */
+    /** For staff: take back sold units by the id of their order. */
     public Answer returnUnits(String order,
             Consumer<ReturnUnitsOptions> options) {
         var fields = ReturnUnitsOptions.of(options)
@@ -197,14 +197,14 @@ public abstract class Calls {
     }
 
     /**
-     * Take sold units back.
-     * @param order The id of the confirmed reservation or basket.
+     * For staff: take back sold units by the id of their order.
+     * @param order The id of the sold order.
      */
     public CompletableFuture<Answer> returnUnitsAsync(String order) {
         return returnUnitsAsync(order, options -> {});
     }
 
-    /** Take sold units back. */
+    /** For staff: take back sold units by the id of their order. */
     public CompletableFuture<Answer> returnUnitsAsync(String order,
             Consumer<ReturnUnitsOptions> options) {
         var fields = ReturnUnitsOptions.of(options)
@@ -269,7 +269,7 @@ public abstract class Calls {
 
     /**
      * Take sold units back, and sell others to their buyer in the same step.
-     * @param order The id of the confirmed reservation or basket.
+     * @param order The id of the sold order.
      * @param newItems What the buyer gets instead.
      */
     public Answer exchange(String order, List<Item> newItems) {
@@ -286,7 +286,7 @@ public abstract class Calls {
 
     /**
      * Take sold units back, and sell others to their buyer in the same step.
-     * @param order The id of the confirmed reservation or basket.
+     * @param order The id of the sold order.
      * @param newItems What the buyer gets instead.
      */
     public CompletableFuture<Answer> exchangeAsync(String order, List<Item> newItems) {
@@ -443,7 +443,7 @@ public abstract class Calls {
 
     /**
      * Give sold units to another user.
-     * @param order The id of the confirmed reservation or basket.
+     * @param order The id of the sold order.
      * @param to The new owner.
      */
     public Answer transfer(String order, String to) {
@@ -460,7 +460,7 @@ public abstract class Calls {
 
     /**
      * Give sold units to another user.
-     * @param order The id of the confirmed reservation or basket.
+     * @param order The id of the sold order.
      * @param to The new owner.
      */
     public CompletableFuture<Answer> transferAsync(String order, String to) {
@@ -801,13 +801,13 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether a new hold can be confirmed after it has expired. */
+        /** Whether a new hold can be sold after it has expired. */
         public PutProductOptions lateConfirms(boolean lateConfirms) {
             fields.put("late_confirms", lateConfirms);
             return this;
         }
 
-        /** The longest time from a reserve to its deadline. 0 = twice {@code hold_ms}. */
+        /** The longest time from the start of a hold to its deadline. 0 = twice {@code hold_ms}. */
         public PutProductOptions holdAgeMsMax(long holdAgeMsMax) {
             fields.put("hold_age_ms_max", holdAgeMsMax);
             return this;
@@ -894,13 +894,13 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether a new hold can be confirmed after it has expired. */
+        /** Whether a new hold can be sold after it has expired. */
         public ChangeTermsOptions lateConfirms(boolean lateConfirms) {
             fields.put("late_confirms", lateConfirms);
             return this;
         }
 
-        /** The longest time from a reserve to its deadline. 0 = twice {@code hold_ms}. */
+        /** The longest time from the start of a hold to its deadline. 0 = twice {@code hold_ms}. */
         public ChangeTermsOptions holdAgeMsMax(long holdAgeMsMax) {
             fields.put("hold_age_ms_max", holdAgeMsMax);
             return this;
@@ -1399,13 +1399,13 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether a new hold can be confirmed after it has expired. */
+        /** Whether a new hold can be sold after it has expired. */
         public ReuseNameOptions lateConfirms(boolean lateConfirms) {
             fields.put("late_confirms", lateConfirms);
             return this;
         }
 
-        /** The longest time from a reserve to its deadline. 0 = twice {@code hold_ms}. */
+        /** The longest time from the start of a hold to its deadline. 0 = twice {@code hold_ms}. */
         public ReuseNameOptions holdAgeMsMax(long holdAgeMsMax) {
             fields.put("hold_age_ms_max", holdAgeMsMax);
             return this;
@@ -1548,7 +1548,7 @@ public abstract class Calls {
 
         SetReturnTermsOptions() {}
 
-        /** How long after its confirm the return of an order is checked against it. */
+        /** How long after its sale the return of an order is checked against it. */
         public SetReturnTermsOptions periodMs(long periodMs) {
             fields.put("period_ms", periodMs);
             return this;
@@ -2043,14 +2043,18 @@ public abstract class Calls {
     }
 
     /**
-     * Read a sale. Empty if it does not exist.
-     * @param sale The name of the sale.
+     * Read the times, the rates and the ticket keys of a drop or a stored sale. Empty if it does
+     * not exist.
+     * @param sale The name of the drop.
      */
     public Optional<Sale> showSale(String sale) {
         return showSale(sale, options -> {});
     }
 
-    /** Read a sale. Empty if it does not exist. */
+    /**
+     * Read the times, the rates and the ticket keys of a drop or a stored sale. Empty if it does
+     * not exist.
+     */
     public Optional<Sale> showSale(String sale,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2059,14 +2063,18 @@ public abstract class Calls {
     }
 
     /**
-     * Read a sale. Empty if it does not exist.
-     * @param sale The name of the sale.
+     * Read the times, the rates and the ticket keys of a drop or a stored sale. Empty if it does
+     * not exist.
+     * @param sale The name of the drop.
      */
     public CompletableFuture<Optional<Sale>> showSaleAsync(String sale) {
         return showSaleAsync(sale, options -> {});
     }
 
-    /** Read a sale. Empty if it does not exist. */
+    /**
+     * Read the times, the rates and the ticket keys of a drop or a stored sale. Empty if it does
+     * not exist.
+     */
     public CompletableFuture<Optional<Sale>> showSaleAsync(String sale,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2075,14 +2083,14 @@ public abstract class Calls {
     }
 
     /**
-     * Remove a sale with its keys.
-     * @param sale The name of the sale.
+     * Remove a drop or a stored sale with its keys.
+     * @param sale The name of the drop.
      */
     public Answer removeSale(String sale) {
         return removeSale(sale, options -> {});
     }
 
-    /** Remove a sale with its keys. */
+    /** Remove a drop or a stored sale with its keys. */
     public Answer removeSale(String sale,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2091,14 +2099,14 @@ public abstract class Calls {
     }
 
     /**
-     * Remove a sale with its keys.
-     * @param sale The name of the sale.
+     * Remove a drop or a stored sale with its keys.
+     * @param sale The name of the drop.
      */
     public CompletableFuture<Answer> removeSaleAsync(String sale) {
         return removeSaleAsync(sale, options -> {});
     }
 
-    /** Remove a sale with its keys. */
+    /** Remove a drop or a stored sale with its keys. */
     public CompletableFuture<Answer> removeSaleAsync(String sale,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2108,7 +2116,7 @@ public abstract class Calls {
 
     /**
      * Add a ticket key.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param key The id of a ticket key.
      * @param secret 32 random bytes.
      */
@@ -2126,7 +2134,7 @@ public abstract class Calls {
 
     /**
      * Add a ticket key.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param key The id of a ticket key.
      * @param secret 32 random bytes.
      */
@@ -2144,7 +2152,7 @@ public abstract class Calls {
 
     /**
      * Remove a ticket key.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param key The id of a ticket key.
      */
     public Answer removeSaleKey(String sale, long key) {
@@ -2161,7 +2169,7 @@ public abstract class Calls {
 
     /**
      * Remove a ticket key.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param key The id of a ticket key.
      */
     public CompletableFuture<Answer> removeSaleKeyAsync(String sale, long key) {
@@ -2177,15 +2185,15 @@ public abstract class Calls {
     }
 
     /**
-     * Issue a ticket for a sale that has no line.
-     * @param sale The name of the sale.
+     * Issue a ticket for a drop that has no waiting room.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public Answer ticket(String sale, String user) {
         return ticket(sale, user, options -> {});
     }
 
-    /** Issue a ticket for a sale that has no line. */
+    /** Issue a ticket for a drop that has no waiting room. */
     public Answer ticket(String sale, String user,
             Consumer<TicketOptions> options) {
         var fields = TicketOptions.of(options)
@@ -2194,15 +2202,15 @@ public abstract class Calls {
     }
 
     /**
-     * Issue a ticket for a sale that has no line.
-     * @param sale The name of the sale.
+     * Issue a ticket for a drop that has no waiting room.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public CompletableFuture<Answer> ticketAsync(String sale, String user) {
         return ticketAsync(sale, user, options -> {});
     }
 
-    /** Issue a ticket for a sale that has no line. */
+    /** Issue a ticket for a drop that has no waiting room. */
     public CompletableFuture<Answer> ticketAsync(String sale, String user,
             Consumer<TicketOptions> options) {
         var fields = TicketOptions.of(options)
@@ -2228,7 +2236,7 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether the ticket names a new reservation id. */
+        /** Whether the ticket serves only one hold of a cart. */
         public TicketOptions singleUse(boolean singleUse) {
             fields.put("single_use", singleUse);
             return this;
@@ -2359,12 +2367,6 @@ public abstract class Calls {
             return this;
         }
 
-        /** Each ban cancels the holds of the user, so this can only be true. */
-        public PutBanOptions cancelsHolds(boolean cancelsHolds) {
-            fields.put("cancels_holds", cancelsHolds);
-            return this;
-        }
-
         /** How long this call is retried. Default: the timeout of the client. */
         public PutBanOptions timeout(Duration time) {
             fields.timeoutMs = ClientOptions.toMs("timeout", time);
@@ -2449,15 +2451,15 @@ public abstract class Calls {
     }
 
     /**
-     * Add a user to the line of a sale.
-     * @param sale The name of the sale.
+     * Add a user to the line of a waiting room.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public Answer join(String sale, String user) {
         return join(sale, user, options -> {});
     }
 
-    /** Add a user to the line of a sale. */
+    /** Add a user to the line of a waiting room. */
     public Answer join(String sale, String user,
             Consumer<JoinOptions> options) {
         var fields = JoinOptions.of(options)
@@ -2466,15 +2468,15 @@ public abstract class Calls {
     }
 
     /**
-     * Add a user to the line of a sale.
-     * @param sale The name of the sale.
+     * Add a user to the line of a waiting room.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public CompletableFuture<Answer> joinAsync(String sale, String user) {
         return joinAsync(sale, user, options -> {});
     }
 
-    /** Add a user to the line of a sale. */
+    /** Add a user to the line of a waiting room. */
     public CompletableFuture<Answer> joinAsync(String sale, String user,
             Consumer<JoinOptions> options) {
         var fields = JoinOptions.of(options)
@@ -2515,7 +2517,7 @@ public abstract class Calls {
 
     /**
      * Present a place: the status is admitted, or queueing while the user waits.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      * @param place The signed proof of a join.
      */
@@ -2533,7 +2535,7 @@ public abstract class Calls {
 
     /**
      * Present a place: the status is admitted, or queueing while the user waits.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      * @param place The signed proof of a join.
      */
@@ -2628,7 +2630,7 @@ public abstract class Calls {
 
     /**
      * Give a place to another user, such as a guest's to the account.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param user The present holder, such as the session of a guest.
      * @param place The signed proof of a join.
      * @param to The new holder.
@@ -2647,7 +2649,7 @@ public abstract class Calls {
 
     /**
      * Give a place to another user, such as a guest's to the account.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param user The present holder, such as the session of a guest.
      * @param place The signed proof of a join.
      * @param to The new holder.
@@ -2668,7 +2670,7 @@ public abstract class Calls {
 
     /**
      * Give back the unused ticket of a place, or withdraw its claim.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      * @param place The signed proof of a join.
      */
@@ -2686,7 +2688,7 @@ public abstract class Calls {
 
     /**
      * Give back the unused ticket of a place, or withdraw its claim.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      * @param place The signed proof of a join.
      */
@@ -2704,7 +2706,7 @@ public abstract class Calls {
 
     /**
      * Read the public state of a line from the cache of the node. Empty if it does not exist.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      */
     public Optional<Line> showLine(String sale) {
         return showLine(sale, options -> {});
@@ -2720,7 +2722,7 @@ public abstract class Calls {
 
     /**
      * Read the public state of a line from the cache of the node. Empty if it does not exist.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      */
     public CompletableFuture<Optional<Line>> showLineAsync(String sale) {
         return showLineAsync(sale, options -> {});
@@ -2737,7 +2739,7 @@ public abstract class Calls {
     /**
      * Read the public state of one line of a drop, also that of a later draw. Empty if it does not
      * exist.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param lineId The id from the answer to a join.
      */
     public Optional<Line> showLineById(String sale, long lineId) {
@@ -2758,7 +2760,7 @@ public abstract class Calls {
     /**
      * Read the public state of one line of a drop, also that of a later draw. Empty if it does not
      * exist.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param lineId The id from the answer to a join.
      */
     public CompletableFuture<Optional<Line>> showLineByIdAsync(String sale, long lineId) {
@@ -2778,7 +2780,7 @@ public abstract class Calls {
 
     /**
      * Pass the value of the announced beacon to a line.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param value The value that the beacon's source has published.
      */
     public Answer putBeaconValue(String sale, String value) {
@@ -2795,7 +2797,7 @@ public abstract class Calls {
 
     /**
      * Pass the value of the announced beacon to a line.
-     * @param sale The name of the sale.
+     * @param sale The name of the drop.
      * @param value The value that the beacon's source has published.
      */
     public CompletableFuture<Answer> putBeaconValueAsync(String sale, String value) {

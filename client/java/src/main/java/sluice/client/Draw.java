@@ -19,7 +19,7 @@ public final class Draw extends View {
     /** The units that each unit of the other product takes. */
     public long quantity() { return numberOrZero("quantity"); }
 
-    /** Its units that can be reserved. 2^40 if the stock is unlimited. */
+    /** Its units that can be held. 2^40 if the stock is unlimited. */
     public long free() { return numberOrZero("free"); }
 
     /** Starts a value of this class, for an option or for a test. */

@@ -70,16 +70,16 @@ public final class Event extends View {
     /** The number that the ledger has given to a product with a name. */
     public Long productNumber() { return number("product_number"); }
 
-    /** The id of the basket, or of the order whose units come back. */
+    /** The id of the order, also if its units come back. */
     public String order() { return text("order"); }
 
     /** The version of this order, unless it is folded. */
     public Long version() { return number("version"); }
 
-    /** The number of this item in its basket or return, from 1. */
+    /** The number of this item in its order or return, from 1. */
     public Long item() { return number("item"); }
 
-    /** The items of the basket or the return, with the drawn ones. */
+    /** The items of the order or the return, with the drawn ones. */
     public Long itemCount() { return number("item_count"); }
 
     /** The sequence of the same event of item 1. Exactly {@code item_count} events share it. */
@@ -106,7 +106,7 @@ public final class Event extends View {
     public String definition() { return text("definition"); }
 
     /**
-     * {@code exchange} or {@code transfer}, if this return or confirm is a part of one. No money is
+     * {@code exchange} or {@code transfer}, if this return or sale is a part of one. No money is
      * due for it, and after a transfer nothing must be shipped.
      */
     public String partOf() { return text("part_of"); }

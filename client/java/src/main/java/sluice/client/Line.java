@@ -89,7 +89,7 @@ public final class Line extends View {
     /** All tickets that the line has issued. */
     public long issued() { return numberOrZero("issued"); }
 
-    /** The tickets that have reserved units. */
+    /** The tickets that have held units. */
     public long used() { return numberOrZero("used"); }
 
     /** The progress of each tier whose users have joined. */

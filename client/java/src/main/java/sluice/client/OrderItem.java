@@ -19,7 +19,7 @@ public final class OrderItem extends View {
     /** Those that have come back. */
     public long returned() { return numberOrZero("returned"); }
 
-    /** Whether other items draw on these units. Leave it out of a change and of a return. */
+    /** Whether other items draw on these units. Leave it out of a return. */
     public boolean drawn() { return isSet("drawn"); }
 
     /** The drop that has sold the units. */

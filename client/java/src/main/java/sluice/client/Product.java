@@ -16,13 +16,13 @@ public final class Product extends View {
     /** All units: free, held and sold. */
     public long stock() { return numberOrZero("stock"); }
 
-    /** The units that can be reserved. 2^40 if the stock is unlimited. */
+    /** The units that can be held. 2^40 if the stock is unlimited. */
     public long free() { return numberOrZero("free"); }
 
     /** The units in holds. */
     public long held() { return numberOrZero("held"); }
 
-    /** The confirmed units that have not come back. */
+    /** The sold units that have not come back. */
     public long sold() { return numberOrZero("sold"); }
 
     /** Whether the stock has no limit. */
@@ -46,13 +46,13 @@ public final class Product extends View {
     /** Whether the product can never change again. */
     public boolean retired() { return isSet("retired"); }
 
-    /** Whether a new hold can be confirmed after it has expired. */
+    /** Whether a new hold can be sold after it has expired. */
     public boolean lateConfirms() { return isSet("late_confirms"); }
 
     /** When the first held unit can return. 0 = never. */
     public long earliestReturnMs() { return numberOrZero("earliest_return_ms"); }
 
-    /** The longest time from a reserve to its deadline. */
+    /** The longest time from the start of a hold to its deadline. */
     public long holdAgeMsMax() { return numberOrZero("hold_age_ms_max"); }
 
     /** The held units that the last count has not found. Units that return pay it first. */

@@ -10,7 +10,7 @@ public final class ReturnTerms extends View {
         super(fields);
     }
 
-    /** How long after its confirm the return of an order is checked against it. */
+    /** How long after its sale the return of an order is checked against it. */
     public long periodMs() { return numberOrZero("period_ms"); }
 
     /** Whether units can come back although their order is forgotten. */

@@ -7,15 +7,6 @@ import java.util.List;
 final class Routes {
     static final String VERSION = "0.2.0";
 
-    static final Route EXTEND = new Route(
-        "extend", "POST", "/v1/reservations/{id}/extend", Route.Kind.SETTLE,
-        false, List.of(), 0, false);
-    static final Route CANCEL = new Route(
-        "cancel", "POST", "/v1/reservations/{id}/cancel", Route.Kind.SETTLE,
-        false, List.of(), 0, false);
-    static final Route SHOW_RESERVATION = new Route(
-        "showReservation", "GET", "/v1/reservations/{id}", Route.Kind.ASK,
-        false, List.of(), 0, false);
     static final Route HOLD_CART = new Route(
         "holdCart", "PUT", "/v1/carts/{cart}", Route.Kind.TAKE,
         false, List.of(), 0, false);
@@ -34,6 +25,15 @@ final class Routes {
     static final Route SHOW_ORDER = new Route(
         "showOrder", "GET", "/v1/reservations/{id}/items", Route.Kind.ASK,
         false, List.of(), 0, true);
+    static final Route SHOW_RESERVATION = new Route(
+        "showReservation", "GET", "/v1/reservations/{id}", Route.Kind.ASK,
+        false, List.of(), 0, false);
+    static final Route EXTEND = new Route(
+        "extend", "POST", "/v1/reservations/{id}/extend", Route.Kind.SETTLE,
+        false, List.of(), 0, false);
+    static final Route CANCEL = new Route(
+        "cancel", "POST", "/v1/reservations/{id}/cancel", Route.Kind.SETTLE,
+        false, List.of(), 0, false);
     static final Route RETURN_UNITS = new Route(
         "returnUnits", "POST", "/v1/returns", Route.Kind.ASK,
         true, List.of(), 0, false);
