@@ -31,6 +31,7 @@ import java.util.stream.Stream;
 import sluice.client.SluiceException.Rejected;
 import sluice.shop.AsyncShop;
 import sluice.shop.Shop;
+import sluice.shop.ShopOptions;
 
 /** Runs the commands of engine/tests/clients. It is in this package only to borrow its JSON. */
 final class Driver extends View {
@@ -42,6 +43,8 @@ final class Driver extends View {
     private static final Map<String, Method> CALLS = callsOf(Client.class, "");
     private static final Map<String, Method> SHOP_CALLS = callsOf(Shop.class, "shop_");
     private static final Map<String, Method> ASYNC_SHOP_CALLS = callsOf(AsyncShop.class, "shop_");
+    /** A {@code Shop} has no option for it. */
+    private static final ThreadLocal<String> TRACE = new ThreadLocal<>();
     private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
 
     private final Map<?, ?> command;
@@ -113,11 +116,12 @@ final class Driver extends View {
 
     private void open() {
         var nodes = ((List<?>) command.get("nodes")).stream().map(String::valueOf).toList();
-        CLIENTS.put(text("client"), new Client(String.join(",", nodes), this::fill));
+        CLIENTS.put(text("client"), new Client(String.join(",", nodes), it -> fill(it.trace(TRACE::get))));
     }
 
     private Object call(Client client, boolean isAsync) {
         String name = text("call");
+        TRACE.set(text("traceparent"));
         if (!SHOP_CALLS.containsKey(name)) {
             return callMethod(CALLS.get(isAsync ? name + "_async" : name), client);
         }
@@ -164,6 +168,13 @@ final class Driver extends View {
 
     /** Calls each public setter for which the command has a value. */
     private void fill(Object options) {
+        if (options instanceof ShopOptions<?> ofShop && number("timeout_ms") != null) {
+            ofShop.timeout(Duration.ofMillis(number("timeout_ms")));
+        }
+        if (options instanceof ShopOptions.TakeBack back && text("items") != null) {
+            var items = ((List<?>) command.get("items")).stream().map(it -> (Item) element("items", it));
+            back.items(items.toList(), text("id"));
+        }
         for (var setter : methods(options, 1)) {
             var type = setter.getParameterTypes()[0];
             String option = setter.getName().equals("waiting") ? "wait" : snake(setter.getName());

@@ -14,6 +14,7 @@ its `calls` in their order and without waiting, and replies with their `replies`
 Java gives each a thread instead of a future.
 
 A call such as `shop_hold` is that of a `Shop`. The `status` of its reply is the kind of its result.
+`together` takes such calls too.
 """
 
 import asyncio
@@ -23,8 +24,8 @@ from collections import defaultdict
 
 from servers import start
 
-# Those with packages, from the oldest. The name of a released driver ends with one.
-RELEASES = ("856d6e24", "eeea3107", "93e47def", "126ceb9d", "0cc466a9")
+# Those whose packages must work with today's server, from the oldest. The name of a released driver ends with one.
+RELEASES = ("0cc466a9",)
 
 
 class Driver:

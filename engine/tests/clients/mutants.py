@@ -15,20 +15,14 @@ MUTANTS = {
         "in_doubt |= result.was_sent and not request.route.is_read",
         "request.id = self.ids.new() if request.route.takes_id else request.id",
     ),
-    "skips resolve": (
-        "resolve_stops_late_requests",
-        "_outcome.py",
-        "return (yield from _resolve(cluster, request, is_own, None))",
-        "raise Aborted('', request.id)",
-    ),
-    "trusts a refusal in doubt": (
+    "gives up no attempt": (
         "a_refusal_outlasts_its_leader",
-        "_outcome.py",
-        "return (yield from _resolve(cluster, request, is_own, reply))",
+        "_given_up.py",
+        "given_up.update(hold.given_up)",
         "pass",
     ),
     "takes a lost batch for unsent": (
-        "a_refusal_after_a_lost_batch_counts_once_it_is_resolved",
+        "a_refusal_after_a_lost_batch_stays_true",
         "_lane.py",
         "replace(result, ",
         "replace(result, was_sent=result.was_sent and len(results) == 1, ",

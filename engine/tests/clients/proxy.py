@@ -9,6 +9,7 @@ are Python functions that run without a build, and because it also understands H
 
 import asyncio
 import itertools
+import re
 import socket
 from collections import Counter
 from collections.abc import Callable, Iterable
@@ -19,6 +20,7 @@ from functools import partial
 import wire
 
 CLOSED = (OSError, asyncio.IncompleteReadError)
+ATTEMPT = re.compile(rb"(?i)\nsluice-attempt: (\w+)")
 
 
 @dataclass
@@ -77,6 +79,16 @@ def answer(status: int, body: dict | str) -> Callable:
     return fault
 
 
+def outcome_of_node(status: int, body: dict) -> Callable:
+    """Like `answer`, but in a batch this is the answer to each call."""
+
+    async def fault(passage: Passage) -> bytes:
+        await deliver(passage)
+        return wire.reply(passage.message, status, body)
+
+    return fault
+
+
 class Proxy:
     async def start(self, ports: list[wire.Port]) -> Proxy:
         self.ports, self.seen, self.delayed, self.losing = ports, Counter(), [], asyncio.Lock()
@@ -131,7 +143,16 @@ class Proxy:
 
     async def release(self) -> None:
         while self.delayed:
-            await deliver(self.delayed.pop())
+            late = self.delayed.pop()
+            await self.send_late(late.port, late.message)
+
+    async def send_late(self, port: wire.Port, message: bytes) -> None:
+        """A node answers an attempt that was given up only at its deadline."""
+        attempt = ATTEMPT.search(message)
+        is_given_up = attempt and any(attempt[1] in it for it in self.messages if it != message)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(1 if is_given_up else None):
+                await port.exchange(message)
 
     def close(self) -> None:
         for it in [self._refusing, *self._servers, *self._writers]:
@@ -158,10 +179,6 @@ class Proxy:
 
     async def _pass(self, kind: str, passage: Passage) -> None:
         fault, reply = next(self._faults.get(kind, iter(())), deliver), None
-        if kind == "resolve":
-            # A request whose reply is lost comes first, however slow the machine is.
-            async with self.losing:
-                pass
         with suppress(*CLOSED):
             reply = await fault(passage)
         if reply is None or passage.client.is_closing():

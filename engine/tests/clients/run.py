@@ -112,9 +112,9 @@ async def check_consumer(node: servers.Node, checkout: str) -> None:
     [source] = (ROOT / "client" / language / "examples").glob("[cC]onsumer.*")
     assert source.read_text() in (ROOT / "docs/start/packages.md").read_text(), source
     await node.ask("PUT", f"products/{language}", stock=1)
-    await node.command("basket", language, "--user=ada", f"--id={language}", "--confirm")
+    await node.buy(language)
     worker = await servers.start([Path(program).with_name("consumer")], {"SLUICE_NODES": node.http})
-    assert await worker.stdout.readline() == f"sold {language}\n".encode()
+    assert await worker.stdout.readline() == f"sold {language}#1\n".encode()
     worker.terminate()
     await worker.wait()
     group = await node.ask("GET", "groups/orders")
@@ -123,22 +123,11 @@ async def check_consumer(node: servers.Node, checkout: str) -> None:
 
 
 async def check_released_shop(node: servers.Node, name: str, program: str) -> None:
-    """The shop of a release makes each call with today's package, and checks its answers."""
-    await node.ask("PUT", f"products/{name}", stock=10)
-    await node.ask("PUT", f"sales/{name}", requires_ticket=True)
+    """The shop of a release sells with today's package, and checks its results."""
+    file = f"drop = '{name}'\nneeds_ticket = true\nproducts.{name}.stock = 10"
+    await node.ask("POST", "drop-files", file=file)
     await node.ask("PUT", f"sales/{name}/keys/1", secret="0123456789abcdef" * 4)
-    await node.ask("PUT", f"sales/{name}/products/{name}")
-    await node.ask("POST", f"sales/{name}/open")
-    await node.ask("PUT", f"sales/{name}-line", opens_ms=int(time.time() + 3600) * 1000)
-    await node.ask("PUT", f"products/{name}-line", stock=1)
-    await node.ask("PUT", f"sales/{name}-line/products/{name}-line")
-    await node.ask("PUT", f"sales/{name}-line/line")
-    with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
-        terms = f"products.{name}-list = {{ stock = 2, quota = 1 }}\nwaiting_list.answer_time = '1h'"
-        print(f"drop = '{name}-list'\n{terms}", file=file, flush=True)
-        await node.command("apply", file.name)
-    await node.command("drop", "start", f"{name}-list")
-    await node.command("group", "create", name, f"--product={name}", "--kind=confirmed")
+    await node.command("drop", "start", name)
     environment = {"SLUICE_NODES": node.http, "SLUICE_BINARY": node.sluice, "SHOP": name}
     await servers.output([program], environment)
     product = await node.ask("GET", f"products/{name}")
@@ -163,14 +152,13 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
     ] + [(SCENARIOS[mutants.MUTANTS[driver.name][0]], driver) for driver in wrong]
     assert cases, "no scenario is selected"
     async with asyncio.timeout(SECONDS_MAX):
-        single, forgetful, secure, cluster, *_ = await asyncio.gather(
+        single, secure, cluster, *_ = await asyncio.gather(
             servers.start_single(options.sluice, folder / "single"),
-            servers.Node().start(options.sluice, folder / "forgetful"),
             servers.start_secure(options.sluice, folder),
             servers.start_cluster(options.sluice, folder),
             *(driver.start() for driver in drivers + wrong),
         )
-    nodes = {"single": [single], "forgetful": [forgetful], "secure": [secure], "cluster": cluster}
+    nodes = {"single": [single], "secure": [secure], "cluster": cluster}
     crash = Crash(cluster, sum(scenario.nodes == "cluster" for scenario, _ in cases))
     slots = asyncio.Semaphore(AT_ONCE)
     results = await asyncio.gather(*(passes(case, nodes, crash, slots) for case in cases))

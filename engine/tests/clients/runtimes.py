@@ -25,7 +25,7 @@ async def check_gevent(sluice: str, package: Path, folder: Path) -> None:
             await servers.await_port(gunicorn, address)
             ask = wire.Http(bind).exchange
             sales = await asyncio.gather(*(ask(wire.request("POST", "", {})) for _ in range(BUYERS)))
-            assert all(it.endswith(b"confirmed") for it in sales), sales
+            assert all(it.endswith(b"Sold") for it in sales), sales
             events = await ask(wire.request("GET", f"?{BUYERS}", {}))
             assert events.endswith(b"consumed"), events
         finally:

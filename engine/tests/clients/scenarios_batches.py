@@ -8,18 +8,25 @@ import wire
 from proxy import Passage, delay, deliver, lose_reply, lose_request, stall
 from scenarios_faults import problem, rush
 from servers import start_balancer, until
-from stage import PATIENT_MS, Client, Stage, TooSlow, expect, outcome, scenario
+from stage import (
+    PATIENT_MS,
+    Client,
+    Stage,
+    TooSlow,
+    expect,
+    hold_call,
+    outcome,
+    scenario,
+)
 
 # The requests that a lane has in flight.
 BATCHES_MAX = 4
 TRACE = "00-{:032x}-00f067aa0ba902b7-01"
 
 
-def reserves(stage: Stage, count: int, **fields: object) -> list[dict]:
-    return [
-        {"call": "reserve", "product": stage.name, "user": f"{nth}@example.com", **fields}
-        for nth in range(count)
-    ]
+def holds(stage: Stage, count: int, product: str = "", **fields: object) -> list[dict]:
+    users = (f"{nth}@example.com" for nth in range(count))
+    return [hold_call(product or stage.name) | {"user": user, **fields} for user in users]
 
 
 def tally(replies: list[dict]) -> dict:
@@ -27,18 +34,18 @@ def tally(replies: list[dict]) -> dict:
 
 
 class Jam:
-    """Holds the requests of reserves until `open`. Then batches meet `fault`."""
+    """Stops the requests with holds until `open`. Then those with several meet `fault`."""
 
     def __init__(self, stage: Stage, fault: Callable = deliver) -> None:
         self.stage, self.fault = stage, fault
         self._is_open, self._fillers = asyncio.Event(), []
-        stage.proxy.always("take", self._hold)
+        stage.proxy.always("hold", self._stop)
 
     async def fill(self, shop: Client) -> None:
-        """Uses up the room of the lane, with reserves of another product."""
+        """Uses up the room of the lane, with holds of another product."""
         for sent in range(1, BATCHES_MAX + 1):
-            self._fillers.append(asyncio.create_task(shop.reserve(product="none")))
-            await until(lambda sent=sent: self.stage.proxy.seen["take"] == sent)
+            self._fillers.append(asyncio.create_task(shop.hold(product="none")))
+            await until(lambda sent=sent: self.stage.proxy.seen["hold"] == sent)
 
     async def open(self) -> None:
         self._is_open.set()
@@ -51,13 +58,16 @@ class Jam:
         await asyncio.sleep(self.stage.short_ms / 1000)
         await self.open()
         await replies
-        if max(len(wire.calls(it)) for it in self.stage.proxy.messages) < len(calls):
-            raise TooSlow
+        self.must_have_seen_batch(len(calls))
         return replies.result()
 
-    async def _hold(self, passage: Passage) -> bytes | None:
+    def must_have_seen_batch(self, calls: int) -> None:
+        if max(len(wire.calls(it)) for it in self.stage.proxy.messages) < calls:
+            raise TooSlow
+
+    async def _stop(self, passage: Passage) -> bytes | None:
         await self._is_open.wait()
-        return await (self.fault if wire.calls(passage.message) else deliver)(passage)
+        return await (self.fault if len(wire.calls(passage.message)) > 1 else deliver)(passage)
 
 
 def once(fault: Callable) -> Callable:
@@ -67,43 +77,35 @@ def once(fault: Callable) -> Callable:
 
 @scenario(http_only=True, nodes="own")
 async def a_bad_call_fails_alone_and_each_call_has_its_trace(stage: Stage) -> None:
-    shop, calls = await stage.client(), reserves(stage, 9)
+    shop, calls = await stage.client(), holds(stage, 9)
     selection = ["--from=end", f"--product={stage.name}", "--kind=reserved"]
     await stage.create_group(*selection)
     for nth, call in enumerate(calls):
-        call |= {"id": f'{stage.name}/"ü\\😀-{nth}', "traceparent": TRACE.format(nth + 1)}
-    calls[3]["quantity"] = 0
+        call |= {"cart": f'{stage.name}/"ü\\😀-{nth}', "traceparent": TRACE.format(nth + 1)}
+    calls[3]["note"] = "x" * 257
     calls[5]["traceparent"] = 'x"\r\nHost: y'
     replies = await Jam(stage).pass_together(shop, calls)
-    assert tally(replies) == {"reserved": 8, "rejected:invalid": 1}, replies
+    assert tally(replies) == {"held": 8, "rejected:invalid": 1}, replies
     assert b"\r\nsluice-lane: take\r\n" in stage.proxy.messages[-1].lower()
-    assert [it["id"] for it in replies] == [it["id"] for it in calls]
-    calls.append({"id": stage.name, "traceparent": TRACE.format(99)})
-    await shop.reserve("reserved", **calls[-1])
-    del calls[5]["traceparent"], calls[3]
+    del calls[5]["traceparent"], calls[3], replies[3]
+    assert [it["order"] for it in replies] == [f"{it['cart']}#1" for it in calls]
+    calls.append({"cart": stage.name, "traceparent": TRACE.format(99)})
+    await shop.hold("held", **calls[-1])
     events = (await stage.ask("POST", f"groups/{stage.name}/members/1/poll"))["events"]
-    traces = [{it["id"]: it.get("traceparent") for it in each} for each in (calls, events)]
-    assert traces[0] == traces[1], traces
+    traces = {it["id"]: it.get("traceparent") for it in events}
+    assert traces == {f"{it['cart']}#1": it.get("traceparent") for it in calls}, traces
 
 
 @scenario(http_only=True)
-async def a_refusal_after_a_lost_batch_counts_once_it_is_resolved(stage: Stage) -> None:
+async def a_refusal_after_a_lost_batch_stays_true(stage: Stage) -> None:
     shop = await stage.client()
-    replies = await Jam(stage, once(delay)).pass_together(shop, reserves(stage, 30))
-    assert tally(replies) == {"reserved": 10, "insufficient": 20}, replies
-    refused = [it["id"] for it in replies if not it["ok"]]
-    # The leader remembers its refusals too. Only the log shows that the next one would.
-    port = wire.Http(stage.nodes[0].http)
-    found = [await port.exchange(wire.request("GET", f"reservations/{id}", {})) for id in refused]
-    unresolved = [it for it in found if b"unknown_reservation" in it]
-    assert not unresolved, (
-        f"wrong stock is possible: {len(unresolved)} refusals can still take units"
-    )
-    await shop.together([{"call": "cancel", "id": it["id"]} for it in replies if it["ok"]])
+    replies = await Jam(stage, once(delay)).pass_together(shop, holds(stage, 30))
+    assert tally(replies) == {"held": 10, "refused:insufficient": 20}, replies
+    await shop.together([{"call": "cancel", "id": it["order"]} for it in replies if "order" in it])
     await stage.stock()
 
 
-@scenario(http_only=True, since="eeea3107")
+@scenario(http_only=True, since="0cc466a9")
 async def a_batch_whose_answers_are_lost_or_mixed_up_takes_effect_once(stage: Stage) -> None:
     async def drop_one_answer(passage: Passage) -> bytes:
         batch = wire.document(await deliver(passage))
@@ -114,151 +116,149 @@ async def a_batch_whose_answers_are_lost_or_mixed_up_takes_effect_once(stage: St
         (6, drop_one_answer),
         (9, problem(503, "outcome_unknown")),
     ]:
-        calls = reserves(stage, 4)
-        calls[0]["quantity"] = 11
+        calls = holds(stage, 4)
+        calls[0]["items"] = stage.items(11)
         stage.proxy.messages.clear()
         replies = await Jam(stage, once(fault)).pass_together(await stage.client(), calls)
-        assert list(map(outcome, replies)) == ["insufficient"] + ["reserved"] * 3, replies
+        assert list(map(outcome, replies)) == ["refused:insufficient"] + ["held"] * 3, replies
         await stage.stock(held=held)
 
 
 @scenario(http_only=True)
 async def a_rate_limit_applies_to_each_call(stage: Stage) -> None:
-    await stage.nodes[0].command("sale", "put", stage.name, "--user-rate=1/m")
-    await stage.ask("PUT", f"sales/{stage.name}/products/{stage.name}")
-    await stage.ask("POST", f"sales/{stage.name}/open")
-    calls = reserves(stage, 5) + reserves(stage, 5, user="bot")
+    await stage.apply("user_rate = '1/m'")
+    await stage.start_drop()
+    calls = holds(stage, 5) + holds(stage, 5, user="bot")
     replies = await Jam(stage).pass_together(await stage.client(), calls)
-    assert tally(replies[:5]) == {"reserved": 5}, replies
-    assert tally(replies[5:]).keys() == {"reserved", "limited"}, replies
+    assert tally(replies[:5]) == {"held": 5}, replies
+    assert tally(replies[5:]).keys() == {"held", "refused:limited"}, replies
 
 
-@scenario(http_only=True, since="eeea3107")
-async def calls_for_one_id_keep_their_order(stage: Stage) -> None:
-    shop, jam, order = await stage.client(), Jam(stage), {"id": stage.name}
-    hold = asyncio.create_task(shop.reserve("reserved", **order))
-    await until(lambda: stage.proxy.seen["take"])
-    await shop.cancel("unavailable", timeout_ms=100, **order)
-    paid = asyncio.create_task(shop.confirm("confirmed", **order))
-    await shop.confirm("unknown_reservation", id=f"{stage.name}-other")
-    assert (stage.proxy.seen["cancel"], stage.proxy.seen["confirm"]) == (0, 1)
+@scenario(http_only=True, since="0cc466a9")
+async def calls_for_one_cart_keep_their_order(stage: Stage) -> None:
+    shop, jam, cart = await stage.client(), Jam(stage), {"cart": stage.name, "user": "ada"}
+    first = asyncio.create_task(shop.hold("held", **cart))
+    await until(lambda: stage.proxy.seen["hold"])
+    await shop.shop_release("unavailable", timeout_ms=100, **cart)
+    second = asyncio.create_task(shop.hold("held", quantity=2, **cart))
+    await shop.shop_show("empty_cart", cart=f"{stage.name}-other")
+    assert stage.proxy.seen["hold"] == 1
     await jam.open()
-    await asyncio.gather(hold, paid)
+    await asyncio.gather(first, second)
+    await stage.stock(held=2)
     # Threads start in no order.
-    if not stage.driver.uses_threads:
-        stage.proxy.plan("take", [lose_request, lose_reply])
-        calls, ids = [], [f"{stage.name}-{nth}" for nth in range(3)]
-        for id in ids:
-            calls += reserves(stage, 1, id=id)
-            calls += [{"call": "change", "id": id, "user": "0@example.com", "version": 2}]
-            calls[-1]["items"] = stage.items(2)
-            calls += [{"call": "confirm", "id": id, "version": 2}]
-            calls += [{"call": "return_units", "order": id, "id": f"{id}-back"}]
-            calls += [{"call": "resolve", "id": f"{id}-back"}]
-            calls += [{"call": "show_reservation", "id": id}]
-        statuses = list(map(outcome, await shop.together(calls)))
-        assert statuses == ["reserved", "reserved", "confirmed", "done", "done", "confirmed"] * 3
-    await stage.stock(sold=1)
+    if stage.driver.uses_threads:
+        return
+    stage.proxy.plan("hold", [lose_request, lose_reply])
+    calls = []
+    for nth in range(3):
+        cart = {"cart": f"{stage.name}-{nth}", "user": "ada"}
+        calls += [hold_call(stage.name, 2) | cart, {"call": "shop_release", **cart}]
+        calls += [hold_call(stage.name) | cart, {"call": "shop_show", "cart": cart["cart"]}]
+    statuses = list(map(outcome, await shop.together(calls)))
+    assert statuses == ["held", "released", "held", "held_cart"] * 3
+    await stage.stock(held=5)
 
 
 @scenario(http_only=True)
-async def a_read_delays_no_confirm_and_is_never_in_doubt(stage: Stage) -> None:
-    shop, order = await stage.client(), {"id": stage.name}
-    await shop.reserve("reserved", **order)
+async def calls_for_one_id_keep_their_order(stage: Stage) -> None:
+    async def wait(passage: Passage) -> bytes:
+        await may_pass.wait()
+        return await deliver(passage)
+
+    shop, may_pass = await stage.client(), asyncio.Event()
+    order, back = (await shop.buy())["order"], f"{stage.name}-back"
+    stage.proxy.plan("return", [wait])
+    returned = asyncio.create_task(shop.return_units("done", order=order, id=back))
+    await until(lambda: stage.proxy.seen["return"])
+    for id in (order, back):
+        await shop.show_reservation("unavailable", id=id, timeout_ms=100)
+    assert not stage.proxy.seen["read"]
+    may_pass.set()
+    await asyncio.gather(returned, shop.show_reservation("done", id=back))
+    await stage.stock()
+
+
+@scenario(http_only=True)
+async def a_read_delays_no_hold_and_is_never_in_doubt(stage: Stage) -> None:
+    shop, cart = await stage.client(), {"cart": stage.name}
     stage.proxy.plan("read", [stall])
-    read = asyncio.create_task(shop.show_order("confirmed", **order))
+    read = asyncio.create_task(shop.shop_show("held_cart", **cart))
     await until(lambda: stage.proxy.seen["read"])
-    await shop.confirm("confirmed", **order)
+    await shop.hold("held", **cart)
     stage.proxy.cut()
     await read
     stage.proxy.always("read", lose_reply)
-    await shop.show_order("unavailable", timeout_ms=300, **order)
+    await shop.shop_show("unavailable", timeout_ms=300, **cart)
 
 
 @scenario(http_only=True)
-async def a_full_lane_delays_no_confirm_and_blames_no_node(stage: Stage) -> None:
+async def a_full_lane_delays_no_payment_and_blames_no_node(stage: Stage) -> None:
     shop = await stage.client(calls_max=BATCHES_MAX + 3)
-    first, second = [(await shop.reserve("reserved"))["id"] for _ in range(2)]
+    first, second = [await shop.hold("held") for _ in range(2)]
     jam = Jam(stage)
     await jam.fill(shop)
-    late = await shop.reserve("unavailable", timeout_ms=100)
+    late = await shop.hold("unavailable", cart="too-late", timeout_ms=100)
     assert "waited" in late["message"], late
     # Three may wait.
-    calls = [asyncio.create_task(shop.reserve()) for _ in range(4)]
+    calls = [asyncio.create_task(shop.hold()) for _ in range(4)]
     [excess], _ = await asyncio.wait(calls, return_when=asyncio.FIRST_COMPLETED)
     assert "already wait" in expect(excess.result(), "unavailable")["message"]
-    await shop.confirm("confirmed", id=first)
-    await shop.cancel("cancelled", id=second)
+    await shop.settle(first, "sold")
+    await shop.cancel("cancelled", id=second["order"])
     await jam.open()
-    assert tally(await asyncio.gather(*calls)) == {"reserved": 3, "unavailable": 1}
-    assert not stage.proxy.seen["read"] and not stage.proxy.seen["resolve"]
-    assert not any(late["id"].encode() in it for it in stage.proxy.messages)
+    assert tally(await asyncio.gather(*calls)) == {"held": 3, "unavailable": 1}
+    assert not stage.proxy.seen["read"]
+    assert not any(b"too-late" in it for it in stage.proxy.messages)
     await stage.stock(held=3, sold=1)
 
 
 @scenario(http_only=True)
 async def a_deadline_ends_only_its_own_call(stage: Stage) -> None:
-    async def wait_for_resolve(passage: Passage) -> bytes:
-        await until(lambda: resolved)
+    async def outlast_hasty_call(passage: Passage) -> bytes:
+        await asyncio.wait([hasty])
         return await deliver(passage)
 
-    async def note_resolve(passage: Passage) -> bytes:
-        resolved.append(await deliver(passage))
-        return resolved[-1]
-
-    resolved, calls = [], reserves(stage, 3)
-    calls[0]["timeout_ms"] = 3 * stage.short_ms
-    stage.proxy.always("resolve", note_resolve)
-    jam = Jam(stage, wait_for_resolve)
-    # If the call has not left in time, no resolve comes.
-    guard = asyncio.get_running_loop().call_later(6 * stage.short_ms / 1000, resolved.append, b"")
-    # The other calls must outlast the first, however long its time is.
-    patient_ms = calls[0]["timeout_ms"] + PATIENT_MS
+    # The other calls must outlast the hasty one, however long its time is.
+    hasty_ms = 3 * stage.short_ms
+    patient_ms = hasty_ms + PATIENT_MS
     shop = await stage.client(timeout_ms=patient_ms, attempt_timeout_ms=patient_ms)
-    replies = await jam.pass_together(shop, calls)
-    guard.cancel()
-    if resolved[0] == b"":
-        raise TooSlow
-    assert list(map(outcome, replies)) == ["aborted", "reserved", "reserved"], replies
-    assert stage.proxy.seen["take"] == BATCHES_MAX + 1
-    await stage.stock(held=2)
-
-
-async def buy_without_batches(stage: Stage, status: int, body: dict | str) -> None:
-    async def refuse(_: Passage) -> bytes:
-        return wire.response(status, body)
-
-    # The client learns it for each address.
-    shop = await stage.client(nodes=stage.proxy.urls[:1])
-    replies = await Jam(stage, refuse).pass_together(shop, reserves(stage, 5))
-    assert tally(replies) == {"reserved": 5}, replies
-    # Each call now has its own request, and they do not wait for each other.
-    jam = Jam(stage, refuse)
-    replies = asyncio.create_task(shop.together(reserves(stage, 20)))
-    await until(lambda: stage.proxy.seen["take"] == 20)
-    await jam.open()
-    assert tally(await replies) == {"reserved": 5, "insufficient": 15}
-    assert not stage.proxy.seen["resolve"]
-
-
-@scenario(http_only=True)
-async def a_released_server_gets_one_request_for_each_call(stage: Stage) -> None:
-    detail = "this path does not exist: /openapi.json lists all paths"
-    await buy_without_batches(stage, 404, {"status": 404, "code": "invalid", "detail": detail})
+    jam = Jam(stage, outlast_hasty_call)
+    await jam.fill(shop)
+    hasty = asyncio.create_task(shop.hold(timeout_ms=hasty_ms))
+    others = asyncio.gather(shop.hold("held"), shop.hold("held"))
+    await asyncio.sleep(stage.short_ms / 1000)
+    await asyncio.gather(jam.open(), hasty, others)
+    jam.must_have_seen_batch(3)
+    expect(hasty.result(), "outcome_unknown")
+    assert stage.proxy.seen["hold"] == BATCHES_MAX + 1
+    await stage.stock(held=3)
 
 
 @scenario(http_only=True)
 async def a_gateway_may_refuse_the_route_of_batches(stage: Stage) -> None:
-    await buy_without_batches(stage, 403, "<html>Forbidden</html>")
+    async def refuse(_: Passage) -> bytes:
+        return wire.response(403, "<html>Forbidden</html>")
+
+    # The client learns it for each address.
+    shop = await stage.client(nodes=stage.proxy.urls[:1])
+    replies = await Jam(stage, refuse).pass_together(shop, holds(stage, 5))
+    assert tally(replies) == {"held": 5}, replies
+    # Each call now has its own request, and they do not wait for each other.
+    jam = Jam(stage, refuse)
+    replies = asyncio.create_task(shop.together(holds(stage, 20)))
+    await until(lambda: stage.proxy.seen["hold"] == 20)
+    await jam.open()
+    assert tally(await replies) == {"held": 5, "refused:insufficient": 15}
 
 
 @scenario(http_only=True, nodes="own")
 async def a_burst_is_no_outage(stage: Stage) -> None:
     shop = await stage.client(nodes=[stage.nodes[0].http])
     product = await stage.put(f"{stage.name}-burst", 2400)
-    replies = await shop.together(reserves(stage, 2000, product=product))
-    replies += await shop.together(reserves(stage, 500, product=product), threads=True)
-    assert tally(replies) == {"reserved": 2400, "insufficient": 100}
+    replies = await shop.together(holds(stage, 2000, product=product))
+    replies += await shop.together(holds(stage, 500, product=product), threads=True)
+    assert tally(replies) == {"held": 2400, "refused:insufficient": 100}
     await stage.stock(held=2400, product=product)
 
 
@@ -269,7 +269,7 @@ async def checkouts_without_the_proxy_outlast_the_leader(stage: Stage) -> None:
         while not crash.done():
             sold += len(await rush(shop, 8))
             has_begun.release()
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(0.2)
         return sold + len(await rush(shop, 8))
 
     async def crash_when_both_buy() -> None:

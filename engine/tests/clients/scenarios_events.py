@@ -15,7 +15,7 @@ async def prepare(stage: Stage, orders: int, *flags: str) -> list[str]:
     selection = ["--from=end", f"--product={stage.name}", "--kind=reserved", "--retry-delay=10ms"]
     await stage.create_group(*selection, *flags)
     shop = await stage.client()
-    return [(await shop.reserve("reserved", note="für"))["id"] for _ in range(orders)]
+    return [(await shop.hold("held", note="für"))["order"] for _ in range(orders)]
 
 
 def consume(stage: Stage, worker: Client, **handler: object) -> asyncio.Task:
@@ -38,7 +38,7 @@ async def finish(stage: Stage, worker: Client, loop: asyncio.Task, last: str) ->
     return await stage.ask("GET", group)
 
 
-@scenario(since="856d6e24")
+@scenario(since="0cc466a9")
 async def a_failed_event_comes_again(stage: Stage) -> None:
     orders, worker = await prepare(stage, 4), await stage.client()
     stage.proxy.plan("poll", [lose_reply, lose_request])
@@ -50,7 +50,7 @@ async def a_failed_event_comes_again(stage: Stage) -> None:
     assert first == ["reserved", stage.name, "ada", "1", "für"]
 
 
-@scenario(since="856d6e24")
+@scenario(since="0cc466a9")
 async def a_group_has_no_limit_of_attempts_unless_it_asks(stage: Stage) -> None:
     orders, worker = await prepare(stage, 3), await stage.client()
     loop = consume(stage, worker, fail_id=orders[1], fail_times=8)
@@ -76,7 +76,7 @@ async def a_stopped_worker_leaves_the_rest(stage: Stage) -> None:
     await until(lambda: first.events or loop.done())
     await first.stop()
     await loop
-    orders.append((await second.reserve("reserved"))["id"])
+    orders.append((await second.hold("held"))["order"])
     await finish(stage, second, consume(stage, second), orders[-1])
     assert handled(first, second) == orders
 
@@ -101,7 +101,7 @@ async def a_worker_outlasts_an_outage(stage: Stage) -> None:
         pass
     await asyncio.sleep(1.5)
     stage.proxy.heal()
-    orders.append((await (await stage.client()).reserve("reserved"))["id"])
+    orders.append((await (await stage.client()).hold("held"))["order"])
     await finish(stage, worker, loop, orders[-1])
     assert handled(worker) == orders
 
@@ -155,10 +155,10 @@ async def on_gap_outlasts_the_session_timeout(stage: Stage) -> None:
     assert (str(worker.events[0]["first"]), str(worker.events[0]["last"])) == GAP
     # On a slow machine the gap can come again, and then covers the next order too.
     while handled(worker) == ["gap"] and not loop.done():
-        order = (await worker.reserve("reserved"))["id"]
+        order = (await worker.hold("held"))["order"]
         await worker.cancel("cancelled", id=order)
         await asyncio.sleep(0.5)
-    await finish(stage, worker, loop, (await worker.reserve("reserved"))["id"])
+    await finish(stage, worker, loop, (await worker.hold("held"))["order"])
 
 
 @scenario(http_only=True)

@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import json
 import random
+from collections.abc import Callable
 
 import wire
 from proxy import (
@@ -14,109 +15,85 @@ from proxy import (
     deliver,
     lose_reply,
     lose_request,
+    outcome_of_node,
     repeat,
     stall,
 )
-from stage import Client, Stage, expect, outcome, scenario
+from stage import PATIENT_MS, Client, Stage, expect, outcome, scenario
 
 NO_ANSWER = ("unavailable", "outcome_unknown")
 
 
-@scenario(since="856d6e24")
+@scenario(since="0cc466a9")
 async def each_call_takes_effect_once(stage: Stage) -> None:
     shop = await stage.client()
     for fault in (lose_reply, lose_request, cut_reply, repeat, delay):
-        for kind in ("take", "confirm", "cancel"):
+        for kind in ("hold", "settle", "cancel", "return"):
             stage.proxy.plan(kind, itertools.cycle([fault, deliver]))
-        hold = await shop.reserve("reserved", ok=True)
+        unpaid = await shop.hold("held")
         await stage.stock(held=1)
-        order = (await shop.basket("reserved", user="bob", items=stage.items(3)))["id"]
-        await shop.change("reserved", id=order, user="bob", items=stage.items(2), version=2)
-        await shop.cancel("cancelled", id=hold["id"], ok=True)
-        await shop.confirm("confirmed", id=order, ok=True)
-        for sold in (1, 0):
-            await shop.return_units("done", order=order, items=stage.items(1), ok=True)
-            await stage.stock(sold=sold)
+        bob = {"cart": f"{stage.name}-{fault.__name__}", "user": "bob"}
+        await shop.hold("held", quantity=3, **bob)
+        held = await shop.hold("held", quantity=2, **bob)
+        await shop.cancel("cancelled", id=unpaid["order"], ok=True)
+        await shop.settle(held, "sold")
+        await shop.return_units("done", order=held["order"], items=stage.items(1), ok=True)
+        await stage.stock(sold=1)
+        await shop.shop_take_back("taken_back", reference=held["reference"])
+        await stage.stock()
 
 
-async def give_up(stage: Stage, fault: object, call: str = "reserve", **fields: object) -> dict:
+async def time_out(stage: Stage, kind: str, fault: Callable, call: str, **fields: object) -> dict:
     """Makes a call whose attempts all meet the fault."""
-    stage.proxy.always("take", fault)
+    stage.proxy.always(kind, fault)
     reply = await getattr(await stage.hasty_client(), call)(**fields)
-    stage.must_have_seen("take")
-    return reply
+    stage.must_have_seen(kind)
+    stage.proxy.heal()
+    return expect(reply, "outcome_unknown")
 
 
 @scenario()
-async def resolve_stops_late_requests(stage: Stage) -> None:
-    reply = await give_up(stage, delay)
-    await stage.stock()
-    expect(reply, "aborted")
-
-
-@scenario(http_only=True)
-async def resolve_stops_a_late_reserve_with_an_order_number(stage: Stage) -> None:
-    reply = await give_up(stage, delay, id=stage.name)
-    await stage.stock()
-    expect(reply, "aborted")
+async def a_release_stops_late_and_stalled_holds(stage: Stage) -> None:
+    for fault in (delay, stall):
+        cart = {"cart": f"{stage.name}-{fault.__name__}", "user": "ada"}
+        await time_out(stage, "hold", fault, "hold", **cart)
+        await (await stage.client()).shop_release("released", **cart)
+        await stage.stock()
 
 
 @scenario()
-async def resolve_stops_a_stalled_basket(stage: Stage) -> None:
-    reply = await give_up(stage, stall, "basket", user="ada", items=stage.items(2), id=stage.name)
-    await stage.stock()
-    assert expect(reply, "aborted")["id"] == stage.name
-
-
-@scenario()
-async def resolve_stops_a_late_return(stage: Stage) -> None:
-    shop = await stage.client()
-    order = await shop.basket("confirmed", user="ada", items=stage.items(2), confirm=True)
-    reply = await give_up(stage, delay, "return_units", order=order["id"])
-    await stage.stock(sold=2)
-    expect(reply, "aborted")
-
-
-@scenario()
-async def resolve_finds_the_hold(stage: Stage) -> None:
-    stage.proxy.plan("resolve", [lose_reply, lose_request])
-    hold = expect(await give_up(stage, lose_reply), "reserved")
-    await (await stage.client()).confirm("confirmed", id=hold["id"])
+async def a_repeat_finds_the_hold(stage: Stage) -> None:
+    await time_out(stage, "hold", lose_reply, "hold", cart=stage.name)
+    held = await (await stage.client()).buy(cart=stage.name)
+    assert held["order"] == f"{stage.name}#1"
     await stage.stock(sold=1)
 
 
 @scenario()
-async def resolve_does_not_take_the_hold_of_another_order(stage: Stage) -> None:
-    async def lose_until_resolve(passage: Passage) -> bytes | None:
-        return await deliver(passage) if stage.proxy.seen["resolve"] else None
-
-    await (await stage.client()).reserve("reserved", id=stage.name, user="bob")
-    expect(await give_up(stage, lose_until_resolve, id=stage.name), "id_conflict")
-    await stage.stock(held=1)
-
-
-@scenario()
-async def unknown_outcome_names_its_id(stage: Stage) -> None:
-    stage.proxy.always("take", lose_reply)
-    stage.proxy.always("resolve", lose_request)
-    lost = await (await stage.hasty_client(resolve_timeout_ms=200)).reserve()
-    stage.must_have_seen("take")
-    stage.proxy.heal()
-    await (await stage.client()).reserve("reserved", id=expect(lost, "outcome_unknown")["id"])
-    await stage.stock(held=1)
-
-
-@scenario()
-async def lost_change_and_confirm_stay_unknown(stage: Stage) -> None:
-    await (await stage.client()).reserve("reserved", id=stage.name)
-    change = {"id": stage.name, "user": "ada", "items": stage.items(3), "version": 2}
-    expect(await give_up(stage, delay, "change", **change), "outcome_unknown")
+async def a_lost_change_payment_and_return_stay_unknown(stage: Stage) -> None:
+    shop = await stage.client()
+    await shop.hold("held", cart=stage.name, revision=1)
+    await time_out(stage, "hold", delay, "hold", cart=stage.name, quantity=3, revision=2)
     await stage.stock(held=3)
-    stage.proxy.always("confirm", delay)
-    reply = await (await stage.hasty_client()).confirm(id=stage.name)
-    stage.must_have_seen("confirm")
-    expect(reply, "outcome_unknown")
+    held = await shop.shop_show("held_cart", cart=stage.name)
+    await time_out(stage, "settle", delay, "settle", held=held)
     await stage.stock(sold=3)
+    assert (await shop.settle(held, "sold"))["repeated"]
+    parcel = {"reference": held["reference"], "id": f"{stage.name}-back", "items": stage.items(1)}
+    await time_out(stage, "return", delay, "shop_take_back", **parcel)
+    await stage.stock(sold=2)
+    assert (await shop.shop_take_back("taken_back", **parcel))["repeated"]
+
+
+@scenario(http_only=True)
+async def unknown_outcome_names_its_id(stage: Stage) -> None:
+    shop, delivery = await stage.client(), {"product": stage.name, "quantity": 5}
+    order = {"order": (await shop.buy(quantity=3))["order"], "items": stage.items(1)}
+    for fault, sold, free in [(lose_reply, 2, "13"), (delay, 1, "19")]:
+        for kind, call, fields in [("restock", "restock", delivery), ("return", "return_units", order)]:
+            lost = await time_out(stage, kind, fault, call, **fields)
+            await shop.call(call, "done", id=lost["id"], **fields)
+        assert (await stage.stock(sold=sold))["free"] == free
 
 
 def problem(status: int, code: str) -> object:
@@ -130,31 +107,24 @@ async def a_gateway_cannot_hide_a_hold(stage: Stage) -> None:
         [answer(502, "<html>"), answer(200, "{}"), answer(404, ""), answer(200, "null")],
         [problem(503, "outcome_unknown"), problem(503, "unavailable")],
         [lose_reply, problem(429, "limited")],
-        [lose_reply, problem(403, "forbidden")],
-        [lose_reply, problem(409, "too_old")],
     ]
-    for held, plan in enumerate(plans, 1):
-        stage.proxy.plan("take", plan)
-        hold = await shop.reserve("reserved", ok=True)
-        await stage.stock(held=held)
-    stage.proxy.plan("confirm", [lose_reply, problem(403, "forbidden")])
-    await shop.confirm("outcome_unknown", id=hold["id"])
+    for units, plan in enumerate(plans, 1):
+        stage.proxy.plan("hold", plan)
+        held = await shop.hold("held")
+        await stage.stock(held=units)
+    for kind in ("hold", "settle"):
+        stage.proxy.plan(kind, [lose_reply, problem(403, "forbidden")])
+    await shop.hold("outcome_unknown")
+    await shop.settle(held, "outcome_unknown")
+    await stage.stock(held=3, sold=1)
 
 
 @scenario(http_only=True)
-async def a_full_cluster_cannot_hide_a_change(stage: Stage) -> None:
-    shop = await stage.client()
-    await shop.reserve("reserved", id=stage.name)
-    stage.proxy.plan("take", [lose_reply, problem(409, "full")])
-    await shop.change("outcome_unknown", id=stage.name, user="ada", items=stage.items(3), version=2)
+async def a_full_cluster_cannot_hide_a_hold(stage: Stage) -> None:
+    shop, full = await stage.client(), {"status": 409, "code": "full", "detail": ""}
+    stage.proxy.plan("hold", [lose_reply, outcome_of_node(409, full)])
+    await shop.hold("outcome_unknown", quantity=3)
     await stage.stock(held=3)
-
-
-@scenario(http_only=True)
-async def resolve_outlasts_a_rate_limit(stage: Stage) -> None:
-    stage.proxy.plan("resolve", [problem(429, "limited")])
-    expect(await give_up(stage, lose_reply), "reserved")
-    await stage.stock(held=1)
 
 
 @scenario(http_only=True)
@@ -174,12 +144,12 @@ async def later_servers_and_other_framings(stage: Stage) -> None:
 
     shop = await stage.client()
     for framing in (chunked, until_close):
-        stage.proxy.plan("take", [framing])
-        hold = await shop.reserve("reserved")
-        assert stage.proxy.seen["take"] == 1
-    for fault in (answer(200, {"status": "later"}), answer(409, {"status": 409, "code": "later"})):
-        stage.proxy.plan("confirm", [fault])
-        await shop.confirm("outcome_unknown", id=hold["id"])
+        stage.proxy.plan("hold", [framing])
+        held = await shop.hold("held")
+        assert stage.proxy.seen["hold"] == 1
+    for status, body in [(200, {"status": "later"}), (409, {"status": 409, "code": "later"})]:
+        stage.proxy.plan("settle", [outcome_of_node(status, body)])
+        await shop.settle(held, "outcome_unknown")
     await stage.stock(held=1, sold=1)
 
 
@@ -191,7 +161,7 @@ async def a_trickle_does_not_extend_the_timeout(stage: Stage) -> None:
             passage.client.write(b" ")
             await asyncio.sleep(0.1)
 
-    expect(await give_up(stage, trickle), "aborted")
+    await time_out(stage, "hold", trickle, "hold")
 
 
 @scenario()
@@ -201,15 +171,16 @@ async def moves_to_the_node_that_answers(stage: Stage) -> None:
     for silent in (0, 1):
         stage.proxy.silent = {silent}
         stage.proxy.cut()
-        await shop.reserve("reserved")
+        await shop.hold("held")
     await stage.stock(held=2)
 
 
 @scenario()
 async def no_connection_means_nothing_was_done(stage: Stage) -> None:
+    held = await (await stage.client()).hold("held")
     shop = await stage.client(nodes=[stage.proxy.dead_url], timeout_ms=200)
-    await shop.reserve("unavailable")
-    await shop.confirm("unavailable", id=stage.name)
+    await shop.hold("unavailable")
+    await shop.settle(held, "unavailable")
 
 
 @scenario()
@@ -221,72 +192,66 @@ async def fails_fast_and_recovers(stage: Stage) -> None:
         while outcome(await shop.cancel(*NO_ANSWER, id=stage.name)) != "unavailable":
             pass
     # A package that waited would send. The Rust client would exceed the time of a scenario.
-    for nth in range(250 if stage.driver.is_native else 10):
-        batch = {"in_batch": nth % 2 == 0} if stage.driver.is_native else {}
-        await shop.reserve("unavailable", **batch)
-    assert not stage.proxy.seen["take"]
+    for _ in range(250 if stage.driver.is_native else 10):
+        await shop.hold("unavailable")
+    assert not stage.proxy.seen["hold"]
     stage.proxy.heal()
-    while outcome(await shop.reserve("reserved", "unavailable", "aborted")) != "reserved":
+    while outcome(await shop.hold("held", *NO_ANSWER, cart=stage.name)) != "held":
         await asyncio.sleep(0.05)
     await stage.stock(held=1)
 
 
-async def reserve_in_cluster(shop: Client, **fields: object) -> dict:
-    """The Rust client resolves at once if the leader changes during a request."""
-    while outcome(reply := await shop.reserve(**fields)) == "aborted" and shop.driver.is_native:
-        pass
-    return reply
-
-
 async def rush(shop: Client, buyers: int) -> list[str]:
-    """Returns the ids of those who have bought a unit."""
+    """Returns the references of those who have bought a unit."""
 
     async def buy(user: int) -> str | None:
-        hold = await reserve_in_cluster(shop, user=str(user))
-        if outcome(expect(hold, "reserved", "insufficient", "refused")) == "reserved":
-            return (await shop.confirm("confirmed", id=hold["id"]))["id"]
-        return None
+        held = await shop.hold("held", "refused:insufficient", user=str(user))
+        if outcome(held) == "held":
+            await shop.settle(held, "sold")
+        return held.get("reference")
 
     return list(filter(None, await asyncio.gather(*map(buy, range(buyers)))))
 
 
-@scenario()
+@scenario(since="0cc466a9")
 async def a_rush_on_a_bad_network(stage: Stage) -> None:
     faults = [deliver, deliver, lose_request, lose_reply, cut_reply, repeat, delay]
-    for kind in ("take", "confirm", "resolve"):
+    for kind in ("hold", "settle", "give_up"):
         stage.proxy.plan(kind, random.choices(faults, k=8 if stage.driver.is_native else 50))
     shop = await stage.client()
     winners = await rush(shop, 25)
     assert len(winners) == len(set(winners)) == 10
     # Now the delayed requests of those who were refused would find units.
     stage.proxy.heal()
-    await asyncio.gather(*(shop.return_units("done", order=order) for order in winners[:5]))
+    await asyncio.gather(*(shop.shop_take_back("taken_back", reference=it) for it in winners[:5]))
     await stage.stock(sold=5)
 
 
-@scenario(nodes="cluster")
+@scenario(nodes="cluster", since="0cc466a9")
 async def the_leader_crashes_in_a_rush(stage: Stage) -> None:
     async def crash_before_reply(passage: Passage) -> None:
         await deliver(passage)
         await stage.crash_leader()
 
-    stage.proxy.plan("take", [crash_before_reply] * 5)
-    assert len(await rush(await stage.client(), 15)) == 10
+    stage.proxy.plan("hold", [crash_before_reply] * 5)
+    # The crash waits for all scenarios on the cluster.
+    shop = await stage.client(timeout_ms=3 * PATIENT_MS)
+    assert len(await rush(shop, 15)) == 10
     await stage.stock(sold=10)
 
 
 @scenario(nodes="cluster")
 async def a_refusal_outlasts_its_leader(stage: Stage) -> None:
-    shop = await stage.client()
-    everything = expect(await reserve_in_cluster(shop, quantity=10), "reserved")
-    stage.proxy.plan("take", [delay])
-    await shop.reserve("insufficient", "aborted", id=stage.name)
+    shop, everything = await stage.client(), {"cart": stage.name, "user": "bob"}
+    await shop.hold("held", quantity=10, **everything)
+    stage.proxy.plan("hold", [delay])
+    await shop.hold("refused:insufficient")
     await stage.crash_leader()
-    await shop.cancel("cancelled", id=everything["id"])
+    await shop.shop_release("released", **everything)
     late = stage.proxy.delayed.pop()
     for node in stage.nodes:
         if stage.driver.is_native:
             await wire.Native(node.native).send(late.port.hello, late.message)
         else:
-            await wire.Http(node.http).send(late.message)
+            await stage.proxy.send_late(wire.Http(node.http), late.message)
     await stage.stock()

@@ -27,39 +27,37 @@ def later(**words: str) -> Callable:
     return fault
 
 
-@scenario(http_only=True, since="856d6e24")
+@scenario(http_only=True, since="0cc466a9")
 async def new_fields_change_no_answer(stage: Stage) -> None:
     shop = await stage.client()
-    for kind in ("take", "confirm"):
+    for kind in ("hold", "settle", "return"):
         stage.proxy.always(kind, later())
-    hold = await shop.reserve("reserved", quantity=3, ok=True)
-    await shop.confirm("confirmed", id=hold["id"], ok=True)
-    refused = await shop.basket("insufficient", user="ada", items=stage.items(8), ok=False)
-    assert [int(item["free"]) for item in refused["failed_items"]] == [7]
-    await shop.reserve("rejected:invalid", quantity=0)
-    returned = await shop.return_units("done", order=hold["id"], items=stage.items(1), ok=True)
+    held = await shop.buy(quantity=3)
+    refused = await shop.hold("refused:insufficient", quantity=8)
+    assert [int(item["free"]) for item in refused["items"]] == [7]
+    await shop.hold("rejected:invalid", note="x" * 257)
+    returned = await shop.return_units("done", order=held["order"], items=stage.items(1), ok=True)
     assert int(returned["returned"]) == 1
     await stage.stock(sold=2)
 
 
-@scenario(http_only=True, since="856d6e24")
+@scenario(http_only=True, since="0cc466a9")
 async def a_new_status_is_no_guess(stage: Stage) -> None:
-    """The client cannot tell a new yes from a new no, so it asks what the id has taken."""
+    """The client cannot tell a new yes from a new no."""
     shop = await stage.client()
-    stage.proxy.always("take", later(reserved="later", insufficient="later", not_sold="later"))
-    stage.proxy.always("resolve", later(insufficient="later", not_sold="later"))
-    stage.proxy.always("confirm", later(confirmed="later"))
-    hold = await shop.reserve("reserved", ok=True)
-    await shop.confirm("outcome_unknown", id=hold["id"])
-    refusals = [
-        await shop.reserve("later", "unknown", "aborted", quantity=10),
-        await shop.return_units("later", "unknown", order=hold["id"], items=stage.items(2)),
-    ]
-    assert not any(it.get("ok") for it in refusals), refusals
-    await stage.stock(sold=1)
+    held = await shop.hold("held")
+    stage.proxy.always("hold", later(held="later", reserved="later", insufficient="later"))
+    stage.proxy.always("settle", later(sold="later"))
+    stage.proxy.always("return", later(not_sold="later"))
+    await shop.settle(held, "outcome_unknown")
+    for quantity in (1, 10):
+        await shop.hold("outcome_unknown", quantity=quantity)
+    parcel = {"reference": held["reference"], "id": f"{stage.name}-back", "items": stage.items(2)}
+    await shop.shop_take_back("outcome_unknown", **parcel)
+    await stage.stock(held=1, sold=1)
 
 
-@scenario(http_only=True, since="856d6e24")
+@scenario(http_only=True, since="0cc466a9")
 async def new_fields_and_kinds_of_events_are_delivered(stage: Stage) -> None:
     orders, worker = await prepare(stage, 2), await stage.client()
     stage.proxy.always("poll", later(reserved="later"))

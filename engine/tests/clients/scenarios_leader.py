@@ -15,9 +15,9 @@ async def call_until_direct(stage: Stage, shop: Client) -> None:
         return await deliver(passage)
 
     ports = []
-    stage.proxy.always("confirm", note_port)
+    stage.proxy.always("hold", note_port)
     while True:
-        await shop.confirm("unknown_reservation", id=stage.name)
+        await shop.hold("refused:unknown_product", product="none")
         [node] = [it for it in stage.nodes if wire.Http(it.http).address == ports[-1]]
         if await wire.Native(node.native).is_leader():
             return

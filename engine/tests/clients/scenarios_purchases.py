@@ -35,7 +35,7 @@ class Buyers:
         await asyncio.gather(*(call(*outcomes, cart=it, user=it, **options) for it in self.carts))
 
     async def time_out(self, size: str, fault: Callable) -> None:
-        self.stage.proxy.always("cart", fault)
+        self.stage.proxy.always("hold", fault)
         await self.send(await self.stage.hasty_client(), size, "outcome_unknown", "unavailable")
         if not self.stage.proxy.delayed:
             raise TooSlow
@@ -61,7 +61,7 @@ async def delay_if_tagged(passage: Passage) -> bytes | None:
 
 async def undo_nothing(stage: Stage, first: Client, second: Client, count: int) -> None:
     def new_buyers() -> Buyers:
-        stage.proxy.always("cart", repeat_later)
+        stage.proxy.always("hold", repeat_later)
         return Buyers(stage, [f"{stage.name}-{next(NUMBERS)}" for _ in range(count)])
 
     # Each row has the cart so far, the hold at the first server, and her last word at the second.
@@ -141,52 +141,27 @@ async def a_release_waits_for_a_hold_that_follows_a_tag(stage: Stage) -> None:
 
     shop, buyer, releases = await stage.client(), {"cart": stage.name, "user": "ada"}, []
     await shop.shop_hold("held", **buyer, items=stage.items(1))
-    stage.proxy.plan("cart", [deliver, release_meanwhile])
+    stage.proxy.plan("hold", [deliver, release_meanwhile])
     await shop.shop_hold("held", **buyer, items=stage.items(2))
     await releases[0]
     await stage.stock()
 
 
-def refuse(status: int, applies: Callable[[bytes], object], **fields: str) -> Callable:
-    """Answers a lone hold with this problem, and does not pass it on."""
-
-    async def fault(passage: Passage) -> bytes:
-        if not applies(passage.message):
-            return await deliver(passage)
-        problem = {"status": status, **fields}
-        if wire.calls(passage.message):
-            return wire.response(200, {"status": "done", "answers": [problem]})
-        return wire.response(status, problem)
-
-    return fault
-
-
 @scenario(http_only=True)
 async def a_hold_follows_tags_until_its_timeout(stage: Stage) -> None:
+    async def changed(passage: Passage) -> bytes:
+        return wire.reply(passage.message, 409, {"status": 409, "code": "changed", "tag": str(2**32 - 1)})
+
     hold = {"cart": stage.name, "user": "ada", "items": stage.items(1)}
-    changed = refuse(409, bool, code="changed", tag=str(2**64 - 1))
-    stage.proxy.always("cart", changed)
+    stage.proxy.always("hold", changed)
     hasty = await stage.hasty_client()
     # The timeout can also come while a request is on its way.
     await hasty.shop_hold("unavailable", "outcome_unknown", **hold)
     await stage.stock()
     shop = await stage.client()
-    stage.proxy.plan("cart", [changed] * 12)
+    stage.proxy.plan("hold", [changed] * 12)
     await shop.shop_hold("held", **hold)
     await stage.stock(held=1)
-
-
-@scenario(http_only=True)
-async def a_hold_has_no_tag_for_an_older_node_or_with_a_revision(stage: Stage) -> None:
-    shop, buyer = await stage.client(), {"cart": stage.name, "user": "ada"}
-    older = refuse(400, lambda message: b'"tag"' in message, code="invalid", field="tag")
-    stage.proxy.always("cart", older)
-    await shop.shop_hold("held", **buyer, items=stage.items(1))
-    stage.proxy.plan("cart", [])
-    await shop.shop_hold("held", **buyer, items=stage.items(2), revision=5)
-    assert (await shop.shop_release("refused", **buyer, revision=4))["reason"] == "changed"
-    assert stage.proxy.seen["cart"] == 2
-    await stage.stock(held=2)
 
 
 @scenario(http_only=True)

@@ -1,17 +1,16 @@
 """The calls of staff and of workers. Together with those of buyers, they cover all routes."""
 
 import re
-import tempfile
 import time
 
 import wire
 from proxy import delay
-from stage import Client, Stage, expect, scenario
+from stage import PATIENT_MS, Client, Stage, scenario
 
 # The client makes batches itself, and `poll` delivers the events of the stream.
 WITHOUT_CALL = {"batch", "streamEvents"}
-# The drivers have only a `Client`. Each package tests these in the tests of its `Shop`.
-WITHOUT_CALL |= {"settle", "announcePayment", "showCart", "returnPurchase"}
+# With its own timeout, no call of a `Shop` that is alone is a batch.
+ALONE = {"timeout_ms": PATIENT_MS}
 
 
 def numbers(record: dict, *names: str) -> list[int]:
@@ -47,76 +46,61 @@ async def use_products(shop: Client, name: str) -> None:
 
 async def use_orders(shop: Client, name: str) -> None:
     user, product = f"{name}+a@example.com", {"product": name}
-    holds = [(await shop.reserve("reserved", user=user))["id"] for _ in range(5)]
+    holds = [(await shop.hold("held", user=user, **ALONE))["order"] for _ in range(5)]
     listed = await entries(shop, "list_user_reservations", user=user, page_size=2, **product)
     assert sorted(it["id"] for it in listed) == sorted(holds)
     await shop.extend("reserved", id=holds[0], deadline_ms=int(listed[0]["deadline_ms"]) + 1000)
     await shop.cancel("cancelled", id=holds[1])
-    await shop.resolve("reserved", id=holds[2])
     assert len(await entries(shop, "list_product_reservations", state="held", **product)) == 4
     assert (await shop.show_reservation("reserved", id=holds[0], ok=True))["user"] == user
     await shop.show_reservation("unknown_reservation", id=name, ok=False)
     assert await shop.show_order(id=name) == {}
-    items = [{"product": name, "quantity": 2}]
-    await shop.basket("reserved", user=user, items=items, id=name)
-    await shop.change("reserved", id=name, user=user, items=items, version=2)
-    await shop.move_hold("reserved", id=holds[2], user=user, to=f"{name}-account")
-    card = "card:0000000a-000000000000000b"
-    await shop.confirm("confirmed", id=name, keys=[card])
-    assert (await shop.show_reservation("confirmed", id=name, ok=True))["keys"] == [card]
-    await shop.return_units("done", order=name)
-    # Other scenarios have groups that would refuse a new exchange.
+    held, card = await shop.hold("held", cart=name, user=user, quantity=2), "card:0000000a-000000000000000b"
+    order, items = held["order"], [{"product": name, "quantity": 1}]
+    await shop.shop_paying("kept", reference=held["reference"])
+    await shop.settle(held, "sold", keys=[card], **ALONE)
+    await shop.shop_show("paid_cart", cart=name)
+    assert (await shop.show_reservation("confirmed", id=order, ok=True))["keys"] == [card]
+    await shop.return_units("done", order=order, items=items)
+    await shop.shop_take_back("taken_back", reference=held["reference"])
     for call, fields in [("exchange", {"new_items": items}), ("transfer", {"to": user})]:
-        await getattr(shop, call)("id_conflict", id=name, order=name, **fields)
-    assert numbers((await shop.show_order("confirmed", id=name))["items"][0], "returned") == [2]
-    await shop.put_ban("done", user=user, reason=7, cancels_holds=True)
+        await getattr(shop, call)("id_conflict", id=holds[0], order=order, **fields)
+    assert numbers((await shop.show_order("confirmed", id=order))["items"][0], "returned") == [2]
+    await shop.put_ban("done", user=user, reason=7)
     [ban] = await entries(shop, "list_bans", user=user)
     assert (ban["user"], int(ban["reason"])) == (user, 7)
-    await shop.reserve("banned", user=user)
+    await shop.hold("refused:banned", user=user)
     explained = await shop.explain_purchase(user=user, **product)
     assert (explained["can_buy"], explained["answer"]) == (False, "banned")
     await shop.remove_ban("done", user=user)
     assert numbers(await shop.forget_user("done", user=user), "erased") > [0]
 
 
-async def use_sales(shop: Client, name: str) -> None:
-    sale, rate = {"sale": name}, {"requests": 1000, "period_ms": 1000, "burst": 2000}
-    await shop.list_sale_products("rejected:unknown_sale", **sale)
-    later = int(time.time() + 3600) * 1000
-    await shop.put_sale("done", opens_ms=later, user_rate=rate, **sale)
-    await shop.set_sale_limit("done", per_user_limit=3, **sale)
-    daily = {"renews": "day", "time_zone": "Europe/Berlin"}
-    await shop.set_key_limit("done", kind="card", limit=2, **daily, **sale)
-    [limit] = await entries(shop, "list_key_limits", **sale)
-    assert (limit["kind"], limit["renews"], int(limit["limit"])) == ("card", "day", 2)
+async def use_tickets(shop: Client, name: str) -> None:
+    sale = {"sale": f"{name}-tickets"}
+    terms = "needs_ticket = true\nuser_rate = '1000/s, burst 2000'\nproducts.pass.stock = 1"
+    await shop.apply_drop(file=f"drop = '{name}-tickets'\n{terms}")
     await shop.add_sale_key("done", key=1, secret="0123456789abcdef" * 4, **sale)
-    products = [name, f"{name}/old", f"{name}/shoe"]
-    for product in products:
-        await shop.add_sale_product("done", product=product, **sale)
-    listed = await entries(shop, "list_sale_products", page_size=1, **sale)
-    assert sorted(it["product"] for it in listed) == products
     found = await shop.show_sale(**sale)
     assert numbers(found["user_rate"], "burst") + numbers(found["keys"][0], "key") == [2000, 1]
-    assert name in [it["sale"] for it in await entries(shop, "list_sales")]
     ticket = (await shop.ticket("done", user="ada", **sale))["ticket"]
+    await shop.bind_ticket("unknown_line", ticket=ticket, user="ada")
     await shop.remove_sale_key("done", key=1, **sale)
-    beacon = {"source": "drand", "round": 7, "time_ms": later - 60_000}
-    announcement = {"early_until_ms": later - 600_000, "beacon": beacon}
-    await shop.put_line("done", rate_per_minute=600, announcement=announcement, **sale)
-    assert numbers(await shop.show_line(**sale), "beacon_round", "rate_per_minute") == [7, 600]
-    await shop.put_beacon_value("wrong_phase", value="ab" * 32, **sale)
-    place = (await shop.join("joined", user="ada", **sale))["place"]
-    await shop.claim("queueing", user="ada", place=place, **sale)
-    await shop.bind_ticket("bad_ticket", ticket=ticket, user="ada")
-    await shop.leave("done", user="ada", place=place, **sale)
-    await shop.move_place("joined", user="ada", place=place, to="bob", **sale)
-    await shop.remove_line("done", **sale)
-    await shop.open_sale("done", **sale)
-    await shop.close_sale("done", **sale)
-    for product in products:
-        await shop.remove_sale_product("done", product=product, **sale)
     await shop.remove_sale("done", **sale)
     assert await shop.show_sale(**sale) == {}
+
+
+async def use_rooms(shop: Client, name: str) -> None:
+    sale, opens = {"sale": f"{name}-room"}, time.strftime("%FT%TZ", time.gmtime(time.time() + 3600))
+    terms = f"opens = '{opens}'\nproducts.seat.stock = 1\nwaiting_room.wave = '7s'"
+    await shop.apply_drop(file=f"drop = '{name}-room'\n{terms}")
+    [line_id] = numbers(await shop.show_line(**sale), "line_id")
+    assert numbers(await shop.show_line_by_id(line_id=line_id, **sale), "wave_ms") == [7000]
+    await shop.put_beacon_value("rejected:invalid", value="ab" * 32, **sale)
+    place = (await shop.join("joined", user="ada", **sale))["place"]
+    await shop.claim("queueing", user="ada", place=place, **sale)
+    await shop.leave("done", user="ada", place=place, **sale)
+    await shop.move_place("joined", user="ada", place=place, to="bob", **sale)
 
 
 async def use_groups(shop: Client, name: str) -> None:
@@ -143,59 +127,41 @@ async def use_groups(shop: Client, name: str) -> None:
 
 
 async def use_drops(shop: Client, stage: Stage) -> None:
-    with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
-        file.write('drop = "week"\nproducts.boot = { stock = 9, quota = 3 }\n')
-        file.flush()
-        await stage.nodes[0].command("apply", file.name, "--yes")
+    file = "drop = 'week'\nproducts.boot = { stock = 9, quota = 3 }"
+    plan = await shop.apply_drop(file=file, dry_run=True)
+    assert (plan["changed"], plan["effects"][0]["code"]) == (False, "added")
+    assert (await shop.apply_drop(file=file))["changed"]
     await stage.nodes[0].command("drop", "start", "week")
     drop, boot = {"drop": "week"}, {"product": "boot"}
-    hold = (await shop.reserve("reserved", **boot))["id"]
-    assert (await shop.show_reservation("reserved", id=hold))["drop"] == "week"
+    held = await shop.hold("held", **boot)
+    assert (await shop.show_reservation("reserved", id=held["order"]))["drop"] == "week"
     assert numbers((await shop.show_product(**boot))["offer"], "available", "for_public") == [2, 2]
     await shop.pause_drop("done", message="Back soon", **drop)
-    refusal = await shop.reserve("not_open", **boot)
-    assert (refusal["paused"], refusal["message"]) == (True, "Back soon")
+    assert (await shop.hold("refused:paused", **boot))["message"] == "Back soon"
     state = await shop.show_drop(**drop)
     assert (state["state"], *numbers(state["current"], "closes_ms")) == ("paused", 0)
     await shop.resume_drop("done", **drop)
     [sales] = (await shop.show_drop_results(**drop))["by_product"]
     assert numbers(sales, "quota", "held") == [3, 1]
     await shop.call_off_drop("done", **drop)
-    assert (await shop.confirm("cancelled", id=hold))["cause"] == "called_off"
+    assert (await shop.settle(held, "refund"))["reason"] == "cancelled"
     assert await shop.show_drop(drop="never") == {}
 
 
-@scenario(http_only=True, nodes="own", since="eeea3107")
+@scenario(http_only=True, nodes="own", since="0cc466a9")
 async def each_route_has_a_call(stage: Stage) -> None:
     shop = await stage.client()
-    for use in (use_products, use_orders, use_sales, use_groups):
+    for use in (use_products, use_orders, use_tickets, use_rooms, use_groups):
         await use(shop, stage.name)
-    if not stage.driver.has_calls_of("93e47def"):
-        return
     await shop.set_stock("done", product="cap", stock=1)
-    cart = {"cart": "cart", "user": "ada", "items": stage.items(1, "cap")}
-    await shop.hold_cart("reserved", **cart)
-    await shop.confirm_cart("confirmed", **cart)
     await use_drops(shop, stage)
-    await shop.put_sale("done", sale="queue")
-    await shop.put_line("done", sale="queue", wave_ms=7000)
-    [line_id] = numbers(await shop.show_line(sale="queue"), "line_id")
-    assert numbers(await shop.show_line_by_id(sale="queue", line_id=line_id), "wave_ms") == [7000]
-    if not stage.driver.has_calls_of("126ceb9d"):
-        return
     assert (await shop.show_turn(user="ada", drop="week"))["stage"] == "none"
     boots = stage.items(1, "boot")
     gift = await shop.staff_order("done", user="ada", items=boots, staff_reason="a gift")
     assert (await shop.show_order("confirmed", id=gift["id"]))["staff_reason"] == "a gift"
-    if not stage.driver.has_calls_of("0cc466a9"):
-        return
     for repeated in (False, True):
         reply = await shop.deliver("done", product="cap", delivery="note-1", quantity=2)
         assert reply["repeated"] == repeated
-    file = "drop = 'filed'\nproducts.filed.stock = 7"
-    plan = await shop.apply_drop(file=file, dry_run=True)
-    assert (plan["changed"], plan["effects"][0]["code"]) == (False, "added")
-    assert (await shop.apply_drop(file=file))["changed"]
     # A released package lacks later calls, so make those after this point.
     if stage.driver.release:
         return
@@ -210,16 +176,7 @@ async def each_route_has_a_call(stage: Stage) -> None:
             re.fullmatch(re.sub("{.*?}", "[^/]+", f"{method.upper()} {path}"), it) for it in sent
         )
     }
-    assert unused == WITHOUT_CALL, f"give these a call, and make it here: {unused - WITHOUT_CALL}"
-
-
-@scenario(http_only=True)
-async def resolve_stops_a_late_restock(stage: Stage) -> None:
-    stage.proxy.always("restock", delay)
-    reply = await (await stage.hasty_client()).restock(product=stage.name, quantity=5)
-    stage.must_have_seen("restock")
-    assert (await stage.stock())["free"] == "10"
-    expect(reply, "aborted")
+    assert unused <= WITHOUT_CALL, f"give these a call, and make it here: {unused - WITHOUT_CALL}"
 
 
 @scenario(http_only=True)

@@ -7,6 +7,7 @@ import random
 import socket
 import subprocess
 import tempfile
+import uuid
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -65,22 +66,24 @@ class Node:
         return self
 
     async def age(self, *login: str) -> Node:
-        """Lets the ledger forget an id and a sold order, and fold another, as in some months."""
+        """Lets the ledger forget two ids and a sold order, and fold another, as in some months."""
         for product in OLD_PRODUCTS:
             await self.command("product", "put", product, "--stock=1", *login)
         terms = ["product", "returns", "forgotten", *login]
         await self.command(*terms, "--period=1s")
-        await self.command("cancel", "unpaid", *login)
+        for id in ("unpaid", uuid.uuid7().hex):
+            await self.command("cancel", id, *login)
         for it in OLD_PRODUCTS:
-            await self.command("basket", it, "--user=earlier", f"--id={it}", "--confirm", *login)
+            await self.buy(it, *login)
         while not int((await self.command(*terms))["unverifiable"]):
             await asyncio.sleep(0.3)
         await self.command("limits", "--outcome-retention=1d", *login)
         return self
 
-    async def products(self) -> list[dict]:
-        listed = (await self.ask("GET", "products"))["products"]
-        return [it for it in listed if it["product"] not in OLD_PRODUCTS]
+    async def buy(self, product: str, *login: str) -> None:
+        """The cart has the name of the product."""
+        held = await self.command("cart", "hold", product, product, "--user=earlier", *login)
+        await self.command("payment", "settle", held["reference"], "pi_1", *login)
 
     async def ask(self, method: str, path: str, **body: object) -> dict:
         while True:

@@ -14,7 +14,7 @@ from servers import Node, kill_leader
 SCENARIOS = {}
 NUMBERS = itertools.count()
 PATIENT_MS = 60_000
-PATIENT = dict.fromkeys(["timeout_ms", "attempt_timeout_ms", "resolve_timeout_ms"], PATIENT_MS)
+PATIENT = dict.fromkeys(["timeout_ms", "attempt_timeout_ms"], PATIENT_MS)
 
 
 def scenario(http_only: bool = False, nodes: str = "single", since: str | None = None) -> Callable:
@@ -22,7 +22,7 @@ def scenario(http_only: bool = False, nodes: str = "single", since: str | None =
 
     The packages of the release `since` and of later ones also play it, so it uses only their calls.
     `nodes` is `single`, `secure` or `cluster` for those that scenarios share, or else `own` or
-    `own cluster`. All these are aged. The shared node `forgetful` has a retention time of one second.
+    `own cluster`. All these are aged.
     """
 
     def register(function: Callable) -> Callable:
@@ -54,7 +54,9 @@ class Crash:
 
 
 def outcome(reply: dict) -> str:
-    """The status, or the error, or both as in `rejected:invalid`."""
+    """The status, or the error, or both as in `rejected:invalid`. A refusal has its reason."""
+    if reply.get("status") == "refused" and "reason" in reply:
+        return f"refused:{reply['reason']}"
     return ":".join(reply[name] for name in ("error", "status") if name in reply)
 
 
@@ -63,13 +65,18 @@ def expect(reply: dict, *outcomes: str) -> dict:
     return reply
 
 
+def hold_call(product: str, quantity: int = 1) -> dict:
+    items = [{"product": product, "quantity": quantity}]
+    return {"call": "shop_hold", "cart": f"cart-{next(NUMBERS)}", "user": "ada", "items": items}
+
+
 class Client:
     """Each attribute is a call. Its positional arguments are the outcomes that it may have."""
 
     def __init__(self, driver: Driver, product: str) -> None:
         self.driver, self.name = driver, f"client-{next(NUMBERS)}"
         self.events = driver.events[self.name]
-        self.reserve = partial(self.call, "reserve", product=product, user="ada")
+        self._product = product
 
     def __getattr__(self, call: str) -> Callable:
         return partial(self.call, call)
@@ -82,6 +89,21 @@ class Client:
         assert ok is None or self.driver.is_native or reply.get("ok") == ok, reply
         return expect(reply, *outcomes) if outcomes else reply
 
+    async def hold(self, *outcomes: str, quantity: int = 1, **fields: object) -> dict:
+        """By default, a new cart of Ada holds the product of the stage."""
+        fields = hold_call(fields.pop("product", self._product), quantity) | fields
+        return await self.call(fields.pop("call"), *outcomes, **fields)
+
+    async def settle(self, held: dict, *outcomes: str, **fields: object) -> dict:
+        fields = {"reference": held["reference"], "payment": "pi_1"} | fields
+        return await self.call("shop_settle", *outcomes, **fields)
+
+    async def buy(self, **fields: object) -> dict:
+        """Holds and settles. Returns the hold."""
+        held = await self.hold("held", **fields)
+        await self.settle(held, "sold")
+        return held
+
     async def together(self, calls: list[dict], **settings: object) -> list[dict]:
         replies = (await self.call("together", "", calls=calls, **settings))["replies"]
         return [{name: it for name, it in reply.items() if it is not None} for reply in replies]
@@ -91,7 +113,7 @@ class Stage:
     def __init__(self, driver: Driver, nodes: list[Node], crash: Crash, short_ms: int) -> None:
         self.driver, self.nodes, self.short_ms = driver, nodes, short_ms
         self.crash_leader = partial(crash, self)
-        # Also the name of its sale, its group and its order.
+        # Also the name of its drop, its group and its cart.
         self.name = f"case-{next(NUMBERS)}"
         self.clients, self.proxy = [], Proxy()
         self.has_group = False
@@ -102,6 +124,14 @@ class Stage:
         await self.proxy.start((ports * 3)[:3])
         if self.nodes[0].http.startswith("http:"):
             await self.put(self.name)
+
+    async def apply(self, terms: str) -> None:
+        """Puts the product into a drop with these lines in its file."""
+        file = f"drop = '{self.name}'\nproducts.{self.name}.quota = 10\n{terms}"
+        await self.ask("POST", "drop-files", file=file)
+
+    async def start_drop(self) -> None:
+        await self.nodes[0].command("drop", "start", self.name)
 
     async def create_group(self, *flags: str) -> None:
         await self.nodes[0].command("group", "create", self.name, *flags)

@@ -33,11 +33,11 @@ async def probes_are_rare(stage: Stage, urls: list[str]) -> int:
     leaders = []
     stage.proxy.ports[:2] = map(wire.Http, urls)
     stage.proxy.plan("read", [])
-    stage.proxy.always("confirm", note_leader)
+    stage.proxy.always("hold", note_leader)
     shop = await stage.client(nodes=stage.proxy.urls[:2])
     began = time.monotonic()
     for _ in range(30):
-        await shop.confirm("unknown_reservation", id=stage.name)
+        await shop.hold("refused:unknown_product", product="none")
     # The pauses double for each leader, however slow the machine is.
     assert stage.proxy.seen["read"] <= len(leaders) * (2 + math.log2(1 + time.monotonic() - began))
     return stage.proxy.seen["read"]

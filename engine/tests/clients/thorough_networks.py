@@ -10,9 +10,8 @@ from pathlib import Path
 import wire
 from driver import Driver
 from proxy import CLOSED
-from scenarios_batches import reserves, tally
+from scenarios_batches import holds, tally
 from scenarios_events import consume, finish, handled, prepare
-from scenarios_folded import sell_and_fold
 from scenarios_gateways import canned, sell
 from servers import await_port, free_address, kill, nginx, output, start
 from stage import Client, Stage, expect, scenario
@@ -39,9 +38,9 @@ CERTIFICATES = """
 
 async def buy_and_consume(stage: Stage, shop: Client) -> None:
     await prepare(stage, 0)
-    assert tally(await shop.together(reserves(stage, 9))) == {"reserved": 9}
-    last = await shop.reserve("reserved")
-    await finish(stage, shop, consume(stage, shop), last["id"])
+    assert tally(await shop.together(holds(stage, 9))) == {"held": 9}
+    last = await shop.hold("held")
+    await finish(stage, shop, consume(stage, shop), last["order"])
     assert len(handled(shop)) == 10
 
 
@@ -49,20 +48,16 @@ async def use_text(stage: Stage, url: str, text: str) -> None:
     # A shared client would make batches, which have no text in their path.
     shop = await stage.client(nodes=[url])
     await sell(shop, text)
-    cart = {"cart": text, "user": text, "items": stage.items(2, text)}
-    hold = await shop.hold_cart("reserved", **cart)
-    await shop.confirm_cart("confirmed", **cart)
-    await shop.show_order("confirmed", id=hold["id"])
+    await shop.shop_show("paid_cart", cart=text)
+    await shop.show_order("confirmed", id=f"{text}#1")
     await shop.set_stock("done", product=text, stock=7)
-    await shop.add_sale_product("done", sale="all", product=text)
     found = await shop.show_product(product=text)
-    assert (found["product"], int(found["free"])) == (text, 4), found
+    assert (found["product"], int(found["free"])) == (text, 6), found
 
 
 async def use_all_texts(stage: Stage, location: str) -> None:
     async with nginx(location.replace("NODE", stage.nodes[0].http)) as url:
         await buy_and_consume(stage, await stage.client(nodes=[f"{url}/stock"]))
-        await stage.ask("PUT", "sales/all")
         await asyncio.gather(*(use_text(stage, f"{url}/stock", text) for text in TEXTS))
 
 
@@ -81,14 +76,6 @@ async def a_proxy_that_drops_the_query_is_named(stage: Stage) -> None:
     async with nginx(f"location ~ ^/stock/(.*) {{ proxy_pass {stage.nodes[0].http}/$1; }}") as url:
         shop = await stage.client(nodes=[f"{url}/stock"])
         assert "pass on the query" in (await shop.cancel("rejected:invalid", id="a/b"))["message"]
-
-
-@scenario(nodes="forgetful")
-async def headers_make_no_package_a_released_one(stage: Stage) -> None:
-    shop = await stage.client(headers={"User-Agent": "shop", "Via": "1.1 shop"})
-    hold = await shop.hold_cart("reserved", cart=stage.name, user="ada", items=stage.items(1))
-    await sell_and_fold(stage, shop, hold)
-    await shop.show_order("confirmed", id=hold["id"])
 
 
 @scenario()
@@ -129,12 +116,12 @@ async def nginx_wants_a_certificate_and_a_key(stage: Stage) -> None:
             await buy_and_consume(stage, await with_key(**settings(cert="both.pem")))
             for key in ("rsa.key", "rsa.traditional", "ec.key", "ec.traditional", "ed.key"):
                 shop = await with_key(**settings(cert=f"{Path(key).stem}.pem", key=key))
-                await shop.reserve("insufficient")
+                await shop.hold("refused:insufficient")
             for shop, words in [
                 (await with_key(**settings()), "No required SSL certificate"),
                 (await stage.client(**settings(cert="both.pem")), "HTTP 401"),
             ]:
-                for reply in await shop.together(reserves(stage, 5)):
+                for reply in await shop.together(holds(stage, 5)):
                     assert words in expect(reply, "outcome_unknown")["message"], reply
             wrong_keys = ("stranger.key", "rsa.key", "ec.pem", "missing.key")
             for wrong, words in [
@@ -160,8 +147,8 @@ async def haproxy_refuses_a_handshake_without_a_certificate(stage: Stage) -> Non
         # With a day for retries, only a refusal can end the call.
         settings = {"nodes": [f"https://{host}:{port}"], "timeout_ms": 86_400_000}
         client = partial(stage.client, ca_file=f"{folder}/proxy.pem", **settings)
-        await (await client(cert_file=f"{folder}/both.pem")).reserve("reserved")
-        refused = await (await client()).confirm("unavailable", "outcome_unknown", id=stage.name)
+        await (await client(cert_file=f"{folder}/both.pem")).hold("held")
+        refused = await (await client()).hold("unavailable", "outcome_unknown")
         assert "check the client certificate" in refused["message"], refused
         await kill(haproxy)
 
@@ -199,5 +186,5 @@ async def a_name_has_several_addresses(stage: Stage) -> None:
         await buy_and_consume(stage, shop)
         # The address with the open connections falls silent, and another one recovers.
         healthy = silent
-        await shop.confirm("confirmed", id=handled(shop)[0])
-    await stage.stock(held=9, sold=1)
+        await shop.cancel("cancelled", id=handled(shop)[0])
+    await stage.stock(held=9)

@@ -7,12 +7,10 @@ import struct
 import zlib
 from contextlib import closing
 
-# A `take` is a reserve, a basket, a change or a return.
-TAKES = dict.fromkeys([0x10, 0x16, 0x17, 0x1A, 0x1B, 0x2A], "take")
-KINDS = {0x01: "hello", 0x11: "confirm", 0x12: "cancel", 0x13: "resolve", 0x39: "ack"} | TAKES
-# A batch has the kind of its first call.
-KINDS_OF_CALLS = dict.fromkeys(["reserve", "reserveBasket", "changeItems", "returnUnits"], "take")
-KINDS_OF_CALLS |= {"holdCart": "cart", "hold": "cart"}
+KINDS = {0x01: "hello", 0x08: "hold", 0x09: "hold", 0x0B: "settle", 0x12: "cancel", 0x39: "ack"}
+KINDS |= {0x0D: "return", 0x13: "give_up", 0x2A: "return"}
+# A batch has the kind of its first call. A release is a `hold` too.
+KINDS_OF_CALLS = {"returnUnits": "return", "returnPurchase": "return"}
 
 
 class Port:
@@ -44,9 +42,9 @@ class Http(Port):
         if message.startswith(b"GET"):
             return "read"
         if message.startswith(b"PUT /v1/carts/"):
-            return "cart"
+            return "hold"
         word = message.split()[1].decode().split("?")[0].split("/")[-1]
-        return "take" if word in ("reservations", "baskets", "items", "returns") else word
+        return "return" if word == "returns" else word
 
 
 class Native(Port):
@@ -87,6 +85,13 @@ def request(method: str, path: str, body: dict) -> bytes:
 
 def response(status: int, body: dict | str) -> bytes:
     return message(f"HTTP/1.1 {status} Proxy", body if isinstance(body, str) else json.dumps(body))
+
+
+def reply(request: bytes, status: int, body: dict) -> bytes:
+    """The response with which a node gives each call of this request this answer."""
+    if batch := calls(request):
+        return response(200, {"status": "done", "answers": [body] * len(batch)})
+    return response(status, body)
 
 
 def document(response: bytes) -> dict:

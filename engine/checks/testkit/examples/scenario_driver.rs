@@ -1,12 +1,17 @@
 //! Lets the suite in `engine/tests/clients` use the Rust client. Its `driver.py` has the protocol.
 
 use std::collections::HashMap;
+use std::fmt::Debug;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
+use sluice_client::shop::{
+    HoldResult, PayingResult, ReleaseResult, Settlement, ShopRefusal, ShownCart, TakeBack,
+    TakeBackResult,
+};
 use sluice_client::{
-    Basket, Client, ClientTls, ConsumerMessage, Error, NamedReserve, Return, TicketIssuer,
+    Cart, Client, ClientTls, ConsumerMessage, Error, Reference, Return, Shop, TicketIssuer,
     new_reservation_id,
 };
 use sluice_json::event::EventJson;
@@ -43,6 +48,13 @@ impl Command {
         items.filter_map(|it| Some((it["product"].as_str()?, it["quantity"].as_u64()? as u32)))
     }
 
+    fn cart(&self) -> Cart {
+        let cart = Cart::new(self.text("cart"), self.text("user")).items(self.items());
+        let cart = self.option("note").into_iter().fold(cart, Cart::with_note);
+        let cart = self.option("ticket").into_iter().fold(cart, Cart::with_tickets);
+        self.number("revision").into_iter().fold(cart, Cart::revision)
+    }
+
     fn say(&self, mut line: Json) {
         line["n"] = self.0["n"].clone();
         println!("{line}");
@@ -76,7 +88,8 @@ async fn execute(clients: &Clients, command: &Command) -> Result<Json, Failure> 
         "consume" => consume(&client, &stop, command).await?,
         "new_id" => return Ok(json!({"id": new_reservation_id().to_string()})),
         "ticket" => return issue_ticket(&client, command).await,
-        "reserve" | "basket" | "change" | "return_units" => return take(&client, command).await,
+        "return_units" => return Ok(return_units(&client, command).await),
+        call if call.starts_with("shop_") => return call_shop(&Shop::new(client), command).await,
         _ => return follow_up(&client, command).await,
     }
     Ok(json!({}))
@@ -85,8 +98,7 @@ async fn execute(clients: &Clients, command: &Command) -> Result<Json, Failure> 
 fn open(command: &Command) -> Result<Client, Failure> {
     let mut builder = Client::builder()
         .token(command.text("token"))
-        .deadline(command.time("timeout_ms").ok_or("no timeout")?)
-        .resolve_budget(command.time("resolve_timeout_ms").ok_or("no timeout")?);
+        .deadline(command.time("timeout_ms").ok_or("no timeout")?);
     if let Some(file) = command.option("ca_file") {
         builder = builder.tls(ClientTls::from_ca_file(file)?);
     }
@@ -95,66 +107,128 @@ fn open(command: &Command) -> Result<Client, Failure> {
     Ok(builder.start_over(connector, &url)?.failing_fast())
 }
 
-async fn take(client: &Client, command: &Command) -> Result<Json, Failure> {
-    let (id, user) = (command.option("id").into_iter(), command.text("user"));
-    let ticket = command.option("ticket").map(str::parse).transpose()?.into_iter();
-    let (note, hold) = (command.text("note"), command.time("hold_ms"));
-    let (key, result) = match command.text("call") {
-        "reserve" => {
-            let quantity = command.number("quantity").unwrap_or(1) as u32;
-            let order = NamedReserve::new(command.text("product"), user, quantity);
-            let order = id.fold(order.with_note(note).hold_for(hold), NamedReserve::with_id);
-            let order = ticket.fold(order, NamedReserve::with_ticket);
-            let result = match command.0["in_batch"] == true {
-                true => client.reserve_orders(std::slice::from_ref(&order)).await.remove(0),
-                false => client.reserve_order(&order).await,
+async fn call_shop(shop: &Shop, command: &Command) -> Result<Json, Failure> {
+    let reference = || command.text("reference").parse::<Reference>();
+    let result = match command.text("call") {
+        "shop_hold" => shop.hold(command.cart()).await.map(describe_hold),
+        "shop_release" => shop.release(command.cart()).await.map(describe_release),
+        "shop_paying" => shop.paying(reference()?).await.map(describe_notice),
+        "shop_settle" => {
+            shop.settle(reference()?, command.text("payment")).await.map(describe_settlement)
+        }
+        "shop_show" => shop.show(command.text("cart")).await.map(describe_cart),
+        "shop_take_back" => {
+            let units = match command.option("id") {
+                Some(id) => TakeBack::items(reference()?, id, command.items()),
+                None => TakeBack::all(reference()?),
             };
-            (order.key(), result.map(|it| it.report()))
+            shop.take_back(units).await.map(describe_return)
         }
-        "return_units" => {
-            let back = Return::new(command.text("order")).items(command.items());
-            let back = id.fold(back.write_off(command.0["write_off"] == true), Return::with_id);
-            (back.key(), client.return_units(&back).await.map(|it| it.report()))
-        }
-        _ => {
-            let basket = Basket::new(user)
-                .items(command.items())
-                .version(command.number("version").unwrap_or(1) as u16)
-                .confirm_at_once(command.0["confirm"] == true);
-            let basket = id.fold(basket.with_note(note).hold_for(hold), Basket::with_id);
-            let basket = ticket.fold(basket, Basket::with_ticket);
-            (basket.key(), client.reserve_basket(&basket).await.map(|it| it.report()))
-        }
+        _ => return Err("unknown call".into()),
     };
-    Ok(reply(&key.to_string(), result))
+    Ok(result.unwrap_or_else(|error| describe_error(&error)))
+}
+
+fn describe_hold(result: HoldResult) -> Json {
+    match result {
+        HoldResult::Held { reference, order, deadline_ms, .. } => json!({
+            "status": "held",
+            "reference": reference.to_string(),
+            "order": order.to_string(),
+            "deadline_ms": deadline_ms,
+        }),
+        HoldResult::Paid { .. } => json!({"status": "paid"}),
+        HoldResult::Refused(refusal) => describe_refusal(&refusal),
+        other => describe_unexpected(&other),
+    }
+}
+
+fn describe_release(result: ReleaseResult) -> Json {
+    match result {
+        ReleaseResult::Released { .. } => json!({"status": "released"}),
+        other => describe_unexpected(&other),
+    }
+}
+
+fn describe_notice(result: PayingResult) -> Json {
+    match result {
+        PayingResult::Kept { deadline_ms, .. } => {
+            json!({"status": "kept", "deadline_ms": deadline_ms})
+        }
+        PayingResult::NotHeld { .. } => json!({"status": "not_held"}),
+        other => describe_unexpected(&other),
+    }
+}
+
+fn describe_settlement(result: Settlement) -> Json {
+    match result {
+        Settlement::Sold { order, repeated, .. } => {
+            json!({"status": "sold", "order": order.to_string(), "repeated": repeated})
+        }
+        Settlement::Refund { reason, .. } => json!({"status": "refund", "reason": reason.name()}),
+        other => describe_unexpected(&other),
+    }
+}
+
+fn describe_cart(cart: ShownCart) -> Json {
+    let (status, reference, user) = match cart {
+        ShownCart::Held { reference, user, .. } => ("held_cart", reference, user),
+        ShownCart::Paid { reference, user, .. } => ("paid_cart", reference, user),
+        ShownCart::Empty { .. } => return json!({"status": "empty_cart"}),
+        other => return describe_unexpected(&other),
+    };
+    let reference = reference.map(|it| it.to_string());
+    json!({"status": status, "reference": reference, "user": user.to_string()})
+}
+
+fn describe_return(result: TakeBackResult) -> Json {
+    match result {
+        TakeBackResult::TakenBack { repeated, .. } => {
+            json!({"status": "taken_back", "repeated": repeated})
+        }
+        other => describe_unexpected(&other),
+    }
+}
+
+fn describe_refusal(refusal: &ShopRefusal) -> Json {
+    let items = refusal.items.iter().map(|it| {
+        json!({"product": it.product.to_string(), "reason": it.reason.to_string(), "free": it.free})
+    });
+    let items: Vec<Json> = items.collect();
+    json!({"status": "refused", "reason": refusal.reason.to_string(), "items": items})
+}
+
+/// No scenario for Rust expects this result.
+fn describe_unexpected(result: &dyn Debug) -> Json {
+    json!({"status": format!("{result:?}")})
+}
+
+async fn return_units(client: &Client, command: &Command) -> Json {
+    let back = Return::new(command.text("order")).items(command.items());
+    let back = back.write_off(command.0["write_off"] == true);
+    let back = command.option("id").into_iter().fold(back, Return::with_id);
+    reply(&back.key().to_string(), client.return_units(&back).await.map(|it| it.report()))
 }
 
 async fn follow_up(client: &Client, command: &Command) -> Result<Json, Failure> {
     let [id, sale, user, place] = ["id", "sale", "user", "place"].map(|name| command.text(name));
     let deadline_ms = command.number("deadline_ms").unwrap_or(0);
-    let result = match (command.text("call"), command.number("version")) {
-        ("extend", _) => client.extend_order(id, deadline_ms).await.map(|it| it.report()),
-        ("confirm", None) => client.confirm_order(id).await.map(|it| it.report()),
-        ("confirm", Some(version)) => {
-            client.confirm_version(id, version as u16).await.map(|it| it.report())
-        }
-        ("cancel", _) => client.cancel_order(id, 0).await.map(|it| it.report()),
-        ("resolve", _) => client.resolve_order(id).await.map(|it| it.report()),
-        ("join", _) => client.join_line(sale, user, 0).await.map(|it| it.report()),
-        ("claim", _) => {
-            client.claim_ticket(sale, user, &place.parse()?, 1).await.map(|it| it.report())
-        }
-        ("leave", _) => client.leave_line(sale, user, &place.parse()?).await.map(|it| it.report()),
+    let result = match command.text("call") {
+        "extend" => client.extend_order(id, deadline_ms).await.map(|it| it.report()),
+        "cancel" => client.cancel_order(id, 0).await.map(|it| it.report()),
+        "join" => client.join_line(sale, user, 0).await.map(|it| it.report()),
+        "claim" => client.claim_ticket(sale, user, &place.parse()?, 1).await.map(|it| it.report()),
+        "leave" => client.leave_line(sale, user, &place.parse()?).await.map(|it| it.report()),
         _ => return Err("unknown call".into()),
     };
     Ok(reply(id, result))
 }
 
-/// A gateway in Rust signs tickets itself. All sales of the suite have this key.
+/// A gateway in Rust signs tickets itself. All drops of the suite have this key.
 async fn issue_ticket(client: &Client, command: &Command) -> Result<Json, Failure> {
     let (sale, user) = (command.text("sale"), command.text("user"));
     let issuer = TicketIssuer::new(sale, 1, &"0123456789abcdef".repeat(4).parse()?)?;
-    let now_ms = client.sale(sale).await?.ok_or("unknown sale")?.at.time_ms;
+    let now_ms = client.sale(sale).await?.ok_or("unknown drop")?.at.time_ms;
     let period = now_ms..=now_ms + command.number("valid_ms").unwrap_or(60_000);
     let ticket = match command.0["single_use"] == true {
         true => issuer.issue_single_use(user, 0, period),
@@ -192,24 +266,23 @@ async fn consume(client: &Client, stop: &Notify, command: &Command) -> Result<()
 }
 
 fn reply(id: &str, result: Result<Report, Error>) -> Json {
-    let mut line = match result {
-        Ok(report) => to_value(&report),
-        Err(error) => {
-            let (kind, status) = match error {
-                Error::Aborted { .. } => ("aborted", None),
-                Error::Unresolved { .. } | Error::Unanswered => ("outcome_unknown", None),
-                Error::TooOld { .. } => ("rejected", Some("too_old")),
-                Error::InvalidSetting { .. } => ("rejected", Some("invalid")),
-                Error::TokenRefused { .. } => ("rejected", Some("unauthenticated")),
-                Error::Forbidden { .. } => ("rejected", Some("forbidden")),
-                _ => ("unavailable", None),
-            };
-            json!({"error": kind, "status": status, "message": error.to_string()})
-        }
-    };
+    let mut line = result.map_or_else(|error| describe_error(&error), |report| to_value(&report));
     if line["status"] == "invalid" {
         line["error"] = "rejected".into();
     }
     line["id"] = id.into();
     line
+}
+
+fn describe_error(error: &Error) -> Json {
+    let (kind, status) = match error {
+        Error::Unresolved { .. } | Error::Unanswered => ("outcome_unknown", None),
+        Error::Rejected { status, .. } => ("rejected", Some(*status)),
+        Error::TooOld { .. } => ("rejected", Some("too_old")),
+        Error::InvalidSetting { .. } => ("rejected", Some("invalid")),
+        Error::TokenRefused { .. } => ("rejected", Some("unauthenticated")),
+        Error::Forbidden { .. } => ("rejected", Some("forbidden")),
+        _ => ("unavailable", None),
+    };
+    json!({"error": kind, "status": status, "message": error.to_string()})
 }
