@@ -12,10 +12,10 @@ pub fn aged_shop(flags: &[&str]) -> TestShop {
     let shop = TestShop::start_with(&["--outcome-retention", "1s", "--outage-grace", "0s"]);
     shop.run(
         "sluice product put BYGONE --stock 9; sluice product returns BYGONE --period 0s
-        sluice reserve BYGONE --user past --id Old-1; sluice cancel Old-1
-        sluice basket BYGONE --user past --id Old-2 --confirm",
+        sluice cart hold Old-1 BYGONE --user past; sluice cancel Old-1#1
+        buy Old-2 BYGONE --user past",
     );
-    wait_for_folding(&shop, "Old-2");
+    wait_for_folding(&shop, "Old-2#1");
     if flags.is_empty() { shop } else { shop.restart_with(flags) }
 }
 

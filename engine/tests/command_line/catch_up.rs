@@ -26,7 +26,7 @@ with_each_store! {
     thorough:
     after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock,
     a_count_covers_the_sales_of_a_sink_that_stopped_before_the_backup,
-    half_written_baskets_are_reported_and_a_foreign_table_is_refused,
+    half_written_orders_are_reported_and_a_foreign_table_is_refused,
 }
 
 const SOLD: &str =
@@ -36,12 +36,11 @@ const SOLD: &str =
 fn a_shop_without_an_order_table_sells_only_after_a_count() {
     let mut site = Site::start(&[]);
     assert_eq!(site.node.run_command("resume").1["error"], "not_restored");
-    let backup = format!("backup {}", site.path("backup").display());
-    for line in ["product put 1 --stock 1", "reserve 1 --user 1 --id A", &backup] {
-        assert_eq!(site.node.run_command(line).0, 0, "{line}");
-    }
+    site.ok("product put 1 --stock 1");
+    let settle = format!("payment settle {} pay-A --anew", site.hold("A 1 --user 1").reference);
+    site.ok(&format!("backup {}", site.path("backup").display()));
     site.lose_and_restore("backup", &[]);
-    for line in ["reserve 1 --user 2 --id B", "confirm A", "cancel B", "show A"] {
+    for line in ["cart hold B 1 --user 2", &settle, "cancel B#1", "show A#1"] {
         // The client gives up at once, because the server asks for a longer wait than this.
         wait_for(|| {
             let (exit, output) = site.node.run_command(&format!("{line} --deadline 500ms"));
@@ -53,9 +52,7 @@ fn a_shop_without_an_order_table_sells_only_after_a_count() {
     wait_for(|| matches!(status(&site.node), (3, text) if text.contains("--catch-up")));
     assert_eq!(site.node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
     assert_eq!(site.node.run_command("resume --skip-catch-up").1["products"][0]["product"], 1);
-    for line in
-        ["product count 1 2", "resume --skip-catch-up", "confirm A", "reserve 1 --user 2 --id B"]
-    {
+    for line in ["product count 1 2", "resume --skip-catch-up", &settle, "cart hold B 1 --user 2"] {
         assert_eq!(site.node.run_command(line).0, 0, "{line}");
     }
     wait_for(|| status(&site.node).0 == 0);
@@ -63,11 +60,11 @@ fn a_shop_without_an_order_table_sells_only_after_a_count() {
 
 fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock(store: &OrderStore) {
     let mut drill = DisasterDrill::start(store, 100);
-    drill.ok("reserve PHONE --user ada --id paid; reserve PHONE --user bob --id unpaid");
-    assert_eq!(drill.buy(0..20), 20);
+    drill.ok("cart hold paid PHONE --user ada; cart hold unpaid PHONE --user bob");
+    assert_eq!(drill.buy_phones(0..20), 20);
     drill.back_up();
-    drill.ok("confirm paid; cancel unpaid; reserve PHONE --user eve --id open");
-    assert_eq!(drill.buy(20..50), 30);
+    drill.ok("pay paid; cancel unpaid#1; cart hold open PHONE --user eve");
+    assert_eq!(drill.buy_phones(20..50), 30);
     drill.drain_and_stop_sink();
     drill.destroy_and_restore();
 
@@ -81,8 +78,8 @@ fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock(store:
     assert_eq!(drill.node.outcome("resume"), (1, "not_counted".into()));
     drill.start_sink();
     drill.assert_equal();
-    let resumed = drill.ok("resume --accept-risk; confirm open")["sequence"].clone();
-    assert_eq!(drill.buy(0..60), 10, "the others have reached their limit");
+    let resumed = drill.ok("resume --accept-risk; pay open")["sequence"].clone();
+    assert_eq!(drill.buy_phones(0..60), 10, "the others have reached their limit");
     drill.assert_equal();
     assert!(store.sum("SELECT count(*) FROM sluice_gaps") > 0);
     wait_for(|| drill.reconcile(&format!("--at {resumed}")).0 == 0);
@@ -91,7 +88,7 @@ fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock(store:
     assert_eq!(drill.catch_up()["catalogue"], "unknown", "the first restore has left a gap");
     drill.start_sink();
     drill.ok("resume --accept-risk --accept-catalogue");
-    assert_eq!(drill.buy(0..200), 38);
+    assert_eq!(drill.buy_phones(0..200), 38);
     drill.assert_equal();
     assert_eq!((drill.store.sum(SOLD), drill.units("PHONE")), (100, json!([0, 0, 100])));
     assert_eq!(store.sum("SELECT count(*) - count(DISTINCT sequence) FROM sluice_orders"), 0);
@@ -107,21 +104,21 @@ fn a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup(store: &Orde
 
 fn lose_sales(store: &OrderStore, stops_early: bool) {
     let mut drill = DisasterDrill::start(store, 100);
-    assert_eq!(drill.buy(0..20), 20);
+    assert_eq!(drill.buy_phones(0..20), 20);
     if stops_early {
         drill.drain_and_stop_sink();
     } else {
         drill.back_up();
     }
-    assert_eq!(drill.buy(20..49), 29);
-    let kept = drill.ok("basket PHONE --user ada --confirm")["ledger_time_ms"].as_u64();
+    assert_eq!(drill.buy_phones(20..49), 29);
+    let kept = drill.ok("buy c1 PHONE --user ada")["ledger_time_ms"].as_u64();
     if stops_early {
         drill.back_up();
     } else {
         drill.drain_and_stop_sink();
     }
-    let lost = drill.ok("basket PHONE --user bob --confirm")["ledger_time_ms"].as_u64();
-    assert_eq!(drill.buy(50..59), 9);
+    let lost = drill.ok("buy c2 PHONE --user bob")["ledger_time_ms"].as_u64();
+    assert_eq!(drill.buy_phones(50..59), 9);
     drill.destroy_and_restore();
 
     let report = drill.catch_up();
@@ -130,12 +127,12 @@ fn lose_sales(store: &OrderStore, stops_early: bool) {
     drill.start_sink();
     assert_eq!(report["catalogue"], if stops_early { "unknown" } else { "restored" });
     drill.ok("product count PHONE 40; resume --accept-catalogue");
-    assert_eq!(drill.buy(100..200), 40);
+    assert_eq!(drill.buy_phones(100..200), 40);
     drill.assert_equal();
     assert_eq!(drill.store.sum(SOLD), 90);
     // The shop finds the lost orders among its payments, and enters them again.
-    drill.ok("product restock PHONE 10; basket PHONE --user bob --confirm");
-    assert_eq!(drill.buy(50..59), 9);
+    drill.ok("product restock PHONE 10; buy c3 PHONE --user bob");
+    assert_eq!(drill.buy_phones(50..59), 9);
     drill.assert_equal();
     assert_eq!((drill.store.sum(SOLD), drill.units("PHONE")), (100, json!([0, 0, 100])));
 }
@@ -147,7 +144,7 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
         sample_checkout::sell_and_return(&Client::connect(&drill.node.url).await.unwrap()).await;
     });
     drill.ok("product count SHOE-42 4; product restock PHONE 5");
-    assert_eq!(drill.buy(0..5), 5);
+    assert_eq!(drill.buy_phones(0..5), 5);
     let products = ["SHOE-42", "SHOE-43", "SET", "9", "33", "PHONE"];
     let before = products.map(|product| drill.units(product));
     drill.assert_equal();
@@ -174,12 +171,13 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
 fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
     const CARD: &str = "--key card:0000000a-000000000000000b";
     let mut drill = DisasterDrill::start(store, 9);
-    drill.ok("sale put drop; sale product add drop PHONE; sale open drop");
-    drill.ok("product put PHONE --keep-stock --per-user-limit 2");
-    drill.ok("reserve PHONE --user eve --id E-1 --note secret; confirm E-1");
+    let terms = "products.PHONE.limit = 2";
+    drill.open_drop("drop", terms);
+    drill.ok("cart hold E-1 PHONE --user eve --note secret; pay E-1");
     drill.back_up();
-    drill.ok("sale key-limit drop card 2; reserve PHONE --user ada --id A-1 --quantity 2");
-    drill.ok(&format!("confirm A-1 {CARD}; ban add eve; forget eve"));
+    drill.open_drop("drop", &format!("{terms}\nkey_limits.card.limit = 2"));
+    drill.ok("cart hold A-1 PHONE=2 --user ada");
+    drill.ok(&format!("pay A-1 {CARD}; ban add eve; forget eve"));
     drill.assert_equal();
     let named =
         "SELECT count(*) FROM sluice_orders WHERE user_text = 'eve' OR note_bytes = 'secret'";
@@ -191,9 +189,9 @@ fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
 
     drill.catch_up();
     drill.ok("resume --accept-risk");
-    let shown = drill.ok("show E-1").to_string();
+    let shown = drill.ok("show E-1#1").to_string();
     assert!(!shown.contains("eve\"") && !shown.contains("secret"), "{shown}");
-    let line = format!("reserve PHONE --user bob {CARD} --json --server {}", drill.node.url);
+    let line = format!("cart hold c4 PHONE --user bob {CARD} --json --server {}", drill.node.url);
     let (exit, text) = run_sluice_text(&line.split(' ').collect::<Vec<_>>());
     assert!(exit == 1 && text.contains(r#""key_kind":"card""#), "{text}");
     drill.start_sink();
@@ -213,18 +211,18 @@ fn a_cart_keeps_its_turn_and_its_deal(store: &OrderStore) {
     drill.ok(&format!("apply {} --yes", drill.path("air.toml").display()));
     drill.back_up();
     let text = |line: &str, field: &str| drill.ok(line)[field].as_str().unwrap().to_owned();
-    let place = text("line join air --user ann", "place");
-    let ticket = text(&format!("line claim air --user ann --place {place} --wait"), "ticket");
-    let hold = |cart: &str| format!("cart hold {cart} --user ann --one-purchase --deal PHONE");
+    let place = text("room join air --user ann", "place");
+    let ticket = text(&format!("room claim air --user ann --place {place} --wait"), "ticket");
+    let hold = |cart: &str| format!("cart hold {cart} --user ann --deal PHONE");
     drill.ok(&hold(&format!("A PHONE --ticket {ticket}")));
-    drill.ok("cart hold B PHONE --user bob --one-purchase");
+    drill.ok("cart hold B PHONE --user bob");
     drill.drain_and_stop_sink();
     drill.lose_and_restore("backup", &with_key);
 
     let report = drill.catch_up();
     assert!(report["taken_over"] == 2 && report["catalogue"] == "restored", "{report}");
     drill.ok("resume --accept-risk");
-    assert_eq!(drill.ok("line turn air --user ann")["stage"], "shopping");
+    assert_eq!(drill.ok("room turn air --user ann")["stage"], "shopping");
     assert_eq!(drill.ok(&hold("A PHONE=2"))["items"][0]["drop"], "air");
     let second_cart = hold(&format!("C PHONE --ticket {ticket}"));
     assert_eq!(drill.node.outcome(&second_cart), (1, "bad_ticket".into()));
@@ -234,16 +232,16 @@ fn a_cart_keeps_its_turn_and_its_deal(store: &OrderStore) {
     drill.assert_equal();
 }
 
-fn half_written_baskets_are_reported_and_a_foreign_table_is_refused(store: &OrderStore) {
+fn half_written_orders_are_reported_and_a_foreign_table_is_refused(store: &OrderStore) {
     let mut drill = DisasterDrill::start(store, 9);
-    drill.ok("product put CASE --stock 9; basket PHONE CASE --user 1 --id old");
+    drill.ok("product put CASE --stock 9; cart hold old PHONE CASE --user 1");
     drill.back_up();
-    drill.ok("confirm old; basket PHONE CASE --user 2 --id sold --confirm");
-    drill.ok("basket PHONE CASE --user 3 --id held");
+    drill.ok("pay old; buy sold PHONE CASE --user 2");
+    drill.ok("cart hold held PHONE CASE --user 3");
     drill.drain_and_stop_sink();
     drill.destroy_and_restore();
     drill.store.sql(
-        "DELETE FROM sluice_orders WHERE basket_item = 2 AND basket_text <> 'old'; \
+        "DELETE FROM sluice_orders WHERE basket_item = 2 AND basket_text <> 'old#1'; \
          UPDATE sluice_orders SET state = 'held', sequence = sequence - 2 WHERE basket_item = 2",
     );
     let (last, foreign) = (store.urls.len() - 1, store.id(7_u128.into()));
@@ -253,12 +251,12 @@ fn half_written_baskets_are_reported_and_a_foreign_table_is_refused(store: &Orde
     assert_eq!((drill.reconcile("--catch-up").0, drill.units("PHONE")), (2, json!([8, 1, 0])));
     store.sql("DELETE FROM sluice_groups; INSERT INTO sluice_groups SELECT * FROM kept");
 
-    let split =
-        ["sold", "held"].map(|id| json!({ "finding": "split", "of": id, "detail": "incomplete" }));
+    let split = ["sold#1", "held#1"]
+        .map(|id| json!({ "finding": "split", "of": id, "detail": "incomplete" }));
     assert_eq!(drill.catch_up()["findings"], json!(split));
     println!("{}", drill.reconcile("--catch-up").1);
     assert_eq!(["PHONE", "CASE"].map(|it| drill.units(it)), [json!([7, 0, 2]), json!([8, 0, 1])]);
-    drill.store.sql("DELETE FROM sluice_orders WHERE reservation_text = 'old'");
+    drill.store.sql("DELETE FROM sluice_orders WHERE reservation_text = 'old#1'");
     drill.start_sink();
     wait_for(|| drill.reconcile("--repair").1.contains("3 written, 0 left"));
     drill.assert_equal();
@@ -273,13 +271,13 @@ mod thorough {
         let store = &OrderStore::mysql(Mariadb, 2);
         let mut drill = DisasterDrill::start(store, 100);
         drill.back_up();
-        assert_eq!(drill.buy(0..20), 20);
+        assert_eq!(drill.buy_phones(0..20), 20);
         drill.assert_equal();
         // The second database stores nothing more, as if it waited for a lock.
         let fail = "FOR EACH ROW SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213";
         store.sql_in(1, &format!("CREATE TRIGGER stuck BEFORE UPDATE ON sluice_cursors {fail}"));
-        let lost = drill.ok("basket PHONE --user 21 --confirm")["ledger_time_ms"].as_u64();
-        drill.ok("product show PHONE; basket PHONE --user 22 --confirm");
+        let lost = drill.ok("buy c5 PHONE --user 21")["ledger_time_ms"].as_u64();
+        drill.ok("product show PHONE; buy c6 PHONE --user 22");
         wait_for(|| store.sum(SOLD) == 21);
         drill.destroy_and_restore();
         store.sql_in(1, "DROP TRIGGER stuck");
@@ -308,7 +306,7 @@ mod thorough {
         assert_eq!(drill.units("PHONE"), json!([79, 0, 21]));
         drill.start_sink();
         drill.ok("product count PHONE 78; resume --accept-catalogue");
-        assert_eq!(drill.buy(100..200), 78);
+        assert_eq!(drill.buy_phones(100..200), 78);
         drill.assert_equal();
         assert_eq!(store.sum(SOLD), 99);
     }
@@ -323,7 +321,7 @@ mod thorough {
     fn kill_a_catch_up(store: &OrderStore) {
         let mut drill = DisasterDrill::start(store, 100_010);
         drill.back_up();
-        assert_eq!(drill.buy(0..100_000), 100_000);
+        assert_eq!(drill.buy_phones(0..100_000), 100_000);
         drill.drain_and_stop_sink();
         drill.destroy_and_restore();
         for progress in ["sent 1", "sent 3"] {
@@ -337,7 +335,7 @@ mod thorough {
         println!("{} in {:?}", drill.catch_up(), start.elapsed());
         drill.start_sink();
         drill.ok("resume --accept-risk");
-        assert_eq!(drill.buy(99_000..101_000), 10);
+        assert_eq!(drill.buy_phones(99_000..101_000), 10);
         drill.assert_equal();
         assert_eq!(drill.store.sum(SOLD), 100_010);
     }

@@ -5,7 +5,6 @@ use std::thread;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
-use sluice_client::{Client, Opening, ProductPut, TermsChange};
 use sluice_testkit::harness::run;
 use sluice_testkit::saved_forms::saved_forms;
 use sluice_testkit::{http_request, until};
@@ -38,13 +37,9 @@ pub fn planned(shop: &TestShop, headers: Headers<'_>, mut edited: Value) -> Valu
 }
 
 fn new_drop() -> Value {
-    new_form("drop")
-}
-
-/// `kind` is `drop` or `sale`.
-fn new_form(kind: &str) -> Value {
     let products = json!({ "SHOE": { "stock": "5" } });
-    json!({ "form": { kind: "drop", "opens": "2026-01-01T00:00Z", "products": products }, "restocked": [] })
+    let form = json!({ "drop": "drop", "opens": "2026-01-01T00:00Z", "products": products });
+    json!({ "form": form, "restocked": [] })
 }
 
 pub fn found(shop: &TestShop, text: &str, kind: &str) -> Value {
@@ -154,12 +149,8 @@ fn only_the_proxy_can_name_a_person() {
 
 #[test]
 fn of_several_saves_at_once_one_succeeds_and_the_others_are_told() {
-    ["drop", "sale"].into_iter().for_each(save_at_once);
-}
-
-fn save_at_once(kind: &str) {
     let shop = aged_shop(&[]);
-    call(&shop, "save", &planned(&shop, &[], new_form(kind)));
+    call(&shop, "save", &planned(&shop, &[], new_drop()));
     let loaded = call(&shop, "drop-form", &json!({ "sale": "drop" }));
     let edit = |limit: u32| {
         let mut form = loaded["form"].clone();
@@ -168,7 +159,7 @@ fn save_at_once(kind: &str) {
     };
     let saves = [1, 2, 3, 4].map(|limit| planned(&shop, &[], edit(limit)));
     // A sale is no edit.
-    shop.run("sluice reserve SHOE --user ann --id A-1; sluice confirm A-1");
+    shop.run("buy A SHOE --user ann");
     let ops = &shop.node.ops;
     let statuses = thread::scope(|scope| {
         let threads = saves.each_ref().map(|it| scope.spawn(|| call_with(ops, &[], "save", it).0));
@@ -176,34 +167,18 @@ fn save_at_once(kind: &str) {
     });
     assert_eq!(statuses.iter().filter(|status| **status == 409).count(), 3, "{statuses:?}");
     let limit = statuses.iter().position(|status| *status == 200).unwrap() + 1;
-    assert_eq!(shop.expect("sluice sale show drop", 0, "sale")["per_user_limit"], limit);
+    let saved = call(&shop, "drop-form", &json!({ "sale": "drop" }));
+    assert_eq!(saved["form"]["limit"], limit.to_string());
     assert_eq!(shop.expect("sluice product show SHOE", 0, "product")["free"], 4);
     assert_eq!(call(&shop, "plan", &edit(9))["is_outdated"], true);
-}
-
-#[test]
-fn a_product_with_incomplete_terms_stays_closed_when_its_drop_is_saved() {
-    let shop = aged_shop(&[]);
-    call(&shop, "save", &planned(&shop, &[], new_form("sale")));
-    run(async {
-        let client = Client::connect(&shop.node.url).await.unwrap();
-        let opens_ms = Some(Opening::Unfinished.to_field());
-        let terms = TermsChange { opens_ms, ..TermsChange::default() };
-        assert!(client.put_products(&[ProductPut::existing("SHOE").terms(terms)]).await[0].is_ok());
-    });
-    let loaded = call(&shop, "drop-form", &json!({ "sale": "drop" }));
-    assert_eq!(loaded["unfinished"], 1);
-    let edited = json!({ "form": loaded["form"], "loaded": loaded["revision"], "restocked": [] });
-    call(&shop, "save", &planned(&shop, &[], edited));
-    shop.expect("sluice reserve SHOE --user ann", 1, "not_open");
 }
 
 #[test]
 fn the_winners_can_leave_earlier_orders_out() {
     let shop = aged_shop(&[]);
     call(&shop, "save", &planned(&shop, &[], new_drop()));
-    shop.run("sluice reserve SHOE --user =ann --id A-1; sluice confirm A-1");
-    wait_for_folding(&shop, "A-1");
+    shop.run("buy A SHOE --user =ann");
+    wait_for_folding(&shop, "A#1");
     let since = |time| call(&shop, "winners", &json!({ "sale": "drop", "since": time }));
     assert!(since("2026-01-01 00:00")["csv"].as_str().unwrap().contains("'=ann"));
     assert_eq!(since("2097-01-01 00:00")["rows"], 0);
@@ -237,10 +212,10 @@ fn an_upload_may_be_saved_in_any_form() {
 #[test]
 fn the_search_finds_beginnings_after_a_restart_and_whole_names_without_its_index() {
     let sell = "sluice product put SNK-42 --stock 5
-        sluice reserve SNK-42 --user Änne@example.com --id Web-1001
-        sluice basket SNK-42=1 --user 4711 --id Web-1002";
+        sluice cart hold Web-1001 SNK-42 --user Änne@example.com
+        sluice cart hold Web-1002 SNK-42=1 --user 4711";
     let check = |shop: &TestShop| {
-        let orders = json!(["Web-1001", "Web-1002"]);
+        let orders = json!(["Web-1001#1", "Web-1002#1"]);
         run(until("the index", async || found(shop, " wEB-10", "orders") == orders));
         assert_eq!(found(shop, "äNN", "customers"), json!(["Änne@example.com"]));
         assert_eq!(found(shop, "47", "customers"), json!(["4711"]));
@@ -248,7 +223,7 @@ fn the_search_finds_beginnings_after_a_restart_and_whole_names_without_its_index
     };
     let shop = aged_shop(&[]);
     shop.run(sell);
-    shop.expect("sluice reserve SNK-42 --user sue@example.com --quantity 9", 1, "insufficient");
+    shop.expect("sluice cart hold c1 SNK-42=9 --user sue@example.com", 1, "insufficient");
     assert_eq!(found(&shop, "Sue@Example.com", "customers"), json!(["sue@example.com"]));
     check(&shop);
     let shop = shop.kill_and_restart();
@@ -258,5 +233,5 @@ fn the_search_finds_beginnings_after_a_restart_and_whole_names_without_its_index
     let shop = aged_shop(&["--console-index-memory", "0B"]);
     shop.run(sell);
     assert_eq!(found(&shop, "Web-10", "orders"), json!([]));
-    assert_eq!(found(&shop, "Web-1001", "orders"), json!(["Web-1001"]));
+    assert_eq!(found(&shop, "Web-1001#1", "orders"), json!(["Web-1001#1"]));
 }

@@ -1,7 +1,8 @@
-//! What the console does to drops and sales, beside their files, and which figures it shows.
+//! What the console does to drops, beside their files, and which figures it shows.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
+use sluice_client::{NOT_SCHEDULED, SaleChange};
 use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
@@ -14,7 +15,7 @@ pub const FUTURE: &str = "2097-01-01 00:00";
 const FUTURE_MS: u64 = 4_007_836_800_000;
 const HOUR_MS: u64 = 3_600_000;
 
-/// Creates a drop or a sale from a form.
+/// Creates a drop from a form.
 pub fn create(shop: &TestShop, mut form: Value) {
     form["time_zone"] = "UTC".into();
     call(shop, "save", &planned(shop, &[], json!({ "form": form, "restocked": [] })));
@@ -82,13 +83,13 @@ fn a_repeated_drop_has_its_own_units_buyers_and_results() {
     let products = json!({ "SHOE": { "stock": "30", "quota": "10" } });
     create(&shop, json!({ "drop": "week-1", "limit": "10", "products": products }));
     begin_trial(&shop, "week-1", "ann");
-    shop.run("sluice basket SHOE=3 --user ann --id T-1 --confirm");
-    wait_for_folding(&shop, "T-1");
+    shop.run("buy T1 SHOE=3 --user ann");
+    wait_for_folding(&shop, "T1#1");
     let end = json!({ "sale": "week-1", "action": "end_trial", "returns_orders": true });
     assert_eq!(call(&shop, "steer", &end), json!({ "returned": 3, "kept": 0 }));
     assert_eq!(call(&shop, "steer", &end)["returned"], 0);
     steer(&shop, "week-1", "start");
-    shop.run("sluice basket SHOE=10 --user ann --id A-1 --confirm");
+    shop.run("buy A1 SHOE=10 --user ann");
     steer(&shop, "week-1", "end");
 
     let mut copy = edited(&shop, "week-1", |form| form["drop"] = "week-2".into())["form"].take();
@@ -96,11 +97,11 @@ fn a_repeated_drop_has_its_own_units_buyers_and_results() {
     copy["closes"] = "never".into();
     create(&shop, copy);
     steer(&shop, "week-2", "start");
-    shop.run("sluice basket SHOE=7 --user ann --id A-2 --confirm");
-    wait_for_folding(&shop, "A-2");
+    shop.run("buy A2 SHOE=7 --user ann");
+    wait_for_folding(&shop, "A2#1");
     let check = |shop: &TestShop| {
-        assert_sold(shop, &json!({ "sale": "week-1" }), 10, &["A-1"]);
-        assert_sold(shop, &json!({ "sale": "week-2" }), 7, &["A-2"]);
+        assert_sold(shop, &json!({ "sale": "week-1" }), 10, &["A1#1"]);
+        assert_sold(shop, &json!({ "sale": "week-2" }), 7, &["A2#1"]);
         assert_eq!(["week-1", "week-2"].map(|name| summary(shop, name)["free"].take()), [0, 3]);
         assert_eq!(free(shop, "SHOE"), 13);
     };
@@ -120,12 +121,12 @@ fn each_slot_has_its_results_and_a_page_moves_only_the_slot_that_it_shows() {
     let outdated = json!({ "sale": "d", "action": "start", "slot_ms": slots[1] });
     assert_eq!(call_with(&shop.node.ops, &[], "steer", &outdated).0, 409);
     steer(&shop, "d", "start");
-    shop.run("sluice basket SHOE=5 --user ann --id A-1 --confirm");
+    shop.run("buy A1 SHOE=5 --user ann");
     start_later_slot(&shop, "d");
-    shop.run("sluice basket SHOE=2 --user ann --id A-2 --confirm");
-    assert_sold(&shop, &json!({ "sale": "d" }), 7, &["A-1", "A-2"]);
-    assert_sold(&shop, &json!({ "sale": "d", "round": { "slot_ms": slots[0] } }), 5, &["A-1"]);
-    assert_sold(&shop, &json!({ "sale": "d", "round": { "slot_ms": slots[1] } }), 2, &["A-2"]);
+    shop.run("buy A2 SHOE=2 --user ann");
+    assert_sold(&shop, &json!({ "sale": "d" }), 7, &["A1#1", "A2#1"]);
+    assert_sold(&shop, &json!({ "sale": "d", "round": { "slot_ms": slots[0] } }), 5, &["A1#1"]);
+    assert_sold(&shop, &json!({ "sale": "d", "round": { "slot_ms": slots[1] } }), 2, &["A2#1"]);
     assert_eq!(summary(&shop, "d")["free"], 3);
 }
 
@@ -164,87 +165,76 @@ fn the_unchanged_file_undoes_nothing_and_a_save_does_not_add_to_its_stock() {
 #[test]
 fn a_pause_keeps_the_start_of_the_public() {
     let shop = TestShop::start();
-    for kind in ["drop", "sale"] {
-        let products = json!({ kind: { "stock": "5", "tiers": { "1": { "early": "20d" } } } });
-        // The first form is that of macOS.
-        let opens = shop.run("date -u -v+10d '+%F %R' || date -u -d '+10 days' '+%F %R'");
-        create(&shop, json!({ kind: kind, "opens": opens.trim(), "products": products }));
-        let before = summary(&shop, kind);
-        let member = format!("sluice explain {kind} --user ann --tier 1");
-        for resume in ["resume", "open"] {
-            steer(&shop, kind, "pause");
-            shop.expect(&member, 1, "cannot_buy");
-            steer(&shop, kind, resume);
-            steer(&shop, kind, "resume");
-            shop.run(&member);
-            shop.expect(&format!("sluice reserve {kind} --user bob"), 1, "not_open");
-        }
-        assert_eq!(summary(&shop, kind)["opens_ms"], before["opens_ms"]);
+    let products = json!({ "SHOE": { "stock": "5", "tiers": { "1": { "early": "20d" } } } });
+    // The first form is that of macOS.
+    let opens = shop.run("date -u -v+10d '+%F %R' || date -u -d '+10 days' '+%F %R'");
+    create(&shop, json!({ "drop": "d", "opens": opens.trim(), "products": products }));
+    let before = summary(&shop, "d");
+    let member = "sluice explain SHOE --user ann --tier 1";
+    steer(&shop, "d", "pause");
+    shop.expect(member, 1, "cannot_buy");
+    for _ in 0..2 {
+        steer(&shop, "d", "resume");
+        shop.run(member);
+        shop.expect("sluice cart hold B SHOE --user bob", 1, "not_open");
     }
+    assert_eq!(summary(&shop, "d")["opens_ms"], before["opens_ms"]);
 }
 
 #[test]
 fn a_sale_that_an_earlier_console_has_paused_resumes() {
     let shop = TestShop::start();
-    create(&shop, json!({ "sale": "s", "opens": PAST, "products": { "SHOE": { "stock": "5" } } }));
-    shop.run("sluice reserve SHOE --user ann; sluice sale put s --opens never");
+    shop.run("sluice product put SHOE --stock 5");
+    let older = shop.older();
+    older.open_sale("s", &["SHOE"]);
+    older.reserve("A-1", "ann", "SHOE");
+    let erased = SaleChange { opens_ms: Some(NOT_SCHEDULED), ..SaleChange::default() };
+    assert!(older.call(async |client| client.put_sale("s", erased).await.unwrap()).is_done());
     assert_eq!(summary(&shop, "s")["state"], "paused");
     steer(&shop, "s", "resume");
-    shop.run("sluice reserve SHOE --user bob");
+    shop.run("sluice cart hold c1 SHOE --user bob");
 }
 
 #[test]
 fn an_upload_counts_the_unsold_units_at_its_moment() {
     let shop = TestShop::start();
-    for kind in ["drop", "sale"] {
-        create(
-            &shop,
-            json!({ kind: kind, "opens": PAST, "products": { kind: { "stock": "100" } } }),
-        );
-        shop.run(&format!("sluice basket {kind}=30 --user ann --confirm"));
-        let upload = |units: u32| {
-            let file = format!("SKU,Location,Available\n{kind},Shop,{units}\n{kind},Outlet,9\n");
-            let upload = json!({ "base64": BASE64_STANDARD.encode(file), "locations": ["Shop"] });
-            let preview = call(&shop, "upload", &upload);
-            assert_eq!(preview["stock"]["products"], json!([[kind, units.to_string()]]));
-            let stock = units.to_string().into();
-            let mut form = edited(&shop, kind, |form| form["products"][kind]["stock"] = stock);
-            form["counts"] =
-                json!([{ "product": kind, "units": units, "taken_ms": preview["taken_ms"] }]);
-            form
-        };
-        call(&shop, "save", &planned(&shop, &[], upload(70)));
-        assert_eq!(free(&shop, kind), 70, "{kind}");
+    create(&shop, json!({ "drop": "d", "opens": PAST, "products": { "CAP": { "stock": "100" } } }));
+    shop.buy("A CAP=30 --user ann");
+    let upload = |units: u32| {
+        let file = format!("SKU,Location,Available\nCAP,Shop,{units}\nCAP,Outlet,9\n");
+        let upload = json!({ "base64": BASE64_STANDARD.encode(file), "locations": ["Shop"] });
+        let preview = call(&shop, "upload", &upload);
+        assert_eq!(preview["stock"]["products"], json!([["CAP", units.to_string()]]));
+        let stock = units.to_string().into();
+        let mut form = edited(&shop, "d", |form| form["products"]["CAP"]["stock"] = stock);
+        form["counts"] =
+            json!([{ "product": "CAP", "units": units, "taken_ms": preview["taken_ms"] }]);
+        form
+    };
+    call(&shop, "save", &planned(&shop, &[], upload(70)));
+    assert_eq!(free(&shop, "CAP"), 70);
 
-        let mut reviewed = planned(&shop, &[], upload(80));
-        shop.run(&format!("sluice basket {kind}=5 --user bob --confirm"));
-        for _ in 0..2 {
-            assert_eq!(call(&shop, "save", &reviewed)["matches"], true);
-            assert_eq!(free(&shop, kind), 75, "{kind}");
-            reviewed = planned(&shop, &[], reviewed);
-        }
+    let mut reviewed = planned(&shop, &[], upload(80));
+    shop.buy("B CAP=5 --user bob");
+    for _ in 0..2 {
+        call(&shop, "save", &reviewed);
+        assert_eq!(free(&shop, "CAP"), 75);
+        reviewed = planned(&shop, &[], reviewed);
     }
 }
 
 #[test]
 fn a_ticket_and_its_place_in_the_hall_count_once() {
-    for kind in ["drop", "sale"] {
-        let shop = TestShop::start();
-        let ticket = |stock| json!({ "stock": stock, "contains": { "HALL": "1" } });
-        let products = json!({ "ADULT": ticket("unlimited"), "CHILD": ticket("50") });
-        let mut form = json!({ kind: "show", "opens": PAST, "products": products });
-        match kind {
-            "drop" => form["capacities"]["HALL"] = "500".into(),
-            _ => form["products"]["HALL"] = json!({ "stock": "500", "closes": "2020-01-01 00:00" }),
-        }
-        create(&shop, form);
-        shop.run("sluice basket CHILD=10 --user ann --id A-1 --confirm");
-        // The spreadsheet of a sale also lists the parts, and marks them.
-        let orders: &[_] = if kind == "drop" { &["A-1"] } else { &["A-1", "A-1"] };
-        assert_sold(&shop, &json!({ "sale": "show" }), 10, orders);
-        let listed = &call(&shop, "drops", &json!({}))["drops"][0];
-        assert_eq!([&listed["sold"], &listed["free"]], [10, 490], "{kind}");
-    }
+    let shop = TestShop::start();
+    let ticket = |stock| json!({ "stock": stock, "contains": { "HALL": "1" } });
+    let products = json!({ "ADULT": ticket("unlimited"), "CHILD": ticket("50") });
+    let mut form = json!({ "drop": "show", "opens": PAST, "products": products });
+    form["capacities"]["HALL"] = "500".into();
+    create(&shop, form);
+    shop.buy("A CHILD=10 --user ann");
+    assert_sold(&shop, &json!({ "sale": "show" }), 10, &["A#1"]);
+    let listed = &call(&shop, "drops", &json!({}))["drops"][0];
+    assert_eq!([&listed["sold"], &listed["free"]], [10, 490]);
 }
 
 #[test]
@@ -269,17 +259,15 @@ fn a_step_that_cannot_be_made_names_the_cause() {
 #[test]
 fn a_delivery_is_saved_once() {
     let shop = TestShop::start();
-    for kind in ["drop", "sale"] {
-        create(&shop, json!({ kind: kind, "products": { kind: { "stock": "100" } } }));
-        let mut more = edited(&shop, kind, |form| form["products"][kind] = json!({}));
-        more["deliveries"] = json!([{ "product": kind, "units": 20 }]);
-        let reviewed = planned(&shop, &[], more);
-        assert_eq!(call(&shop, "save", &reviewed)["matches"], true);
-        for repeat in [planned(&shop, &[], reviewed.clone()), reviewed] {
-            assert_eq!(call_with(&shop.node.ops, &[], "save", &repeat).0, 409, "{kind}");
-        }
-        assert_eq!(free(&shop, kind), 120);
+    create(&shop, json!({ "drop": "d", "products": { "CAP": { "stock": "100" } } }));
+    let mut more = edited(&shop, "d", |form| form["products"]["CAP"] = json!({}));
+    more["deliveries"] = json!([{ "product": "CAP", "units": 20 }]);
+    let reviewed = planned(&shop, &[], more);
+    call(&shop, "save", &reviewed);
+    for repeat in [planned(&shop, &[], reviewed.clone()), reviewed] {
+        assert_eq!(call_with(&shop.node.ops, &[], "save", &repeat).0, 409);
     }
+    assert_eq!(free(&shop, "CAP"), 120);
 }
 
 #[test]
@@ -302,7 +290,7 @@ fn the_results_stay_after_the_end_a_return_and_a_delivery() {
     };
     for (name, product, _) in &cases {
         create(&shop, json!({ "drop": name, "opens": PAST, "products": { *name: product } }));
-        shop.run(&format!("sluice basket {name}=3 --user ann --id {name} --confirm"));
+        shop.run(&format!("buy {name} {name}=3 --user ann"));
     }
     let before = cases.each_ref().map(|(name, ..)| read(&shop, name, 3));
     // The chart has one point for each second.
@@ -312,7 +300,7 @@ fn the_results_stay_after_the_end_a_return_and_a_delivery() {
     }));
     for (name, ..) in &cases {
         steer(&shop, name, "end");
-        shop.run(&format!("sluice return {name} {name}=1"));
+        shop.run(&format!("sluice return {name}#1 {name}=1"));
     }
     shop.run("sluice product restock stock 5 && sluice product write-off rest 2");
     let check = |shop: &TestShop| {
@@ -329,7 +317,7 @@ fn the_results_stay_after_the_end_a_return_and_a_delivery() {
 fn an_unpaid_cart_brings_no_later_return_into_the_chart() {
     let shop = TestShop::start();
     create(&shop, json!({ "drop": "air", "opens": PAST, "products": { "CAP": { "stock": "9" } } }));
-    shop.run("sluice cart hold paid CAP=3 --user ann && sluice cart confirm paid CAP=3 --user ann");
+    shop.run("buy paid CAP=3 --user ann");
     shop.run("sluice return 'paid#1' CAP=2 && sluice cart hold left CAP --user bob");
     let course = || call(&shop, "results", &json!({ "sale": "air" }))["course"].take();
     run(until("the cart", async || course()["carted"] == 4));

@@ -35,26 +35,22 @@ fn each_answer_names_its_round_and_only_the_orders_of_this_round() {
     begin_trial(&shop, "d", "ann");
     explain(&shop, "ann", "SHOE", "would belong to a trial of the drop d");
     explain(&shop, "bob", "SHOE", "from 2097-01-01 10:00. Staff are trying it now");
-    shop.run("sluice reserve SHOE --user ann --id T-1");
+    shop.run("sluice cart hold T1 SHOE --user ann");
     steer(&shop, "d", "start");
     wait_for_story(&shop, "ann", "The trial had ended. It was ordered in a trial of the drop d.");
 
-    shop.run(
-        "sluice basket SHOE --user ann --id A-1 --confirm; sluice reserve SHOE --user bob --id B-1",
-    );
+    shop.run("buy A1 SHOE --user ann; sluice cart hold B1 SHOE --user bob");
     explain(&shop, "cy", "SHOE", "Carts or other tiers have 1 more");
-    shop.run("sluice confirm B-1");
+    shop.run("pay B1");
     explain(&shop, "cy", "SHOE", "of the drop d is sold. The next slot begins at 2097-01-02 10:00");
     start_later_slot(&shop, "d");
-    shop.run("sluice reserve SHOE --user ann --id A-2");
+    shop.run("sluice cart hold A2 SHOE --user ann");
     let limit =
-        "1 of 1 allowed of SHOE in the slot at 2097-01-02 10:00 of the drop d, by order A-2.";
-    assert_eq!(explain(&shop, "ann", "SHOE", limit), json!(["A-2"]));
+        "1 of 1 allowed of SHOE in the slot at 2097-01-02 10:00 of the drop d, by order A2#1.";
+    assert_eq!(explain(&shop, "ann", "SHOE", limit), json!(["A2#1"]));
     assert_eq!(call(&shop, "product", &json!({ "product": "SHOE" }))["limit"], 1);
-    shop.run(
-        "for id in B-2 B-3; do sluice reserve SHOE --user bob --id $id; sluice cancel $id; done",
-    );
-    assert_eq!(explain(&shop, "bob", "SHOE", "2 of 2 unpaid carts"), json!(["B-2", "B-3"]));
+    shop.run("for id in B2 B3; do sluice cart hold $id SHOE --user bob; sluice cancel $id#1; done");
+    assert_eq!(explain(&shop, "bob", "SHOE", "2 of 2 unpaid carts"), json!(["B2#1", "B3#1"]));
 
     call(&shop, "steer", &json!({ "sale": "d", "action": "pause", "message": "Back soon" }));
     explain(&shop, "cy", "SHOE", "Their message: Back soon");
@@ -79,9 +75,9 @@ fn a_renewal_a_capacity_and_a_bundle_from_outside_are_explained() {
     create(&shop, form);
     shop.run(
         "sluice product put VIP --unlimited; sluice product draw VIP HALL
-        sluice basket SEAT --user ann --id A-1 --confirm",
+        buy A1 SEAT --user ann",
     );
-    assert_eq!(explain(&shop, "ann", "SEAT", &format!("renews at {renewal}")), json!(["A-1"]));
+    assert_eq!(explain(&shop, "ann", "SEAT", &format!("renews at {renewal}")), json!(["A1#1"]));
     explain(&shop, "bob", "SEAT", "The capacity HALL, which SEAT needs, is sold out.");
     explain(&shop, "bob", "HALL", "HALL is a capacity");
     explain(&shop, "bob", "VIP", "not on sale while the drop d sells its part HALL");

@@ -1,11 +1,12 @@
 //! What the console lists about a drop: its history, titles, slots, orders, refusals and rehearsal.
 
 use serde_json::{Value, json};
-use sluice_client::Client;
+use sluice_client::Cart;
 use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
 use crate::accounts::new_token;
+use crate::carts::{connect, hold_all};
 use crate::console::{call, call_with, planned};
 use crate::console_drops::{FUTURE, PAST, begin_trial, create, edited, start_later_slot, steer};
 use crate::shop::TestShop;
@@ -45,8 +46,11 @@ fn the_history_says_who_has_changed_what_and_outlasts_a_restart() {
     shop.write("d.toml", "drop = 'd'\nlimit = 1\nproducts.SHOE.stock = 5");
     shop.run(&format!(
         "export SLUICE_TOKEN={otto}; sluice apply d.toml; sluice apply d.toml
-        sluice drop pause d; sluice drop pause d; sluice sale put d --user-rate 3/s"
+        sluice drop pause d; sluice drop pause d"
     ));
+    let (as_otto, rate) = (format!("Bearer {otto}"), json!({ "sale": "d", "user_rate": "3/s" }));
+    let changed = call_with(&shop.node.ops, &[("Authorization", &as_otto)], "change-rates", &rate);
+    assert_eq!(changed.0, 200, "{changed:?}");
     for action in ["resume", "start", "end"] {
         as_mia(&shop, "steer", json!({ "sale": "d", "action": action }));
     }
@@ -85,7 +89,7 @@ fn a_title_belongs_to_its_product_and_the_newer_one_wins() {
     apply("Racer");
     let cleared = edited(&shop, "d", |form| form["products"]["CAP"] = json!({}));
     call(&shop, "save", &planned(&shop, &[], cleared));
-    shop.run("sluice sale remove d --yes");
+    shop.run("sluice drop remove d --yes");
     create(&shop, json!({ "drop": "next", "products": { "SHOE": {} } }));
     assert_eq!(titles(&shop.restart()), json!(["Racer", null, null, null]));
 }
@@ -111,9 +115,10 @@ fn each_slot_lists_its_own_orders_and_counts_its_refused_buyers() {
     steer(&shop, "d", "start");
     assert_eq!((eras(), slots(true).len()), ([1, 0, 0], 30));
     run(async {
-        let client = Client::connect(&shop.node.url).await.unwrap();
-        for user in (1..=65_u64).chain(61..=65) {
-            let _ = client.reserve("SHOE", user, 1).await.unwrap();
+        let client = connect(&shop.node.url).await;
+        let cart = |user: u64| Cart::new(format!("of-{user}"), user).item("SHOE", 1);
+        for (users, held) in [(1..=60, 60), (61..=65, 0), (61..=65, 0)] {
+            assert_eq!(hold_all(&client, users.map(cart)).await, held);
         }
     });
     start_later_slot(&shop, "d");
@@ -148,7 +153,7 @@ fn each_slot_lists_its_own_orders_and_counts_its_refused_buyers() {
 fn a_rehearsal_sells_what_earlier_drops_have_left_and_touches_nothing() {
     let shop = TestShop::start();
     create(&shop, json!({ "drop": "a", "opens": PAST, "products": { "SHOE": { "stock": "9" } } }));
-    shop.run("sluice basket SHOE=5 --user ann --confirm");
+    shop.run("buy c1 SHOE=5 --user ann");
     steer(&shop, "a", "end");
     create(&shop, json!({ "drop": "b", "products": { "SHOE": {} } }));
     let crowd =

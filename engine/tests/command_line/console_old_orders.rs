@@ -2,12 +2,12 @@
 //! all its pages with those of a node that folds nothing.
 
 use serde_json::{Value, json};
-use sluice_client::UserKey;
-use sluice_launcher::free_address;
+use sluice_client::{Cart, UserKey};
 use sluice_testkit::harness::run;
-use sluice_testkit::{http_request, until};
+use sluice_testkit::until;
 
 use crate::aged_shop::{aged_shop, wait_for_folding};
+use crate::carts::{connect, hold_all};
 use crate::console::{call, call_with, found};
 use crate::shop::TestShop;
 
@@ -15,12 +15,9 @@ const CARD: &str = "card:0000000a-000000000000000b";
 
 fn shop_with_folded_order() -> TestShop {
     let shop = aged_shop(&[]);
-    shop.run(&format!(
-        "sluice sale put drop; sluice product put SHOE --stock 9 --per-user-limit 3
-        sluice sale product add drop SHOE; sluice sale open drop
-        sluice basket SHOE=3 --user ann@example.com --id Web-1 --key {CARD} --confirm"
-    ));
-    wait_for_folding(&shop, "Web-1");
+    shop.open_drop("drop", "products.SHOE = { stock = 9, limit = 3 }");
+    shop.buy(&format!("Web-1 SHOE=3 --user ann@example.com --key {CARD}"));
+    wait_for_folding(&shop, "Web-1#1");
     shop
 }
 
@@ -41,15 +38,15 @@ fn assert_current_names(shop: &TestShop, text: &str, kind: &str, names: &[&str])
 #[test]
 fn support_finds_a_folded_order_after_a_restart_and_takes_it_back_in_three_ways() {
     let shop = shop_with_folded_order().restart();
-    assert_current_names(&shop, "web-", "orders", &["Web-1"]);
+    assert_current_names(&shop, "web-", "orders", &["Web-1#1"]);
     assert_eq!(found(&shop, "ANN@", "customers"), json!(["ann@example.com"]));
     assert_eq!(found(&shop, CARD, "customers"), json!([CARD]));
-    assert_eq!(call(&shop, "order", &json!({ "order": "Web-1" }))["customer"], "ann@example.com");
+    assert_eq!(call(&shop, "order", &json!({ "order": "Web-1#1" }))["customer"], "ann@example.com");
     let explained = shop.expect("sluice explain SHOE --user ann@example.com", 1, "cannot_buy");
-    assert_eq!(explained["orders"], json!(["Web-1"]));
+    assert_eq!(explained["orders"], json!(["Web-1#1"]));
     for action in ["return", "exchange", "transfer"] {
         let form = json!({
-            "action": action, "id": action, "order": "Web-1", "customer": "ann@example.com",
+            "action": action, "id": action, "order": "Web-1#1", "customer": "ann@example.com",
             "items": [["SHOE", 1]], "new_items": [["SHOE", 1]], "to": "bob",
             "writes_off": false, "keeps_limit": false, "is_after_closing": false,
         });
@@ -64,8 +61,11 @@ fn support_finds_a_folded_order_after_a_restart_and_takes_it_back_in_three_ways(
 
 #[test]
 fn two_purchases_with_one_id_are_two_orders() {
-    let shop = shop_with_folded_order();
-    shop.run("sluice reserve BYGONE --user ann@example.com --id Web-1");
+    let shop = aged_shop(&[]);
+    shop.run("sluice product put SHOE --stock 9");
+    shop.older().buy("Web-1", "ann@example.com", "SHOE=3");
+    wait_for_folding(&shop, "Web-1");
+    shop.older().reserve("Web-1", "ann@example.com", "BYGONE");
     let orders = &page_of_ann(&shop)["orders"];
     assert_eq!([&orders[0]["state"], &orders[1]["state"]], ["held", "confirmed"], "{orders}");
 }
@@ -73,15 +73,16 @@ fn two_purchases_with_one_id_are_two_orders() {
 #[test]
 fn a_notice_names_only_what_can_be_missing() {
     let shop = TestShop::start_forgetful();
-    shop.run("sluice product put TEE --stock 1; sluice basket TEE --user bob --id B-1 --confirm");
-    wait_for_folding(&shop, "B-1");
+    shop.run("sluice product put TEE --stock 1; buy B-1 TEE --user bob");
+    wait_for_folding(&shop, "B-1#1");
     let gaps = page_of_ann(&shop)["gaps"].to_string();
     assert!(gaps.contains("unpaid orders") && !gaps.contains("Paid orders"), "{gaps}");
 
     let shop = shop_with_folded_order();
     let gaps = page_of_ann(&shop)["gaps"].to_string();
     assert!(gaps.contains("Paid orders from before") && !gaps.contains("space"), "{gaps}");
-    for (order, words) in [("Old-1", "Nothing is held or sold"), ("Old-2", "may be forgotten")] {
+    for (order, words) in [("Old-1#1", "Nothing is held or sold"), ("Old-2#1", "may be forgotten")]
+    {
         let (_, answer) = call_with(&shop.node.ops, &[], "order", &json!({ "order": order }));
         assert!(answer["error"].as_str().unwrap().contains(words), "{answer}");
     }
@@ -94,25 +95,11 @@ fn a_notice_names_only_what_can_be_missing() {
 
 #[test]
 fn a_customer_page_says_that_orders_have_given_way_early() {
-    let http = free_address().unwrap().to_string();
-    let shop = TestShop::start_with(&[
-        "--outcome-retention=1s",
-        "--records-max=1000",
-        "--adapter-deadline=30s",
-        "--http-listen",
-        &http,
-    ]);
-    shop.run(
-        "sluice product put TEE --stock 2000; sluice basket TEE --user bob --id B-1 --confirm",
-    );
-    wait_for_folding(&shop, "B-1");
-    let hold = |id: u32| json!({ "call": "reserve", "id": format!("H-{id}"), "product": "TEE", "user": 7, "quantity": 1 });
-    for first in (0..1000).step_by(250) {
-        let batch = json!({ "calls": (first..first + 250).map(hold).collect::<Value>() });
-        let request = format!("POST /v1/batch {batch}");
-        let headers = [("Content-Type", "application/json")];
-        assert_eq!(http_request::send(&http, None, &request, headers).status, 200);
-    }
+    let shop = TestShop::start_with(&["--outcome-retention=1s", "--records-max=1000"]);
+    shop.run("sluice product put TEE --stock 2000; buy B-1 TEE --user bob");
+    wait_for_folding(&shop, "B-1#1");
+    let carts = (0..1000).map(|nth| Cart::new(format!("H-{nth}"), 7_u64).item("TEE", 1));
+    run(async { hold_all(&connect(&shop.node.url).await, carts).await });
     let gaps = page_of_ann(&shop)["gaps"].to_string();
     assert!(gaps.contains("lacked the space"), "{gaps}");
 }
@@ -122,9 +109,7 @@ fn the_search_loses_each_name_that_the_ledger_erases() {
     let shop = shop_with_folded_order();
     // The ledger keeps the guest for only a second, so the index must follow the events by then.
     assert_current_names(&shop, "gue", "customers", &[]);
-    shop.run(
-        "sluice basket SHOE --user guest-7 --id Web-2; sluice move Web-2 --user guest-7 --to-user bob",
-    );
+    shop.run("for user in guest-7 bob; do sluice cart hold Web-2 SHOE --user $user; done");
     assert_current_names(&shop, "gue", "customers", &["guest-7"]);
     shop.run("sluice forget bob");
     assert_current_names(&shop, "gue", "customers", &[]);
@@ -132,7 +117,7 @@ fn the_search_loses_each_name_that_the_ledger_erases() {
     shop.run(&format!("sluice forget {}", UserKey::from("ann@example.com").id().0));
     assert_current_names(&shop, "ann", "customers", &[]);
     let shop = shop.kill_and_restart();
-    assert_current_names(&shop, "web-", "orders", &["Web-1", "Web-2"]);
+    assert_current_names(&shop, "web-", "orders", &["Web-1#1", "Web-2#1"]);
     for text in ["ann", "bo", "gue", CARD] {
         assert_eq!(found(&shop, text, "customers"), json!([]), "{text}");
     }

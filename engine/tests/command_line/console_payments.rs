@@ -9,8 +9,7 @@ use crate::console::call;
 use crate::shop::TestShop;
 
 fn hold(shop: &TestShop, cart: &str, user: &str, item: &str) -> String {
-    let script = format!("sluice cart hold {cart} {item} --user {user} --one-purchase");
-    shop.expect(&script, 0, "reserved")["reference"].as_str().unwrap().to_owned()
+    shop.hold(&format!("{cart} {item} --user {user}")).reference
 }
 
 fn settle(shop: &TestShop, reference: &str, payment: &str, outcome: &str) {

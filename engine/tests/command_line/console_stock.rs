@@ -40,7 +40,7 @@ fn walk(shop: &TestShop, list: &str, text: &str, field: &str) -> Vec<String> {
 #[test]
 fn the_pages_of_a_list_have_each_row_once() {
     let shop = shop_with(60);
-    shop.run("sluice reserve P-59 --user ann; sluice ban add $(seq -f eve-%g 60)");
+    shop.run("sluice cart hold c1 P-59 --user ann; sluice ban add $(seq -f eve-%g 60)");
     let products = |text| walk(&shop, "products", text, "product");
     run(until("the busy product is first", async || products("")[0] == "P-59"));
     run(until("the index has all", async || products("p-").len() >= 60));
@@ -62,13 +62,13 @@ fn a_late_or_repeated_change_of_the_stock_invents_no_unit() {
     for (kind, units, free) in [("restock", "3", 7), ("count", "7", 6), ("write_off", "2", 3)] {
         let typed = json!({ "kind": kind, "number": product()["number"], "units": units });
         let edit = call(&shop, "prepare-stock", &typed)["edit"].take();
-        shop.run(&format!("sluice reserve P-0 --user {kind} --id {kind}; sluice confirm {kind}"));
+        shop.buy(&format!("{kind} P-0 --user {kind}"));
         for _ in 0..2 {
             call(&shop, "change-stock", &edit);
             assert_eq!(product()["free"], free, "{kind}");
         }
     }
-    let newest = json!({ "customer": "write_off", "order": "write_off", "units": 1 });
+    let newest = json!({ "customer": "write_off", "order": "write_off#1", "units": 1 });
     assert_eq!(product()["buyers"]["rows"][0], newest);
     assert!(shop.read("server.log").contains("StockEdit { kind: WriteOff"));
 }

@@ -54,10 +54,10 @@ fn exchanges_and_transfers_are_named_and_linked_when_folded_and_after_a_restart(
     // The id of its return has no space for such a name.
     let long = "L".repeat(125);
     shop.run(&format!(
-        "sluice cart hold A S42=3 CAP --user ann; sluice cart confirm A S42=3 CAP --user ann
+        "buy A S42=3 CAP --user ann
         sluice return 'A#1' S42; sluice exchange 'A#1' S42 CAP --for S43=2 --id X
         sluice transfer X --to-user bob --id T
-        sluice basket SET --user cy --id C --confirm; sluice exchange C S42 --for S43 --id {long}"
+        buy C SET --user cy; sluice exchange C#1 S42 --for S43 --id {long}"
     ));
     let check = |shop: &TestShop| {
         let exchanged = "Exchanged 1 × S42 and 1 × CAP for 2 × S43";
@@ -69,17 +69,18 @@ fn exchanges_and_transfers_are_named_and_linked_when_folded_and_after_a_restart(
         let told = ["by a transfer from ann", "ann paid in the order A#1"];
         assert_order(shop, "T", &["Got by transfer"], &["X", "A#1"], &told);
         let told = ["Exchanged 1 × S42 (part of a bundle) for 1 × S43"];
-        assert_order(shop, "C", &["Paid", "Partly exchanged"], &[&long], &told);
-        assert_order(shop, &long, &["Got by exchange"], &["C"], &[]);
+        assert_order(shop, "C#1", &["Paid", "Partly exchanged"], &[&long], &told);
+        assert_order(shop, &long, &["Got by exchange"], &["C#1"], &[]);
         let told = ["(1 exchanged, 1 returned) S42", "(by exchange, 2 transferred) S43"];
-        assert_tells(&shop.run("sluice reservations --user ann"), &told);
+        assert_tells(&shop.run("sluice orders --user ann"), &told);
     };
     check(&shop);
     wait_for_folding(&shop, &long);
     let shop = shop.restart();
     check(&shop);
 
-    shop.run("sluice forget ann; sluice basket CAP --user dee --id X --confirm");
+    shop.run("sluice forget ann");
+    shop.older().buy("X", "dee", "CAP");
     assert!(!story(&shop, "bob").to_string().contains("ann "));
     assert_order(&shop, "X", &["Paid"], &[], &["Paid for 1 × CAP"]);
 }
@@ -89,13 +90,13 @@ fn units_whose_exchange_is_forgotten_are_not_called_returned() {
     let shop = TestShop::start_forgetful();
     shop.run(
         "sluice product put OLD --stock 1; sluice product put NEW --stock 1
-        sluice basket OLD --user ann --id A --confirm; sluice exchange A --for NEW --id X",
+        buy A OLD --user ann; sluice exchange A#1 --for NEW --id X",
     );
     wait_for_folding(&shop, "X");
     shop.run("sluice product retire OLD --yes");
     let labels = || story(&shop, "ann")["orders"][1]["labels"].take();
     run(until("the return is forgotten", async || labels() != json!(["Exchanged"])));
-    assert_order(&shop, "A", &["Taken back"], &[], &["cannot tell", "before you refund"]);
+    assert_order(&shop, "A#1", &["Taken back"], &[], &["cannot tell", "before you refund"]);
 }
 
 #[test]
@@ -104,18 +105,17 @@ fn the_refusal_of_a_key_is_named_and_the_answer_is_no_plain_yes() {
     let shop = with_drop(TestShop::start(), &format!("{DROP}{limits}"));
     let stolen = "card:0000000a-00000000000000ff";
     shop.run(&format!(
-        "sluice basket S42 --user ann --key {CARD} --key {HOME} --confirm; sluice ban add {stolen}
+        "buy c1 S42 --user ann --key {CARD} --key {HOME}; sluice ban add {stolen}
         for user in dee eve fay; do sluice cart hold $user S42 --user $user; done"
     ));
     for (user, command, told) in [
-        ("bob", format!("reserve S42 --user bob --key {CARD}"), ["Was refused S42", "each card"]),
-        ("cy", format!("cart hold C S42 --user cy --key {HOME}"), ["Was refused", "each address"]),
-        ("dee", format!("cart confirm dee S42 --user dee --key {CARD}"), ["payment", "each card"]),
-        ("eve", format!("confirm 'eve#1' --key {stolen}"), ["payment", "the card was banned"]),
-        ("fay", "confirm 'fay#1'".to_owned(), ["payment", "sent no card"]),
-        ("gus", "basket S42 --user gus --confirm".to_owned(), ["Was refused", "sent no card"]),
+        ("bob", format!("buy B S42 --user bob --key {CARD}"), ["Was refused S42", "each card"]),
+        ("cy", format!("buy C S42 --user cy --key {HOME}"), ["Was refused", "each address"]),
+        ("dee", format!("pay dee --key {CARD}"), ["payment", "each card"]),
+        ("eve", format!("pay eve --key {stolen}"), ["payment", "the card was banned"]),
+        ("fay", "pay fay".to_owned(), ["payment", "sent no card"]),
     ] {
-        assert_eq!(shop.shell(&format!("sluice {command}")).status.code(), Some(1), "{command}");
+        assert_eq!(shop.shell(&command).status.code(), Some(1), "{command}");
         let text = shop.run(&format!("sluice explain S42 --user {user}"));
         assert_tells(&text, &["It depends on the", "each card may buy 1 unit", told[0], told[1]]);
         assert_eq!(story(&shop, user)["refusals"].as_array().unwrap().len(), 1, "{text}");
@@ -129,15 +129,17 @@ fn a_moved_cart_a_ban_a_late_payment_and_a_pause_are_told() {
     let shop = with_drop(TestShop::start(), &format!("{DROP}unpaid_holds = 1"));
     shop.run(
         "sluice cart hold A S42 --user guest; sluice cart hold A S42 --user ann
-        sluice ban add ann --cancel; sluice reserve S42 --user bob --id B --hold 1ms",
+        sluice ban add ann",
     );
+    let late = shop.hold("B S42 --user bob --hold 1ms").reference;
+    let pay_late = format!("sluice cancel B#1 || true; sluice payment settle {late} pay-B");
     assert_tells(&story(&shop, "guest")["moved_carts"], &["ann has it", "A#1"]);
     for (user, state) in [("ann", "cancelled"), ("bob", "expired")] {
         run(until(state, async || story(&shop, user)["orders"][0]["state"] == state));
     }
     assert_order(&shop, "A#1", &["Cancelled"], &[], &["The ban cancelled it."]);
     for (script, told) in [
-        ("sluice cancel B || true; sluice confirm B", "came after the time to pay"),
+        (pay_late.as_str(), "came after the time to pay"),
         ("sluice cart hold C S42 --user bob", "too many carts unpaid"),
         ("sluice drop pause d; sluice cart hold C S42 --user bob", "staff had paused"),
     ] {
@@ -149,12 +151,12 @@ fn a_moved_cart_a_ban_a_late_payment_and_a_pause_are_told() {
 #[test]
 fn the_limit_of_a_hold_is_the_latest_deadline_that_it_can_get() {
     let shop = with_drop(TestShop::start(), &format!("{DROP}each_product.hold = '20m'"));
-    shop.run("sluice reserve S42 --user ann --id A --hold 33m");
-    let limit = call(&shop, "hold-limit", &json!({ "order": "A" }));
+    shop.run("sluice cart hold A S42 --user ann --hold 33m");
+    let limit = call(&shop, "hold-limit", &json!({ "order": "A#1" }));
     let latest_ms = limit["latest_ms"].as_u64().unwrap();
     assert_eq!(story(&shop, "ann")["orders"][0]["deadline_ms"], latest_ms - 7 * 60_000);
-    call(&shop, "help", &json!({ "action": "extend", "order": "A", "deadline_ms": latest_ms }));
-    let limit = call(&shop, "hold-limit", &json!({ "order": "A" }));
+    call(&shop, "help", &json!({ "action": "extend", "order": "A#1", "deadline_ms": latest_ms }));
+    let limit = call(&shop, "hold-limit", &json!({ "order": "A#1" }));
     assert_eq!(limit, json!({ "deadline_ms": latest_ms, "latest_ms": latest_ms }));
 }
 
@@ -168,7 +170,7 @@ fn each_step_in_a_waiting_room_is_told_and_survives_a_crash() {
     };
     let shop = with_drop(TestShop::start(), &file("1h"));
     let waiting = |shop: &TestShop, user| story(shop, user)["waiting"].to_string();
-    shop.run("sluice line join d --user ann");
+    shop.run("sluice room join d --user ann");
     let told = ["in time for the draw", "Waits for the draw at 2097-01-01"];
     assert_tells(&waiting(&shop, "ann"), &told);
     assert_tells(&shop.run("! sluice explain S42 --user ann"), &told);
@@ -179,16 +181,16 @@ fn each_step_in_a_waiting_room_is_told_and_survives_a_crash() {
     shop.run("sluice drop start d");
     run(until("the call", async || waiting(&shop, "ann").contains("Is being called")));
     shop.run(
-        "place=$(sluice line join d --user guest)
-        place=$(sluice line move d --place $place --user guest --to-user bob)
-        sluice line claim d --user bob --place $place --wait >ticket",
+        "place=$(sluice room join d --user guest)
+        place=$(sluice room move d --place $place --user guest --to-user bob)
+        sluice room claim d --user bob --place $place --wait >ticket",
     );
     assert_tells(&waiting(&shop, "ann"), &["Has missed the turn, and still gets one"]);
     assert_tells(&waiting(&shop, "guest"), &["as number 1", "Passed the place on"]);
     assert_tells(&waiting(&shop, "bob"), &["Took over", "Got a turn", "Has the turn now"]);
     shop.run(
-        "sluice cart hold B S42 --user bob --ticket $(cat ticket); sluice line join d --user cy
-        sluice ban add eve; ! sluice line join d --user eve",
+        "sluice cart hold B S42 --user bob --ticket $(cat ticket); sluice room join d --user cy
+        sluice ban add eve; ! sluice room join d --user eve",
     );
     let shop = with_drop(shop.kill_and_restart(), &file("0s"));
     assert_eq!(found(&shop, "CY", "customers"), json!(["cy"]));
@@ -203,8 +205,8 @@ fn each_step_in_a_waiting_room_is_told_and_survives_a_crash() {
 #[test]
 fn a_purchase_shows_its_payment_and_a_release_is_no_cancel() {
     let shop = with_drop(TestShop::start(), DROP);
-    let held = shop.expect("sluice cart hold A CAP --user ann --one-purchase", 0, "reserved");
-    shop.run("sluice cart hold A --user ann --one-purchase");
+    let held = shop.expect("sluice cart hold A CAP --user ann", 0, "reserved");
+    shop.run("sluice cart hold A --user ann");
     assert_order(&shop, "A#1", &["Released by the buyer"], &[], &["released it at"]);
     let reference = held["reference"].as_str().unwrap();
     shop.run(&format!("sluice payment settle {reference} pi_7"));

@@ -1,15 +1,16 @@
 //! A count shows the free units before and after, on each port, and before it frees sold units.
 
 use serde_json::{Value, json};
-use sluice_client::{Basket, Client, Count, Error};
+use sluice_client::{Cart, Client, Count, Error};
 use sluice_testkit::harness::run;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::until;
 
+use crate::carts::buy_all;
 use crate::shop::TestShop;
 
 /// Product A has 10 units on its shelf. 4 of them are sold.
-pub const SOLD_FOUR: &str = "sluice product put A --stock 10; sluice basket A=4 --user 1 --confirm";
+pub const SOLD_FOUR: &str = "sluice product put A --stock 10; buy four A=4 --user 1";
 
 fn pick<const N: usize>(object: &Value, names: [&str; N]) -> Value {
     json!(names.map(|name| &object[name]).as_slice())
@@ -49,7 +50,7 @@ fn a_count_of_the_shelf_shows_that_it_frees_sold_units() {
     assert_eq!(free(&shop), 6);
 
     assert_eq!(figures(count("--unshipped 4 --id c-1", "done")), json!([6, 6, 0]));
-    shop.run("sluice basket A --user 2 --confirm");
+    shop.run("buy c1 A --user 2");
     assert_eq!(count("--unshipped 4 --id c-1 --dry-run", "dry_run")["repeated"], true);
     assert_eq!(
         (&count("--unshipped 4 --id c-1", "done")["repeated"], free(&shop)),
@@ -76,14 +77,14 @@ fn a_count_of_the_shelf_shows_that_it_frees_sold_units() {
 #[test]
 fn a_count_with_a_moment_is_exact_while_units_are_sold() {
     let shop = TestShop::start();
-    shop.run("sluice product put A --stock 100; sluice basket A=4 --user 1 --confirm");
+    shop.run("sluice product put A --stock 100; buy four A=4 --user 1");
     run(async {
         let client = Client::connect(&shop.node.url).await.unwrap();
         let count = Count::new("A", 100).unshipped(4).taken_at(next_moment(&client).await);
         let sell = async {
             for user in 0..30_u64 {
-                let basket = Basket::new(user).item("A", 1).confirm_at_once(true);
-                let _ = client.reserve_basket(&basket).await.unwrap();
+                let cart = Cart::new(format!("of-{user}"), user).item("A", 1);
+                assert_eq!(buy_all(&client, [cart]).await, 1);
             }
         };
         let counts = async {
@@ -124,7 +125,7 @@ fn a_file_that_is_imported_again_warns_before_sold_units_come_back() {
     shop.expect(import, 0, "done");
     let exported_ms =
         run(async { next_moment(&Client::connect(&shop.node.url).await.unwrap()).await });
-    shop.run("sluice basket A=4 --user 1 --confirm");
+    shop.run("buy four A=4 --user 1");
     let text = one_line(&shop.run(&format!("{import} --dry-run")));
     assert!(
         text.contains("sold already: A (6 → 10 free)") && text.contains("--taken-at"),
@@ -147,18 +148,20 @@ fn a_file_that_is_imported_again_warns_before_sold_units_come_back() {
 }
 
 #[test]
-fn the_limit_of_a_sale_is_shown_with_its_products() {
+fn the_limit_of_a_stored_sale_is_shown_with_its_products() {
     let shop = TestShop::start();
     shop.run(
         "for p in A B; do sluice product put $p --stock 5; done; sluice product put KIT --unlimited
-        sluice product draw KIT A; sluice sale put drop; sluice sale product add drop A",
+        sluice product draw KIT A",
     );
+    shop.older().open_sale("drop", &["A"]);
     assert!(
         !shop
             .run("sluice product show A; sluice product list; sluice product export")
             .contains("sale")
     );
-    shop.run("sluice sale limit drop 1");
+    let limited = shop.older().call(async |client| client.set_sale_limit("drop", 1).await);
+    assert!(limited.unwrap().is_done());
     for (command, words) in [
         ("product show A", "per user limit as sale"),
         ("product show A", "sale limit 1 unit"),
@@ -166,9 +169,8 @@ fn the_limit_of_a_sale_is_shown_with_its_products() {
         ("product show KIT", "at most 1 for each user"),
         ("product put A --keep-stock --per-user-limit 0", "sale limit 1 unit"),
         ("product list", "no no no 1 unit B"),
-        ("sale product list drop", "sale limit A"),
         ("product export", "shortfall,sale_limit A,5,5,0,0,0,1 B,5,5,0,0,0,0"),
-        ("product export --sale drop", "shortfall,sale_limit A,5,5,0,0,0,1"),
+        ("product export --drop drop", "shortfall,sale_limit A,5,5,0,0,0,1"),
     ] {
         let text = one_line(&shop.run(&format!("sluice {command}")));
         assert!(text.contains(words), "{command}: {text}");

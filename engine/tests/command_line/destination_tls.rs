@@ -4,11 +4,13 @@
 use std::path::Path;
 
 use sluice_access::test_certificates::TestCertificates;
-use sluice_client::{Client, ProductTerms, ReserveOutcome};
+use sluice_client::{Cart, Client, ProductTerms};
 use sluice_testkit::command::run_sluice;
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
 use sluice_testkit::{PostgresServer, TestServer, until};
+
+use crate::carts::{hold, new_cart_name};
 
 const ORDERS: u64 = 5;
 
@@ -17,7 +19,7 @@ fn two_authorities(folder: &Path) -> [TestCertificates; 2] {
     ["right", "wrong"].map(|name| TestCertificates::create(&folder.join(name), &[]).unwrap())
 }
 
-/// Makes some reservations, and waits until `group` has acknowledged their events.
+/// Holds some carts, and waits until `group` has acknowledged their events.
 async fn sell_and_wait_for(group: &str, server: &TestServer) {
     let client = Client::connect(&server.url()).await.unwrap();
     let terms = ProductTerms {
@@ -29,8 +31,7 @@ async fn sell_and_wait_for(group: &str, server: &TestServer) {
     };
     assert!(client.put_product(1, ORDERS, terms).await.unwrap().is_done());
     for user in 1..=ORDERS {
-        let outcome = client.reserve(1, user, 1).await.unwrap();
-        assert!(matches!(outcome, ReserveOutcome::Reserved { .. }), "{outcome:?}");
+        hold(&client, Cart::new(new_cart_name(), user).item(1_u64, 1)).await;
     }
     let last = client.stream_bounds().await.unwrap().last;
     let cursor = async || client.group(group).await.unwrap().map(|group| group.cursor);

@@ -1,9 +1,10 @@
 //! `sluice digest` names products as their shop does, and shows shortfalls and counts.
 
 use serde_json::{Value, json};
-use sluice_client::{Client, Count, NamedReserve, ProductTerms};
+use sluice_client::{Cart, Client, Count, ProductTerms};
 use sluice_testkit::harness::run;
 
+use crate::carts::hold;
 use crate::shop::TestShop;
 
 const SKU: &str = "A&B +%\u{1b}[31m";
@@ -17,9 +18,7 @@ fn a_digest_shows_names_shortfalls_and_counts() {
             let put = client.put_product(product, 10, ProductTerms::default()).await;
             assert!(put.unwrap().is_done());
         }
-        assert!(
-            client.reserve_order(&NamedReserve::new(SKU, "ada", 4)).await.unwrap().is_reserved()
-        );
+        hold(&client, Cart::new("A", "ada").item(SKU, 4)).await;
         let count = Count::new(SKU, 3).with_id("mon\u{1b}day");
         assert!(client.set_count(count).await.unwrap().is_done());
     });

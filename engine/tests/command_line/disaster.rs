@@ -1,16 +1,16 @@
 //! A shop with a node and an order table, which can lose the node and restore it from a backup.
 
 use std::ops::{Deref, DerefMut};
-use std::time::Duration;
 
 use serde_json::Value;
-use sluice_client::{Basket, Client, ReserveOutcome};
+use sluice_client::Cart;
 use sluice_testkit::command::run_sluice_text;
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
 use sluice_testkit::site::Site;
 use sluice_testkit::wait_for;
 
+use crate::carts::{buy_all, connect, new_cart_name};
 use crate::order_store::OrderStore;
 
 pub struct DisasterDrill<'a> {
@@ -101,21 +101,8 @@ impl<'a> DisasterDrill<'a> {
     }
 
     /// Each of these users tries to buy a phone. Returns the number of those who get one.
-    pub fn buy(&self, users: std::ops::Range<u64>) -> usize {
-        let order = |user: u64| Basket::new(user).item("PHONE", 1).confirm_at_once(true);
-        let baskets: Vec<_> = users.map(order).collect();
-        run(async {
-            let builder = Client::builder().deadline(Duration::from_secs(60));
-            let (client, mut sold) = (builder.connect(&self.node.url).await.unwrap(), 0);
-            for chunk in baskets.chunks(2000) {
-                for result in client.reserve_baskets(chunk).await {
-                    sold += usize::from(matches!(
-                        result.unwrap().outcome,
-                        ReserveOutcome::Confirmed { .. }
-                    ));
-                }
-            }
-            sold
-        })
+    pub fn buy_phones(&self, users: std::ops::Range<u64>) -> usize {
+        let carts = users.map(|user| Cart::new(new_cart_name(), user).item("PHONE", 1));
+        run(async { buy_all(&connect(&self.node.url).await, carts).await })
     }
 }

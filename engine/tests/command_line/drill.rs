@@ -36,7 +36,7 @@ impl LiveShop {
 
     fn sell_and_back_up(&self) {
         self.ok("product put CONSOLE --stock 3");
-        self.ok("basket CONSOLE --user ann --id A-1 --confirm");
+        self.ok("buy A CONSOLE --user ann");
         self.ok(&format!("backup {}", self.path("backup").display()));
     }
 
@@ -77,7 +77,7 @@ fn a_drill_reports_what_comes_back_and_contacts_no_old_node() {
     assert_eq!((&report["sold"], &report["old_nodes"]), (&json!(1), &json!([address])));
     assert_eq!(report["resume_needs"], json!(["catch_up", "counts", "old_nodes"]));
     assert!(report["restore_took_ms"].is_u64() && report["start_took_ms"].is_u64(), "{report}");
-    shop.ok("basket CONSOLE --user bob --id B-1 --confirm");
+    shop.ok("buy B CONSOLE --user bob");
 
     shop.0.node.child.end();
     // The kernel closes the sockets of io_uring some time after their process has ended.
@@ -85,7 +85,7 @@ fn a_drill_reports_what_comes_back_and_contacts_no_old_node() {
     old_port.set_nonblocking(true).unwrap();
     shop.0.serve("data", &[]);
     let orders =
-        "order,user,product,quantity,state\nA-1,ann,CONSOLE,1,paid\nB-1,bob,CONSOLE,1,paid\n";
+        "order,user,product,quantity,state\nA#1,ann,CONSOLE,1,paid\nB#1,bob,CONSOLE,1,paid\n";
     fs::write(shop.path("orders.csv"), orders).unwrap();
     let report = shop.drill("backup --orders orders.csv", 0);
     let figures = ["outcome", "sold_in_backup", "sold", "free"].map(|name| report[name].clone());
@@ -127,7 +127,7 @@ fn a_drill_only_reads_the_live_table(store: &OrderStore, create_reader: impl FnO
     let _sink = store.start_sink(&shop.node.url);
     let compare = format!("reconcile --wait 60s {}", store.flags().join(" "));
     shop.sell_and_back_up();
-    shop.ok("basket CONSOLE --user bob --id B-1 --confirm");
+    shop.ok("buy B CONSOLE --user bob");
     shop.ok(&compare);
 
     let flag = store.dialect("--postgres", "--mysql");
@@ -137,7 +137,7 @@ fn a_drill_only_reads_the_live_table(store: &OrderStore, create_reader: impl FnO
         assert_eq!(report["resume_needs"], json!(["catalogue", "counts", "old_nodes"]));
     }
 
-    shop.ok("basket CONSOLE --user cy --id C-1 --confirm");
+    shop.ok("buy C CONSOLE --user cy");
     shop.ok(&compare);
     assert_eq!(store.sum("SELECT count(*) FROM sluice_orders"), 3);
 }

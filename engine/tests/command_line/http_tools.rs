@@ -1,14 +1,13 @@
-//! Runs programs that are not written in Rust against the HTTP port: schemathesis, and the example
-//! in Java. `.ci/run` installs both.
+//! Runs a program that is not written in Rust against the HTTP port: schemathesis, which `.ci/run`
+//! installs.
 
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use sluice_access::token::AccessToken;
 use sluice_testkit::TestServer;
 use sluice_testkit::http_client::{HttpClient, forbid_additions};
-use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
+use sluice_testkit::site::SiteFolder;
 
 const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -41,41 +40,8 @@ fn output_of(command: &mut Command) -> String {
     out.into_owned()
 }
 
-/// Closes the first connection instead of passing on its first response.
-struct ResponseCutter {
-    is_first_connection: bool,
-}
-
-impl ProxyHooks for ResponseCutter {
-    fn on_reply(&mut self, _: &[u8]) -> ProxyAction {
-        if self.is_first_connection { ProxyAction::Cut } else { ProxyAction::Pass }
-    }
-}
-
 mod thorough {
     use super::*;
-
-    #[test]
-    #[ignore = "needs a JDK"]
-    fn the_java_example_buys_once_although_a_response_is_lost() {
-        let directory = tempfile::tempdir().unwrap();
-        let (server, http, token) = start(directory.path());
-        let is_first = AtomicBool::new(true);
-        let proxy = Proxy::with_hooks(server.http_address(), move || ResponseCutter {
-            is_first_connection: is_first.swap(false, Ordering::Relaxed),
-        });
-        let output = output_of(
-            limited("java")
-                .arg(format!("{PACKAGE}/tests/releases/data/71fa258f/examples/Reserve.java"))
-                .args([&format!("http://{}", proxy.address()), "1", "42"])
-                .env("SLUICE_TOKEN", token.reveal()),
-        );
-        for expected in ["no response", r#""repeated":true"#, r#""status":"confirmed""#] {
-            assert!(output.contains(expected), "{output}");
-        }
-        let product = http.done("GET /v1/products/1");
-        assert_eq!([&product["free"], &product["held"], &product["sold"]], ["99", "0", "1"]);
-    }
 
     #[test]
     #[ignore = "needs schemathesis"]
@@ -90,12 +56,12 @@ mod thorough {
         );
         let directory = tempfile::tempdir().unwrap();
         let (server, http, token) = start(directory.path());
-        http.done("PUT /v1/sales/drop");
+        let mut folder = SiteFolder::new(tempfile::tempdir().unwrap());
+        folder.direct_to(&server.url(), &server.ops_address().to_string());
+        folder.variables.push(("SLUICE_TOKEN", token.reveal().to_string()));
+        folder.open_drop("drop", "products.3.stock = 100");
+        folder.open_drop("queue", "products.2.stock = 100\n[waiting_room]");
         http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
-        http.done("PUT /v1/sales/queue");
-        http.done(r#"PUT /v1/products/2 {"stock":"100"}"#);
-        http.done("PUT /v1/sales/queue/products/2");
-        http.done("PUT /v1/sales/queue/line");
         http.done("PUT /v1/groups/orders");
         // The published document would accept any field and any status.
         let openapi = forbid_additions(http.send_unchecked("GET /openapi.json").json);

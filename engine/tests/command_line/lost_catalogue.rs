@@ -2,6 +2,7 @@
 //! Each change comes back, or nothing is sold until the operator has decided.
 
 use serde_json::{Value, json};
+use sluice_client::{LineChange, SaleChange};
 use sluice_testkit::wait_for;
 
 use crate::disaster::DisasterDrill;
@@ -24,11 +25,10 @@ with_each_store! {
 /// A bundle of the three consoles sells once. CAP is retired, and its name sells again.
 fn sell_new_products(drill: &DisasterDrill<'_>) {
     drill.ok("product put KIT --unlimited; product draw KIT CONSOLE");
-    drill
-        .ok("basket KIT --user ann --id kit-1 --confirm; basket CAP --user ann --id old --confirm");
+    drill.ok("buy kit-1 KIT --user ann; buy old CAP --user ann");
     drill.assert_equal();
     wait_for(|| drill.node.run_command("product retire CAP --yes").0 == 0);
-    drill.ok("product put CAP --stock 3 --reuse-name; basket CAP --user bob --id new --confirm");
+    drill.ok("product put CAP --stock 3 --reuse-name; buy new CAP --user bob");
 }
 
 fn start_with_backup(store: &OrderStore) -> DisasterDrill<'_> {
@@ -42,7 +42,7 @@ fn start_with_backup(store: &OrderStore) -> DisasterDrill<'_> {
 /// The number of units that new buyers get.
 fn sell_out(drill: &DisasterDrill<'_>, product: &str) -> usize {
     let buys = |nth: &usize| {
-        drill.node.run_command(&format!("basket {product} --user buyer-{nth} --confirm")).0 == 0
+        drill.node.run_command(&format!("buy {product}-{nth} {product} --user buyer-{nth}")).0 == 0
     };
     (0..9).take_while(buys).count()
 }
@@ -57,9 +57,13 @@ fn findings(report: &Value) -> Vec<String> {
 fn the_whole_catalogue_comes_back(store: &OrderStore) {
     let mut drill = start_with_backup(store);
     sell_new_products(&drill);
-    drill.ok("sale put drop --opens now; product put TEE --stock 9; product put MUG --stock 9");
-    drill.ok("sale product add drop TEE MUG; sale limit drop 1; basket TEE --user ann --confirm");
-    drill.ok("sale put empty --opens now; sale limit empty 3");
+    drill.ok("product put TEE --stock 9; product put MUG --stock 9");
+    for (sale, products, limit) in [("drop", &["TEE", "MUG"][..], 1), ("empty", &[], 3)] {
+        drill.older().open_sale(sale, products);
+        let limited = drill.older().call(async |client| client.set_sale_limit(sale, limit).await);
+        assert!(limited.unwrap().is_done());
+    }
+    drill.ok("buy tee TEE --user ann");
     drill.ok("ban add mallory@example.com; ban remove eve");
     drill.ok("product put PHONE --keep-stock --per-user-limit 2; product restock PHONE 4 --id in");
     drill.ok("product write-off PHONE 1 --id out; product seal PHONE");
@@ -72,26 +76,27 @@ fn the_whole_catalogue_comes_back(store: &OrderStore) {
     drill.start_sink();
     drill.ok("resume --accept-risk");
     let outcome = |line: &str| drill.node.outcome(line).1;
-    assert_eq!(outcome("reserve MUG --user ann"), "limit_reached");
-    assert_eq!(outcome("reserve MUG --user mallory@example.com"), "banned");
-    assert_eq!(drill.ok("sale show empty")["per_user_limit"], 3);
+    assert_eq!(outcome("cart hold c1 MUG --user ann"), "limit_reached");
+    assert_eq!(outcome("cart hold c2 MUG --user mallory@example.com"), "banned");
+    let empty = drill.older().call(async |client| client.sale("empty").await.unwrap().unwrap());
+    assert_eq!(empty.per_user_limit, 3);
     assert_eq!(outcome("product restock PHONE 1"), "sealed");
     assert_eq!(drill.ok("product restock PHONE 4 --id in")["repeated"], true);
-    drill.ok("basket PHONE=2 --user eve --confirm");
+    drill.ok("buy c3 PHONE=2 --user eve");
     assert_eq!(drill.units("PHONE"), json!([10, 0, 2]));
     assert_eq!([sell_out(&drill, "KIT"), sell_out(&drill, "CONSOLE")], [2, 0]);
     assert_eq!(sell_out(&drill, "CAP"), 2);
-    assert_eq!(drill.node.outcome("return old --user ann").1, "retired");
+    assert_eq!(drill.node.outcome("return old#1 --user ann").1, "retired");
     drill.assert_equal();
 }
 
 fn a_restarted_sink_that_dies_with_its_cluster_vouches_for_the_catalogue(store: &OrderStore) {
     let mut drill = start_with_backup(store);
     // Of two databases, the second gets the odd users, and the first the changes.
-    drill.ok("ban add mallory; basket CAP --user 1 --confirm");
+    drill.ok("ban add mallory; buy c4 CAP --user 1");
     drill.drain_and_stop_sink();
     drill.start_sink();
-    let last = drill.ok("ban remove eve; basket CONSOLE --user 3 --confirm");
+    let last = drill.ok("ban remove eve; buy c5 CONSOLE --user 3");
     wait_for(|| store.sum("SELECT count(*) FROM sluice_orders WHERE state = 'sold'") == 2);
     drill.wait_for_shards();
     drill.destroy_and_restore();
@@ -128,9 +133,14 @@ fn secrets_and_long_lists_are_named(store: &OrderStore) {
     let [key, bans] = ["key", "bans"].map(|name| drill.path(name).display().to_string());
     let users: Vec<_> = (0..500).map(|nth| format!("bot-{nth}")).collect();
     std::fs::write(&bans, format!("user\n{}", users.join("\n"))).unwrap();
-    let add_key = format!("sale key add drop 1 --key-file {key}");
-    drill.ok("sale put drop --opens now --tickets required; sale product add drop CAP");
-    drill.ok("sale put queue --opens now; sale product add queue CONSOLE; line put queue");
+    let add_key = format!("drop key add drop 1 --key-file {key}");
+    drill.older().open_sale("drop", &["CAP"]);
+    drill.older().open_sale("queue", &["CONSOLE"]);
+    drill.older().call(async |client| {
+        let with_tickets = SaleChange { requires_ticket: Some(true), ..SaleChange::default() };
+        assert!(client.put_sale("drop", with_tickets).await.unwrap().is_done());
+        assert!(client.put_line("queue", LineChange::default()).await.unwrap().is_done());
+    });
     drill.ok(&format!("{add_key} --generate; ban add --file {bans}"));
     drill.assert_equal();
     drill.destroy_and_restore();
@@ -139,13 +149,16 @@ fn secrets_and_long_lists_are_named(store: &OrderStore) {
     assert_eq!(findings(&report), ["needs_key drop", "needs_line queue"]);
     assert!(drill.reconcile("--catch-up").1.contains("bans"));
     assert_eq!(drill.node.outcome("resume --accept-risk"), (1, "catalogue_unknown".into()));
-    drill.ok(&format!("{add_key}; line put queue; ban add --file {bans}"));
+    drill.ok(&format!("{add_key}; door on queue; ban add --file {bans}"));
     assert_eq!(findings(&drill.catch_up()), [""; 0]);
     drill.ok("resume --accept-risk --accept-catalogue");
     for product in ["CAP", "CONSOLE"] {
-        assert_eq!(drill.node.outcome(&format!("reserve {product} --user ann")).1, "bad_ticket");
+        assert_eq!(
+            drill.node.outcome(&format!("cart hold c6 {product} --user ann")).1,
+            "bad_ticket"
+        );
     }
-    assert_eq!(drill.node.outcome("reserve PHONE --user bot-499").1, "banned");
+    assert_eq!(drill.node.outcome("cart hold c7 PHONE --user bot-499").1, "banned");
 }
 
 /// Until the session of a killed sink ends, its successor gets only half of the partitions.
@@ -169,7 +182,7 @@ fn a_sink_that_shares_the_partitions_with_its_killed_predecessor_leaves_no_doubt
 /// Each case changes the tables as the cause would, and restores the backup anew.
 fn a_record_that_may_lack_a_change_does_not_vouch_for_the_catalogue(store: &OrderStore) {
     let mut drill = start_with_backup(store);
-    drill.ok("ban add mallory; basket CAP --user 1 --confirm; basket CAP --user 2 --confirm");
+    drill.ok("ban add mallory; buy c8 CAP --user 1; buy c9 CAP --user 2");
     drill.drain_and_stop_sink();
     let tables = ["changes", "cursors"];
     for table in tables {
@@ -204,16 +217,16 @@ fn the_time_after_a_stopped_sink_needs_a_decision_and_any_order_of_the_steps_is_
 ) {
     let mut drill = start_with_backup(store);
     let changes = "product count CAP 4 --id counted; product restock CAP 10 --id delivered";
-    drill.ok(&format!("{changes}; basket CAP=3 --user ann --id A-1 --confirm"));
+    drill.ok(&format!("{changes}; buy A CAP=3 --user ann"));
     drill.ok("product write-off CAP 7 --id broken");
     drill.drain_and_stop_sink();
-    drill.ok("ban add mallory; basket CAP=2 --user bob --id B-1 --confirm");
+    drill.ok("ban add mallory; buy B CAP=2 --user bob");
     drill.destroy_and_restore();
 
     // The manual has these steps in the opposite order.
     drill.ok("product count CAP 2");
     let list = drill.path("orders.csv");
-    std::fs::write(&list, "order,user,product,quantity\nA-1,ann,CAP,3\nB-1,bob,CAP,2\n").unwrap();
+    std::fs::write(&list, "order,user,product,quantity\nA#1,ann,CAP,3\nB#1,bob,CAP,2\n").unwrap();
     drill.ok(&format!("reconcile --catch-up --orders {}", list.display()));
     assert_eq!(findings(&drill.catch_up()), [""; 0]);
     assert_eq!(drill.units("CAP"), json!([2, 0, 5]));

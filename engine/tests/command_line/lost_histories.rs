@@ -5,6 +5,8 @@
 //! more, and then new ones, and must give the same answers. So no unit is sold twice, and no limit
 //! is exceeded. At the end, the table must equal the recovered ledger.
 
+use std::path::PathBuf;
+
 use fastrand::Rng;
 use serde_json::{Value, json};
 use sluice_testkit::command::{run_sluice_text, sluice_command, succeed};
@@ -20,17 +22,20 @@ const REQUESTS: usize = 60;
 
 /// An order that the shop has got.
 struct KnownOrder {
+    cart: String,
     id: String,
     user: &'static str,
-    version: u16,
+    reference: String,
 }
 
 struct RandomShop {
     random: Rng,
     orders: Vec<KnownOrder>,
     last_id: u32,
-    /// The requests with an id that have taken effect.
+    /// The requests that have taken effect, and whose repeats must not.
     done: Vec<String>,
+    /// For the files of drops.
+    folder: PathBuf,
 }
 
 impl RandomShop {
@@ -50,54 +55,64 @@ impl RandomShop {
         items.collect::<Vec<_>>().join(" ")
     }
 
-    fn new_order(&mut self) -> (String, KnownOrder) {
-        let (id, user) = (self.new_id(), self.pick(&USERS));
-        let flags = self.pick(&["--confirm", "--confirm", "", "", "--hold 1ms"]);
-        let line = match self.random.bool() || flags == "--confirm" {
-            true => format!("basket {} --user {user} --id {id} {flags}", self.items()),
-            false => format!("reserve {} --user {user} --id {id} {flags}", self.pick(&PRODUCTS)),
-        };
-        (line, KnownOrder { id, user, version: 1 })
+    fn new_order(&mut self) -> String {
+        let (cart, items, user) = (self.new_id(), self.items(), self.pick(&USERS));
+        match self.random.u8(..5) {
+            0..2 => format!("buy {cart} {items} --user {user}"),
+            2..4 => format!("cart hold {cart} {items} --user {user}"),
+            _ => format!("cart hold {cart} {items} --user {user} --hold 1ms"),
+        }
     }
 
     fn follow_up(&mut self) -> String {
         let position = self.random.usize(self.orders.len().saturating_sub(5)..self.orders.len());
         let (new_id, items) = (self.new_id(), self.items());
-        let KnownOrder { id, user, version } = &mut self.orders[position];
+        let KnownOrder { cart, id, user, .. } = &self.orders[position];
         match self.random.u8(..9) {
-            0..3 => format!("confirm {id}"),
+            // Without a complete record, only staff can let the ledger decide an earlier reference.
+            0..3 => format!("pay {cart} --anew"),
             3 => format!("cancel {id} --reason 5"),
             4 => format!("extend {id} --until +20m"),
-            5 => {
-                *version += 1;
-                format!("change {id} {items} --user {user} --order-version {version}")
-            }
+            5 => format!("cart hold {cart} {items} --user {user}"),
             6 => format!("return {id} --user {user} --id {new_id} --write-off --keep-limit"),
             _ => format!("return {id} --user {user} --id {new_id}"),
         }
     }
 
+    /// Applies a file with these lines, whatever staff or an earlier file have said.
+    fn apply(&mut self, drop: &str, lines: &str) -> String {
+        let file = self.folder.join(format!("{drop}.toml"));
+        std::fs::write(&file, format!("drop = '{drop}'\nopens = '2026-01-01T00:00Z'\n{lines}"))
+            .unwrap();
+        println!("{lines}");
+        format!("apply {} --yes --overwrite", file.display())
+    }
+
     fn operator_request(&mut self) -> String {
         let (product, id) = (self.pick(&PRODUCTS), self.new_id());
         let (units, limit) = (self.random.u8(1..8), self.pick(&[1, 2, 4]));
-        let sale = self.pick(&["drop", "drop", "week"]);
+        let drop = self.pick(&["drop", "drop", "week"]);
         match self.random.u8(..19) {
             0..3 => format!("product put {} --stock 9 --reuse-name", self.pick(&["KIT", "CAP"])),
             3 => "product put 7 --stock 6".to_owned(),
             4 => format!("product put {product} --keep-stock --per-user-limit {limit}"),
-            5 | 6 => format!("product draw KIT {}", self.pick(&["PHONE CASE=2", "CASE", "--none"])),
+            5 | 6 => {
+                let parts = self.pick(&["PHONE = 1, CASE = 2", "CASE = 1", ""]);
+                self.apply(drop, &format!("products.KIT.contains = {{ {parts} }}"))
+            }
             7 => format!("product restock {product} {units} --id {id}"),
             8 => format!("product write-off {product} 1 --id {id}"),
             9 => format!("product count {product} {units} --id {id}"),
-            10 => format!("sale put {sale} --opens now;sale product add {sale} {product}"),
-            11 => format!("sale product remove {sale} {product} --yes"),
-            12 => format!("sale limit {sale} {limit}"),
-            13 => format!("sale {} {sale}", self.pick(&["close", "open"])),
-            14 => format!("ban add dee {}", self.pick(&["", "--cancel"])),
+            10 => self.apply(drop, &format!("products.{product}.quota = {units}")),
+            11 => self.apply(drop, &format!("products.{product} = {{}}")) + " --prune",
+            12 => self.apply(drop, &format!("limit = {limit}\nproducts.{product} = {{}}")),
+            13 => format!("drop {} {drop}", self.pick(&["pause", "resume"])),
+            14 => "ban add dee".to_owned(),
             15 => "ban remove dee".to_owned(),
-            16 => format!(
-                "product tier set {product} 1 --early 1h;product returns {product} --period 9d"
-            ),
+            16 => {
+                let tier = self.apply(drop, &format!("products.{product}.tiers.1.limit = {limit}"));
+                format!("{tier};product returns {product} --period 9d")
+            }
             17 => format!("product seal {product} --yes"),
             _ => format!("product retire {} --yes", self.pick(&["CAP", "KIT"])),
         }
@@ -105,13 +120,10 @@ impl RandomShop {
 
     /// Sends one random request, and returns it with its answer.
     fn step(&mut self, node: &ServingProcess, is_recovered: bool) -> (String, Value) {
-        let (lines, mut order) = match self.random.u8(..10) {
-            0..4 if !is_recovered => (self.operator_request(), None),
-            4..7 if !self.orders.is_empty() => (self.follow_up(), None),
-            _ => {
-                let (line, order) = self.new_order();
-                (line, Some(order))
-            }
+        let lines = match self.random.u8(..10) {
+            0..4 if !is_recovered => self.operator_request(),
+            4..7 if !self.orders.is_empty() => self.follow_up(),
+            _ => self.new_order(),
         };
         let mut last = Value::Null;
         for line in lines.split(';') {
@@ -123,16 +135,29 @@ impl RandomShop {
                     && output["outcome"] != "confirmation_required",
                 "{line}: {output}"
             );
-            let is_about_order =
-                ["confirm", "cancel", "change"].iter().any(|it| line.starts_with(it));
-            let has_id = is_about_order || line.contains("--id");
-            if exit == 0 && has_id {
-                self.done.push(line.to_owned());
-                self.orders.extend(order.take());
+            if exit == 0 {
+                self.remember(line, &output);
             }
             last = output;
         }
         (lines, last)
+    }
+
+    fn remember(&mut self, line: &str, output: &Value) {
+        let text = |name: &str| output[name].as_str().map(str::to_owned);
+        if line.starts_with("cancel") || line.contains("--id") {
+            self.done.push(line.to_owned());
+        }
+        let (Some(id), Some(reference)) = (text("order"), text("reference")) else { return };
+        if output["outcome"] == "sold" {
+            self.done.push(format!("payment settle {reference} {}", text("payment").unwrap()));
+        }
+        let Some(user) = USERS.into_iter().find(|it| line.contains(&format!("--user {it}"))) else {
+            return;
+        };
+        let cart = id.rsplit_once('#').unwrap().0.to_owned();
+        self.orders.retain(|order| order.id != id);
+        self.orders.push(KnownOrder { cart, id, user, reference });
     }
 }
 
@@ -162,7 +187,8 @@ fn administer(store: &OrderStore, sql: &str) {
 /// Sends the history, and loses the node. Its directory stays as `twin`.
 fn live_and_lose(drill: &mut DisasterDrill<'_>, shop: &mut RandomShop, points: CopyPoints) {
     drill.ok("product put PHONE --keep-stock --per-user-limit 4; product put CASE --stock 30");
-    drill.ok("product put CAP --stock 5; sale put drop --opens now; sale product add drop CASE");
+    drill.ok("product put CAP --stock 5");
+    drill.ok(&shop.apply("drop", "products.CASE = {}"));
     drill.assert_equal();
     for number in 0..=REQUESTS {
         if number == REQUESTS {
@@ -224,14 +250,16 @@ fn stock_of(node: &ServingProcess) -> Vec<Value> {
 }
 
 /// Compares the times of an order. A restore makes an expiry final, so the twin must do that too.
-fn compare_hold(recovered: &ServingProcess, twin: &ServingProcess, id: &str) {
+fn compare_hold(recovered: &ServingProcess, twin: &ServingProcess, order: &KnownOrder) {
+    let KnownOrder { id, reference, .. } = order;
     // The refusal of the extension shows when the hold began.
     for line in [format!("show {id}"), format!("extend {id} --until +9h")] {
         let names = ["outcome", "state", "deadline_ms", "ended_ms", "latest_ms"];
         let [found, old] = [recovered, twin].map(|node| node.run_command(&line).1);
         assert_eq!(fields(&found, &names), fields(&old, &names), "{line}: {found} {old}");
         if old["outcome"] == "expired" {
-            assert_eq!(recovered.run_command(&format!("confirm {id}")).1["outcome"], "expired");
+            let late = recovered.outcome(&format!("payment settle {reference} late")).1;
+            assert!(late == "unknown" || late == "refund", "{id}: {late}");
             twin.run_command(&format!("cancel {id}"));
         }
     }
@@ -241,8 +269,9 @@ fn run_history(store: &OrderStore, seed: u64) {
     let mut random = Rng::with_seed(seed);
     let points = CopyPoints::new(seed, &mut random);
     println!("seed {seed}, {points:?}");
-    let mut shop = RandomShop { random, orders: Vec::new(), last_id: 0, done: Vec::new() };
     let mut drill = DisasterDrill::start(store, 20);
+    let folder = drill.path("");
+    let mut shop = RandomShop { random, orders: Vec::new(), last_id: 0, done: Vec::new(), folder };
     live_and_lose(&mut drill, &mut shop, points);
     recover(&mut drill, points, seed % 4 == 2);
 
@@ -250,7 +279,7 @@ fn run_history(store: &OrderStore, seed: u64) {
     let flags = ["--outage-grace", "1ms"];
     let twin = ServingProcess::start_with(&drill.path("twin"), &flags);
     assert_eq!(stock_of(&drill.node), stock_of(&twin));
-    shop.orders.iter().for_each(|order| compare_hold(&drill.node, &twin, &order.id));
+    shop.orders.iter().for_each(|order| compare_hold(&drill.node, &twin, order));
     for line in shop.done.clone() {
         let names = ["outcome", "repeated", "sequence", "version", "returned", "deadline_ms"];
         let [found, old] = [&drill.node, &twin].map(|node| node.run_command(&line).1);

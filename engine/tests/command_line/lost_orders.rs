@@ -39,11 +39,11 @@ fn both_records(drill: &DisasterDrill<'_>) -> [String; 2] {
 }
 
 fn admit_visitors(drill: &DisasterDrill<'_>) -> [String; 3] {
-    drill.ok("sale put queue --opens now; sale product add queue PHONE");
-    drill.ok("line put queue --wave 500ms --ticket-time 1h");
+    let room = "waiting_room = { wave = '500ms', ticket_time = '1h' }";
+    drill.open_drop("queue", &format!("products.PHONE.limit = 1\n{room}"));
     ["guest-1", "guest-2", "guest-3"].map(|guest| {
-        let place = text(&drill.ok(&format!("line join queue --user {guest}"))["place"]);
-        let claim = format!("line claim queue --user {guest} --place {place} --wait 1m");
+        let place = text(&drill.ok(&format!("room join queue --user {guest}"))["place"]);
+        let claim = format!("room claim queue --user {guest} --place {place} --wait 1m");
         text(&drill.ok(&claim)["ticket"])
     })
 }
@@ -53,24 +53,23 @@ fn used_tickets_stay_used_and_members_keep_their_units(store: &OrderStore) {
     let [secret, key] = ["backup", "drop"].map(|it| keys.path().join(it).display().to_string());
     std::fs::write(&secret, "0123456789abcdef".repeat(4)).unwrap();
     let mut drill = DisasterDrill::start_with(store, 9, &["--backup-key-file", &secret]);
-    drill.ok("product put SHOE --stock 6; sale put drop --opens now; sale product add drop SHOE");
-    drill.ok(&format!("sale key add drop 1 --key-file {key} --generate"));
-    drill.ok("product tier set SHOE 1 --set-aside 4 --set-aside-until +1d");
+    drill.open_drop("drop", "products.SHOE = { stock = 6, tiers.1.set_aside = 4 }");
+    drill.ok(&format!("drop key add drop 1 --key-file {key} --generate"));
     let [bound, lent, unused] = admit_visitors(&drill);
     drill.back_up();
 
-    let bind = |ticket: &str, user: &str| format!("line bind --ticket {ticket} --user {user}");
+    let bind = |ticket: &str, user: &str| format!("room bind --ticket {ticket} --user {user}");
     let of_ann = text(&drill.ok(&bind(&bound, "ann"))["ticket"]);
-    drill.ok(&format!("basket PHONE --user ann --ticket {of_ann} --confirm"));
+    drill.ok(&format!("buy c1 PHONE --user ann --ticket {of_ann}"));
     drill.ok(&format!("cart hold of-bob PHONE --user bob --ticket {lent}"));
     let of_cy = text(&drill.ok(&bind(&unused, "cy"))["ticket"]);
     let sign =
-        format!("sale ticket drop --key 1 --key-file {key} --user dee --tier 1 --valid-for 1h");
+        format!("drop ticket drop --key 1 --key-file {key} --user dee --tier 1 --valid-for 1h");
     let member = format!("--user dee --ticket {}", text(&drill.ok(&sign)["ticket"]));
-    drill.ok(&format!("basket SHOE=2 {member} --confirm; reserve SHOE {member} --id held"));
+    drill.ok(&format!("buy two SHOE=2 {member}; cart hold held SHOE {member}"));
     // Only one of these two units was set aside.
-    drill.ok(&format!("reserve SHOE {member} --id undone; basket SHOE {member} --confirm"));
-    drill.ok("cancel undone");
+    drill.ok(&format!("cart hold undone SHOE {member}; buy one SHOE {member}"));
+    drill.ok("cancel undone#1");
     drill.drain_and_stop_sink();
 
     for record in both_records(&drill) {
@@ -79,10 +78,10 @@ fn used_tickets_stay_used_and_members_keep_their_units(store: &OrderStore) {
         for ticket in [&bound, &lent, &unused] {
             assert_eq!(drill.node.outcome(&bind(ticket, "eve")).1, "bad_ticket");
         }
-        drill.ok(&format!("reserve PHONE --user cy --ticket {of_cy}"));
-        drill.ok("reserve SHOE --user eve; cancel held");
-        assert_eq!(drill.node.outcome("reserve SHOE --user eve").1, "insufficient");
-        drill.ok(&format!("basket SHOE=2 {member}"));
+        drill.ok(&format!("cart hold c2 PHONE --user cy --ticket {of_cy}"));
+        drill.ok("cart hold c3 SHOE --user eve; cancel held#1");
+        assert_eq!(drill.node.outcome("cart hold c4 SHOE --user eve").1, "insufficient");
+        drill.ok(&format!("cart hold last SHOE=2 {member}"));
     }
 }
 
@@ -100,7 +99,8 @@ fn carts_and_both_purchases_of_an_id_come_back(store: &OrderStore) {
         drill.ok(&format!("group accept-exchanges {}", text(&group["group"])));
     }
     drill.ok("product put CAP --stock 20; product put MUG --stock 20");
-    drill.ok("basket CAP=3 PHONE --user ann --id old --confirm");
+    let older = drill.older();
+    older.buy("old", "ann", "CAP=3 PHONE");
     wait_for_folding(&drill, "old");
     drill.ok("cart hold moved CAP --user guest --note secret; cart hold stale CAP --user cy");
     drill.back_up();
@@ -108,14 +108,18 @@ fn carts_and_both_purchases_of_an_id_come_back(store: &OrderStore) {
     let replacements = "return old PHONE --id back; exchange old CAP --for MUG --id swapped; \
         transfer old CAP --to-user eve --id given";
     drill.ok(replacements);
-    drill.ok("basket CAP MUG --user bob --id twice --confirm; basket MUG --user bob --id changed");
-    drill.ok("change changed PHONE --user bob --order-version 2; confirm changed");
+    older.buy("twice", "bob", "CAP MUG");
+    older.basket("changed", "bob", "MUG");
+    older.change("changed", 2, "bob", "PHONE");
+    older.confirm("changed");
     wait_for_folding(&drill, "changed");
-    drill.ok("basket CAP=2 MUG --user bob --id twice --confirm; basket CAP --user cy --id changed");
+    older.buy("twice", "bob", "CAP=2 MUG");
+    older.basket("changed", "cy", "CAP");
     drill.ok("cart hold stale --user cy; cart hold stale MUG --user cy");
     // No record has the tombstone before this hold.
-    drill.ok("basket CAP --user dee --id gap#2; cancel gap#1");
-    drill.ok("cart hold moved CAP --user fay; forget fay; cart confirm moved CAP --user fay");
+    older.basket("gap#2", "dee", "CAP");
+    drill.ok("cancel gap#1");
+    drill.ok("cart hold moved CAP --user fay; forget fay; pay moved");
     let stock = |drill: &DisasterDrill<'_>| ["CAP", "MUG", "PHONE"].map(|it| drill.units(it));
     let before = stock(&drill);
     drill.drain_and_stop_sink();
@@ -123,14 +127,14 @@ fn carts_and_both_purchases_of_an_id_come_back(store: &OrderStore) {
     for record in both_records(&drill) {
         drill.destroy_and_restore();
         catch_up_and_resume(&drill, &record);
-        let carts = "cart hold stale MUG --user cy; cart hold gap CAP --user dee";
-        let paid = "cart confirm moved CAP --user fay; basket CAP=2 MUG --user bob --id twice";
-        for line in [replacements, carts, paid].iter().flat_map(|lines| lines.split(';')) {
+        let others = "cart hold stale MUG --user cy; pay moved; confirm twice";
+        for line in [replacements, others].iter().flat_map(|lines| lines.split(';')) {
             assert_eq!(drill.ok(line)["repeated"], json!(true), "{line}");
         }
+        assert_eq!(drill.hold("gap CAP --user dee").order, "gap#2");
         assert_eq!(stock(&drill), before, "{record}");
-        assert_eq!(drill.node.outcome("reserve PHONE --user bob").1, "limit_reached");
-        drill.ok("reserve PHONE --user ann; return changed PHONE --user bob");
+        assert_eq!(drill.node.outcome("cart hold c5 PHONE --user bob").1, "limit_reached");
+        drill.ok("cart hold c6 PHONE --user ann; return changed PHONE --user bob");
         assert_eq!(drill.ok("forget guest")["erased"], 0, "{record}");
     }
     drill.start_sink();
@@ -146,10 +150,10 @@ fn orders_by_staff_come_back_with_their_reason_and_in_no_round(store: &OrderStor
     std::fs::write(&file, "drop = 'caps'\nproducts.CAP = { stock = 9, quota = 1 }").unwrap();
     drill.ok(&format!("apply {} --yes; drop start caps", file.display()));
     drill.back_up();
-    drill.ok("basket PHONE --user ann --id old --confirm");
+    drill.ok("buy old PHONE --user ann");
     let exceptions = [
         "staff-order CAP=2 PHONE --user bob --id gift --staff-reason gift",
-        "exchange old --for CAP --id größer --staff-reason größer",
+        "exchange old#1 --for CAP --id größer --staff-reason größer",
     ];
     drill.ok(&exceptions.join(";"));
     drill.drain_and_stop_sink();
@@ -162,7 +166,7 @@ fn orders_by_staff_come_back_with_their_reason_and_in_no_round(store: &OrderStor
             assert_eq!(drill.ok(line)["repeated"], true, "{record}");
             assert_eq!(drill.ok(&format!("show {id}"))["staff_reason"], id, "{record}");
         }
-        drill.ok("reserve CAP --user cy");
+        drill.ok("cart hold c7 CAP --user cy");
     }
 }
 
@@ -173,7 +177,7 @@ fn a_cart_that_has_had_its_offer_gets_no_second_one(store: &OrderStore) {
     std::fs::write(&file, terms).unwrap();
     let apply = format!("apply {} --yes", file.display());
     drill.ok(&format!("{apply}; drop start caps"));
-    let enter = |name: &str| format!("cart hold {name} CAP --user {name} --one-purchase --enter");
+    let enter = |name: &str| format!("cart hold {name} CAP --user {name} --enter");
     drill.ok(&["ann", "bob", "cy", "dee"].map(enter).join(";"));
     drill.back_up();
     drill.ok(&enter("eve"));

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use serde_json::{Value, json};
-use sluice_client::{Client, NamedReserve, UserKey};
+use serde_json::json;
+use sluice_client::{Cart, UserKey};
 use sluice_input::spreadsheet::unprotect;
 use sluice_input::{ListReader, TextReader, is_unprintable};
 use sluice_testkit::command::json_lines;
 use sluice_testkit::harness::run;
 
-use crate::lines::PLANNED_SALE;
+use crate::carts::{connect, hold_all};
 use crate::shop::TestShop;
 
 /// Texts that a shell, a terminal, a list or a spreadsheet would interpret.
@@ -40,64 +40,61 @@ fn csv_rows(csv: &str) -> Vec<Vec<String>> {
 fn each_text_comes_back_and_stays_text() {
     let (shop, texts) = (TestShop::start(), hostile_texts());
     for text in &texts {
+        // The name of a cart is shorter than the other texts.
+        let cart: String = text.chars().take(61).collect();
+        let order = format!("{cart}#1");
         let script = format!(
-            "t={}; sluice product put --stock 2 -- \"$t\" >&2
-            sluice reserve --json --user=\"$t\" --id=\"$t\" --note=\"$t\" -- \"$t\"
-            sluice show --json -- \"$t\"",
-            word(text)
+            "t={}; c={}; sluice product put --stock 2 -- \"$t\" >&2
+            sluice cart hold --json --user=\"$t\" --note=\"$t\" -- \"$c\" \"$t=1\"
+            sluice show --json -- \"$c#1\"",
+            word(text),
+            word(&cart)
         );
         let output = shop.run(&script);
         assert_printable(&output);
         let objects = json_lines(&output);
-        for name in ["id", "product", "product_str", "user", "user_str"] {
-            assert_eq!([&objects[0][name], &objects[1][name]], [text, text], "{output}");
+        let (held, shown) = (&objects[0], &objects[1]);
+        assert_eq!([&held["cart"], &held["order"], &shown["id"]], [&cart, &order, &order]);
+        assert_eq!([&held["user"], &held["items"][0]["product"]], [text; 2], "{output}");
+        for name in ["product", "product_str", "user", "user_str", "note"] {
+            assert_eq!(shown[name], *text, "{output}");
         }
-        assert_eq!(objects[1]["note"], *text);
-        let csv = shop.run(&format!("sluice reservations --csv --user={}", word(text)));
+        let csv = shop.run(&format!("sluice orders --csv --user={}", word(text)));
         let [row] = &csv_rows(&csv)[..] else { panic!("{csv}") };
-        assert_eq!([&row[0], &row[2], &row[3], &row[11]], [text; 4], "{csv}");
+        assert_eq!([&row[0], &row[2], &row[3], &row[11]], [&order, text, text, text], "{csv}");
         assert_printable(csv.strip_prefix('\u{feff}').unwrap());
     }
     let list = shop.run("sluice product list");
     assert_eq!(list.lines().count(), 1 + texts.len(), "{list}");
     let t = word(&texts[3]);
-    let shown = shop.run(&format!("sluice show {t}; sluice reservations --product {t}"));
+    let shown = shop.run(&format!("sluice show {t}#1; sluice orders --product {t}"));
     assert_printable(&(list + &shown));
     assert_eq!(shown.matches(r"\u{1b}[2J\u{202e}\u{9b}").count(), 7, "{shown}");
     shop.expect("sluice product show 1234", 1, "unknown_product");
 }
 
 #[test]
-fn an_order_number_names_its_reservation_in_each_command() {
+fn the_name_of_a_cart_names_its_order_in_each_command() {
     let shop = TestShop::start();
     shop.run("sluice product put SNK --stock 3 --per-user-limit 1; sluice group create orders");
-    let reserve = |id: &str| format!("sluice reserve SNK --user ann --id {id}");
-    assert_eq!(shop.expect(&reserve("A-1"), 0, "reserved")["repeated"], false);
-    assert_eq!(shop.expect(&reserve("A-1"), 0, "reserved")["repeated"], true);
-    let own = &shop.expect(&reserve("A-2"), 1, "limit_reached")["reservations"];
-    assert_eq!(
-        (&own[0]["id"], &own[0]["state"], &own[1]),
-        (&json!("A-1"), &json!("held"), &json!(null))
-    );
+    let hold = |cart: &str| format!("sluice cart hold {cart} SNK --user ann");
+    assert_eq!(shop.expect(&hold("A"), 0, "reserved")["repeated"], false);
+    assert_eq!(shop.expect(&hold("A"), 0, "reserved")["repeated"], true);
+    assert_eq!(shop.expect(&hold("B"), 1, "limit_reached")["unpaid_cart"], "A");
     for (command, exit, outcome) in [
-        ("extend A-1 --until +20m", 0, "reserved"),
-        ("resolve A-1", 0, "held"),
-        ("position orders A-1", 0, "waiting"),
-        ("cancel A-1", 0, "cancelled"),
-        ("confirm A-1", 1, "cancelled"),
-        ("watch A-1", 1, "reservation"),
+        ("extend A#1 --until +20m", 0, "reserved"),
+        ("position orders A#1", 0, "waiting"),
+        ("cancel A#1", 0, "cancelled"),
+        ("confirm A#1", 1, "cancelled"),
+        ("watch A#1", 1, "reservation"),
         ("product restock SNK 2 --id B-1", 0, "done"),
         ("product write-off SNK 1 --id C-1", 0, "done"),
-        ("show a-1", 1, "unknown_reservation"),
+        ("show a#1", 1, "unknown_reservation"),
     ] {
-        let id = command.split(' ').find(|word| word.ends_with("-1")).unwrap();
+        let id = command.split(' ').find(|word| word.ends_with('1') && word.len() > 1).unwrap();
         assert_eq!(shop.expect(&format!("sluice {command}"), exit, outcome)["id"], id);
     }
-    for id in ["A-1", "A-2"] {
-        assert!(shop.run(&format!("{} || true", reserve(id))).contains("/2"), "{id}");
-    }
-    shop.expect(&reserve("A-1/2"), 0, "reserved");
-    shop.expect(&format!("{} --note {}", reserve("A-3"), "x".repeat(257)), 2, "usage");
+    shop.expect(&format!("{} --note {}", hold("C"), "x".repeat(257)), 2, "usage");
 }
 
 #[test]
@@ -105,7 +102,7 @@ fn a_count_below_the_holds_shows_its_shortfall_everywhere() {
     let shop = TestShop::start();
     shop.run(
         "sluice product put SNK --stock 10
-        for n in 1 2; do sluice reserve SNK --user $n --id A-$n --quantity 2; done",
+        for n in 1 2; do sluice cart hold A$n SNK=2 --user $n; done",
     );
     assert!(!shop.run("sluice product list").contains("shortfall"));
     let count = shop.expect("sluice product count SNK 3 --id count-1", 0, "done");
@@ -118,11 +115,12 @@ fn a_count_below_the_holds_shows_its_shortfall_everywhere() {
         shop.run("for n in $(seq 600); do sluice status > out || break; sleep 0.1; done; cat out");
     assert!(status.contains("a shortfall of 1 unit"), "{status}");
 
-    shop.expect("sluice confirm A-1", 0, "confirmed");
-    assert_eq!(shop.expect("sluice confirm A-2", 1, "cancelled")["cause"], "shortfall");
-    let text = shop.run("sluice confirm A-2 || true");
+    shop.pay("A1");
+    shop.expect("pay A2", 1, "refund");
+    assert_eq!(shop.expect("sluice confirm A2#1", 1, "cancelled")["cause"], "shortfall");
+    let text = shop.run("sluice confirm A2#1 || true");
     assert!(text.matches("A count has").count() == 1 && text.contains("Refund"), "{text}");
-    assert!(shop.run("sluice reservations --user 2").contains("cancelled (shortfall)"));
+    assert!(shop.run("sluice orders --user 2").contains("cancelled (shortfall)"));
     let moment =
         shop.expect("sluice product show SNK", 0, "product")["counted_ms"].as_u64().unwrap();
     let count_at = |time: &dyn std::fmt::Display| format!("sluice product count SNK 5 --at {time}");
@@ -151,14 +149,10 @@ fn the_name_of_a_retired_product_is_reused_only_on_request() {
 fn a_lookup_lists_each_reservation_of_several_pages_once() {
     let shop = TestShop::start();
     shop.run("sluice product put SNK --stock 2000");
-    run(async {
-        let client = Client::connect(&shop.node.url).await.unwrap();
-        let orders: Vec<_> =
-            (0..1100).map(|n| NamedReserve::new("SNK", format!("u{n}"), 1)).collect();
-        assert!(client.reserve_orders(&orders).await.iter().all(Result::is_ok));
-    });
-    shop.run("sluice reserve SNK --user u7 --id won; sluice confirm won");
-    let list = |flags: &str| shop.run(&format!("sluice reservations {flags}"));
+    let carts = (0..1100).map(|n| Cart::new(format!("c{n}"), format!("u{n}")).item("SNK", 1));
+    assert_eq!(run(async { hold_all(&connect(&shop.node.url).await, carts).await }), 1100);
+    shop.run("buy won SNK --user u7");
+    let list = |flags: &str| shop.run(&format!("sluice orders {flags}"));
     let held = csv_rows(&list("--product SNK --state held --csv"));
     let users: BTreeSet<_> = held.iter().map(|row| &row[3]).collect();
     assert_eq!((held.len(), users.len()), (1100, 1100));
@@ -167,7 +161,7 @@ fn a_lookup_lists_each_reservation_of_several_pages_once() {
     assert!(table.ends_with("1101 reservations. Sluice still remembers the oldest ones.\n"));
     for (flags, listed, is_complete) in [
         ("--user u7", 2, true),
-        ("--user u7 --product SNK --state confirmed", 1, true),
+        ("--user u7 --product SNK --state paid", 1, true),
         ("--user U7", 0, true),
         ("--product SNK --limit 3", 3, false),
     ] {
@@ -177,42 +171,35 @@ fn a_lookup_lists_each_reservation_of_several_pages_once() {
         assert_eq!(json!(end), json!([listed, is_complete, 0]), "{flags}");
     }
     for product in ["snk", "7"] {
-        shop.expect(&format!("sluice reservations --product {product}"), 1, "unknown_product");
+        shop.expect(&format!("sluice orders --product {product}"), 1, "unknown_product");
     }
 }
 
 #[test]
-fn sales_tiers_tickets_and_lines_take_names() {
+fn drops_tiers_tickets_and_waiting_rooms_take_names() {
     let shop = TestShop::start();
-    shop.run(PLANNED_SALE);
-    shop.run(
-        "sluice product put SNK --stock 0; sluice sale key add drop 1 --key-file k --generate",
-    );
-    let added = shop.expect("sluice sale product add drop gone SNK 42", 1, "incomplete");
-    let rows = added["products"].as_array().unwrap().iter();
-    let rows: Value = rows.map(|row| json!([row["product"], row["outcome"]])).collect();
-    assert_eq!(rows, json!([["gone", "unknown_product"], ["SNK", "added"], [42, "added"]]));
-    assert!(shop.run("sluice sale check drop || true").contains("product SNK: It has no stock"));
-    assert_eq!(
-        shop.expect("sluice product tier set SNK 1 --early 1h", 0, "done")["product"],
-        "SNK"
-    );
+    let products = "products = { 42.stock = 10, SNK = { stock = 0, tiers.1.early = '1h' } }";
+    let applied = shop.open_drop("drop", &format!("needs_ticket = true\n{products}"));
+    let changes = applied["changes"].as_array().unwrap();
+    let tier = changes.iter().find(|it| it["text"].to_string().contains("tier 1"));
+    assert_eq!(tier.unwrap()["product"], "SNK");
+    shop.run("sluice drop key add drop 1 --key-file k --generate");
+    let check = shop.run("sluice drop check drop || true");
+    assert!(check.contains("product SNK: It has no stock"), "{check}");
 
     let ticket =
-        shop.expect("sluice sale ticket drop --key 1 --key-file k --user ann", 0, "ticket");
+        shop.expect("sluice drop ticket drop --key 1 --key-file k --user ann", 0, "ticket");
     assert_eq!(ticket["user"], "ann");
-    shop.run("sluice sale open drop");
-    let reserve = |user| format!("sluice reserve 42 --user {user} --ticket {}", ticket["ticket"]);
-    shop.expect(&reserve("bob"), 1, "bad_ticket");
-    shop.expect(&reserve("ann"), 0, "reserved");
+    let hold = |user| format!("sluice cart hold A 42 --user {user} --ticket {}", ticket["ticket"]);
+    shop.expect(&hold("bob"), 1, "bad_ticket");
+    shop.expect(&hold("ann"), 0, "reserved");
 
-    shop.run("sluice sale put queue; sluice line put queue --wave 500ms");
-    shop.run("sluice sale product remove drop SNK --yes; sluice sale product add queue SNK");
-    let place = shop.run("sluice line join queue --user ann; sluice line join queue --user 7 >&2");
-    shop.run("sluice product restock SNK 5; sluice sale open queue");
-    shop.run(&format!("sluice line claim queue --user ann --wait 2m --place {place}"));
+    shop.apply("drop = 'queue'\nproducts.CAP.stock = 5\nwaiting_room.wave = '500ms'");
+    let place = shop.run("sluice room join queue --user ann; sluice room join queue --user 7 >&2");
+    shop.run("sluice drop start queue --yes");
+    shop.run(&format!("sluice room claim queue --user ann --wait 2m --place {place}"));
     let verify = |subject: &str| {
-        let command = format!("sluice line verify queue {subject}");
+        let command = format!("sluice room verify queue {subject}");
         shop.expect(&command, 1, "not_proven")
     };
     let (by_name, by_place) = (verify("--user ann"), verify(&format!("--place {}", place.trim())));
@@ -291,13 +278,13 @@ fn spaces_signs_zeros_and_case_mean_the_same_as_on_the_ports() {
     let listed: BTreeSet<_> = listed.iter().map(|ban| ban["user_str"].as_str().unwrap()).collect();
     assert_eq!(listed, [" 7", "+8", "09", "Ann"].into());
     for user in ["7", "8", "9", "ann"] {
-        shop.expect(&format!("sluice reserve 42 --user {user}"), 0, "reserved");
+        shop.expect(&format!("sluice cart hold of-{user} 42 --user {user}"), 0, "reserved");
     }
-    shop.expect("sluice reserve 42 --user ' 7'", 1, "banned");
+    shop.expect("sluice cart hold c1 42 --user ' 7'", 1, "banned");
     shop.expect("sluice product restock ' 42' 5", 1, "unknown_product");
     let id = format!(" {}", "1".repeat(32));
-    let hold = shop.expect(&format!("sluice reserve 42 --user 7 --id '{id}'"), 0, "reserved");
-    assert_eq!(hold["id"], id);
+    let restock = shop.expect(&format!("sluice product restock 42 1 --id '{id}'"), 0, "done");
+    assert_eq!(restock["id"], id);
     shop.expect("sluice ban add '7\r'", 2, "usage");
 
     let write = |list: &str| fs::write(shop.path("bans"), list).unwrap();

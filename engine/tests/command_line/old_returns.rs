@@ -21,23 +21,24 @@ fn a_folded_order_comes_back_once_also_after_a_restart_and_its_name_is_reused() 
     let shop = forgetful_shop();
     shop.run(
         "sluice product put TEE --stock 9; sluice product put OLD --stock 1
-        sluice reserve TEE --user cy --id C-1; sluice cancel C-1
-        sluice basket OLD --user dee --id D-1 --confirm
+        sluice cart hold C TEE --user cy; sluice cancel C#1
+        buy D OLD --user dee
         sluice product retire OLD; sluice product put OLD --stock 1 --reuse-name
-        sluice basket OLD --user eve --id E-1 --confirm
-        sluice basket TEE=2 --user ada@example.com --id A-1 --confirm
-        sluice basket TEE --user bob --id B-1 --confirm",
+        buy E OLD --user eve
+        buy A TEE=2 --user ada@example.com",
     );
+    shop.older().buy("B-1", "bob", "TEE");
     wait_for_folding(&shop, "B-1");
     let shop = shop.restart();
-    let done = shop.expect("sluice return A-1 --id R-1", 0, "done");
+    let done = shop.expect("sluice return A#1 --id R-1", 0, "done");
     assert_eq!((&done["returned"], &done["unverified"]), (&2.into(), &Value::Null));
-    shop.expect("sluice return A-1 TEE --user ada@example.com", 1, "not_sold");
+    shop.expect("sluice return A#1 TEE --user ada@example.com", 1, "not_sold");
     shop.expect("sluice return NEVER-EXISTED TEE --user bob", 1, "unknown_reservation");
-    shop.expect("sluice return C-1 TEE --user cy", 1, "unknown_reservation");
-    shop.expect("sluice return D-1 OLD --user dee", 1, "retired");
+    shop.expect("sluice return C#1 TEE --user cy", 1, "unknown_reservation");
+    shop.expect("sluice return D#1 OLD --user dee", 1, "retired");
 
-    shop.run("sluice reserve TEE --quantity 2 --user bob --id B-1; sluice cancel B-1");
+    shop.older().reserve("B-1", "bob", "TEE=2");
+    shop.run("sluice cancel B-1");
     let shop = shop.kill_and_restart();
     shop.expect("sluice return B-1 TEE --user bob", 0, "done");
     assert_eq!(shop.expect("sluice product show TEE", 0, "product")["free"], 9);
@@ -45,7 +46,7 @@ fn a_folded_order_comes_back_once_also_after_a_restart_and_its_name_is_reused() 
     let event = &returned_events(&shop)[0];
     assert_eq!(
         (&event["user"], &event["order"], &event["unverified"]),
-        (&"ada@example.com".into(), &"A-1".into(), &false.into())
+        (&"ada@example.com".into(), &"A#1".into(), &false.into())
     );
 }
 
@@ -57,18 +58,18 @@ fn a_return_after_the_period_is_marked_and_a_product_can_forbid_it() {
     assert_eq!(terms["period_ms"], 90 * 86_400_000_u64);
     shop.run(
         "sluice product returns TEE --period 0s --unverified forbid
-        sluice basket TEE=2 --user ada --id A-1 --confirm",
+        buy A TEE=2 --user ada",
     );
-    wait_for_folding(&shop, "A-1");
+    wait_for_folding(&shop, "A#1");
     assert_eq!(shop.expect("sluice product returns TEE", 0, "done")["unverifiable"], 2);
-    shop.expect("sluice return A-1 --id R-1", 1, "folded");
+    shop.expect("sluice return A#1 --id R-1", 1, "folded");
 
-    let command = "sluice return A-1 TEE --user ada --id R-1";
+    let command = "sluice return A#1 TEE --user ada --id R-1";
     shop.expect(command, 1, "unverifiable");
     let text = String::from_utf8(shop.shell(command).stdout).unwrap();
     let advice = text.split('`').nth(1).unwrap().replace('\n', " ");
     shop.run(&advice.replace("PRODUCT", "TEE"));
-    for command in [command, command, "sluice resolve R-1"] {
+    for _ in 0..2 {
         let output = shop.run(&format!("{command} --json"));
         assert_eq!(serde_json::from_str::<Value>(&output).unwrap()["unverified"], true, "{output}");
     }
@@ -78,20 +79,12 @@ fn a_return_after_the_period_is_marked_and_a_product_can_forbid_it() {
 }
 
 #[test]
-fn each_repeated_request_says_that_its_order_was_returned() {
+fn a_repeated_confirm_says_that_its_order_was_returned() {
     let shop = TestShop::start();
-    shop.run(
-        "sluice product put TEE --stock 1
-        sluice reserve TEE --user ada --id A-1; sluice confirm A-1; sluice return A-1
-        sluice reserve TEE --user bob --id B-1",
-    );
-    for command in [
-        "confirm A-1",
-        "confirm A-1 --order-version 1",
-        "resolve A-1",
-        "reserve TEE --user ada --id A-1",
-        "basket TEE --user ada --id A-1 --confirm",
-    ] {
+    shop.run("sluice product put TEE --stock 1");
+    shop.older().reserve("old", "ada", "TEE");
+    shop.run("sluice confirm old; sluice return old; sluice cart hold B TEE --user bob");
+    for command in ["confirm old", "confirm old --order-version 1"] {
         let json: Value =
             serde_json::from_str(&shop.run(&format!("sluice {command} --json"))).unwrap();
         assert_eq!((&json["returned"], &json["returnable"]), (&1.into(), &0.into()), "{command}");

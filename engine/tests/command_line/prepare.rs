@@ -211,7 +211,7 @@ fn a_lost_or_revoked_secret_does_not_come_back_unasked() {
 fn without_a_path_the_rule_names_the_drop_in_the_query() {
     let folder = PreparedFolder::new();
     fs::remove_file(folder.path("shared/door/rules.toml")).unwrap();
-    folder.change("--upstream http://shop:8000 --sale air");
+    folder.change("--upstream http://shop:8000 --drop air");
     assert!(folder.read("shared/door/rules.toml").contains("query = \"drop=air\"\nturn = "));
 }
 

@@ -9,13 +9,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use sluice_client::{
-    Client, Count, NamedReserve, ProductTerms, ReservationId, ReservationKey, UserKey,
-};
+use sluice_client::{Cart, Client, Count, ProductTerms, ReservationId, ReservationKey, UserKey};
 use sluice_testkit::TestServer;
 use sluice_testkit::command::sluice_command;
 use sluice_testkit::harness::run;
 
+use crate::carts::{hold, new_cart_name, settle};
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -68,18 +67,18 @@ pub fn lines(output: &Output) -> (Option<i32>, Vec<String>) {
     (output.status.code(), text.lines().map(str::to_owned).collect())
 }
 
-/// Creates 64 reservations of 2 units: users 0 to 7 for each of the products 1 to 8. Users 0 and 4
-/// confirm, users 1 and 5 cancel, and the others keep their holds. Returns the ids in this order.
-pub async fn sell(client: &Client) -> Vec<ReservationId> {
+/// Holds 64 carts of 2 units: users 0 to 7 for each of the products 1 to 8. Users 0 and 4
+/// pay, users 1 and 5 cancel, and the others keep their holds. Returns the ids in this order.
+pub async fn sell(client: &Client) -> Vec<ReservationKey> {
     let mut ids = Vec::new();
     for product in 1..=8_u64 {
         assert!(client.put_product(product, 1_000_000, TERMS).await.unwrap().is_done());
         for user in 0..8_u64 {
-            let id = client.reserve(product, user, 2).await.unwrap();
-            let sluice_client::ReserveOutcome::Reserved { id, .. } = id else { panic!("{id:?}") };
+            let cart = Cart::new(new_cart_name(), user).item(product, 2);
+            let (id, reference) = hold(client, cart).await;
             match user % 4 {
-                0 => assert!(client.confirm(id).await.unwrap().is_confirmed()),
-                1 => assert!(client.cancel(id, 5).await.unwrap().is_released()),
+                0 => settle(client, reference).await,
+                1 => assert!(client.cancel_order(id.clone(), 5).await.unwrap().is_released()),
                 _ => {}
             }
             ids.push(id);
@@ -91,21 +90,21 @@ pub async fn sell(client: &Client) -> Vec<ReservationId> {
 /// Manipulates orders of product 1 in every possible way. Of its users 0 to 3, one order is sold,
 /// one is cancelled and two are held. The same is true for users 4 to 7. Returns the id of an added
 /// order that the server does not have.
-fn tamper(store: &OrderStore, ids: &[ReservationId]) -> ReservationId {
-    store.change("DELETE FROM sluice_orders", ids[0]);
-    store.change("DELETE FROM sluice_orders", ids[1]);
-    store.change("UPDATE sluice_orders SET quantity = 3", ids[2]);
-    store.change("UPDATE sluice_orders SET state = 'sold'", ids[3]);
-    store.change("UPDATE sluice_orders SET user_id = 18446744073709551615", ids[4]);
-    store.change("UPDATE sluice_orders SET product = 2, reason = 6", ids[5]);
-    store.change("UPDATE sluice_orders SET deadline = deadline + interval '1' second", ids[6]);
+fn tamper(store: &OrderStore, ids: &[ReservationKey]) -> ReservationId {
+    store.change("DELETE FROM sluice_orders", ids[0].id());
+    store.change("DELETE FROM sluice_orders", ids[1].id());
+    store.change("UPDATE sluice_orders SET quantity = 3", ids[2].id());
+    store.change("UPDATE sluice_orders SET state = 'sold'", ids[3].id());
+    store.change("UPDATE sluice_orders SET user_id = 18446744073709551615", ids[4].id());
+    store.change("UPDATE sluice_orders SET product = 2, reason = 6", ids[5].id());
+    store.change("UPDATE sluice_orders SET deadline = deadline + interval '1' second", ids[6].id());
     let extra = ReservationId(0xab);
     let (id, rest) =
         (store.id(extra), "product, user_id, quantity, state, deadline, sequence, updated_at");
     let copy = format!(
         "INSERT INTO sluice_orders (reservation, {rest}) SELECT {id}, {rest} FROM sluice_orders"
     );
-    store.change(&copy, ids[7]);
+    store.change(&copy, ids[7].id());
     extra
 }
 
@@ -128,7 +127,7 @@ fn each_manipulated_order_is_listed_and_only_a_repair_changes_the_table(store: &
             (Some(1), before.clone()),
             "a comparison does not change the table"
         );
-        let deadline = client.reservation(ids[6]).await.unwrap().unwrap().deadline_ms;
+        let deadline = client.reservation(ids[6].id()).await.unwrap().unwrap().deadline_ms;
         let expected = BTreeSet::from([
             format!("missing {}  2 of product 1 for user 0, sold", ids[0]),
             format!("missing {}  2 of product 1 for user 1, cancelled", ids[1]),
@@ -193,13 +192,14 @@ fn the_flag_report_sends_each_kind_of_result_to_the_node(store: &OrderStore) {
 
 /// Deletes all rows. `reconcile` must list each of them as missing, and exit with 1. Then restores
 /// the rows with `--repair`.
-fn check_all_missing(server: &TestServer, store: &OrderStore, ids: &[ReservationId]) {
+fn check_all_missing(server: &TestServer, store: &OrderStore, ids: &[ReservationKey]) {
     let (exit, printed) = lines(&reconcile(server, store, &[]));
     assert_eq!(exit, Some(0), "{printed:?}");
     store.sql("DELETE FROM sluice_orders");
     let (exit, printed) = lines(&reconcile(server, store, &[]));
-    let named =
-        |id: &&ReservationId| printed.iter().any(|line| line.starts_with(&format!("missing {id}")));
+    let named = |id: &&ReservationKey| {
+        printed.iter().any(|line| line.starts_with(&format!("missing {id}")))
+    };
     assert_eq!((exit, ids.iter().filter(named).count()), (Some(1), ids.len()), "{printed:?}");
     assert_eq!(lines(&reconcile(server, store, &["--repair"])).0, Some(1));
 }
@@ -252,7 +252,7 @@ fn a_lagging_sink_is_reported_and_earlier_sequences_can_be_compared(store: &Orde
         assert_eq!(lines(&reconcile(&server, store, &[])).0, Some(0));
         sink.stop();
         let sink_sequence = client.stream_bounds().await.unwrap().last;
-        assert!(client.reserve(1_u64, 99_u64, 1).await.unwrap().is_reserved());
+        hold(&client, Cart::new("late", 99_u64).item(1_u64, 1)).await;
         let output = reconcile(&server, store, &["--wait", "50ms"]);
         let printed = String::from_utf8(output.stderr.clone()).unwrap();
         assert_eq!(output.status.code(), Some(3), "{printed}");
@@ -301,13 +301,13 @@ fn folded_orders_are_compared_by_their_sums_and_their_hash(store: &OrderStore) {
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         let ids = sell(&client).await;
-        // `ids[60]` is the last reservation that `sell` has confirmed.
-        let is_folded = async || client.order(ids[60]).await.unwrap().unwrap().is_folded;
+        // `ids[60]` is the last order that `sell` has paid.
+        let is_folded = async || client.order(ids[60].clone()).await.unwrap().unwrap().is_folded;
         sluice_testkit::until("the last sale to be folded", is_folded).await;
         let (exit, printed) = lines(&reconcile(&server, store, &[]));
         assert!(exit == Some(0) && printed.concat().contains("sums and hashes: 16"), "{printed:?}");
-        store.change("UPDATE sluice_orders SET user_id = 98", ids[0]);
-        store.change("DELETE FROM sluice_orders", ids[8]);
+        store.change("UPDATE sluice_orders SET user_id = 98", ids[0].id());
+        store.change("DELETE FROM sluice_orders", ids[8].id());
         for flags in [&[][..], &["--repair"]] {
             let (exit, printed) = lines(&reconcile(&server, store, flags));
             assert_eq!(exit, Some(1), "{printed:?}");
@@ -326,8 +326,7 @@ fn folded_orders_are_compared_by_their_sums_and_their_hash(store: &OrderStore) {
 async fn hold_and_count(client: &Client) {
     assert!(client.put_product("SNK", 10, TERMS).await.unwrap().is_done());
     for id in ["a", "b", "c", "d"] {
-        let order = NamedReserve::new("SNK", "ann\x1b", 1).with_id(id).with_note("gift");
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
+        hold(client, Cart::new(id, "ann\x1b").item("SNK", 1).with_note("gift")).await;
     }
     for (id, units) in [("monday", 9), ("tuesday", 3)] {
         assert!(client.set_count(Count::new("SNK", units).with_id(id)).await.unwrap().is_done());
@@ -360,16 +359,19 @@ fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts(stor
                 "UPDATE sluice_orders SET reservation = {}, reservation_text = 'x'",
                 store.id(id("x"))
             ),
-            id("a"),
+            id("a#1"),
         );
-        store.change("UPDATE sluice_orders SET user_text = 'Ann', reservation_text = 'B'", id("b"));
-        store.change("UPDATE sluice_orders SET product_text = 'snk', quantity = 2", id("c"));
+        store.change(
+            "UPDATE sluice_orders SET user_text = 'Ann', reservation_text = 'B'",
+            id("b#1"),
+        );
+        store.change("UPDATE sluice_orders SET product_text = 'snk', quantity = 2", id("c#1"));
         let (_, printed) = lines(&reconcile(&server, store, &[]));
         for line in [
-            r"missing a  1 of product SNK for user ann\u{1b}, held",
+            r"missing a#1  1 of product SNK for user ann\u{1b}, held",
             r"extra   x  1 of product SNK for user ann\u{1b}, held",
-            r"differs b  user_text: ann\u{1b} / Ann; reservation_text: b / B",
-            "differs c  quantity: 1 / 2; product_text: SNK / snk",
+            r"differs b#1  user_text: ann\u{1b} / Ann; reservation_text: b#1 / B",
+            "differs c#1  quantity: 1 / 2; product_text: SNK / snk",
             "product SNK  held: 4 / 5; sold: 0 / 0",
         ] {
             assert!(printed.iter().any(|printed| printed == line), "{line} in {printed:?}");

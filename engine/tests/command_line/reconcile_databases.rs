@@ -62,7 +62,7 @@ fn check(flavour: MysqlFlavour) {
     assert_eq!(outcome(&[first, &copy], ""), json!([3, "database_unavailable", 1]));
     sink.stop();
 
-    move_a_row(&server, &store, ids[0]);
+    move_a_row(&server, &store, ids[0].id());
     read_with_limits(&server, &store, mysql);
 }
 

@@ -15,7 +15,7 @@ with_each_store! {
 
 fn sell(shop: &TestShop, product: &str, ids: &[&str]) {
     for id in ids {
-        shop.run(&format!("sluice basket {product} --user {id} --id {id} --confirm"));
+        shop.run(&format!("buy {id} {product} --user {id}"));
     }
 }
 
@@ -45,8 +45,8 @@ fn a_late_sink_is_compared_before_and_after_the_return_period(store: &OrderStore
     sell(&shop, "CAP", &["d", "e"]);
     wait_until_folded();
     expect("", 0, "NOT COMPARED: 3 orders");
-    store.sql("DELETE FROM sluice_orders WHERE reservation_text = 'd'");
-    expect("", 1, "missing d  1 of product CAP for user d, sold");
+    store.sql("DELETE FROM sluice_orders WHERE reservation_text = 'd#1'");
+    expect("", 1, "missing d#1  1 of product CAP for user d, sold");
     expect("--repair --accept-lost", 1, "accepted nothing");
     expect("", 0, "sums and hashes: 2");
 
@@ -58,6 +58,6 @@ fn a_late_sink_is_compared_before_and_after_the_return_period(store: &OrderStore
     sell(&shop, "CAKE", &["g"]);
     wait_until_folded();
     expect("", 0, "ACCEPTED");
-    store.sql("DELETE FROM sluice_orders WHERE reservation_text = 'g'");
+    store.sql("DELETE FROM sluice_orders WHERE reservation_text = 'g#1'");
     expect("", 1, "folded orders of product CAKE");
 }

@@ -14,7 +14,7 @@ use sluice_testkit::command::{expect_exit, sluice_binary, sluice_command};
 use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with};
 
 #[test]
-fn each_command_of_a_sale_has_the_expected_outcome() {
+fn each_command_of_a_shop_has_the_expected_outcome() {
     let data = tempfile::tempdir().unwrap();
     let server = ServingProcess::start(&data.path().join("data"));
     // Each row has a command, its exit code, and its outcome.
@@ -24,24 +24,18 @@ fn each_command_of_a_sale_has_the_expected_outcome() {
         ("product put 7 --stock 4", 1, "stock_differs"),
         ("product put 8 --keep-stock --per-user-limit 1", 1, "unknown_product"),
         ("product put 7 --stock 3 --hold 8d", 1, "invalid"),
-        ("reserve 7 --user 42 --quantity 2 --id 0000000000000000000000000000001f", 0, "reserved"),
-        ("reserve 7 --user 42 --quantity 2 --id 0000000000000000000000000000001f", 0, "reserved"),
-        (
-            "reserve 7 --user 42 --quantity 1 --id 0000000000000000000000000000001f",
-            1,
-            "id_conflict",
-        ),
-        ("reserve 7 --user 42", 1, "limit_reached"),
-        ("reserve 7 --user 43 --quantity 2", 1, "insufficient"),
-        ("reserve 8 --user 43", 1, "unknown_product"),
-        ("resolve 0000000000000000000000000000001f", 0, "held"),
-        ("confirm 0000000000000000000000000000001f", 0, "confirmed"),
-        ("confirm 0000000000000000000000000000001f", 0, "confirmed"),
-        ("confirm 0000000000000000000000000000002f", 1, "unknown_reservation"),
-        ("cancel 0000000000000000000000000000001f", 1, "already_confirmed"),
+        ("cart hold A 7=2 --user 42 --revision 1", 0, "reserved"),
+        ("cart hold A 7=2 --user 42 --revision 1", 0, "reserved"),
+        ("cart hold A 7=1 --user 42 --revision 1", 1, "changed"),
+        ("cart hold B 7 --user 42", 1, "limit_reached"),
+        ("cart hold B 7=2 --user 43", 1, "insufficient"),
+        ("cart hold B 8 --user 43", 1, "unknown_product"),
+        ("cart show A", 0, "reserved"),
+        ("pay A", 0, "sold"),
+        ("pay A", 0, "sold"),
+        ("confirm B#1", 1, "unknown_reservation"),
+        ("cancel A#1", 1, "already_confirmed"),
         ("cancel 0000000000000000000000000000002f --reason 3", 0, "tombstone"),
-        ("reserve 7 --user 43 --id 0000000000000000000000000000002f", 1, "tombstone"),
-        ("resolve 0000000000000000000000000000003f", 0, "tombstone"),
         ("product restock 7 5 --id 000000000000000000000000000000aa", 0, "done"),
         ("product restock 7 5 --id 000000000000000000000000000000aa", 0, "done"),
         ("product write-off 7 100", 1, "insufficient"),
@@ -49,12 +43,12 @@ fn each_command_of_a_sale_has_the_expected_outcome() {
         ("product seal 7", 0, "sealed"),
         ("product seal 7", 0, "unchanged"),
         ("product restock 7 1", 1, "sealed"),
-        ("reserve 7 --user 44", 1, "sold_out"),
+        ("cart hold c1 7 --user 44", 1, "sold_out"),
         ("product put 9 --unlimited --opens +1h", 0, "done"),
-        ("reserve 9 --user 44", 1, "not_open"),
+        ("cart hold c2 9 --user 44", 1, "not_open"),
         ("product put 9 --keep-stock --opens never", 0, "done"),
-        ("reserve 9 --user 44 --quantity 5", 0, "reserved"),
-        ("show 0000000000000000000000000000001f", 0, "reservation"),
+        ("cart hold c3 9=5 --user 44", 0, "reserved"),
+        ("show A#1", 0, "reservation"),
         ("show 0000000000000000000000000000004f", 1, "unknown_reservation"),
     ];
     for (line, exit, outcome) in rows {
@@ -112,16 +106,13 @@ fn sold_units_stay_sold_after_a_stop_and_after_a_kill() {
     let data = data.path().join("data");
     let server = ServingProcess::start(&data);
     assert_eq!(server.outcome("product put 7 --stock 3").0, 0);
-    assert_eq!(server.outcome("reserve 7 --user 1 --id 0000000000000000000000000000001f").0, 0);
+    assert_eq!(server.outcome("cart hold A 7 --user 1").0, 0);
     assert_eq!(server.stop(Signal::INT), 0);
     let server = ServingProcess::start(&data);
-    assert_eq!(
-        server.outcome("confirm 0000000000000000000000000000001f"),
-        (0, "confirmed".to_owned())
-    );
+    assert_eq!(server.outcome("pay A"), (0, "sold".to_owned()));
     drop(server);
     let server = ServingProcess::start(&data);
-    assert_eq!(server.run_command("show 0000000000000000000000000000001f").1["state"], "confirmed");
+    assert_eq!(server.run_command("show A#1").1["state"], "confirmed");
     assert_eq!(server.run_command("product show 7").1["sold"], 1);
 }
 
@@ -243,10 +234,10 @@ fn a_damaged_newest_snapshot_is_replaced_by_the_older_one_and_the_log() {
         let data = directory.path().join("data");
         let server = ServingProcess::start_with(&data, &["--log-backend", backend.name()]);
         assert_eq!(server.outcome("product put 7 --stock 3").0, 0);
-        assert_eq!(server.outcome("reserve 7 --user 1 --id 0000000000000000000000000000001f").0, 0);
+        assert_eq!(server.outcome("cart hold A 7 --user 1").0, 0);
         assert_eq!(server.stop(Signal::TERM), 0);
         let server = ServingProcess::start(&data);
-        assert_eq!(server.outcome("reserve 7 --user 2 --id 0000000000000000000000000000002f").0, 0);
+        assert_eq!(server.outcome("cart hold B 7 --user 2").0, 0);
         drop(server);
         let newest = std::fs::read_dir(data.join("snapshots"))
             .unwrap()
@@ -258,8 +249,8 @@ fn a_damaged_newest_snapshot_is_replaced_by_the_older_one_and_the_log() {
         bytes[middle] ^= 1;
         std::fs::write(&newest, bytes).unwrap();
         let server = ServingProcess::start(&data);
-        assert_eq!(server.run_command("show 0000000000000000000000000000001f").1["state"], "held");
-        assert_eq!(server.run_command("show 0000000000000000000000000000002f").1["state"], "held");
+        assert_eq!(server.run_command("show A#1").1["state"], "held");
+        assert_eq!(server.run_command("show B#1").1["state"], "held");
         assert_eq!(server.run_command("product show 7").1["free"], 1);
     }
 }

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::Value;
+use sluice_client::Utc;
 use sluice_launcher::free_address;
 use sluice_server::http_client;
 use sluice_testkit::command_process::CommandProcess;
@@ -73,7 +74,7 @@ pub fn start_door(shop: &TestShop, name: &str) -> CommandProcess {
     serve_shop(listener);
     let tls = format!("--tls-certificate DIR/{name}.pem --tls-key DIR/{name}.pem");
     let flags = format!("--listen 127.0.0.1:0 --protect /a --upstream http://{upstream} {tls}");
-    start(shop, &format!("door --sale shoes {flags}"))
+    start(shop, &format!("door --drop shoes {flags}"))
 }
 
 fn serve_shop(listener: TcpListener) {
@@ -133,7 +134,10 @@ fn a_certificate_that_is_due_stops_only_a_drop_that_outlasts_it() {
     let shop = TestShop::start();
     write_certificate(&shop, "due", 2);
     apply(&shop, "shoes", ROOM);
-    shop.run("sluice sale put short --opens +1h --closes +1d");
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
+    let [opens, closes] = [1, 24].map(|hours| Utc(now_ms / 1000 * 1000 + hours * 3_600_000));
+    let times = format!("opens = '{opens}'\ncloses = '{closes}'");
+    shop.apply(&format!("drop = 'short'\n{times}\nproducts.B.stock = 5"));
     let _door = start_door(&shop, "due");
     expect_status(&shop, &only("door", "shoes"), 1, &["certificate_expires"]);
     assert!(expect_status(&shop, &only("door", "short"), 0, &[]).contains("expires soon"));

@@ -5,14 +5,13 @@ use std::ops::{Deref, DerefMut};
 use rustix::process::Signal;
 use sluice_testkit::site::Site;
 
-/// Creates the open sale `drop`, which requires tickets. It has key 1 in the file `1.key`, and 10
-/// units of product 42.
-pub const OPEN_SALE: &str = "\
-    sluice sale put drop --tickets required
-    sluice sale key add drop 1 --key-file 1.key --generate
-    sluice product put 42 --stock 10
-    sluice sale product add drop 42
-    sluice sale open drop";
+/// Creates the open drop `drop` from `drop.toml`. It requires tickets, and has key 1 in the file
+/// `1.key`, and 10 units of product 42.
+pub const OPEN_DROP: &str = r#"
+    printf '%s\n' 'drop = "drop"' 'opens = "2026-01-01T00:00Z"' 'needs_ticket = true' \
+        'products.42.stock = 10' > drop.toml
+    sluice apply drop.toml --yes
+    sluice drop key add drop 1 --key-file 1.key --generate"#;
 
 const LOG_ALL: &[&str] = &["--log-filter", "trace"];
 
@@ -51,13 +50,14 @@ impl TestShop {
         self
     }
 
-    /// Returns the command that reserves product 42 with a new ticket of the sale `drop`.
-    pub fn reserve_command(&self, user: u64, key: u32, ticket_flags: &str) -> String {
+    /// Returns the command that holds product 42 in the cart `cart-USER`, with a new ticket of the
+    /// drop `drop`.
+    pub fn hold_command(&self, user: u64, key: u32, ticket_flags: &str) -> String {
         let ticket = self.run(&format!(
-            "sluice sale ticket drop --user {user} --key {key} --key-file {key}.key --valid-for 1h \
+            "sluice drop ticket drop --user {user} --key {key} --key-file {key}.key --valid-for 1h \
             {ticket_flags}"
         ));
-        format!("sluice reserve 42 --user {user} --ticket {}", ticket.trim())
+        format!("sluice cart hold cart-{user} 42 --user {user} --ticket {}", ticket.trim())
     }
 }
 

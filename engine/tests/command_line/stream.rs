@@ -4,12 +4,16 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use sluice_client::{Client, ConsumerMessage, Count, NamedReserve, ProductTerms};
+use sluice_client::shop::Settlement;
+use sluice_client::{Cart, Client, ConsumerMessage, Count, ProductTerms, Shop};
 use sluice_testkit::TestServer;
 use sluice_testkit::command::{
     CommandResult, json_lines, run_sluice, run_sluice_text, sluice_command,
 };
 use sluice_testkit::harness::run;
+use sluice_testkit::site::run_step;
+
+use crate::carts::{hold, hold_all};
 
 /// A server, and the command line that connects to it.
 struct CliFixture(TestServer);
@@ -23,10 +27,14 @@ impl CliFixture {
         line.split_whitespace().chain(["--server", url]).collect()
     }
 
-    /// Runs a command that prints one result.
+    /// Runs a command that prints one result, or a [step](run_step).
     fn run(&self, line: &str) -> CommandResult {
         let url = self.0.url();
-        run_sluice(&self.args(line, &url))
+        let (code, json) = run_step(line, |line| {
+            let result = run_sluice(&self.args(line, &url));
+            (result.code, result.json)
+        });
+        CommandResult { code, json }
     }
 
     /// Runs a command that prints lines. Returns its exit code and the lines.
@@ -42,11 +50,12 @@ impl CliFixture {
         run_sluice_text(&self.args(line, &url)).1
     }
 
-    /// Reserves one unit of product 7. Returns the id and the sequence.
-    fn reserve(&self, user: u64) -> (String, u64) {
-        let result = self.run(&format!("reserve 7 --user {user}"));
+    /// Holds one unit of product 7 in the cart `of-USER`. Returns the order and the sequence.
+    fn hold(&self, user: u64) -> (String, u64) {
+        let result = self.run(&format!("cart hold of-{user} 7 --user {user}"));
         assert_eq!(result.code_and_outcome(), (0, "reserved"));
-        (result.json["id"].as_str().unwrap().to_owned(), result.json["sequence"].as_u64().unwrap())
+        let order = result.json["order"].as_str().unwrap().to_owned();
+        (order, result.json["sequence"].as_u64().unwrap())
     }
 }
 
@@ -60,8 +69,8 @@ fn tail_prints_the_selected_events() {
     let cli = CliFixture::new();
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
     assert_eq!(cli.run("product put 8 --stock 10").code, 0);
-    let (id, sequence) = cli.reserve(42);
-    assert_eq!(cli.run(&format!("confirm {id}")).code, 0);
+    let (id, sequence) = cli.hold(42);
+    assert_eq!(cli.run("pay of-42").code, 0);
 
     let (code, all) = cli.lines("tail --from beginning --no-follow");
     let kinds =
@@ -96,7 +105,7 @@ fn tail_prints_later_events_when_they_happen() {
         .stdout(Stdio::piped());
     let tail = command.spawn().unwrap();
     // Creating the product caused events 1 and 2. `tail` starts at 3, which is this reservation.
-    let (id, _) = cli.reserve(42);
+    let (id, _) = cli.hold(42);
     let output = tail.wait_with_output().unwrap();
     let line: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(
@@ -109,7 +118,7 @@ fn tail_prints_later_events_when_they_happen() {
 fn groups_can_be_created_shown_moved_and_removed() {
     let cli = CliFixture::new();
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
-    let ((id, _), (second_id, _)) = (cli.reserve(42), cli.reserve(43));
+    let ((id, _), (second_id, _)) = (cli.hold(42), cli.hold(43));
     let create = "group create orders --kind reserved,confirmed --product 7 --max-attempts 3 --retry-delay 10ms --max-lag 50";
     assert_eq!(cli.run(create).code_and_outcome(), (0, "created"));
     assert_eq!(cli.run(create).code_and_outcome(), (1, "exists"));
@@ -179,22 +188,16 @@ fn groups_can_be_created_shown_moved_and_removed() {
 #[test]
 fn a_refusal_does_not_show_the_settings_that_were_asked_for() {
     let cli = CliFixture::new();
-    for (command, outcome, setting) in [
-        ("group accept-exchanges nobody", "unknown_group", "accepts_exchanges"),
-        ("sale limit nothing 2", "unknown_sale", "per_user_limit"),
-        ("sale key-limit nothing card 2 --required", "unknown_sale", "required"),
-    ] {
-        let refused = cli.run(command);
-        assert_eq!(refused.code_and_outcome(), (1, outcome));
-        assert_eq!(refused.json.get(setting), None, "{command}");
-    }
+    let refused = cli.run("group accept-exchanges nobody");
+    assert_eq!(refused.code_and_outcome(), (1, "unknown_group"));
+    assert_eq!(refused.json.get("accepts_exchanges"), None);
 }
 
 #[test]
 fn dead_letters_can_be_listed_redriven_and_dropped() {
     let cli = CliFixture::new();
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
-    let sequences = [cli.reserve(1).1, cli.reserve(2).1, cli.reserve(3).1];
+    let sequences = [cli.hold(1).1, cli.hold(2).1, cli.hold(3).1];
     run(async {
         let client = Client::connect(&cli.0.url()).await.unwrap();
         let mut consumer = client.consume("orders").open().await.unwrap();
@@ -246,8 +249,8 @@ fn dead_letters_can_be_listed_redriven_and_dropped() {
 fn watch_exits_with_the_outcome_of_the_reservation() {
     let cli = CliFixture::new();
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
-    let ((sold, _), (unsold, _)) = (cli.reserve(1), cli.reserve(2));
-    assert_eq!(cli.run(&format!("confirm {sold}")).code, 0);
+    let ((sold, _), (unsold, _)) = (cli.hold(1), cli.hold(2));
+    assert_eq!(cli.run("pay of-1").code, 0);
     assert_eq!(cli.run(&format!("cancel {unsold}")).code, 0);
     for (id, code, state) in [(sold, 0, "confirmed"), (unsold, 1, "cancelled")] {
         let (exit, lines) = cli.lines(&format!("watch {id}"));
@@ -285,24 +288,14 @@ fn a_queueing_answer_exits_with_3_and_contains_no_position() {
     assert_eq!(cli.run("group create orders --from end --max-lag 2").code, 0);
     // `Queueing` exits with 3. A refusal exits with 1. The codes differ because after `Queueing`
     // nothing was done and the client may try again.
-    let queued = loop {
-        let result = cli.run("reserve 7 --user 42");
-        if result.code != 0 {
-            break result;
-        }
-    };
+    let hold = |nth: u32| cli.run(&format!("cart hold of-{nth} 7 --user 42"));
+    let (nth, queued) = (0..).map(|nth| (nth, hold(nth))).find(|(_, it)| it.code != 0).unwrap();
     assert_eq!(queued.code_and_outcome(), (3, "queueing"));
     assert!(queued.json.get("place").is_none(), "{queued:?}");
-    // A product without stock is refused at once, for first attempts and for retries.
-    assert_eq!(cli.run("reserve 8 --user 42").code_and_outcome(), (1, "insufficient"));
-    let retry = format!("reserve 8 --user 42 --id {:032x}", 1);
-    assert_eq!(cli.run(&retry).code_and_outcome(), (1, "insufficient"));
+    // A product without stock is refused at once.
+    assert_eq!(cli.run("cart hold none 8 --user 42").code_and_outcome(), (1, "insufficient"));
     assert_eq!(cli.run("group seek orders --to end --yes").code, 0);
-    let id = queued.json["id"].as_str().unwrap();
-    assert_eq!(
-        cli.run(&format!("reserve 7 --user 42 --id {id}")).code_and_outcome(),
-        (0, "reserved")
-    );
+    assert_eq!(hold(nth).code_and_outcome(), (0, "reserved"));
 }
 
 #[test]
@@ -314,17 +307,18 @@ fn tail_groups_and_dead_letters_show_texts_and_counts() {
         for product in ["SNK", "snk", "07", "7"] {
             assert!(client.put_product(product, 3, terms).await.unwrap().is_done());
         }
-        let order =
-            NamedReserve::new("SNK", "ann\x1b[2J", 2).with_id("o\n1").with_note("gift\u{202e}");
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
+        let cart = Cart::new("o\n", "ann\x1b[2J").item("SNK", 2).with_note("gift\u{202e}");
+        let (_, reference) = hold(&client, cart).await;
         assert!(client.set_count(Count::new("SNK", 0).with_id("c-1")).await.unwrap().is_done());
-        assert!(!client.confirm_order("o\n1").await.unwrap().is_confirmed());
+        let settled = Shop::new(client).settle(reference, "pay").await.unwrap();
+        assert!(matches!(settled, Settlement::Refund { .. }), "{settled:?}");
     });
     let text = cli.run_text("tail --from 9 --no-follow --product SNK");
     for part in [
-        "2 of product SNK\n    user ann\\u{1b}[2J  id o\\n1  held for 10m 0s\n    note gift\\u{202e}\n",
+        "2 of product SNK\n    user ann\\u{1b}[2J  id o\\n#1  held for 10m 0s\n    \
+         note gift\\u{202e}\n",
         "counted        0 of product SNK\n    id c-1  shortfall 2\n",
-        "id o\\n1  reason shortfall\n",
+        "id o\\n#1  reason shortfall\n",
         "written off    2 of product SNK\n    pays a shortfall\n",
     ] {
         assert!(text.contains(part), "{part:?} in {text}");
@@ -352,9 +346,9 @@ fn tail_groups_and_dead_letters_show_texts_and_counts() {
     });
     let letters = cli.run("dead list g").json["dead_letters"].clone();
     let texts = ["product", "user", "id", "note"].map(|name| letters[0][name].as_str());
-    assert_eq!(texts, ["SNK", "ann\x1b[2J", "o\n1", "gift\u{202e}"].map(Some), "{letters}");
+    assert_eq!(texts, ["SNK", "ann\x1b[2J", "o\n#1", "gift\u{202e}"].map(Some), "{letters}");
     assert_eq!([&letters[1]["kind"], &letters[1]["id"]], ["counted", "c-1"]);
-    assert!(cli.run_text("dead list g").contains("o\\n1"));
+    assert!(cli.run_text("dead list g").contains("o\\n#1"));
 }
 
 #[test]
@@ -366,9 +360,8 @@ fn failed_deliveries_with_the_longest_texts_fit_into_their_reports() {
         let name = |nth: usize| format!("{nth:x>128}");
         let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
         assert!(client.put_product(name(0), 1_000, terms).await.unwrap().is_done());
-        let order =
-            |nth| NamedReserve::new(name(0), name(nth), 1).with_id(name(nth)).with_note([1; 256]);
-        client.reserve_orders(&(0..ORDERS).map(order).collect::<Vec<_>>()).await;
+        let cart = |nth| Cart::new(&name(nth)[6..], name(nth)).item(name(0), 1).with_note([1; 256]);
+        assert_eq!(hold_all(&client, (0..ORDERS).map(cart)).await, ORDERS);
         assert_eq!(cli.run("group create g --kind reserved").code, 0);
         let mut consumer = client.consume("g").open().await.unwrap();
         // In the second round all are redriven, so none waits for another.

@@ -36,15 +36,14 @@ fn new_shop() -> LostShop {
 
 fn start_and_sell_two(shop: &LostShop) {
     shop.ok("drop start friday --yes");
-    shop.ok(
-        "basket SOCKS SHOE --user ann --id A --confirm; basket SHOE --user bob --id B --confirm",
-    );
+    shop.ok("buy A SOCKS SHOE --user ann; buy B SHOE --user bob");
 }
 
 #[track_caller]
 fn assert_one_is_left(shop: &LostShop) {
-    let outcomes = ["ann", "cem", "dan"]
-        .map(|user| shop.run(&format!("reserve SHOE --user {user}")).1["outcome"].clone());
+    let outcomes = ["ann", "cem", "dan"].map(|user| {
+        shop.run(&format!("cart hold of-{user} SHOE --user {user}")).1["outcome"].clone()
+    });
     assert_eq!(outcomes, ["limit_reached", "reserved", "insufficient"]);
 }
 
@@ -74,12 +73,12 @@ fn a_drop_that_is_newer_than_the_backup_comes_back_with_its_quota_its_pause_and_
         (&report["catalogue"], &report["guessed_rounds"]),
         (&json!("restored"), &Value::Null)
     );
-    assert_ne!(shop.run("line show raffle").0, 0);
-    shop.ok("apply raffle.toml --yes; apply friday.toml --yes; line show raffle");
+    assert_ne!(shop.run("room show raffle").0, 0);
+    shop.ok("apply raffle.toml --yes; apply friday.toml --yes; room show raffle");
     let again = shop.ok("reconcile --catch-up --messages events.jsonl");
     assert_eq!((findings(&again), &again["catalogue_changes"]), (json!([]), &json!(0)));
     shop.sell_again("");
-    assert_eq!(shop.run("reserve SHOE --user cem").1["message"], "Soon");
+    assert_eq!(shop.run("cart hold c1 SHOE --user cem").1["message"], "Soon");
     shop.ok("drop resume friday");
     assert_one_is_left(&shop);
     assert_eq!(shop.units("SHOE"), json!([7, 1, 2]));
@@ -105,8 +104,8 @@ fn a_drop_of_which_a_piece_is_lost_is_named_and_its_file_finds_its_orders() {
 fn a_list_of_orders_counts_in_the_round_and_older_backup_programs_get_no_rounds() {
     let mut shop = new_shop();
     shop.ok("apply friday.toml --yes; drop start friday --yes");
-    shop.ok("basket SHOE --user bob --confirm");
-    shop.ok("product put LACES --stock 1; cart hold C LACES --user eve --one-purchase");
+    shop.older().buy("B", "bob", "SHOE");
+    shop.ok("product put LACES --stock 1; cart hold C LACES --user eve");
     let backups = [2, 3, 4].map(|format| {
         let path = format!("/backup?events=all&format={format}");
         let address = shop.node.ops.trim_start_matches("http://");

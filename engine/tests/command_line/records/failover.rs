@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use sluice_client::{Basket, Client, ReserveOutcome};
+use sluice_client::{Cart, Client};
 use sluice_launcher::free_address;
 use sluice_server::http_client;
 use sluice_testkit::command_process::CommandProcess;
@@ -13,6 +13,7 @@ use sluice_testkit::process::{FREE_PORTS, ServingProcess, spawn_server};
 use sluice_testkit::{TIMEOUT, wait_for};
 
 use super::shop::LostShop;
+use crate::carts::buy_all;
 
 /// The whole lines of all files of events.
 fn stored_events(folder: &str) -> Vec<Value> {
@@ -71,9 +72,8 @@ fn no_event_is_missing_or_repeated_after_the_leader_is_killed() {
                 wait_for(|| nodes.iter().any(is_leader));
                 nodes.retain(|node| !is_leader(node));
             }
-            let order = Basket::new(user).item("PHONE", 1).confirm_at_once(true);
-            let outcome = client.reserve_basket(&order).await.unwrap();
-            assert!(matches!(*outcome, ReserveOutcome::Confirmed { .. }), "{outcome:?}");
+            let cart = Cart::new(format!("of-{user}"), user).item("PHONE", 1);
+            assert_eq!(buy_all(&client, [cart]).await, 1);
         }
     });
     assert_eq!(nodes.len(), 2);
@@ -118,7 +118,9 @@ fn the_log_outlasts_its_node_and_knows_a_later_one() {
     shop.ok(&format!("product put CASE --stock 99 --server {servers}"));
     nodes.remove(0);
     for user in 0..5 {
-        shop.ok(&format!("basket CASE --user {user} --confirm --server {servers} --deadline 60s"));
+        let flags = format!("--server {servers} --deadline 60s");
+        let reference = shop.hold(&format!("of-{user} CASE --user {user} {flags}")).reference;
+        shop.ok(&format!("payment settle {reference} pay-{user} {flags}"));
     }
     wait_for(|| verify()["sold"] == 5);
     assert_eq!(follower.log_output().matches("backed_up").count(), 1, "{}", follower.log_output());
@@ -146,7 +148,7 @@ mod thorough {
 
     use super::*;
 
-    /// The sales of one request.
+    /// The sales that are under way at once.
     const BATCH: u64 = 100;
 
     #[test]
@@ -188,11 +190,9 @@ mod thorough {
         run(async {
             let client =
                 Client::builder().deadline(TIMEOUT / 2).connect(&shop.node.url).await.unwrap();
-            for _ in 0..200 {
-                let order = |user: u64| Basket::new(user).item("PHONE", 1).confirm_at_once(true);
-                let results =
-                    client.reserve_baskets(&(0..BATCH).map(order).collect::<Vec<_>>()).await;
-                assert!(results.iter().all(Result::is_ok));
+            for batch in 0..200 {
+                let cart = |user: u64| Cart::new(format!("{batch}-{user}"), user).item("PHONE", 1);
+                assert_eq!(buy_all(&client, (0..BATCH).map(cart)).await as u64, BATCH);
                 let (answered, mut lines, mut line) = (Instant::now(), 0, Vec::new());
                 while lines < 2 * BATCH {
                     assert!(answered.elapsed() < TIMEOUT);

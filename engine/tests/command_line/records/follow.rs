@@ -34,7 +34,7 @@ pub(super) fn files(shop: &LostShop, extension: &str) -> Vec<PathBuf> {
 
 /// Sells a phone, and waits until the newest file has the sale.
 pub(super) fn sell(shop: &LostShop, id: &str) -> Value {
-    let sale = shop.ok(&format!("basket PHONE --user {id} --id {id} --confirm"));
+    let sale = shop.ok(&format!("buy {id} PHONE --user {id}"));
     let stored = format!(r#""kind":"confirmed","product":"PHONE","user":"{id}""#);
     wait_for(|| {
         let newest = files(shop, "jsonl").pop().and_then(|file| fs::read_to_string(file).ok());
@@ -56,7 +56,7 @@ fn the_oldest_backup_and_the_files_have_each_sale_despite_a_kill() {
     let first = files(&shop, "jsonl").remove(0);
     assert_eq!(first.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     fs::File::options().append(true).open(first).unwrap().write_all(b"{\"sequence\":9").unwrap();
-    shop.ok("product put CASE --stock 2; basket PHONE CASE --user B --confirm");
+    shop.ok("product put CASE --stock 2; buy c1 PHONE CASE --user B");
     follower.restart();
     wait_for(|| backups_taken(&follower) == 2);
     let last = sell(&shop, "C");
@@ -84,7 +84,7 @@ fn old_events_are_deleted_with_their_backups() {
     shop.ok("product put PHONE --stock 9");
     let mut follower = follow(&shop, "--every 1s --keep 1");
     let first = files(&shop, "jsonl").remove(0);
-    shop.ok("basket PHONE --user A --confirm");
+    shop.ok("buy c2 PHONE --user A");
     let taken = backups_taken(&follower);
     wait_for(|| backups_taken(&follower) >= taken + 2);
     follower.stop();

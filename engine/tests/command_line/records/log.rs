@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
 use sluice_client::shop::ShopEvent;
-use sluice_client::{Basket, Client, ConsumeError, Shop};
+use sluice_client::{Cart, ConsumeError, Shop};
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
 use sluice_testkit::site::Site;
@@ -14,6 +14,7 @@ use sluice_testkit::wait_for;
 use super::follow::{backups_taken, files, follow};
 use super::payments::{hold, settle};
 use super::shop::LostShop;
+use crate::carts::{connect, hold_all};
 
 const RAFFLE: &str = r#"
 drop = "sneakers"
@@ -53,7 +54,7 @@ fn verify(shop: &LostShop, words: &str) -> (i32, Value) {
 }
 
 fn sell(shop: &LostShop, user: &str) -> u64 {
-    shop.ok(&format!("basket PHONE --user {user} --confirm"));
+    shop.ok(&format!("buy of-{user} PHONE --user {user}"));
     await_log(shop)["last_entry"].as_u64().unwrap()
 }
 
@@ -86,7 +87,7 @@ fn each_backup_and_the_later_files_have_each_sale_despite_a_kill() {
             .1
             .contains("interrupted")
     );
-    shop.ok("basket PHONE --user bob --confirm");
+    shop.ok("buy c1 PHONE --user bob");
     restart(&mut follower);
     sell(&shop, "cleo");
     follower.stop();
@@ -140,7 +141,8 @@ fn only_the_key_opens_the_log() {
     let mut follower = follow(&shop, "--log");
     let secret = "41".repeat(32);
     shop.write("gateway.key", secret);
-    shop.ok("sale put phones; sale key add phones 1 --key-file gateway.key");
+    shop.apply("drop = 'caps'\nproducts.CAP.stock = 1");
+    shop.ok("drop key add caps 1 --key-file gateway.key");
     sell(&shop, "ada@example.com");
     follower.stop();
     let stored = fs::read(files(&shop, "log").remove(0)).unwrap();
@@ -188,16 +190,16 @@ fn a_new_backup_follows_if_the_entries_or_their_file_are_gone() {
     follower.stop();
 
     // A start applies no entry from before the last snapshot.
-    shop.ok("basket PHONE --user bob --confirm; product put CASE --unlimited");
+    shop.ok("buy c2 PHONE --user bob; product put CASE --unlimited");
     let snapshots = || {
         let paths = fs::read_dir(shop.path("data/snapshots")).unwrap().map(|it| it.unwrap().path());
         paths.filter(|path| path.extension() == Some("sluice".as_ref())).count()
     };
     run(async {
-        let client = Client::connect(&shop.node.url).await.unwrap();
+        let (client, mut users) = (connect(&shop.node.url).await, 0_u64..);
+        let cart = |user| Cart::new(format!("case-{user}"), user).item("CASE", 1);
         while snapshots() < 2 {
-            let baskets = (0..2000).map(|user: u64| Basket::new(user).item("CASE", 1));
-            client.reserve_baskets(&baskets.collect::<Vec<_>>()).await;
+            hold_all(&client, users.by_ref().take(2000).map(cart)).await;
         }
     });
     let key = shop.path("key");
@@ -206,7 +208,7 @@ fn a_new_backup_follows_if_the_entries_or_their_file_are_gone() {
         format!("backup {} --follow --log --json --ops {}", shop.path("backups"), shop.node.ops);
     let follower = shop.spawn(&line);
     wait_for(|| follower.log_output().contains("no longer have the entries"));
-    shop.ok("basket PHONE --user cleo --confirm");
+    shop.ok("buy c3 PHONE --user cleo");
     assert_eq!(await_log(&shop)["sold"], 3);
 }
 
@@ -229,7 +231,7 @@ fn a_raffle_keeps_its_entries_and_a_consumer_hears_of_its_draw_after_the_pause()
     shop.ok("group create shop --kind confirmed,joined");
     let mut follower = follow(&shop, "--log");
     for user in ["ada", "bob", "cleo"] {
-        shop.run(&format!("cart hold {user} AIR --user {user} --one-purchase --enter --note card"));
+        shop.run(&format!("cart hold {user} AIR --user {user} --enter --note card"));
     }
     assert_eq!(settle(&shop, &hold(&shop, "dan"), "p1"), "sold");
     let sale = shop.tail().lines().last().unwrap().parse::<Value>().unwrap()["sequence"].as_u64();

@@ -20,8 +20,8 @@ fn objects(lines: &str) -> Vec<Value> {
 fn shuffled_and_repeated_messages_give_back_the_products_and_the_orders() {
     let mut shop = LostShop::start();
     shop.record_catalogue();
-    shop.ok("product put PHONE --stock 5 --per-user-limit 1; reserve PHONE --user ann --id P-1");
-    shop.ok("backup backup; confirm P-1; basket PHONE --user bob --id P-2 --confirm");
+    shop.ok("product put PHONE --stock 5 --per-user-limit 1; cart hold P-1 PHONE --user ann");
+    shop.ok("backup backup; pay P-1; buy P-2 PHONE --user bob");
     run(async {
         sample_checkout::sell_and_return(&Client::connect(&shop.node.url).await.unwrap()).await;
     });
@@ -47,11 +47,8 @@ fn shuffled_and_repeated_messages_give_back_the_products_and_the_orders() {
     shop.sell_again("");
     assert_eq!(PRODUCTS.map(|it| shop.units(it)), before);
     let events = shop.tail();
-    assert_eq!(
-        shop.ok("confirm P-1; basket PHONE --user bob --id P-2 --confirm")["repeated"],
-        true
-    );
-    assert_eq!(shop.run("reserve PHONE --user bob").1["outcome"], "limit_reached");
+    assert_eq!(shop.ok("pay P-1; pay P-2")["repeated"], true);
+    assert_eq!(shop.run("cart hold c1 PHONE --user bob").1["outcome"], "limit_reached");
     assert_eq!(shop.tail(), events);
 }
 
@@ -59,11 +56,11 @@ fn shuffled_and_repeated_messages_give_back_the_products_and_the_orders() {
 fn the_first_hole_decides_what_is_missing_and_later_sales_still_count() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 5; backup backup");
-    let times = ["A", "B", "C"].map(|id| {
-        shop.ok(&format!("basket PHONE --user {id} --id {id} --confirm"))["ledger_time_ms"].take()
-    });
+    let times = ["A", "B", "C"]
+        .map(|id| shop.ok(&format!("buy {id} PHONE --user {id}"))["ledger_time_ms"].take());
     let tail = shop.tail();
-    let (lost, kept): (Vec<_>, Vec<_>) = objects(&tail).into_iter().partition(|it| it["id"] == "B");
+    let (lost, kept): (Vec<_>, Vec<_>) =
+        objects(&tail).into_iter().partition(|it| it["id"] == "B#1");
     shop.write("kept", json!(kept).to_string());
     shop.lose_and_restore("backup", &[]);
 
@@ -78,7 +75,7 @@ fn the_first_hole_decides_what_is_missing_and_later_sales_still_count() {
 
 #[test]
 fn messages_of_another_cluster_and_other_files_change_nothing() {
-    let sales = "basket PHONE --user 1 --confirm; basket PHONE --user 2 --confirm";
+    let sales = "buy c2 PHONE --user 1; buy c3 PHONE --user 2";
     let (earlier, running, later) = (LostShop::start(), LostShop::start(), LostShop::start());
     earlier.ok(&format!("product put PHONE --stock 5; {sales}"));
     running.ok("product put CASE --stock 5; product put PHONE --stock 5");

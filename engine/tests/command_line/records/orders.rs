@@ -15,11 +15,12 @@ const HEADER: &str = "order,user,product,quantity";
 fn an_order_of_the_file_gets_its_old_answer_and_counts_towards_the_limit() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 3 --per-user-limit 1; backup backup");
-    shop.ok("reserve PHONE --user bob --id B-1; confirm B-1");
+    let reference = shop.hold("B PHONE --user bob").reference;
+    shop.pay("B");
     shop.lose_and_restore("backup", &[]);
 
-    for (nth, form) in saved_forms(&format!("{HEADER}\nB-1,bob,PHONE,1\n")).into_iter().enumerate()
-    {
+    let list = format!("{HEADER},reference,payment\nB#1,bob,PHONE,1,{reference},pay-B\n");
+    for (nth, form) in saved_forms(&list).into_iter().enumerate() {
         shop.write("orders.csv", form);
         let report = shop.ok("reconcile --catch-up --orders orders.csv");
         assert_eq!(report["taken_over"], u8::from(nth == 0), "{report}");
@@ -28,10 +29,9 @@ fn an_order_of_the_file_gets_its_old_answer_and_counts_towards_the_limit() {
     shop.ok("product count PHONE 2");
     assert_eq!(shop.resume("--accept-catalogue")["outcome"], "selling");
     let events = shop.tail();
-    let repeated = shop.run("reserve PHONE --user bob --id B-1").1;
-    assert_eq!((&repeated["outcome"], &repeated["repeated"]), (&json!("confirmed"), &json!(true)));
-    assert_eq!(shop.ok("confirm B-1")["repeated"], true);
-    assert_eq!(shop.run("reserve PHONE --user bob --id B-2").1["outcome"], "limit_reached");
+    assert_eq!(shop.run("cart hold B PHONE --user bob").1["outcome"], "paid");
+    assert_eq!(shop.ok(&format!("payment settle {reference} pay-B"))["repeated"], true);
+    assert_eq!(shop.run("cart hold B-2 PHONE --user bob").1["outcome"], "limit_reached");
     assert_eq!((shop.tail(), shop.units("PHONE")), (events, json!([2, 0, 1])));
 }
 
@@ -39,11 +39,14 @@ fn an_order_of_the_file_gets_its_old_answer_and_counts_towards_the_limit() {
 fn holds_baskets_draws_and_changes_get_the_state_in_the_file() {
     let mut shop = LostShop::start();
     shop.ok("product put PAD --stock 20; product put KIT --unlimited; product draw KIT PAD=2");
-    shop.ok("product put CASE --stock 9; basket CASE --user 1 --id sold --confirm");
-    shop.ok("basket CASE --user 1 --id refunded --confirm; basket KIT CASE --user 2 --id paid");
-    shop.ok(
-        "reserve CASE --user 3 --id dropped; reserve CASE --user 4 --id changed; backup backup",
-    );
+    shop.ok("product put CASE --stock 9");
+    let older = shop.older();
+    older.buy("sold", "1", "CASE");
+    older.buy("refunded", "1", "CASE");
+    older.basket("paid", "2", "KIT CASE");
+    older.reserve("dropped", "3", "CASE");
+    older.reserve("changed", "4", "CASE");
+    shop.ok("backup backup");
     shop.lose_and_restore("backup", &[]);
 
     let rows = "Orders of the shop\n\nOrder No;Customer;SKU;Qty;Status\n\
@@ -56,7 +59,7 @@ fn holds_baskets_draws_and_changes_get_the_state_in_the_file() {
     assert_eq!(report["findings"][0]["of"], "refunded");
     assert_eq!(["PAD", "CASE"].map(|it| shop.units(it)), [json!([14, 0, 6]), json!([2, 1, 6])]);
     shop.sell_again("--accept-catalogue");
-    assert_eq!(shop.ok("basket CASE KIT=2 --user 5 --id new --confirm")["repeated"], true);
+    assert_eq!(shop.ok("confirm new")["repeated"], true);
     assert_eq!(shop.ok("confirm changed --order-version 2")["repeated"], true);
     assert_eq!(shop.run("confirm dropped").1["outcome"], "cancelled");
     shop.ok("confirm open; return new --id R-1");
@@ -69,14 +72,14 @@ fn an_order_that_the_backup_has_folded_or_forgotten_never_counts_twice() {
     shop.ok(
         "product put KEPT --stock 9; product put GONE --stock 9; product returns GONE --period 0",
     );
-    shop.ok("basket KEPT --user 1 --id folded --confirm");
-    let old_ms = shop.ok("basket GONE --user 1 --id forgotten --confirm")["ledger_time_ms"].take();
-    wait_for(|| shop.run("show forgotten").0 != 0);
+    shop.ok("buy folded KEPT --user 1");
+    let old_ms = shop.ok("buy forgotten GONE --user 1")["ledger_time_ms"].take();
+    wait_for(|| shop.run("show forgotten#1").0 != 0);
     shop.ok("backup backup");
-    let new_ms = shop.ok("basket GONE --user 2 --id lost --confirm")["ledger_time_ms"].take();
+    let new_ms = shop.ok("buy lost GONE --user 2")["ledger_time_ms"].take();
     shop.lose_and_restore("backup", &[]);
 
-    let rows = "folded,1,KEPT,1,\nforgotten,1,GONE,1,OLD\nlost,2,GONE,1,NEW\n";
+    let rows = "folded#1,1,KEPT,1,\nforgotten#1,1,GONE,1,OLD\nlost#1,2,GONE,1,NEW\n";
     let write = |old: &str, new: &str| {
         shop.write(
             "orders.csv",
@@ -107,19 +110,19 @@ fn an_order_that_the_backup_has_folded_or_forgotten_never_counts_twice() {
 #[test]
 fn a_hold_that_has_moved_after_the_backup_is_sold_to_its_new_owner() {
     let mut shop = LostShop::start();
-    shop.ok("product put PHONE --stock 9; reserve PHONE --user guest --id A-1; backup backup");
+    shop.ok("product put PHONE --stock 9; cart hold A-1 PHONE --user guest; backup backup");
     shop.lose_and_restore("backup", &[]);
-    shop.write("orders.csv", format!("{HEADER},state\nA-1,ann,PHONE,1,paid\n"));
+    shop.write("orders.csv", format!("{HEADER},state\nA-1#1,ann,PHONE,1,paid\n"));
     assert_eq!(shop.ok("reconcile --catch-up --orders orders.csv")["taken_over"], 1);
     assert_eq!(shop.units("PHONE"), json!([8, 0, 1]));
-    assert_eq!(shop.ok("show A-1")["user"], "ann");
+    assert_eq!(shop.ok("show A-1#1")["user"], "ann");
 }
 
 #[test]
 fn a_file_with_one_unclear_row_names_it_and_changes_nothing() {
     let mut shop = LostShop::start();
-    shop.ok("product put PHONE --stock 9; reserve PHONE --user ann --id A-1; confirm A-1");
-    shop.ok("reserve PHONE --user cy --id C-1; cancel C-1; backup backup");
+    shop.ok("product put PHONE --stock 9; cart hold A-1 PHONE --user ann; pay A-1");
+    shop.ok("cart hold C-1 PHONE --user cy; cancel C-1#1; backup backup");
     shop.lose_and_restore("backup", &[]);
 
     for (row, error, cause) in [
@@ -131,8 +134,8 @@ fn a_file_with_one_unclear_row_names_it_and_changes_nothing() {
         ("1.23457E+17,bob,PHONE,1,paid", "bad_rows", "rounded"),
         ("B-1,bob,PHONE,1,paid", "bad_rows", "repeats row 2"),
         ("B-1,eve,PHONE,2,paid", "bad_rows", "another user"),
-        ("A-1,ann@shop.example,PHONE,1,paid", "bad_rows", "another user"),
-        ("C-1,cy,PHONE,1,paid", "doubtful_orders", "cancelled it"),
+        ("A-1#1,ann@shop.example,PHONE,1,paid", "bad_rows", "another user"),
+        ("C-1#1,cy,PHONE,1,paid", "doubtful_orders", "cancelled it"),
         ("B-1,bob,PHOEN,1,paid", "unknown_products", "PHOEN"),
     ] {
         shop.write("orders.csv", format!("{HEADER},state\nB-1,bob,PHONE,1,paid\n{row}\n"));
@@ -158,17 +161,16 @@ fn a_file_with_one_unclear_row_names_it_and_changes_nothing() {
 fn a_file_adds_what_the_messages_lack_in_either_order() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 9; product put CASE --stock 9; backup backup");
-    shop.ok(
-        "basket PHONE --user 1 --id changed; change changed CASE PHONE --user 1 --order-version 2",
-    );
-    shop.ok("confirm changed; basket PHONE CASE --user 2 --id half --confirm");
+    shop.ok("cart hold changed PHONE --user 1; buy changed CASE PHONE --user 1");
+    shop.ok("buy half PHONE CASE --user 2");
     let tail = shop.tail();
-    let is_of_half = |line: &&str| line.contains(r#""order":"half""#) && line.contains("CASE");
+    let is_of_half = |line: &&str| line.contains(r#""order":"half#1""#) && line.contains("CASE");
     shop.write(
         "messages",
         tail.lines().filter(|it| !is_of_half(it)).collect::<Vec<_>>().join("\n"),
     );
-    let rows = "changed,1,PHONE,1\nchanged,1,CASE,1\nhalf,2,PHONE,1\nhalf,2,CASE,1\nlate,3,CASE,1";
+    let rows = "changed#1,1,PHONE,1\nchanged#1,1,CASE,1\nhalf#1,2,PHONE,1\nhalf#1,2,CASE,1\n\
+        late#1,3,CASE,1";
     shop.write("orders.csv", format!("{HEADER}\n{rows}"));
 
     let [messages, orders] = ["--messages messages", "--orders orders.csv"];
@@ -193,15 +195,14 @@ fn a_file_adds_the_orders_that_the_sink_had_not_written_and_a_repair_stores_them
     let reconcile = format!("sluice reconcile --wait 60s {database}");
     shop.ok("product put PHONE --stock 9");
     let mut sink = store.start_sink(&shop.node.url);
-    shop.ok("backup backup; basket PHONE --user ann --id A-1 --confirm");
+    shop.ok("backup backup; buy A-1 PHONE --user ann");
     wait_for(|| shop.shell(&reconcile).0 == 0);
     sink.stop();
-    shop.ok(
-        "basket PHONE --user bob --id B-1 --confirm; basket PHONE --user cy --id C-1 --confirm",
-    );
+    shop.ok("buy B-1 PHONE --user bob; buy C-1 PHONE --user cy");
     shop.lose_and_restore("backup", &[]);
 
-    shop.write("orders.csv", format!("{HEADER}\nA-1,ann,PHONE,1\nB-1,bob,PHONE,1\nC-1,cy,PHONE,1"));
+    let rows = "A-1#1,ann,PHONE,1\nB-1#1,bob,PHONE,1\nC-1#1,cy,PHONE,1";
+    shop.write("orders.csv", format!("{HEADER}\n{rows}"));
     shop.ok(&format!("reconcile --catch-up --orders orders.csv {database}"));
     assert_eq!(shop.units("PHONE"), json!([6, 0, 3]));
     let _sink = store.start_sink(&shop.node.url);

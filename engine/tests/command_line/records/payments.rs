@@ -11,8 +11,7 @@ use super::shop::LostShop;
 const HEADER: &str = "order,user,product,quantity,state,reference,payment";
 
 pub(super) fn hold(shop: &LostShop, cart: &str) -> String {
-    let held = shop.ok(&format!("cart hold {cart} PHONE --user {cart} --one-purchase"));
-    held["reference"].as_str().unwrap().to_owned()
+    shop.hold(&format!("{cart} PHONE --user {cart}")).reference
 }
 
 /// The outcome, and its cause if it has one.
@@ -70,7 +69,7 @@ fn a_refusal_names_an_unpaid_cart_that_a_catch_up_has_brought_back() {
     shop.lose_and_restore("backups", &[]);
     shop.ok("reconcile --catch-up --messages backups");
     resume(&shop, "--accept-risk");
-    let (_, refusal) = shop.run("cart hold phone PHONE --user ann --one-purchase");
+    let (_, refusal) = shop.run("cart hold phone PHONE --user ann");
     assert_eq!(refusal["unpaid_cart"], "ann", "{refusal}");
 }
 

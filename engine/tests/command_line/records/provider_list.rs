@@ -100,12 +100,12 @@ fn a_list_in_the_pause_leaves_no_payment_unknown() {
     }
     shop.sell_again("");
     assert_eq!(hold(&shop, "ann"), references[0], "a further click gets the same payment");
-    shop.ok("cart hold cleo --user cleo --one-purchase");
+    shop.ok("cart hold cleo --user cleo");
     assert_eq!(shop.ok("payment decide payments.csv")["payments_sold"], 0, "the rows are old");
     assert_eq!(settle_four(&shop, &references), ["sold", "sold", "sold", "refund cancelled"]);
     assert_eq!((shop.units("PHONE"), unknown(&shop)), (json!([6, 0, 3]), Vec::new()));
     assert!(!shop.tail().contains("bob1"), "a repeated sale has no second event");
-    assert_eq!(shop.run("cart hold bob PHONE --user bob --one-purchase").1["outcome"], "paid");
+    assert_eq!(shop.run("cart hold bob PHONE --user bob").1["outcome"], "paid");
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn a_shipped_order_comes_back_although_its_hold_was_forgotten_after_the_pause() 
     let mut shop = start_shop(&["--outcome-retention", "2s"]);
     let (ann, _) = lose(&mut shop, |shop| hold(shop, "ann"), |_| ());
     shop.sell_again("--skip-catch-up --grace=0s");
-    shop.ok("cart hold ann --user ann --one-purchase");
+    shop.ok("cart hold ann --user ann");
     wait_for(|| {
         // Ledger time moves only with an entry.
         shop.ok("product put PHONE --stock 9");
@@ -277,7 +277,7 @@ fn a_lost_sale_counts_for_a_deal_while_that_has_units() {
     write_list(&shop, &[row("ann", "paid", &ann), row("bob", "paid", &bob)]);
     assert_eq!(shop.ok("reconcile --catch-up --payments payments.csv")["payments_sold"], 2);
     shop.sell_again("");
-    let late = shop.run("cart hold cleo PHONE --user cleo --one-purchase --deal PHONE").1;
+    let late = shop.run("cart hold cleo PHONE --user cleo --deal PHONE").1;
     assert_eq!(late["binds"], "quota", "{late}");
 }
 
@@ -351,11 +351,7 @@ fn a_cart_whose_numbers_have_begun_again_stays_paid() {
         shop.lose_and_restore("backup", &[]);
         shop.ok(&format!("reconcile --catch-up {source}"));
         shop.sell_again("--accept-catalogue");
-        assert_eq!(
-            shop.run("cart hold ann PHONE --user ann --one-purchase").1["outcome"],
-            "paid",
-            "{source}"
-        );
+        assert_eq!(shop.run("cart hold ann PHONE --user ann").1["outcome"], "paid", "{source}");
         assert_eq!(
             (settle(&shop, &paid, "p1"), shop.units("PHONE")),
             ("sold".into(), json!([8, 0, 1]))
@@ -370,7 +366,7 @@ fn a_list_of_orders_sells_no_purchase_again_under_another_id() {
     shop.ok("product put PHONE --stock 9");
     let [ann, bob] = ["ann", "bob"].map(|cart| {
         let first = hold(&shop, cart);
-        shop.ok(&format!("cart hold {cart} --user {cart} --one-purchase"));
+        shop.ok(&format!("cart hold {cart} --user {cart}"));
         hold(&shop, cart);
         first
     });

@@ -1,34 +1,34 @@
 //! A shop catches up from what its relay has sent, and the relay then continues.
 
 use serde_json::{Value, json};
-use sluice_client::{Basket, Client};
+use sluice_client::Cart;
 use sluice_testkit::harness::run;
 use sluice_testkit::{NatsServer, WEBHOOK_SECRET, WebhookReceiver, wait_for};
 
 use super::shop::LostShop;
+use crate::carts::{connect, hold_all};
 
 /// More than one page of a stream, or one batch of a webhook.
 const HOLDS: u64 = 270;
 
 /// The shop sells a phone before its backup, and a phone and new products after it.
 fn sell_around_backup(shop: &LostShop) {
-    shop.ok("basket PHONE --user ann --id A-1 --confirm; backup backup");
+    shop.ok("buy A-1 PHONE --user ann; backup backup");
     shop.ok("product put FLYER --unlimited");
     run(async {
-        let holds: Vec<_> = (0..HOLDS).map(|user| Basket::new(user).item("FLYER", 1)).collect();
-        let client = Client::connect(&shop.node.url).await.unwrap();
-        assert!(client.reserve_baskets(&holds).await.iter().all(Result::is_ok));
+        let carts = (0..HOLDS).map(|user| Cart::new(format!("of-{user}"), user).item("FLYER", 1));
+        assert_eq!(hold_all(&connect(&shop.node.url).await, carts).await as u64, HOLDS);
     });
-    shop.ok("product put CASE --stock 2; basket PHONE CASE --user bob --id B-1 --confirm");
+    shop.ok("product put CASE --stock 2; buy B-1 PHONE CASE --user bob");
 }
 
 fn repeat_and_sell_on(shop: &LostShop) {
     shop.sell_again("");
     assert_eq!(shop.units("FLYER")[1], HOLDS);
     assert_eq!(["PHONE", "CASE"].map(|it| shop.units(it)), [json!([1, 0, 2]), json!([1, 0, 1])]);
-    assert_eq!(shop.ok("basket PHONE CASE --user bob --id B-1 --confirm")["repeated"], true);
-    assert_eq!(shop.run("reserve PHONE --user bob").1["outcome"], "limit_reached");
-    shop.ok("basket PHONE --user cy --id C-1 --confirm");
+    assert_eq!(shop.ok("pay B-1")["repeated"], true);
+    assert_eq!(shop.run("cart hold c1 PHONE --user bob").1["outcome"], "limit_reached");
+    shop.ok("buy C-1 PHONE --user cy");
 }
 
 /// The users of the confirmed events, without the copies of an event.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use sluice_client::Client;
 use sluice_testkit::command::text_of;
 use sluice_testkit::harness::run;
-use sluice_testkit::site::Site;
+use sluice_testkit::site::{Site, run_step};
 
 pub struct LostShop(pub Site);
 
@@ -43,12 +43,13 @@ impl LostShop {
         text_of(&mut self.script(&format!("set +e; {line}")))
     }
 
-    /// Runs a command of `sluice`, and returns its exit code and its JSON.
-    #[track_caller]
+    /// Runs a command of `sluice` or a [step](run_step), and returns its exit code and its JSON.
     pub fn run(&self, line: &str) -> (i32, Value) {
-        let (exit, text) = self.shell(&format!("sluice {line} --json"));
-        let object = serde_json::from_str(text.lines().next().unwrap_or_default());
-        (exit, object.unwrap_or_else(|_| panic!("{line}: {text}")))
+        run_step(line, |line| {
+            let (exit, text) = self.shell(&format!("sluice {line} --json"));
+            let object = serde_json::from_str(text.lines().next().unwrap_or_default());
+            (exit, object.unwrap_or_else(|_| panic!("{line}: {text}")))
+        })
     }
 
     /// Runs commands, which `;` separates. Returns the output of the last.

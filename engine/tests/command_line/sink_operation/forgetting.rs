@@ -34,16 +34,16 @@ fn sell_and_forget(site: &SinkShop<'_>) {
     site.ok("product put CAP --stock 99; product put PIN --stock 99");
     for guest in [0, 1] {
         site.ok(&format!(
-            "reserve CAP --user {guest} --id G-{guest} --note door --key {VISA};
-            move G-{guest} --user {guest} --to-user ada; confirm G-{guest}"
+            "cart hold G-{guest} CAP --user {guest} --note door --key {VISA};
+            buy G-{guest} CAP --user ada --note door"
         ));
     }
     site.ok(&format!(
-        "basket CAP PIN --user bob --id B-1 --note gate --key {AMEX} --confirm;
-        transfer G-0 --to-user cy --id T-1; exchange G-1 --for PIN --id X-1;
-        reserve CAP --user ada --id A-1 --note door; reserve PIN --user ada --id A-2 --note door;
-        forget ada; confirm A-1 --key {VISA}; forget ada; confirm A-2 --key {VISA};
-        basket CAP --user ada --id A-3 --note new --confirm"
+        "buy B-1 CAP PIN --user bob --note gate --key {AMEX};
+        transfer G-0#1 --to-user cy --id T-1; exchange G-1#1 --for PIN --id X-1;
+        cart hold A-1 CAP --user ada --note door; cart hold A-2 PIN --user ada --note door;
+        forget ada; pay A-1 --key {VISA}; forget ada; pay A-2 --key {VISA};
+        buy A-3 CAP --user ada --note new"
     ));
     // With these, each database of PostgreSQL has a table of returns.
     site.ok("cart hold C-0 PIN --user 0; cart hold C-1 PIN --user 1");
@@ -51,16 +51,16 @@ fn sell_and_forget(site: &SinkShop<'_>) {
 
 #[track_caller]
 fn assert_sales(site: &SinkShop<'_>) {
-    let paid_later = format!("A-2 {VISA}");
-    let of_bob = format!("B-1 bob 4 {AMEX}");
+    let paid_later = format!("A-2#1 {VISA}");
+    let of_bob = format!("B-1#1 bob 4 {AMEX}");
     let expected = [
-        "A-1",
+        "A-1#1",
         &paid_later,
-        "A-3 ada 3",
+        "A-3#1 ada 3",
         &of_bob,
         &of_bob,
-        "G-0",
-        "G-1",
+        "G-0#1",
+        "G-1#1",
         "T-1 cy 4000000005",
         "X-1 4000000004",
     ];
@@ -75,12 +75,12 @@ fn check_repairs(site: &SinkShop<'_>) {
     assert_sales(site);
     assert_eq!(
         persons(site, "state <> 'sold'"),
-        ["C-0#1", "C-1#1", "G-0 4000000002", "G-1 4000000002"]
+        ["C-0#1", "C-1#1", "G-0#1 4000000002", "G-1#1 4000000002"]
     );
     for damage in [
         format!("UPDATE {orders} SET buyer_keys = NULL, reason = NULL WHERE state = 'sold'"),
         format!(
-            "UPDATE {orders} SET user_text = 'ada' WHERE reservation_text = 'A-1'; \
+            "UPDATE {orders} SET user_text = 'ada' WHERE reservation_text = 'A-1#1'; \
              UPDATE {orders} SET buyer_keys = '{VISA}' WHERE reservation_text = 'X-1'; \
              UPDATE {returns} SET user_text = 'ada'"
         ),
@@ -108,7 +108,7 @@ fn the_rows_are_the_same_after_a_repair(store: &OrderStore) {
     let mut sink = site.start_sink();
     site.assert_equal();
     // The comparison applies the events after its statement, and the node those before it.
-    let last = site.ok("show A-2")["sequence"].as_u64().unwrap();
+    let last = site.ok("show A-2#1")["sequence"].as_u64().unwrap();
     for sequence in [last / 2, last] {
         let (exit, summary) = site.reconcile(&format!("--at {sequence}"));
         assert_eq!(exit, 0, "{summary}");
@@ -122,7 +122,7 @@ fn the_rows_of_folded_orders_are_the_same_after_a_repair(store: &OrderStore) {
     let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     let mut sink = site.start_sink();
     sell_and_forget(&site);
-    site.wait_for_folding("A-3");
+    site.wait_for_folding("A-3#1");
     check_repairs(&site);
     sink.stop();
     check_repair_without_events(&site);
@@ -134,10 +134,10 @@ fn a_dead_letter_brings_no_name_back(store: &OrderStore) {
     site.start_sink().stop();
     let orders = site.table("");
     store.sql(&format!("ALTER TABLE {orders} ADD CONSTRAINT few CHECK (quantity < 2)"));
-    site.ok("product put CAP --stock 9; basket CAP=2 --user ada --id A-1 --note door");
-    site.ok("cancel A-1; ban add ada; forget ada");
+    site.ok("product put CAP --stock 9; cart hold A-1 CAP=2 --user ada --note door");
+    site.ok("cancel A-1#1; ban add ada; forget ada");
     // Without a record, the ledger cannot know that the dead letters have a forgotten user.
-    wait_for(|| site.node.run_command("show A-1").0 != 0);
+    wait_for(|| site.node.run_command("show A-1#1").0 != 0);
     let _sink = site.start_sink();
     site.assert_equal();
     store.sql(&format!("ALTER TABLE {orders} DROP CONSTRAINT few"));
@@ -155,9 +155,9 @@ fn a_dead_letter_brings_no_name_back(store: &OrderStore) {
 fn a_kept_count_survives_a_catch_up(store: &OrderStore) {
     let lost = SinkShop::start(store, &[]);
     let mut sink = lost.start_sink();
-    lost.ok("product put CAP --stock 99; sale put drop; sale product add drop CAP; sale open drop");
-    lost.ok("sale key-limit drop card 7 --keep-count");
-    let buy = |user, units| format!("basket CAP={units} --user {user} --key {VISA} --confirm");
+    let card = "key_limits.card = { limit = 7, keep_count = true }";
+    lost.open_drop("drop", &format!("products.CAP.stock = 99\n{card}"));
+    let buy = |user, units| format!("buy of-{user} CAP={units} --user {user} --key {VISA}");
     lost.ok(&format!("{}; forget ada; {}", buy("ada", 1), buy("bob", 2)));
     lost.assert_equal();
     lost.back_up("");

@@ -25,9 +25,9 @@ fn assert_refused(drill: &SinkShop<'_>) {
 fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore) {
     let live = SinkShop::start(store, &[]);
     let mut sink = live.start_sink();
-    live.ok("product put CAP --stock 9; reserve CAP --user 1 --id held");
+    live.ok("product put CAP --stock 9; cart hold held CAP --user 1");
     live.back_up("");
-    live.ok("basket CAP --user 2 --id first --confirm");
+    live.ok("buy first CAP --user 2");
     live.assert_equal();
     let drill = live.restored();
     assert_refused(&drill);
@@ -42,10 +42,10 @@ fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore)
     signal(Signal::STOP);
     drill.ok(&format!("{resume} --gone {}", old_node.as_str().unwrap()));
     signal(Signal::CONT);
-    drill.ok("cancel held; product count CAP 5");
-    drill.ok("basket CAP --user 3 --id rehearsed --confirm; return first");
+    drill.ok("cancel held#1; product count CAP 5");
+    drill.ok("buy rehearsed CAP --user 3; return first#1");
     drill.assert_equal();
-    live.ok("basket CAP --user 4 --id second --confirm; basket CAP --user 5 --id third --confirm");
+    live.ok("buy second CAP --user 4; buy third CAP --user 5");
     let message = live.sink_error("other_cluster");
     assert_eq!(live.paste(&message, "").1["error"], "sink_is_live");
     drill_sink.stop();
@@ -57,7 +57,7 @@ fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore)
     live.reconcile("--repair");
     live.assert_equal();
     let orders = live.rows(&format!("SELECT reservation_text, state FROM {}", live.table("")));
-    assert_eq!(orders, ["first|sold", "held|held", "second|sold", "third|sold"]);
+    assert_eq!(orders, ["first#1|sold", "held#1|held", "second#1|sold", "third#1|sold"]);
     assert_eq!(store.sum("SELECT count(*) FROM sluice_gaps"), 0);
 }
 
@@ -104,7 +104,7 @@ mod thorough {
         let mut sink = live.start_sink();
         live.ok("product put CAP --stock 9");
         live.back_up("");
-        live.ok("basket CAP --user 1 --confirm");
+        live.ok("buy c1 CAP --user 1");
         live.assert_equal();
         let drill = live.restored();
         assert_refused(&drill);
@@ -125,7 +125,7 @@ mod thorough {
         let mut sink = lost.start_sink();
         lost.ok("product put CAP --stock 9");
         lost.back_up("");
-        lost.ok("basket CAP --user 1 --confirm");
+        lost.ok("buy c2 CAP --user 1");
         lost.assert_equal();
         sink.stop();
         let restored = lost.restored();

@@ -3,6 +3,7 @@
 use sluice_testkit::wait_for;
 
 use super::sink_shop::{SinkShop, error_of, message_with};
+use crate::carts::new_cart_name;
 use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
@@ -25,14 +26,16 @@ fn follow_advice(site: &SinkShop<'_>, code: &str) {
 #[track_caller]
 fn sell_and_store(site: &SinkShop<'_>) {
     let mut sink = site.start_sink();
-    site.ok("basket CAP --user 1 --confirm; basket CAP --user 2 --confirm");
+    for user in [1, 2] {
+        site.buy(&format!("{} CAP --user {user}", new_cart_name()));
+    }
     site.assert_equal();
     sink.stop();
 }
 
 fn each_printed_seek_lets_the_sink_continue(store: &OrderStore) {
     let site = SinkShop::start(store, &[]);
-    site.ok("product put CAP --stock 99; basket CAP --user 1 --confirm");
+    site.ok("product put CAP --stock 99; buy c1 CAP --user 1");
     let unknown = site.reconcile("").1;
     assert_eq!(site.paste(unknown["message"].as_str().unwrap(), "").0, 0);
     site.for_groups("group create GROUP --from end");
@@ -74,7 +77,7 @@ fn a_dropped_table_is_reported_and_the_printed_repair_fills_it(store: &OrderStor
     sell_and_store(&site);
     let sink = site.start_sink();
     store.sql(&format!("DROP TABLE {} CASCADE", site.table("")));
-    site.ok("basket CAP --user 2 --confirm");
+    site.ok("buy c2 CAP --user 2");
     assert!(error_of(&sink, "database").contains("exist"));
     let sink = site.start_sink();
     let repaired = site.paste(&message_with(&sink, "was missing"), "").1;
@@ -136,6 +139,6 @@ fn the_printed_sql_is_enough_for_a_login_that_may_not_create_tables(store: &Orde
     message_with(&second, store.dialect("too many connections", "max_user_connections"));
     first.stop();
     limit(99);
-    site.ok("basket CAP --user 1 --confirm");
+    site.ok("buy c3 CAP --user 1");
     site.assert_equal();
 }

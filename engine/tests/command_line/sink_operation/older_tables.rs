@@ -46,12 +46,10 @@ fn an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger(sto
     let lost = SinkShop::start(store, &[]);
     let mut sink = lost.start_sink();
     lost.use_all_tables();
-    lost.ok(
-        "product put CAP --stock 9; reserve CAP --user 1 --id paid; reserve CAP --user 2 --id no",
-    );
+    lost.ok("product put CAP --stock 9; cart hold paid CAP --user 1; cart hold no CAP --user 2");
     lost.assert_equal();
     lost.dump();
-    lost.ok("confirm paid; cancel no; reserve CAP --user eve --id open --note wrap");
+    lost.ok("pay paid; cancel no#1; cart hold open CAP --user eve --note wrap");
     sell_and_return(&lost);
     lost.assert_equal();
     sink.stop();
@@ -88,14 +86,14 @@ fn folded_orders_come_from_their_purchase_records_and_the_rest_is_counted(store:
     let mut sink = lost.start_sink();
     lost.use_all_tables();
     lost.ok("product put CAP --stock 9; product put PIN --stock 9; product put CAKE --stock 9");
-    lost.ok("product returns CAKE --period 1s; reserve CAP --user 1 --id paid --note wrap");
-    lost.ok("reserve CAP --user 2 --id no; basket CAP --user 3 --id cart");
+    lost.ok("product returns CAKE --period 1s; cart hold paid CAP --user 1 --note wrap");
+    lost.ok("cart hold no CAP --user 2; cart hold cart CAP --user 3");
     lost.assert_equal();
     lost.dump();
-    lost.ok("confirm paid; cancel no; change cart CAP=2 PIN --user 3 --order-version 4");
+    lost.ok("pay paid; cancel no#1; cart hold cart CAP=2 PIN --user 3");
     sell_and_return(&lost);
-    lost.ok("confirm cart; basket CAKE=3 --user 4 --id cake --confirm");
-    wait_for(|| lost.node.run_command("show cake").0 != 0);
+    lost.ok("pay cart; buy cake CAKE=3 --user 4");
+    wait_for(|| lost.node.run_command("show cake#1").0 != 0);
     lost.assert_equal();
     sink.stop();
     let sales = |site: &SinkShop<'_>| {
@@ -123,7 +121,8 @@ fn folded_orders_come_from_their_purchase_records_and_the_rest_is_counted(store:
          AND product_text <> 'WARM-UP'",
         site.table("")
     );
-    let expected = ["cart|cancelled", "cart|sold", "cart|sold", "no|expired", "paid|sold"];
+    let expected =
+        ["cart#1|cancelled", "cart#1|sold", "cart#1|sold", "no#1|expired", "paid#1|sold"];
     assert_eq!(site.rows(&states), expected);
     assert_eq!(site.reconcile("--repair --accept-lost").1["accepted_differences"], 1);
     let (exit, summary) = site.reconcile("");

@@ -28,8 +28,7 @@ fn older_tables_sql(site: &SinkShop<'_>) -> String {
 }
 
 fn hold(site: &SinkShop<'_>, cart_and_items: &str, user: u64) -> String {
-    let held = site.ok(&format!("cart hold {cart_and_items} --user {user} --one-purchase"));
-    held["reference"].as_str().unwrap().to_owned()
+    site.hold(&format!("{cart_and_items} --user {user}")).reference
 }
 
 fn settle(site: &SinkShop<'_>, reference: &str, payment: &str) -> String {
@@ -121,7 +120,8 @@ fn returns_that_end_with_their_orders_stay_equal(store: &OrderStore) {
     site.ok(
         "product put CAP --stock 9; product put PIN --stock 9; product returns CAP --period 0s",
     );
-    site.ok("basket CAP --user 1 --id lasting --confirm; return lasting");
+    site.older().buy("lasting", "1", "CAP");
+    site.ok("return lasting");
     assert_eq!(settle(&site, &hold(&site, "B PIN", 1), "pay-1"), "sold");
     let paid = hold(&site, "A CAP", 1);
     site.ok(&format!("payment settle {paid} pay-2; payment return {paid}"));
@@ -178,7 +178,7 @@ fn the_columns_of_a_shop_are_not_overwritten(store: &OrderStore) {
     store.sql(&format!("{}; {own}", older_tables_sql(&site)));
 
     let sink = site.start_sink();
-    site.ok("reserve WARM-UP --user 0");
+    site.older().reserve("plain", "0", "WARM-UP");
     site.assert_equal();
     hold(&site, "A WARM-UP", 0);
     message_with(&sink, store.dialect("column reference is text", "Duplicate column"));

@@ -1,4 +1,4 @@
-//! A shop uses the id of a folded order for another purchase.
+//! A shop with the older calls has used the id of a folded order for another purchase.
 
 use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
@@ -38,17 +38,20 @@ fn both_purchases_stay_with_their_returns(store: &OrderStore) {
     lost.use_all_tables();
     lost.ok("product put CAP --stock 99; product put PIN --stock 99");
     lost.back_up("");
-    lost.ok(&format!(
-        "basket CAP=3 PIN --user ada --id A-1 --confirm; return A-1 CAP --id R-1;
-        basket CAP --user bob --id B-1; change B-1 CAP=2 --user bob --order-version 2; confirm B-1;
-        basket CAP --user cy --id {UUID} --confirm"
-    ));
+    let older = lost.older();
+    older.buy("A-1", "ada", "CAP=3 PIN");
+    lost.ok("return A-1 CAP --id R-1");
+    older.basket("B-1", "bob", "CAP");
+    older.change("B-1", 2, "bob", "CAP=2");
+    older.confirm("B-1");
+    older.buy(UUID, "cy", "CAP");
     lost.wait_for_folding(UUID);
-    lost.ok(&format!(
-        "basket CAP --user ada --id A-1 --confirm; return A-1 CAP=2 --id R-2; return A-1 --id R-3;
-        basket PIN=5 --user bob --id B-1 --confirm; forget bob;
-        basket PIN --user cy --id {UUID} --confirm; return {UUID} CAP --id R-4"
-    ));
+    older.buy("A-1", "ada", "CAP");
+    lost.ok("return A-1 CAP=2 --id R-2; return A-1 --id R-3");
+    older.buy("B-1", "bob", "PIN=5");
+    lost.ok("forget bob");
+    older.buy(UUID, "cy", "PIN");
+    lost.ok(&format!("return {UUID} CAP --id R-4"));
     lost.assert_equal();
     assert_items(&lost);
     sink.stop();

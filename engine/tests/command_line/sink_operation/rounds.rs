@@ -63,8 +63,8 @@ fn start_drops(site: &SinkShop<'_>) -> u64 {
 }
 
 fn sell(site: &SinkShop<'_>) {
-    site.ok("basket CAP PIN BAG --user 0 --id A --confirm; reserve PIN --user 1 --id B;
-        basket HAT --user ada --id T --confirm; return A PIN --user 0; forget ada");
+    site.ok("buy A CAP PIN BAG --user 0; cart hold B PIN --user 1;
+        buy T HAT --user ada; return A#1 PIN --user 0; forget ada");
 }
 
 #[track_caller]
@@ -152,7 +152,7 @@ fn folded_orders_keep_their_rounds(store: &OrderStore) {
     site.use_all_tables();
     start_drops(&site);
     sell(&site);
-    site.wait_for_folding("T");
+    site.wait_for_folding("T#1");
     site.assert_equal();
     check_statements(&site);
     sink.stop();

@@ -159,13 +159,13 @@ impl<'a> SinkShop<'a> {
         self.for_tables_in(last, |table, _| format!("DROP TABLE {table}"));
     }
 
-    /// Creates the tables that PostgreSQL gets only with their first row.
+    /// Creates the tables that PostgreSQL gets only with their first row. The orders have no
+    /// reference, so they also fit into the tables of an earlier release.
     pub(super) fn use_all_tables(&self) {
         self.ok("product put WARM-UP --stock 9; product count WARM-UP 9");
         for user in 0..self.urls.len() {
-            self.ok(&format!(
-                "basket WARM-UP --user {user} --id w{user} --confirm; return w{user}"
-            ));
+            self.older().buy(&format!("w{user}"), &user.to_string(), "WARM-UP");
+            self.ok(&format!("return w{user}"));
         }
     }
 

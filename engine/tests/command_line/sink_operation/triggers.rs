@@ -51,7 +51,7 @@ fn what_a_trigger_raises_becomes_a_dead_letter(store: &OrderStore) {
     };
     create_trigger(&site, &RAISED.iter().zip(1..).map(rule).collect::<String>());
     for quantity in 1..=RAISED.len() + 1 {
-        site.ok(&format!("reserve CAP --user 2 --quantity {quantity}"));
+        site.ok(&format!("cart hold of-{quantity} CAP={quantity} --user 2"));
     }
     assert_eq!(site.reconcile("").1["equal"], 1);
     let dead_letters = || site.ok(&format!("dead list {group}"))["dead_letters"].clone();
@@ -62,7 +62,7 @@ fn what_a_trigger_raises_becomes_a_dead_letter(store: &OrderStore) {
     assert_eq!(causes, RAISED.map(cause));
 
     create_trigger(&site, &raise("40001", 1213));
-    site.ok("reserve CAP --user 2");
+    site.ok("cart hold c1 CAP --user 2");
     message_with(&sink, store.dialect("40001", "1213"));
     create_trigger(&site, "INSERT INTO audit VALUES (1);");
     assert!(error_of(&sink, "database").contains("audit"));

@@ -26,7 +26,7 @@ fn each_missing_or_dead_program_is_named() {
     let door_flags = "--listen 127.0.0.1:0 --protect /a --shop-health off";
     let mut programs = [
         format!("postgres-sink --postgres {}", postgres.url()),
-        format!("door --sale shoes --upstream http://{nobody} {door_flags}"),
+        format!("door --drop shoes --upstream http://{nobody} {door_flags}"),
         format!("backup {} --follow --ops {nobody},{}", folder.display(), shop.node.ops),
     ]
     .map(|line| start(&shop, &line));

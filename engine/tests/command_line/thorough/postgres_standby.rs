@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use sluice_client::statement::encoding::read_statement;
-use sluice_client::{Client, GroupSettings, ProductTerms, Start};
+use sluice_client::{Cart, Client, GroupSettings, ProductTerms, Start};
 use sluice_postgres::orders::TABLE_DEFAULT;
 use sluice_postgres::reconcile::{
     ComparisonError, ReconcileError, Reconciliation, StockStatement, TableRepair,
@@ -15,6 +15,8 @@ use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
 use sluice_testkit::{PgBouncer, PostgresServer, TIMEOUT, TestServer, until};
+
+use crate::carts::{hold, new_cart_name};
 use tempfile::TempDir;
 
 /// A server with one product, and a primary database.
@@ -53,7 +55,7 @@ impl DatabaseShop {
 
     async fn sell_ten(&self) {
         for user in 1..=10_u64 {
-            assert!(self.client.reserve(1_u64, user, 1).await.unwrap().is_reserved());
+            hold(&self.client, Cart::new(new_cart_name(), user).item(1_u64, 1)).await;
         }
     }
 

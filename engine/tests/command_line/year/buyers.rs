@@ -4,8 +4,7 @@ use std::collections::HashMap;
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    BuyerKey, Cart, ClaimOutcome, Client, KeySecret, NamedReserve, Place, Reference, Return,
-    Ticket, TicketIssuer,
+    BuyerKey, Cart, ClaimOutcome, Client, KeySecret, Place, Reference, Return, Ticket, TicketIssuer,
 };
 use sluice_protocol::report::{Report, ReportStatus};
 
@@ -142,7 +141,7 @@ impl BookedOrder {
                 vec![("copy", copy), ("repeated payment", self.send_payment(client).await)]
             }
             (BuyerAction::BeginPayment, OrderStage::Held) => {
-                let Some(reference) = self.reference else { return Vec::new() };
+                let reference = self.reference.unwrap();
                 vec![("notice", client.announce_payment(reference, false).await.unwrap().report())]
             }
             (BuyerAction::Pay, OrderStage::Held) if self.part.is_none() => {
@@ -186,19 +185,9 @@ impl BookedOrder {
     }
 
     async fn send(&mut self, client: &Client, edit: &OrderEdit) -> Report {
-        let YearOrder { user, product, units, way, .. } = self.order;
-        if way != BuyingWay::Reserve {
-            let result = client.hold_cart(&self.cart(edit)).await.unwrap();
-            self.reference = result.reference.or(self.reference);
-            return result.report();
-        }
-        let mut request = NamedReserve::new(sku(product), user, units)
-            .with_new_id(self.id())
-            .with_keys([self.card()]);
-        if let Some(ticket) = edit.ticket {
-            request = request.with_ticket(ticket);
-        }
-        client.reserve_with_details(&request).await.unwrap().report()
+        let result = client.hold_cart(&self.cart(edit)).await.unwrap();
+        self.reference = result.reference.or(self.reference);
+        result.report()
     }
 
     async fn pay(&mut self, client: &Client) -> Report {
@@ -209,15 +198,13 @@ impl BookedOrder {
     }
 
     async fn send_payment(&self, client: &Client) -> Report {
-        let Some(reference) = self.reference else {
-            return client.confirm_order(self.id()).await.unwrap().report();
-        };
+        let reference = self.reference.unwrap();
         let payment = format!("payment-{}", self.order.number);
         client.settle_payment(reference, &payment, &[self.card()], false).await.unwrap().report()
     }
 
     async fn take_back(&mut self, client: &Client) -> Report {
-        let request = self.reference.map_or_else(|| Return::new(self.id()), Return::of_purchase);
+        let request = Return::of_purchase(self.reference.unwrap());
         let request = request.with_id(format!("return-of-{}", self.id()));
         let report = client.return_units(&request).await.unwrap().report();
         assert!(report.is_success, "{:?}: {report:?}", self.order);
@@ -235,7 +222,7 @@ impl BookedOrder {
         }
         match self.order.way {
             BuyingWay::Purchase => cart,
-            _ => cart.revision(edit.revision),
+            BuyingWay::PurchaseWithRevisions => cart.revision(edit.revision),
         }
     }
 
@@ -245,9 +232,6 @@ impl BookedOrder {
     }
 
     fn id(&self) -> String {
-        match self.order.way {
-            BuyingWay::Reserve => format!("order-{}", self.order.number),
-            _ => format!("cart-{}#1", self.order.number),
-        }
+        format!("cart-{}#1", self.order.number)
     }
 }

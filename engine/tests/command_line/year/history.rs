@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::ops::Range;
 
-use super::steps::BuyingWay::{Purchase, PurchaseWithRevisions, Reserve};
+use super::steps::BuyingWay::{Purchase, PurchaseWithRevisions};
 use super::steps::StepSide::{Both, Shop, Twin};
 use super::steps::{
     BuyerAction, DAY, HOUR, MINUTE, NodeAction, SCARCE, SECOND, SKUS, STOCK, StaffAction, StepSide,
@@ -26,9 +26,6 @@ const CLAIMS: u64 = 5;
 
 /// The last order comes back after this many days.
 const RETURN_DAYS: u64 = 20;
-
-/// Reserves come back only in the first weeks, because the records of such returns never end.
-const OLDER_RETURN_WEEKS: u64 = 20;
 
 /// The file of a drop, and the terms that it has together with the changes of the staff.
 #[derive(Default)]
@@ -347,7 +344,7 @@ impl HistoryWriter {
     /// Some buyers change their carts. Some first requests arrive again, soon or days later.
     fn send_again(&mut self, ordered_ms: u64, order: YearOrder) {
         let other = self.popular[self.random.usize(..3)];
-        if order.way != Reserve && other != order.product && self.random.bool() {
+        if other != order.product && self.random.bool() {
             let change = if self.random.bool() { BuyerAction::Add } else { BuyerAction::Swap };
             self.buyer(ordered_ms + SECOND, Both, order, change(other));
         }
@@ -375,9 +372,7 @@ impl HistoryWriter {
         if order.number.is_multiple_of(3) {
             self.buyer(ordered_ms + MINUTE, Both, order, BuyerAction::BeginPayment);
         }
-        if self.random.u32(..6) == 0
-            && (order.way != Reserve || self.part.week < OLDER_RETURN_WEEKS)
-        {
+        if self.random.u32(..6) == 0 {
             let days = self.random.u64(..if order.product == SCARCE { 6 } else { RETURN_DAYS });
             self.buyer(ordered_ms + days * DAY + 5 * MINUTE, Both, order, BuyerAction::Return);
         }
@@ -399,8 +394,7 @@ impl HistoryWriter {
             units: self.random.choice([1, 1, 2]).unwrap(),
             lacks_revision: false,
             way: match self.random.u32(..5) {
-                0 => Reserve,
-                1 | 2 => Purchase,
+                0..3 => Purchase,
                 _ => PurchaseWithRevisions,
             },
         }

@@ -35,7 +35,7 @@ use self::steps::{NodeAction, StaffAction, StepSide, YearAction, YearStep};
 /// The clocks change between these two weeks.
 const SPRING: Range<u64> = 11..13;
 
-/// Each of these must occur in a year. A buyer has a cart, unless the request is an "older" one.
+/// Each of these must occur in a year.
 const HAPPENINGS: &[&str] = &[
     "addition: LimitReached",
     "addition: Reserved",
@@ -57,13 +57,6 @@ const HAPPENINGS: &[&str] = &[
     "late payment: Sold",
     "member's turn: Reserved",
     "notice: Reserved",
-    "older hold: Insufficient",
-    "older hold: LimitReached",
-    "older late payment: Confirmed",
-    "older payment: Confirmed",
-    "older presale: Reserved",
-    "older return: Done",
-    "older turn: Reserved",
     "paused hold: NotOpen",
     "payment: Sold",
     "postponement",

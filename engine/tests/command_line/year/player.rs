@@ -12,8 +12,7 @@ use super::buyers::{OrderStage, YearBuyers};
 use super::server::{LedgerSizes, YearServer};
 use super::staff::YearStaff;
 use super::steps::{
-    BuyerAction, BuyingWay, NodeAction, SCARCE, SKUS, STOCK, StepSide, YearAction, YearPart,
-    YearStep, sku,
+    BuyerAction, NodeAction, SCARCE, SKUS, STOCK, StepSide, YearAction, YearPart, YearStep, sku,
 };
 
 /// What a history has left.
@@ -104,14 +103,12 @@ impl YearPlayer {
                 {
                     self.diary.note(step, &format!("{order:?} is held until {deadline_ms}"));
                 }
-                let way = if order.way == BuyingWay::Reserve { "older " } else { "" };
                 for (request, mut report) in self.buyers.act(client, step, *order, *action).await {
                     report.revision = report.revision.filter(|_| !order.lacks_revision);
                     let unpaid = report.unpaid_holds.map(|_| "unpaid");
                     let cause =
                         report.key_name.as_deref().or(unpaid).or(report.cause).unwrap_or_default();
-                    self.diary
-                        .count(format!("{way}{request}: {:?} {cause}", report.status).trim_end());
+                    self.diary.count(format!("{request}: {:?} {cause}", report.status).trim_end());
                     self.diary.note(step, &format!("{order:?} {request}: {}", comparable(report)));
                 }
             }

@@ -7,8 +7,8 @@ use sluice_client::drop_calls::DropCalls;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, SaleName, Status, UserId};
 use sluice_drop::{
-    DropCatalogue, DropPlan, NewStart, PlanOptions, ShopFile, WantedDrop, move_start,
-    read_drop_text, read_shop_file, write_drop_file,
+    DropCatalogue, DropPlan, NewStart, PlanOptions, WantedDrop, move_start,
+    read_drop_file, read_drop_text, write_drop_file,
 };
 use sluice_protocol::drops::SteerAction;
 use tempfile::TempDir;
@@ -101,10 +101,7 @@ impl YearStaff {
     }
 
     fn read(&self, name: SaleName) -> WantedDrop {
-        match read_shop_file(&self.folder.path().join(name.as_str())).unwrap() {
-            ShopFile::Drop(wanted) => wanted,
-            ShopFile::Sale(_) => panic!("the file has the key `drop`"),
-        }
+        read_drop_file(&self.folder.path().join(name.as_str())).unwrap()
     }
 }
 

@@ -133,7 +133,6 @@ pub enum BuyingWay {
     /// A cart that is one purchase, as the `Shop` of each package sends it.
     Purchase,
     PurchaseWithRevisions,
-    Reserve,
 }
 
 /// The file of a drop: its dotted keys, with their values in TOML.
