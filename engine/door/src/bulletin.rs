@@ -21,8 +21,6 @@ pub(crate) enum BulletinKind {
     Ban = 4,
     /// A visitor waits in the line.
     Waiting = 5,
-    /// Staff are switching the room off, so no door may claim a further ticket.
-    Draining = 6,
     /// The visitor whose turn is `subject` has given the seat back.
     Left = 7,
     /// The door finds the shop up, and `level` says how far its probe has got.

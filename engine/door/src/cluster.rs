@@ -86,10 +86,9 @@ async fn read_room(door: &Door, room: &Room) {
     }
     *last_report = report;
     let now_ms = door.clock.now().ms;
-    let is_draining = now_ms < room.draining_seen_ms.load(Ordering::Relaxed) + SILENCE_MS;
     let facts = read.unwrap_or_else(|_| room.view.load().facts.clone());
     let offers_products = offers_products(&facts);
-    let view = RoomView::new(facts, is_away || is_draining, offers_products, now_ms);
+    let view = RoomView::new(facts, is_away, offers_products, now_ms);
     keep_seats_in_standstill(door, room, &view, now_ms);
     room.view.store(Arc::new(view));
 }
@@ -155,7 +154,7 @@ fn describe(facts: &RoomFacts, sale: &str) -> String {
         }
         (RoomFacts::NoLine { .. }, _) => format!(
             "the drop {sale} needs tickets and has no room, so protected paths are closed: run \
-             `sluice room put {sale}`"
+             `sluice door on {sale}`"
         ),
         (RoomFacts::Line(_), _) => format!("the room of the drop {sale} is on"),
     }
@@ -276,9 +275,6 @@ impl Neighbours {
                 }
                 Some(BulletinKind::Waiting) => {
                     room.waiting_seen_ms.fetch_max(time_ms, Ordering::Relaxed);
-                }
-                Some(BulletinKind::Draining) => {
-                    room.draining_seen_ms.fetch_max(time_ms, Ordering::Relaxed);
                 }
                 Some(BulletinKind::Left) => {
                     room.seats.note_lapse(ReservationId(bulletin.subject.get()), time_ms);

@@ -17,7 +17,7 @@ use crate::metrics::DoorMetrics;
 use crate::pages::DoorPages;
 use crate::room::Room;
 use crate::rules::DoorRules;
-use crate::seats::{SeatHistory, SeatRequest, Seating};
+use crate::seats::{SeatCart, SeatClaim, SeatRequest, Seating};
 use crate::settings::DoorSettings;
 use crate::shop_health::ShopVerdict;
 use crate::visitor::CaptchaChecker;
@@ -82,18 +82,18 @@ impl Door {
         self.settings.stay.as_millis() as u64
     }
 
-    /// Extends the seat of an admission. With `may_begin`, it also takes the first one.
+    /// Extends the seat of an admission, or takes one.
     pub(crate) async fn keep_seat(
         &self,
         room: &Room,
         seats: &Product,
         holder: &str,
         turn: ReservationId,
-        may_begin: bool,
+        claim: SeatClaim,
     ) -> Result<Seating, Error> {
         // A buyer who has returned to a full shop has no seat, and must not be sent away later.
         let stay_ms = if room.seats.is_active(turn) { u64::MAX } else { self.stay_ms() };
-        let request = SeatRequest { seats, sale: &room.sale, holder, turn, may_begin, stay_ms };
+        let request = SeatRequest { seats, sale: &room.sale, holder, turn, claim, stay_ms };
         let now_ms = self.clock.now().ms;
         let seating = request.send(&self.client, now_ms).await?;
         if seating == Seating::Lapsed {
@@ -104,7 +104,7 @@ impl Door {
 
     /// Frees the seat of an admission. All copies of its badge end with it.
     pub(crate) async fn free_seat(&self, room: &Room, turn: ReservationId) -> Result<(), Error> {
-        SeatHistory::read(&self.client, turn).await?.cancel_held(&self.client).await?;
+        SeatCart::read(&self.client, turn).await?.release(&self.client).await?;
         let now_ms = self.clock.now().ms;
         room.seats.note_lapse(turn, now_ms);
         room.post(Bulletin::new(BulletinKind::Left, now_ms).about(turn.0, 0, 0));

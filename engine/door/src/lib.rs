@@ -18,12 +18,14 @@
 //! - `health`, `metrics`, `pages`: what operators and visitors read
 //! - `door`: what all requests share; `cluster`, `reload`, `outage`: the tasks that keep it current
 //! - `web`: answers requests, and passes them on
-//! - [`staff`], [`lots`], [`pass`], [`check`]: the commands for people
+//! - [`staff`], [`capacity`], [`lots`], [`pass`], [`check`]: the commands for people
+//! - `older`: what only the stored data of earlier releases needs
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 mod address;
 mod bulletin;
+pub mod capacity;
 pub mod check;
 mod clock;
 mod cluster;
@@ -37,6 +39,7 @@ mod limits;
 pub mod lots;
 mod metrics;
 mod offer_summary;
+mod older;
 mod outage;
 mod pages;
 pub mod pass;

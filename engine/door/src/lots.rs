@@ -90,17 +90,12 @@ fn sum_prefixes(
 /// is new.
 ///
 /// # Errors
-/// The ban would not hold in this room or at one of its doors, or the cluster refuses it.
+/// The ban would not hold in this room, or the cluster refuses it.
 pub async fn ban(client: &Client, sale: &str, range: AddressRange) -> Result<bool, DoorError> {
     let doors = survey(client, sale).await?;
     if doors.visitors.is_some() {
         return Err(DoorError::Refused(format!(
             "{sale} counts visitors, and has no lots: block the address at your gateway"
-        )));
-    }
-    if doors.older_doors > 0 {
-        return Err(DoorError::Refused(format!(
-            "a door of {sale} runs an earlier release, and would ignore the ban: upgrade it first"
         )));
     }
     set_bans(client, sale, range, true).await

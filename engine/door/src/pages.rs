@@ -103,8 +103,6 @@ impl DoorPages {
         pages.add("wait", HTML, page);
         pages.add("room.css", "text/css; charset=utf-8", styles);
         pages.add("room.js", SCRIPT, page_script());
-        // The script of an earlier release imports it, and can still be in a cache.
-        pages.add("view.js", SCRIPT, include_str!("../web/view.js"));
         pages.add("storefront.js", SCRIPT, include_str!("../web/storefront.js"));
         pages.add("worker.js", SCRIPT, include_str!("../web/worker.js"));
         if let Some(path) = &settings.logo {

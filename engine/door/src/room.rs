@@ -52,8 +52,6 @@ pub(crate) struct Room {
     pub(crate) is_cluster_away: AtomicBool,
     /// When any door has last heard of a waiting visitor.
     pub(crate) waiting_seen_ms: AtomicU64,
-    /// When staff have last said that the room is draining.
-    pub(crate) draining_seen_ms: AtomicU64,
     pub(crate) shop: ShopSightings,
     pub(crate) seats: SeatKeeper,
     pub(crate) refused: RefusedAddresses,
@@ -78,7 +76,6 @@ impl Room {
             view: ArcSwap::from_pointee(RoomView::new(RoomFacts::Unknown, true, false, 0)),
             is_cluster_away: AtomicBool::new(false),
             waiting_seen_ms: AtomicU64::new(0),
-            draining_seen_ms: AtomicU64::new(0),
             shop: ShopSightings::default(),
             seats: SeatKeeper::default(),
             refused: RefusedAddresses::default(),
@@ -88,7 +85,7 @@ impl Room {
         }
     }
 
-    /// The room of `--sale`.
+    /// The room of `--drop`.
     pub(crate) fn only(name: SaleName, options: RoomOptions) -> Self {
         Self { base: "/_sluice/".to_owned(), label: None, ..Self::named(name, options) }
     }

@@ -35,13 +35,13 @@ pub(crate) enum RoomFacts {
     Line(Box<RoomLines>),
 }
 
-/// The line of a sale, or the lines of a drop.
+/// The lines of a drop. A stored sale and a room that counts visitors have one, and no draws.
 #[derive(Clone, Debug)]
 pub(crate) struct RoomLines {
     /// At least one. A drop has them in the order of its draws.
     all: Vec<RoomLine>,
     pub(crate) drop: DropDraws,
-    /// `None` for a sale.
+    /// `None` without draws.
     status: Option<DropStatus>,
     titles: OfferTitles,
     pub(crate) offers: Arc<OfferSummary>,
@@ -70,7 +70,7 @@ impl RoomFacts {
         let Some(name) = SaleName::new(sale) else { return Ok(Self::NoSale) };
         let products = client.list_sale_products(sale, ProductId(0), PRODUCTS_MAX);
         let drop = DropCalls { client, name }.draws();
-        let (line, products, drop) = tokio::try_join!(client.line(sale), products, drop)?;
+        let (line, products, mut drop) = tokio::try_join!(client.line(sale), products, drop)?;
         if let Some(status) = drop.room.as_ref().filter(|status| status.is_off()) {
             return Ok(Self::Off(Box::new(
                 Line::from_reply(&status.line).ok_or(Error::Unanswered)?,
@@ -84,6 +84,13 @@ impl RoomFacts {
                 None => DropCalls { client, name }.ended().await?.map_or(Self::NoSale, Self::Ended),
             });
         };
+        let names = SeatNames::of(sale);
+        let has_seats = products.iter().any(|it| it.key().text() == Some(&names.turns));
+        let seats = if has_seats { client.product(names.seats).await? } else { None };
+        if seats.is_some() {
+            // Such a drop has one draw for ever, and nothing that a visitor could buy.
+            drop.draws.clear();
+        }
         let mut all = Vec::new();
         for draw in &drop.draws {
             let line = Line::from_reply(&draw.line).ok_or(Error::Unanswered)?;
@@ -91,9 +98,6 @@ impl RoomFacts {
         }
         let mut status = None;
         if all.is_empty() {
-            let names = SeatNames::of(sale);
-            let has_seats = products.iter().any(|it| it.key().text() == Some(&names.turns));
-            let seats = if has_seats { client.product(names.seats).await? } else { None };
             all.push(RoomLine::of_sale(line, &products, seats));
         } else {
             status = DropCalls { client, name }.status().await?.map(|(status, _)| status);
@@ -228,7 +232,7 @@ impl RoomLines {
         self.drop.room.as_ref()?.standstill
     }
 
-    /// How long the line keeps a place that it has passed. Older servers keep none.
+    /// How long the line keeps a place that it has passed.
     pub(crate) fn absence_ms(&self) -> u32 {
         self.drop.room.as_ref().map_or(0, |room| room.absence_ms)
     }
@@ -332,7 +336,7 @@ impl RoomLines {
 pub(crate) struct RoomView {
     pub(crate) facts: RoomFacts,
     pub(crate) phase: RoomPhase,
-    /// Whether the door must not ask the cluster for visitors: it is away, or the room is draining.
+    /// Whether the cluster is away, so that the door must not ask it for visitors.
     pub(crate) is_held_up: bool,
     /// Whether a visitor can choose a product to wait for.
     pub(crate) offers_products: bool,

@@ -2,8 +2,8 @@
 //!
 //! Each active visitor holds one *seat*, which is a unit of an ordinary product. So the number is
 //! exact for all doors, and survives them. A door extends the hold while the visitor sends
-//! requests. The product is in a sale of its own, whose rate limit is the rate of admissions. The
-//! only product of the door's sale draws on it, so the line calls a visitor for each free seat.
+//! requests. The product is in a drop of its own, whose rate limit is the rate of admissions. The
+//! only product of the door's drop contains it, so the room calls a visitor for each free seat.
 //!
 //! A visitor who returns to a full shop may be paying, and so passes. This visitor holds an *extra*
 //! seat of an unlimited product, until an ordinary one is free.
@@ -12,14 +12,16 @@ use std::collections::HashMap;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use sluice_client::shop::HoldResult;
 use sluice_client::{
-    Client, Error, NamedReserve, Product, ProductKey, Reservation, ReservationId, ReservationState,
-    ReserveOutcome, UserKey,
+    Cart, Client, Error, Product, ProductKey, Reservation, ReservationId, ReservationState, Shop,
+    UserKey,
 };
+use sluice_protocol::cart::split_cart_order_id;
 use sluice_protocol::door::SEAT_NOTE;
 
-/// The most seats that one admission takes, one after the other.
-const SEATS_PER_TURN_MAX: u128 = 64;
+/// The revision of a cart whose visitor has left. That of each hold is lower.
+const LAST_REVISION: u64 = 1 << 32;
 
 /// A door extends a seat this often during its hold time.
 const EXTENSIONS_PER_HOLD: u64 = 4;
@@ -30,13 +32,13 @@ const EXTENSIONS_AT_ONCE: usize = 256;
 /// How long a door remembers a visitor whose seat has ended, in milliseconds.
 const MEMORY_MS: u64 = 10 * 60_000;
 
-/// The names that the seats of a sale use in the cluster.
+/// The names that the seats of a room use in the cluster.
 pub(crate) struct SeatNames {
-    /// The product that is in the sale, and draws on the seats.
+    /// The product that is in the drop of the room, and contains a seat.
     pub(crate) turns: String,
     pub(crate) seats: String,
     pub(crate) extra: String,
-    /// The sale of the seats.
+    /// The drop of the seats.
     pub(crate) entrance: String,
 }
 
@@ -63,6 +65,17 @@ pub(crate) enum Seating {
     Unseated,
 }
 
+/// What the visitor shows. It decides if the cluster knows no seat of the admission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SeatClaim {
+    /// The right to a first seat.
+    Admission,
+    /// A place that the line has passed. It takes no first seat.
+    PassedPlace,
+    /// A badge. Its owner is in the shop, and must be counted even if no seat is free.
+    Badge,
+}
+
 /// The seat of one admission.
 pub(crate) struct SeatRequest<'a> {
     pub(crate) seats: &'a Product,
@@ -70,8 +83,7 @@ pub(crate) struct SeatRequest<'a> {
     /// Whose share the first seat takes. All later ones take the same.
     pub(crate) holder: &'a str,
     pub(crate) turn: ReservationId,
-    /// Whether a visitor who has never had a seat may take one.
-    pub(crate) may_begin: bool,
+    pub(crate) claim: SeatClaim,
     /// How long after its last seat a visitor may still return.
     pub(crate) stay_ms: u64,
 }
@@ -79,12 +91,8 @@ pub(crate) struct SeatRequest<'a> {
 impl SeatRequest<'_> {
     /// Extends the seat, or takes one.
     pub(crate) async fn send(&self, client: &Client, now_ms: u64) -> Result<Seating, Error> {
-        let history = SeatHistory::read(client, self.turn).await?;
-        let Some(last) = history.seats.last() else {
-            let is_seated =
-                self.may_begin && history.add(client, self.seats.id, self.holder.into()).await?;
-            return Ok(if is_seated { Seating::Seated } else { Seating::Unseated });
-        };
+        let cart = SeatCart::read(client, self.turn).await?;
+        let Some(last) = &cart.last else { return self.take_first(client, &cart).await };
         if last.state == ReservationState::Held {
             extend(client, last, self.seats, now_ms).await?;
             if last.product == self.seats.id {
@@ -95,63 +103,80 @@ impl SeatRequest<'_> {
         {
             return Ok(Seating::Lapsed);
         }
-        if self.seats.free > 0 && history.add(client, self.seats.id, last.user.into()).await? {
-            history.cancel_held(client).await?;
+        self.take_any(client, &cart, last.user.into()).await
+    }
+
+    async fn take_first(&self, client: &Client, cart: &SeatCart) -> Result<Seating, Error> {
+        let holder = UserKey::from(self.holder);
+        let is_seated = match self.claim {
+            SeatClaim::Admission => cart.hold(client, self.seats.id, holder).await?,
+            SeatClaim::PassedPlace => false,
+            SeatClaim::Badge => return self.take_any(client, cart, holder).await,
+        };
+        Ok(if is_seated { Seating::Seated } else { Seating::Unseated })
+    }
+
+    /// Takes an ordinary seat, which replaces an extra one. Failing that, it takes an extra seat.
+    async fn take_any(
+        &self,
+        client: &Client,
+        cart: &SeatCart,
+        holder: UserKey,
+    ) -> Result<Seating, Error> {
+        if self.seats.free > 0 && cart.hold(client, self.seats.id, holder.clone()).await? {
             return Ok(Seating::Seated);
         }
-        if last.state != ReservationState::Held {
-            // A refusal can have used up the id, and another door can have found a seat.
-            let history = SeatHistory::read(client, self.turn).await?;
-            if history.held().next().is_none() {
-                history.add(client, SeatNames::of(self.sale).extra, last.user.into()).await?;
-            }
+        if cart.held().is_none() {
+            cart.hold(client, SeatNames::of(self.sale).extra, holder).await?;
         }
         Ok(Seating::Returning)
     }
 }
 
-/// The seats that one admission has had. Their ids follow from the turn, so all doors find them.
-pub(crate) struct SeatHistory {
-    seats: Vec<Reservation>,
-    next_id: Option<ReservationId>,
+/// The cart that holds the seat of one admission. Its name follows from the turn, so all doors find
+/// it, and an admission never has two seats.
+pub(crate) struct SeatCart {
+    name: String,
+    /// Its last seat, which may have ended.
+    last: Option<Reservation>,
+    /// All doors that have read the same seat send the same revision. So only the first of them
+    /// changes the cart, and a late request undoes nothing.
+    next_revision: u64,
 }
 
-impl SeatHistory {
+impl SeatCart {
     pub(crate) async fn read(client: &Client, turn: ReservationId) -> Result<Self, Error> {
-        let mut seats = Vec::new();
-        for nth in 0..SEATS_PER_TURN_MAX {
-            let id = ReservationId(turn.0 ^ nth);
-            match client.reservation(id).await? {
-                Some(seat) if seat.state.took_nothing() => {}
-                Some(seat) => seats.push(seat),
-                None => return Ok(Self { seats, next_id: Some(id) }),
-            }
-        }
-        Ok(Self { seats, next_id: None })
+        let name = format!("{SEAT_NOTE}:{turn}");
+        let Some(order) = client.cart_order(&name).await? else {
+            return Ok(Self { name, last: None, next_revision: 1 });
+        };
+        let parts = order.id.text().and_then(|id| split_cart_order_id(id.as_bytes()));
+        let (_, number) = parts.ok_or(Error::Unanswered)?;
+        let next_revision = u64::from(number) << u16::BITS | u64::from(order.version);
+        Ok(Self { name, last: order.items.first().map(|it| it.reservation), next_revision })
     }
 
-    /// Frees the seat. If no later one follows, this ends the admission.
-    pub(crate) async fn cancel_held(&self, client: &Client) -> Result<(), Error> {
-        for seat in self.held() {
-            _ = client.cancel(seat.id, 0).await?;
-        }
-        Ok(())
+    /// Frees the seat, and ends the admission.
+    pub(crate) async fn release(&self, client: &Client) -> Result<(), Error> {
+        let Some(seat) = self.held() else { return Ok(()) };
+        let cart = Cart::new(&self.name, seat.user).revision(LAST_REVISION);
+        Shop::new(client.clone()).release(cart).await.map(drop)
     }
 
-    fn held(&self) -> impl Iterator<Item = &Reservation> {
-        self.seats.iter().filter(|seat| seat.state == ReservationState::Held)
+    fn held(&self) -> Option<&Reservation> {
+        self.last.as_ref().filter(|seat| seat.state == ReservationState::Held)
     }
 
     /// Returns whether the holder has got a seat of this product.
-    async fn add(
+    async fn hold(
         &self,
         client: &Client,
         product: impl Into<ProductKey>,
         holder: UserKey,
     ) -> Result<bool, Error> {
-        let Some(id) = self.next_id else { return Ok(false) };
-        let request = NamedReserve::new(product, holder, 1).with_new_id(id).with_note(SEAT_NOTE);
-        Ok(matches!(client.reserve_order(&request).await?, ReserveOutcome::Reserved { .. }))
+        let cart = Cart::new(&self.name, holder).item(product, 1).with_note(SEAT_NOTE);
+        let result = Shop::new(client.clone()).hold(cart.revision(self.next_revision)).await?;
+        Ok(matches!(result, HoldResult::Held { .. }))
     }
 }
 
@@ -174,9 +199,9 @@ async fn extend_last(
     seats: &Product,
     now_ms: u64,
 ) -> Result<(), Error> {
-    let history = SeatHistory::read(client, turn).await?;
-    let Some(last) = history.seats.last() else { return Ok(()) };
-    extend(client, last, seats, now_ms).await
+    let cart = SeatCart::read(client, turn).await?;
+    let Some(seat) = cart.held() else { return Ok(()) };
+    extend(client, seat, seats, now_ms).await
 }
 
 async fn extend(

@@ -12,8 +12,8 @@ use sluice_door::{PathPattern, SiteUrl};
 use sluice_drop::{ProblemSeverity, RoomDoors, SaleReadiness};
 
 use crate::command::admission::SaleNameArgs;
+use crate::command::admission::drop::readiness::problem_sentences;
 use crate::command::admission::drop::state::is_drop;
-use crate::command::admission::sale::readiness::problem_sentences;
 use crate::command::output::{CommandError, CommandOutput, Exit, layout, printer};
 
 /// The findings of a drop that concern its waiting room, beside those of its doors.

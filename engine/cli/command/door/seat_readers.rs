@@ -16,7 +16,7 @@ pub(super) async fn warn_about_readers(client: &Client) -> Vec<String> {
     let names = find_readers(client).await.unwrap_or_default();
     if !names.is_empty() {
         printer::report(&format!(
-            "warning: each visitor is a hold that is never confirmed, and these groups get its \
+            "warning: each visitor is a hold that is never sold, and these groups get its \
              events: {}. Sluice's sinks skip them. Let your own programs skip the note \
              `{SEAT_NOTE}` of products that end in `.seats` or `.extra`, also behind a relay",
             names.join(", ")

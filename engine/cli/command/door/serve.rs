@@ -36,7 +36,7 @@ const LOGIN_SECRET_LEN_MIN: usize = 32;
 #[derive(Debug, Args)]
 pub(super) struct DoorServeArgs {
     /// Admit visitors through the waiting room of this drop
-    #[arg(long = "drop", alias = "sale", value_name = "DROP")]
+    #[arg(long = "drop", value_name = "DROP")]
     #[arg(required_unless_present = "rules", value_parser = parse_sale)]
     sale: Option<String>,
     /// Require a turn for this path and all below it. Repeat it for more

@@ -7,15 +7,16 @@ use clap::Args;
 use serde_json::json;
 use sluice_client::{RateLimit, UserKey};
 use sluice_door::AddressRange;
+use sluice_door::capacity::{RoomCapacity, idle_time, set_capacity};
 use sluice_door::lots::{self, SurveyedAddress};
-use sluice_door::staff::{self, AddressBan, RoomCapacity};
+use sluice_door::staff::{self, AddressBan};
 use sluice_input::parse_rate;
 
 use super::seat_readers::warn_about_readers;
 use crate::command::admission::SaleNameArgs;
 use crate::command::input::arguments::{parse_small, parse_user_key};
 use crate::command::input::time::parse_duration;
-use crate::command::output::{CommandOutput, Exit, count_of, printer};
+use crate::command::output::{CommandOutput, Exit, printer};
 
 const IDLE_DEFAULT: Duration = Duration::from_secs(5 * 60);
 
@@ -40,10 +41,10 @@ impl CapacityArgs {
         remote.run(async |client| {
             let idle = match self.idle {
                 Some(idle) => idle,
-                None => staff::idle_time(&client, name).await?.unwrap_or(IDLE_DEFAULT),
+                None => idle_time(&client, name).await?.unwrap_or(IDLE_DEFAULT),
             };
             let capacity = RoomCapacity { visitors: self.visitors, rate: self.rate, idle };
-            let active = staff::set_capacity(&client, name, capacity).await?;
+            let active = set_capacity(&client, name, capacity).await?;
             let mut fields =
                 json!({ "sale": name, "visitors_max": self.visitors, "visitors": active });
             let readers = warn_about_readers(&client).await;
@@ -62,9 +63,6 @@ pub(super) fn show(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
         if let Some([active, allowed]) = survey.visitors {
             fields["visitors"] = active.into();
             fields["visitors_max"] = allowed.into();
-        }
-        if survey.older_doors > 0 {
-            fields["older_doors"] = survey.older_doors.into();
         }
         let lots = lots::read(&client, name).await?;
         if lots.lots > 0 {
@@ -132,34 +130,19 @@ impl SwitchOffArgs {
     pub(super) fn run(&self) -> Exit {
         let SaleNameArgs { name, remote } = &self.sale;
         remote.run(async |client| {
-            let guards_stock = staff::guards_stock(&client, name).await?;
-            if guards_stock && !self.yes {
-                let effect = "anybody can buy without a ticket; while a node runs an earlier \
-                              release, the room is also removed";
-                let fields = json!({ "sale": name, "effect": effect });
+            if staff::guards_stock(&client, name).await? && !self.yes {
+                let fields = json!({ "sale": name, "effect": "anybody can buy without a ticket" });
                 return Ok(CommandOutput::confirmation_required(fields));
             }
-            let mut reported = 0;
-            let report = |tickets: u64| {
-                if tickets != std::mem::replace(&mut reported, tickets) && tickets > 0 {
-                    let tickets = count_of(tickets, "ticket");
-                    printer::report(&format!("waiting for the use or the end of {tickets}"));
-                }
-            };
-            staff::switch_off(&client, name, report).await?;
-            let is_removed = guards_stock && !staff::keeps_line(&client, name).await?;
-            let note =
-                "The room was removed with its places, because a server runs an earlier release.";
-            let fields = json!({ "sale": name, "room": "off" });
-            Ok(CommandOutput::success("done", fields).note_if(is_removed, note))
+            staff::switch_off(&client, name).await?;
+            Ok(CommandOutput::success("done", json!({ "sale": name, "room": "off" })))
         })
     }
 }
 
 pub(super) fn switch_on(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
     remote.run(async |client| {
-        let had_line =
-            staff::guards_stock(&client, name).await? || staff::keeps_line(&client, name).await?;
+        let had_line = staff::has_room(&client, name).await?;
         let is_restored = !had_line && sluice_drop::restore_room(&client, name).await?;
         staff::switch_on(&client, name).await?;
         let is_new = !had_line && !is_restored && staff::guards_stock(&client, name).await?;

@@ -6,7 +6,7 @@ use sluice_protocol::drops::AddedRoom;
 use super::run::{CheckRun, MISSING_NAME, is_sent_to_wait};
 
 impl CheckRun<'_> {
-    /// `seen` is the answer to a probe. A door of an earlier release does not tell its settings.
+    /// `seen` is the answer to a probe.
     pub(super) async fn give_advice(&mut self, seen: &Value, has_tickets: bool, room: AddedRoom) {
         let unlisted = format!("/{MISSING_NAME}");
         if !has_tickets && !is_sent_to_wait(&self.get(&self.plan.site, &unlisted, &[]).await) {

@@ -15,7 +15,7 @@ impl CheckRun<'_> {
         let probe = json_of(&self.ask_door("probe", &[("cookie", pass)]).await);
         let Ok(rules) = from_value::<Vec<RuleOutline>>(probe["rules"].clone()) else {
             let message = "The door has not shown its rules, so they may stop payers or other \
-                customers. It may run an older release.";
+                customers.";
             return self.not_checked(OPEN, message);
         };
         for target in &self.plan.open {

@@ -13,14 +13,7 @@ impl CheckRun<'_> {
     /// `seen` is the answer to a probe.
     pub(super) async fn check_joining(&mut self, seen: &Value, room: AddedRoom) {
         const CODE: &str = "joining";
-        let Some(has_captcha) = seen["has_captcha"].as_bool() else {
-            if room.restricts_joins() {
-                let message = "This door runs an older release, which cannot enforce the drop's \
-                    file, so nobody can join through it. Upgrade it.";
-                self.problem(CODE, message);
-            }
-            return;
-        };
+        let has_captcha = seen["has_captcha"] == true;
         let login_page = seen["login_page"].as_str();
         if room.needs_captcha && !has_captcha {
             self.problem(CODE, "The drop needs a captcha, but the door has no --captcha.");

@@ -68,7 +68,7 @@ pub async fn check(client: &Client, plan: &CheckPlan) -> Result<DoorCheckReport,
                 expires_ms: reply.clock_ms.get() + BADGE_LIFE_MS,
                 ticket: Some(Ticket::from_bytes([0; _])),
             };
-            let cookie = format!("{}={}", cookies::BADGE, badge.seal(&keys));
+            let cookie = format!("{}_{}={}", cookies::BADGE, plan.sale, badge.seal(&keys));
             if seen["guards"] == false {
                 run.guard_cookie = Some(format!("{}={}", cookies::CHECK, plan.sale));
             }
@@ -80,7 +80,8 @@ pub async fn check(client: &Client, plan: &CheckPlan) -> Result<DoorCheckReport,
             }
             let has_tickets = facts.lines().is_some_and(|lines| lines.front().seats.is_none());
             let pass = StaffPass::new(badge.expires_ms).seal(&keys);
-            run.check_bystanders(&format!("{}={pass}", cookies::PASS), has_tickets).await;
+            let pass = format!("{}_{}={pass}", cookies::PASS, plan.sale);
+            run.check_bystanders(&pass, has_tickets).await;
             run.check_joining(&seen, facts.added()).await;
             run.check_health().await;
             run.check_headers(&cookie).await;

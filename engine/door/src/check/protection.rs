@@ -11,21 +11,12 @@ impl CheckRun<'_> {
     /// Returns whether the site has refused a GET without a badge.
     pub(super) async fn check_protection(&mut self, path: &str, cookie: &str) -> bool {
         let probe = json_of(&self.ask_door(&format!("probe?{path}"), &[]).await);
-        // A door of an earlier release does not name the methods.
         let methods: Option<Vec<String>> = serde_json::from_value(probe["methods"].clone()).ok();
-        let is_idle = probe["guards"] == false && probe["guards_for_check"] != true;
         let sale = &self.plan.sale;
         match methods.filter(|_| probe["has_rules"] == true) {
             Some(methods) if methods.is_empty() => {
                 self.problem("protection", format!("No rule sends {path} to the room {sale}."));
             }
-            Some(_) if is_idle => self.not_checked(
-                "protection",
-                format!(
-                    "A rule names {path}, but everybody passes while {sale} is far off or over. \
-                     Check again in a trial, or shortly before the start."
-                ),
-            ),
             Some(methods) if !methods.iter().any(|it| it == "GET") => {
                 self.try_other_methods(path, &methods.join(", ")).await;
             }
@@ -58,7 +49,7 @@ impl CheckRun<'_> {
 
     async fn try_path(&mut self, path: &str, cookie: &str) -> bool {
         let site = &self.plan.site;
-        let forged = [("sluice-visitor", FORGED_VISITOR), ("sluice-ticket", "forged")];
+        let forged = [("sluice-visitor", FORGED_VISITOR), ("sluice-tickets", "forged")];
         let plain = self.get(site, path, &forged).await;
         if !is_sent_to_wait(&plain) {
             let advice = match &plain {

@@ -18,7 +18,6 @@ use super::badge::Badge;
 use super::keys::DoorKeys;
 
 const VISITOR_HEADER: HeaderName = HeaderName::from_static("sluice-visitor");
-const TICKET_HEADER: HeaderName = HeaderName::from_static("sluice-ticket");
 const TURN_HEADER: HeaderName = HeaderName::from_static("sluice-turn");
 
 const UNSAFE_IN_HEADER: &AsciiSet = &CONTROLS.add(b' ').add(b'%');
@@ -37,15 +36,8 @@ impl CheckedBadge {
     }
 
     /// The headers that tell the shop about the visitor.
-    pub(crate) fn headers(
-        &self,
-        has_ticket: bool,
-    ) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
-        let Badge { visitor, turn, ticket, .. } = &self.badge;
-        let ticket = ticket.as_ref().filter(|_| has_ticket);
-        [visitor_header(visitor), (TURN_HEADER, format_turn(*turn))]
-            .into_iter()
-            .chain(ticket.map(|ticket| (TICKET_HEADER, format_ticket(ticket))))
+    pub(crate) fn headers(&self) -> [(HeaderName, HeaderValue); 2] {
+        [visitor_header(&self.badge.visitor), (TURN_HEADER, format_turn(self.badge.turn))]
     }
 
     /// Adds its ticket to the value of `Sluice-Tickets`.
@@ -72,10 +64,6 @@ fn format_turn(turn: ReservationId) -> HeaderValue {
     to_header(pairs.as_flattened())
 }
 
-fn format_ticket(ticket: &Ticket) -> HeaderValue {
-    to_header(&ticket_text(ticket))
-}
-
 fn ticket_text(ticket: &Ticket) -> [u8; (4 * TICKET_LEN).div_ceil(3)] {
     let mut text = [0; _];
     URL_SAFE_NO_PAD.encode_slice(ticket.as_bytes(), &mut text).expect("the text has this length");
@@ -95,7 +83,7 @@ mod tests {
         let turn = ReservationId(0x0123_4567_89ab_cdef << 60);
         let ticket = Ticket::from_bytes(std::array::from_fn(|nth| 255 - nth as u8));
         assert_eq!(format_turn(turn), turn.to_string());
-        assert_eq!(format_ticket(&ticket), ticket.to_string());
+        assert_eq!(ticket_text(&ticket), ticket.to_string().as_bytes());
         assert_eq!(format_visitor("é 1%"), "%C3%A9%201%25");
     }
 }

@@ -1,7 +1,6 @@
 //! Reads and sets the cookies of the door.
 //!
 //! The badge, the place and the pass belong to a room, whose name ends theirs: `sluice_badge_air`.
-//! Doors of earlier releases know only the names without this ending.
 
 use hyper::HeaderMap;
 use hyper::header::{COOKIE, HeaderValue};
@@ -51,8 +50,7 @@ pub(crate) fn values<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator
     endings(headers, name).filter_map(|rest| rest.strip_prefix(b"=")).take(COPIES_MAX)
 }
 
-/// The values that can be those of a room. The name without the room comes first, because a door of
-/// an earlier release renews only this one.
+/// The same for a cookie of a room.
 pub(crate) fn room_values<'a>(
     headers: &'a HeaderMap,
     name: &'a str,
@@ -61,7 +59,7 @@ pub(crate) fn room_values<'a>(
     let own = endings(headers, name).filter_map(|rest| {
         rest.strip_prefix(b"_")?.strip_prefix(sale.as_bytes())?.strip_prefix(b"=")
     });
-    values(headers, name).chain(own.take(COPIES_MAX))
+    own.take(COPIES_MAX)
 }
 
 /// Whether the request has this cookie for any room.
@@ -110,7 +108,7 @@ pub(crate) fn set(
     let age = match value {
         "" => 0,
         _ if name == PROBE => PROBE_AGE_SECONDS,
-        _ if opens_shop && name != BADGE => SHORT_AGE_SECONDS,
+        _ if opens_shop => SHORT_AGE_SECONDS,
         _ if name.starts_with(ITEM) => SHORT_AGE_SECONDS,
         _ => AGE_SECONDS,
     };

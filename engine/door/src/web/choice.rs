@@ -54,7 +54,7 @@ impl RoomVisit<'_> {
     }
 
     fn chosen_units(&self) -> Option<u32> {
-        let text = std::str::from_utf8(self.visit.cookies(cookies::UNITS).next()?).ok()?;
+        let text = std::str::from_utf8(chosen(self.visit, cookies::UNITS)?).ok()?;
         text.parse().ok().filter(|units| *units > 0)
     }
 }
@@ -66,11 +66,16 @@ pub(super) fn product_header(visit: &Visit<'_>) -> Option<HeaderValue> {
 
 fn find_choice<'a>(visit: &Visit<'_>, view: &'a RoomView) -> Option<&'a Product> {
     let line = view.line().filter(|_| view.offers_products)?;
-    let name = percent_decode(visit.cookies(cookies::ITEM).next()?).decode_utf8().ok()?;
+    let name = percent_decode(chosen(visit, cookies::ITEM)?).decode_utf8().ok()?;
     line.offers().find(|product| match product.key().text() {
         Some(text) => text == name,
         None => product.key().to_string() == name,
     })
+}
+
+/// The page and an app set the name without the room, so it comes before the door's copy.
+fn chosen<'a>(visit: &'a Visit<'_>, name: &'static str) -> Option<&'a [u8]> {
+    cookies::values(visit.headers, name).chain(visit.cookies(name)).next()
 }
 
 fn encode_name(product: &Product) -> String {

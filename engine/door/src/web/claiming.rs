@@ -9,7 +9,7 @@ use sluice_client::{
 use super::responses::{DoorResponse, ResponseHeaders};
 use super::standing::{CALLED_PAUSE, RoomVisit};
 use super::visit::Visit;
-use crate::seats::Seating;
+use crate::seats::{SeatClaim, Seating};
 use crate::visitor::{
     Badge, BlockReason, DoorKeys, KeptPlace, Puzzle, VisitorState, WaitingPlace, cookies,
 };
@@ -183,7 +183,9 @@ impl RoomVisit<'_> {
     async fn take_seat(&self, kept: &KeptPlace, seats: &Product) -> Result<ClaimVerdict, Error> {
         let Visit { door, room, .. } = *self.visit;
         let turn = kept.turn(&self.room.line.state);
-        if door.keep_seat(room, seats, &kept.visitor, turn, true).await? != Seating::Seated {
+        let seating =
+            door.keep_seat(room, seats, &kept.visitor, turn, SeatClaim::Admission).await?;
+        if seating != Seating::Seated {
             return Ok(ClaimVerdict::Waits(CALLED_PAUSE / 4, None));
         }
         // If this fails, the ticket blocks a seat until it expires.
@@ -196,7 +198,7 @@ impl RoomVisit<'_> {
         let Some(seats) = &self.room.seats else { return Ok(ClaimVerdict::Passed) };
         // The answer with the badge may have been lost.
         let turn = kept.turn(&self.room.line.state);
-        Ok(match door.keep_seat(room, seats, &kept.visitor, turn, false).await? {
+        Ok(match door.keep_seat(room, seats, &kept.visitor, turn, SeatClaim::PassedPlace).await? {
             Seating::Seated | Seating::Returning => ClaimVerdict::Admitted(None),
             Seating::Lapsed => ClaimVerdict::Void,
             Seating::Unseated => ClaimVerdict::Passed,

@@ -55,7 +55,6 @@ pub(super) struct HeldBadge<'a> {
 /// What the shop learns about an admitted visitor.
 pub(super) struct BadgeHeaders {
     checked: Box<CheckedBadge>,
-    has_ticket: bool,
     room: Option<HeaderValue>,
     tickets: Option<HeaderValue>,
     product: Option<HeaderValue>,
@@ -119,9 +118,9 @@ impl<'a> Clearance<'a> {
 
     pub(super) fn into_headers(self, visit: &Visit<'_>) -> Option<BadgeHeaders> {
         let tickets = self.all_tickets();
-        let HeldBadge { room, checked, has_ticket, .. } = self.into_best()?;
+        let HeldBadge { room, checked, .. } = self.into_best()?;
         let product = product_header(&Visit { room, ..*visit });
-        Some(BadgeHeaders { checked, has_ticket, room: room.label.clone(), tickets, product })
+        Some(BadgeHeaders { checked, room: room.label.clone(), tickets, product })
     }
 
     fn with_badges(visit: &Visit<'a>) -> Self {
@@ -240,7 +239,7 @@ impl<'a> HeldBadge<'a> {
 
 impl BadgeHeaders {
     pub(super) fn add_to(&self, headers: &mut HeaderMap) {
-        for (name, value) in self.checked.headers(self.has_ticket) {
+        for (name, value) in self.checked.headers() {
             headers.insert(name, value);
         }
         if let Some(room) = &self.room {

@@ -25,9 +25,6 @@ const FORWARDED_URI: HeaderName = HeaderName::from_static("x-forwarded-uri");
 const FORWARDED_METHOD: HeaderName = HeaderName::from_static("x-forwarded-method");
 const REFUSAL: HeaderName = HeaderName::from_static("sluice-refusal");
 
-/// nginx sends this if it asks another door after the status 403.
-const NEXT_DOOR: HeaderName = HeaderName::from_static("sluice-next-door");
-
 /// The gateway changes this status to 204. With that, the door would let the request pass.
 const PREFLIGHT_ANSWERED: StatusCode = StatusCode::PRECONDITION_REQUIRED;
 
@@ -68,7 +65,7 @@ impl GatewayQuestion {
             let why = "The gateway must send X-Forwarded-Uri and X-Forwarded-Method.";
             return error(StatusCode::INTERNAL_SERVER_ERROR, "incomplete_question", why);
         };
-        // The nginx.conf of eeea3107 passes a forged header on, so `Host` must agree with it.
+        // nginx passes a forged header on unless its file replaces it, so `Host` must agree.
         let host = match self {
             Self::Auth => forwarded_host(question.headers).unwrap_or_default(),
             _ => question.host,
@@ -96,7 +93,7 @@ impl GatewayQuestion {
                 response
             }
             Err(refusal) if self == Self::Auth => refuse(refusal, &visit),
-            Err(refusal) => refuse_nginx(refusal, &visit),
+            Err(refusal) => refuse_nginx(refusal),
         }
     }
 }
@@ -113,9 +110,9 @@ fn refuse(refusal: DoorRefusal, visit: &Visit<'_>) -> DoorResponse {
     response
 }
 
-/// After a 503, nginx would avoid this door for open paths too.
-fn refuse_nginx(refusal: DoorRefusal, visit: &Visit<'_>) -> DoorResponse {
-    let tries_next = refusal.kind == RefusalKind::NotReady && visit.headers.contains_key(NEXT_DOOR);
+/// After a 403, nginx asks the next door. After a 503, it would avoid this door for open paths too.
+fn refuse_nginx(refusal: DoorRefusal) -> DoorResponse {
+    let tries_next = refusal.kind == RefusalKind::NotReady;
     let mut response = Response::default();
     *response.status_mut() =
         if tries_next { StatusCode::FORBIDDEN } else { StatusCode::UNAUTHORIZED };

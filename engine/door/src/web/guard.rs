@@ -14,6 +14,7 @@ use super::visit::{Visit, without_site};
 use super::{cors, permit};
 use crate::metrics::RequestFate;
 use crate::room::{Room, RoomView};
+use crate::seats::SeatClaim;
 use crate::visitor::{Badge, cookies, visitor_header};
 
 /// Any request may wait this long for the shop.
@@ -197,7 +198,9 @@ fn extend_seat(visit: &Visit<'_>, room: &Arc<Room>, badge: &Badge) {
         let room = Arc::clone(room);
         let Badge { visitor, turn, .. } = badge.clone();
         // After an error, a later request extends the seat or takes another.
-        tokio::spawn(async move { door.keep_seat(&room, &seats, &visitor, turn, false).await });
+        tokio::spawn(async move {
+            door.keep_seat(&room, &seats, &visitor, turn, SeatClaim::Badge).await
+        });
     }
 }
 

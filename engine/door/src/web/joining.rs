@@ -16,7 +16,7 @@ use super::standing::{
 };
 use super::visit::Visit;
 use crate::room::RoomPhase;
-use crate::seats::Seating;
+use crate::seats::{SeatClaim, Seating};
 use crate::visitor::{
     DoorKeys, KeptPlace, Puzzle, SealPurpose, SolvedPuzzle, VisitorState, cookies,
 };
@@ -150,11 +150,7 @@ impl RoomVisit<'_> {
             let once = JoinOnceItem::new(JoinLineItem::new(room.name, user.id(), tier), proof_ms);
             let address = self.keys.hash_of(origin.subscriber());
             let item = DoorJoinItem::new(once, address, self.keys.line_id(), proofs);
-            match door.client.join_at_door(user, item).await {
-                // No drop has a setting for joins before all nodes are upgraded.
-                Err(Error::NeedsUpgrade) => {}
-                result => return result,
-            }
+            return door.client.join_at_door(user, item).await;
         }
         door.client.join_line_once(&room.sale, user, tier, proof_ms).await.map(Ok)
     }
@@ -243,8 +239,8 @@ impl RoomVisit<'_> {
         offer: &Puzzle,
     ) -> Option<String> {
         let seats = self.room.seats.as_ref()?;
-        let seating =
-            self.visit.door.keep_seat(self.visit.room, seats, holder, offer.turn(), true).await;
+        let Visit { door, room, .. } = *self.visit;
+        let seating = door.keep_seat(room, seats, holder, offer.turn(), SeatClaim::Admission).await;
         (seating == Ok(Seating::Seated)).then(|| self.seal_badge(visitor, offer.turn(), None))
     }
 

@@ -35,7 +35,6 @@ pub(super) fn answer(visit: &Visit<'_>, peer: DoorPeer) -> DoorResponse {
         "needs_login": settings.demands_login(),
         "watches_shop": settings.shop_health.address(settings.upstream.as_ref()).is_some(),
         "useless_health_status": (useless_status != 0).then_some(useless_status),
-        "guards_for_check": true,
         "has_captcha": settings.captcha.is_some(),
         "login_page": settings.login_page(),
     });

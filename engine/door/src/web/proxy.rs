@@ -168,7 +168,7 @@ fn remove_connection_options(headers: &mut HeaderMap) {
     }
 }
 
-/// CGI and its heirs read `Sluice_Ticket` as `Sluice-Ticket`.
+/// CGI and its heirs read `Sluice_Visitor` as `Sluice-Visitor`.
 fn is_forged(name: &HeaderName, peer: DoorPeer) -> bool {
     let begins_with = |start: &str| {
         let letters =

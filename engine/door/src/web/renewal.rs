@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{Error, Ticket, TurnStage};
+use sluice_client::{Ticket, TurnStage};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::claiming::ClaimVerdict;
@@ -61,18 +61,14 @@ impl RoomVisit<'_> {
     /// Keeps `finding` up to date, because a timeout can end the call at any step.
     async fn renew(&self, badge: &Badge, finding: &mut TurnFinding) {
         let Visit { door, room, .. } = *self.visit;
-        let stage = match door.client.turn(&room.sale, badge.visitor.as_str()).await {
-            Ok(turn) => turn.stage,
-            Err(Error::NeedsUpgrade) => TurnStage::None,
-            Err(_) => return,
-        };
+        let Ok(turn) = door.client.turn(&room.sale, badge.visitor.as_str()).await else { return };
         let is_closed = self.view.phase == RoomPhase::Closed;
-        *finding = match stage {
+        *finding = match turn.stage {
             TurnStage::Ticket if !is_closed => TurnFinding::Running,
             TurnStage::Shopping | TurnStage::Holding => TurnFinding::Running,
             _ => TurnFinding::Lacking,
         };
-        if stage == TurnStage::Shopping || is_closed || !self.outlasts_further_ticket(badge) {
+        if turn.stage == TurnStage::Shopping || is_closed || !self.outlasts_further_ticket(badge) {
             return;
         }
         // The stage can be that of an earlier place of the account, so only a claim is certain.

@@ -4,18 +4,12 @@ use hyper::HeaderMap;
 use hyper::header::SET_COOKIE;
 
 use super::visit::Visit;
-use crate::visitor::{SealPurpose, cookies};
+use crate::visitor::cookies;
 
 /// Sets a cookie for the room of the visit. An empty value removes it.
 pub(super) fn set_cookie(response: &mut HeaderMap, name: &str, value: &str, visit: &Visit<'_>) {
-    let purpose = match name {
-        cookies::BADGE => SealPurpose::Badge,
-        cookies::PLACE | cookies::OTHER_PLACE => SealPurpose::Place,
-        cookies::PASS => SealPurpose::Pass,
-        _ => return append(response, name, value, visit),
-    };
-    if uses_short_name(name, purpose, visit) {
-        append(response, name, value, visit);
+    if !matches!(name, cookies::BADGE | cookies::PLACE | cookies::OTHER_PLACE | cookies::PASS) {
+        return append(response, name, value, visit);
     }
     let sale = &visit.room.sale;
     append(response, &format!("{name}_{sale}"), value, visit);
@@ -27,16 +21,6 @@ pub(super) fn set_cookie(response: &mut HeaderMap, name: &str, value: &str, visi
     for other in cookies::surplus_rooms(visit.headers, name, sale, is_needed) {
         append(response, &format!("{name}_{other}"), "", visit);
     }
-}
-
-/// A door with `--sale` can run beside one of an earlier release. And a value that such a door has
-/// left must not hide the new one.
-fn uses_short_name(name: &str, purpose: SealPurpose, visit: &Visit<'_>) -> bool {
-    let room = visit.room;
-    let keys = [room.keys.load_full(), room.former_keys.load_full()];
-    let is_own = |sealed| keys.iter().flatten().any(|keys| keys.open(purpose, sealed).is_some());
-    matches!(name, cookies::BADGE | cookies::PLACE)
-        && (room.label.is_none() || cookies::values(visit.headers, name).any(is_own))
 }
 
 fn append(response: &mut HeaderMap, name: &str, value: &str, visit: &Visit<'_>) {

@@ -1,5 +1,5 @@
-//! Spares a page the requests that would tell it nothing new. A caller must ask for this, so the
-//! pages and apps of earlier releases get their answers as before.
+//! Spares a page the requests that would tell it nothing new. A caller must ask for this,
+//! because it must then follow the public state.
 
 use hyper::HeaderMap;
 use serde::{Deserialize, Serialize};

@@ -15,7 +15,7 @@ use super::shortcuts::{GivenShortcuts, WantedShortcuts};
 use super::turn_report::TurnReport;
 use super::visit::Visit;
 use crate::room::{PlaceFate, RoomLine, RoomLines, RoomPhase, RoomView};
-use crate::seats::Seating;
+use crate::seats::{SeatClaim, Seating};
 use crate::visitor::{
     Badge, DoorKeys, KeptPlace, LoginClaims, Puzzle, VisitorState, WaitingPlace, cookies,
 };
@@ -256,8 +256,9 @@ impl<'a> RoomVisit<'a> {
         {
             return false;
         }
-        Box::pin(door.keep_seat(self.visit.room, seats, &badge.visitor, badge.turn, false)).await
-            == Ok(Seating::Lapsed)
+        let Badge { visitor, turn, .. } = badge;
+        let seating = door.keep_seat(self.visit.room, seats, visitor, *turn, SeatClaim::Badge);
+        Box::pin(seating).await == Ok(Seating::Lapsed)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tells an admitted visitor what has become of the turn, so that no return is in vain.
 
 use serde::Serialize;
-use sluice_client::{Error, Ticket, TurnStage, UserKey};
+use sluice_client::{Ticket, TurnStage, UserKey};
 
 use super::responses::DoorResponse;
 use super::standing::{RoomVisit, too_many_requests, unavailable};
@@ -99,7 +99,6 @@ impl RoomVisit<'_> {
         door.limits.count_visitor(user.id(), now).map_err(too_many_requests)?;
         match door.client.turn(&room.sale, user).await {
             Ok(turn) => Ok((turn.stage, turn.time_ms)),
-            Err(Error::NeedsUpgrade) => Ok((TurnStage::None, 0)),
             Err(_) => Err(unavailable().into()),
         }
     }
