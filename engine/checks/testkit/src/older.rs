@@ -79,7 +79,8 @@ impl OlderProgram {
     pub fn call<T: Send>(&self, call: impl AsyncFnOnce(&Client) -> T + Send) -> T {
         let connect_and_call = || {
             run(async {
-                call(&Client::builder().deadline(TIMEOUT).connect(&self.url).await.unwrap()).await
+                call(&Client::builder().deadline(TIMEOUT / 2).connect(&self.url).await.unwrap())
+                    .await
             })
         };
         thread::scope(|scope| scope.spawn(connect_and_call).join().unwrap())
