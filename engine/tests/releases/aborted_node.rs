@@ -3,12 +3,12 @@
 
 use crate::recorded_nodes::RecordedNodes;
 
-/// The bug: `line put` removed a drop that nothing kept any longer, and then used its sale.
+/// The bug: a change of its room removed a drop that nothing kept any longer, and then used its sale.
 #[tokio::test]
 async fn a_log_that_changes_an_overdue_drop_opens() {
     let nodes = RecordedNodes::open("aborted", "overdue-drop").await;
     let product = nodes.answer("product show SHOE");
     assert_eq!([&product["sold"], &product["free"]], [2, 3]);
-    let drop = nodes.run("sale show sneakers");
+    let drop = nodes.run("drop show sneakers");
     assert!(drop.to_string().contains("unknown_sale"), "{drop}");
 }

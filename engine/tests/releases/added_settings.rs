@@ -1,8 +1,5 @@
 //! The command line beside a drop whose added settings no file names.
 
-use std::path::Path;
-use std::process::Command;
-
 use sluice_client::{Client, Error};
 use sluice_protocol::drops::DropChange;
 use sluice_testkit::harness::run;
@@ -13,47 +10,40 @@ products.SHOE = { stock = 9, limit = 1 }
 waiting_room = { wave = '500ms' }";
 
 /// Gives each part of the drop `first` an added setting with this value.
-pub async fn set_samples(client: &Client, value: u32) -> Result<(), Error> {
+async fn set_samples(client: &Client, value: u32) -> Result<(), Error> {
     let (revision, change) = read(client).await;
     client.drop_calls("first")?.change(revision, &with_samples(change, value)).await?.unwrap();
     Ok(())
 }
 
 /// Returns the terms and the offers.
-pub async fn assert_samples(client: &Client, value: u32) -> DropChange {
+async fn assert_samples(client: &Client, value: u32) -> DropChange {
     let (_, change) = read(client).await;
     assert_eq!(change, with_samples(change.clone(), value));
     change
 }
 
-/// This binary changes the drop, and later catches up on all changes. The nodes are today's.
-pub async fn change_and_catch_up(binary: &Path) {
-    let ok = |site: &OperatorSite, line: &str| {
-        let mut command = Command::new(binary);
-        command.args(line.split(' ')).current_dir(&site.dir).envs(site.variables.clone());
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{line}: {output:?}");
-        output.stdout
-    };
+#[test]
+fn changes_and_a_catch_up_keep_added_settings() {
+    run(change_and_catch_up());
+}
+
+async fn change_and_catch_up() {
     let mut site = OperatorSite::new();
     let node = site.serve("old", "--clock-sync-wait 0s --backup-key-file ./backup.key").await;
     let client = Client::connect(&node.url()).await.unwrap();
     client.record_catalogue().await.unwrap();
     std::fs::write(site.path("drop.toml"), FILE).unwrap();
-    ok(&site, "apply drop.toml");
+    site.ok("apply drop.toml");
     set_samples(&client, 1).await.unwrap();
     site.ok("backup b");
     set_samples(&client, 2).await.unwrap();
     std::fs::write(site.path("drop.toml"), FILE.replace("= 1", "= 3").replace("500", "600"))
         .unwrap();
-    for line in
-        ["apply drop.toml", "drop start first --yes", "drop show first", "sale limit first 4"]
-    {
-        ok(&site, line);
-    }
+    site.ok("apply drop.toml; drop start first --yes; drop show first");
     let changed = assert_samples(&client, 2).await;
-    assert_eq!((changed.terms.limit, changed.offers[0].1.as_ref().unwrap().limit), (4, 3));
-    let events = ok(&site, "tail --from beginning --no-follow --json");
+    assert_eq!(changed.offers[0].1.as_ref().unwrap().limit, 3);
+    let events = site.command("tail --from beginning --no-follow").output().unwrap().stdout;
     std::fs::write(site.path("events.jsonl"), events).unwrap();
     drop(node);
 
@@ -61,7 +51,7 @@ pub async fn change_and_catch_up(binary: &Path) {
     let node = site.serve("new", "--clock-sync-wait 0s").await;
     let client = Client::connect(&node.url()).await.unwrap();
     assert_samples(&client, 1).await;
-    ok(&site, "reconcile --catch-up --messages events.jsonl");
+    site.ok("reconcile --catch-up --messages events.jsonl");
     assert_eq!(assert_samples(&client, 2).await, changed);
 }
 
@@ -80,9 +70,4 @@ fn with_samples(mut change: DropChange, value: u32) -> DropChange {
     change.terms.room.as_mut().unwrap().added.sample_number = value;
     change.offers[0].1.as_mut().unwrap().added.sample_number = value;
     change
-}
-
-#[test]
-fn changes_and_a_catch_up_keep_added_settings() {
-    run(change_and_catch_up(Path::new(env!("CARGO_BIN_EXE_sluice"))));
 }

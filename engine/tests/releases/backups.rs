@@ -5,7 +5,9 @@
 use std::fs;
 
 use serde_json::json;
+use sluice_launcher::ServerProcess;
 use sluice_testkit::harness::run;
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::site::OperatorSite;
 
 use crate::first_data_files::contents;
@@ -19,10 +21,10 @@ fn a_backup_of_format_1_opens_whole() {
         let mut site = OperatorSite::new();
         fs::copy(path("backups", "format-1.backup"), site.path("b")).unwrap();
         site.ok("restore b --data new --backup-key-file backup.key --trust-clock");
-        let _node = site.serve("new", "").await;
-        assert_answers(&site, &read("backups", "format-1.jsonl"));
+        let node = site.serve("new", "").await;
+        assert_answers(&site, &node, &read("backups", "format-1.jsonl"));
         site.resume();
-        site.ok(&site.reserve_with_ticket("drop.key"));
+        site.ok(&site.hold_with_ticket("drop.key"));
     });
 }
 
@@ -56,10 +58,10 @@ fn the_log_beside_a_backup_is_replayed() {
     run(async {
         let mut site = OperatorSite::within(unpack("0cc466a9", "logged.tar.gz"));
         site.ok("restore backups --data new --backup-key-file backup.key --trust-clock");
-        let _node = site.serve("new", "--clock-sync-wait 0s").await;
-        assert_answers(&site, &read("0cc466a9", "logged.jsonl"));
+        let node = site.serve("new", "--clock-sync-wait 0s").await;
+        assert_answers(&site, &node, &read("0cc466a9", "logged.jsonl"));
         site.resume();
-        assert_answers(&site, &read("0cc466a9", "logged-resumed.jsonl"));
+        assert_answers(&site, &node, &read("0cc466a9", "logged-resumed.jsonl"));
     });
 }
 
@@ -69,9 +71,9 @@ fn the_followed_events_of_each_release_are_caught_up() {
         for release in ["eeea3107", "93e47def", "126ceb9d", "0cc466a9"] {
             let mut site = OperatorSite::within(unpack(release, "followed.tar.gz"));
             site.ok("restore backups --data new --backup-key-file backup.key --trust-clock");
-            let _node = site.serve("new", "--clock-sync-wait 0s").await;
+            let node = site.serve("new", "--clock-sync-wait 0s").await;
             site.ok("reconcile --catch-up --messages backups");
-            assert_answers(&site, &read(release, "followed.jsonl"));
+            assert_answers(&site, &node, &read(release, "followed.jsonl"));
         }
     });
 }
@@ -80,15 +82,15 @@ async fn restore_whole_backup(release: &str) {
     let mut site = OperatorSite::new();
     fs::copy(path(release, "whole.backup"), site.path("b")).unwrap();
     site.ok("restore b --data new --backup-key-file backup.key --trust-clock");
-    let _node = site.serve("new", "--clock-sync-wait 0s").await;
-    assert_answers(&site, &read(release, "whole.jsonl"));
+    let node = site.serve("new", "--clock-sync-wait 0s").await;
+    assert_answers(&site, &node, &read(release, "whole.jsonl"));
     site.resume();
     if WITH_PURCHASES.contains(&release) {
-        assert_answers(&site, &read(release, "resumed.jsonl"));
+        assert_answers(&site, &node, &read(release, "resumed.jsonl"));
         continue_purchases(&site);
     }
-    site.fails("reserve LIMITED --user ann --id N-1", 1, "limit_reached");
-    site.fails("reserve MOVED --user lea --id N-2", 1, "limit_reached");
+    site.fails("cart hold N-1 LIMITED --user ann", 1, "limit_reached");
+    site.fails("cart hold N-2 MOVED --user lea", 1, "limit_reached");
     site.ok("confirm CART-2; return CART-1 KIT --user gus --id N-3");
     site.ok("return OLD-2 PLAIN --user bob --id N-4");
 }
@@ -103,14 +105,19 @@ fn continue_purchases(site: &OperatorSite) {
         let refund = json!([{ "outcome": "refund", "repeated": true, "cause": "paid_twice" }]);
         assert_subset(&refund, &json!(site.lines(1, &format!("{settle}-2"))), cart);
     }
-    site.ok("cart hold browsing BOOT=3 --user browsing --one-purchase --revision 2");
-    site.ok("cart hold second --user second --one-purchase --revision 2");
+    site.ok("cart hold browsing BOOT=3 --user browsing --revision 2");
+    site.ok("cart hold second --user second --revision 2");
     assert_eq!(site.ok("cart show third")["outcome"], "reserved");
 }
 
 /// Repeats the commands that the old cluster has answered after its backup.
-fn assert_answers(site: &OperatorSite, recorded: &str) {
+fn assert_answers(site: &OperatorSite, node: &ServerProcess, recorded: &str) {
+    let http = HttpClient::new(node.port_address("http").parse().unwrap());
     for mut step in json_lines(recorded) {
+        if let Some(path) = step["get"].as_str() {
+            assert_subset(&step["body"], &http.done(&format!("GET {path}")), path);
+            continue;
+        }
         bring_up_to_date(&mut step);
         let command = step["command"].as_str().unwrap();
         let mut lines = site.lines(0, command);

@@ -228,7 +228,7 @@ impl RecordedSink {
     /// then equal those of the node.
     pub async fn assert_continues(&self) {
         // `xmin` changes if a row is written again, even with the same values.
-        let versions = "SELECT o::text || xmin FROM sluice_orders o \
+        let versions = "SELECT jsonb_strip_nulls(to_jsonb(o))::text || xmin FROM sluice_orders o \
                         WHERE user_id NOT BETWEEN 668 AND 671 ORDER BY reservation";
         let recorded = self.column(versions).await;
         sell(&self.nodes);
@@ -287,11 +287,10 @@ pub async fn assert_relay_continues(release: &str, name: &str) {
     assert_subset(&stored.into(), &events["lines"], "the events of the node");
 }
 
-/// Creates two more events: user 671 reserves a unit and confirms it.
+/// Creates two more events: user 671 holds a unit and pays for it.
 fn sell(nodes: &RecordedNodes) {
-    let id = format!("{:032x}", 671);
-    nodes.answer(&format!("reserve 1 --user 671 --id {id}"));
-    nodes.answer(&format!("confirm {id}"));
+    let held = nodes.answer("cart hold new 1 --user 671");
+    nodes.answer(&format!("payment settle {} pay-new", held["reference"].as_str().unwrap()));
 }
 
 /// Runs a sink or a relay until its group has no lag and this number of dead letters. Then stops

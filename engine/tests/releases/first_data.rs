@@ -8,7 +8,6 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use sluice_client::Client;
@@ -25,6 +24,22 @@ use crate::recorded::{assert_subset, bring_up_to_date, json_lines, unpack};
 
 /// An id of random bits that looks like a UUID from the year 9000. It is confirmed.
 const FUTURE_ID: &str = "c9d2f41a77e07c3b9a51d0e6f8b24c17";
+
+/// The fields of that release, and their present names.
+const RENAMED_FIELDS: [(&str, &str); 12] = [
+    ("agree", "matching_nodes"),
+    ("backlog", "max_backlog"),
+    ("cancel_dead", "dead_letter_cancel_reason"),
+    ("died", "dead_since"),
+    ("died_ms", "dead_since_ms"),
+    ("differ", "differing_digests"),
+    ("failed", "failed_deliveries"),
+    ("required_lag", "max_lag"),
+    ("retry_max_ms", "retry_delay_max_ms"),
+    ("retry_ms", "retry_delay_ms"),
+    ("session_ms", "session_timeout_ms"),
+    ("with", "status"),
+];
 
 /// How to start a node on the directory `name` in `dir`.
 fn launch(dir: &Path, name: &str, flags: &[&str]) -> ServerLaunch {
@@ -99,7 +114,13 @@ fn remove_circumstances(value: &mut Value) {
 fn reports(dir: &Path) -> Vec<(String, Value)> {
     let text = fs::read_to_string(dir.join("reports.jsonl")).unwrap();
     // The second release has renamed this state.
-    let reports = json_lines(&text.replace("\"fenced\"", "\"tombstone\""));
+    let mut text = text.replace("\"fenced\"", "\"tombstone\"");
+    for (old, new) in RENAMED_FIELDS {
+        text = text.replace(&format!("\"{old}\":"), &format!("\"{new}\":"));
+    }
+    // Dead letters still have `attempts`.
+    let reports =
+        json_lines(&text.replace(r#""lines":[{"attempts""#, r#""lines":[{"max_attempts""#));
     assert_eq!(reports.len(), 48);
     let split = |mut report: Value| {
         remove_circumstances(&mut report);
@@ -107,7 +128,8 @@ fn reports(dir: &Path) -> Vec<(String, Value)> {
         let args = report.as_object_mut().unwrap().remove("args").unwrap();
         (args.as_str().unwrap().to_owned(), report)
     };
-    reports.into_iter().map(split).collect()
+    // `show` reads the same orders.
+    reports.into_iter().map(split).filter(|(args, _)| !args.starts_with("reserve ")).collect()
 }
 
 fn assert_recorded_answers(server: &ServerProcess, dir: &Path) {
@@ -131,16 +153,15 @@ fn a_stopped_node_gives_the_answers_of_the_first_release_and_continues() {
             assert_recorded_answers(&server, dir.path());
 
             // This user has two confirmed units and one held unit.
-            let limit = json!({ "outcome": "limit_reached", "has": 3 });
-            assert_answer(&server, "reserve 1 --user 7", &limit);
+            let limit = json!({ "outcome": "limit_reached", "user_units": 3 });
+            assert_answer(&server, "cart hold A 1 --user 7", &limit);
             // The first reservation is held, and the second one has expired.
             for (number, sequence) in [(2, 34), (6, 35)] {
                 let confirmed = json!({ "outcome": "confirmed", "sequence": sequence });
                 assert_answer(&server, &format!("confirm {}", id(number)), &confirmed);
             }
-            // An id that the first release has forgotten is free.
-            let reserve = format!("reserve 2 --user 1 --id {}", id(100));
-            assert_answer(&server, &reserve, &json!({ "outcome": "reserved", "sequence": 36 }));
+            let held = json!({ "outcome": "reserved", "sequence": 36 });
+            assert_answer(&server, "cart hold B 2 --user 1", &held);
 
             assert_eq!(answer(&server, "digest --product 002")["products"][0]["product"], 2);
             let digest = answer(&server, "digest");
@@ -155,7 +176,7 @@ fn a_stopped_node_gives_the_answers_of_the_first_release_and_continues() {
 }
 
 #[test]
-fn old_holds_expire_and_forgotten_random_ids_do_not_block_new_ids() {
+fn old_holds_expire_and_folded_orders_still_count() {
     run(async {
         let dir = unpack(RELEASE, "segments.tar.gz");
         let server = serve(&launch(dir.path(), "stopped", &[])).await;
@@ -163,7 +184,7 @@ fn old_holds_expire_and_forgotten_random_ids_do_not_block_new_ids() {
             answer(&server, &format!("show {id}"))[field] == value
         };
         until("the expiry", async || answer(&server, "product show 5")["free"] == 4).await;
-        let expired = answer(&server, "tail --from 34 --product 5 --count 1");
+        let expired = answer(&server, "tail --from 34 --product 5 --limit 1");
         assert_subset(&json!({ "kind": "expired", "id": id(8).to_string() }), &expired, "event");
 
         // The groups have not acknowledged the confirmations, so these are not folded yet.
@@ -179,12 +200,10 @@ fn old_holds_expire_and_forgotten_random_ids_do_not_block_new_ids() {
             Err(_) => has(FUTURE_ID, "error", "maybe_forgotten"),
         };
         until("the folding", is_folded).await;
-        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
-        let reserve = format!("reserve 2 --user 1 --id {}", ReservationId::with_time(now_ms, 1));
-        assert_answer(&server, &reserve, &json!({ "outcome": "reserved" }));
+        assert_answer(&server, "cart hold A 2 --user 1", &json!({ "outcome": "reserved" }));
         // The two folded units of this user still count.
         let limit = json!({ "outcome": "limit_reached" });
-        assert_answer(&server, "reserve 1 --user 7 --quantity 2", &limit);
+        assert_answer(&server, "cart hold B 1=2 --user 7", &limit);
         assert_answer(&server, "product show 1", &json!({ "sold": 3, "stock": 24 }));
     });
 }

@@ -3,17 +3,18 @@
 //!
 //! | release | format of the ledger | what it adds, in `recorder/` |
 //! |---|---|---|
-//! | eeea3107 | 3 | `customers.sh`, and files with the key `sale` |
+//! | eeea3107 | 3 | `customers.sh` |
 //! | 93e47def | 4 | `rounds.sh`, `drops.sh`, and the prepared folder |
 //! | 126ceb9d | 5 | `purchases.sh`, `waiting.sh`, and a folder with a history |
 //! | 0cc466a9 | 6 | `exceptions.sh`, and a node that has replayed the log of a backup |
 
 use std::fs;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write, read_to_string};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use sluice_testkit::http_client::connect;
 use sluice_testkit::process::TestProcess;
 use sluice_testkit::until;
 
@@ -21,7 +22,6 @@ use crate::first_data_files::contents;
 use crate::recorded::unpack;
 use crate::recorded_nodes::RecordedNodes;
 use crate::replay::replay;
-use crate::surface::visitor::ReleasedVisitor;
 
 const RELEASES: [&str; 4] = ["eeea3107", "93e47def", "126ceb9d", "0cc466a9"];
 
@@ -62,15 +62,17 @@ async fn a_node_that_has_replayed_a_log_and_a_list_of_payments_opens_whole() {
 
 #[tokio::test]
 async fn each_drop_file_has_the_same_result() {
-    replay_each("drops").await;
+    for release in ["93e47def", "126ceb9d", "0cc466a9"] {
+        replay(release, "drops").await;
+    }
 }
 
 #[tokio::test]
 async fn a_door_accepts_the_released_cookies_template_and_texts() {
-    check_door("eeea3107", "--sale running --protect /checkout", "/_sluice", 3).await;
-    check_door("93e47def", "--rules rules.toml", "/_sluice/rooms/running", 4).await;
-    check_door("126ceb9d", "--rules rules.toml", "/_sluice/rooms/running", 5).await;
-    check_door("0cc466a9", "--rules rules.toml", "/_sluice/rooms/running", 5).await;
+    check_door("eeea3107", "--drop running --protect /checkout", "/_sluice").await;
+    check_door("93e47def", "--rules rules.toml", "/_sluice/rooms/running").await;
+    check_door("126ceb9d", "--rules rules.toml", "/_sluice/rooms/running").await;
+    check_door("0cc466a9", "--rules rules.toml", "/_sluice/rooms/running").await;
 }
 
 #[test]
@@ -85,7 +87,7 @@ fn a_prepared_folder_keeps_its_secrets_and_gets_another_host() {
     let sources = || ["shared", "tokens", "certificates"].map(|name| contents(&root.join(name)));
     let recorded = sources();
     prepare(&[]);
-    prepare(&["--upstream=http://shop:8000", "--sale=air", "--protect=/checkout"]);
+    prepare(&["--upstream=http://shop:8000", "--drop=air", "--protect=/checkout"]);
     prepare(&["--postgres=postgres://shop@orders/shop?sslrootcert=system"]);
     assert!(sources() == recorded, "a file of the operator has changed");
 
@@ -145,8 +147,7 @@ async fn replay_each(name: &str) {
     }
 }
 
-/// The door of the release has given the shop `header_count` headers.
-async fn check_door(release: &str, rules: &str, api: &str, header_count: usize) {
+async fn check_door(release: &str, rules: &str, api: &str) {
     let nodes = RecordedNodes::open(release, "drops").await;
     let file = |name: &str| fs::read_to_string(nodes.dir.path().join(name)).unwrap();
     let mut command = nodes.command(&format!(
@@ -156,20 +157,36 @@ async fn check_door(release: &str, rules: &str, api: &str, header_count: usize) 
     let mut door = TestProcess::spawn(command.stdout(Stdio::piped()));
     let line = BufReader::new(door.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
     let started: Value = line.parse().unwrap();
-    let url = started["url"].as_str().expect(&line);
-    let send = |request: &str| ReleasedVisitor::default().send(url, request);
-    let state =
-        |cookies: &str| send(&format!("POST {api}/me | Cookie: {cookies}")).json()["state"].take();
+    let address = started["url"].as_str().expect(&line).split('/').nth(2).unwrap();
+    let send = |request: &str, cookies: &str| send_as_visitor(address, request, cookies);
+    let state = |cookies: &str| {
+        send(&format!("POST {api}/me"), cookies).1.parse::<Value>().unwrap()["state"].take()
+    };
     until("the door", async || state("none=1") == "new").await;
 
-    assert_eq!(state(&file("waiting.cookies")), "waiting");
-    let question = "GET /_sluice-auth | X-Forwarded-Uri: /checkout | X-Forwarded-Method: GET";
-    let answer = send(&format!("{question} | Cookie: {}", file("admitted.cookies")));
-    let recorded = file("admitted.headers");
-    let same = recorded.lines().filter(|header| answer.head.contains(header));
-    assert_eq!(same.count(), header_count, "{recorded}{answer:?}");
+    assert_eq!(state(file("waiting.cookies").trim()), "waiting");
+    let head = send("GET /_sluice-auth", file("admitted.cookies").trim()).0.to_lowercase();
+    for header in file("admitted.headers").to_lowercase().lines() {
+        // One ticket is a list of tickets too.
+        let header = header.replace("sluice-ticket:", "sluice-tickets:");
+        assert!(head.contains(header.trim()), "{header}\n{head}");
+    }
 
-    let page = send(&format!("GET {api}/wait")).body;
+    let page = send(&format!("GET {api}/wait"), "none=1").1;
     assert!(page.contains("Our own page") && page.contains("de: One moment"), "{page}");
     assert!(!page.contains("{{"), "{page}");
+}
+
+/// Returns the head and the body of the response. Like the recorded visitor, it names no browser.
+fn send_as_visitor(address: &str, request: &str, cookies: &str) -> (String, String) {
+    let mut socket = connect(address.parse().unwrap());
+    let message = format!(
+        "{request} HTTP/1.0\r\nHost: shop.example\r\nCookie: {cookies}\r\n\
+         Content-Type: application/json\r\nContent-Length: 0\r\n\
+         X-Forwarded-Uri: /checkout\r\nX-Forwarded-Method: GET\r\n\r\n"
+    );
+    socket.write_all(message.as_bytes()).unwrap();
+    let response = read_to_string(socket).unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
+    (head.to_owned(), body.to_owned())
 }

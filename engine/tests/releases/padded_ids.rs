@@ -1,15 +1,12 @@
 //! A shop of release 71fa258f pads its users and products with zeros, and keeps doing so.
 //!
 //! In the recorded data, users 20 and 21 are banned, and user 1 is at the limit of product 2.
-//! Its ledger time is in the future, so a new reservation needs an id without a time.
 //! Deliberately not here: the recorded commands with padded users (`second_data`).
 
 use std::fs;
 
 use serde_json::{Value, json};
-use sluice_client::outcome::Outcome;
-use sluice_client::{Basket, NamedReserve, Return, UserKey};
-use sluice_testkit::http_request;
+use sluice_client::{Return, UserKey};
 use sluice_testkit::resp_client::RespClient;
 
 use crate::recorded_nodes::RecordedNodes;
@@ -28,31 +25,18 @@ fn run(nodes: &RecordedNodes, line: &str) -> (String, Value) {
 async fn bans_and_limits_apply_on_each_port_and_after_each_kind_of_restart() {
     let mut nodes = open().await;
     let token = fs::read_to_string(nodes.dir.path().join("admin.token")).unwrap();
-    let bearer = format!("Bearer {}", token.trim());
     for round in 0..3 {
         let mut redis = RespClient::connect(nodes.port_address("redis")).unwrap();
         redis.call(&format!("AUTH {}", token.trim())).unwrap();
-        let client = nodes.client().await;
         for (product, user, expected) in [(1, "020", "banned"), (2, "001", "limit_reached")] {
-            let line = format!("SLUICE.RESERVE {product} r{round}{user} {user} 1");
+            let line = format!("SLUICE.CART r{round}{user} HOLD {user} ITEM {product} 1");
             assert_eq!(redis.call(&line).unwrap().status(), expected);
-            let body = json!({ "product": product, "user": user, "quantity": 1 });
-            let (request, id) =
-                (format!("POST /v1/reservations {body}"), format!("h{round}{user}"));
-            let headers = [
-                ("Authorization", &bearer[..]),
-                ("Content-Type", "application/json"),
-                ("Idempotency-Key", &id),
-            ];
-            let response = http_request::send(nodes.port_address("http"), None, &request, headers);
-            assert!(response.text().contains(&format!("\"{expected}\"")), "{user}");
-            let single = NamedReserve::new(product, user, 1).with_id(format!("s{round}{user}"));
-            let single = client.reserve_order(&single).await;
-            assert_eq!(single.unwrap().report().status.name(), expected);
-            let basket = Basket::new(user).item(3, 1).item(product, 1);
-            let basket = basket.with_id(format!("b{round}{user}"));
-            let basket = client.reserve_basket(&basket).await.unwrap();
-            assert_eq!(basket.report().status.name(), expected);
+            let body = json!({ "user": user, "items": [{ "product": product, "quantity": 1 }] });
+            nodes.http().expect(&format!("PUT /v1/carts/h{round}{user} {body}"), 409, expected);
+            for items in [format!("{product}"), format!("3 {product}")] {
+                let line = format!("cart hold c{round}{user} {items} --user {user}");
+                assert_eq!(run(&nodes, &line).0, expected);
+            }
         }
         if round == 0 {
             nodes.kill();
@@ -77,11 +61,12 @@ async fn a_padded_user_is_its_number_in_bans_lookups_tickets_lines_and_returns()
     assert_eq!(nodes.answer("ban show 62")["reason"], 4);
     assert_eq!(nodes.answer("ban list --first-user 061 --limit 1")["user"], 61);
 
-    assert_eq!(nodes.answer("basket 1 3 --user 070 --id B-1 --confirm")["user"], 70);
-    assert_eq!(nodes.answer("show B-1")["user"], 70);
+    let held = nodes.answer("cart hold B 1 3 --user 070");
+    nodes.answer(&format!("payment settle {} pay-B", held["reference"].as_str().unwrap()));
+    assert_eq!(nodes.answer("show B#1")["user"], 70);
     // Each line has the position of the ledger, which moves.
     let list = |user: &str| {
-        let mut output = nodes.run(&format!("reservations --user {user}"));
+        let mut output = nodes.run(&format!("orders --user {user}"));
         let lines = output["lines"].as_array_mut().unwrap();
         lines.pop();
         for line in lines {
@@ -91,10 +76,10 @@ async fn a_padded_user_is_its_number_in_bans_lookups_tickets_lines_and_returns()
         output
     };
     assert_eq!(list("0070"), list("70"));
-    assert!(nodes.run("reservations --user 0070").to_string().contains("B-1"));
+    assert!(nodes.run("orders --user 0070").to_string().contains("B#1"));
     let client = nodes.client().await;
     let returned =
-        client.return_units(&Return::new("B-1").with_id("R-1").user("070").item(1, 1)).await;
+        client.return_units(&Return::new("B#1").with_id("R-1").user("070").item(1, 1)).await;
     assert!(returned.unwrap().report().is_success);
     let users = ["070", "+70", " 70", "00"].map(UserKey::from).to_vec();
     assert_eq!(
@@ -102,19 +87,19 @@ async fn a_padded_user_is_its_number_in_bans_lookups_tickets_lines_and_returns()
         ["70", "+70", " 70", "0"].map(Into::into)
     );
 
-    let issue = "sale ticket drop --key 1 --key-file 1.key --earliest 2026-01-01T00:00Z --valid-for 100000d --tier 1";
+    let issue = "drop ticket drop --key 1 --key-file 1.key --earliest 2026-01-01T00:00Z --valid-for 100000d --tier 1";
     let ticket = nodes.answer(&format!("{issue} --user 071"))["ticket"].clone();
     let ticket = ticket.as_str().unwrap();
     for (user, expected) in [("072", "bad_ticket"), ("071", "reserved"), ("71", "reserved")] {
-        let line = format!("reserve 10 --user {user} --id T{user} --ticket {ticket}");
+        let line = format!("cart hold T{user} 10 --user {user} --ticket {ticket}");
         assert_eq!(run(&nodes, &line).0, expected, "{user}");
     }
-    let place = nodes.answer("line join later --user 073")["place"].clone();
+    let place = nodes.answer("room join later --user 073")["place"].clone();
     for (user, expected) in [("074", "bad_place"), ("0073", "queueing"), ("73", "queueing")] {
-        let line = format!("line claim later --user {user} --place {}", place.as_str().unwrap());
+        let line = format!("room claim later --user {user} --place {}", place.as_str().unwrap());
         assert_eq!(run(&nodes, &line).0, expected, "{user}");
     }
-    assert!(run(&nodes, "line verify queue --user 031").1["exact_place"].is_u64());
+    assert!(run(&nodes, "room verify queue --user 031").1["exact_place"].is_u64());
 }
 
 #[tokio::test]
@@ -124,12 +109,9 @@ async fn a_padded_product_is_created_as_its_number_until_the_shop_uses_names() {
         assert_eq!(nodes.answer("product put 0055 --stock 5")["product"], 55);
     }
     for product in ["55", "055"] {
-        assert_eq!(
-            nodes.answer(&format!("reserve {product} --user 7 --id P{product}"))["product"],
-            55
-        );
+        nodes.answer(&format!("cart hold P{product} {product} --user 7"));
+        assert_eq!(nodes.answer(&format!("show P{product}#1"))["product"], 55);
     }
-    assert_eq!(nodes.answer("product tier set 055 1 --per-user-limit 2")["product"], 55);
     nodes.answer("product put SNK --stock 5");
     assert_eq!(nodes.answer("product put 0056 --stock 5")["product"], "0056");
     assert_eq!(nodes.answer("product show 0055")["free"], 3);

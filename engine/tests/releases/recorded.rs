@@ -88,8 +88,7 @@ fn only_additional_fields_are_no_difference() {
 /// Makes the changes to a recorded answer that the changelog announces.
 pub fn bring_up_to_date(value: &mut Value) {
     // Groups had five attempts by default.
-    let unlimited = [json!(0), json!("unlimited"), json!("without end")];
-    for (name, now) in ["attempts_max", "max_attempts", "attempts"].into_iter().zip(unlimited) {
+    for (name, now) in [("attempts_max", json!(0)), ("max_attempts", json!("unlimited"))] {
         if let Some(attempts) = value.get_mut(name).filter(|it| **it == 5) {
             *attempts = now;
         }

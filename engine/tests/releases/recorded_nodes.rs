@@ -13,6 +13,7 @@ use sluice_client::Client;
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_storage::data_dir::with_checksum;
 use sluice_testkit::harness::TIMEOUT;
+use sluice_testkit::http_client::HttpClient;
 use tempfile::TempDir;
 
 use crate::recorded::{json_lines, unpack};
@@ -126,6 +127,20 @@ impl RecordedNodes {
             Err(_) => Client::builder(),
         };
         builder.connect(&format!("sluice://{}", self.launches[0].listen)).await.unwrap()
+    }
+
+    /// Reads a path on the HTTP port of the first node.
+    pub fn get(&self, path: &str) -> Value {
+        self.http().send(&format!("GET {path}")).json
+    }
+
+    /// A client of that port, with the account `admin` if there is one.
+    pub fn http(&self) -> HttpClient {
+        let client = HttpClient::new(self.port_address("http").parse().unwrap());
+        match fs::read_to_string(self.dir.path().join("admin.token")) {
+            Ok(token) => client.with("Authorization", &format!("Bearer {}", token.trim())),
+            Err(_) => client,
+        }
     }
 
     /// Runs a command. Returns its exit code as `code`, and the objects that it printed as `lines`.

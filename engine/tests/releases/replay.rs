@@ -1,8 +1,9 @@
 //! Opens a recorded data directory, and repeats the commands that its release has answered on it.
 //! Each answer must have the recorded exit code and fields.
 //!
-//! `recorder/scenario.sh` lists the data and the commands. `recorder/record.sh` says why the
-//! answers do not depend on the date. Deliberately not here: tables and streams (`destinations`).
+//! `recorder/scenario.sh` lists the data. `recorder/record.sh` says why the answers do not depend
+//! on the date. Where a release had no such command, the answers from there on are those of
+//! 0cc466a9 on the same data. Deliberately not here: tables and streams (`destinations`).
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::recorded::{assert_subset, bring_up_to_date, is_subset, json_lines, re
 use crate::recorded_nodes::RecordedNodes;
 
 /// Opens `NAME.tar.gz`, and performs the steps in `NAME.jsonl`. A step is a restart with its
-/// signal, or a command with its answer.
+/// signal, a command with its answer, or a path of the HTTP port with its body.
 pub async fn replay(release: &str, name: &str) {
     replay_with(release, name, str::to_owned).await;
 }
@@ -43,6 +44,10 @@ pub async fn replay_on(
             nodes.start().await;
             continue;
         }
+        if let Some(path) = step["get"].as_str() {
+            assert_subset(&step["body"], &nodes.get(path), &format!("{release}/{name}: {path}"));
+            continue;
+        }
         let command = &edit(step["command"].as_str().unwrap());
         let what = format!("{release}/{name}.jsonl:{line}: {command}");
         let mut recorded = json!({ "code": step["code"], "lines": step["lines"] });
@@ -52,7 +57,7 @@ pub async fn replay_on(
             until(&what, async || is_subset(&recorded, &nodes.run(command))).await;
         } else {
             let found = nodes.run(command);
-            if command.starts_with("line claim") {
+            if command.starts_with("room claim") {
                 allow_for_outages(&mut recorded["lines"][0], &found["lines"][0], nodes.age());
             }
             assert_subset(&recorded, &found, &what);

@@ -89,9 +89,7 @@ fn imports(code: &BTreeMap<String, String>) -> Imports {
         .collect();
     let mut found = Imports::new();
     for (file, text) in code {
-        // A module that re-exports its old names does not use them.
-        let text = text.replace("pub use crate::first_release::", "");
-        for path in paths(&text, "crate::") {
+        for path in paths(text, "crate::") {
             let first = first_name(&path);
             let used = match reexports.get(first) {
                 Some(module) => module,

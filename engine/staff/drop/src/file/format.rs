@@ -81,6 +81,8 @@ pub(crate) struct DropFileTable {
     #[schemars(with = "Option<String>")]
     pub(crate) user_rate: FileField,
     /// The most requests of all customers together, such as "2000/s".
+    // Earlier releases have exported files with this key.
+    #[serde(alias = "sale_rate")]
     #[schemars(with = "Option<String>")]
     pub(crate) drop_rate: FileField,
     /// The terms of each product that has none of its own.

@@ -6,23 +6,16 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::Value;
-use sluice_client::{Product, ProductTerms, Start, new_reservation_id};
+use sluice_client::{Product, ProductTerms};
 use sluice_testkit::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group,
 };
 use sluice_testkit::harness::{ClusterHarness, RunningCallers, run, seed, snapshots_in};
-use sluice_testkit::http_request;
-
-mod consumers;
-mod orders;
 
 /// Answers after each step.
 const ANSWERS: usize = 300;
-
-const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
@@ -99,70 +92,6 @@ fn a_new_leader_stops_reservations_for_the_disks_of_old_followers() {
             texts.iter().all(|text| problems.contains(text)).then_some(())
         };
         harness.wait_until("the warnings", is_stopped).await;
-    });
-}
-
-#[test]
-#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
-fn a_request_with_a_trace_works_at_each_step_from_the_second_release() {
-    let (old, new) = binaries();
-    run(async {
-        let mut harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;
-        let (client, url) = (harness.client().await, harness.url.clone());
-        assert!(client.put_product(7, 99, ProductTerms::default()).await.unwrap().is_done());
-        for (upgraded, leader) in [(1, 2), (2, 1), (3, 1)] {
-            harness.stop(upgraded).await;
-            harness.cluster.node_mut(upgraded).launch_mut().binary = new.to_owned();
-            harness.restart(upgraded).await;
-            harness.wait_until_caught_up().await;
-            harness.transfer_leadership(leader).await;
-            for node in 1..=3 {
-                let http = harness.cluster.node(node).process().unwrap().port_address("http");
-                let id = new_reservation_id().to_string();
-                let headers = [
-                    ("Content-Type", "application/json"),
-                    ("Idempotency-Key", &id),
-                    ("traceparent", TRACE),
-                ];
-                let reserve = r#"POST /v1/reservations {"product":"7","user":"1","quantity":1}"#;
-                for request in [reserve, &format!("POST /v1/reservations/{id}/confirm")] {
-                    assert_eq!(http_request::send(http, None, request, headers).status, 200);
-                }
-            }
-            answer(new, format!("reserve 7 --user 1 --traceparent {TRACE} --server {url}")).await;
-        }
-        let mut tail = client.tail(Start::After(0)).await.unwrap();
-        let events = tail.next_true_events(Duration::ZERO).await.unwrap();
-        let traced = events.with_texts().filter(|(_, texts)| texts.traceparent().is_some());
-        assert_eq!(
-            traced.map(|(event, _)| event.sequence).collect::<Vec<_>>(),
-            Vec::from_iter(17..=23)
-        );
-        let read = answer(&old, format!("tail --from 22 --limit 1 --server {url}")).await;
-        assert_eq!((&read["product"], read.get("traceparent")), (&7.into(), None));
-    });
-}
-
-#[test]
-#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
-fn a_pool_needs_all_nodes_upgraded_and_the_second_release_can_list_it() {
-    let (old, new) = binaries();
-    run(async {
-        let mut harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;
-        for (upgraded, leader) in [(1, 2), (2, 1), (3, 1)] {
-            harness.stop(upgraded).await;
-            harness.cluster.node_mut(upgraded).launch_mut().binary = new.to_owned();
-            harness.restart(upgraded).await;
-            harness.wait_until_caught_up().await;
-            harness.transfer_leadership(leader).await;
-            let client = harness.client().await.with_deadline(Duration::from_secs(5));
-            let created =
-                client.pool("mails").unwrap().create(Start::End, &Default::default()).await;
-            let refusal = Err(sluice_client::Error::NeedsUpgrade.into());
-            assert_eq!(created, if upgraded == 3 { Ok(true) } else { refusal });
-        }
-        let listed = answer(&old, format!("group list --server {}", harness.url)).await;
-        assert_eq!(listed["groups"][0]["group"], "mails");
     });
 }
 
@@ -249,9 +178,11 @@ async fn answer(binary: &Path, line: String) -> Value {
 async fn buy_with_command_line(binary: &Path, harness: &ClusterHarness) -> Product {
     let (client, url) = (harness.client().await, &harness.url);
     assert!(client.put_product(PRODUCT, 5, ProductTerms::default()).await.unwrap().is_done());
-    let reserve = format!("reserve {PRODUCT} --user 7 --quantity 2 --server {url}");
-    let id = answer(binary, reserve).await["id"].take();
-    answer(binary, format!("confirm {} --server {url}", id.as_str().unwrap())).await;
+    // The release needs the flag.
+    let hold = format!("cart hold A {PRODUCT}=2 --user 7 --one-purchase --server {url}");
+    let held = answer(binary, hold).await;
+    let reference = held["reference"].as_str().unwrap();
+    answer(binary, format!("payment settle {reference} pay-A --server {url}")).await;
     let product = client.product(PRODUCT).await.unwrap().unwrap();
     assert_eq!((product.free, product.held, product.sold), (3, 0, 2));
     product
