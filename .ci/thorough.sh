@@ -34,12 +34,8 @@ declare -A parts=(
     [release]="released_commands release_files"
     [arm]="arm_files"
     [two-builds]="two_builds"
-    [upgrade-71fa258f]="upgrade_from_71fa258f"
-    [upgrade-856d6e24]="upgrade_from_856d6e24"
-    [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
-    [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def build host_system folder_of_93e47def install_clients drop_of_93e47def"
-    [upgrade-126ceb9d]="upgrade_from_126ceb9d build host_system install_clients drop_of_126ceb9d"
-    [upgrade-0cc466a9]="upgrade_from_0cc466a9 build host_system install_clients drop_of_0cc466a9"
+    [upgrade]="upgrade_nodes build host_system install_clients upgrade_hosts"
+    [old-folder]="build host_system old_folder"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -395,55 +391,39 @@ two_builds() {
         --ignored two_builds::
 }
 
-# The releases whose nodes can run beside those of this build: see docs/operate/upgrade.md. A test
-# that is only for some releases has the first of them in its name.
-upgrade_from_71fa258f() { upgrade_from 71fa258f third_release --skip fourth_release --skip fifth_release; }
+# The only release whose nodes can run beside those of this build: see docs/operate/upgrade.md.
+last_release=0cc466a9
 
-upgrade_from_856d6e24() { upgrade_from 856d6e24 second_release --skip fourth_release --skip fifth_release; }
-
-upgrade_from_eeea3107() { upgrade_from eeea3107 second_release --skip fifth_release; }
-
-upgrade_from_93e47def() { upgrade_from 93e47def second_release --skip fourth_release; }
-
-upgrade_from_126ceb9d() { upgrade_from 126ceb9d second_release --skip fourth_release --skip fifth_release; }
-
-upgrade_from_0cc466a9() { upgrade_from 0cc466a9 second_release --skip fourth_release --skip fifth_release; }
-
-# Today's packages use a node of this release.
-clients_with_eeea3107() {
-    engine/tests/clients/check fall-back "$clients_folder" "$target"/released/eeea3107/target/debug
-}
-
-# on_released_hosts COMMIT SCRIPT: the script gets the program and the packages of this release.
-on_released_hosts() {
-    on_hosts "$2" RELEASE="$1" RELEASED_SLUICE="$(realpath "$target/released/$1"/target/debug/sluice)" \
-        RELEASED_PACKAGES="$clients_folder/$1" DRIVER_PATH="$PATH"
-}
-
-folder_of_93e47def() { on_released_hosts 93e47def released_folder; }
-
-drop_of_93e47def() { on_released_hosts 93e47def released_drop; }
-
-drop_of_126ceb9d() { on_released_hosts 126ceb9d released_drop; }
-
-drop_of_0cc466a9() { on_released_hosts 0cc466a9 released_drop; }
-
-shop_with_93e47def() {
-    PYTHONPATH=client/python python3 -B client/python/tests/older_node.py "$target"/released/93e47def/target/debug/sluice
-}
-
-# upgrade_from COMMIT SKIPPED...: builds a release, and upgrades a cluster of it while it sells. Also
-# checks that the recorded lists of its commands, fields and metrics are true.
-upgrade_from() {
+# build_release COMMIT: builds its program, and prints the path.
+build_release() {
     local folder=$target/released/$1
     if [ ! -x "$folder"/target/debug/sluice ]; then
         mkdir -p "$folder"
         git archive "$1" | tar -x -C "$folder"
         (cd "$folder" && CARGO_TARGET_DIR=target cargo build --locked)
     fi
-    SLUICE_RELEASE=$1 SLUICE_RELEASE_BINARY=$folder/target/debug/sluice \
-        cargo test --workspace --test releases -- --ignored upgrade:: the_lists_of --skip "${@:2}"
+    realpath -e "$folder"/target/debug/sluice
 }
+
+# Upgrades a cluster node by node while it sells.
+upgrade_nodes() {
+    local program
+    program=$(build_release $last_release)
+    SLUICE_RELEASE_BINARY=$program cargo test --workspace --test releases -- --ignored upgrade::
+}
+
+# on_released_hosts COMMIT SCRIPT: the script gets the program and the packages of this release.
+on_released_hosts() {
+    local program
+    program=$(build_release "$1")
+    on_hosts "$2" RELEASE="$1" RELEASED_SLUICE="$program" RELEASED_PACKAGES="$clients_folder/$1" DRIVER_PATH="$PATH"
+}
+
+# Upgrades real hosts during a drop, while the shops of the release sell.
+upgrade_hosts() { on_released_hosts $last_release released_drop; }
+
+# Converts the first format of a prepared folder.
+old_folder() { on_released_hosts 93e47def released_folder; }
 
 packed_client() { .ci/install client "$built"/sluice; }
 

@@ -93,12 +93,8 @@ jobs:
           - release
           - arm
           - two-builds
-          - upgrade-71fa258f
-          - upgrade-856d6e24
-          - upgrade-eeea3107
-          - upgrade-93e47def
-          - upgrade-126ceb9d
-          - upgrade-0cc466a9
+          - upgrade
+          - old-folder
           - install-packages
           - install-git
     steps:
