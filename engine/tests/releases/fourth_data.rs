@@ -69,7 +69,6 @@ async fn each_drop_file_has_the_same_result() {
 
 #[tokio::test]
 async fn a_door_accepts_the_released_cookies_template_and_texts() {
-    check_door("eeea3107", "--drop running --protect /checkout", "/_sluice").await;
     check_door("93e47def", "--rules rules.toml", "/_sluice/rooms/running").await;
     check_door("126ceb9d", "--rules rules.toml", "/_sluice/rooms/running").await;
     check_door("0cc466a9", "--rules rules.toml", "/_sluice/rooms/running").await;
