@@ -161,7 +161,7 @@ pub enum SluiceCommand {
     Payment(Box<stock::payment::PaymentSubcommand>),
     /// Move the deadline of a hold to a later time
     Extend(stock::order::ExtendArgs),
-    /// Sell a stored hold that has no reference. All others need `sluice payment settle`
+    /// Sell a stored hold that has no reference. For all others, use `sluice payment settle`
     Confirm(older::holds::ConfirmArgs),
     /// Take sold units of an order back
     Return(Box<stock::returns::ReturnArgs>),

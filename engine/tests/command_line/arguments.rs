@@ -100,27 +100,27 @@ fn valid_arguments_are_accepted_and_others_refused() {
         ("product restock 7", false),
         ("product write-off 7 100 --id 0000000000000000000000000000001f", true),
         ("product seal 7", true),
-        ("reserve 7 --user 42", true),
-        ("reserve 7 --user 42 --quantity 2 --deadline 200ms --json", true),
-        ("reserve 7", false),
-        ("reserve 7 --user 42 --quantity 4294967296", false),
-        ("reserve 7 --user 42 --id 00112233445566778899aabbccddeeff0", true),
+        ("cart hold A 7 --user 42", true),
+        ("cart hold A 7=2 --user 42 --deadline 200ms --json", true),
+        ("cart hold A 7", false),
+        ("cart hold A 7=4294967296 --user 42", false),
+        ("return A --id 00112233445566778899aabbccddeeff0", true),
         ("cancel 0000000000000000000000000000001f --reason 3", true),
         ("cancel xyz", true),
-        ("resolve 0199f5c2", true),
-        ("resolve 0199f5c2-3a4b-7c5d-8e6f-0123456789", true),
-        ("reserve +7 --user 42", true),
-        ("reserve 7 --user --json", false),
+        ("show 0199f5c2", true),
+        ("show 0199f5c2-3a4b-7c5d-8e6f-0123456789", true),
+        ("cart hold A +7 --user 42", true),
+        ("cart hold A 7 --user --json", false),
         ("product put SNK --keep-stock --reuse-name", false),
         ("product count SNK 0 --taken-at 2026-11-27T06:00Z", true),
-        ("reservations --state held", false),
-        ("reservations --user 7 --state refused", false),
-        ("reservations --user 7 --csv --json", false),
+        ("orders --state held", false),
+        ("orders --user 7 --state refused", false),
+        ("orders --user 7 --csv --json", false),
         ("serve-me", false),
         ("", false),
     ];
     parse(rows);
-    for command in ["confirm", "cancel", "resolve", "show", "watch"] {
+    for command in ["confirm", "cancel", "show", "watch"] {
         assert!(SluiceCli::try_parse_from(["sluice", command, id]).is_ok(), "{command}");
         assert!(SluiceCli::try_parse_from(["sluice", command]).is_err(), "{command}");
     }
@@ -192,41 +192,35 @@ fn valid_arguments_of_stream_commands_are_accepted_and_others_refused() {
 }
 
 #[test]
-fn valid_arguments_of_sales_tiers_and_bans_are_accepted_and_others_refused() {
+fn valid_arguments_of_drops_rooms_and_bans_are_accepted_and_others_refused() {
     parse(&[
-        ("sale put drop", true),
-        ("sale put Drop", false),
-        ("sale put drop --tickets optional --sale-rate 3/10m --sale-burst 9 --opens never", true),
-        ("sale put drop --user-burst 9", false),
-        ("sale put drop --user-rate 5", false),
-        ("sale product add drop 1 2", true),
-        ("sale product add drop", false),
-        ("sale key add drop 1 --key-file -", true),
-        ("sale key add drop 1 --generate", false),
-        ("sale ticket drop --user 7 --key 1 --key-file f --tier 255 --earliest +1h", true),
-        ("sale ticket drop --user 7 --key 1 --key-file f --earliest never", false),
-        ("reserve 7 --user 42 --ticket abc", false),
-        ("product tier set 7 1 --early 1h --per-user-limit 2", true),
-        ("product tier set 7 1", false),
-        ("product tier set 7 0 --early 1h", false),
-        ("product tier set 7 256 --early 1h", false),
-        ("product tier set 7 1 --set-aside 5", false),
-        ("product tier set 7 1 --set-aside 5 --set-aside-until never", false),
-        ("line put drop --rate 100/s --wave 5s --early-until start --beacon none", true),
-        ("line put drop --rate none", false),
-        ("line put drop --rate 1/h", false),
-        ("line put drop --early-until never", false),
-        ("line value drop 12ab", false),
-        ("line claim drop --user 7 --place 12ab", false),
-        ("line verify --file f --user 7", true),
-        ("line verify drop --file f --user 7", true),
-        ("line verify --user 7", false),
-        ("line verify drop", false),
-        ("ban add 7 8 --until +1h --reason 3 --cancel", true),
+        ("drop show drop", true),
+        ("drop show Drop", false),
+        ("drop change-secret drop --secret-id 0000000f", true),
+        ("drop change-secret drop --secret-id 00000000", false),
+        ("drop change-secret drop --secret-id f", false),
+        ("drop key add drop 1 --key-file -", true),
+        ("drop key add drop 1 --generate", false),
+        ("drop ticket drop --user 7 --key 1 --key-file f --tier 255 --earliest +1h", true),
+        ("drop ticket drop --user 7 --key 1 --key-file f --earliest never", false),
+        ("cart hold A 7 --user 42 --ticket abc", false),
+        ("room value drop 12ab", false),
+        ("room claim drop --user 7 --place 12ab", false),
+        ("room verify --file f --user 7", true),
+        ("room verify drop --file f --user 7", true),
+        ("room verify --user 7", false),
+        ("room verify drop", false),
+        ("ban add 7 8 --until +1h --reason 3", true),
         ("ban add", false),
         ("ban add 7 --file f", false),
         ("ban remove --file -", true),
     ]);
+}
+
+#[test]
+fn the_flag_for_one_purchase_is_accepted_and_not_shown() {
+    parse(&[("cart hold A 7 --user 42 --one-purchase", true)]);
+    assert!(!out(&sluice(&["cart", "hold", "--help"])).contains("one-purchase"));
 }
 
 #[test]
@@ -250,13 +244,13 @@ fn the_help_lists_the_flags_of_the_settings() {
 
 #[test]
 fn an_invalid_command_line_exits_with_2() {
-    assert_eq!(sluice(&["reserve"]).status.code(), Some(2));
+    assert_eq!(sluice(&["cart", "hold"]).status.code(), Some(2));
     assert_eq!(sluice(&["nonsense"]).status.code(), Some(2));
     let output =
         sluice(&["show", "0000000000000000000000000000001f", "--server", "http://localhost"]);
     assert_eq!(output.status.code(), Some(2));
     assert!(err(&output).contains("sluice://host:7400"), "{}", err(&output));
-    let output = sluice(&["resolve", ""]);
+    let output = sluice(&["show", ""]);
     assert_eq!(output.status.code(), Some(2));
     assert!(err(&output).contains("a UUID or a text"), "{}", err(&output));
 }
@@ -296,7 +290,9 @@ fn a_valid_configuration_is_printed_and_exits_with_0() {
 fn an_unreachable_server_exits_with_3() {
     let url = format!("sluice://127.0.0.1:{}", closed_port());
     let output = sluice(&[
-        "reserve",
+        "cart",
+        "hold",
+        "A",
         "7",
         "--user",
         "42",

@@ -9,24 +9,24 @@ use crate::shop::TestShop;
 fn each_ban_ends_the_holds_of_its_user() {
     let shop = TestShop::start();
     shop.run("sluice product put 42 --stock 10");
-    let reserve = |user| format!("sluice reserve 42 --user {user}");
-    let [held, cancelled, sold] = [1, 2, 2].map(|user| shop.expect(&reserve(user), 0, "reserved"));
-    let confirm = |reservation: &Value| format!("sluice confirm {}", reservation["id"]);
-    shop.run(&confirm(&sold));
+    let held = shop.hold("held 42 --user 1").reference;
+    let cancelled = shop.hold("cancelled 42 --user 2").reference;
+    let settle = |reference: &str| format!("sluice payment settle {reference} pay-{reference}");
+    shop.buy("sold 42 --user 2");
     shop.expect("sluice ban add 1 --until +1h --reason 3", 0, "banned");
-    let ban = shop.expect("sluice ban add 2 --cancel --reason 4", 0, "banned");
+    let ban = shop.expect("sluice ban add 2 --reason 4", 0, "banned");
     assert_eq!(shop.expect("sluice ban show 2", 0, "banned")["since_index"], ban["index"]);
-    let refusal = shop.expect(&reserve(1), 1, "banned");
+    let refusal = shop.expect("sluice cart hold new 42 --user 1", 1, "banned");
     assert!(refusal["reason"] == 3 && refusal["until_ms"] != 0, "{refusal}");
-    shop.expect(&confirm(&held), 1, "cancelled");
-    let shown = shop.expect(&format!("sluice show {}", cancelled["id"]), 0, "reservation");
+    shop.expect(&settle(&held), 1, "refund");
+    let shown = shop.expect("sluice show cancelled#1", 0, "reservation");
     assert_eq!((&shown["state"], &shown["reason"]), (&json!("cancelled"), &json!(4)));
-    shop.expect(&confirm(&sold), 0, "confirmed");
+    shop.pay("sold");
 
     assert_eq!(shop.expect("sluice ban remove 2 3", 0, "unbanned")["changed"], 1);
     shop.expect("sluice ban show 2", 1, "not_banned");
-    shop.expect(&confirm(&cancelled), 1, "cancelled");
-    shop.expect(&reserve(2), 0, "reserved");
+    shop.expect(&settle(&cancelled), 1, "refund");
+    shop.hold("again 42 --user 2");
 }
 
 #[test]

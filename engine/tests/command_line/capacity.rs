@@ -1,11 +1,14 @@
 //! Fills the ledger of a real server, and tests what an operator can do about it: raise its limits,
 //! and retire products.
 
+use futures_util::future::join_all;
 use rustix::process::Signal;
-use sluice_client::{BanTerms, Client, Reserve, UserId};
+use sluice_client::{BanTerms, Client, UserId};
 use sluice_server::http_client;
 use sluice_testkit::process::ServingProcess;
 use sluice_testkit::{TIMEOUT, until};
+
+use crate::apply::try_hold;
 
 #[tokio::test]
 async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
@@ -16,13 +19,11 @@ async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
     assert_eq!(server.outcome("product put 1 --stock 2000").0, 0);
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&server.url).await.unwrap();
     let page = |path| http_client::get(&server.ops["http://".len()..], path, TIMEOUT).unwrap().1;
-    // 800 of the 1,000 allowed records start the warning. 200 more fill the ledger.
-    for (count, percent) in [(800, 80), (200, 100)] {
+    // A held cart has two records. 800 of the 1,000 start the warning, and 200 more fill it.
+    for (count, percent) in [(400, 80), (100, 100)] {
         assert_eq!(page("/readyz").contains("warning"), percent > 80);
-        let orders: Vec<_> = (0..count).map(|user| Reserve::new(1, user, 1)).collect();
-        assert!(
-            client.reserve_many(&orders).await.into_iter().all(|one| one.unwrap().is_reserved())
-        );
+        let holds = join_all((0..count).map(|_| try_hold(&client, "1", 1))).await;
+        assert!(holds.iter().all(Option::is_some));
         let warning = format!("{percent} % of its records");
         until(&warning, async || page("/readyz").contains(&warning)).await;
         assert!(
@@ -33,7 +34,7 @@ async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
     assert_eq!(server.run_command("status").0, 1);
     assert_eq!(server.outcome("limits --records-max 999"), (1, "invalid".to_owned()));
     assert_eq!(server.outcome("limits --records-max 5000 --outcome-retention 2d").0, 0);
-    assert_eq!(server.outcome("reserve 1 --user 1").0, 0);
+    assert_eq!(server.outcome("cart hold A 1 --user 1").0, 0);
     until("the end of the warning", async || !page("/readyz").contains("warning")).await;
     assert_eq!(server.stop(Signal::TERM), 0);
     assert_eq!(start().run_command("limits").1["records_max"], 5000);
@@ -49,7 +50,7 @@ async fn bans_appear_in_the_metrics_and_start_the_warning() {
     let bans: Vec<_> = (1..=800).map(|user| (UserId(user), BanTerms::default())).collect();
     assert!(client.add_bans(&bans).await.into_iter().all(|ban| ban.unwrap().is_done()));
     assert_eq!(server.outcome("product put 1 --stock 1").0, 0);
-    assert!(!client.reserve_with(Reserve::new(1, 800, 1)).await.unwrap().is_reserved());
+    assert_eq!(server.outcome("cart hold A 1 --user 800"), (1, "banned".to_owned()));
     until("the warning", async || page("/readyz").contains("80 % of its bans")).await;
     for line in ["sluice_ledger_bans 800\n", "sluice_rejections_total{reason=\"banned\"} 1\n"] {
         until(line, async || page("/metrics").contains(line)).await;
@@ -67,9 +68,10 @@ async fn a_sale_is_folded_and_retired_only_after_its_events_were_acknowledged() 
     assert_eq!(server.outcome("product put 1 --stock 5").0, 0);
     // So its sale is forgotten when it is folded.
     assert_eq!(server.outcome("product returns 1 --period 0s").0, 0);
-    let id = server.run_command("reserve 1 --user 1").1["id"].as_str().unwrap().to_owned();
+    let id = "A#1";
+    assert_eq!(server.outcome("cart hold A 1 --user 1").0, 0);
     assert_eq!(server.run_command("product retire 1").1["held"], 1);
-    assert_eq!(server.outcome(&format!("confirm {id}")).0, 0);
+    assert_eq!(server.outcome("pay A").0, 0);
     // The cancel below creates a tombstone after the sale. When the ledger has forgotten the
     // tombstone, the retention time of the sale has passed too.
     let hash = server.run_command("digest").1["hash"].as_str().unwrap().to_owned();
@@ -79,8 +81,8 @@ async fn a_sale_is_folded_and_retired_only_after_its_events_were_acknowledged() 
     assert!(prints(format!("show {id}"), "confirmed"), "the group still needs this sale");
     assert_eq!(server.run_command("product retire 1").1["group"], "orders");
     assert_eq!(server.outcome("group seek orders --to end --yes").0, 0);
-    for command in ["show", "resolve", "cancel", "confirm", "reserve 1 --user 1 --id"] {
-        assert!(prints(format!("{command} {id}"), "too_old"), "{command}");
+    for command in ["show", "cancel"] {
+        assert!(prints(format!("{command} {id}"), "maybe_forgotten"), "{command}");
     }
     assert_eq!(server.run_command("digest").1["hash"], hash);
     assert_eq!(server.outcome("product retire 1"), (0, "retired".to_owned()));

@@ -1,6 +1,4 @@
-//! `sluice drop`, and what the commands for sales and products say about drops and pauses.
-
-use serde_json::json;
+//! `sluice drop`, and what the commands for products say about drops and pauses.
 
 use crate::shop::TestShop;
 
@@ -29,20 +27,19 @@ fn a_drop_is_postponed_started_paused_and_called_off() {
     shop.expect("sluice drop postpone daily --until 2020-01-01T00:00Z", 2, "usage");
     assert_eq!(shop.expect("sluice drop start daily", 0, "started")["state"], "open");
     shop.expect("sluice drop start daily", 0, "unchanged");
-    shop.run("sluice basket TEE=2 --user ada --confirm; sluice reserve TEE --user bob --id B-1");
+    shop.buy("A TEE=2 --user ada");
+    let unpaid = shop.hold("B TEE --user bob").reference;
     let product = shop.expect("sluice product show TEE", 0, "product");
     assert_eq!([&product["free"], &product["available"], &product["for_public"]], [17, 2, 2]);
     assert!(shop.run("sluice product show TEE").contains("daily apply: open, 2 units available"));
 
     shop.expect("sluice drop pause daily --message 'Back soon'", 0, "paused");
-    for order in ["reserve TEE", "basket TEE", "cart hold c TEE"] {
-        let refused = shop.expect(&format!("sluice {order} --user cy"), 1, "not_open");
-        assert_eq!(refused["message"], "Back soon");
-    }
-    assert!(shop.run("! sluice sale remove daily --yes").contains("`sluice drop call-off`"));
+    let refused = shop.expect("sluice cart hold C TEE --user cy", 1, "not_open");
+    assert_eq!(refused["message"], "Back soon");
+    assert!(shop.run("! sluice drop remove daily --yes").contains("`sluice drop call-off`"));
     let put = shop.expect("sluice product put TEE --keep-stock --per-user-limit 1", 0, "done");
     assert_eq!(put["drop"], "daily");
-    let row = &shop.expect("sluice sale list", 0, "done")["sales"][0];
+    let row = &shop.expect("sluice drop list", 0, "done")["drops"][0];
     assert_eq!([&row["kind"], &row["state"]], ["drop", "paused"]);
     assert_eq!(shop.expect("sluice drop resume daily", 0, "resumed")["state"], "open");
     let results = shop.expect("sluice drop results daily --slot 2097-01-15T10:00Z", 0, "results");
@@ -50,7 +47,11 @@ fn a_drop_is_postponed_started_paused_and_called_off() {
     shop.expect("sluice drop results daily --slot 2097-01-15T11:00Z", 1, "unknown_slot");
 
     shop.expect("sluice drop call-off daily", 0, "called_off");
-    assert_eq!(shop.expect("sluice confirm B-1", 1, "cancelled")["cause"], "called_off");
+    assert_eq!(
+        shop.expect(&format!("sluice payment settle {unpaid} pi"), 1, "refund")["cause"],
+        "cancelled"
+    );
+    assert_eq!(shop.expect("sluice show B#1", 0, "reservation")["cause"], "called_off");
     shop.expect("sluice drop start daily", 1, "refused");
     shop.expect("sluice drop show nightly", 1, "unknown_sale");
 }
@@ -62,24 +63,24 @@ fn two_drops_of_a_product_keep_their_orders_and_exchanges_apart() {
     shop.write("second.toml", "drop = 'second'\nproducts.S43.quota = 7");
     shop.run(
         "sluice apply first.toml --yes; sluice drop start first
-        sluice basket S42=2 --user ada --id A --confirm; sluice basket S43 --user bob --id B --confirm",
+        buy A S42=2 --user ada; buy B S43 --user bob",
     );
     assert!(!shop.run("sluice drop results first").contains("exchanges"));
     shop.run(
-        "sluice drop end first; sluice exchange A S42 --for S43 --id X --after-closing
+        "sluice drop end first; sluice exchange A#1 S42 --for S43 --id X --after-closing
         sluice apply second.toml --yes; sluice drop start second
-        sluice transfer B --to-user cy --id T; sluice basket S43 --user di --id D --confirm",
+        sluice transfer B#1 --to-user cy --id T; buy D S43 --user di",
     );
     assert!(shop.run("sluice drop results first").contains("exchanges and transfers"));
-    let refused = shop.run("! sluice exchange A S42 --for S43 --id Y --after-closing");
+    let refused = shop.run("! sluice exchange A#1 S42 --for S43 --id Y --after-closing");
     assert!(refused.contains("--staff-reason") && !refused.contains("restock"), "{refused}");
     assert!(shop.run("! sluice group accept-exchanges nobody").contains("`sluice group list`"));
 
-    let list = "sluice reservations --product S43 --drop";
+    let list = "sluice orders --product S43 --drop";
     let rows = |drop| shop.run(&format!("{list} {drop} --csv 2>summary | cut -d, -f14,19"));
-    assert_eq!(rows("first").trim(), "order,came_by\nB,purchase\nX,exchange\nT,transfer");
-    assert_eq!(rows("second").trim(), "order,came_by\nD,purchase");
-    assert!(shop.run(&format!("{list} first")).contains("confirmed (by exchange)"));
+    assert_eq!(rows("first").trim(), "order,came_by\nB#1,purchase\nX,exchange\nT,transfer");
+    assert_eq!(rows("second").trim(), "order,came_by\nD#1,purchase");
+    assert!(shop.run(&format!("{list} first")).contains("paid (by exchange)"));
     assert!(shop.run(&format!("{list} first --json")).contains(r#""came_by":"transfer""#));
     shop.expect(&format!("{list} third"), 1, "unknown_sale");
 }
@@ -90,57 +91,33 @@ fn a_trial_names_its_buyers_and_gives_its_units_back() {
     assert_eq!(shop.shell("sluice drop try daily").status.code(), Some(2));
     shop.expect("sluice drop try daily --tester ada --tester bob --length 9h", 0, "trial_begun");
     shop.expect("sluice drop try daily --everybody", 1, "trial_runs");
-    shop.run("sluice basket TEE=2 --user ada --id A-1 --confirm");
-    shop.expect("sluice reserve TEE --user cy", 1, "not_open");
-    assert_eq!(shop.expect("sluice show A-1", 0, "reservation")["trial"], true);
+    shop.run("buy A-1 TEE=2 --user ada");
+    shop.expect("sluice cart hold C TEE --user cy", 1, "not_open");
+    assert_eq!(shop.expect("sluice show A-1#1", 0, "reservation")["trial"], true);
     let kept = shop.expect("sluice drop try daily --end --keep-orders", 0, "trial_ended");
     assert_eq!([&kept["returned"], &kept["sold"]], [0, 2]);
     assert_eq!(shop.expect("sluice drop try daily --end", 0, "trial_ended")["returned"], 2);
     shop.expect("sluice drop try daily --end", 0, "unchanged");
     assert_eq!(shop.expect("sluice product show TEE", 0, "product")["free"], 20);
 
-    shop.run("sluice drop start daily; sluice basket TEE=2 --user ada --id A-2");
-    let counted = &shop.expect("sluice reserve TEE --user ada", 1, "limit_reached")["reservations"];
-    assert_eq!(json!([counted[0]["id"], counted[1]]), json!(["A-2", null]));
+    shop.run("sluice drop start daily; sluice cart hold A-2 TEE=2 --user ada");
+    let refused = shop.expect("sluice cart hold A-3 TEE --user ada", 1, "limit_reached");
+    assert_eq!(refused["user_units"], 2);
     shop.expect("sluice drop try daily --everybody", 1, "refused");
 }
 
 #[test]
-fn a_command_for_the_other_kind_names_the_right_one() {
-    let shop = shop_with_drop(TestShop::start());
-    shop.write("stock.csv", "sku,stock\nCAP,3\n");
-    shop.run("sluice sale put plain");
-    for (command, advice) in [
-        ("sale open daily", "`sluice drop start`"),
-        ("sale put daily --opens +1h", "`sluice drop postpone`"),
-        ("product import stock.csv --sale daily", "`sluice apply`"),
-        ("drop start plain", "`sluice sale open`"),
-        ("drop call-off plain", "`sluice sale close`"),
-    ] {
-        let printed = shop.run(&format!("! sluice {command} 2>&1"));
-        assert!(printed.contains(advice), "{command}: {printed}");
-    }
-    shop.expect("sluice product show CAP", 1, "unknown_product");
-}
-
-#[test]
-fn a_sale_tells_its_pause_and_what_the_public_can_buy() {
+fn a_drop_tells_what_the_public_can_buy_and_when_a_limit_renews() {
     let shop = TestShop::start();
-    shop.run(
-        "sluice product put TEE --stock 5; sluice sale put plain; sluice sale product add plain TEE
-        sluice product tier set TEE 1 --set-aside 5 --set-aside-until +9h; sluice drop pause plain",
-    );
-    shop.expect("sluice sale open plain", 0, "still_paused");
-    assert_eq!(shop.expect("sluice sale show plain", 0, "sale")["state"], "paused");
-    assert_eq!(shop.expect("sluice drop resume plain", 0, "resumed")["state"], "open");
+    let daily = "key_limits.user = { limit = 1, renews = 'day', renews_at = '06:00' }";
+    let product = "products.TEE = { stock = 5, tiers.1.set_aside = 5 }";
+    shop.open_drop("plain", &format!("time_zone = 'UTC'\n{daily}\n{product}"));
     let product = shop.expect("sluice product show TEE", 0, "product");
     assert_eq!([&product["available"], &product["for_public"]], [5, 0]);
 
-    let daily = "sluice sale key-limit plain user 1 --renews day --time-zone UTC";
-    shop.run(&format!("{daily} --renews-at 06:00; sluice product restock TEE 5"));
-    let refused = shop.expect("sluice reserve TEE --user ada --quantity 2", 1, "limit_reached");
+    shop.run("sluice product restock TEE 5");
+    let refused = shop.expect("sluice cart hold A TEE=2 --user ada", 1, "limit_reached");
     assert_eq!(refused["renews_ms"].as_u64().unwrap() % 86_400_000, 6 * 3_600_000);
-    assert!(shop.run(&format!("{daily} 2>&1")).contains("drops `--renews-at '06:00'`"));
 }
 
 #[test]

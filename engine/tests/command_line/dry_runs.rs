@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use serde_json::{Value, json};
-use sluice_client::{Basket, Client, Count, Product, ProductPut, SaleChange, TermsChange};
+use sluice_client::{Client, Count, Product, ProductPut, TermsChange, TierTerms};
 use sluice_testkit::harness::run;
 use sluice_testkit::until;
 
+use crate::apply::{pay, try_hold};
 use crate::counts::next_moment;
 use crate::shop::TestShop;
 
@@ -31,10 +32,6 @@ pub fn forget_buyers(shop: &TestShop, names: &[String]) {
         let is_folded = async || client.product(last).await.unwrap().unwrap().has_forgotten_buyers;
         until("the orders are folded", is_folded).await;
         let _ = client.raise_limits(0, Duration::from_secs(3600)).await.unwrap();
-        for (sale, limit) in [("free", 0), ("limited", 5), ("other", 0)] {
-            let _ = client.put_sale(sale, SaleChange::default()).await.unwrap();
-            let _ = client.set_sale_limit(sale, limit).await.unwrap();
-        }
     });
 }
 
@@ -76,7 +73,6 @@ impl RandomRound {
         });
         names.extend((random.u8(..3) == 0).then(|| format!("R{seed}-forgotten")));
         let choices = [
-            ["--sale free", "--sale limited", ""],
             ["--per-user-limit 0", "--per-user-limit 2", ""],
             ["--hold 5m", "--hold 11m", ""],
             ["--closes 2098-01-01T00:00Z", "", ""],
@@ -120,15 +116,11 @@ impl RandomRound {
     /// All that an import can change in each product. A product that does not exist is null.
     fn read(&self, shop: &TestShop) -> Vec<Value> {
         run(async {
-            let (client, mut members) = (connect(shop).await, Vec::new());
-            for sale in ["free", "limited"] {
-                members.extend(client.sale_products(sale).await.unwrap().unwrap());
-            }
+            let client = connect(shop).await;
             let state = |product: Product| {
                 json!({
                     "free": product.free, "shortfall": product.shortfall,
                     "terms": format!("{:?}", product.terms),
-                    "has_joined": members.iter().any(|member| member.id == product.id),
                 })
             };
             let keys = Vec::from_iter(self.names.iter().map(Into::into));
@@ -143,10 +135,9 @@ async fn connect(shop: &TestShop) -> Client {
 }
 
 async fn sell(client: &Client, name: &str, units: u32, is_paid: bool) {
-    // An id without a time is never too old for a server that forgets quickly.
-    let id = format!("order-{}", sluice_client::new_reservation_id());
-    let basket = Basket::new(7_u64).with_id(id).item(name, units).confirm_at_once(is_paid);
-    let _ = client.reserve_basket(&basket).await.unwrap();
+    if let Some(reference) = try_hold(client, name, units).await.filter(|_| is_paid) {
+        pay(client, reference).await;
+    }
 }
 
 async fn change_stock(client: &Client, name: &str, random: &mut Rng, is_paid: bool) {
@@ -168,8 +159,6 @@ async fn restrict(client: &Client, name: &str, random: &mut Rng) {
         0 | 1 => _ = client.seal(id).await.unwrap(),
         2 => _ = client.retire(id).await.unwrap(),
         3 => _ = client.change_terms(id, opens).await.unwrap(),
-        4 => drop(client.add_sale_products("other", &[id]).await),
-        5 => drop(client.add_sale_products("limited", &[id]).await),
         _ => {}
     }
 }
@@ -219,7 +208,10 @@ fn a_dry_run_lists_all_changes_first() {
         plan["actions"][149]["changes"],
         json!({ "per_user_limit": { "from": 0, "to": 2 } })
     );
-    shop.run("sluice product tier set P-140 1 --set-aside 2 --set-aside-until +1h");
+    // Only an earlier release has given a product tiers of its own.
+    let tier = TierTerms { set_aside: 2, set_aside_until_ms: 1 << 42, ..TierTerms::default() };
+    let put = shop.older().call(async |client| client.put_tier("P-140", 1, tier).await);
+    assert!(put.unwrap().is_done());
     assert!(shop.run(&format!("{IMPORT} --dry-run")).contains("row 141: tiers lose set-aside"));
 }
 
@@ -228,13 +220,9 @@ fn a_product_with_forgotten_buyers_gets_no_limit_and_nothing_else_changes() {
     let shop = TestShop::start_forgetful();
     forget_buyers(&shop, &["OLD".to_owned()]);
     write_rows(&shop, "NEW,5\nOLD,5\n");
-    for flags in ["--per-user-limit 1", "--sale limited"] {
-        for dry_run in ["--dry-run", ""] {
-            let error = shop.expect(&format!("{IMPORT} {flags} {dry_run}"), 2, "usage");
-            assert!(
-                error["message"].as_str().unwrap().contains("\"OLD\" was sold without a limit")
-            );
-        }
+    for dry_run in ["--dry-run", ""] {
+        let error = shop.expect(&format!("{IMPORT} --per-user-limit 1 {dry_run}"), 2, "usage");
+        assert!(error["message"].as_str().unwrap().contains("\"OLD\" was sold without a limit"));
     }
     shop.expect("sluice product show NEW", 1, "unknown_product");
     shop.expect(

@@ -1,4 +1,4 @@
-//! `sluice explain`, its route and its Redis command say what a reserve then gets.
+//! `sluice explain`, its route and its Redis command say what a hold then gets.
 
 use serde_json::Value;
 use sluice_launcher::free_address;
@@ -8,21 +8,21 @@ use sluice_testkit::resp_client::RespClient;
 use crate::shop::TestShop;
 
 const DROP: &str = "
-sale = 'drop'
+drop = 'drop'
 opens = '2026-01-01T00:00Z'
 limit = 2
 [products]
 SHOE = { stock = 9, limit = 1 }
 CAP = { stock = 9 }
 LAST = { stock = 1 }
-LATER = { stock = 1, opens = '2097-01-01T00:00Z' }
+LATER = { stock = 1, opens_after = '25933d' }
 SET = { contains = { LAST = 1 } }
 ";
 
 fn open_drop(flags: &[&str]) -> TestShop {
     let shop = TestShop::start_with(flags);
     shop.write("drop.toml", DROP);
-    shop.run("sluice apply drop.toml; sluice reserve SHOE --user ann --id A-1; sluice confirm A-1");
+    shop.run("sluice apply drop.toml; buy A SHOE --user ann");
     shop
 }
 
@@ -41,13 +41,17 @@ fn log_index(shop: &TestShop) -> u64 {
 }
 
 #[test]
-fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
+fn each_obstacle_is_named_and_is_the_answer_of_a_hold() {
     let shop = open_drop(&[]);
-    shop.run("sluice reserve CAP --user bob --quantity 2 --id B-1; sluice reserve LAST --user cy");
+    shop.run("sluice cart hold B CAP=2 --user bob; sluice cart hold C LAST --user cy");
     shop.run("sluice ban add eve --reason 7");
     for (purchase, answer, sentence) in [
-        ("SHOE --user ann", "limit_reached", "ann has 1 of 1 allowed of SHOE, by order A-1."),
-        ("SHOE --user bob", "limit_reached", "has 2 of 2 allowed in the drop drop, by order B-1."),
+        (
+            "SHOE --user ann",
+            "limit_reached",
+            "ann has 1 of 1 allowed of SHOE in the drop drop, by order A#1.",
+        ),
+        ("SHOE --user bob", "limit_reached", "has 2 of 2 allowed in the drop drop, by order B#1."),
         ("CAP --user ann --quantity 2", "limit_reached", "2 × CAP would exceed this."),
         ("LAST --user dan", "insufficient", "Carts hold 1 unit."),
         ("SET --user dan", "insufficient", "LAST, a part of SET,"),
@@ -58,15 +62,16 @@ fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
         let explained = shop.expect(&command, 1, "cannot_buy");
         assert!(explained["obstacles"][0].as_str().unwrap().contains(sentence), "{explained}");
         assert_eq!(explained["answer"], answer, "{explained}");
-        assert_eq!(json_of(&shop, &format!("reserve {purchase}"))["outcome"], answer);
+        let cart = purchase.replace("CAP --user ann --quantity 2", "CAP=2 --user ann");
+        assert_eq!(json_of(&shop, &format!("cart hold new {cart}"))["outcome"], answer);
     }
     shop.expect("sluice explain NOTHING --user dan", 1, "unknown_product");
-    shop.run("sluice sale put drop --tickets required");
+    shop.apply(&format!("needs_ticket = true{DROP}"));
     assert_eq!(
         shop.expect("sluice explain CAP --user dan", 1, "cannot_buy")["answer"],
         "bad_ticket"
     );
-    shop.run("sluice line put drop --rate 10/s");
+    shop.apply(&format!("{DROP}[waiting_room]"));
     let in_line = shop.expect("sluice explain CAP --user dan", 1, "cannot_buy");
     assert!(in_line["obstacles"][0].as_str().unwrap().contains("no turn"), "{in_line}");
 }
@@ -74,10 +79,10 @@ fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
 #[test]
 fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
     let shop = open_drop(&[]);
-    shop.run("sluice reserve LAST --user cy --id C-1; sluice confirm C-1");
+    shop.run("buy C LAST --user cy");
     shop.expect("sluice explain CAP --user dan", 0, "can_buy");
-    assert_eq!(json_of(&shop, "reserve LAST --user dan")["outcome"], "insufficient");
-    assert_eq!(json_of(&shop, "basket CAP=1 LATER=1 --user eve")["outcome"], "not_open");
+    assert_eq!(json_of(&shop, "cart hold D LAST --user dan")["outcome"], "insufficient");
+    assert_eq!(json_of(&shop, "cart hold E CAP=1 LATER=1 --user eve")["outcome"], "not_open");
     for (user, product) in [("dan", "LAST"), ("eve", "LATER")] {
         let refusals = &json_of(&shop, &format!("explain CAP --user {user}"))["refusals"];
         let told = refusals[0].as_str().unwrap_or_default();
@@ -87,7 +92,7 @@ fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
     let before = log_index(&shop);
     let mut redis = redis_client(&shop);
     for user in 1..=200 {
-        let refusal = redis.call(&format!("SLUICE.RESERVE LAST R-{user} {user} 1")).unwrap();
+        let refusal = redis.call(&format!("SLUICE.CART R-{user} HOLD {user} LAST 1")).unwrap();
         assert_eq!(refusal.status(), "insufficient");
         redis.call(&format!("SLUICE.USER {user} EXPLAIN CAP")).unwrap();
     }
@@ -99,8 +104,8 @@ fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
 fn the_other_ports_give_the_same_sentence() {
     let http = free_address().unwrap().to_string();
     let shop = open_drop(&["--http-listen", &http, "--console-refusals-kept", "0"]);
-    shop.expect("sluice reserve SHOE --user ann", 1, "limit_reached");
-    let sentence = "ann has 1 of 1 allowed of SHOE, by order A-1.";
+    shop.expect("sluice cart hold B SHOE --user ann", 1, "limit_reached");
+    let sentence = "ann has 1 of 1 allowed of SHOE in the drop drop, by order A#1.";
     let response =
         http_request::send(&http, None, "GET /v1/users/ann/explanation?product=SHOE", []);
     let explained: Value = response.text().parse().unwrap();
@@ -119,21 +124,18 @@ fn a_customer_with_a_turn_can_buy_more_than_her_ticket() {
     shop.write("air.toml", file);
     shop.run("sluice apply air.toml --yes");
     let hold = |tickets: &str| {
-        json_of(
-            &shop,
-            &format!("cart hold C SHOE=2 --user ann --one-purchase --ticket '{tickets}'"),
-        )
+        json_of(&shop, &format!("cart hold C SHOE=2 --user ann --ticket '{tickets}'"))
     };
     let can_buy = || json_of(&shop, "explain SHOE --user ann --quantity 2")["can_buy"] == true;
     assert_eq!(hold("")["wait_path"], "/_sluice/rooms/air/wait");
     assert!(!can_buy());
 
-    let claim = "line claim air --user ann --place $(sluice line join air --user ann) --wait";
+    let claim = "room claim air --user ann --place $(sluice room join air --user ann) --wait";
     let admitted = json_of(&shop, claim);
     assert!(can_buy());
     let held =
         hold(&format!("old={}&air={}", "A".repeat(150), admitted["ticket"].as_str().unwrap()));
-    let turn = json_of(&shop, "line turn air --user ann");
+    let turn = json_of(&shop, "room turn air --user ann");
     assert_eq!((&turn["stage"], &turn["time_ms"]), (&"shopping".into(), &held["turn_ends_ms"]));
     assert!(can_buy());
     let story = || json_of(&shop, "explain SHOE --user ann").to_string();
@@ -155,7 +157,7 @@ fn a_usual_order_and_the_deal_are_both_explained() {
     };
     check("--user ann", true, "gets it");
     check("--user ann --quantity 4", false, "A drop keeps the rest of POT");
-    shop.run("sluice cart hold C POT=2 --user ann --one-purchase --deal POT");
+    shop.run("sluice cart hold C POT=2 --user ann --deal POT");
     check("--user ann", true, "2 of 2 allowed in the drop hot, by order C#1");
     check("--user bob", true, "in the shared quota of");
     check("--user bob --deal-only", false, "in the shared quota of");

@@ -12,7 +12,7 @@ fn shop_with_drop() -> TestShop {
 }
 
 fn hold(shop: &TestShop, user: &str, product: &str) -> String {
-    let line = format!("sluice cart hold {user} {product} --user {user} --one-purchase");
+    let line = format!("sluice cart hold {user} {product} --user {user}");
     shop.expect(&line, 0, "reserved")["reference"].as_str().unwrap().to_owned()
 }
 
@@ -22,7 +22,7 @@ fn released(shop: &TestShop, user: &str, product: &str, is_slow: bool) -> String
     if is_slow {
         shop.run(&format!("sluice payment notice {reference} --slow"));
     }
-    shop.run(&format!("sluice cart hold {user} --user {user} --one-purchase"));
+    shop.run(&format!("sluice cart hold {user} --user {user}"));
     reference
 }
 

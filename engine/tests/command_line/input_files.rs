@@ -85,12 +85,13 @@ fn a_damaged_list_is_refused_with_the_text_and_the_cause() {
 #[test]
 fn a_key_may_be_saved_in_any_form() {
     let shop = TestShop::start();
-    shop.run("sluice sale put drop; sluice sale key add drop 1 --key-file 1.key --generate");
+    shop.open_drop("drop", "products.A.stock = 1");
+    shop.run("sluice drop key add drop 1 --key-file 1.key --generate");
     let key = shop.read("1.key");
     let commented = format!("# key 1\n\"{}\"\n", key.trim()).into_bytes();
     for form in saved_forms(&key).into_iter().chain([commented]) {
         fs::write(shop.path("saved.key"), form).unwrap();
-        shop.expect("sluice sale key add drop 1 --key-file saved.key", 0, "unchanged");
+        shop.expect("sluice drop key add drop 1 --key-file saved.key", 0, "unchanged");
     }
 }
 

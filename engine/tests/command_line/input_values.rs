@@ -181,8 +181,8 @@ fn an_unclear_argument_is_refused_with_its_cause() {
     let shop = TestShop::start();
     for (arguments, cause) in [
         ("product put 1 --stock 1.000", "unclear"),
-        ("sale put drop --opens 1800043200", "milliseconds"),
-        ("line put drop --early-until 1800043200", "milliseconds"),
+        ("product put 1 --stock 1 --opens 1800043200", "milliseconds"),
+        ("extend A --until 1800043200", "milliseconds"),
         ("ban add 7,123", "one id"),
         ("ban add --file '$HOME/bans'", "variables"),
         ("account add . --role buy --file accounts.toml", "HTTP clients"),
@@ -191,18 +191,22 @@ fn an_unclear_argument_is_refused_with_its_cause() {
         assert!(error["message"].as_str().unwrap().contains(cause), "{error}");
     }
     shop.run("sluice product put 1 --stock 1 --closes 1970-01-01T00:00Z");
-    shop.expect("sluice reserve 1 --user 7", 1, "closed");
+    shop.expect("sluice cart hold A 1 --user 7", 1, "closed");
 }
 
 #[test]
 fn a_name_that_some_port_cannot_use_is_not_created() {
     let shop = TestShop::start();
-    for (command, name) in [("sale put", ".."), ("sale put", "-x"), ("group create", ".")] {
-        let output = shop.shell(&format!("sluice {command} -- {name}"));
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(!output.status.success() && text.contains("cannot start with '-'"), "{text}");
+    for name in ["..", "-x"] {
+        shop.write("drop.toml", format!("drop = '{name}'"));
+        let error = shop.expect("sluice apply drop.toml", 2, "usage");
+        assert!(error["message"].as_str().unwrap().contains("cannot start with '-'"), "{error}");
     }
-    shop.run("sluice sale put ...; sluice group create a-");
+    let output = shop.shell("sluice group create -- .");
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(!output.status.success() && text.contains("cannot start with '-'"), "{text}");
+    shop.open_drop("...", "products.A.stock = 1");
+    shop.run("sluice group create a-");
 }
 
 #[test]

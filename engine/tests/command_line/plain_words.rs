@@ -10,15 +10,15 @@ const SESSION: &str = "\
     product draw KIT CAP=2
     product restock KIT 1
     group create orders --product SNK
-    reserve SNK --user ann@example.com --id A-1
-    reserve SNK --user ann@example.com --id A-2 --quantity 2
-    show A-1
-    basket KIT SNK --user bob@example.com --id B-1
+    cart hold A SNK --user ann@example.com
+    cart hold A-2 SNK=2 --user ann@example.com
+    show A#1
+    cart hold B KIT SNK --user bob@example.com
     product count CAP 0
-    confirm B-1
-    show B-1
-    watch B-1
-    reservations --user bob@example.com
+    pay B
+    show B#1
+    watch B#1
+    orders --user bob@example.com
     product show KIT
     product list
     product retire SNK
@@ -31,7 +31,8 @@ const SESSION: &str = "\
 fn no_text_has_a_number_or_a_type_in_the_place_of_a_name() {
     let shop = TestShop::start();
     for command in SESSION.lines() {
-        let output = shop.shell(&format!("sluice {command}"));
+        let output =
+            shop.shell(&format!("sluice {}", command.trim()).replace("sluice pay ", "pay "));
         assert!(matches!(output.status.code(), Some(0 | 1)), "{command}: {output:?}");
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         let words: Vec<_> = text.split_whitespace().collect();
@@ -41,6 +42,9 @@ fn no_text_has_a_number_or_a_type_in_the_place_of_a_name() {
             let is_debug = word.contains(['{', '}']) || word.contains("Id(") || *word == "None";
             assert!(!is_code && !is_debug, "{command}: {text}");
         }
+        for older in ["reserved", "confirmed", "reservation", "basket", "sale"] {
+            assert!(!words.contains(&older), "{command}: {text}");
+        }
         for filler in [["reason", "0"], ["max", "0"]] {
             let is_shown = words.windows(2).any(|pair| pair == filler);
             assert!(!is_shown, "{command}: {text}");
@@ -49,19 +53,14 @@ fn no_text_has_a_number_or_a_type_in_the_place_of_a_name() {
 }
 
 #[test]
-fn a_request_that_comes_after_the_confirm_does_not_read_like_a_sale() {
+fn a_request_that_comes_after_the_payment_does_not_read_like_a_sale() {
     let shop = TestShop::start();
-    shop.run(
-        "sluice product put A --stock 1; sluice product put B --stock 1
-        sluice basket A --user ann --id A-1 --confirm",
-    );
-    for command in ["change A-1 B --user ann --order-version 2 --confirm", "extend A-1 --until +1m"]
-    {
-        shop.expect(&format!("sluice {command}"), 1, "confirmed");
-        let text = String::from_utf8(shop.shell(&format!("sluice {command}")).stdout).unwrap();
-        assert!(text.starts_with("not done: confirmed before\n"), "{text}");
-        assert!(text.contains("Nothing was done"), "{text}");
-    }
+    shop.run("sluice product put A --stock 1; buy C A --user ann");
+    let extend = "sluice extend C#1 --until +1m";
+    shop.expect(extend, 1, "confirmed");
+    let text = String::from_utf8(shop.shell(extend).stdout).unwrap();
+    assert!(text.starts_with("not done: sold before\n"), "{text}");
+    assert!(text.contains("Nothing was done"), "{text}");
 }
 
 #[test]
@@ -69,7 +68,7 @@ fn the_events_name_a_refund_and_its_cause() {
     let shop = TestShop::start();
     shop.write("drop.toml", "drop = 'air'\nopens = '2026-01-01T00:00Z'\nproducts.A.stock = 1");
     shop.run("sluice apply drop.toml --yes");
-    let held = shop.expect("sluice cart hold C A --user ann --one-purchase", 0, "reserved");
+    let held = shop.expect("sluice cart hold C A --user ann", 0, "reserved");
     let settle = format!("sluice payment settle {}", held["reference"].as_str().unwrap());
     shop.expect(&format!("{settle} pay-1"), 0, "sold");
     shop.expect(&format!("{settle} pay-2"), 1, "refund");

@@ -153,8 +153,9 @@ fn families(scrape: &str) -> BTreeMap<&str, MetricFamily<'_>> {
 fn scrape_all_metrics() -> String {
     let directory = tempfile::tempdir().unwrap();
     let node = ServingProcess::start(&directory.path().join("data"));
-    for line in ["product put 1 --stock 1", "sale put drop", "line put drop", "group create orders"]
-    {
+    let file = directory.path().join("drop.toml");
+    fs::write(&file, "drop = 'drop'\nproducts.1.stock = 1\nwaiting_room = {}").unwrap();
+    for line in [&format!("apply {}", file.display()), "group create orders"] {
         let (exit, object) = node.run_command(&format!("{line} --deadline 60s"));
         assert_eq!(exit, 0, "{line}: {object}");
     }

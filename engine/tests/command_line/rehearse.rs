@@ -4,7 +4,7 @@ use serde_json::Value;
 use sluice_testkit::command::run_sluice;
 
 const DROP: &str = "
-sale = 'drop'
+drop = 'drop'
 opens = '2097-01-15T20:00Z'
 closes = '2097-01-15T22:00Z'
 limit = 2
@@ -13,7 +13,7 @@ SHOE = { stock = 100 }
 CAP = { stock = 60, limit = 1 }
 ";
 
-const START: &str = "sale = 'drop'\ntime_zone = 'Europe/Berlin'\nopens = '2097-01-15 20:00'\n";
+const START: &str = "drop = 'drop'\ntime_zone = 'Europe/Berlin'\nopens = '2097-01-15 20:00'\n";
 
 const ALL_PAY: &[&str] = &["--paying", "100"];
 
@@ -56,11 +56,6 @@ fn each_mistake_has_its_warning() {
     assert!(code == 2 && error["message"].as_str().unwrap().contains("limit"), "{error}");
 }
 
-/// The same terms in a file of the new form.
-fn as_drop(file: &str) -> String {
-    file.replace("sale = ", "drop = ")
-}
-
 /// Checks that the file gets exactly these warnings, and returns its report.
 #[track_caller]
 fn assert_verdict(file: &str, flags: &[&str], warnings: &[&str]) -> Value {
@@ -81,7 +76,7 @@ fn units_of(report: &Value, field: &str, value: impl Into<Value>) -> u64 {
 }
 
 #[test]
-fn both_forms_of_a_file_get_a_true_verdict() {
+fn each_file_gets_a_true_verdict() {
     for (terms, warnings) in [
         ("limit = 1\nproducts.A.stock = 0", &["no_stock"][..]),
         ("products.A = { stock = 40, limit = 1, tiers.1.limit = 40 }", &["resellers_win"]),
@@ -95,31 +90,24 @@ fn both_forms_of_a_file_get_a_true_verdict() {
     ] {
         let file = format!("{START}closes = '2097-01-15 20:05'\n{terms}");
         assert_verdict(&file, &["--customers", "300"], warnings);
-        assert_verdict(&as_drop(&file), &["--customers", "300"], warnings);
     }
 }
 
 #[test]
 fn each_product_with_times_of_its_own_has_a_crowd() {
-    let sale = "limit = 1
-products.A = { stock = 20, closes = '2097-01-15 22:00' }
-products.B = { stock = 20, opens = '2097-01-16 20:00', closes = '2097-01-16 22:00' }
-products.C = { stock = 20, opens = '2097-01-17 20:00' }";
     let drop = "limit = 1
 products.A = { stock = 20, closes_after = '2h' }
 products.B = { stock = 20, opens_after = '1d', closes_after = '26h' }
 products.C = { stock = 20, opens_after = '2d' }";
-    for file in [format!("{START}{sale}"), as_drop(START) + drop] {
-        for room in ["", "\n[waiting_room]"] {
-            let report = assert_verdict(&format!("{file}{room}"), ALL_PAY, &[]);
-            assert_eq!(column(&report["products"], "sold"), [20; 3], "{report}");
-        }
+    for room in ["", "\n[waiting_room]"] {
+        let report = assert_verdict(&format!("{START}{drop}{room}"), ALL_PAY, &[]);
+        assert_eq!(column(&report["products"], "sold"), [20; 3], "{report}");
     }
 }
 
 #[test]
 fn each_slot_sells_its_quota_while_the_stock_lasts() {
-    let slots = as_drop(START) + "limit = 1\nslots = ['10:00', '14:00', '20:00']\n";
+    let slots = START.to_owned() + "limit = 1\nslots = ['10:00', '14:00', '20:00']\n";
     for room in ["", "[waiting_room]\nlist_closes = '10m'"] {
         let file = format!("{slots}products.A = {{ stock = 100, quota = 20 }}\n{room}");
         let report = assert_verdict(&file, ALL_PAY, &[]);
@@ -141,7 +129,7 @@ fn each_slot_sells_its_quota_while_the_stock_lasts() {
 #[test]
 fn the_abandoned_carts_of_short_slots_are_no_warning() {
     let terms = "limit = 1\nslots = ['every 2m for 20s']\nproducts.A.quota = 5";
-    let report = assert_verdict(&(as_drop(START) + terms), &["--paying", "30"], &[]);
+    let report = assert_verdict(&(START.to_owned() + terms), &["--paying", "30"], &[]);
     assert!(sum(&report["rounds"], "left") > 0, "{report}");
 }
 
@@ -149,15 +137,15 @@ fn the_abandoned_carts_of_short_slots_are_no_warning() {
 fn resellers_come_to_each_slot_and_meet_the_limit_of_the_day() {
     let terms = "slots = ['10:00', '14:00', '20:00']\nproducts.A.quota = 40\nunpaid_holds = 1\n";
     let daily = "key_limits.user = { limit = 1, renews = 'day', renews_at = '06:00' }";
-    let report = assert_verdict(&(as_drop(START) + terms + daily), &[], &[]);
+    let report = assert_verdict(&(START.to_owned() + terms + daily), &[], &[]);
     // Four resellers come to three slots on two days.
     assert_eq!(units_of(&report, "are_resellers", true), 8, "{report}");
-    assert_verdict(&(as_drop(START) + terms), &[], &["resellers_win"]);
+    assert_verdict(&(START.to_owned() + terms), &[], &["resellers_win"]);
 }
 
 #[test]
 fn a_presale_keeps_to_its_share_and_each_draw_gets_its_beacon() {
-    let file = as_drop(START) + "limit = 1\n[products.A]\nstock = 50\ntiers.1.early = '1h'\n";
+    let file = START.to_owned() + "limit = 1\n[products.A]\nstock = 50\ntiers.1.early = '1h'\n";
     let flags = ["--tier-share", "1=40", "--paying", "100"];
     let room =
         "[waiting_room]\nlist_closes = '10m'\nbeacon = 'drand-quicknet'\nwait_for_beacon = true";
@@ -175,7 +163,7 @@ fn the_crowd_waits_for_the_list_to_open_and_has_each_proof() {
     let terms = "limit = 2\nproducts.A.stock = 90\n[waiting_room]
 turn = '10m'\nlogin = true\ncaptcha = true\nlots_per_address = 1\nlist_opens = '10s'";
     let flags = ["--customers", "100", "--paying", "100"];
-    let report = assert_verdict(&(as_drop(START) + terms), &flags, &[]);
+    let report = assert_verdict(&(START.to_owned() + terms), &flags, &[]);
     assert_eq!(sum(&report["products"], "sold"), 90, "{report}");
 }
 
@@ -185,14 +173,14 @@ fn a_capacity_counts_once() {
 capacities.HALL = 80
 products.ADULT.contains.HALL = 1
 products.CHILD = { quota = 10, contains.HALL = 1 }";
-    let report = assert_verdict(&(as_drop(START) + terms), ALL_PAY, &[]);
+    let report = assert_verdict(&(START.to_owned() + terms), ALL_PAY, &[]);
     let round = ["units", "sold", "left"].map(|field| sum(&report["rounds"], field));
     assert_eq!((round, sum(&report["groups"], "customers")), ([80, 80, 0], 240), "{report}");
 }
 
 #[test]
 fn the_report_says_what_it_assumes_about_a_stock_that_the_file_lacks() {
-    let file = as_drop(START) + "limit = 1\n";
+    let file = START.to_owned() + "limit = 1\n";
     for terms in ["products.A.quota = 30", "products.SET = { quota = 30, contains.A = 2 }"] {
         let report = assert_verdict(&format!("{file}{terms}"), ALL_PAY, &[]);
         assert_eq!(sum(&report["rounds"], "sold"), 30, "{report}");
@@ -204,14 +192,14 @@ fn the_report_says_what_it_assumes_about_a_stock_that_the_file_lacks() {
 #[test]
 fn units_that_stay_set_aside_for_too_few_members_are_a_warning() {
     let terms = "limit = 1\ncloses = '2097-01-15 22:00'\n[products.A]\nstock = 60\n";
-    let file = as_drop(START) + terms + "tiers.1.set_aside = 50\n";
+    let file = START.to_owned() + terms + "tiers.1.set_aside = 50\n";
     assert_verdict(&file, &[], &["units_left"]);
     assert_verdict(&(file + "tiers.1.set_aside_for = '30m'"), &[], &[]);
 }
 
 #[test]
 fn the_crowd_asks_for_a_deal_and_stops_at_a_shared_quota() {
-    let head = START.replace("sale", "drop") + "limit = 1\nusual_orders = true\nkeep_back = true\n";
+    let head = START.to_owned() + "limit = 1\nusual_orders = true\nkeep_back = true\n";
     for rest in
         ["products.A.quota = 20", "quota = 20\nproducts = { A = {}, B.stock = 50 }\n[waiting_room]"]
     {

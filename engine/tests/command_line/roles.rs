@@ -40,14 +40,13 @@ const OPERATE: u16 = 1 << 9;
 const BACKUP: u16 = 1 << 10;
 
 /// The commands that two other grants allow together, as the text below the table says.
-const SECOND_WAYS: [(&str, u16); 7] = [
+const SECOND_WAYS: [(&str, u16); 6] = [
     ("position", STAFF),
     ("door", STAFF),
     ("group list", STAFF),
     ("drop payments", OBSERVE),
     ("find", OBSERVE | ALL_GROUPS),
     ("drop export", OBSERVE | ALL_GROUPS),
-    ("sale export", OBSERVE | ALL_GROUPS),
 ];
 
 /// One use of each command, in an order in which they succeed. `?` marks those whose answer may be
@@ -58,37 +57,29 @@ const EXAMPLES: &str = "
     product write-off 1 1
     product set-stock 1 11
     product count 1 9
-    product tier set 1 1 --per-user-limit 4
     product draw 1 --none
     product returns 1 --period 30d
     product show 1
     product list
     product export stock.csv
     product import stock.csv
-    product tier remove 1 1
     group create orders
-    reserve 1 --user 7
-    show $id
+    cart hold A 1 --user 7
+    show A#1
     orders --user 7
     explain 1 --user 7
-    position orders $id
-    extend $id --until +16m
-    confirm $id
-    watch $id
-    resolve $id
-    ? cancel $id
-    return $id
-    basket 1=2 --user 8
-    change $id 1 --user 8 --order-version 2
-    move $id --user 8 --to-user 9
-    confirm $id
+    position orders A#1
+    extend A#1 --until +16m
+    payment settle $reference pay-A
+    confirm A#1
+    watch A#1
+    ? cancel A#1
+    return A#1
+    staff-order 1 --user 9 --staff-reason gift
     group accept-exchanges orders
     transfer $id --to-user 8
     exchange $id --for 1
-    staff-order 1 --user 1 --staff-reason gift
-    cart hold C-1 1 --user 6
-    cart confirm C-1 1 --user 6
-    cart hold C-2 1 --user 5 --one-purchase
+    cart hold C-2 1 --user 5
     payment notice $reference
     payment settle $reference pay-1
     cart show C-2
@@ -111,24 +102,12 @@ const EXAMPLES: &str = "
     forget 66
     limits --records-max 900000000
     product put 2 --stock 9 --late-confirms yes
-    sale put drop --opens +2d
-    sale limit drop 4
-    sale key-limit drop card 2
-    sale key-limits drop
-    sale product add drop 2
-    sale product list drop
-    sale key add drop 1 --key-file drop.key
-    sale key remove drop 1 --yes
-    room put drop --rate 100/s --wave 500ms
+    apply room.toml
     room show drop
     room list drop
     room join drop --user 3
     ? room value drop 00000000000000000000000000000000000000000000000000000000000000ff
-    sale show drop
-    sale export drop
-    ? sale check drop
-    sale list
-    sale open drop
+    drop start drop --yes
     room claim drop --user 3 --place $place --wait 2m
     room bind --ticket $ticket --user 4
     room turn drop --user 3
@@ -136,10 +115,7 @@ const EXAMPLES: &str = "
     room move drop --user 3 --place $place --to-user 5
     room export drop --file line.txt
     ? room verify drop --user 3
-    sale close drop
     room remove drop --yes
-    sale product remove drop 2 --yes
-    sale remove drop --yes
     door capacity room --visitors 1 --rate 1/s
     door pass room
     door off room
@@ -160,6 +136,7 @@ const EXAMPLES: &str = "
     ? drop waiting filed
     drop list
     ? drop check filed
+    drop change-secret filed --secret-id 0000000f
     drop key add filed 1 --key-file drop.key
     drop key remove filed 1 --yes
     drop end filed --yes
@@ -181,6 +158,9 @@ const EXAMPLES: &str = "
 
 const DROP_FILE: &str = "drop = 'filed'\nopens = '2097-01-15T10:00Z'\nproducts.A.stock = 1
     waiting_room.wave = '5s'";
+
+const ROOM_FILE: &str = "drop = 'drop'\nopens = '2097-01-15T10:00Z'\nproducts.B.stock = 9
+    waiting_room.wave = '500ms'";
 
 /// The commands that need another server. Tests of their own run them.
 const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
@@ -276,6 +256,7 @@ impl NodeWithAccounts {
 #[test]
 fn each_command_needs_exactly_its_documented_roles() {
     let node = NodeWithAccounts::start();
+    fs::write(node.directory.path().join("room.toml"), ROOM_FILE).unwrap();
     fs::write(node.directory.path().join("drop.key"), "5a".repeat(32)).unwrap();
     fs::write(node.directory.path().join("drop.toml"), DROP_FILE).unwrap();
     let mut values = ["id", "place", "ticket", "reference"].map(|name| (name, String::new()));
@@ -305,7 +286,7 @@ fn a_warehouse_imports_new_products_and_a_shop_makes_no_exception() {
     let import = "product import new.csv";
     let (code, json) = node.run_as(documented_grants(import), import);
     assert_eq!(code, 0, "{json}");
-    assert_eq!(node.run_as(OPERATE, "basket CAP --user ada --id A --confirm").0, 0);
+    assert_eq!(node.run_as(OPERATE, "staff-order CAP --user ada --id A --staff-reason gift").0, 0);
     let line = "exchange A --for CAP=2 --staff-reason gift";
     let (_, json) = node.run_as(OPERATE - 1, line);
     assert!(json["message"].as_str().unwrap().contains("the role operate"), "{json}");

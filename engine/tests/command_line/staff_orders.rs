@@ -21,7 +21,7 @@ fn the_advice_after_a_refused_exchange_works_and_the_mark_outlasts_the_folding()
     shop.write("later.toml", "drop = 'later'\nproducts.S43 = {}");
     shop.run(
         "sluice apply first.toml --yes; sluice drop start first
-        sluice basket S42 --user ada --id A --confirm; sluice basket S43 --user bob --id B --confirm
+        buy A S42 --user ada; buy B S43 --user bob
         sluice drop end first",
     );
     let follow = |exchange: &str, id: &str| {
@@ -30,9 +30,9 @@ fn the_advice_after_a_refused_exchange_works_and_the_mark_outlasts_the_folding()
         assert!(advice.contains("--staff-reason") && !advice.contains("--after"), "{advice}");
         shop.run(&format!("{line} --id {id} --staff-reason 'too small'"));
     };
-    follow("A --for S43", "X");
+    follow("A#1 --for S43", "X");
     shop.run("sluice apply later.toml --yes; sluice drop start later");
-    follow("B --for S43 --write-off", "Y");
+    follow("B#1 --for S43 --write-off", "Y");
     shop.run("sluice drop end later");
     follow("X --for S42", "Z");
     let too_many = "sluice staff-order S42=50 --user ada --id G";

@@ -35,9 +35,7 @@ fn units(shop: &TestShop, product: &str) -> Value {
 }
 
 fn sell(shop: &TestShop, product: &str, order: &str) {
-    shop.run(&format!(
-        "sluice reserve {product} --user 7 --quantity 2 --id {order}; sluice confirm {order}"
-    ));
+    shop.buy(&format!("{order} {product}=2 --user 7"));
 }
 
 fn last_sequence(shop: &TestShop) -> u64 {
@@ -60,9 +58,7 @@ fn assert_refused(shop: &TestShop, rows: &str, flags: &str, words: &[&str]) {
 #[test]
 fn an_import_creates_products_and_gives_existing_ones_the_count() {
     let shop = TestShop::start();
-    shop.run(
-        "sluice product put TRAIL-42 --stock 50; sluice reserve TRAIL-42 --user 1 --quantity 3",
-    );
+    shop.run("sluice product put TRAIL-42 --stock 50; sluice cart hold held TRAIL-42=3 --user 1");
     sell(&shop, "TRAIL-42", "order-1");
     let (command, before) = (format!("{IMPORT} {SAMPLES}/shopify.csv"), last_sequence(&shop));
     let plan = shop.expect(&format!("{command} --dry-run"), 0, "dry_run");
@@ -93,8 +89,7 @@ fn an_import_changes_nothing_if_the_file_or_the_ledger_refuses_a_row() {
         "for p in OLD SEALED TAKEN; do sluice product put $p --stock 5 --hold 1m; done
         sluice product put FREE --unlimited --opens +1h; sluice product count TAKEN 4
         sluice product put SHORT --stock 1 --hold 1m --max-hold-age 5m
-        sluice product retire OLD --yes; sluice product seal SEALED --yes
-        sluice sale put a; sluice sale put b; sluice sale product add a TAKEN",
+        sluice product retire OLD --yes; sluice product seal SEALED --yes",
     );
     assert_refused(&shop, "NEW,1\nA,1.5\n,1\n,2", "", &["row 3: \"1.5\"", "rows 4, 5: "]);
     let causes = ["3: \"OLD\" is retired", "sealed", "has unlimited stock", "has limited stock"];
@@ -102,18 +97,14 @@ fn an_import_changes_nothing_if_the_file_or_the_ledger_refuses_a_row() {
     let number = &shop.expect("sluice product show TAKEN", 0, "product")["product_number"];
     assert_refused(&shop, &format!("'{number},2"), "", &["number for a product with a name"]);
     for (rows, flags, cause) in [
-        ("NEW,1\nTAKEN,1", "--at 2020-01-01T00:00Z", "after --taken-at"),
-        ("NEW,1", "--at 2099-01-01T00:00Z", "in the future"),
+        ("NEW,1\nTAKEN,1", "--taken-at 2020-01-01T00:00Z", "after --taken-at"),
+        ("NEW,1", "--taken-at 2099-01-01T00:00Z", "in the future"),
         ("NEW,1", "--id mine", "--id needs --taken-at"),
-        ("NEW,1", "--sale c", "no sale c"),
-        ("NEW,1\nTAKEN,1", "--sale b", "in the sale a"),
         ("NEW,1\nFREE,unlimited", "--closes +1m", "close before it opens"),
         ("NEW,1\nSHORT,1", "--hold 6m", "--max-hold-age"),
     ] {
         assert_refused(&shop, rows, flags, &[cause]);
     }
-    let rows: String = (1..=16_384).map(|product| format!("{product},1\n")).collect();
-    assert_refused(&shop, &rows, "--sale a", &["16,385 products"]);
     let before = last_sequence(&shop);
     let error =
         shop.expect("XDG_STATE_HOME=$PWD/stock.csv sluice product import stock.csv", 2, "usage");
@@ -158,28 +149,29 @@ fn a_sealed_product_takes_a_count_from_before_its_sales() {
     let shop = TestShop::start();
     shop.run("sluice product put S --stock 10; sluice product seal S --yes");
     sell(&shop, "S", "order-1");
-    assert_refused(&shop, "S,11", "--at 2020-01-01T00:00Z", &["count it again"]);
-    import(&shop, "S,10", "--at 2020-01-01T00:00Z", 0, "done");
+    assert_refused(&shop, "S,11", "--taken-at 2020-01-01T00:00Z", &["count it again"]);
+    import(&shop, "S,10", "--taken-at 2020-01-01T00:00Z", 0, "done");
     assert_eq!(units(&shop, "S"), json!([8, 0, 2]));
 }
 
 #[test]
-fn products_get_their_terms_and_their_sale_before_their_units() {
+fn products_get_their_terms_before_their_units() {
     let shop = TestShop::start();
-    shop.run("sluice sale put drop; sluice product put OLD --stock 0");
-    import(&shop, "A,5\nB,unlimited\nOLD,2", "--sale drop --per-user-limit 2 --hold 5m", 0, "done");
+    shop.run("sluice product put OLD --stock 0");
+    let flags = "--opens 4100000000000 --per-user-limit 2 --hold 5m";
+    import(&shop, "A,5\nB,unlimited\nOLD,2", flags, 0, "done");
     for product in ["A", "B", "OLD"] {
         let shown = shop.expect(&format!("sluice product show {product}"), 0, "product");
         let terms = json!([shown["per_user_limit"], shown["hold_ms"], shown["opens_ms"]]);
-        assert_eq!(terms, json!([2, 300_000, 0]));
-        shop.expect(&format!("sluice reserve {product} --user 1"), 1, "not_open");
+        assert_eq!(terms, json!([2, 300_000, 4_100_000_000_000_u64]));
+        shop.expect(&format!("sluice cart hold C {product} --user 1"), 1, "not_open");
     }
     let last = last_sequence(&shop);
     let events = shop.run(&format!("sluice tail --from beginning --limit {last} --json"));
     let kinds = events.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let kinds: Vec<Value> = kinds.map(|event| event["kind"].clone()).collect();
     assert_eq!(kinds[kinds.len() - 4..], ["counted", "restocked", "counted", "restocked"]);
-    shop.run("sluice sale open drop; sluice reserve A --user 1; sluice reserve B --user 1");
+    shop.run("sluice product open A; sluice product open B; sluice cart hold C A B --user 1");
 }
 
 #[test]
@@ -224,7 +216,7 @@ fn an_import_with_an_id_and_a_moment_subtracts_later_sales_once() {
     let shop = TestShop::start();
     shop.run("sluice product put B --stock 50");
     let first = import(&shop, "A,10", "", 0, "done");
-    let flags = format!("--id {} --at {}", first["id"].as_str().unwrap(), first["taken_ms"]);
+    let flags = format!("--id {} --taken-at {}", first["id"].as_str().unwrap(), first["taken_ms"]);
     // The moment is the next millisecond of the ledger.
     run(async {
         let client = Client::connect(&shop.node.url).await.unwrap();
@@ -262,18 +254,19 @@ fn an_import_reads_back_what_the_export_has_written() {
     sell(&shop, "42", "order-1");
     shop.run(
         "sluice product put GIFT --unlimited; sluice product put OLD --stock 1
-        sluice product retire OLD --yes; sluice reserve 01234 --user 1 --quantity 4
-        sluice product count 01234 3; sluice sale put drop; sluice sale product add drop GIFT",
+        sluice product retire OLD --yes; sluice cart hold held 01234=4 --user 1
+        sluice product count 01234 3",
     );
+    shop.open_drop("drop", "products.GIFT = {}");
     assert_eq!(shop.expect("sluice product export stock.csv", 0, "done")["product_count"], 10);
     let csv = shop.read("stock.csv");
     assert_eq!(csv, shop.run("sluice product export"));
     for row in ["\n42,7,7,0,2,0\n", "\n\"=\"\"01234\"\"\",3,0,4,0,1\n", "\n'=1+1,9,"] {
         assert!(csv.contains(row), "{row}: {csv}");
     }
-    let of_sale =
+    let of_drop =
         "\u{feff}product,unsold,free,held,sold,shortfall\nGIFT,unlimited,unlimited,0,0,0\n";
-    assert_eq!(shop.run("sluice product export --sale drop"), of_sale);
+    assert_eq!(shop.run("sluice product export --drop drop"), of_drop);
 
     assert_eq!(shop.expect(&format!("{IMPORT} stock.csv"), 0, "done")["new_products"], 0);
     assert_eq!(shop.run("sluice product export"), csv);

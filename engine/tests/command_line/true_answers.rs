@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 
 use serde_json::{Value, json};
-use sluice_client::new_reservation_id;
 use sluice_testkit::harness::run;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 use sluice_testkit::{http_request, until};
@@ -13,35 +12,24 @@ use crate::shop::TestShop;
 /// JavaScript reads this id as 8202450611648206000.
 const LARGE_ID: &str = "8202450611648205453";
 
-/// Reserves a unit of product 7, and waits until the hold has expired.
-fn expired_hold(shop: &TestShop) -> String {
-    let id = new_reservation_id().to_string();
-    // The exit code is 1 if the hold has already expired.
-    shop.shell(&format!("sluice reserve 7 --user 1 --id {id} --deadline 60s"));
-    let show = format!("sluice show {id}");
+/// Holds a unit of product 7, and waits until the hold has expired. Returns its reference.
+fn expired_hold(shop: &TestShop, cart: &str) -> String {
+    let hold = shop.hold(&format!("{cart} 7 --user 1 --deadline 60s"));
+    let show = format!("sluice show {}", hold.order);
     run(until("the expiry", async || shop.expect(&show, 0, "reservation")["state"] == "expired"));
-    id
+    hold.reference
 }
 
 #[test]
 fn an_expiry_is_final_after_a_cancel_or_without_late_confirms() {
     let shop = TestShop::start();
     shop.run("sluice product put 7 --stock 5 --hold 1ms --deadline 60s");
-    let id = expired_hold(&shop);
-    let text = shop.run(&format!("sluice resolve {id}"));
+    expired_hold(&shop, "A");
+    let text = shop.run("! sluice extend A#1 --until +1ms");
     assert!(text.contains("cancelled this order"), "{text}");
     for is_final in [false, true] {
-        for (command, exit, word) in [
-            ("resolve", 0, "expired"),
-            ("show", 0, "reservation"),
-            ("reserve 7 --user 1 --id", 1, "expired"),
-        ] {
-            assert_eq!(
-                shop.expect(&format!("sluice {command} {id}"), exit, word)["final"],
-                is_final
-            );
-        }
-        assert_eq!(shop.expect(&format!("sluice cancel {id}"), 0, "expired")["final"], true);
+        assert_eq!(shop.expect("sluice show A#1", 0, "reservation")["final"], is_final);
+        assert_eq!(shop.expect("sluice cancel A#1", 0, "expired")["final"], true);
     }
 
     shop.expect("sluice product put 7 --keep-stock --late-confirms no", 0, "done");
@@ -50,9 +38,9 @@ fn an_expiry_is_final_after_a_cancel_or_without_late_confirms() {
         shop.expect("sluice product show 7 --deadline 60s", 0, "product")["late_confirms"],
         false
     );
-    let id = expired_hold(&shop);
-    assert_eq!(shop.expect(&format!("sluice resolve {id}"), 0, "expired")["final"], true);
-    shop.expect(&format!("sluice confirm {id}"), 1, "expired");
+    let reference = expired_hold(&shop, "B");
+    assert_eq!(shop.expect("sluice show B#1", 0, "reservation")["final"], true);
+    shop.expect(&format!("sluice payment settle {reference} pi"), 1, "refund");
 }
 
 #[test]
@@ -60,9 +48,9 @@ fn a_hold_is_extended_up_to_the_maximum_age_and_survives_a_restart() {
     let shop = TestShop::start();
     let put = "sluice product put 7 --stock 5 --hold 1h --max-hold-age 5h --deadline 60s";
     assert_eq!(shop.expect(put, 0, "done")["hold_age_ms_max"], 5 * 3_600_000);
-    shop.expect("sluice reserve 7 --user 1 --hold 6h", 1, "invalid");
-    let id = shop.expect("sluice reserve 7 --user 1 --hold 2h", 0, "reserved")["id"].clone();
-    let extend = |until: &str| format!("sluice extend {} --until {until}", id.as_str().unwrap());
+    shop.expect("sluice cart hold A 7 --user 1 --hold 6h", 1, "invalid");
+    shop.hold("A 7 --user 1 --hold 2h");
+    let extend = |until: &str| format!("sluice extend A#1 --until {until}");
     assert_eq!(shop.expect(&extend("+1h"), 0, "reserved")["repeated"], true);
     let deadline_ms = shop.expect(&extend("+4h"), 0, "reserved")["deadline_ms"].clone();
     for (command, advice) in [
@@ -109,14 +97,14 @@ fn ids_are_strings_too_and_a_large_one_causes_one_warning() {
     let small = shop.shell("sluice product put 7 --stock 1 --opens now --deadline 60s --json");
     assert_eq!((small.status.code(), &small.stderr[..]), (Some(0), &b""[..]));
     shop.run(&format!("sluice product put {LARGE_ID} --stock 5; sluice ban add {LARGE_ID}"));
-    shop.run(&format!("sluice sale put drop; sluice sale product add drop {LARGE_ID}"));
+    shop.open_drop("drop", &format!("products.{LARGE_ID} = {{}}"));
     for (command, pointer) in [
-        (&format!("reserve 7 --user {LARGE_ID}")[..], "/user_str"),
+        (&format!("cart hold A 7 --user {LARGE_ID}")[..], "/user_str"),
         ("ban list", "/user_str"),
         ("tail --from beginning --no-follow", "/product_str"),
         ("product list", "/products/1/product_str"),
         ("digest", "/products/1/product_str"),
-        ("sale check drop", "/problems/ANY/products_str/0"),
+        ("drop check drop", "/problems/ANY/products_str/0"),
     ] {
         let output = shop.shell(&format!("sluice {command} --json"));
         let last = String::from_utf8(output.stdout).unwrap().lines().last().unwrap().to_owned();
@@ -148,19 +136,19 @@ impl ProxyHooks for RequestDropper {
 }
 
 #[test]
-fn an_unanswered_confirm_must_be_repeated_and_not_resolved() {
+fn an_unanswered_cancel_must_be_repeated() {
     let shop = TestShop::start();
     shop.run("sluice product put 7 --stock 1 --deadline 60s");
     let server: SocketAddr = shop.node.url.trim_start_matches("sluice://").parse().unwrap();
     let proxy = Proxy::with_hooks(server, RequestDropper::default);
     let dropper = proxy.address();
     let id = "4b".repeat(16);
-    let confirm = format!("sluice confirm {id} --server {dropper} --deadline 500ms --json");
+    let cancel = format!("sluice cancel {id} --server {dropper} --deadline 500ms --json");
     let mut error = Value::Null;
     // On a slow machine, the deadline can pass before the request is sent.
     run(until("an unknown outcome", async || {
-        error = serde_json::from_slice(&shop.shell(&confirm).stdout).unwrap();
+        error = serde_json::from_slice(&shop.shell(&cancel).stdout).unwrap();
         error["error"] == "unresolved"
     }));
-    assert!(error["message"].as_str().unwrap().contains("Repeat the command"), "{error}");
+    assert!(error["message"].as_str().unwrap().contains("Repeat the command until"), "{error}");
 }

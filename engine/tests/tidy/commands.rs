@@ -278,7 +278,7 @@ fn commands_with_unknown_names_are_found() {
         "cargo tset --workspace",
         "cargo test --wrokspace",
         "sluice product plant 42",
-        "sluice reserve 42 --usr 7",
+        "sluice cart hold A 42 --usr 7",
         "sluice-bench lod",
         "sluice-bench load --frames 3",
         ".ci/walk",

@@ -17,12 +17,12 @@ fn a_count_has_the_free_units_and_applies_once() {
     let shop = TestShop::start();
     count(&shop, "A,100\nB,10");
     apply(&shop, COUNTED, "", "applied");
-    buy(&shop, "A=30 B=4", "ada", "confirmed");
+    buy(&shop, "A=30 B=4", "ada", "sold");
     apply(&shop, COUNTED, "--change-stock", "unchanged");
     count(&shop, "A,70\nB,10");
     apply(&shop, COUNTED, "--change-stock", "applied");
     assert_eq!([free(&shop, "A"), free(&shop, "B")], [70, 6]);
-    buy(&shop, "A=5", "bob", "confirmed");
+    buy(&shop, "A=5", "bob", "sold");
     apply(&shop, COUNTED, "--change-stock --overwrite", "unchanged");
     count(&shop, "A,60\nA,20\nB,many");
     assert_says(&apply(&shop, COUNTED, "", "usage"), "message", "add_rows = true");
@@ -44,11 +44,11 @@ fn another_drop_with_the_same_stock_file_restocks_nothing() {
     count(&shop, "A,100");
     apply(&shop, COUNTED, "", "applied");
     apply(&shop, &copy(2091), "", "applied");
-    buy(&shop, "A=30", "ada", "confirmed");
+    buy(&shop, "A=30", "ada", "sold");
     assert_says(&apply(&shop, &copy(2093), "", "applied"), "differences", "taken_at");
     count(&shop, "A,70");
     apply(&shop, COUNTED, "--change-stock", "applied");
-    buy(&shop, "A=20", "bob", "confirmed");
+    buy(&shop, "A=20", "bob", "sold");
     for year in [2091, 2093] {
         apply(&shop, &copy(year), "--overwrite", "unchanged");
     }
@@ -61,7 +61,7 @@ fn a_count_with_its_moment_loses_the_sales_since_then() {
     count(&shop, "A,100");
     apply(&shop, COUNTED, "", "applied");
     let now_ms = with_drop(&shop, "drop", async |it| it.status().await.unwrap().unwrap().1.time_ms);
-    buy(&shop, "A=30", "ada", "confirmed");
+    buy(&shop, "A=30", "ada", "sold");
     count(&shop, "A,90");
     let at = |ms| format!("{COUNTED}stock_file.taken_at = '{}'", Utc(ms));
     apply(&shop, &at(now_ms + 86_400_000), "", "not_possible");

@@ -31,13 +31,12 @@ fn text(shop: &TestShop, command: &str) -> String {
 
 #[track_caller]
 fn assert_binds(shop: &TestShop, product: &str, flags: &str, binds: &str, advice: &str) {
-    for order in ["reserve", "basket", "cart hold old", "cart hold new --one-purchase"] {
-        let command = format!("sluice {order} {product} --user zoe {flags}");
-        assert_eq!(shop.expect(&command, 1, "insufficient")["binds"], binds, "{order}");
-    }
-    let said = text(shop, &format!("reserve {product} --user zoe {flags}"));
+    let hold = format!("cart hold refused {product} --user zoe {flags}");
+    assert_eq!(shop.expect(&format!("sluice {hold}"), 1, "insufficient")["binds"], binds);
+    let said = text(shop, &hold);
     assert!(said.contains(advice), "{said}");
-    assert_eq!(said.contains("restock"), ["stock", "kept"].contains(&binds), "{said}");
+    let advises_restock = said.replace("a restock does not", "").contains("restock");
+    assert_eq!(advises_restock, ["stock", "kept"].contains(&binds), "{said}");
 }
 
 #[test]
@@ -46,21 +45,21 @@ fn a_sold_quota_is_named_and_usual_orders_put_the_shelf_on_sale_again() {
     let file = format!("{NOW}products.A.quota = 2\n");
     assert_says(&apply(&shop, &file, "", "applied"), "warnings", "`usual_orders = true`");
     assert_eq!(apply(&shop, &file, "", "unchanged")["warnings"], json!([]));
-    buy(&shop, "A=2", "ada", "confirmed");
+    buy(&shop, "A=2", "ada", "sold");
     assert_binds(&shop, "A", "", "quota", "Raise its `quota`");
     assert_eq!(shop.expect("sluice product show A", 0, "product")["binds"], "quota");
     assert!(text(&shop, "drop show drop").contains("raise the quota"));
     apply(&shop, &file.replace("= 2", "= 3"), "", "applied");
-    buy(&shop, "A", "bob", "confirmed");
+    buy(&shop, "A", "bob", "sold");
 
     let file = file.replace("= 2", "= 3") + "usual_orders = true\n[waiting_room]";
     let plan = apply(&shop, &file, "", "applied");
     assert_says(&plan, "notes", "usual orders need no turn");
     assert!(!has_problem(&plan, "shelf_off_sale"), "{plan}");
-    buy(&shop, "A=97", "cy", "confirmed");
+    buy(&shop, "A=97", "cy", "sold");
     assert_binds(&shop, "A", "", "stock", "`sluice product restock`");
     shop.run("sluice product restock A 1");
-    buy(&shop, "A", "cy", "confirmed");
+    buy(&shop, "A", "cy", "sold");
 }
 
 #[test]
@@ -72,12 +71,12 @@ fn a_quota_that_others_can_take_is_kept_back_as_advised() {
     assert_says(&plan, "warnings", "`stock` is its total");
     let file = format!("{LATER}keep_back = true\nproducts.A.quota = 10");
     assert!(!has_problem(&apply(&shop, &file, "", "applied"), "quota_not_kept"));
-    buy(&shop, "A=90", "ada", "confirmed");
+    buy(&shop, "A=90", "ada", "sold");
     assert_binds(&shop, "A", "", "kept", "Lower its `quota`");
     apply(&shop, &file.replace("= 10", "= 9"), "", "applied");
-    buy(&shop, "A", "ada", "confirmed");
+    buy(&shop, "A", "ada", "sold");
     shop.run("sluice drop start drop");
-    buy(&shop, "A=9", "bob", "confirmed");
+    buy(&shop, "A=9", "bob", "sold");
 }
 
 #[test]
@@ -88,16 +87,16 @@ fn a_shared_quota_replaces_a_capacity_and_leaves_no_trace() {
     let file = format!("{NOW}quota = 3\nproducts = {{ A = {{}}, B.stock = 9, EMPTY.stock = 0 }}");
     apply(&shop, &file, "", "applied");
     assert!(has_problem(&shop.expect("sluice drop check drop", 0, "ready"), "no_stock"));
-    buy(&shop, "A=2 B", "ada", "confirmed");
+    buy(&shop, "A=2 B", "ada", "sold");
     assert_binds(&shop, "B", "", "shared_quota", "at the top");
     shop.expect("sluice drop check drop", 1, "not_ready");
     assert!(has_problem(
         &apply(&shop, &file.replace("= 3", "= 110"), "", "applied"),
         "quota_above_stock"
     ));
-    buy(&shop, "B", "bob", "confirmed");
+    buy(&shop, "B", "bob", "sold");
     shop.run("sluice drop end drop");
-    buy(&shop, "A=98", "cy", "confirmed");
+    buy(&shop, "A=98", "cy", "sold");
 }
 
 #[test]
@@ -110,10 +109,10 @@ fn a_full_capacity_and_loose_parts_are_named() {
 
     let hall = |places| format!("{NOW}capacities.HALL = {places}\nproducts.SEAT.contains.HALL = 1");
     assert!(!has_problem(&apply(&shop, &hall(1), "", "applied"), "capacity_as_quota"));
-    buy(&shop, "SEAT", "ada", "confirmed");
+    buy(&shop, "SEAT", "ada", "sold");
     assert_binds(&shop, "SEAT", "", "capacity", "`[capacities]`");
     assert_eq!(apply(&shop, &hall(2), "", "applied")["warnings"], json!([]));
-    buy(&shop, "SEAT", "bob", "confirmed");
+    buy(&shop, "SEAT", "bob", "sold");
 }
 
 #[test]
@@ -133,7 +132,7 @@ fn a_pause_says_what_still_sells_and_the_switch_stops_that() {
     assert!(!text(&shop, "drop pause drop").contains("Anybody"));
     buy(&shop, "A", "ada", "not_open");
     assert!(text(&shop, "drop postpone drop --until +9d").contains("Anybody can still buy"));
-    buy(&shop, "A", "ada", "confirmed");
+    buy(&shop, "A", "ada", "sold");
     shop.run("sluice product close A");
     buy(&shop, "A", "ada", "not_open");
     assert!(!text(&shop, "drop show drop").contains("Anybody"));
@@ -147,7 +146,7 @@ fn a_share_follows_the_units_that_are_left_and_the_quota() {
             drop.products(None).await.unwrap().remove(0).offer.unwrap().presale.unwrap()
         })
     };
-    buy(&shop, "A=70", "ada", "confirmed");
+    buy(&shop, "A=70", "ada", "sold");
     let file = format!("{LATER}products.A = {{ stock = 100, presale = '30%' }}\n");
     assert_says(&apply(&shop, &file, "", "applied"), "changes", "presale: 9 units (30%)");
     apply(&shop, &file, "--dry-run", "unchanged");
@@ -180,7 +179,7 @@ fn a_used_presale_is_named() {
     let ticket = "--ticket $(sluice drop ticket drop --user zoe --tier 1 --key 1 --key-file 1.key)";
     assert_binds(&shop, "A", ticket, "presale", "raise `presale`");
     apply(&shop, &file(1), "", "applied");
-    shop.expect(&format!("sluice reserve A --user zoe {ticket}"), 0, "reserved");
+    shop.expect(&format!("sluice cart hold Z A --user zoe {ticket}"), 0, "reserved");
 }
 
 #[test]
@@ -227,7 +226,7 @@ fn the_results_of_several_slots_say_that_the_quota_is_for_each() {
         )
     };
     apply(&shop, &file(Utc(now_ms - 60_000)), "", "applied");
-    buy(&shop, "A=5", "ada", "confirmed");
+    buy(&shop, "A=5", "ada", "sold");
     assert!(text(&shop, "drop results drop").contains("A 5 0 5 0"));
     // A start before the end of the running slot would only move that slot.
     apply(&shop, &file(Utc(now_ms + 2 * 86_400_000)), "", "applied");

@@ -1,10 +1,11 @@
 //! Each first sentence of a plan comes true, and no loss of stock or of sales comes without one.
 
-use sluice_client::outcome::Outcome;
-use sluice_client::{Basket, Client, ProductKey, ProductTerms, Utc};
+use sluice_client::{Client, ProductKey, ProductTerms, Utc};
 use sluice_drop::{DropPlan, PlanOptions, outside_drops, read_sent_drop};
 use sluice_rehearsal::MemoryNode;
 use sluice_testkit::harness::run;
+
+use super::{pay, try_hold};
 
 const START_MS: u64 = 4_000_000_000_000;
 const DAY_MS: u64 = 86_400_000;
@@ -127,16 +128,17 @@ async fn run_drop(seed: u64) -> Result<Vec<&'static str>, String> {
     }
     let mut held = Vec::new();
     for nth in 0..12 {
-        let basket = Basket::new("ada").with_id(format!("o-{nth}")).item(PRODUCTS[nth % 3], 1);
         let is_paid = random.bool();
-        let outcome = client.reserve_basket(&basket.confirm_at_once(is_paid)).await.unwrap();
-        held.extend((outcome.report().is_success && !is_paid).then(|| format!("o-{nth}")));
+        match try_hold(client, PRODUCTS[nth % 3], 1).await {
+            Some(reference) if is_paid => pay(client, reference).await,
+            unpaid => held.extend(unpaid),
+        }
     }
     let lower = quotas.map(|quota| random.u64(0..=quota));
     let plan = plan_of(client, &head, "quota_column = 'N'", lower).await;
     codes.extend(apply_watched(client, &plan, &PRODUCTS).await?);
-    for order in held {
-        assert!(client.confirm_order(order).await.unwrap().report().is_success);
+    for reference in held {
+        pay(client, reference).await;
     }
     let sold = client.find_products(&PRODUCTS.map(ProductKey::from)).await.unwrap();
     let beyond =

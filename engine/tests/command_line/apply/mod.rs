@@ -9,13 +9,11 @@
 //! - `promises`: what the check and an old file mean as time passes, on a node in memory
 //! - `waiting_carts`: the table `[waiting_list]`, and what staff see of its carts
 //! - `whole`: a change is made whole, or not at all
-//! - `surprises`: what the older commands warn of, and how a drop avoids it
-//! - `older_form`: its warnings, and its conversion
+//! - `surprises`: what commands warn of, and how a drop avoids it
 
 mod counts;
 mod deals;
 pub mod effects;
-mod older_form;
 mod promises;
 mod reading;
 mod route;
@@ -27,9 +25,11 @@ mod waiting_carts;
 mod weeks;
 mod whole;
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use serde_json::Value;
 use sluice_client::drop_calls::DropCalls;
-use sluice_client::{Client, SaleName};
+use sluice_client::{Cart, Client, Reference, SaleName};
 use sluice_protocol::drops::DropTerms;
 use sluice_testkit::TIMEOUT;
 use sluice_testkit::harness::run;
@@ -53,9 +53,28 @@ fn assert_says(plan: &Value, list: &str, text: &str) {
     assert!(plan[list].to_string().contains(text), "{list} lacks {text}: {plan}");
 }
 
+fn next_cart() -> String {
+    static CARTS: AtomicU64 = AtomicU64::new(0);
+    format!("cart-{}", CARTS.fetch_add(1, Ordering::Relaxed))
+}
+
+#[track_caller]
 fn buy(shop: &TestShop, items: &str, user: &str, outcome: &str) {
-    let exit = i32::from(outcome != "confirmed");
-    shop.expect(&format!("sluice basket {items} --user {user} --confirm"), exit, outcome);
+    let exit = i32::from(outcome != "sold");
+    shop.expect(&format!("buy {} {items} --user {user}", next_cart()), exit, outcome);
+}
+
+/// Holds units in a new cart. `None` if that is refused.
+pub async fn try_hold(client: &Client, product: &str, units: u32) -> Option<Reference> {
+    let cart = Cart::new(next_cart(), "ada").one_purchase(true).item(product, units);
+    let result = client.hold_cart(&cart).await.unwrap();
+    result.reference.filter(|_| result.is_reserved())
+}
+
+pub async fn pay(client: &Client, reference: Reference) {
+    let payment = format!("pay-{reference}");
+    let report = client.settle_payment(reference, &payment, &[], false).await.unwrap().report();
+    assert!(report.is_success, "{report:?}");
 }
 
 fn free(shop: &TestShop, product: &str) -> u64 {

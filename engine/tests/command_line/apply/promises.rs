@@ -1,12 +1,12 @@
 //! A drop that is ready sells its quota, unless the check has named the risk. And what has ended
 //! stays so, although its file is applied again.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
-use sluice_client::{Basket, Client, ProductTerms, SaleName, Utc};
+use sluice_client::{Client, ProductTerms, SaleName, Utc};
 use sluice_drop::{DropCatalogue, DropPlan, PlanOptions, read_drop_text};
 use sluice_rehearsal::MemoryNode;
 use sluice_testkit::harness::run;
+
+use super::{pay, try_hold};
 
 const START_MS: u64 = 4_000_000_000_000;
 const DAY_MS: u64 = 86_400_000;
@@ -27,19 +27,12 @@ async fn is_certain(client: &Client, day: u64) -> bool {
     check.is_ready() && check.problems.iter().all(|it| !RISKS.contains(&it.code))
 }
 
-/// A generated id has the real time, which hardly moves while the node forgets whole days.
-fn next_id() -> String {
-    static ORDERS: AtomicU64 = AtomicU64::new(0);
-    format!("order-{}", ORDERS.fetch_add(1, Ordering::Relaxed))
-}
-
 /// Returns the number of units.
 async fn buy_all(client: &Client) -> u64 {
     let mut units = 0;
     for product in ["A", "B"] {
-        let basket =
-            || Basket::new("ada").with_id(next_id()).item(product, 1).confirm_at_once(true);
-        while client.reserve_basket(&basket()).await.unwrap().report().is_success {
+        while let Some(reference) = try_hold(client, product, 1).await {
+            pay(client, reference).await;
             units += 1;
         }
     }

@@ -62,13 +62,13 @@ fn a_plan_foretells_the_check_and_an_export_rebuilds_the_drop() {
     assert_says(&planned, "changes", "presale: 6 units");
     assert_says(&planned, "problems", "quota_above_stock");
     // Only the check asks the doors.
-    let mut checked = shop.expect("sluice sale check drop", 0, "ready");
+    let mut checked = shop.expect("sluice drop check drop", 0, "ready");
     assert_eq!(checked["problems"].as_array_mut().unwrap().pop().unwrap()["code"], "no_door");
     assert_eq!(checked["problems"], planned["problems"]);
     assert!(terms(&shop).room.unwrap().beacon.unwrap().is_required);
     apply(&shop, WHOLE, "--dry-run", "unchanged");
 
-    let file = shop.run("sluice sale export drop");
+    let file = shop.run("sluice drop export drop");
     apply(&shop, &file, "--prune --overwrite --dry-run", "unchanged");
     let other = TestShop::start();
     apply(&other, &file, "", "applied");
@@ -113,6 +113,7 @@ fn a_mistake_has_its_line_and_its_way_out() {
         ("limit = 0", "use quota = 0"),
         ("products.A.limit = 0", "use quota = 0"),
         ("sale = 'drop'", "did you mean drop?"),
+        ("sale_rate = '1/s'", "did you mean drop_rate?"),
         ("waiting_room.early_until = '10m'", "did you mean list_closes?"),
         ("waiting_room.wait_for_beacon = true", "needs a beacon"),
         ("waiting_room.beacon = 'drand-quicknet'", "at least 13s"),
@@ -179,11 +180,6 @@ fn a_limit_renews_by_the_clocks_of_its_zone_or_says_that_it_does_not() {
     apply(&shop, &file.replace("'1d'", "'day', renews_at = '06:00'"), "", "applied");
     assert_eq!(utc_hour(), 21);
     assert_says(&apply(&shop, &file.replace("1d", "6h"), "", "applied"), "notes", "in UTC");
-    shop.run(
-        "sluice sale key-limit drop user 1 --renews day --renews-at 4:00 --time-zone Asia/Tokyo",
-    );
-    assert_eq!(utc_hour(), 19);
-    assert!(shop.run("sluice sale key-limits drop").contains("04:00"));
 }
 
 #[test]
@@ -197,7 +193,7 @@ fn a_drop_whose_start_has_passed_asks_in_a_terminal() {
     assert!(exit == 1 && screen.contains(QUESTION) && screen.contains("sells at once"), "{screen}");
     shop.expect("sluice product show A", 1, "unknown_product");
     assert_eq!(in_terminal(&shop, &words, "y\n").0, 0);
-    buy(&shop, "A", "ada", "confirmed");
+    buy(&shop, "A", "ada", "sold");
 }
 
 #[test]
@@ -206,10 +202,10 @@ fn a_capacity_is_neither_sold_nor_returned_alone() {
     let file = format!("{LIVE}capacities.HALL = 2\nproducts.ADULT.contains.HALL = 1");
     apply(&shop, &file, "", "applied");
     buy(&shop, "HALL", "ada", "not_open");
-    buy(&shop, "ADULT=2 --id A-1", "ada", "confirmed");
-    shop.expect("sluice return A-1 HALL --user ada", 1, "not_sold");
+    shop.buy("A ADULT=2 --user ada");
+    shop.expect("sluice return A#1 HALL --user ada", 1, "not_sold");
     assert_eq!(free(&shop, "HALL"), 0);
-    shop.run("sluice return A-1 ADULT --user ada");
+    shop.run("sluice return A#1 ADULT --user ada");
     assert_eq!(free(&shop, "HALL"), 1);
 }
 
@@ -270,15 +266,15 @@ fn products_that_have_sold_can_lose_their_capacity() {
     let shop = TestShop::start();
     let file = format!("{LIVE}products.B = {{ stock = 9, contains.ANY = 1 }}\n");
     apply(&shop, &format!("{file}products.A.contains.ANY = 1\ncapacities.ANY = 3"), "", "applied");
-    let cart = shop.expect("sluice cart hold late A B --user cy --one-purchase", 0, "reserved");
-    shop.run("sluice cart hold late --user cy --one-purchase");
-    buy(&shop, "A=2 B", "ada", "confirmed");
+    let cart = shop.expect("sluice cart hold late A B --user cy", 0, "reserved");
+    shop.run("sluice cart hold late --user cy");
+    buy(&shop, "A=2 B", "ada", "sold");
     buy(&shop, "A", "bob", "insufficient");
     assert_says(&apply(&shop, &file, "--prune", "applied"), "changes", "1 × ANY → nothing");
-    buy(&shop, "A=97", "bob", "confirmed");
+    buy(&shop, "A=97", "bob", "sold");
     buy(&shop, "B", "bob", "insufficient");
     shop.run("sluice product draw B --none");
-    buy(&shop, "B=7", "bob", "confirmed");
+    buy(&shop, "B=7", "bob", "sold");
     let reference = cart["reference"].as_str().unwrap();
     shop.expect(&format!("sluice payment settle {reference} pi"), 0, "sold");
     assert_eq!([free(&shop, "A"), free(&shop, "B")], [0, 0]);

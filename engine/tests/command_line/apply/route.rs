@@ -62,7 +62,7 @@ fn a_sheet_comes_in_the_request_and_a_large_loss_needs_its_number() {
     assert_eq!(free(&shop, "A"), 500);
     body["accepted_loss"] = 450.into();
     assert_eq!(send(port, &body, 200, "done")["large_loss"], "450");
-    shop.run("sluice basket A=5 --user ada --confirm");
+    shop.run("buy C A=5 --user ada");
     assert_eq!(send(port, &body, 200, "done")["changed"], false);
     assert_eq!(free(&shop, "A"), 45);
 }

@@ -38,7 +38,7 @@ fn a_list_of_quotas_leaves_the_stock_and_is_no_silent_count() {
     shop.run("sluice drop start drop --yes");
     buy(&shop, "A=3", "ada", "limit_reached");
     buy(&shop, "B=31", "ada", "insufficient");
-    buy(&shop, "A=2 B=30", "ada", "confirmed");
+    buy(&shop, "A=2 B=30", "ada", "sold");
     let output = shop.run("sluice product restock B 70");
     assert!(output.contains("limited by its quota"), "{output}");
 }
@@ -123,7 +123,7 @@ fn both_drops_name_a_bundle_that_the_drop_of_its_part_stops() {
     assert_says(&shop.expect("sluice drop check kits", 1, "not_ready"), "problems", "KIT");
     apply(&shop, &format!("usual_orders = true\n{part}"), "", "applied");
     shop.expect("sluice drop check kits", 0, "ready");
-    buy(&shop, "KIT", "ada", "confirmed");
+    buy(&shop, "KIT", "ada", "sold");
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn a_postponed_raffle_says_how_long_nobody_can_enter() {
     };
     let soon = Utc(sluice_client::new_reservation_id().created_ms().unwrap() + 86_400_000);
     apply(&shop, &file(&soon.to_string()), "", "applied");
-    let enter = |user| format!("sluice cart hold {user} A --user {user} --one-purchase --enter");
+    let enter = |user| format!("sluice cart hold {user} A --user {user} --enter");
     shop.expect(&enter("ada"), 0, "waiting");
     let sentence = "Nobody can enter the raffle from now until 2090-01-27 00:00.";
     let plan = apply(&shop, &file("2090-01-30 00:00"), "--dry-run", "differs");
@@ -154,7 +154,7 @@ fn a_new_sku_in_other_capitals_gets_a_hint_and_a_pause_no_time() {
     let file = "drop = 'drop'\nopens = '2020-01-01T00:00Z'\nproducts.mug.stock = 3";
     assert_says(&apply(&shop, file, "", "applied"), "warnings", "Did you mean MUG?");
     shop.run("sluice drop pause drop");
-    let refusal = shop.expect("sluice reserve mug --user ada", 1, "not_open");
+    let refusal = shop.expect("sluice cart hold C mug --user ada", 1, "not_open");
     assert!(refusal.get("opens_in_ms").is_none(), "{refusal}");
 }
 
@@ -171,7 +171,7 @@ fn a_sheet_or_the_id_of_a_payment_in_the_wrong_place_gets_the_way_out() {
 fn the_accountant_gets_her_list_in_the_terminal() {
     let shop = everyday_shop(TestShop::start());
     apply(&shop, "drop = 'drop'\nopens = '2020-01-01T00:00Z'\nproducts.A = {}", "", "applied");
-    let held = shop.expect("sluice cart hold C A --user ada --one-purchase", 0, "reserved");
+    let held = shop.expect("sluice cart hold C A --user ada", 0, "reserved");
     let settle = format!("sluice payment settle {}", held["reference"].as_str().unwrap());
     shop.run(&format!("{settle} pay-1"));
     shop.expect(&format!("{settle} pay-2"), 1, "refund");
@@ -187,15 +187,16 @@ fn the_accountant_gets_her_list_in_the_terminal() {
 #[test]
 fn staff_read_held_paid_and_order() {
     let shop = everyday_shop(TestShop::start());
-    let held = shop.expect("sluice cart hold C A --user ada --one-purchase", 0, "reserved");
-    assert!(shop.run("sluice cart show C").starts_with("held\n"));
+    let held = shop.expect("sluice cart hold C A --user ada", 0, "reserved");
+    for command in ["cart show C", "cart hold C A --user ada", "extend C#1 --until +16m"] {
+        assert!(shop.run(&format!("sluice {command}")).starts_with("held\n"), "{command}");
+    }
     shop.run(&format!("sluice payment settle {} pay-1", held["reference"].as_str().unwrap()));
     for command in ["show 'C#1'", "orders --user ada --state paid", "find ada", "cart show C"] {
         let text = shop.run(&format!("sluice {command}")).to_lowercase();
         assert!(text.contains("paid") && text.contains("order"), "{text}");
         assert!(!text.contains("confirmed") && !text.contains("reservation"), "{text}");
     }
-    assert!(shop.run("sluice reservations --user ada --state confirmed").contains("confirmed"));
 }
 
 #[test]
@@ -206,5 +207,4 @@ fn the_first_help_fits_a_screen_and_only_serve_lists_the_settings() {
         let help = shop.run(&format!("sluice {command} --help"));
         assert_eq!(help.contains("--stream-retention"), command == "serve", "{help}");
     }
-    assert!(shop.run("sluice reserve --help").contains("Prefer `sluice cart hold`"));
 }

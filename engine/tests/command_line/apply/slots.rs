@@ -75,7 +75,7 @@ fn slots_keep_their_hours_when_the_clocks_change() {
             assert_eq!(rounds(&shop, day), expected, "{slots}");
         }
         apply(&shop, &file(slots), "--dry-run", "unchanged");
-        apply(&shop, &shop.run("sluice sale export drop"), "--dry-run", "unchanged");
+        apply(&shop, &shop.run("sluice drop export drop"), "--dry-run", "unchanged");
     }
 }
 
@@ -84,7 +84,7 @@ fn a_slot_without_an_end_leaves_time_for_the_next_presale_and_draw() {
     let shop = TestShop::start();
     apply(&shop, &file("'every 7m for 90s'"), "", "applied");
     assert_eq!(rounds(&shop, "01-01"), "01 00:03-00:04:30, 01 00:10-00:11:30, 01 00:17-00:18:30");
-    apply(&shop, &shop.run("sluice sale export drop"), "--dry-run", "unchanged");
+    apply(&shop, &shop.run("sluice drop export drop"), "--dry-run", "unchanged");
     let plain = file("'10:00', '14:00', '20:00'");
     apply(&shop, &plain, "", "applied");
     assert_eq!(rounds(&shop, "01-01"), "01 09:00-13:00, 01 13:00-19:00, 01 19:00-09:00");
@@ -149,7 +149,7 @@ fn black_friday_fits_beside_a_daily_drop_that_skips_it() {
     start(NewStart::Later(DAY_MS / 24)).unwrap();
     assert_eq!(rounds(&shop, "01-01"), "01 20:00-21:00, 03 19:00-20:00, 04 09:00-11:00");
     start(NewStart::Now).unwrap();
-    buy(&shop, "A", "ada", "confirmed");
+    buy(&shop, "A", "ada", "sold");
     let plan = apply(&shop, &(daily + &skips.replace("01 10:00", "01")), "", "applied");
     assert_says(&plan, "warnings", "stops selling at once");
     buy(&shop, "A", "ada", "not_open");
@@ -161,7 +161,7 @@ fn a_plan_leads_to_one_coupon_in_all_slots() {
     let coupons = file("'10:00'").replace("2097", "2020") + "products.A.stock = 9\n";
     let monthly = format!("{coupons}key_limits.user = {{ limit = 1, renews = '30d' }}");
     assert_says(&apply(&shop, &monthly, "", "applied"), "warnings", "periods of 30d from 1970");
-    buy(&shop, "A", "ada", "confirmed");
+    buy(&shop, "A", "ada", "sold");
     let plan = apply(&shop, &format!("{coupons}limit_in_all_slots = 1"), "", "applied");
     assert_says(&plan, "notes", "also counts the orders so far");
     buy(&shop, "A", "ada", "limit_reached");

@@ -8,7 +8,7 @@ use crate::shop::TestShop;
 
 /// Edits the drop as the console does.
 pub(super) fn edit(shop: &TestShop, from: &str, to: &str) {
-    let wanted = read_drop_text(&shop.run("sluice sale export drop").replace(from, to)).unwrap();
+    let wanted = read_drop_text(&shop.run("sluice drop export drop").replace(from, to)).unwrap();
     let options =
         PlanOptions { is_by_staff: true, changes_stock: Some([].into()), ..PlanOptions::default() };
     with_drop(shop, "drop", async |drop| {
@@ -37,7 +37,7 @@ fn a_pause_and_a_postponement_outlast_the_unchanged_file() {
     assert_eq!(revision(), before);
     buy(&shop, "A", "ada", "not_open");
     apply(&shop, LIVE, "--overwrite", "applied");
-    buy(&shop, "A", "ada", "confirmed");
+    buy(&shop, "A", "ada", "sold");
 }
 
 #[test]
@@ -55,7 +55,8 @@ fn each_setting_goes_to_the_side_that_has_changed_it() {
     let shop = TestShop::start();
     let file = format!("{LIVE}limit = 2\nproducts.B.stock = 1\nwaiting_room.wave = '5s'\n");
     apply(&shop, &file, "", "applied");
-    shop.run("sluice sale key-limit drop card 1; sluice sale limit drop 1; sluice line put drop --rate 1/s");
+    edit(&shop, "limit = 2", "limit = 1\nkey_limits.card.limit = 1");
+    edit(&shop, "6000/min", "1/s");
     edit(&shop, "[products.B]", "[products.C]");
     edit(&shop, "[products.A]", "[products.A]\nquota = 7");
 
@@ -82,7 +83,7 @@ fn a_total_applies_unless_others_have_changed_the_stock_too() {
     let shop = TestShop::start();
     let stock = |units: &str| LIVE.replace("100", units);
     apply(&shop, LIVE, "", "applied");
-    buy(&shop, "A=30", "ada", "confirmed");
+    buy(&shop, "A=30", "ada", "sold");
     apply(&shop, &stock("120"), "", "applied");
     shop.run("sluice product write-off A 5");
     apply(&shop, &stock("120"), "", "unchanged");

@@ -1,4 +1,4 @@
-//! An older command warns of an effect that a shop rarely wants, and only then. A drop avoids it.
+//! A command warns of an effect that a shop rarely wants, and only then.
 
 use super::{LIVE, apply, assert_says, buy, terms};
 use crate::shop::TestShop;
@@ -14,37 +14,29 @@ fn assert_warnings(shop: &TestShop, rows: &[(&str, &str)]) {
 }
 
 #[test]
-fn a_first_file_of_either_form_gets_steps_with_its_own_keys() {
+fn a_first_file_gets_steps_with_its_own_keys() {
     let shop = TestShop::start();
-    for form in ["drop", "sale"] {
-        shop.write("first.toml", format!("{form} = '{form}'\nproducts.{form}.stock = 9"));
-        let text = shop.run("sluice apply first.toml --deadline 60s");
-        assert!(!text.contains("error") && !text.contains("--"), "{text}");
-        assert!(text.contains("`opens`") && text.contains("`[groups.orders]`"), "{text}");
-    }
+    shop.write("first.toml", "drop = 'first'\nproducts.A.stock = 9");
+    let text = shop.run("sluice apply first.toml --deadline 60s");
+    assert!(!text.contains("error") && !text.contains("--"), "{text}");
+    assert!(text.contains("`opens`") && text.contains("`[groups.orders]`"), "{text}");
 }
 
 #[test]
 fn a_command_warns_if_it_opens_a_product_to_everybody() {
     let shop = TestShop::start();
     shop.write("open.csv", "sku,stock\nA,5\nC,5\nD,5");
-    shop.write("shut.csv", "sku,stock\nE,5");
     let rows = [
         ("product put A --stock 5", "anybody can buy A."),
         ("product put A --keep-stock --hold 1m", ""),
         ("product put B --stock 5 --opens +9d", ""),
         ("product put B --keep-stock --opens never", "is open now"),
         ("product import open.csv", "anybody can buy C and 1 more."),
-        ("sale put old", ""),
-        ("product import shut.csv --sale old", ""),
-        ("sale product add old A", ""),
-        ("sale product remove old E --yes", "anybody can buy E."),
         ("product close A", ""),
-        ("sale product remove old A --yes", ""),
     ];
     assert_warnings(&shop, &rows);
     buy(&shop, "A", "ada", "not_open");
-    buy(&shop, "E", "ada", "confirmed");
+    buy(&shop, "C", "ada", "sold");
 }
 
 #[test]
@@ -56,24 +48,15 @@ fn a_product_that_leaves_a_drop_stays_shut_or_the_plan_warns() {
     assert_says(&apply(&shop, &larger, "", "applied"), "problems", "`sluice product close`");
     assert_says(&apply(&shop, &file, "--prune --dry-run", "differs"), "warnings", "everybody");
     shop.run("sluice product close OPEN");
-    buy(&shop, "OPEN", "ada", "confirmed");
+    buy(&shop, "OPEN", "ada", "sold");
     assert!(!apply(&shop, &file, "--prune", "applied").to_string().contains("everybody"));
     buy(&shop, "OPEN", "ada", "not_open");
     buy(&shop, "OWN", "ada", "not_open");
 }
 
 #[test]
-fn a_sale_warns_when_it_loses_a_time_and_a_drop_gets_its_end_back() {
+fn a_drop_gets_its_end_back() {
     let shop = TestShop::start();
-    let rows = [
-        ("sale put old --opens never --closes +9d", ""),
-        ("sale open old", ""),
-        ("sale close old", ""),
-        ("sale open old", "has no end"),
-        ("sale put old --opens never", "has stopped selling"),
-    ];
-    assert_warnings(&shop, &rows);
-
     let file = format!("{LIVE}closes = '2090-01-01T00:00Z'");
     apply(&shop, &file, "", "applied");
     let planned = terms(&shop).calendar;
@@ -82,22 +65,21 @@ fn a_sale_warns_when_it_loses_a_time_and_a_drop_gets_its_end_back() {
     buy(&shop, "A", "ada", "closed");
     apply(&shop, &file, "--reopen", "applied");
     assert_eq!(terms(&shop).calendar, planned);
-    buy(&shop, "A", "ada", "confirmed");
+    buy(&shop, "A", "ada", "sold");
 }
 
 #[test]
 fn a_command_warns_before_sold_or_lost_units_come_back() {
     let shop = TestShop::start();
-    let older = LIVE.replacen("drop", "sale", 1);
-    apply(&shop, &older, "", "applied");
+    apply(&shop, LIVE, "", "applied");
     shop.run("sluice product write-off A 3");
-    assert_says(&apply(&shop, &older, "--change-stock", "applied"), "warnings", "write-off");
+    assert_says(&apply(&shop, LIVE, "--change-stock", "applied"), "warnings", "write-off");
     for units in [60, 70, 90] {
         shop.write(&format!("{units}.csv"), format!("sku,stock\nA,{units}"));
     }
+    assert_warnings(&shop, &[("product import 90.csv", "")]);
+    buy(&shop, "A=5", "ada", "sold");
     let rows = [
-        ("product import 90.csv", ""),
-        ("basket A=5 --user ada --confirm", ""),
         ("product import 90.csv", "import it with --taken-at"),
         ("product import 70.csv", "on sale again"),
         ("product import 60.csv --taken-at now", ""),

@@ -9,7 +9,7 @@ use sluice_testkit::until;
 use super::staff::edit;
 use super::{apply, assert_says, terms, with_drop};
 use crate::console::{call, found};
-use crate::lines::wait_for_state;
+use crate::rooms::wait_for_state;
 use crate::shop::TestShop;
 
 const DROP: &str = "drop = 'drop'\nopens = '2097-01-01T00:00Z'\nproducts.A.stock = 1\n";
@@ -27,7 +27,7 @@ fn full_raffle() -> TestShop {
 }
 
 fn enter(shop: &TestShop, cart: &str, user: &str, outcome: &str) {
-    let command = format!("sluice cart hold {cart} A --user {user} --one-purchase --enter");
+    let command = format!("sluice cart hold {cart} A --user {user} --enter");
     shop.expect(&command, i32::from(outcome != "waiting"), outcome);
 }
 
@@ -149,15 +149,15 @@ fn a_raffle_waits_for_its_beacon_and_is_proven_also_after_its_end() {
     assert_says(&call(&shop, "explain", &query), "obstacles", "Waiting carts come first");
 
     let value = "5a".repeat(32);
-    shop.expect(&format!("sluice line value drop {value}"), 0, "done");
+    shop.expect(&format!("sluice room value drop {value}"), 0, "done");
     let last = waiting(&shop, "--product A")["first_carts"][1]["user"].take();
     enter(&shop, "dan", "dan", "waiting");
-    shop.run("sluice drop end drop --yes; sluice line show drop --json > drawn");
-    assert_eq!(shop.expect("sluice line list drop", 0, "listed")["lines"][0]["raffle"], true);
-    shop.expect("sluice line export drop --file list", 0, "exported");
+    shop.run("sluice drop end drop --yes; sluice room show drop --json > drawn");
+    assert_eq!(shop.expect("sluice room list drop", 0, "listed")["lines"][0]["raffle"], true);
+    shop.expect("sluice room export drop --file list", 0, "exported");
     let known = format!("--user {last} --value {value} --saved saved --saved drawn --trust-source");
     for source in ["drop", "--file list"] {
-        let report = shop.expect(&format!("sluice line verify {source} {known}"), 0, "proven");
+        let report = shop.expect(&format!("sluice room verify {source} {known}"), 0, "proven");
         assert_eq!([&report["exact_place"], &report["early_users"]], [3, 3]);
     }
 }

@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 use sluice_protocol::drops::SteerAction;
 
 use super::{LIVE, apply, assert_says, buy, free, with_drop};
-use crate::lines::{join, wait_for_state};
+use crate::rooms::{join, wait_for_state};
 use crate::shop::TestShop;
 
 #[test]
@@ -17,9 +17,9 @@ fn a_copy_under_another_name_has_its_own_quota_and_invents_no_units() {
         apply(&shop, &week(name), "", "applied");
         let overlap = apply(&shop, &week("other"), "--dry-run", "not_possible");
         assert_says(&overlap, "obstacles", &format!("A is also in {name}"));
-        buy(&shop, "A=10", "ada", "confirmed");
-        assert!(!shop.shell("sluice reserve A --user bob").status.success());
-        shop.run(&format!("sluice sale close {name}"));
+        buy(&shop, "A=10", "ada", "sold");
+        buy(&shop, "A", "bob", "insufficient");
+        shop.run(&format!("sluice drop end {name}"));
     }
     let third = apply(&shop, &week("three").replace("= 20", "= 30"), "", "applied");
     assert_says(&third, "changes", "has 0 units unsold");
@@ -58,7 +58,7 @@ fn a_limit_holds_when_a_product_leaves_or_its_period_grows() {
     let shop = TestShop::start();
     let file = format!("{LIVE}limit = 1\n");
     apply(&shop, &format!("{file}products.B.stock = 1"), "", "applied");
-    buy(&shop, "B", "ada", "confirmed");
+    buy(&shop, "B", "ada", "sold");
     assert_says(&apply(&shop, &file, "", "unchanged"), "notes", "--prune");
     apply(&shop, &file, "--prune", "applied");
     buy(&shop, "A", "ada", "limit_reached");
@@ -70,7 +70,7 @@ fn a_limit_holds_when_a_product_leaves_or_its_period_grows() {
         limit = 1\nrenews = 'day'\nrenews_at = '{hour}:00'"
     );
     apply(&shop, &daily, "", "applied");
-    buy(&shop, "A", "bob", "confirmed");
+    buy(&shop, "A", "bob", "sold");
     apply(&shop, &daily.replace("'day'", "'week'"), "", "applied");
     buy(&shop, "A", "bob", "limit_reached");
 }
@@ -86,6 +86,6 @@ fn the_check_names_the_units_of_a_trial_and_a_product_that_sells_already() {
     assert!(!plan["problems"].to_string().contains("open_before_drop"), "{plan}");
     let trial = SteerAction::BeginTrial { testers: Vec::new(), wait_ms: 0, length_ms: 3_600_000 };
     with_drop(&shop, "drop", async |drop| drop.steer(&trial).await.unwrap());
-    buy(&shop, "A", "ada", "confirmed");
-    assert_says(&shop.expect("sluice sale check drop", 0, "ready"), "problems", "trial_orders");
+    buy(&shop, "A", "ada", "sold");
+    assert_says(&shop.expect("sluice drop check drop", 0, "ready"), "problems", "trial_orders");
 }

@@ -65,17 +65,17 @@ fn apply_around(
 fn kill_a_change_of(products: usize) {
     let shop = TestShop::start();
     apply(&shop, LIVE, "", "applied");
-    let before = shop.run("sluice sale export drop");
+    let before = shop.run("sluice drop export drop");
     let rows: String = (0..products).map(|nth| format!("SKU-{nth},5\n")).collect();
     shop.write("stock.csv", format!("sku,stock\n{rows}"));
     let file = LIVE.replace("100", "120") + "stock_file.path = 'stock.csv'\neach_product.limit = 1";
     assert_eq!(apply_around(&shop, &file, |child| child.kill().is_err()), None);
-    assert_eq!(shop.run("sluice sale export drop"), before);
+    assert_eq!(shop.run("sluice drop export drop"), before);
     shop.expect("sluice product show SKU-0", 1, "unknown_product");
-    buy(&shop, "A=2", "ada", "confirmed");
+    buy(&shop, "A=2", "ada", "sold");
 
     apply(&shop, &file, "", "applied");
-    buy(&shop, &format!("SKU-{}", products - 1), "ada", "confirmed");
+    buy(&shop, &format!("SKU-{}", products - 1), "ada", "sold");
     buy(&shop, "A", "ada", "limit_reached");
     apply(&shop.kill_and_restart(), &file, "--dry-run", "unchanged");
 }

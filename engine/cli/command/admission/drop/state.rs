@@ -68,13 +68,16 @@ pub(super) async fn show(
     Ok(with_effects(client, &state, output).await)
 }
 
-/// A shop compares the fingerprint with that of its own secret.
+/// A shop compares the fingerprint with that of its own secret. A consumer may not read keys.
 async fn with_keys(
     client: &Client,
     name: &str,
     output: CommandOutput,
 ) -> Result<CommandOutput, Error> {
-    let keys = client.sale(name).await?.map(|drop| drop.keys).unwrap_or_default();
+    let keys = match client.sale(name).await {
+        Err(Error::Forbidden { .. }) => return Ok(output),
+        found => found?.map(|drop| drop.keys).unwrap_or_default(),
+    };
     if keys.is_empty() {
         return Ok(output.json_only(json!({ "keys": [] })));
     }

@@ -3,8 +3,7 @@
 use sluice_client::outcome::Outcome;
 use sluice_client::{
     CancelOutcome, ConfirmOutcome, HoldOutcome, InvalidField, LedgerPosition, LineOutcome,
-    NOT_SCHEDULED, RefusedField, ReservationId, ReserveOutcome, Resolution, RetireOutcome,
-    SaleOutcome, SealOutcome, Status,
+    NOT_SCHEDULED, RefusedField, ReservationId, ReserveOutcome, RetireOutcome, SealOutcome, Status,
 };
 
 use super::*;
@@ -18,7 +17,7 @@ fn print(command: &str, outcome: &impl Outcome) -> (Exit, Json) {
 }
 
 #[test]
-fn reserve_succeeds_only_if_the_id_has_units() {
+fn a_hold_succeeds_only_if_the_id_has_units() {
     let invalid = InvalidField { field: RefusedField::Quantity, value: 0, low: 1, high: 9, at: AT };
     let reserved = ReserveOutcome::Reserved {
         id: ReservationId(1),
@@ -72,7 +71,7 @@ fn reserve_succeeds_only_if_the_id_has_units() {
         (ReserveOutcome::Invalid(invalid), "invalid", Exit::Refused),
     ];
     for (outcome, word, exit) in rows {
-        let (found, json) = print("reserve", &outcome);
+        let (found, json) = print("cart hold", &outcome);
         assert_eq!((found, &json["outcome"]), (exit, &word.into()), "{outcome:?}");
         assert_eq!(json["id"], format!("{:032x}", 1));
         assert_eq!(json["index"], 9);
@@ -82,7 +81,7 @@ fn reserve_succeeds_only_if_the_id_has_units() {
 #[test]
 fn queueing_is_not_a_refusal() {
     let report = ReserveOutcome::Queueing { id: ReservationId(1) }.report();
-    let json = CommandOutput::of("reserve", json!({}), &report).unwrap_err().json();
+    let json = CommandOutput::of("cart hold", json!({}), &report).unwrap_err().json();
     assert_eq!((&json["error"], &json["exit"]), (&"queueing".into(), &3.into()));
     assert!(json["message"].as_str().unwrap().ends_with(&format!("--id {:032x}", 1)), "{json}");
 }
@@ -135,31 +134,16 @@ fn confirm_succeeds_only_if_units_are_sold() {
 }
 
 #[test]
-fn resolve_always_succeeds() {
-    let rows = [
-        (Resolution::Held { sequence: 1, deadline_ms: 5, at: AT }, "held"),
-        (Resolution::Ended { outcome: HoldOutcome::Expired, sequence: 1, at: AT }, "expired"),
-        (Resolution::Refused { status: Status::SoldOut, at: AT }, "refused"),
-        (Resolution::Applied { sequence: 1, at: AT }, "applied"),
-        (Resolution::Tombstone { at: AT }, "tombstone"),
-    ];
-    for (resolution, word) in rows {
-        let (found, json) = print("resolve", &resolution);
-        assert_eq!((found, &json["outcome"]), (Exit::Done, &word.into()), "{resolution:?}");
-    }
-}
-
-#[test]
 fn a_released_field_wins_over_the_common_one() {
     let (_, json) =
         print("confirm", &ConfirmOutcome::RefusedEarlier { status: Status::SoldOut, at: AT });
     assert_eq!(json["status"], "sold_out");
     let not_open = ReserveOutcome::NotOpen { opens_ms: NOT_SCHEDULED, opens_in_ms: 1, at: AT };
-    let (_, json) = print("reserve", &not_open);
+    let (_, json) = print("cart hold", &not_open);
     assert_eq!(json!([json["opens_ms"], json["opens"]]), json!([0, null]));
     for field in [RefusedField::LineRate, RefusedField::LineTiers, RefusedField::HoldMs] {
         let invalid = InvalidField { field, value: 0, low: 1, high: 9, at: AT };
-        assert_eq!(print("line put", &LineOutcome::Invalid(invalid)).1["field"], field.name());
+        assert_eq!(print("room value", &LineOutcome::Invalid(invalid)).1["field"], field.name());
     }
 }
 
@@ -167,13 +151,8 @@ fn a_released_field_wins_over_the_common_one() {
 fn changes_have_their_released_words_and_fields() {
     let sealed = |sequence| print("product seal", &SealOutcome::Sealed { sequence, at: AT }).1;
     assert_eq!(json!([sealed(3)["outcome"], sealed(0)["outcome"]]), json!(["sealed", "unchanged"]));
-    let (_, json) = print("line remove", &LineOutcome::Done { changed: false, at: AT });
+    let (_, json) = print("room remove", &LineOutcome::Done { changed: false, at: AT });
     assert_eq!(json["outcome"], "removed");
-    let (exit, json) = print("sale remove", &SaleOutcome::InUse { products: 2, at: AT });
-    assert_eq!(
-        (exit, json!([json["outcome"], json["products"]])),
-        (Exit::Refused, json!(["in_use", 2]))
-    );
     let in_use = RetireOutcome::InUse { held: 0, last_sequence: 5, group: Some(1), at: AT };
     assert_eq!(print("product retire", &in_use).1["last_event"], 5);
 }

@@ -1,4 +1,4 @@
-//! Tests that `sluice line verify` proves an honest draw, and finds each change of its inputs.
+//! Tests that `sluice room verify` proves an honest draw, and finds each change of its inputs.
 
 use std::fs;
 
@@ -7,8 +7,8 @@ use sluice_client::{Bytes32, Draw, Place, PlaceClaims, UserId, Utc};
 use sluice_protocol::ticket::{KeySecret, TicketKey};
 use sluice_testkit::saved_forms::saved_forms;
 
-use crate::lines::{PLANNED_SALE, join, text_of, wait_for_state};
-use crate::sale_check::assert_problems;
+use crate::drop_check::assert_problems;
+use crate::rooms::{PLANNED_DROP, join, text_of, wait_for_state};
 use crate::shop::TestShop;
 
 /// The early list. Two users join twice.
@@ -34,19 +34,15 @@ struct DrawnLine {
 impl DrawnLine {
     fn new() -> Self {
         let shop = TestShop::start();
-        shop.run(PLANNED_SALE);
-        // A stalled server publishes its root too late. Such a line is not the input of this test.
-        let closed = [1000, 4000, 16_000].into_iter().find_map(|ms| close_list(&shop, ms));
-        let (places, saved) = closed.expect("the server has stalled in each attempt");
+        let (places, saved) = close_list(&shop);
         fs::write(shop.path("saved"), saved.to_string()).unwrap();
         wait_for_state(&shop, |state| state["time_ms"].as_u64() >= saved["beacon_ms"].as_u64());
         assert_problems(&shop, "!beacon_value_missing");
-        shop.expect(&format!("sluice line value drop {VALUE}"), 0, "done");
+        shop.expect(&format!("sluice room value drop {VALUE}"), 0, "done");
         assert_problems(&shop, "");
-        shop.run("sluice sale open drop");
         let state = wait_for_state(&shop, |state| state["ordering_key"].is_string());
         fs::write(shop.path("drawn"), state.to_string()).unwrap();
-        shop.expect("sluice line export drop --file list", 0, "exported");
+        shop.expect("sluice room export drop --file list", 0, "exported");
         Self { shop, places, state }
     }
 
@@ -57,7 +53,7 @@ impl DrawnLine {
             _ if reasons.starts_with('!') => (1, "contradicted"),
             _ => (1, "not_proven"),
         };
-        let report = self.shop.expect(&format!("sluice line verify {flags}"), exit, word);
+        let report = self.shop.expect(&format!("sluice room verify {flags}"), exit, word);
         let expected: Vec<_> = reasons.trim_start_matches('!').split_whitespace().collect();
         assert_eq!(report["reasons"], json!(expected), "{flags}");
         assert!(word != "contradicted" || report["exact_place"].is_null(), "{report}");
@@ -78,23 +74,22 @@ impl DrawnLine {
     }
 }
 
-/// Creates a line with [`JOINS`], and closes its list after `margin_ms`. Returns the places, and a
-/// state with the root. `None` if this state is not from before the time of the value.
-fn close_list(shop: &TestShop, margin_ms: u64) -> Option<(Vec<String>, Value)> {
-    shop.run("sluice line put drop; sluice line remove drop --yes; sluice line put drop");
+/// Creates a waiting room with [`JOINS`], and closes its list. Returns the places, and a state with
+/// the root from before the time of the value.
+fn close_list(shop: &TestShop) -> (Vec<String>, Value) {
+    let file = format!("{PLANNED_DROP}turn = '1m'\nlist_closes = '11s'\n");
+    shop.apply(&file);
     let places = JOINS.iter().map(|user| join(shop, *user)).collect();
-    let now_ms = shop.expect("sluice line put drop", 0, "unchanged")["ledger_time_ms"].as_u64()?;
-    let put = shop.shell(&format!(
-        "sluice line put drop --early-until {} --beacon lottery --beacon-round 5 --beacon-time {}",
-        Utc(now_ms + margin_ms),
-        Utc(now_ms + 3 * margin_ms)
+    let closes_ms = wait_for_state(shop, |_| true)["time_ms"].as_u64().unwrap() + 4000;
+    let file = file.replace("2100-01-01T01:00Z", &Utc(closes_ms + 11_000).to_string());
+    shop.apply(&format!(
+        "{file}beacon = 'lottery'\nbeacon_round = 5\nbeacon_time = '{}'\nbeacon_period = '1s'
+        wait_for_beacon = true",
+        Utc(closes_ms + 10_000)
     ));
-    if String::from_utf8_lossy(&put.stdout).contains("must be in the future") {
-        return None;
-    }
-    assert!(put.status.success(), "{put:?}");
     let state = wait_for_state(shop, |state| state["root"].is_string());
-    (state["time_ms"].as_u64() < state["beacon_ms"].as_u64()).then_some((places, state))
+    assert!(state["time_ms"].as_u64() < state["beacon_ms"].as_u64(), "the server has stalled");
+    (places, state)
 }
 
 /// One test shares the line, because a draw takes seconds.
@@ -145,7 +140,7 @@ fn check_limits_of_the_proof(line: &DrawnLine) {
         (&format!("--value {VALUE}"), "value_not_compared", "round 5 at the source lottery"),
     ] {
         assert!(line.verify(&without(part), reason)["exact_place"].is_u64());
-        let text = text_of(&line.shop, &format!("sluice line verify {}", without(part)));
+        let text = text_of(&line.shop, &format!("sluice room verify {}", without(part)));
         assert!(text.contains(remedy), "{text}");
     }
     line.write_changed(&line.state.to_string());
@@ -175,7 +170,7 @@ fn check_changed_lists(line: &DrawnLine) {
     }
     for text in [&list.replace("\n15\n", "\nfifteen\n"), "11\n12\n", "{}\n", ""] {
         line.write_changed(text);
-        line.shop.expect(&format!("sluice line verify {flags}"), 2, "usage");
+        line.shop.expect(&format!("sluice room verify {flags}"), 2, "usage");
     }
 }
 
