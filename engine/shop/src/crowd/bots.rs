@@ -28,7 +28,8 @@ const FLOOD_REJECTIONS: usize = 50;
 /// A flooding bot that the gateway does not limit stops after this many requests.
 const FLOOD_REQUESTS_MAX: usize = 5000;
 
-const PLACE_COOKIE: &str = "sluice_place";
+/// Its name ends with that of the drop.
+pub(super) const PLACE_COOKIE: &str = "sluice_place_drop";
 
 /// Runs one bot to its end.
 pub(super) async fn cheat(

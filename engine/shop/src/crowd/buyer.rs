@@ -53,7 +53,7 @@ pub(super) async fn buy(
                 visitor.get("/api/me").await
             }
             ("admitted", _) => {
-                let place = visitor.cookies().get("sluice_place").cloned();
+                let place = visitor.cookies().get(super::bots::PLACE_COOKIE).cloned();
                 crowd.leaks.send_modify(|leaks| leaks.place = place);
                 if last.answer["unavailable"].is_array() {
                     // The buyer first does without socks, and then tries the next size.
