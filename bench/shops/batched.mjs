@@ -22,11 +22,10 @@ function wrong(answer) {
  * Connects to a Valkey whose hash `stock` has the units. `hold` gives a reference, or "" for "sold out".
  *
  * @param {string} url
- * @param {object} options Those of ioredis.
  * @param {boolean} isDurable Answer only when the server and one replica have synced. It needs `appendfsync always`.
  */
-export async function batched(url, options, isDurable) {
-  const idle = Array.from({ length: 4 }, () => new Redis(url, options));
+export async function batched(url, isDurable) {
+  const idle = Array.from({ length: 4 }, () => new Redis(url));
   const lua = readFileSync(new URL("batch.lua", import.meta.url), "utf8");
   const [digest] = await Promise.all(idle.map((redis) => redis.script("LOAD", lua)));
   /** @type {string[]} Four for each call that waits. */

@@ -1,5 +1,4 @@
 // Holds carts and sells them, with the package, with ioredis as usual, or with batches for Valkey.
-import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { Shop } from "sluice-client";
@@ -12,8 +11,6 @@ const TIMED_EVERY = 7;
 /** In a rush, one winner of this many gives up. */
 const GIVES_UP_EVERY = 3;
 const [shop, library, url, ...rest] = process.argv.slice(2);
-const caFile = process.env.SHOP_CA_FILE;
-const tls = caFile && { ca: readFileSync(caFile) };
 
 /**
  * @template Answer
@@ -27,8 +24,7 @@ const tls = caFile && { ca: readFileSync(caFile) };
 
 /** @returns {Stock<Awaited<ReturnType<Shop["hold" | "settle" | "release"]>>>} */
 function withSluice() {
-  const [tokenFile] = rest;
-  const sluice = new Shop(url, { caFile, token: tokenFile && readFileSync(tokenFile, "utf8") });
+  const sluice = new Shop(url);
   // The tutorial passes the door's header, which is absent in a drop without a waiting room.
   const ticket = undefined;
   return {
@@ -43,7 +39,7 @@ function withSluice() {
 /** @returns {Stock<number>} */
 function withIoredis() {
   const Redis = createRequire(import.meta.url)("ioredis");
-  const redis = new Redis(url, { enableAutoPipelining: true, tls });
+  const redis = new Redis(url, { enableAutoPipelining: true });
   const [reserve, confirm, release] = rest;
   return {
     hold: (id, user, product) =>
@@ -61,7 +57,7 @@ function withIoredis() {
 
 /** @returns {Promise<Stock<string | true>>} */
 async function withBatches() {
-  const valkey = await batched(url, { tls }, library === "durable");
+  const valkey = await batched(url, library === "durable");
   return {
     hold: valkey.hold,
     confirm: (cart) => valkey.settle(cart, `pi_${cart}`),

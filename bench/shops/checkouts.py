@@ -1,9 +1,8 @@
 """Holds carts and sells them, with the package or with redis-py.
 
-It is a worker with one caller, as in gunicorn, or it has a task of asyncio for each caller.
+It is a worker with one caller, as in gunicorn.
 """
 
-import asyncio
 import importlib
 import itertools
 import sys
@@ -15,16 +14,13 @@ from sluice.shop import Held, Refused, Sold
 
 PRODUCTS = [f"SNK-AIR-{number}" for number in range(10)]
 HOLD_MS = 900_000
-MODE, SHOP, LIBRARY, URL, *SCRIPTS = sys.argv[1:]
-IS_ASYNC = MODE == "asyncio"
+SHOP, LIBRARY, URL, *SCRIPTS = sys.argv[1:]
 BUYERS = itertools.count()
 
 
 class SluiceStock:
-    """With asyncio, the results of `hold` and `settle` must be awaited."""
-
     def __init__(self) -> None:
-        self.shop = sluice.AsyncShop(URL) if IS_ASYNC else sluice.Shop(URL)
+        self.shop = sluice.Shop(URL)
 
     def hold(self, cart: str, user: str, product: str) -> Any:
         # The tutorial passes the door's header, which is absent in a drop without a waiting room.
@@ -41,12 +37,9 @@ class SluiceStock:
 
 
 class RedisStock:
-    """Each caller gets a connection."""
-
     def __init__(self) -> None:
         assert importlib.import_module("redis.utils").HIREDIS_AVAILABLE
-        library = importlib.import_module("redis.asyncio" if IS_ASYNC else "redis")
-        self.run = library.Redis.from_url(URL, max_connections=10_000).evalsha
+        self.run = importlib.import_module("redis").Redis.from_url(URL).evalsha
 
     def hold(self, cart: str, user: str, product: str) -> Any:
         keys = f"hold:{cart}", f"stock:{product}", "buyers", "deadlines", "events"
@@ -71,29 +64,26 @@ class Round:
         self.hold_times: list[float] = []
         self.settle_times: list[float] = []
 
-    async def run(self, callers: int) -> None:
-        await asyncio.gather(*(self.buy() for _ in range(callers)))
+    def run(self) -> None:
+        self.buy()
         seconds = time.monotonic() - self.began
         times = sorted(self.hold_times + self.settle_times)
         percentiles_ms = [1000 * times[int(len(times) * share)] for share in (0.5, 0.99)]
         print(len(self.hold_times), len(self.settle_times), 0, seconds, *percentiles_ms, flush=True)
 
-    async def buy(self) -> None:
-        """Without asyncio, the calls block, and the event loop has nothing to do."""
+    def buy(self) -> None:
         stock = self.stock
         while (began := time.monotonic()) < self.end or not self.hold_times:
             buyer = next(BUYERS)
             cart = f"2026-{SHOP}-{buyer}"
             user = f"buyer-{SHOP}-{buyer}@example.com"
-            call = stock.hold(cart, user, PRODUCTS[buyer % len(PRODUCTS)])
-            held = await call if IS_ASYNC else call
+            held = stock.hold(cart, user, PRODUCTS[buyer % len(PRODUCTS)])
             answered = time.monotonic()
             self.hold_times.append(answered - began)
             if stock.is_sold_out(held):
                 continue
             self.check(held)
-            call = stock.settle(cart, held)
-            self.check(await call if IS_ASYNC else call)
+            self.check(stock.settle(cart, held))
             self.settle_times.append(time.monotonic() - answered)
 
     def check(self, answer: object) -> None:
@@ -103,11 +93,10 @@ class Round:
 
 def main() -> None:
     stock = SluiceStock() if LIBRARY == "sluice" else RedisStock()
-    with asyncio.Runner() as loop:
-        for line in sys.stdin:
-            _, callers, seconds = line.split()
-            assert IS_ASYNC or callers == "1"
-            loop.run(Round(stock, float(seconds)).run(int(callers)))
+    for line in sys.stdin:
+        _, callers, seconds = line.split()
+        assert callers == "1"
+        Round(stock, float(seconds)).run()
 
 
 main()

@@ -2,7 +2,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- The Redis libraries of the shops in Java. -->
+  <!-- The Redis library of the shop in Java. -->
   <groupId>sluice</groupId>
   <artifactId>redis-libraries</artifactId>
   <version>1</version>
@@ -12,11 +12,6 @@
       <groupId>io.lettuce</groupId>
       <artifactId>lettuce-core</artifactId>
       <version>7.9.0.RELEASE</version>
-    </dependency>
-    <dependency>
-      <groupId>redis.clients</groupId>
-      <artifactId>jedis</artifactId>
-      <version>8.0.2</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

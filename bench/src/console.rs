@@ -3,6 +3,7 @@
 //! It fills a node with customers and orders that have names. Then it sells at the highest rate, in
 //! short slices. Beside half of them, staff search, ask for explanations and upload stock files.
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,8 +12,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
+use sluice_client::{Cart, Client, Shop};
 use sluice_testkit::http_request::agent;
-use tokio::task::LocalSet;
 use ureq::Agent;
 
 use crate::args::ServerBenchArgs;
@@ -20,8 +21,10 @@ use crate::connection::READ_TIMEOUT;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
-use crate::names::NamingShop;
+use crate::purchases::hold_all;
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
+use crate::workload::{Workload, WorkloadKind};
 
 const SEARCHES: u64 = 200;
 
@@ -54,7 +57,7 @@ struct ConsoleReport {
     /// The median and the slowest search, in milliseconds.
     search_ms: [f64; 2],
     search_ms_during_sale: [f64; 2],
-    reserved_per_second: f64,
+    held_per_second: f64,
     /// The median, over the pairs, of the rate beside staff divided by the rate without them.
     rate_beside_staff: f64,
 }
@@ -75,12 +78,13 @@ impl ConsoleArgs {
     /// If the server cannot be started, or a call fails or finds nothing.
     pub fn run(self) -> Result<(), BenchError> {
         let ServerBenchArgs { bench, settings } = &self.server;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(BenchError::io("starting the runtime"))?;
         let server = SluiceServer::start(&bench.folder, settings)?;
-        let shop = runtime.block_on(NamingShop::open(&server, true))?;
-        let sell = |numbers| LocalSet::new().block_on(&runtime, shop.sell(numbers));
-        let staff = StaffBrowser::new(&server, self.customers, shop.product().to_string())?;
+        let (runtime, workload) = (runtime()?, Workload::new(WorkloadKind::Hot));
+        let client = runtime.block_on(Client::connect(&server.url()))?.with_deadline(READ_TIMEOUT);
+        runtime.block_on(workload.open_drop(&client))?;
+        let shop = Shop::new(client);
+        let sell = |numbers| runtime.block_on(hold_carts(&shop, workload.sku(), numbers));
+        let staff = StaffBrowser::new(&server, self.customers, workload.sku().to_owned())?;
         sell(0..self.customers)?;
         staff.wait_for_index()?;
         let searches: Vec<_> =
@@ -111,7 +115,7 @@ impl ConsoleArgs {
             customers: self.customers,
             search_ms: spread(&searches),
             search_ms_during_sale: spread(&busy_searches),
-            reserved_per_second: median(&rates),
+            held_per_second: median(&rates),
             rate_beside_staff: median(&ratios),
         };
         bench.print_report(&report, ConsoleReport::text);
@@ -123,12 +127,12 @@ impl ConsoleReport {
     fn text(&self) -> String {
         format!(
             "{}\nsearch among {} customers, median and slowest: {:.1?} ms; during the sale: {:.1?} ms\n\
-             {:.0} reservations/s; rate beside staff: {:.3}",
+             {:.0} holds/s; rate beside staff: {:.3}",
             self.machine.summary(),
             self.customers,
             self.search_ms,
             self.search_ms_during_sale,
-            self.reserved_per_second,
+            self.held_per_second,
             self.rate_beside_staff
         )
     }
@@ -186,7 +190,7 @@ impl StaffBrowser {
     }
 
     fn explain(&self, nth: u64) -> Result<String, BenchError> {
-        let customer = format!("7c9e6679-7425-40de-944b-{:012}", nth * 7919 % self.customers);
+        let customer = customer(nth * 7919 % self.customers);
         let body =
             json!({ "customer": customer, "product": self.product, "quantity": 1, "tier": 0 });
         self.call("explain", &body.to_string())
@@ -216,6 +220,19 @@ impl StaffBrowser {
             rate
         })
     }
+}
+
+fn customer(number: u64) -> String {
+    format!("7c9e6679-7425-40de-944b-{number:012}")
+}
+
+/// Holds a cart for each of these customers. Returns the holds in a second.
+async fn hold_carts(shop: &Shop, sku: &str, numbers: Range<u64>) -> Result<f64, BenchError> {
+    let (began, sku) = (Instant::now(), sku.to_owned());
+    let cart_of =
+        move |number| Cart::new(format!("26-{number:08}"), customer(number)).item(sku.as_str(), 1);
+    hold_all(shop, numbers.clone(), cart_of).await?;
+    Ok((numbers.end - numbers.start) as f64 / began.elapsed().as_secs_f64())
 }
 
 /// Makes a call at least once.

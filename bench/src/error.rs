@@ -32,13 +32,8 @@ pub enum BenchError {
     /// The nodes that the benchmark started did not form a cluster, or one of them did not restart.
     #[error("the cluster failed: {0}")]
     Cluster(#[from] LaunchError),
-    /// The new node received the log instead of a snapshot.
-    #[error(
-        "no snapshot was sent because there was too little log: make more reservations with --live"
-    )]
-    NoSnapshot,
-    /// No reservation succeeded after the leader was killed.
-    #[error("no reservation succeeded within {} s after the leader was killed", .0.as_secs())]
+    /// No hold succeeded after the leader was killed.
+    #[error("no hold succeeded within {} s after the leader was killed", .0.as_secs())]
     NoReservationGranted(Duration),
     /// The audit found answers that contradict the state of the servers.
     #[error("{answers} answers were wrong: do not use the results of this run")]

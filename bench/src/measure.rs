@@ -17,8 +17,8 @@ use crate::protocol::ResponseCounts;
 const LATENCY_NS_MAX: u64 = 60_000_000_000;
 const LATENCY_DIGITS: u8 = 3;
 
-/// Interval between two points of the rate over time.
-pub const SERIES_STEP: Duration = Duration::from_millis(100);
+/// Interval at which the progress shows a new rate.
+const RATE_STEP: Duration = Duration::from_millis(100);
 
 /// Collects the readings of a running measurement. The driver calls
 /// [`take_due_readings`](Self::take_due_readings) often and [`record`](Self::record) for each
@@ -37,11 +37,11 @@ pub struct LoadMeter {
     last: Option<MeterReading>,
     /// Memory of the server before any load, in bytes.
     resident_before: Option<u64>,
-    /// Number of outcomes in each [`SERIES_STEP`].
-    series: Vec<u64>,
-    /// Answers until the last point of `series`.
+    /// Number of outcomes in the latest [`RATE_STEP`].
+    latest_outcomes: u64,
+    /// Answers until the end of that step.
     counts_at_step: ResponseCounts,
-    /// When the next point of `series` is due, in nanoseconds since the start.
+    /// When the next step ends, in nanoseconds since the start.
     next_step_ns: f64,
 }
 
@@ -68,7 +68,7 @@ impl LoadMeter {
             first: None,
             last: None,
             resident_before: None,
-            series: Vec::new(),
+            latest_outcomes: 0,
             counts_at_step: ResponseCounts::default(),
             next_step_ns: 0.0,
         }
@@ -82,15 +82,14 @@ impl LoadMeter {
     /// Returns the seconds since the measurement began (negative during the warm-up), and the
     /// latest rate in outcomes a second.
     pub fn progress(&self) -> (f64, u64) {
-        let latest = self.series.last().copied().unwrap_or(0);
         (
             (self.next_step_ns - self.starts_ns) / 1e9,
-            (latest as f64 / SERIES_STEP.as_secs_f64()) as u64,
+            (self.latest_outcomes as f64 / RATE_STEP.as_secs_f64()) as u64,
         )
     }
 
-    /// Takes the readings that are due. `counts` are all answers so far. Returns whether the rate
-    /// over time has a new point.
+    /// Takes the readings that are due. `counts` are all answers so far. Returns whether the
+    /// progress has a new rate.
     pub fn take_due_readings(
         &mut self,
         now_ns: f64,
@@ -107,9 +106,8 @@ impl LoadMeter {
             self.resident_before.or_else(|| server.and_then(ProcessStats::resident_bytes));
         if self.first.is_none() && now_ns >= self.starts_ns {
             self.first = Some(reading());
-            self.series.clear();
             (self.counts_at_step, self.next_step_ns) =
-                (counts, now_ns + SERIES_STEP.as_nanos() as f64);
+                (counts, now_ns + RATE_STEP.as_nanos() as f64);
         }
         if self.last.is_none() && now_ns >= self.ends_ns {
             self.last = Some(reading());
@@ -117,9 +115,9 @@ impl LoadMeter {
         if now_ns < self.next_step_ns || self.last.is_some() {
             return false;
         }
-        self.series.push(counts.since(self.counts_at_step).outcomes());
+        self.latest_outcomes = counts.since(self.counts_at_step).outcomes();
         self.counts_at_step = counts;
-        self.next_step_ns += SERIES_STEP.as_nanos() as f64;
+        self.next_step_ns += RATE_STEP.as_nanos() as f64;
         true
     }
 
@@ -167,8 +165,6 @@ impl LoadMeter {
             bytes_per_accepted: resident_after_and_before.filter(|_| answers.accepted > 0).map(
                 |(after, before)| after.saturating_sub(before) as f64 / last.counts.accepted as f64,
             ),
-            series: self.series,
-            histogram: self.latency,
         }
     }
 }
@@ -197,11 +193,6 @@ pub struct Measurement {
     /// Growth of the server's memory for each accepted request, in bytes. This includes the
     /// warm-up.
     pub bytes_per_accepted: Option<f64>,
-    /// Number of outcomes in each tenth of a second.
-    pub series: Vec<u64>,
-    /// All latencies, in nanoseconds.
-    #[serde(skip)]
-    pub histogram: Histogram<u64>,
 }
 
 /// Percentiles of a latency distribution, in microseconds.

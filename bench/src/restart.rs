@@ -1,4 +1,4 @@
-//! `sluice-bench restart`: how long a node that stores many reservations needs from its start to
+//! `sluice-bench restart`: how long a node that stores many holds needs from its start to
 //! its first answer.
 //!
 //! After a clean stop, a snapshot contains the whole state. After a kill, the node also applies the
@@ -14,24 +14,22 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 
 use crate::args::ServerBenchArgs;
-use crate::connection::{LoadConnection, connect};
+use crate::connection::LoadConnection;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
 use crate::protocol::ProtocolAdapter;
-use crate::protocol::sluice::SluiceAdapter;
+use crate::protocol::sluice::{CARTS_MAX, SluiceAdapter};
 use crate::server::sluice::{SluiceServer, create_data_folder};
-use crate::workload::{Workload, WorkloadKind};
+use crate::workload::WorkloadKind;
 
-/// The number of reservations in a frame.
-const FRAME: u64 = 1024;
-/// The benchmark fails if the server accepts no reservation for this long.
+/// The benchmark fails if the server accepts no hold for this long.
 const STALL_MAX: Duration = Duration::from_secs(30);
 
 /// Measure restarts
 #[derive(Debug, Args)]
 pub struct RestartArgs {
-    /// Make this many reservations in each round
+    /// Make this many holds in each round
     #[arg(long, default_value_t = 1_000_000)]
     live: u64,
     /// Restart this many times after a kill and after a clean stop; the report shows the median
@@ -45,9 +43,9 @@ pub struct RestartArgs {
 struct RestartReport<'a> {
     machine: Machine,
     settings: &'a [String],
-    /// Number of reservations in the last round.
+    /// Number of holds in the last round.
     live: u64,
-    /// Median time from the start of the process after a kill until the first reservation is
+    /// Median time from the start of the process after a kill until the first hold is
     /// answered, in seconds.
     after_kill_seconds: f64,
     /// The same time after a clean stop.
@@ -73,9 +71,8 @@ impl RestartArgs {
             let temp_folder = create_data_folder(&bench.folder)?;
             let data_folder = temp_folder.path().join("data");
             let mut server = SluiceServer::start_on(&data_folder, settings)?;
-            let mut adapter = SluiceAdapter::new(Workload::new(WorkloadKind::Hot));
-            adapter.prepare(&mut connect(server.address())?)?;
-            self.make_reservations(&server, &mut adapter)?;
+            let mut adapter = SluiceAdapter::open_drop(WorkloadKind::Hot, server.address())?;
+            self.make_holds(&server, &mut adapter)?;
             server.kill();
             server = self.start(&data_folder, &mut adapter, &mut after_kill)?;
             drop(server);
@@ -93,7 +90,7 @@ impl RestartArgs {
         };
         bench.print_report(&report, |report| {
             format!(
-                "{}\nfirst answer with {} live reservations: {:.2} s after a kill, {:.2} s after a clean stop",
+                "{}\nfirst answer with {} holds: {:.2} s after a kill, {:.2} s after a clean stop",
                 report.machine.summary(),
                 report.live,
                 report.after_kill_seconds,
@@ -103,16 +100,16 @@ impl RestartArgs {
         Ok(())
     }
 
-    /// Makes `self.live` reservations.
-    fn make_reservations(
+    /// Makes `self.live` holds.
+    fn make_holds(
         &self,
         server: &SluiceServer,
         adapter: &mut SluiceAdapter,
     ) -> Result<(), BenchError> {
         let style = ProgressStyle::with_template("{msg} {wide_bar} {pos}/{len}")
             .expect("the template is valid");
-        let bar = ProgressBar::new(self.live).with_style(style).with_message("reserving");
-        reserve(server, adapter, self.live, &bar)?;
+        let bar = ProgressBar::new(self.live).with_style(style).with_message("holding");
+        hold_carts(server, adapter, self.live, &bar)?;
         bar.finish_and_clear();
         Ok(())
     }
@@ -127,15 +124,15 @@ impl RestartArgs {
     ) -> Result<SluiceServer, BenchError> {
         let began = Instant::now();
         let server = SluiceServer::start_on(data_folder, &self.server.settings)?;
-        reserve(&server, adapter, 1, &ProgressBar::hidden())?;
+        hold_carts(&server, adapter, 1, &ProgressBar::hidden())?;
         times.push(began.elapsed().as_secs_f64());
         Ok(server)
     }
 }
 
-/// Makes exactly `count` reservations. If the server does not accept a request, sends a new one
+/// Makes exactly `count` holds. If the server does not accept a request, sends a new one
 /// instead.
-fn reserve(
+fn hold_carts(
     server: &SluiceServer,
     adapter: &mut SluiceAdapter,
     count: u64,
@@ -147,7 +144,7 @@ fn reserve(
     while missing > 0 {
         if connection.in_flight() == 0 {
             // The due times are 0, because no latencies are measured.
-            connection.send_burst(adapter, FRAME.min(missing) as u32, 0.0, 0.0);
+            connection.send_burst(adapter, missing.min(CARTS_MAX.into()) as u32, 0.0, 0.0);
         }
         connection.write()?;
         connection.read(adapter, |_| {})?;
@@ -156,7 +153,7 @@ fn reserve(
             (missing, progressed) = (remaining, Instant::now());
             bar.set_position(count - missing);
         } else if progressed.elapsed() > STALL_MAX {
-            let advice = "the server accepts no more reservations: raise `-- --records-max`";
+            let advice = "the server accepts no more holds: raise `-- --records-max`";
             return Err(BenchError::Protocol(advice.to_owned()));
         }
         std::thread::yield_now();

@@ -1,5 +1,5 @@
-//! Defines which requests are sent. The content of a request depends only on its number and on the
-//! run, so the load generator does not have to store the requests.
+//! Defines a drop, and the carts that are held in it. A cart depends only on its number and on the
+//! run, so the load generator does not have to store the carts.
 //!
 //! Ids and users are scattered over their whole range, as in production. With consecutive ids, some
 //! tables would be faster than they are in production. Deliberately not here: encoding the
@@ -9,17 +9,23 @@ use std::time::Duration;
 
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
-use sluice_protocol::request::ProductTerms;
-use sluice_protocol::{ProductId, ReservationId, UserId};
+use sluice_client::drop_calls::DropCalls;
+use sluice_client::{Cart, Client, KeyLimit, ProductPut};
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
+use sluice_protocol::request::{ProductTerms, TermsChange};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::{ReservationId, UserId};
+
+use crate::error::BenchError;
 
 /// Units of a product that must not run out.
 pub const PLENTY: u64 = 1 << 40;
 
-/// Units of a product that is to be sold out. The warm-up reserves all of them.
+/// Units of a product that is to be sold out. The warm-up holds all of them.
 pub const FEW: u64 = 100;
 
 /// Duration of a hold. It is longer than any measurement.
-pub const HOLD: Duration = Duration::from_secs(3600);
+const HOLD: Duration = Duration::from_secs(3600);
 
 /// Number of products of the workload `zipf`.
 const ZIPF_PRODUCTS: u64 = 1000;
@@ -27,13 +33,13 @@ const ZIPF_PRODUCTS: u64 = 1000;
 /// Number of precomputed product ranks for the workload `zipf`. It is a power of two.
 const ZIPF_RANKS: usize = 1 << 16;
 
-/// Number of items in a basket.
-pub const BASKET_ITEMS: usize = 3;
+/// The kinds of buyer keys that the workload `keys` limits.
+pub(crate) const KEY_KINDS: [&str; 2] = ["card", "address"];
 
-/// Number of products from which each later item of a basket is chosen.
-const BASKET_CHOICES: u64 = 50;
+/// The most units of one user in the drop, and of one buyer key.
+const LIMIT: u32 = 2;
 
-/// The kind of requests.
+/// What is offered. Each cart has one unit, in a drop with a quota and a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WorkloadKind {
@@ -43,94 +49,64 @@ pub enum WorkloadKind {
     Zipf,
     /// One product that is sold out.
     SoldOut,
-    /// One product; three of four reservations are confirmed, and one is cancelled.
-    Mixed,
-    /// Baskets of three items: one hot product, and two of a hundred others.
-    Basket,
-    /// Like `Basket`, with a text as the id.
-    NamedBasket,
-    /// The same items, as a new cart.
-    Cart,
-    /// Like `Hot`, with a SKU, a UUID as the user, and an order number.
-    Texts,
-    /// Like `Texts`, with a card and an address, in a sale that limits both.
+    /// Like `Hot`, with a card and an address, in a drop that limits both.
     Keys,
-    /// Like `Texts`, in a sale with a limit for each user.
-    SaleLimit,
-    /// The same under the quota and the limit of a drop.
-    Quota,
-    /// The same, as a new purchase with one item.
-    DropCarts,
 }
 
-impl WorkloadKind {
-    /// Whether each request has the items of [`Workload::basket`].
-    pub(crate) fn has_baskets(self) -> bool {
-        matches!(self, Self::Basket | Self::NamedBasket | Self::Cart)
-    }
-}
-
-/// The name of a user's cart, or the id of the user's named basket.
-pub(crate) fn basket_name(user: UserId) -> [u8; 17] {
-    with_hex_digits(*b"c################", user.0.into())
-}
-
-/// The sequence of requests of one run.
+/// The drop of one run, and its sequence of carts. Call [`open_drop`](Self::open_drop) once for
+/// each server.
 #[derive(Clone, Debug)]
 pub struct Workload {
     kind: WorkloadKind,
     /// A random number. Ids, users and products depend on it.
     run: u64,
-    /// Workload `zipf` only: a lookup table of product ranks, where rank 0 is the most popular
-    /// product. A popular rank occurs more often in the table. Each request picks a pseudo-random
-    /// position.
+    /// The most popular product is first.
+    skus: Vec<String>,
+    /// Workload `zipf` only: a lookup table of positions in `skus`. A popular one occurs more often
+    /// in the table. Each cart picks a pseudo-random entry.
     zipf: Vec<u16>,
 }
 
-/// One reservation to request.
+/// One cart to hold.
 #[derive(Clone, Copy, Debug)]
-pub struct PlannedReservation {
-    /// The id, which is used only once.
+pub struct PlannedCart<'a> {
+    /// The id of its order, which is used only once.
     pub id: ReservationId,
     /// The product.
-    pub product: ProductId,
-    /// The user. Each user makes only one reservation.
+    pub sku: &'a str,
+    /// The user. Each user has only one cart.
     pub user: UserId,
+    number: u64,
 }
 
 impl Workload {
-    /// Starts a new run. Its ids and users differ from those of all other runs.
+    /// Starts a new run. Its ids, users and products differ from those of all other runs.
     ///
     /// # Panics
     /// If the operating system has no random numbers.
     pub fn new(kind: WorkloadKind) -> Self {
         let run = getrandom::u64().expect("the operating system has random numbers");
-        let zipf = if kind == WorkloadKind::Zipf { zipf_ranks() } else { Vec::new() };
-        Self { kind, run, zipf }
+        let (products, zipf) = match kind {
+            WorkloadKind::Zipf => (ZIPF_PRODUCTS, zipf_ranks()),
+            _ => (1, Vec::new()),
+        };
+        let skus = (0..products).map(|rank| format!("SNK-{:010X}", (run >> 24) ^ rank)).collect();
+        Self { kind, run, skus, zipf }
     }
 
-    /// The kind of requests.
+    /// What is offered.
     pub fn kind(&self) -> WorkloadKind {
         self.kind
     }
 
-    /// The products of the run, with their stock.
-    pub fn products(&self) -> impl Iterator<Item = (ProductId, u64)> {
-        let (count, stock) = match self.kind {
-            WorkloadKind::Hot
-            | WorkloadKind::Mixed
-            | WorkloadKind::Texts
-            | WorkloadKind::Keys
-            | WorkloadKind::SaleLimit
-            | WorkloadKind::Quota
-            | WorkloadKind::DropCarts => (1, PLENTY),
-            WorkloadKind::Zipf => (ZIPF_PRODUCTS, PLENTY / ZIPF_PRODUCTS),
-            WorkloadKind::SoldOut => (1, FEW),
-            WorkloadKind::Basket | WorkloadKind::NamedBasket | WorkloadKind::Cart => {
-                (1 + 2 * BASKET_CHOICES, PLENTY)
-            }
-        };
-        (0..count).map(move |rank| (self.product_of(rank), stock))
+    /// The SKU of the most popular product.
+    pub fn sku(&self) -> &str {
+        &self.skus[0]
+    }
+
+    /// The units of each product that the drop offers.
+    pub fn quota(&self) -> u64 {
+        if self.kind == WorkloadKind::SoldOut { FEW } else { PLENTY / self.skus.len() as u64 }
     }
 
     /// The terms of the products: one unit for each user, open from the start, without an end.
@@ -139,42 +115,77 @@ impl Workload {
         ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false }
     }
 
-    /// The reservation with this number.
-    pub fn reservation(&self, number: u64) -> PlannedReservation {
+    /// The cart with this number.
+    pub fn cart(&self, number: u64) -> PlannedCart<'_> {
         let scattered = scatter(number ^ self.run);
         let rank = match self.kind {
-            WorkloadKind::Zipf => u64::from(self.zipf[scattered as usize % ZIPF_RANKS]),
+            WorkloadKind::Zipf => usize::from(self.zipf[scattered as usize % ZIPF_RANKS]),
             _ => 0,
         };
         // The highest bit of the lower half is 0. In a UUID this bit is 1, so the server does not
         // take the id for a UUID that contains its creation time.
         let id = ReservationId(u128::from(scattered) << 64 | u128::from(self.run >> 1 | 1));
-        PlannedReservation { id, product: self.product_of(rank), user: UserId(scattered) }
+        PlannedCart { id, sku: &self.skus[rank], user: UserId(scattered), number }
     }
 
-    /// The products in the basket of this user.
-    pub fn basket(&self, user: UserId) -> [ProductId; BASKET_ITEMS] {
-        let [second, third] = [user.0, user.0 >> 32].map(|random| 1 + random % BASKET_CHOICES);
-        [0, second, BASKET_CHOICES + third].map(|rank| self.product_of(rank))
+    /// Creates the products, and the drop, which sells at once.
+    ///
+    /// # Errors
+    /// If the server refuses either, or does not answer.
+    ///
+    /// # Panics
+    /// Never: the SKU is a valid name for the drop.
+    pub async fn open_drop(&self, client: &Client) -> Result<(), BenchError> {
+        let own = self.terms();
+        let own_terms = TermsChange::new(&own, 0);
+        let put = |sku: &String| ProductPut::new(sku.as_str(), PLENTY).terms(own_terms);
+        for outcome in client.put_products(&Vec::from_iter(self.skus.iter().map(put))).await {
+            if !outcome?.is_done() {
+                return Err(BenchError::CheckFailed("a product was refused"));
+            }
+        }
+        let mut terms = DropTerms { limit: LIMIT, ..DropTerms::new(DropCalendar::once(0, NEVER)) };
+        if self.kind == WorkloadKind::Keys {
+            let limit = |kind: &str| KeyLimit::new(kind.parse().expect("a valid kind"), LIMIT);
+            terms.key_limits = KEY_KINDS.map(limit).into();
+        }
+        let offer = OfferTerms {
+            limit: own.per_user_limit,
+            hold_ms: own.hold_ms,
+            ..OfferTerms::new(self.quota())
+        };
+        let offers = self.skus.iter().map(|sku| (sku.as_str().into(), Some(offer.clone())));
+        let change = DropChange { offers: offers.collect(), ..terms.into() };
+        let name = SaleName::new(&self.sku().to_lowercase()).expect("the SKU is a valid name");
+        match (DropCalls { client, name }).change(0, &change).await? {
+            Ok(_) => Ok(()),
+            Err(refusal) => Err(BenchError::Protocol(format!("the drop was refused: {refusal:?}"))),
+        }
+    }
+}
+
+impl PlannedCart<'_> {
+    /// The name of the cart, which looks like an order number.
+    pub(crate) fn name(&self) -> [u8; 11] {
+        with_hex_digits(*b"26-########", self.number.into())
     }
 
-    /// The name of the product of the workload `texts`.
-    pub fn sku(&self) -> String {
-        format!("SNK-{:010X}", self.run >> 24)
+    /// The text of the user, which looks like a UUID.
+    pub(crate) fn user_text(&self) -> [u8; 36] {
+        with_hex_digits(*b"7c9e6679-####-40de-944b-############", self.user.0.into())
     }
 
-    /// Products of different runs differ, so that one server can be used for several runs.
-    fn product_of(&self, rank: u64) -> ProductId {
-        ProductId((self.run | 1).wrapping_add(rank).max(1))
+    /// The same cart for the client crate, which derives other numbers from the texts.
+    pub(crate) fn for_shop(&self) -> Cart {
+        let (name, user) = (self.name(), self.user_text());
+        let text = |bytes| str::from_utf8(bytes).expect("digits are UTF-8");
+        Cart::new(text(&name), text(&user)).item(self.sku, 1)
     }
 }
 
 /// Replaces each `#` by a hexadecimal digit of the number, which is faster than `format!`.
 #[inline]
-pub(crate) fn with_hex_digits<const LEN: usize>(
-    mut text: [u8; LEN],
-    mut number: u128,
-) -> [u8; LEN] {
+fn with_hex_digits<const LEN: usize>(mut text: [u8; LEN], mut number: u128) -> [u8; LEN] {
     for digit in text.iter_mut().rev().filter(|byte| **byte == b'#') {
         (*digit, number) = (b"0123456789abcdef"[number as usize % 16], number >> 4);
     }
@@ -204,35 +215,30 @@ fn zipf_ranks() -> Vec<u16> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashSet;
+    use std::collections::{HashMap, HashSet};
 
     use super::*;
 
     #[test]
     fn each_user_and_each_id_occurs_once() {
         let workload = Workload::new(WorkloadKind::Hot);
-        let reservations: Vec<_> = (0..10_000).map(|number| workload.reservation(number)).collect();
-        assert_eq!(
-            reservations.iter().map(|reservation| reservation.user).collect::<HashSet<_>>().len(),
-            reservations.len()
-        );
-        assert_eq!(
-            reservations.iter().map(|reservation| reservation.id).collect::<HashSet<_>>().len(),
-            reservations.len()
-        );
+        let carts: Vec<_> = (0..10_000).map(|number| workload.cart(number)).collect();
+        let users: HashSet<_> = carts.iter().map(PlannedCart::user_text).collect();
+        let names: HashSet<_> = carts.iter().map(PlannedCart::name).collect();
+        let ids: HashSet<_> = carts.iter().map(|cart| cart.id).collect();
+        assert_eq!([users.len(), names.len(), ids.len()], [carts.len(); 3]);
     }
 
     #[test]
     fn zipf_requests_every_product_and_the_first_twice_as_often_as_the_second() {
         let workload = Workload::new(WorkloadKind::Zipf);
-        let products: Vec<_> = workload.products().map(|(product, _)| product).collect();
-        let mut requests = vec![0_u32; products.len()];
+        let mut requests = HashMap::<&str, u32>::new();
         for number in 0..1_000_000 {
-            let product = workload.reservation(number).product;
-            requests[products.iter().position(|other| *other == product).unwrap()] += 1;
+            *requests.entry(workload.cart(number).sku).or_default() += 1;
         }
-        let ratio = f64::from(requests[0]) / f64::from(requests[1]);
+        let [first, second] = [0, 1].map(|rank| f64::from(requests[&*workload.skus[rank]]));
+        let ratio = first / second;
         assert!((1.9..2.1).contains(&ratio), "{ratio}");
-        assert!(requests.iter().all(|requests| *requests > 0));
+        assert_eq!(requests.len() as u64, ZIPF_PRODUCTS);
     }
 }

@@ -6,16 +6,15 @@ use std::net::SocketAddr;
 use clap::{Args, value_parser};
 use serde::Serialize;
 
-use super::LARGE_QUOTA;
+use super::report::format_ratio;
 use super::servers::{SCRIPTS, operate, parse_count, start_valkey, valkey_version};
 use super::side::wait_until_quiet;
+use super::{LARGE_QUOTA, redis_benchmark};
 use crate::args::ServerBenchArgs;
-use crate::compare::benchmark;
 use crate::connection::connect;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
-use crate::packages::format_ratio;
 use crate::process::ProcessStats;
 use crate::protocol::redis::call;
 use crate::server::sluice::{SluiceServer, binary, create_data_folder};
@@ -44,10 +43,7 @@ pub struct RequestCostsArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CostedRequest {
-    /// In a drop.
     Purchase,
-    /// In a sale.
-    Reserve,
     Valkey,
 }
 
@@ -56,7 +52,6 @@ struct RequestCostsReport {
     machine: Machine,
     peer: String,
     purchase: CostRounds,
-    reserve: CostRounds,
     valkey: CostRounds,
 }
 
@@ -80,7 +75,7 @@ impl RequestCostsArgs {
     /// If a program cannot be started, or if a server does not hold what it should.
     pub fn run(&self) -> Result<(), BenchError> {
         let peer = valkey_version(&self.valkey)?;
-        let requests = [CostedRequest::Purchase, CostedRequest::Reserve, CostedRequest::Valkey];
+        let requests = [CostedRequest::Purchase, CostedRequest::Valkey];
         let mut costs = requests.map(|_| CostRounds::default());
         for round in 1..=self.rounds {
             eprintln!("round {round} of {}", self.rounds);
@@ -93,28 +88,16 @@ impl RequestCostsArgs {
                 costs.refused_us.push(self.measure(request, 0)?.cpu_us);
             }
         }
-        let [purchase, reserve, valkey] = costs;
+        let [purchase, valkey] = costs;
         let machine = Machine::here(&self.server.bench.folder);
-        let report = RequestCostsReport { machine, peer, purchase, reserve, valkey };
+        let report = RequestCostsReport { machine, peer, purchase, valkey };
         self.server.bench.print_report(&report, format_report);
         Ok(())
     }
 
     fn measure(&self, request: CostedRequest, free: u64) -> Result<GrowthPerRequest, BenchError> {
-        // A node sells one unit before the measurement, because a quota cannot be 0.
-        let units = free + 1;
         let (growth, held) = match request {
-            CostedRequest::Purchase => self.measure_node(
-                &format!(
-                    "drop = 'costs'\nproducts.{SKU} = {{ stock = {}, quota = {units} }}",
-                    2 * units
-                ),
-                &format!("SLUICE.CART {ORDER} HOLD {USER} ITEM {SKU} 1 ONE_PURCHASE 1"),
-            )?,
-            CostedRequest::Reserve => self.measure_node(
-                &format!("sale = 'costs'\nproducts.{SKU}.stock = {units}"),
-                &format!("SLUICE.RESERVE {SKU} {ORDER} {USER} 1"),
-            )?,
+            CostedRequest::Purchase => self.measure_node(free)?,
             CostedRequest::Valkey => self.measure_valkey(free)?,
         };
         // A few random names occur twice.
@@ -125,28 +108,29 @@ impl RequestCostsArgs {
     }
 
     /// Also returns the held units.
-    fn measure_node(
-        &self,
-        terms: &str,
-        command: &str,
-    ) -> Result<(GrowthPerRequest, u64), BenchError> {
+    fn measure_node(&self, free: u64) -> Result<(GrowthPerRequest, u64), BenchError> {
         let folder = create_data_folder(&self.server.bench.folder)?;
         let node = SluiceServer::start(folder.path(), &self.server.settings)?;
-        let run = |words: &[&str]| operate(&binary()?, &node.url(), None, words);
-        let file = folder.path().join("terms.toml");
-        std::fs::write(&file, format!("{terms}\nlimit = 2\nopens = '2020-01-01T00:00Z'"))
-            .map_err(BenchError::io("writing a drop's file"))?;
+        let run = |words: &[&str]| operate(&binary()?, &node.url(), words);
+        // One unit is sold before the measurement, because a quota cannot be 0.
+        let quota = free + 1;
+        let text = format!(
+            "drop = 'costs'\nlimit = 2\nopens = '2020-01-01T00:00Z'\n\
+             products.{SKU} = {{ stock = {}, quota = {quota} }}",
+            2 * quota
+        );
+        let file = folder.path().join("drop.toml");
+        std::fs::write(&file, text).map_err(BenchError::io("writing a drop's file"))?;
         run(&["apply", &file.to_string_lossy()])?;
-        let mut stream = connect(node.redis_address())?;
-        for step in ["HOLD", "CONFIRM"] {
-            call(&mut stream, &["SLUICE.CART", "first", step, "ada", "ITEM", SKU, "1", "JSON"])?;
-        }
-        let growth = self.send(node.redis_address(), node.process(), command)?;
+        let hold = run(&["cart", "hold", "first", SKU, "--user", "ada"])?;
+        run(&["payment", "settle", hold["reference"].as_str().unwrap_or_default(), "pay-1"])?;
+        let command = format!("SLUICE.CART {ORDER} HOLD {USER} ITEM {SKU} 1");
+        let growth = self.send(node.redis_address(), node.process(), &command)?;
         Ok((growth, parse_count(&run(&["product", "show", SKU])?["held"].to_string())?))
     }
 
     fn measure_valkey(&self, free: u64) -> Result<(GrowthPerRequest, u64), BenchError> {
-        let server = start_valkey(&self.valkey, &self.server.bench.folder, None, &[])?;
+        let server = start_valkey(&self.valkey, &self.server.bench.folder, &[])?;
         let mut stream = connect(server.address())?;
         let digest = call(&mut stream, &["SCRIPT", "LOAD", SCRIPTS[0]])?;
         call(&mut stream, &["SET", &format!("stock:{SKU}"), &free.to_string()])?;
@@ -171,7 +155,7 @@ impl RequestCostsArgs {
         };
         let (seconds_before, bytes_before) = read()?;
         let words = Vec::from_iter(command.split(' '));
-        benchmark::measure(address, CONNECTIONS, PIPELINE, self.requests, &words)?;
+        redis_benchmark::run(address, CONNECTIONS, PIPELINE, self.requests, &words)?;
         let (seconds, bytes) = read()?;
         Ok(GrowthPerRequest {
             cpu_us: (seconds - seconds_before) * 1e6 / self.requests as f64,
@@ -181,9 +165,9 @@ impl RequestCostsArgs {
 }
 
 fn format_report(report: &RequestCostsReport) -> String {
-    let RequestCostsReport { machine, peer, purchase, reserve, valkey } = report;
+    let RequestCostsReport { machine, peer, purchase, valkey } = report;
     let mut lines = vec![machine.summary()];
-    for (name, costs) in [("purchase", purchase), ("reserve", reserve), (peer.as_str(), valkey)] {
+    for (name, costs) in [("purchase", purchase), (peer.as_str(), valkey)] {
         lines.push(format!(
             "{name:14} held {:5.1} µs, {:4.0} bytes  refused {:5.1} µs",
             median(&costs.held_us),
@@ -191,13 +175,9 @@ fn format_report(report: &RequestCostsReport) -> String {
             median(&costs.refused_us)
         ));
     }
-    for (name, above, below) in [
-        ("CPU time, held, reserve ÷ purchase", &reserve.held_us, &purchase.held_us),
-        ("CPU time, refused, reserve ÷ purchase", &reserve.refused_us, &purchase.refused_us),
-        ("memory, purchase ÷ Valkey", &purchase.held_bytes, &valkey.held_bytes),
-    ] {
-        let ratios: Vec<_> = above.iter().zip(below).map(|(above, below)| above / below).collect();
-        lines.push(name.to_owned() + &format_ratio(median(&ratios), &ratios, None));
-    }
+    let pairs = purchase.held_bytes.iter().zip(&valkey.held_bytes);
+    let ratios: Vec<_> = pairs.map(|(own, peer)| own / peer).collect();
+    lines
+        .push(format!("memory, purchase ÷ Valkey{}", format_ratio(median(&ratios), &ratios, None)));
     lines.join("\n")
 }

@@ -5,16 +5,19 @@
 //! - `plan`: the rows and the peers
 //! - `side`: the processes of a shop, and one round
 //! - `servers`: the servers of each side
-//! - `report`: the results
-//! - `costs`: `sluice-bench request-costs`, which sends such holds to a single server
+//! - `report`, `chart`: the results
+//! - `costs`: `sluice-bench request-costs`, which sends such holds to a single server, through
+//!   `redis_benchmark`
 //! - `ticket_costs`: `sluice-bench ticket-costs`, which sends them with and without a ticket
 //!
 //! The programs are in `bench/shops`. Each row has new servers. Every second round reverses
 //! the order of the sides. A ratio is the median of the ratios of the rounds, and is shown with the
 //! figures of its round.
 
+mod chart;
 mod costs;
 mod plan;
+mod redis_benchmark;
 mod report;
 mod servers;
 mod side;
@@ -24,7 +27,6 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use clap::{Args, value_parser};
-use sluice_testkit::cluster_security::ClusterSecurity;
 use tempfile::TempDir;
 
 pub use self::costs::RequestCostsArgs;
@@ -36,8 +38,8 @@ pub use self::ticket_costs::TicketCostsArgs;
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
-use crate::packages::install;
 use crate::server::sluice;
+use crate::shops::install;
 
 /// The units of each product in a drop that never sells out.
 const LARGE_QUOTA: u64 = 100_000_000;
@@ -49,7 +51,7 @@ const BUYERS_PER_UNIT: u64 = 100;
 /// Compare checkouts on three nodes with those on a Valkey with two replicas
 #[derive(Debug, Args)]
 pub struct CheckoutsArgs {
-    /// Measure only these rows, such as node-500-rush,java-50,asyncio-500-sold-out,python-16
+    /// Measure only these rows, such as node-500-rush,java-500-sold-out,python-16
     #[arg(long, value_parser = CheckoutPlan::parse, value_delimiter = ',')]
     rows: Vec<CheckoutPlan>,
     /// Measure each side this many times
@@ -90,7 +92,6 @@ pub struct CheckoutsArgs {
 struct CheckoutFiles {
     binary: PathBuf,
     installed: PathBuf,
-    security: ClusterSecurity,
 }
 
 impl CheckoutsArgs {
@@ -119,9 +120,7 @@ impl CheckoutsArgs {
             Some(folder) => folder,
             None => install(temporary.path())?,
         };
-        let security = ClusterSecurity::create(&temporary.path().join("security"))
-            .map_err(BenchError::io("creating certificates"))?;
-        let files = CheckoutFiles { binary, installed: installed.to_owned(), security };
+        let files = CheckoutFiles { binary, installed: installed.to_owned() };
         let mut rows = Vec::new();
         for &plan in if self.rows.is_empty() { &ROWS[..] } else { &self.rows } {
             eprintln!("measuring {}", plan.name());
@@ -152,19 +151,17 @@ impl CheckoutsArgs {
         samples: &mut [Vec<CheckoutSample>],
     ) -> Result<(), BenchError> {
         let quota = match plan.job {
-            CheckoutJob::Buy | CheckoutJob::BuyWithTls => LARGE_QUOTA,
+            CheckoutJob::Buy => LARGE_QUOTA,
             CheckoutJob::SoldOut => SMALL_QUOTA,
             CheckoutJob::Rush => self.buyers / BUYERS_PER_UNIT / PRODUCTS,
         };
-        let security = (plan.job == CheckoutJob::BuyWithTls).then_some(&files.security);
-        let nodes = SluiceNodes::start(&files.binary, &self.server, security, quota)?;
+        let nodes = SluiceNodes::start(&files.binary, &self.server, quota)?;
         let folder = &self.server.bench.folder;
-        let start = |&peer| ValkeyNodes::start(peer, &self.valkey, folder, security, quota);
+        let start = |&peer| ValkeyNodes::start(peer, &self.valkey, folder, quota);
         let peers: Vec<_> = plan.peers().iter().map(start).collect::<Result<_, _>>()?;
-        let ca_file = security.map(|security| security.certificates.ca.as_path());
-        let mut sides = vec![CheckoutSide::start(plan, &files.installed, &nodes, ca_file)?];
+        let mut sides = vec![CheckoutSide::start(plan, &files.installed, &nodes)?];
         for peer in &peers {
-            sides.push(CheckoutSide::start(plan, &files.installed, peer, ca_file)?);
+            sides.push(CheckoutSide::start(plan, &files.installed, peer)?);
         }
         for side in &mut sides {
             if plan.job == CheckoutJob::SoldOut {

@@ -2,26 +2,19 @@
 
 use clap::ValueEnum;
 
-use self::CheckoutJob::{Buy, BuyWithTls, Rush, SoldOut};
-use self::CheckoutRuntime::{Asyncio, Java, Node, Python};
+use self::CheckoutJob::{Buy, Rush, SoldOut};
+use self::CheckoutRuntime::{Java, Node, Python};
 
-pub(super) const ROWS: [CheckoutPlan; 18] = [
+pub(super) const ROWS: [CheckoutPlan; 11] = [
     row(Rush, Node, 500, Some(2.0)),
     row(Buy, Node, 500, Some(2.8)),
     row(Buy, Node, 50, Some(1.5)),
-    row(BuyWithTls, Node, 50, None),
     row(Buy, Java, 500, Some(1.5)),
-    row(Buy, Java, 50, Some(1.5)),
-    row(Buy, Asyncio, 500, Some(1.5)),
-    row(Buy, Asyncio, 50, Some(1.5)),
     row(Buy, Python, 16, Some(1.0)),
     row(Buy, Node, 1, Some(0.45)),
     row(SoldOut, Node, 500, Some(2.0)),
     row(SoldOut, Node, 50, Some(1.3)),
     row(SoldOut, Java, 500, Some(1.5)),
-    row(SoldOut, Java, 50, Some(1.5)),
-    row(SoldOut, Asyncio, 500, Some(1.5)),
-    row(SoldOut, Asyncio, 50, Some(1.5)),
     row(SoldOut, Python, 16, Some(1.0)),
     row(SoldOut, Node, 1, None),
 ];
@@ -29,8 +22,6 @@ pub(super) const ROWS: [CheckoutPlan; 18] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CheckoutJob {
     Buy,
-    /// With accounts too.
-    BuyWithTls,
     SoldOut,
     /// A fixed number of buyers for few units. Every third winner gives up.
     Rush,
@@ -51,7 +42,6 @@ pub(super) enum CheckoutPeer {
 enum CheckoutRuntime {
     Node,
     Java,
-    Asyncio,
     /// A process for each caller.
     Python,
 }
@@ -93,7 +83,6 @@ impl CheckoutPlan {
     pub(super) fn name(self) -> String {
         let ending = match self.job {
             Buy => "",
-            BuyWithTls => "-tls",
             SoldOut => "-sold-out",
             Rush => "-rush",
         };
@@ -105,7 +94,6 @@ impl CheckoutPlan {
         let callers = match self.callers {
             1 => "caller",
             _ if self.runtime == Python => "processes",
-            _ if self.job == BuyWithTls => "callers with TLS",
             _ => "callers",
         };
         format!("{}, {} {callers}", self.runtime_name(), self.callers)
@@ -116,7 +104,7 @@ impl CheckoutPlan {
         match self.runtime {
             Node => &[CheckoutPeer::Durable, CheckoutPeer::Tuned, CheckoutPeer::Usual],
             Java => &[CheckoutPeer::Durable, CheckoutPeer::Usual],
-            Asyncio | Python => &[CheckoutPeer::Usual],
+            Python => &[CheckoutPeer::Usual],
         }
     }
 
@@ -131,7 +119,7 @@ impl CheckoutPlan {
     /// What the callers of the program can be.
     pub(super) fn forms(self) -> &'static [&'static str] {
         match self.runtime {
-            Node | Asyncio => &["tasks"],
+            Node => &["tasks"],
             Java => &["threads", "futures"],
             Python => &["processes"],
         }
@@ -146,7 +134,6 @@ impl CheckoutPlan {
         match self.runtime {
             Node => "Node",
             Java => "Java",
-            Asyncio => "asyncio",
             Python => "Python",
         }
     }

@@ -5,13 +5,12 @@ use std::path::Path;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
+use super::chart::{RatioBar, ratios_svg};
 use super::plan::{CheckoutJob, CheckoutPeer, CheckoutPlan, ROWS};
 use super::side::CheckoutSample;
-use crate::chart::{RatioBar, ratios_svg};
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
-use crate::packages::format_ratio;
 
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) struct CheckoutsReport {
@@ -129,7 +128,7 @@ impl CheckoutsReport {
     fn bar(&self, plan: CheckoutPlan, peer: CheckoutPeer) -> Option<RatioBar> {
         let row = self.rows.iter().find(|row| row.row == plan.name())?.against(peer)?;
         let group = match plan.job {
-            CheckoutJob::Buy | CheckoutJob::BuyWithTls => "Checkouts",
+            CheckoutJob::Buy => "Checkouts",
             CheckoutJob::SoldOut => "Sold out",
             CheckoutJob::Rush => "A whole rush",
         };
@@ -141,6 +140,13 @@ impl CheckoutsReport {
         let remark = figures.join(" against ");
         Some(RatioBar { group, label: plan.label(), ratio: row.ratio, remark })
     }
+}
+
+pub(super) fn format_ratio(ratio: f64, rounds: &[f64], goal: Option<f64>) -> String {
+    let [min, max] = [f64::min, f64::max].map(|pick| rounds.iter().copied().fold(ratio, pick));
+    let verdict = |goal: f64| if ratio >= goal { "met" } else { "missed" };
+    let goal = goal.map(|it| format!("; goal at least {it}: {}", verdict(it))).unwrap_or_default();
+    format!("  ratio {ratio:.2} ({min:.2} to {max:.2}){goal}")
 }
 
 fn format_sample(name: &str, sample: &CheckoutSample) -> String {

@@ -3,12 +3,10 @@
 //! Valkey has one counter for each product, which starts at the quota. The usual scripts and the
 //! one for batches have other keys.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
-use sluice_launcher::free_address;
-use sluice_testkit::cluster_security::ClusterSecurity;
 
 use super::plan::CheckoutPeer;
 use crate::args::ServerBenchArgs;
@@ -39,7 +37,6 @@ pub(super) trait CheckoutServers {
 pub(super) struct SluiceNodes<'a> {
     cluster: SluiceCluster,
     binary: &'a Path,
-    security: Option<&'a ClusterSecurity>,
 }
 
 pub(super) struct ValkeyNodes {
@@ -55,34 +52,30 @@ impl<'a> SluiceNodes<'a> {
     pub(super) fn start(
         binary: &'a Path,
         args: &ServerBenchArgs,
-        security: Option<&'a ClusterSecurity>,
         quota: u64,
     ) -> Result<Self, BenchError> {
-        let cluster =
-            SluiceCluster::start_with(binary, &args.bench.folder, 3, &args.settings, security)?;
+        let cluster = SluiceCluster::start_binary(binary, &args.bench.folder, 3, &args.settings)?;
         let file = cluster.data_folder(1).with_file_name("drop.toml");
         let mut lines = vec!["drop = 'checkouts'\nlimit = 2".to_owned()];
         let terms = format!("{{ stock = {}, quota = {quota} }}", 2 * quota);
         lines.extend(products().map(|product| format!("products.{product} = {terms}")));
         std::fs::write(&file, lines.join("\n")).map_err(BenchError::io("writing a drop's file"))?;
-        let nodes = Self { cluster, binary, security };
+        let nodes = Self { cluster, binary };
         nodes.operate(&["apply", &file.to_string_lossy()])?;
         nodes.operate(&["drop", "start", "checkouts"])?;
         Ok(nodes)
     }
 
     fn operate(&self, words: &[&str]) -> Result<Value, BenchError> {
-        operate(self.binary, &self.cluster.url(), self.security, words)
+        operate(self.binary, &self.cluster.url(), words)
     }
 }
 
 impl CheckoutServers for SluiceNodes<'_> {
     fn configure(&self, shop: &mut Command) {
-        let scheme = if self.security.is_some() { "https" } else { "http" };
         let addresses = self.cluster.ids().filter_map(|id| self.cluster.http_address(id));
-        let urls: Vec<_> = addresses.map(|address| format!("{scheme}://{address}")).collect();
+        let urls: Vec<_> = addresses.map(|address| format!("http://{address}")).collect();
         shop.arg("sluice").arg(urls.join(","));
-        shop.args(self.security.map(|security| token_file(security, "buy")));
     }
 
     fn processes(&self) -> Vec<ProcessStats> {
@@ -102,27 +95,18 @@ impl CheckoutServers for SluiceNodes<'_> {
 }
 
 impl ValkeyNodes {
-    /// With `security`, the shop and the replicas use TLS and an account.
     pub(super) fn start(
         peer: CheckoutPeer,
         program: &str,
         folder: &Path,
-        security: Option<&ClusterSecurity>,
         quota: u64,
     ) -> Result<Self, BenchError> {
         let syncs: &[&str] =
             if peer == CheckoutPeer::Durable { &["--appendfsync", "always"] } else { &[] };
-        let start =
-            |more: &[&str]| start_valkey(program, folder, security, &[syncs, more].concat());
-        let (primary, port, url_start) = if security.is_some() {
-            let port = free_address()?.port().to_string();
-            (start(&["--tls-port", &port])?, port, "rediss://shop:secret@")
-        } else {
-            let primary = start(&[])?;
-            let port = primary.address().port().to_string();
-            (primary, port, "redis://")
-        };
-        let mut arguments = vec![format!("{url_start}127.0.0.1:{port}")];
+        let start = |more: &[&str]| start_valkey(program, folder, &[syncs, more].concat());
+        let primary = start(&[])?;
+        let port = primary.address().port().to_string();
+        let mut arguments = vec![format!("redis://127.0.0.1:{port}")];
         let mut stream = connect(primary.address())?;
         if peer == CheckoutPeer::Usual {
             for script in SCRIPTS {
@@ -195,18 +179,9 @@ impl CheckoutServers for ValkeyNodes {
 }
 
 /// Runs a command of `sluice`, and returns its JSON.
-pub(super) fn operate(
-    binary: &Path,
-    url: &str,
-    security: Option<&ClusterSecurity>,
-    words: &[&str],
-) -> Result<Value, BenchError> {
+pub(super) fn operate(binary: &Path, url: &str, words: &[&str]) -> Result<Value, BenchError> {
     let mut command = Command::new(binary);
     command.args(words).args(["--json", "--deadline=60s", "--server", url]);
-    if let Some(security) = security {
-        command.arg("--trust").arg(&security.certificates.ca);
-        command.arg("--token-file").arg(token_file(security, "operate"));
-    }
     let output = command.output().map_err(BenchError::io("starting sluice"))?;
     if !output.status.success() {
         let text = [output.stdout, output.stderr].concat();
@@ -224,36 +199,15 @@ pub(super) fn valkey_version(program: &str) -> Result<String, BenchError> {
 pub(super) fn start_valkey(
     program: &str,
     folder: &Path,
-    security: Option<&ClusterSecurity>,
     more_flags: &[&str],
 ) -> Result<RedisServer, BenchError> {
-    let mut flags = Vec::from_iter(security.into_iter().flat_map(secure_flags));
     let common = ["--appendfsync", "everysec", "--repl-diskless-sync-delay", "0"];
-    flags.extend(common.iter().chain(more_flags).map(|&word| word.to_owned()));
+    let flags = Vec::from_iter(common.iter().chain(more_flags).map(|&word| word.to_owned()));
     RedisServer::start_with(program, folder, RedisDurability::Always, &flags)
 }
 
 fn products() -> impl Iterator<Item = String> {
     (0..PRODUCTS).map(|number| format!("SNK-AIR-{number}"))
-}
-
-fn token_file(security: &ClusterSecurity, role: &str) -> PathBuf {
-    security.accounts.with_file_name(format!("{role}.token"))
-}
-
-fn secure_flags(security: &ClusterSecurity) -> Vec<String> {
-    let words = "--tls-replication yes --tls-auth-clients no --user shop on >secret ~* &* +@all \
-                 --masteruser shop --masterauth secret";
-    let mut flags: Vec<_> = words.split(' ').map(str::to_owned).collect();
-    let files = &security.certificates;
-    for (flag, file) in [
-        ("--tls-ca-cert-file", &files.ca),
-        ("--tls-cert-file", &files.certificate),
-        ("--tls-key-file", &files.key),
-    ] {
-        flags.extend([flag.to_owned(), file.display().to_string()]);
-    }
-    flags
 }
 
 pub(super) fn parse_count(text: &str) -> Result<u64, BenchError> {

@@ -1,9 +1,9 @@
 //! One side of the comparison: its servers, and the processes of its shop.
 //!
-//! A program gets its own number, and then `sluice URLS [TOKEN_FILE]`, or `valkey URL` and the
-//! digests of the scripts. With TLS, `SHOP_CA_FILE` is set. For each line `FORM CALLERS SECONDS` of
-//! its input, it buys for this long. Those for Node and Java also take `durable URL`. That for
-//! Node also takes `tuned URL`, and the line `rush CALLERS BUYERS`.
+//! A program gets its own number, and then `sluice URLS`, or `valkey URL` and the digests of the
+//! scripts. For each line `FORM CALLERS SECONDS` of its input, it buys for this long. Those for
+//! Node and Java also take `durable URL`. That for Node also takes `tuned URL`, and the line
+//! `rush CALLERS BUYERS`.
 //!
 //! It prints the number of its buyers, how many have bought a unit, how many have given theirs up,
 //! the seconds, and the p50 and the p99 of a call in milliseconds. It ends with an error if a call
@@ -19,8 +19,8 @@ use super::plan::{CheckoutJob, CheckoutPlan};
 use super::servers::CheckoutServers;
 use crate::error::BenchError;
 use crate::measure::median;
-use crate::packages::program::ShopProgram;
 use crate::process::ProcessStats;
+use crate::shops::ShopProgram;
 
 /// Servers are quiet if they use less than this processor time in one interval.
 const QUIET_SECONDS: f64 = 0.015;
@@ -58,12 +58,11 @@ impl<'a> CheckoutSide<'a> {
         plan: CheckoutPlan,
         installed: &Path,
         servers: &'a dyn CheckoutServers,
-        ca_file: Option<&Path>,
     ) -> Result<Self, BenchError> {
         let mut programs = Vec::new();
         for number in 0..plan.processes() {
             let mut command = Command::new(installed.join(plan.program()));
-            command.arg(number.to_string()).envs(ca_file.map(|file| ("SHOP_CA_FILE", file)));
+            command.arg(number.to_string());
             servers.configure(&mut command);
             programs.push(ShopProgram::start(&mut command)?);
         }
@@ -125,7 +124,7 @@ impl<'a> CheckoutSide<'a> {
         let [checkouts, sold, released] = [0, 1, 2].map(|index| column(index).iter().sum::<f64>());
         let [seconds, p50_ms, p99_ms] = [3, 4, 5].map(|index| median(&column(index)));
         let is_right = match self.plan.job {
-            CheckoutJob::Buy | CheckoutJob::BuyWithTls => sold == checkouts,
+            CheckoutJob::Buy => sold == checkouts,
             CheckoutJob::SoldOut => sold == 0.0,
             CheckoutJob::Rush => checkouts == length,
         };

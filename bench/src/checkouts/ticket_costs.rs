@@ -93,8 +93,8 @@ impl TicketCostsArgs {
         );
         let file = cluster.data_folder(1).with_file_name("drop.toml");
         std::fs::write(&file, text).map_err(BenchError::io("writing a drop's file"))?;
-        operate(binary, &cluster.url(), None, &["apply", &file.to_string_lossy()])?;
-        operate(binary, &cluster.url(), None, &["drop", "start", "costs", "--yes"])?;
+        operate(binary, &cluster.url(), &["apply", &file.to_string_lossy()])?;
+        operate(binary, &cluster.url(), &["drop", "start", "costs", "--yes"])?;
         let mut buyers = Vec::from_iter((0..self.buyers).map(|number| (number, None)));
         if has_room {
             buyers = runtime()?.block_on(admit_all(&cluster.url(), self.buyers))?;

@@ -1,195 +1,206 @@
-//! `sluice-bench compare`: compares Sluice with Redis, and one node with a cluster ([`nodes`]).
-//! Without a subcommand, it runs [`goals`].
+//! `sluice-bench compare`: the holds of one node, beside those of Valkey and PostgreSQL.
 //!
-//! Both sides are measured alternately, on the same machine and with the same load generator.
-//! [`cell`] measures one system under one load, [`benchmark`] runs `redis-benchmark`, and [`table`]
-//! prints the result. [`redis_port`] compares the Redis port of Sluice with Redis. `rounds` says
-//! how long each comparison runs.
+//! - `rows`: what is compared
+//! - `trial`, `database`: one server under one load
+//! - `sample`: the figures of a trial
 //!
-//! The comparison favours Redis. Redis is measured with two load generators, and the higher rate
-//! counts. It writes no dumps and does not rewrite its append-only file. Its script gets the time
-//! as an argument, and need not call `TIME`. Sluice writes and syncs a log, remembers every id, and
-//! can confirm, cancel and expire its reservations. Deliberately not here: absolute rates that hold
-//! on other machines. The load generator uses the same processors as the servers, so only the
-//! ratios are meaningful.
+//! Each round runs each trial once, and every other round runs them backwards. A ratio is the
+//! median of the ratios of the rounds, because the speed of a machine drifts. Deliberately not
+//! here: latencies.
 
-pub mod benchmark;
-pub mod cell;
-pub mod goals;
-pub mod nodes;
-pub mod redis_port;
-mod rounds;
-pub mod table;
+mod database;
+mod rows;
+mod sample;
+mod trial;
 
-use clap::{Args, Subcommand};
-use indicatif::ProgressBar;
+use std::time::Duration;
 
-use self::cell::{CellResult, ComparisonCell, LoadLevel, System};
-use self::nodes::NodesArgs;
-use self::redis_port::RedisPortArgs;
-pub use self::rounds::RoundPlan;
-use self::rounds::{FULL, QUICK};
-use self::table::RedisComparison;
-use crate::args::BenchArgs;
+use clap::{Args, ValueEnum, value_parser};
+use serde::Serialize;
+use sluice_testkit::PostgresServer;
+
+use self::rows::{RowFigure, RowName, RowPlan};
+use self::sample::TrialSample;
+use self::trial::{Contender, Trial, TrialSetup};
+use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
-use crate::protocol::redis::{BASKET_SCRIPT, RESERVE_SCRIPT};
-use crate::server::redis::{self, REDIS_SERVER, RedisDurability};
-use crate::workload::WorkloadKind;
+use crate::server::redis;
 
-/// What to compare.
-#[derive(Debug, Subcommand)]
-pub enum CompareCommand {
-    /// Compare with Redis, where one Lua script makes a complete reservation
-    Redis(RedisArgs),
-    /// Compare the Redis port with Redis, both under the load of redis-benchmark
-    RedisPort(RedisPortArgs),
-    /// Compare one node with a cluster of several nodes on this machine
-    Nodes(NodesArgs),
-}
-
-/// Compare with Redis
+/// Compare Sluice with Valkey and PostgreSQL
 #[derive(Debug, Args)]
-pub struct RedisArgs {
-    /// Run one short round, in about a minute
-    #[arg(long)]
-    quick: bool,
-    /// Compare with this program of Valkey instead, such as valkey-server
-    #[arg(long, value_name = "PROGRAM")]
-    valkey: Option<String>,
+pub struct CompareArgs {
+    /// Measure only these rows, separated by commas
+    #[arg(long, value_enum, value_delimiter = ',')]
+    rows: Vec<RowName>,
+    /// Measure each side this many times; the report shows the medians
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = value_parser!(u16).range(1..))]
+    rounds: u16,
+    /// Measure for this many seconds each time, after a warm-up of a fifth of them
+    #[arg(long, default_value_t = 1.5)]
+    seconds: f64,
+    /// Compare with this program of Valkey or Redis
+    #[arg(long, value_name = "PROGRAM", default_value = "valkey-server")]
+    valkey: String,
     #[command(flatten)]
-    bench: BenchArgs,
+    server: ServerBenchArgs,
 }
 
-/// Requests a second at which latencies are compared. Both systems can sustain these rates.
-const EQUAL_LOADS: [f64; 2] = [10_000.0, 20_000.0];
+#[derive(Debug, Serialize)]
+struct CompareReport<'a> {
+    machine: Machine,
+    /// The names and versions of the other servers.
+    peers: Vec<String>,
+    settings: &'a [String],
+    rounds: u16,
+    seconds: f64,
+    rows: Vec<ComparedRow>,
+}
 
-impl CompareCommand {
+#[derive(Debug, Serialize)]
+struct ComparedRow {
+    name: RowName,
+    figure: RowFigure,
+    /// The first side ÷ the second: the median, and each round.
+    ratio: f64,
+    ratios: Vec<f64>,
+    sides: [ComparedSide; 2],
+}
+
+#[derive(Debug, Serialize)]
+struct ComparedSide {
+    #[serde(flatten)]
+    trial: Trial,
+    #[serde(flatten)]
+    median: TrialSample,
+    rounds: Vec<TrialSample>,
+}
+
+type TrialRounds = (Trial, Vec<TrialSample>);
+
+impl CompareArgs {
     /// Runs the comparison and prints the report.
     ///
     /// # Errors
-    /// If a server cannot be started, or the connection to it is lost.
-    pub fn run(self) -> Result<(), BenchError> {
-        let args = match self {
-            Self::Nodes(args) => return args.run(),
-            Self::RedisPort(args) => return args.run(),
-            Self::Redis(args) => args,
+    /// If a server cannot be started, or gives a wrong answer.
+    ///
+    /// # Panics
+    /// If a row needs PostgreSQL, and it is not installed. The message says how to install it.
+    pub fn run(&self) -> Result<(), BenchError> {
+        if !(0.01..=600.0).contains(&self.seconds) {
+            return Err(BenchError::Usage("--seconds must be between 0.01 and 600"));
+        }
+        let names = if self.rows.is_empty() { RowName::value_variants() } else { &self.rows };
+        let plans: Vec<_> = names.iter().map(|name| name.plan()).collect();
+        let mut trials: Vec<TrialRounds> = Vec::new();
+        for trial in plans.iter().flat_map(|plan| plan.sides.concat()) {
+            if trials.iter().all(|(other, _)| *other != trial) {
+                trials.push((trial, Vec::new()));
+            }
+        }
+        let servers = || trials.iter().map(|(trial, _)| trial.server);
+        let mut peers = Vec::new();
+        if servers().any(|it| it == Contender::Valkey) {
+            let missing = "cannot start Valkey: install it, or name its program with --valkey";
+            peers.push(redis::version(&self.valkey).map_err(|_| BenchError::Usage(missing))?);
+        }
+        let is_postgres = |it| matches!(it, Contender::PostgresRow | Contender::PostgresUnits);
+        // The processes of one trial may still be ending when the next one connects.
+        let start = || PostgresServer::start_with(&["max_connections=200"]);
+        let postgres = servers().any(is_postgres).then(start);
+        let version = postgres.as_ref().map(|server| server.sql("SHOW server_version"));
+        peers.extend(version.map(|version| format!("PostgreSQL {version}")));
+        self.measure(postgres, &mut trials)?;
+        let report = CompareReport {
+            machine: Machine::here(&self.server.bench.folder),
+            peers,
+            settings: &self.server.settings,
+            rounds: self.rounds,
+            seconds: self.seconds,
+            rows: plans.into_iter().map(|plan| ComparedRow::new(plan, &trials)).collect(),
         };
-        let comparison = args.compare()?;
-        args.bench.print_report(&comparison, table::format_comparison);
+        self.server.bench.print_report(&report, format_report);
+        Ok(())
+    }
+
+    fn measure(
+        &self,
+        postgres: Option<PostgresServer>,
+        trials: &mut [TrialRounds],
+    ) -> Result<(), BenchError> {
+        let setup = TrialSetup {
+            folder: &self.server.bench.folder,
+            settings: &self.server.settings,
+            valkey: &self.valkey,
+            postgres,
+            duration: Duration::from_secs_f64(self.seconds),
+        };
+        for round in 1..=self.rounds {
+            for (trial, samples) in &mut *trials {
+                eprint!("round {round} of {}: {} ", self.rounds, format_trial(*trial));
+                let sample = setup.run(*trial)?;
+                eprintln!("{}", format_sample(&sample));
+                samples.push(sample);
+            }
+            trials.reverse();
+        }
         Ok(())
     }
 }
 
-impl RedisArgs {
-    fn compare(&self) -> Result<RedisComparison, BenchError> {
-        let program = self.valkey.as_deref().unwrap_or(REDIS_SERVER);
-        let redis_version = redis::version(program)?;
-        let effort = if self.quick { QUICK } else { FULL };
-        let mut cells = peak_cells();
-        cells.extend(equal_load_cells());
-        let bar = ProgressBar::new((cells.len() * effort.rounds) as u64);
-        let mut rows: Vec<CellResult> = cells.iter().map(|cell| CellResult::new(*cell)).collect();
-        for _ in 0..effort.rounds {
-            for row in &mut rows {
-                bar.set_message(row.name());
-                row.measure(program, &self.bench.folder, &effort)?;
-                bar.inc(1);
-            }
-        }
-        bar.finish_and_clear();
-        rows.iter_mut().for_each(CellResult::compute_medians);
-        let ratio = |kind, durability, burst_size| {
-            let ratio_of_round = |round| {
-                let rate = |system| best_rate(&rows, round, system, kind, burst_size);
-                rate(System::Sluice) / rate(System::Redis(durability))
-            };
-            // The ratio is computed for each round, because other load on the machine may differ
-            // between rounds.
-            median(&(0..effort.rounds).map(ratio_of_round).collect::<Vec<_>>())
+impl ComparedRow {
+    fn new(RowPlan { name, figure, sides }: RowPlan, trials: &[TrialRounds]) -> Self {
+        let sides = sides.map(|candidates| {
+            let measured = trials.iter().filter(|(trial, _)| candidates.contains(trial)).cloned();
+            measured
+                .map(|(trial, rounds)| ComparedSide {
+                    trial,
+                    median: TrialSample::median(&rounds),
+                    rounds,
+                })
+                .max_by(|a, b| a.median.rate.total_cmp(&b.median.rate))
+                .expect("each side has a trial")
+        });
+        let value = |sample: &TrialSample| match figure {
+            RowFigure::Rate => sample.rate,
+            RowFigure::Cpu => sample.cpu_us,
         };
-        let ratios = |durability| {
-            (
-                ratio(WorkloadKind::Hot, durability, None),
-                ratio(WorkloadKind::SoldOut, durability, None),
-                ratio(WorkloadKind::Hot, durability, Some(1)),
-            )
-        };
-        let (reserve_ratio, sold_out_ratio, single_call_ratio) = ratios(RedisDurability::Always);
-        let (reserve_ratio_memory, sold_out_ratio_memory, single_call_ratio_memory) =
-            ratios(RedisDurability::Memory);
-        Ok(RedisComparison {
-            machine: Machine::here(&self.bench.folder),
-            redis_version,
-            script: RESERVE_SCRIPT,
-            basket_script: BASKET_SCRIPT,
-            effort,
-            reserve_ratio,
-            sold_out_ratio,
-            single_call_ratio,
-            reserve_ratio_memory,
-            sold_out_ratio_memory,
-            single_call_ratio_memory,
-            basket_ratio: ratio(WorkloadKind::Basket, RedisDurability::Always, None),
-            basket_ratio_memory: ratio(WorkloadKind::Basket, RedisDurability::Memory, None),
-            rows,
-        })
+        let pairs = sides[0].rounds.iter().zip(&sides[1].rounds);
+        let ratios: Vec<_> = pairs.map(|(first, second)| value(first) / value(second)).collect();
+        let ratio = median(&ratios);
+        Self { name, figure, ratio, ratios, sides }
     }
 }
 
-/// Returns the peak loads: every system with every number of requests in a burst, for a product
-/// with enough stock, for one that is sold out, and for baskets. A frame has at most 341 baskets.
-fn peak_cells() -> Vec<ComparisonCell> {
-    const CONNECTIONS: usize = 50;
-    let common_loads =
-        [1, 16, 64].map(|frame| LoadLevel::Peak { connections: CONNECTIONS, frame, pipeline: 1 });
-    // Sluice is also measured with larger frames. The second load has enough frames in flight to
-    // keep the log thread and the disk busy at the same time.
-    let sluice_loads = [
-        LoadLevel::Peak { connections: CONNECTIONS, frame: 256, pipeline: 1 },
-        LoadLevel::Peak { connections: 16, frame: 1024, pipeline: 2 },
-    ];
-    let mut cells = Vec::new();
-    for kind in [WorkloadKind::Hot, WorkloadKind::SoldOut, WorkloadKind::Basket] {
-        for load in common_loads {
-            for system in [
-                System::Sluice,
-                System::Redis(RedisDurability::Memory),
-                System::Redis(RedisDurability::Always),
-            ] {
-                cells.push(ComparisonCell { system, kind, load });
-            }
+fn format_report(report: &CompareReport<'_>) -> String {
+    let mut lines = vec![report.machine.summary()];
+    lines.extend_from_slice(&report.peers);
+    lines.push(format!(
+        "Medians of {} × {} s, with the range of the ratios.\n\
+         A load is connections × bursts in flight × requests. CPU is the servers' for one outcome.",
+        report.rounds, report.seconds
+    ));
+    for ComparedRow { name, ratio, ratios, sides, .. } in &report.rows {
+        let name = name.to_possible_value().expect("each row has a name");
+        let title = name.get_help().expect("each row has a description");
+        let [min, max] = [f64::min, f64::max].map(|pick| ratios.iter().copied().fold(*ratio, pick));
+        let digits = if *ratio < 0.2 { 3 } else { 2 };
+        lines.push(format!("\n{}: {title}", name.get_name()));
+        for side in sides {
+            lines.push(format!("  {} {}", format_trial(side.trial), format_sample(&side.median)));
         }
-        cells.extend(sluice_loads.map(|load| ComparisonCell {
-            system: System::Sluice,
-            kind,
-            load,
-        }));
+        lines.push(format!("  ratio {ratio:.digits$} ({min:.digits$} to {max:.digits$})"));
     }
-    cells
+    lines.join("\n")
 }
 
-/// Returns the cells in which Sluice and the durable Redis get the same fixed rate.
-fn equal_load_cells() -> Vec<ComparisonCell> {
-    let systems = [System::Sluice, System::Redis(RedisDurability::Always)];
-    let loads = EQUAL_LOADS.map(|per_second| LoadLevel::Equal { per_second });
-    let cell =
-        |load| systems.map(|system| ComparisonCell { system, kind: WorkloadKind::Hot, load });
-    loads.into_iter().flat_map(cell).collect()
+fn format_trial(Trial { server, workload, connections, pipeline, frame }: Trial) -> String {
+    let (server, workload) = (server.label(), format!("{workload:?}"));
+    format!("{server:20} {workload:7} {connections:3} × {pipeline} × {frame:<4}")
 }
 
-/// Returns the best rate of a system in a round, with `burst_size` requests in a burst or, with
-/// `None`, with any number.
-fn best_rate(
-    rows: &[CellResult],
-    round: usize,
-    system: System,
-    kind: WorkloadKind,
-    burst_size: Option<u32>,
-) -> f64 {
-    let matches = |row: &&CellResult| {
-        row.cell.system == system && row.cell.kind == kind && row.cell.load.is_peak(burst_size)
-    };
-    rows.iter().filter(matches).map(|row| row.rates[round]).fold(0.0, f64::max)
+fn format_sample(TrialSample { rate, cpu_us, front_cpu_us }: &TrialSample) -> String {
+    let front = front_cpu_us.map(|us| format!(", front node {us:.2} µs")).unwrap_or_default();
+    format!("{rate:8.0}/s  CPU {cpu_us:7.2} µs{front}")
 }

@@ -9,12 +9,11 @@ use serde_json::json;
 use sluice_client::Client;
 use sluice_testkit::{
     JavaUse, KafkaCluster, MysqlFlavour, MysqlServer, NatsServer, PostgresServer, RabbitmqServer,
-    RocketmqCluster, WEBHOOK_SECRET, WebhookReceiver,
+    RocketmqCluster,
 };
 use tempfile::NamedTempFile;
 
 use crate::error::BenchError;
-use crate::process::ProcessStats;
 use crate::server::OwnedChild;
 use crate::server::sluice::binary;
 
@@ -31,15 +30,11 @@ pub(super) const SILENCE_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, Debug, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum DestinationKind {
-    Postgres,
-    Mysql,
-    Mariadb,
+pub(super) enum BrokerKind {
     Nats,
     Rabbitmq,
     Rocketmq,
     Kafka,
-    Webhook,
 }
 
 pub(super) enum DestinationServer {
@@ -49,22 +44,14 @@ pub(super) enum DestinationServer {
     Rabbitmq(RabbitmqServer),
     Rocketmq(RocketmqCluster),
     Kafka(KafkaCluster),
-    Webhook(WebhookReceiver),
 }
 
-impl DestinationKind {
+impl BrokerKind {
     pub(super) fn check_built(self) -> Result<(), BenchError> {
         match matches!(self, Self::Kafka) && !cfg!(feature = "kafka") {
             true => Err(BenchError::Usage("Kafka needs a build with `--features kafka`")),
             false => Ok(()),
         }
-    }
-
-    pub(super) fn check_broker(self) -> Result<(), BenchError> {
-        if !matches!(self, Self::Nats | Self::Rabbitmq | Self::Rocketmq | Self::Kafka) {
-            return Err(BenchError::Usage("--to must be nats, rabbitmq, rocketmq or kafka"));
-        }
-        self.check_built()
     }
 
     /// Returns the server for the next round.
@@ -80,11 +67,7 @@ impl DestinationKind {
     pub(super) fn start(self) -> DestinationServer {
         use DestinationServer as Server;
         match self {
-            Self::Postgres => Server::Postgres(PostgresServer::start()),
-            Self::Mysql => Server::Mysql(start_mysql(MysqlFlavour::Mysql)),
-            Self::Mariadb => Server::Mysql(start_mysql(MysqlFlavour::Mariadb)),
             Self::Nats => Server::Nats(NatsServer::start()),
-            Self::Webhook => Server::Webhook(WebhookReceiver::start()),
             Self::Rabbitmq => {
                 let server = RabbitmqServer::start();
                 // Its files are in memory, and nobody reads the queue.
@@ -120,7 +103,6 @@ impl DestinationServer {
             Self::Rabbitmq(server) => ("relay", "--rabbitmq", server.url()),
             Self::Rocketmq(cluster) => ("relay", "--rocketmq", cluster.address().to_string()),
             Self::Kafka(cluster) => ("relay", "--kafka", cluster.open_addresses()),
-            Self::Webhook(receiver) => ("relay", "--webhook", receiver.url()),
         }
     }
 }
@@ -156,7 +138,7 @@ impl MeasuredConnector {
         command.args([name, flag, &address, "--server", url, "--group", &group, "--json"]);
         command.args(flags);
         if name == "relay" {
-            command.args(["--source", SOURCE]).env("SLUICE_WEBHOOK_SECRET", WEBHOOK_SECRET);
+            command.args(["--source", SOURCE]);
         }
         command.args(destination.new_topic().iter().flat_map(|topic| ["--topic", topic]));
         let spawned =
@@ -182,10 +164,6 @@ impl MeasuredConnector {
             true => Ok(cursor),
             false => Err(failed(format!("the connector has stopped:\n{}", self.output()))),
         }
-    }
-
-    pub(super) fn process(&self) -> ProcessStats {
-        ProcessStats::new(self.child.0.id())
     }
 
     fn output(&self) -> String {

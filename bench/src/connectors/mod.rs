@@ -7,9 +7,7 @@
 //! - `relay`, `producers`, `java_producers`, `rabbitmq`: the relays' speed, and their baselines
 //! - `rush`: the delay of a relay after a rush
 //! - `seckill`: a whole service in Java, on Sluice and on Redis
-//! - `backlog`: the memory of all connectors
 
-mod backlog;
 mod destination;
 mod events;
 mod java_producers;
@@ -21,7 +19,6 @@ mod rush;
 mod seckill;
 mod sink;
 
-pub use backlog::BacklogArgs;
 pub use relay::RelayBenchArgs;
 pub use rush::RelayRushArgs;
 pub use seckill::SeckillArgs;

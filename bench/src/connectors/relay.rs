@@ -9,7 +9,7 @@ use std::time::Instant;
 use clap::Args;
 use serde::Serialize;
 
-use super::destination::{DestinationKind, DestinationServer, MeasuredConnector, failed};
+use super::destination::{BrokerKind, DestinationServer, MeasuredConnector, failed};
 use super::events::{make_events, patient_client};
 use super::producers::{produce, read_messages};
 use crate::args::ServerBenchArgs;
@@ -24,7 +24,7 @@ use crate::server::sluice::SluiceServer;
 pub struct RelayBenchArgs {
     /// Use this broker: nats, rabbitmq, rocketmq or kafka
     #[arg(long, default_value = "nats", hide_possible_values = true)]
-    to: DestinationKind,
+    to: BrokerKind,
     /// Relay at least this many events in a round
     #[arg(long, default_value_t = 200_000, value_parser = clap::value_parser!(u64).range(1..))]
     events: u64,
@@ -38,7 +38,7 @@ pub struct RelayBenchArgs {
 #[derive(Debug, Serialize)]
 struct RelayReport {
     machine: Machine,
-    to: DestinationKind,
+    to: BrokerKind,
     /// Number of events in a round.
     events: u64,
     /// How many events a second the relay sent, in each round.
@@ -55,7 +55,7 @@ impl RelayBenchArgs {
     /// # Errors
     /// If a server cannot be started or reached, or the connection to it is lost.
     pub fn run(self) -> Result<(), BenchError> {
-        self.to.check_broker()?;
+        self.to.check_built()?;
         let ServerBenchArgs { bench, settings } = &self.server;
         let sluice = SluiceServer::start(&bench.folder, settings)?;
         make_events(&sluice, self.events)?;
@@ -96,10 +96,10 @@ async fn relay(broker: &DestinationServer, url: &str, events: u64) -> Result<f64
 /// The report as text.
 fn format_report(report: &RelayReport) -> String {
     let broker = match report.to {
-        DestinationKind::Rabbitmq => "a quorum queue of one RabbitMQ node, with files in memory",
-        DestinationKind::Kafka => "three partitions on three brokers of Apache Kafka",
-        DestinationKind::Rocketmq => "eight queues on one RocketMQ broker that syncs each batch",
-        _ => "a NATS JetStream stream with file storage",
+        BrokerKind::Rabbitmq => "a quorum queue of one RabbitMQ node, with files in memory",
+        BrokerKind::Kafka => "three partitions on three brokers of Apache Kafka",
+        BrokerKind::Rocketmq => "eight queues on one RocketMQ broker that syncs each batch",
+        BrokerKind::Nats => "a NATS JetStream stream with file storage",
     };
     let rates =
         |rates: &[f64]| rates.iter().map(|rate| format!("{rate:>12.0}/s")).collect::<String>();

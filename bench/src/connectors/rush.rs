@@ -1,35 +1,36 @@
 //! `sluice-bench relay-rush`: how long after a rush the last order reaches a broker.
 //!
-//! The relay runs during the rush. A sale is a reserve and a confirm, so it has two events.
+//! The relay runs during the rush. A sale is a hold and a settle, so it has two events.
 
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use sluice_client::{Client, ConfirmOutcome, Reserve, ReserveOutcome};
+use sluice_client::{Cart, Shop};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::destination::{DestinationKind, DestinationServer, MeasuredConnector, failed};
-use super::events::{make_products, patient_client};
+use super::destination::{BrokerKind, DestinationServer, MeasuredConnector, failed};
+use super::events::{open_drop, patient_client};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
+use crate::purchases::{hold, settle};
 use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
 use crate::workload::Workload;
 
 const SALES_AT_ONCE: u64 = 1_000;
 
-/// With this many calls in flight, the rush takes longer than planned.
-const CALLS_MAX: usize = 16;
+/// With this many buyers waiting, the rush takes longer than planned.
+const BUYERS_MAX: usize = 16_000;
 
 /// Measure the delay of a relay after a rush
 #[derive(Debug, Args)]
 pub struct RelayRushArgs {
     /// Use this broker: nats, rabbitmq, rocketmq or kafka
     #[arg(long, default_value = "nats", hide_possible_values = true)]
-    to: DestinationKind,
+    to: BrokerKind,
     /// Make this many events in a rush, two for each sale
     #[arg(long, default_value_t = 2_000_000, value_parser = clap::value_parser!(u64).range(2..))]
     events: u64,
@@ -43,7 +44,7 @@ pub struct RelayRushArgs {
 #[derive(Debug, Serialize)]
 struct RelayRushReport {
     machine: Machine,
-    to: DestinationKind,
+    to: BrokerKind,
     sales: u64,
     all_kinds: RushTimes,
     only_confirmed: RushTimes,
@@ -52,7 +53,7 @@ struct RelayRushReport {
 #[derive(Debug, Serialize)]
 struct RushTimes {
     rush_seconds: f64,
-    /// From the answer to the last confirm until the relay has acknowledged its event.
+    /// From the answer to the last settle until the relay has acknowledged its event.
     delay_seconds: f64,
 }
 
@@ -62,7 +63,7 @@ impl RelayRushArgs {
     /// # Errors
     /// If a server or the relay fails.
     pub fn run(self) -> Result<(), BenchError> {
-        self.to.check_broker()?;
+        self.to.check_built()?;
         let sales = self.events / 2;
         let broker = self.to.start();
         if broker.is_reused() {
@@ -84,13 +85,13 @@ impl RelayRushArgs {
         sales: u64,
     ) -> Result<RushTimes, BenchError> {
         let sluice = SluiceServer::start(&self.server.bench.folder, &self.server.settings)?;
-        let workload = make_products(&sluice)?;
         runtime()?.block_on(async {
             let client = patient_client(&sluice.url()).await?;
+            let workload = open_drop(&client).await?;
             let mut relay =
                 MeasuredConnector::start_with(&client, &sluice.url(), broker, flags).await?;
             let began = Instant::now();
-            self.rush(&client, &workload, sales).await?;
+            self.rush(&Shop::new(client.clone()), &workload, sales).await?;
             let rush_seconds = began.elapsed().as_secs_f64();
             let last = client.stream_bounds().await?.last;
             while relay.poll(&client).await? < last {}
@@ -99,43 +100,25 @@ impl RelayRushArgs {
         })
     }
 
-    async fn rush(
-        &self,
-        client: &Client,
-        workload: &Workload,
-        sales: u64,
-    ) -> Result<(), BenchError> {
+    async fn rush(&self, shop: &Shop, workload: &Workload, sales: u64) -> Result<(), BenchError> {
         let began = Instant::now();
-        let mut calls = JoinSet::<Result<(), BenchError>>::new();
+        let mut buyers = JoinSet::<Result<(), BenchError>>::new();
         for first in (0..sales).step_by(SALES_AT_ONCE as usize) {
             let due = Duration::from_secs_f64(first as f64 / self.rate as f64);
             sleep(due.saturating_sub(began.elapsed())).await;
-            if calls.len() == CALLS_MAX {
-                calls.join_next().await.expect("calls are in flight").map_err(failed)??;
+            for number in first..sales.min(first + SALES_AT_ONCE) {
+                if buyers.len() == BUYERS_MAX {
+                    buyers.join_next().await.expect("buyers are waiting").map_err(failed)??;
+                }
+                buyers.spawn(buy(shop.clone(), workload.cart(number).for_shop()));
             }
-            let numbers = first..sales.min(first + SALES_AT_ONCE);
-            let planned = numbers.map(|nth| workload.reservation(nth));
-            let orders = planned.map(|it| Reserve::new(it.product, it.user, 1).with_new_id(it.id));
-            calls.spawn(sell(client.clone(), orders.collect()));
         }
-        calls.join_all().await.into_iter().collect()
+        buyers.join_all().await.into_iter().collect()
     }
 }
 
-async fn sell(client: Client, orders: Vec<Reserve>) -> Result<(), BenchError> {
-    let mut ids = Vec::with_capacity(orders.len());
-    for outcome in client.reserve_many(&orders).await {
-        let ReserveOutcome::Reserved { id, .. } = outcome? else {
-            return Err(BenchError::CheckFailed("the server must grant each reservation"));
-        };
-        ids.push(id);
-    }
-    for outcome in client.confirm_many(&ids).await {
-        if !matches!(outcome?, ConfirmOutcome::Confirmed { .. }) {
-            return Err(BenchError::CheckFailed("the server must confirm each reservation"));
-        }
-    }
-    Ok(())
+async fn buy(shop: Shop, cart: Cart) -> Result<(), BenchError> {
+    settle(&shop, hold(&shop, cart).await?).await
 }
 
 fn format_report(report: &RelayRushReport) -> String {

@@ -18,7 +18,7 @@ use super::members::{LineMember, script_address};
 use super::progress::{CachedRoom, CrowdProgress, PAUSE};
 use super::scripts::FLOOD_KINDS;
 use super::shop::BenchShop;
-use super::site::{BenchDoor, DoorSite, SALE};
+use super::site::{BenchDoor, DROP, DoorSite};
 use super::threads::{LINE_THREADS, run_side_by_side};
 use super::visitors::wait_in_line;
 use crate::args::BenchArgs;
@@ -30,8 +30,6 @@ const LOGIN_SECRET: &str = "a secret that only this measurement uses";
 
 /// The doors pass this share of the shop's rate, in percent, because a request can be late.
 const RATE_PERCENT: u32 = 90;
-
-const SHORT_WAVE_SECONDS: u32 = 2;
 
 /// The lots for each address, as the door's guide prints them.
 const LOTS: u32 = 3;
@@ -85,8 +83,6 @@ enum CrowdCase {
     Anonymous,
     /// The same, but the script joins 50 times from each address
     ManyPlaces,
-    /// As `anonymous`, with waves of 2 seconds
-    ShortWaves,
     /// As `many-places`, with 3 lots for each address. Further people pass a captcha
     Lots,
     /// As `lots`, but the script joins three times from ten times as many addresses
@@ -137,21 +133,17 @@ impl DoorCrowdArgs {
     }
 
     fn run_case(&self, case: CrowdCase, bar: &ProgressBar) -> Result<CrowdCaseReport, BenchError> {
-        let wave = if case == CrowdCase::ShortWaves { SHORT_WAVE_SECONDS } else { self.wave };
-        let rate = self.admissions_per_second();
-        let site = if case.has_lots() {
-            let times = format!("rate = '{rate}/s', wave = '{wave}s', ticket_time = '1m'");
-            let room = format!("{times}, lots_per_address = {LOTS}");
-            DoorSite::start_drop(&self.bench.folder, self.units, &room)?
-        } else {
-            let line = format!("--rate {rate}/s --wave {wave}s --ticket-time 1m");
-            DoorSite::start(&self.bench.folder, self.units, &line)?
-        };
+        let (wave, rate) = (self.wave, self.admissions_per_second());
+        let mut room = format!("rate = '{rate}/s', wave = '{wave}s', ticket_time = '1m'");
+        if case.has_lots() {
+            room += &format!(", lots_per_address = {LOTS}");
+        }
+        let site = DoorSite::start(&self.bench.folder, self.units, &room)?;
         let shop = BenchShop::start(&site.server.url())?;
         let doors = self.start_doors(case, &site, &shop)?;
         let sale = CrowdSale { doors, shop, site, progress: CrowdProgress::default() };
         let began = Instant::now();
-        let door_resident_bytes = self.send_crowd(&sale, &self.members(case, wave), bar)?;
+        let door_resident_bytes = self.send_crowd(&sale, &self.members(case), bar)?;
         let log = sale.shop.log();
         let sold = log.buyers.len() as u64;
         let selling = sale.progress.opened.get().zip(log.last_purchase);
@@ -288,10 +280,10 @@ impl DoorCrowdArgs {
         Ok([start()?, start()?])
     }
 
-    fn members(&self, case: CrowdCase, wave: u32) -> Vec<LineMember> {
+    fn members(&self, case: CrowdCase) -> Vec<LineMember> {
         let (has_logins, places) = match case {
             CrowdCase::Logins => (true, 3),
-            CrowdCase::Anonymous | CrowdCase::ShortWaves => (false, 1),
+            CrowdCase::Anonymous => (false, 1),
             CrowdCase::ManyPlaces | CrowdCase::Lots => (false, 50),
             CrowdCase::MoreAddresses => (false, LOTS),
             CrowdCase::BoughtCaptchas => (false, LOTS + 10),
@@ -302,7 +294,7 @@ impl DoorCrowdArgs {
         let mut members: Vec<_> = (0..self.visitors).map(LineMember::honest).collect();
         // Each lock begins while the line is still admitting, so it can hit any step of a turn.
         for member in members.iter_mut().step_by(3) {
-            let start = up_to(wave + self.units / self.admissions_per_second());
+            let start = up_to(self.wave + self.units / self.admissions_per_second());
             member.lock = Some(start..start + up_to(self.lock));
         }
         for place in 0..addresses * places {
@@ -319,7 +311,7 @@ impl DoorCrowdArgs {
         for member in members.iter_mut().filter(|_| has_logins) {
             let account = member.account.clone();
             let claims = LoginClaims { account, tier: 0, expires_seconds: u32::MAX.into() };
-            let token = claims.sign(SALE, LOGIN_SECRET);
+            let token = claims.sign(DROP, LOGIN_SECRET);
             member.identity.cookies.push(format!("sluice_login={token}"));
         }
         random.shuffle(&mut members);

@@ -10,7 +10,7 @@ use sluice_door::VisitorState;
 
 use super::http::{DoorConnection, DoorIdentity, PIPELINE};
 use super::members::LineMember;
-use super::site::{BenchDoor, DoorSite, SALE};
+use super::site::{BenchDoor, DoorSite};
 use super::threads::{LINE_THREADS, run_side_by_side};
 use crate::error::BenchError;
 
@@ -44,13 +44,13 @@ impl FilledRoom {
         filling: RoomFilling,
         count: u32,
     ) -> Result<Self, BenchError> {
-        let (units, joins, line) = match filling {
+        let (units, joins, terms) = match filling {
             RoomFilling::Badges => {
-                (2 * count, count, "--rate 500000/s --wave 2s --ticket-time 12h")
+                (2 * count, count, "rate = '500000/s', wave = '2s', ticket_time = '12h'")
             }
-            RoomFilling::Places => (FEW_UNITS, count + SPARE_VISITORS, "--wave 12h"),
+            RoomFilling::Places => (FEW_UNITS, count + SPARE_VISITORS, "wave = '12h'"),
         };
-        let site = DoorSite::start(folder, units, line)?;
+        let site = DoorSite::start(folder, units, terms)?;
         // The limit is checked for each request, and never reached.
         let door =
             site.door(command, Some(shop), &["--work", "1", "--visitor-rate", "10000000/s"])?;
@@ -61,7 +61,7 @@ impl FilledRoom {
             own.iter_mut().try_for_each(|visitor| connection.join(visitor).map(drop))?;
             Ok(own)
         })?;
-        site.run(&format!("sale open {SALE}"))?;
+        site.open()?;
         let groups = run_side_by_side(groups, |own| filling.ask_until_settled(own, door.address))?;
         let mut room = Self { door, visitors: groups.concat(), filling, _site: site };
         room.keep_fitting(count)?;

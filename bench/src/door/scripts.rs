@@ -69,7 +69,7 @@ impl FloodKind {
             }
             Self::ForgedHeaders => {
                 let line = pick(&["POST //checkout", "POST /%63heckout", "POST /a/../checkout"]);
-                sender.request(line, "Sluice-Visitor: 1\r\nSluice-Ticket: A\r\n", "")
+                sender.request(line, "Sluice-Visitor: 1\r\nSluice-Tickets: drop=A\r\n", "")
             }
             Self::Polling => {
                 sender.request(pick(&["GET /_sluice/state", "POST /_sluice/me"]), "", "")

@@ -6,13 +6,15 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use sluice_client::{Cart, CartOutcome, Client};
+use sluice_client::shop::{HoldResult, RefusalReason};
+use sluice_client::{Cart, Shop};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
 use super::site::PRODUCT;
 use crate::error::BenchError;
+use crate::purchases::settle;
 use crate::runtime::runtime;
 
 /// The accounts of honest visitors begin with this.
@@ -48,7 +50,7 @@ pub(super) struct BenchShop {
 impl BenchShop {
     pub(super) fn start(url: &str) -> Result<Self, BenchError> {
         let runtime = runtime()?;
-        let client = runtime.block_on(Client::connect(url))?.with_deadline(Duration::from_secs(60));
+        let shop = runtime.block_on(Shop::connect(url))?.with_deadline(Duration::from_secs(60));
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0"));
         let listener = listener.map_err(BenchError::io("opening the port of the shop"))?;
         let address = listener.local_addr().map_err(BenchError::io("reading its address"))?;
@@ -56,7 +58,7 @@ impl BenchShop {
         let shared = Arc::clone(&log);
         runtime.spawn(async move {
             while let Ok((socket, _)) = listener.accept().await {
-                tokio::spawn(serve(socket, client.clone(), Arc::clone(&shared)));
+                tokio::spawn(serve(socket, shop.clone(), Arc::clone(&shared)));
             }
         });
         let (alive, ended) = oneshot::channel();
@@ -70,7 +72,7 @@ impl BenchShop {
 }
 
 /// Only the check of a captcha has a body. Nobody sends a wrong token.
-async fn serve(socket: TcpStream, client: Client, log: Arc<Mutex<ShopLog>>) -> Option<()> {
+async fn serve(socket: TcpStream, shop: Shop, log: Arc<Mutex<ShopLog>>) -> Option<()> {
     let log = || log.lock().unwrap_or_else(PoisonError::into_inner);
     let (reader, mut writer) = socket.into_split();
     let mut lines = BufReader::new(reader).lines();
@@ -93,7 +95,7 @@ async fn serve(socket: TcpStream, client: Client, log: Arc<Mutex<ShopLog>>) -> O
         log().script_requests += u64::from(!is_probe && !account.starts_with(HONEST_ACCOUNT));
         let mut status = "200 OK";
         if request_line.starts_with("POST /checkout") {
-            match sell(&client, account, headers.get("sluice-ticket")).await {
+            match sell(&shop, account, headers.get("sluice-tickets")).await {
                 Ok(()) if log().buyers.insert(account.to_owned()) => {
                     log().last_purchase = Some(Instant::now());
                     status = "201 Created";
@@ -108,16 +110,16 @@ async fn serve(socket: TcpStream, client: Client, log: Arc<Mutex<ShopLog>>) -> O
 }
 
 /// An error is the status of the response. With 303, the buyer returns to the waiting page.
-async fn sell(client: &Client, account: &str, ticket: Option<&String>) -> Result<(), &'static str> {
+async fn sell(shop: &Shop, account: &str, tickets: Option<&String>) -> Result<(), &'static str> {
     const FAILED: &str = "500 Internal Server Error";
     let mut cart = Cart::new(format!("cart-of-{account}"), account).item(PRODUCT, 1);
-    if let Some(ticket) = ticket {
-        cart = cart.with_ticket(ticket.parse().map_err(|_| FAILED)?);
+    if let Some(tickets) = tickets {
+        cart = cart.with_tickets(tickets);
     }
-    let hold = client.hold_cart(&cart).await.map_err(|_| FAILED)?;
-    if matches!(hold.outcome, CartOutcome::BadTicket { .. }) {
-        return Err("303 See Other");
+    match shop.hold(cart).await.map_err(|_| FAILED)? {
+        HoldResult::Held { reference, .. } => settle(shop, reference).await.map_err(|_| FAILED),
+        HoldResult::Paid { .. } => Ok(()),
+        HoldResult::Refused(it) if it.reason == RefusalReason::BadTicket => Err("303 See Other"),
+        _ => Err("409 Conflict"),
     }
-    let payment = client.confirm_cart(&cart).await.map_err(|_| FAILED)?;
-    if payment.is_confirmed() { Ok(()) } else { Err("409 Conflict") }
 }

@@ -1,4 +1,4 @@
-//! A node with a sale, and its doors.
+//! A node with a drop, and its doors.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -12,50 +12,34 @@ use crate::process::ProcessStats;
 use crate::server::OwnedChild;
 use crate::server::sluice::{SluiceServer, binary, create_data_folder};
 
-pub(super) const SALE: &str = "drop";
+pub(super) const DROP: &str = "drop";
 pub(super) const PRODUCT: &str = "SHOE";
 
 pub(super) struct DoorSite {
     pub(super) server: SluiceServer,
-    is_drop: bool,
 }
 
 impl DoorSite {
-    /// The sale is not open yet. `line` has the flags of its line.
-    pub(super) fn start(folder: &Path, units: u32, line: &str) -> Result<Self, BenchError> {
-        let site = Self { server: SluiceServer::start(folder, &[])?, is_drop: false };
-        site.run(&format!("sale put {SALE} --user-rate 5/s"))?;
-        site.run(&format!("product put {PRODUCT} --stock {units} --per-user-limit 1"))?;
-        site.run(&format!("sale product add {SALE} {PRODUCT}"))?;
-        site.run(&format!("line put {SALE} {line}"))?;
-        Ok(site)
-    }
-
-    /// The same as a drop. `room` has the keys of its waiting room.
-    pub(super) fn start_drop(folder: &Path, units: u32, room: &str) -> Result<Self, BenchError> {
-        let site = Self { server: SluiceServer::start(folder, &[])?, is_drop: true };
+    /// The drop is not open yet. `room` has the keys of its waiting room.
+    pub(super) fn start(folder: &Path, units: u32, room: &str) -> Result<Self, BenchError> {
+        let site = Self { server: SluiceServer::start(folder, &[])? };
         let files = create_data_folder(folder)?;
         let file = files.path().join("drop.toml");
         let text = format!(
-            "drop = '{SALE}'\nuser_rate = '5/s'\nwaiting_room = {{ {room} }}\n\
+            "drop = '{DROP}'\nuser_rate = '5/s'\nwaiting_room = {{ {room} }}\n\
              products.{PRODUCT} = {{ stock = {units}, limit = 1 }}"
         );
         std::fs::write(&file, text).map_err(BenchError::io("writing the drop's file"))?;
-        site.run_words(&["apply", &file.to_string_lossy()])?;
+        site.run(&["apply", &file.to_string_lossy()])?;
         Ok(site)
     }
 
     pub(super) fn open(&self) -> Result<(), BenchError> {
-        let command = if self.is_drop { "drop start --yes" } else { "sale open" };
-        self.run(&format!("{command} {SALE}"))
+        self.run(&["drop", "start", DROP, "--yes"])
     }
 
     /// Runs a command of `sluice` against the node.
-    pub(super) fn run(&self, words: &str) -> Result<(), BenchError> {
-        self.run_words(&Vec::from_iter(words.split_whitespace()))
-    }
-
-    fn run_words(&self, words: &[&str]) -> Result<(), BenchError> {
+    fn run(&self, words: &[&str]) -> Result<(), BenchError> {
         let mut command = Command::new(binary()?);
         command.args(words).args(["--deadline", "60s", "--server", &self.server.url()]);
         let output = command.output().map_err(BenchError::io("running sluice"))?;
@@ -75,7 +59,7 @@ impl DoorSite {
         flags: &[&str],
     ) -> Result<BenchDoor, BenchError> {
         command.args("door --json --protect /checkout --threads 1 --listen 127.0.0.1:0".split(' '));
-        command.args(["--sale", SALE, "--server", &self.server.url()]);
+        command.args(["--drop", DROP, "--server", &self.server.url()]);
         command.args(["--trusted-proxy", "127.0.0.1"]);
         command.args(shop.map(|shop| format!("--upstream=http://{shop}")));
         command.args(flags).stdout(Stdio::piped()).stderr(Stdio::null());

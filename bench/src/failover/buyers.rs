@@ -20,7 +20,6 @@ use sluice_client::{Client, ProductId, ProductTerms};
 use tokio::task::{LocalSet, spawn_local};
 
 use crate::error::BenchError;
-use crate::protocol::sluice::SluiceAdapter;
 use crate::workload::{PLENTY, Workload, WorkloadKind};
 
 /// Interval at which due calls are made. This is also the precision of the measured failover time.
@@ -187,15 +186,15 @@ async fn put_on_sale(
     client: &Client,
     audit_log: &RefCell<AuditLog>,
 ) -> Result<ProductId, BenchError> {
-    let workload = Workload::new(WorkloadKind::DropCarts);
+    let workload = Workload::new(WorkloadKind::Hot);
     let sku = workload.sku();
     let ProductTerms { per_user_limit, hold_ms, .. } = workload.terms();
-    SluiceAdapter::new(workload).offer_sku(client).await?;
-    let product = client.product(sku.as_str()).await?;
+    workload.open_drop(client).await?;
+    let product = client.product(sku).await?;
     let product = product.ok_or(BenchError::CheckFailed("the product was not created"))?.id;
     audit_log.borrow_mut().add_sku(
         product,
-        &sku,
+        sku,
         InitialTerms { stock: PLENTY, per_user_limit, hold_ms },
     );
     Ok(product)

@@ -4,15 +4,15 @@
 //! it sends one reservation after another on each connection until one is granted. Deliberately not
 //! here: the client crate, with its reconnects and retries.
 
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::connection::{LoadConnection, connect};
+use crate::connection::LoadConnection;
 use crate::error::BenchError;
 use crate::protocol::ProtocolAdapter;
 use crate::protocol::sluice::SluiceAdapter;
-use crate::workload::{Workload, WorkloadKind};
+use crate::workload::WorkloadKind;
 
 /// Pause between two rounds over all connections, so that the probe uses little processor time.
 const PAUSE: Duration = Duration::from_millis(1);
@@ -25,15 +25,13 @@ pub struct Probe {
 }
 
 impl Probe {
-    /// Puts products on sale through the leader and connects to the other nodes.
+    /// Opens drops through the leader, and connects to the other nodes.
     ///
     /// # Errors
     /// If a node does not answer.
     pub fn open(leader: SocketAddr, others: Vec<SocketAddr>) -> Result<Self, BenchError> {
         let open = |address| {
-            let mut adapter = SluiceAdapter::new(Workload::new(WorkloadKind::DropCarts));
-            let mut stream: TcpStream = connect(leader)?;
-            adapter.prepare(&mut stream)?;
+            let mut adapter = SluiceAdapter::open_drop(WorkloadKind::Hot, leader)?;
             Ok((LoadConnection::open(address, &mut adapter)?, adapter))
         };
         let connections = others.into_iter().map(open).collect::<Result<_, BenchError>>()?;

@@ -8,11 +8,7 @@ use std::net::TcpStream;
 
 use sluice_protocol::handshake::{Hello, ProtocolFault};
 use sluice_protocol::header::{Header, write_header};
-use sluice_protocol::{
-    Answer, DecodeError, FrameKind, HEADER_LEN, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX, Status,
-    response,
-};
-use zerocopy::{Immutable, IntoBytes};
+use sluice_protocol::{Answer, DecodeError, FrameKind, HEADER_LEN, PROTOCOL_VERSION_MAX, response};
 
 use super::ReceivedAnswers;
 use crate::error::BenchError;
@@ -26,49 +22,13 @@ const READ_BYTES: usize = 64 * 1024;
 
 /// Does the handshake on a new, blocking connection.
 pub(crate) fn send_hello(stream: &mut TcpStream) -> Result<(), BenchError> {
-    send_hello_of(PROTOCOL_VERSION, stream)
-}
-
-pub(crate) fn send_hello_of(version: u8, stream: &mut TcpStream) -> Result<(), BenchError> {
+    let version = PROTOCOL_VERSION_MAX;
     let mut hello = vec![0; HEADER_LEN];
     Hello { version_min: version, version_max: version, name: "sluice-bench", credentials: &[] }
         .encode(&mut hello);
     write_header(&mut hello, FrameKind::Hello, NO_VERSION, 0, 0, 0);
     stream.write_all(&hello).map_err(BenchError::io("sending the hello frame"))?;
-    read_frame(stream).map(drop)
-}
-
-/// Sends one frame on a blocking connection, and returns the body of its reply.
-pub(crate) fn call<T: IntoBytes + Immutable>(
-    stream: &mut TcpStream,
-    kind: FrameKind,
-    items: &[T],
-) -> Result<Vec<u8>, BenchError> {
-    let mut frame = vec![0; HEADER_LEN];
-    frame.extend_from_slice(items.as_bytes());
-    write_header(&mut frame, kind, PROTOCOL_VERSION, items.len() as u16, 0, 0);
-    stream.write_all(&frame).map_err(BenchError::io("sending a request"))?;
-    Ok(read_frame(stream)?.split_off(HEADER_LEN))
-}
-
-/// Sends the items on a blocking connection, in as many frames as necessary. Fails unless each
-/// answer has the status `expected`. Returns the ledger time of the last answer.
-pub(crate) fn call_expecting<T: IntoBytes + Immutable>(
-    stream: &mut TcpStream,
-    kind: FrameKind,
-    items: &[T],
-    expected: Status,
-) -> Result<u64, BenchError> {
-    let mut time_ms = 0;
-    for items in items.chunks(kind.item_count_range().1) {
-        for answer in parse_answers(&call(stream, kind, items)?)? {
-            if answer.status() != Some(expected) {
-                return Err(BenchError::Protocol(format!("{kind:?} was refused: {answer:?}")));
-            }
-            time_ms = answer.as_of().time_ms;
-        }
-    }
-    Ok(time_ms)
+    read_frame(stream)
 }
 
 /// Parses the complete reply frames at the front of `bytes`. Calls `on_frame` for each, and appends
@@ -76,7 +36,7 @@ pub(crate) fn call_expecting<T: IntoBytes + Immutable>(
 pub(crate) fn read_answer_frames(
     bytes: &[u8],
     received: &mut Vec<ReceivedAnswers>,
-    mut on_frame: impl FnMut(&Header, &[Answer]),
+    mut on_frame: impl FnMut(&[Answer]),
 ) -> Result<usize, BenchError> {
     let mut consumed = 0;
     while let Some(header) = Header::parse(&bytes[consumed..], PROTOCOL_VERSION_MAX)? {
@@ -85,7 +45,7 @@ pub(crate) fn read_answer_frames(
         // Texts can follow the answers, such as the drop of a purchase.
         let answers_end = HEADER_LEN + usize::from(header.count) * size_of::<Answer>();
         let answers = parse_answers(&frame[HEADER_LEN..answers_end.min(frame.len())])?;
-        on_frame(&header, answers);
+        on_frame(answers);
         let (tag, items) = (Some(header.correlation), answers.len() as u32);
         received.push(ReceivedAnswers { tag, items });
         consumed += frame.len();
@@ -119,16 +79,15 @@ fn parse_answers(body: &[u8]) -> Result<&[Answer], BenchError> {
         .ok_or(BenchError::Frame(DecodeError::BadLength { got: body.len() as u32, expected: 0 }))
 }
 
-/// Reads one complete frame from a blocking connection on which no other frame is in flight.
-fn read_frame(stream: &mut TcpStream) -> Result<Vec<u8>, BenchError> {
+/// Reads and checks one frame from a blocking connection on which no other frame is in flight.
+fn read_frame(stream: &mut TcpStream) -> Result<(), BenchError> {
     let mut bytes = Vec::new();
     let mut chunk = vec![0; READ_BYTES];
     loop {
         if let Some(header) = Header::parse(&bytes, PROTOCOL_VERSION_MAX)?
             && bytes.len() >= header.frame_len()
         {
-            check_reply(&header, &bytes)?;
-            return Ok(bytes);
+            return check_reply(&header, &bytes);
         }
         match stream.read(&mut chunk).map_err(BenchError::io("reading a reply"))? {
             0 => return Err(BenchError::Protocol("the server closed the connection".to_owned())),

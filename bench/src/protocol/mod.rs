@@ -4,9 +4,9 @@
 //! A *burst* is a group of requests that are sent together: one frame of Sluice, or a pipeline of
 //! Redis commands. Deliberately not here: sockets and time.
 
-pub(crate) mod frames;
-pub(crate) mod ports;
+mod frames;
 pub mod redis;
+pub(crate) mod redis_port;
 pub mod sluice;
 
 use std::net::TcpStream;
@@ -62,7 +62,7 @@ pub struct ReceivedAnswers {
 /// Number of answers by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct ResponseCounts {
-    /// A unit was reserved, or a reservation was confirmed or cancelled.
+    /// A unit was held.
     pub accepted: u64,
     /// The request was refused: too few units are free, or the user has reached the limit.
     pub refused: u64,

@@ -11,13 +11,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::{ProtocolAdapter, ReceivedAnswers, ResponseCounts, SentBurst};
 use crate::error::BenchError;
-use crate::workload::{BASKET_ITEMS, Workload, WorkloadKind};
+use crate::workload::Workload;
 
 /// The Lua script that makes a reservation.
-pub const RESERVE_SCRIPT: &str = include_str!("whole_job.lua");
-
-/// The Lua script that reserves a basket.
-pub const BASKET_SCRIPT: &str = include_str!("whole_basket.lua");
+const RESERVE_SCRIPT: &str = include_str!("whole_job.lua");
 
 /// The keys that the script uses: the product, the set of its buyers, and the stream of events.
 pub const KEYS: [&str; 3] = ["product", "buyers", "events"];
@@ -47,8 +44,7 @@ impl RedisAdapter {
             .duration_since(UNIX_EPOCH)
             .expect("the clock is after 1970")
             .as_millis();
-        let words = 9 + if workload.kind() == WorkloadKind::Basket { BASKET_ITEMS } else { 0 };
-        let mut head = format!("*{words}\r\n$7\r\nEVALSHA\r\n").into_bytes();
+        let mut head = b"*9\r\n$7\r\nEVALSHA\r\n".to_vec();
         for word in [digest, "3"].into_iter().chain(KEYS) {
             append_bulk_string(&mut head, word);
         }
@@ -64,12 +60,9 @@ impl RedisAdapter {
     /// # Errors
     /// If Redis refuses one of the commands.
     pub fn prepare(workload: &Workload, stream: &mut TcpStream) -> Result<String, BenchError> {
-        let is_basket = workload.kind() == WorkloadKind::Basket;
-        for (product, stock) in workload.products() {
-            let key = if is_basket { format!("{}{product}", KEYS[0]) } else { KEYS[0].to_owned() };
-            call(stream, &["HSET", &key, "free", &stock.to_string(), "opens", "0", "closes", "0"])?;
-        }
-        call(stream, &["SCRIPT", "LOAD", if is_basket { BASKET_SCRIPT } else { RESERVE_SCRIPT }])
+        let units = workload.quota().to_string();
+        call(stream, &["HSET", KEYS[0], "free", &units, "opens", "0", "closes", "0"])?;
+        call(stream, &["SCRIPT", "LOAD", RESERVE_SCRIPT])
     }
 
     fn count(&mut self, reply: &[u8]) -> Result<(), BenchError> {
@@ -98,12 +91,8 @@ impl ProtocolAdapter for RedisAdapter {
         let tag = self.next;
         for number in tag..tag + u64::from(items) {
             out.extend_from_slice(&self.head);
-            let user = self.workload.reservation(number).user;
-            append_number(out, user.0);
+            append_number(out, self.workload.cart(number).user.0);
             out.extend_from_slice(&self.tail);
-            if self.workload.kind() == WorkloadKind::Basket {
-                self.workload.basket(user).iter().for_each(|product| append_number(out, product.0));
-            }
         }
         self.next += u64::from(items);
         SentBurst { tag, items }
@@ -167,7 +156,7 @@ pub fn command(words: &[&str]) -> Vec<u8> {
 }
 
 /// Appends a bulk string of Redis: its length, then its bytes.
-fn append_bulk_string(out: &mut Vec<u8>, word: &str) {
+pub(super) fn append_bulk_string(out: &mut Vec<u8>, word: &str) {
     out.extend_from_slice(format!("${}\r\n{word}\r\n", word.len()).as_bytes());
 }
 
@@ -199,6 +188,7 @@ pub(super) fn append_number(out: &mut Vec<u8>, mut number: u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workload::WorkloadKind;
 
     #[test]
     fn numbers_are_written_as_bulk_strings() {

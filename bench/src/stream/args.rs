@@ -14,26 +14,18 @@ pub(super) const GROUP: &str = "orders";
 /// Measure the event stream
 #[derive(Debug, Args)]
 pub struct StreamArgs {
-    /// Make at least this many events in each round that reads from memory, and in each round with
-    /// Redis
+    /// Make at least this many events in each round
     #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(1..=MEMORY_EVENTS_MAX))]
     pub(super) events: u64,
     /// Run this many rounds; the report shows the median
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(super) rounds: u32,
-    /// Read at least this many events from disk
-    #[arg(long, default_value_t = 5_000_000, value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) disk_events: u64,
-    /// Send this many reservations a second while the delivery delay is measured
+    /// Send this many holds a second while the delivery delay is measured
     #[arg(long, default_value_t = 50_000.0)]
     pub(super) rate: f64,
-    /// Measure the delivery delay for this many seconds; the sale with a lagging group takes a
-    /// fifth of it
+    /// Measure the delivery delay for this many seconds
     #[arg(long, default_value_t = 5.0)]
     pub(super) seconds: f64,
-    /// Let the lagging group lag by at least this many events
-    #[arg(long, default_value_t = 2_000_000, value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) lag: u64,
     #[command(flatten)]
     pub(super) server: ServerBenchArgs,
 }

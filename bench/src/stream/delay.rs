@@ -60,7 +60,7 @@ impl StreamArgs {
     pub(super) fn measure_delay(&self) -> Result<DeliveryDelay, BenchError> {
         let ServerBenchArgs { bench, settings } = &self.server;
         let server = SluiceServer::start(&bench.folder, settings)?;
-        let adapter = fill::put_on_sale(server.address())?;
+        let adapter = fill::open_drop(server.address())?;
         let clock = Instant::now();
         let delay_consumer = DelayConsumer::start(server.url(), clock)?;
         let mut timing_adapter = TimingAdapter {
@@ -129,7 +129,7 @@ impl TimingAdapter {
         let mut frames = HashMap::new();
         for frame in self.frames.iter().filter(|frame| frame.sent_ns >= measured_from_ns) {
             let numbers = frame.burst.tag..frame.burst.tag + u64::from(frame.burst.items);
-            frames.extend(numbers.map(|number| (self.workload.reservation(number).id, frame)));
+            frames.extend(numbers.map(|number| (self.workload.cart(number).id, frame)));
         }
         let histogram = || Histogram::<u64>::new(3).expect("3 significant digits are allowed");
         let [mut to_answer, mut to_delivery, mut after_answer] =

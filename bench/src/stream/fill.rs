@@ -1,6 +1,6 @@
-//! Makes events. It reserves units as fast as the server grants them.
+//! Makes events. It holds carts as fast as the server grants them.
 //!
-//! The reservations are spread over a thousand products, so that each partition of a group has
+//! The holds are spread over a thousand products, so that each partition of a group has
 //! events. Deliberately not here: consumers.
 
 use std::net::SocketAddr;
@@ -8,12 +8,11 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::connection::connect;
 use crate::driver::{LoadPlan, RequestPacing, drive};
 use crate::error::BenchError;
 use crate::protocol::ProtocolAdapter;
-use crate::protocol::sluice::SluiceAdapter;
-use crate::workload::{Workload, WorkloadKind};
+use crate::protocol::sluice::{CARTS_MAX, SluiceAdapter};
+use crate::workload::WorkloadKind;
 
 /// The load that makes events: large frames, one in flight for each connection. It runs in short
 /// rounds, so that it makes only a few more events than necessary. Requests that are in flight at
@@ -21,36 +20,34 @@ use crate::workload::{Workload, WorkloadKind};
 const LOAD: LoadPlan = LoadPlan {
     pacing: RequestPacing::Closed,
     connections: 8,
-    frame: 1024,
+    frame: CARTS_MAX,
     pipeline: 1,
     warm_up: Duration::ZERO,
     measure: Duration::from_millis(100),
 };
 
-/// The benchmark gives up after this many rounds in a row in which no reservation is granted.
+/// The benchmark gives up after this many rounds in a row in which no hold is granted.
 const EMPTY_ROUNDS_MAX: u32 = 200;
 
-/// Puts the products on sale, and returns the adapter that reserves them.
+/// Opens the drop, and returns the adapter that holds its carts.
 ///
 /// # Errors
-/// If the server refuses the products.
-pub fn put_on_sale(address: SocketAddr) -> Result<SluiceAdapter, BenchError> {
-    let mut adapter = SluiceAdapter::new(Workload::new(WorkloadKind::Zipf));
-    adapter.prepare(&mut connect(address)?)?;
-    Ok(adapter)
+/// If the server refuses the drop.
+pub fn open_drop(address: SocketAddr) -> Result<SluiceAdapter, BenchError> {
+    SluiceAdapter::open_drop(WorkloadKind::Zipf, address)
 }
 
-/// Reserves units until the adapter has counted `target` granted reservations in total. Returns the
-/// number of reservations a second.
+/// Holds carts until the adapter has counted `target` holds in total. Returns the number of holds a
+/// second.
 ///
 /// # Errors
-/// If the connection to the server is lost, or the server stops granting reservations.
+/// If the connection to the server is lost, or the server stops granting holds.
 pub fn fill(
     adapter: &mut impl ProtocolAdapter,
     address: SocketAddr,
     target: u64,
 ) -> Result<f64, BenchError> {
-    fill_with(&LOAD, "reserving", adapter, address, target)
+    fill_with(&LOAD, "holding", adapter, address, target)
 }
 
 /// Like [`fill`], with the load of one round and the text of the progress bar.
@@ -70,7 +67,7 @@ pub(super) fn fill_with(
         empty_rounds = if granted > reached { 0 } else { empty_rounds + 1 };
         if empty_rounds > EMPTY_ROUNDS_MAX {
             return Err(BenchError::Protocol(format!(
-                "the server stopped granting reservations after {granted} of {target}"
+                "the server stopped granting holds after {granted} of {target}"
             )));
         }
         reached = granted;

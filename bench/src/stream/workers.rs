@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::args::{GROUP, StreamArgs};
 use super::consumer::{ConsumptionResult, ConsumptionTimer};
-use super::fill::{fill, put_on_sale};
+use super::fill::{fill, open_drop};
 use super::redis::{RedisConsumer, STREAM};
 use crate::connection::connect;
 use crate::error::BenchError;
@@ -41,7 +41,7 @@ impl StreamArgs {
         let create = ["XGROUP", "CREATE", STREAM, GROUP, "0", "MKSTREAM"];
         let sluice = SluiceServer::start(folder, &self.server.settings)?;
         call(&mut connect(sluice.redis_address())?, &create)?;
-        fill(&mut put_on_sale(sluice.address())?, sluice.address(), self.events)?;
+        fill(&mut open_drop(sluice.address())?, sluice.address(), self.events)?;
         let fields = RedisConsumer::new(connect(sluice.redis_address())?).last_fields()?;
         let result = work(sluice.redis_address(), sluice.process())?;
         rounds.sluice.push(result);

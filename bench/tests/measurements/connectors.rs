@@ -82,14 +82,4 @@ mod thorough {
         let report = report(&["seckill", "--stock", "200", "--rounds", "1"]);
         assert!(report["sluice"]["requests_per_second"].as_f64() > Some(0.0), "{report}");
     }
-
-    #[test]
-    #[ignore = "needs the servers: .ci/run only connector_servers"]
-    fn each_connector_works_through_the_backlog() {
-        let report = measure("backlog");
-        for connector in (0..5).map(|nth| &report["connectors"][nth]) {
-            assert_eq!(connector["acknowledged"], report["events"]);
-            assert!(connector["resident_bytes"][0].as_u64() > Some(1 << 20));
-        }
-    }
 }

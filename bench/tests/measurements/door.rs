@@ -7,7 +7,7 @@ mod thorough {
     #[ignore = "keeps both cores busy for many seconds"]
     fn all_units_sell_no_place_is_lost_and_the_scripts_stop_at_the_door() {
         let command = "door --visitors 300 --units 40 --identities 20 --wave 2 --lock 20 \
-                       --side-by-side --cases logins,short-waves,lots";
+                       --side-by-side --cases logins,anonymous,lots";
         let report = report(&command.split(' ').collect::<Vec<_>>());
         let cases = report["cases"].as_array().unwrap();
         assert_eq!(cases.len(), 3, "{report}");

@@ -8,17 +8,12 @@
 
 mod report;
 
-mod baskets;
-mod bots;
-mod cluster;
+mod checkouts;
+mod compare;
 mod connectors;
+mod console;
 mod door;
-mod goals;
-mod line;
-mod names;
-mod packages;
-mod raffle;
-mod redis_port;
-mod soak;
+mod failover;
+mod load;
 mod stream;
 mod sweep;

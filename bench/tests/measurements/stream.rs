@@ -6,20 +6,7 @@ use serde_json::Value;
 use crate::report::report_alone;
 
 /// The smallest settings at which the measurement still has results.
-const SMALL: [&str; 12] = [
-    "stream",
-    "--events",
-    "5000",
-    "--rounds",
-    "1",
-    "--disk-events",
-    "5000",
-    "--rate",
-    "1000",
-    "--seconds",
-    "1",
-    "--lag=5000",
-];
+const SMALL: &str = "stream --events 5000 --rounds 1 --rate 1000 --seconds 1";
 
 /// Whether this is a finite number greater than zero.
 fn is_positive_number(value: &Value) -> bool {
@@ -33,16 +20,16 @@ mod thorough {
     fn every_event_is_delivered_and_each_figure_has_its_baseline() {
         // The report counts the events that it could measure within one second, so nothing else may
         // slow the measurement down.
-        let report = report_alone(&SMALL);
+        let report = report_alone(&Vec::from_iter(SMALL.split(' ')));
         let memory = report["memory"].as_array().unwrap();
         assert_eq!(memory.len(), 1);
-        for result in memory.iter().chain([&report["disk"], &report["workers"]["sluice"][0]]) {
+        for result in memory.iter().chain([&report["workers"]["sluice"][0]]) {
             assert!(
                 result["events"].as_u64() >= Some(5000) && is_positive_number(&result["rate"]),
                 "{result}"
             );
         }
-        for figure in ["memory_rate", "reserved_rate", "memory_ratio", "disk_ratio"] {
+        for figure in ["memory_rate", "held_rate", "memory_ratio"] {
             assert!(is_positive_number(&report[figure]), "{figure} in {report}");
         }
         let has_redis = !report["redis_version"].is_null();
@@ -59,15 +46,5 @@ mod thorough {
         // The latency includes another process and a disk. Below one microsecond, the clock was
         // read wrongly.
         assert!(p50("sent_to_answered") > 1.0 && p50("sent_to_delivered") > 1.0, "{delay}");
-
-        let lagging_group = &report["lagging_group"];
-        assert!(
-            lagging_group["events"].as_u64() >= Some(5000)
-                && is_positive_number(&lagging_group["ratio"]),
-            "{lagging_group}"
-        );
-        for rounds in ["with", "without"] {
-            assert_eq!(lagging_group[rounds].as_array().unwrap().len(), 1, "{lagging_group}");
-        }
     }
 }

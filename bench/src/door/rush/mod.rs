@@ -37,11 +37,10 @@ use super::http::DoorIdentity;
 use crate::args::BenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
-use crate::packages::install;
-use crate::packages::program::ShopProgram;
 use crate::process::ProcessStats;
 use crate::runtime::runtime;
 use crate::server::sluice::binary;
+use crate::shops::{ShopProgram, install};
 
 const CONNECTIONS: usize = 500;
 const CACHE_TIME: Duration = Duration::from_secs(1);

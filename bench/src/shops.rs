@@ -1,17 +1,16 @@
-//! A running program of `bench/shops`. It answers each line of its input with a line of numbers.
+//! Installs and runs the programs of `bench/shops`.
 
 use std::io::{BufRead, BufReader, Write};
+use std::path::Path;
 use std::process::{ChildStdout, Command, Stdio};
 
 use crate::error::BenchError;
 use crate::process::ProcessStats;
 use crate::server::OwnedChild;
 
-/// A runtime is warm when this many rounds in a row have not lowered its CPU time by a tenth. The
-/// compiler of a JVM needs many seconds on a busy machine.
-const STEADY_ROUNDS: usize = 3;
-const WARM_UP_ROUNDS_MAX: usize = 12;
+const INSTALL_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/shops/install");
 
+/// A running program. It answers each line of its input with a line of numbers.
 pub(crate) struct ShopProgram {
     command: String,
     child: OwnedChild,
@@ -50,19 +49,11 @@ impl ShopProgram {
     }
 }
 
-/// Repeats a round until the runtime is warm. A round returns the shop's CPU time for one job.
-pub(super) fn warm_up(
-    mut round: impl FnMut() -> Result<f64, BenchError>,
-) -> Result<(), BenchError> {
-    let mut lowest_us = f64::INFINITY;
-    let mut steady_rounds = 0;
-    for _ in 0..WARM_UP_ROUNDS_MAX {
-        let us = round()?;
-        steady_rounds = if us < 0.9 * lowest_us { 0 } else { steady_rounds + 1 };
-        lowest_us = lowest_us.min(us);
-        if steady_rounds == STEADY_ROUNDS {
-            break;
-        }
+pub(crate) fn install(folder: &Path) -> Result<&Path, BenchError> {
+    eprintln!("installing the packages and the Redis libraries");
+    let status = Command::new(INSTALL_SCRIPT).arg(folder).stdout(std::io::stderr()).status();
+    if !status.map_err(BenchError::io("starting bench/shops/install"))?.success() {
+        return Err(BenchError::Usage("bench/shops/install has failed: it needs pip, npm and mvn"));
     }
-    Ok(())
+    Ok(folder)
 }

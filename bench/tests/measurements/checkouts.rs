@@ -1,4 +1,4 @@
-//! Runs `sluice-bench packages`, `checkouts` and `request-costs`.
+//! Runs `sluice-bench checkouts` and `request-costs`.
 
 use crate::report::report_alone;
 
@@ -15,14 +15,14 @@ mod thorough {
         let command = "checkouts --rounds 3 --seconds 0.05 --warm-up 0.1 --buyers 50000 --valkey";
         let report = report_alone(&command.split(' ').chain([&*valkey]).collect::<Vec<_>>());
         let rows = report["rows"].as_array().unwrap();
-        assert_eq!(rows.len(), 18);
+        assert_eq!(rows.len(), 11);
         let folder = tempfile::tempdir().unwrap();
         let [saved, chart] =
             ["saved", "chart"].map(|name| folder.path().join(name).display().to_string());
         std::fs::write(&saved, report.to_string()).unwrap();
 
         // Only Node has the tuned peer, and only Node and Java have the durable one.
-        for (peer, count) in [("usual", 18), ("tuned", 8), ("durable", 12)] {
+        for (peer, count) in [("usual", 11), ("tuned", 7), ("durable", 9)] {
             report_alone(&["checkouts", "--saved", &saved, "--svg", &chart, "--against", peer]);
             let chart = std::fs::read_to_string(&chart).unwrap();
             let comparisons: Vec<_> = match peer {
@@ -46,25 +46,8 @@ mod thorough {
     fn each_held_request_costs_memory() {
         let command = "request-costs --valkey redis-server --rounds 1 --requests 20000";
         let report = report_alone(&command.split(' ').collect::<Vec<_>>());
-        for request in ["purchase", "reserve", "valkey"] {
+        for request in ["purchase", "valkey"] {
             assert!(report[request]["held_bytes"][0].as_f64().unwrap() > 0.0, "{report}");
-        }
-    }
-
-    #[test]
-    #[ignore = "needs redis-server, pip, npm and Maven"]
-    fn each_package_is_compared_with_its_fastest_redis_library() {
-        let command = "packages --valkey redis-server --rounds 1 --seconds 0.1";
-        let report = report_alone(&command.split(' ').collect::<Vec<_>>());
-        let rows = report["rows"].as_array().unwrap();
-        assert_eq!(rows.len(), 5 * 3);
-        for row in rows {
-            let libraries = row["libraries"].as_array().unwrap();
-            assert_eq!(libraries[0]["library"], "sluice");
-            let mut rates = libraries.iter().map(|library| library["rate"].as_f64().unwrap());
-            let package = rates.next().unwrap();
-            let ratio = package / rates.reduce(f64::max).unwrap();
-            assert!((row["ratio"].as_f64().unwrap() / ratio - 1.0).abs() < 1e-9, "{row}");
         }
     }
 }

@@ -20,21 +20,16 @@ pub(super) struct TrialSample {
     /// Processor time for an outcome, of all servers except the front node.
     pub(super) cpu_us: f64,
     pub(super) front_cpu_us: Option<f64>,
-    /// Growth of the resident memory for a reservation.
-    pub(super) bytes: Option<f64>,
 }
 
 impl TrialSample {
     /// The median of each figure.
     pub(super) fn median(rounds: &[Self]) -> Self {
-        let of = |figure: fn(&Self) -> Option<f64>| {
-            rounds.iter().map(figure).collect::<Option<Vec<_>>>().map(|values| median(&values))
-        };
+        let fronts: Option<Vec<_>> = rounds.iter().map(|it| it.front_cpu_us).collect();
         Self {
             rate: median(&rounds.iter().map(|it| it.rate).collect::<Vec<_>>()),
             cpu_us: median(&rounds.iter().map(|it| it.cpu_us).collect::<Vec<_>>()),
-            front_cpu_us: of(|it| it.front_cpu_us),
-            bytes: of(|it| it.bytes),
+            front_cpu_us: fronts.map(|values| median(&values)),
         }
     }
 }
@@ -61,7 +56,6 @@ impl TrialStopwatch {
             rate: outcomes as f64 / self.began.elapsed().as_secs_f64(),
             cpu_us: self.servers.into_iter().map(us).sum(),
             front_cpu_us: self.front.map(us),
-            bytes: None,
         }
     }
 }

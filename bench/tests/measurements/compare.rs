@@ -8,11 +8,10 @@ mod thorough {
     #[test]
     #[ignore = "needs redis-server and PostgreSQL"]
     fn each_row_has_the_ratio_of_its_two_sides() {
-        let command =
-            "compare --valkey redis-server --rounds 1 --seconds 0.05 --reservations 20500";
+        let command = "compare --valkey redis-server --rounds 1 --seconds 0.05";
         let report = report_alone(&command.split(' ').collect::<Vec<_>>());
         let rows = report["rows"].as_array().unwrap();
-        assert_eq!(rows.len(), 21);
+        assert_eq!(rows.len(), 9);
         for row in rows {
             let figure = row["figure"].as_str().unwrap().replace("cpu", "cpu_us");
             let [first, second] = [0, 1].map(|side| row["sides"][side][&figure].as_f64().unwrap());
