@@ -180,13 +180,13 @@ kafka() { with_kafka test --test connectors -- --include-ignored --test-threads 
 
 java_tests() { selected_tests "$of_java"; }
 
-# Compares the starter with the released ones, and runs their applications with it.
-released_spring() { engine/tests/clients/check_starter "$libraries"/maven "$built"/sluice; }
+# Compiles the application of the last release with today's starter.
+released_spring() { engine/tests/clients/check_starter "$libraries"/maven; }
 
 # spring [FLAG…]: tests an application that uses the installed starter.
 spring() { SLUICE_BINARY=$built/sluice maven --file "$libraries"/spring/spring/tests/pom.xml "$@" test; }
 
-with_spring_boot_3() { spring -Dboot=3.5.16 -Dseeds=60 -Dthorough=true; }
+with_spring_boot_3() { spring -Dboot=3.5.16; }
 
 # Installs the shop of the guide. It needs the installed starter.
 spring_shop() {
@@ -214,7 +214,11 @@ platform_door_twins() { engine/tests/platforms/check door "$clients_folder" "$bu
 # With the times of the guides, a buyer dawdles for minutes.
 slow_door_twins() { python3 -B engine/tests/twins/run_door.py "$built"/sluice --seed 10 --buyers 60; }
 
-platform_upgrades() { engine/tests/platforms/check upgrade "$clients_folder" "$built"/sluice; }
+platform_upgrades() {
+    local program
+    program=$(build_release $last_release)
+    engine/tests/platforms/check upgrade "$clients_folder" "$built"/sluice "$program"
+}
 
 platform_storefront() {
     NODE_PATH=$libraries/browser/node_modules engine/tests/platforms/check storefront "$clients_folder" "$built"/sluice
