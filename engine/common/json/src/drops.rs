@@ -14,7 +14,7 @@ views! {
     AvailableJson from |found: &ProductAvailability| {
         /// The free units that its quota and its draws allow. 2^40 if nothing limits them.
         available: u64 = found.available,
-        /// Those that users without a tier can reserve now. 0 unless the state is `open`.
+        /// Those that users without a tier can hold now. 0 unless the state is `open`.
         #[serde(skip_serializing_if = "Option::is_none")]
         for_public: Option<u64> = Some(found.for_public),
         /// The units that can still become available, such as those in holds.
@@ -183,7 +183,7 @@ views! {
     }
 }
 
-/// In the order in which a reserve is checked.
+/// In the order in which a hold is checked.
 fn phase_of(found: &ProductAvailability) -> DropPhase {
     match found.schedule() {
         schedule if schedule.has_closed(found.at.time_ms) => DropPhase::Closed,

@@ -73,16 +73,16 @@ pub struct EventJson {
     /// The number that the ledger has given to a product with a name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub product_number: Option<u64>,
-    /// The id of the basket, or of the order whose units come back.
+    /// The id of the order, also if its units come back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub order: Option<String>,
     /// The version of this order, unless it is folded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<u16>,
-    /// The number of this item in its basket or return, from 1.
+    /// The number of this item in its order or return, from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub item: Option<u16>,
-    /// The items of the basket or the return, with the drawn ones.
+    /// The items of the order or the return, with the drawn ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub item_count: Option<u16>,
     /// The sequence of the same event of item 1. Exactly `item_count` events share it.
@@ -106,7 +106,7 @@ pub struct EventJson {
     /// What the catch-up after a restore needs to repeat this change, in base64. Keep it as it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub definition: Option<String>,
-    /// `exchange` or `transfer`, if this return or confirm is a part of one. No money is due for
+    /// `exchange` or `transfer`, if this return or sale is a part of one. No money is due for
     /// it, and after a transfer nothing must be shipped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub part_of: Option<&'static str>,

@@ -38,11 +38,11 @@ pub struct PurchaseQuestion {
 /// Whether a customer can buy a product now, and why not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct PurchaseExplanation {
-    /// Whether a reserve without keys would succeed.
+    /// Whether a hold without keys would succeed.
     pub can_buy: bool,
     /// The kinds of keys, such as `card`, whose limit or ban can still refuse it.
     pub unchecked_keys: Vec<String>,
-    /// The status that this reserve would get, such as `reserved` or `limit_reached`.
+    /// The status that this hold would get, such as `reserved` or `limit_reached`.
     pub answer: String,
     /// One sentence for each obstacle that was found. The first is that of `answer`.
     pub obstacles: Vec<String>,

@@ -18,7 +18,7 @@ use sluice_protocol::text::TextFields;
 
 use super::arguments::{Argument, ArgumentError, read_field, read_options};
 use super::customers::KeysValue;
-use super::direct::AnswerTexts;
+use super::direct::{AnswerTexts, KeptAnswers};
 use super::reply::{AdapterReply, AdapterResult, BatchReply, HeldCart, ReplyView};
 use super::values::{
     CartTickets, CartValue, CountValue, FlagValue, InputValue, ListValue, MillisValue,
@@ -239,9 +239,11 @@ impl HoldCartInput {
     pub(super) async fn reply_after_read(
         &self,
         client: &Client,
-        answers: &[Answer],
+        kept: &KeptAnswers,
     ) -> AdapterResult {
-        let mut found = cart_result::<CartOutcome>(&self.cart, answers)?;
+        let found = cart_result::<CartOutcome>(&self.cart, &kept.answers)?;
+        let texts = TextFields { id: &kept.order, ..TextFields::NONE };
+        let mut found = found.with_items(&self.cart, |_| texts);
         name_drawn_products(client, &mut found.failed_items).await;
         Ok(found.report().into())
     }

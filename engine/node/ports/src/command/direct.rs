@@ -56,8 +56,16 @@ pub(crate) enum CommandProgress {
     /// An attempt may have been executed, or may still be.
     InDoubt,
     /// The items have these final answers, but the reply needs a read.
-    NeedsRead(Box<[Answer]>),
+    NeedsRead(KeptAnswers),
     Answered(BatchReply),
+}
+
+/// The answers to one command, after their frame has gone.
+#[derive(Clone, Debug)]
+pub(crate) struct KeptAnswers {
+    pub(super) answers: Box<[Answer]>,
+    /// The order that the first answer names, such as that of an unpaid cart.
+    pub(super) order: Box<[u8]>,
 }
 
 impl CommandProgress {
@@ -126,15 +134,19 @@ impl DirectCommand<'_> {
         if matches!(status, Some(Status::OutcomeUnknown) | None) {
             return CommandProgress::InDoubt;
         }
+        let needs_read = || {
+            let order = texts.get(0).id.into();
+            CommandProgress::NeedsRead(KeptAnswers { answers: answers.into(), order })
+        };
         if answers[0].is_paused() {
-            return CommandProgress::NeedsRead(answers.into());
+            return needs_read();
         }
         match self.reply_without_read(answers, texts, refusals) {
             Some(reply) if answers[0].is_forgotten_early() => CommandProgress::Answered(
                 BatchReply::Other(AdapterReply::from(reply).forgotten_early()),
             ),
             Some(reply) => CommandProgress::Answered(reply),
-            None => CommandProgress::NeedsRead(answers.into()),
+            None => needs_read(),
         }
     }
 
@@ -142,10 +154,10 @@ impl DirectCommand<'_> {
     pub(super) async fn reply_after_read(
         self,
         client: &Client,
-        answers: &[Answer],
+        kept: &KeptAnswers,
     ) -> AdapterResult {
         match self {
-            Self::HoldCart(it) => it.reply_after_read(client, answers).await,
+            Self::HoldCart(it) => it.reply_after_read(client, kept).await,
             Self::Settle(it) => it.send(client).await,
             Self::AnnouncePayment(it) => it.send(client).await,
         }

@@ -9,10 +9,11 @@ use futures_util::future::join_all;
 use sluice_access::accounts::Login;
 use sluice_client::Error;
 use sluice_client::passed_on::write_refusal_key;
+use sluice_protocol::Status;
 use sluice_protocol::report::{ReportStatus, StatusClass};
-use sluice_protocol::{Answer, Status};
 
 use super::direct::CommandProgress::{self, Answered, InDoubt, NeedsRead, Open, PutOff};
+use super::direct::KeptAnswers;
 use super::drops::with_message;
 use super::execute::execute_all;
 use super::{AdapterCommand, AdapterReply, BatchReply, SharedRefusal};
@@ -68,7 +69,7 @@ impl ForwardedBatch {
                 Open | PutOff => Left(ready(next_retried())),
                 InDoubt => Left(ready(after_doubt(next_retried()))),
                 Answered(reply) => Left(ready(reply)),
-                NeedsRead(answers) => Right(Box::pin(read_rest(context, command, answers))),
+                NeedsRead(kept) => Right(Box::pin(read_rest(context, command, kept))),
             });
         }
         join_all(replies).await
@@ -80,13 +81,13 @@ impl ForwardedBatch {
         let mut key = Vec::new();
         for (command, progress) in self.commands.iter().zip(&mut self.progress) {
             key.clear();
-            if let (AdapterCommand::HoldCart(hold), NeedsRead(answers)) = (command, &progress)
-                && answers[0].status() == Some(Status::BadTicket)
-                && write_refusal_key(&hold.cart, answers, &mut key)
+            if let (AdapterCommand::HoldCart(hold), NeedsRead(kept)) = (command, &progress)
+                && kept.answers[0].status() == Some(Status::BadTicket)
+                && write_refusal_key(&hold.cart, &kept.answers, &mut key)
             {
                 let nth = known.iter().position(|(own, _)| *own == key).unwrap_or(known.len());
                 if nth == known.len() {
-                    let reply = read_rest(context, command, answers.clone()).await;
+                    let reply = read_rest(context, command, kept.clone()).await;
                     known.push((key.clone(), SharedRefusal::new(reply.into())));
                 }
                 *progress = Answered(BatchReply::Refused(Arc::clone(&known[nth].1)));
@@ -119,10 +120,10 @@ fn count_unanswered(context: &AdapterContext, replies: &[BatchReply]) {
 async fn read_rest(
     context: &AdapterContext,
     command: &AdapterCommand,
-    answers: Box<[Answer]>,
+    kept: KeptAnswers,
 ) -> BatchReply {
     let direct = command.direct().expect("only a direct command has answers");
-    let (Ok(reply) | Err(reply)) = direct.reply_after_read(context.client(), &answers).await;
+    let (Ok(reply) | Err(reply)) = direct.reply_after_read(context.client(), &kept).await;
     BatchReply::Other(with_message(context, command, reply).await)
 }
 

@@ -159,7 +159,8 @@ impl AdapterReply {
 
 impl From<Report> for AdapterReply {
     fn from(report: Report) -> Self {
-        let mut report = Box::new(report);
+        // Only the older carts of the native protocol have this field.
+        let mut report = Box::new(Report { sent_us: None, ..report });
         add_server_time(&mut report);
         Self { report, view: None }
     }

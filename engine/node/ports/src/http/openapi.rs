@@ -46,8 +46,6 @@ const PROBLEM_STATUSES: [(&str, &str); 9] = [
 
 fn document() -> Json {
     let mut report = response_object(Report::json_schema)["properties"].take();
-    // Only an answer to the native protocol can have it.
-    report.as_object_mut().expect("a report has fields").shift_remove("sent_us");
     report["status"] = json!({ "$ref": "#/components/schemas/Status" });
     report["failed_items"]["items"]["properties"]["status"] = report["status"].clone();
     let mut document = json!({
@@ -210,6 +208,8 @@ fn success_response(reply: ReplyShape, report: &Json) -> Json {
 fn problem_schema(report: &Json) -> Json {
     let text = |help| json!({ "type": "string", "description": help });
     let mut fields = report.clone();
+    // No reply of a port has it.
+    fields.as_object_mut().expect("a report has fields").shift_remove("sent_us");
     fields["type"] = text("`urn:sluice:problem:` and the code.");
     fields["title"] = text("The code as words.");
     fields["lookup"] =
