@@ -6,7 +6,7 @@
 //! - Both sessions pass the same commands to the engine, and send the same replies.
 //! - The replies are well-formed, so no word of the client can forge a reply.
 //! - If the input is a sequence of arrays, each array gets exactly one reply.
-//! - A batch does not contain an id twice, or two joins or claims of one user.
+//! - A batch does not contain a cart or an id twice, or two joins or claims of one user.
 //! - A session that needs input has left fewer bytes than its limit.
 //!
 //! Deliberately not here: the execution of commands.
@@ -80,15 +80,13 @@ fn run(bytes: &[u8], piece_len: usize) -> RespTranscript {
 fn check_batch(batch: &[AdapterCommand]) {
     let reads = batch.iter().filter(|it| matches!(it, AdapterCommand::ShowAvailable(_))).count();
     let ids = batch.iter().filter_map(|command| match command {
-        AdapterCommand::Reserve(input) => Some(input.id()),
+        AdapterCommand::HoldCart(input) => Some(input.cart.first_id()),
+        AdapterCommand::ShowCart(input) => Some(input.first_id()),
+        AdapterCommand::Settle(input) => Some(input.reference.0.cart()),
+        AdapterCommand::AnnouncePayment(input) => Some(input.reference.0.cart()),
         AdapterCommand::Extend(input) => Some(input.id.0.id()),
         AdapterCommand::Cancel(input) => Some(input.id.0.id()),
-        AdapterCommand::Confirm(input) => Some(input.id.0.id()),
-        AdapterCommand::ReserveBasket(input) => Some(input.id.0.id()),
-        AdapterCommand::ChangeItems(input) => Some(input.id.0.id()),
-        AdapterCommand::ShowOrder(input)
-        | AdapterCommand::Resolve(input)
-        | AdapterCommand::ShowReservation(input) => Some(input.id.0.id()),
+        AdapterCommand::ShowOrder(input) => Some(input.id.0.id()),
         _ => None,
     });
     let users = batch.iter().filter_map(|command| match command {

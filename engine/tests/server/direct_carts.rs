@@ -7,7 +7,7 @@ use sluice_testkit::resp_client::{RespClient, resp_command};
 use crate::redis_port::put_product;
 use crate::scenarios::deals::{apply, last_hour_ms};
 use crate::scenarios::shop::{PortKind, Shop};
-use crate::shared_frames::{connect_http, exchange, metric, post, start};
+use crate::shared_frames::{connect_http, exchange, hold, metric, request, start};
 
 const DIRECT: &str = "sluice_port_requests_direct_total";
 const BODY: &str = r#"{"user":"ada","items":[{"product":7,"quantity":1}]}"#;
@@ -17,20 +17,17 @@ fn both_ways_give_the_same_reply() {
     let server = start("auto");
     let mut redis = RespClient::connect(server.redis_address()).unwrap();
     put_product(&mut redis, 9);
-    let hold = "SLUICE.CART C HOLD ada ITEM 7 1";
-    redis.call(hold).unwrap();
-    let direct = redis.call(hold).unwrap();
+    let line = "SLUICE.CART C HOLD ada ITEM 7 1";
+    redis.call(line).unwrap();
+    let direct = redis.call(line).unwrap();
     // A batch with a read is forwarded.
-    redis.send(&["SLUICE.SHOW 7 none", hold].map(resp_command).concat()).unwrap();
+    redis.send(&["SLUICE.CART none SHOW", line].map(resp_command).concat()).unwrap();
     redis.receive().unwrap();
     assert_eq!(redis.receive().unwrap(), direct);
 
-    let mut http = connect_http(&server);
-    let put = |is_chunked| post("/v1/carts/C", "", "", BODY, is_chunked).replacen("POST", "PUT", 1);
-    assert_eq!(exchange(&mut http, &put(false)), exchange(&mut connect_http(&server), &put(true)));
-    let paid = exchange(&mut http, &post("/v1/carts/C/confirm", "", "", BODY, false));
-    assert!(paid.contains(r#""status":"confirmed""#), "{paid}");
-    assert_eq!(metric(&server, DIRECT), 4);
+    let put = |is_chunked| exchange(&mut connect_http(&server), &hold("C", "", is_chunked));
+    assert_eq!(put(false), put(true));
+    assert_eq!(metric(&server, DIRECT), 3);
 }
 
 #[test]
@@ -50,29 +47,28 @@ fn both_ways_give_each_payment_of_a_frame_its_own_order() {
         assert_eq!(direct, forwarded);
         direct
     };
-    let request_both_ways = |method: &str, path: &str, body: &Value| {
+    let request_both_ways = |start: &str, body: &Value| {
         let [direct, forwarded] = [false, true].map(|is_chunked| {
-            let request = post(path, "", "", &body.to_string(), is_chunked);
-            exchange(&mut connect_http(&server), &request.replacen("POST", method, 1))
+            exchange(&mut connect_http(&server), &request(start, "", &body.to_string(), is_chunked))
         });
         assert_eq!(direct, forwarded);
     };
-    let hold = |cart| format!("SLUICE.CART {cart} HOLD ada ITEM 7 1 ONE_PURCHASE 1");
+    let hold = |cart| format!("SLUICE.CART {cart} HOLD ada ITEM 7 1");
     let held = send_both_ways(&["A", "B", "C"].map(hold));
     let references = [0, 1, 2].map(|nth| held[nth].field("reference").text());
     let items = json!([{ "product": 7, "quantity": 1 }]);
-    let cart = json!({ "user": "ada", "items": items, "one_purchase": true });
-    request_both_ways("PUT", "/v1/carts/A", &cart);
+    let cart = json!({ "user": "ada", "items": items });
+    request_both_ways("PUT /v1/carts/A", &cart);
     send_both_ways(&references.map(|it| format!("SLUICE.PAYMENT {it} NOTICE")));
-    send_both_ways(&["SLUICE.CANCEL 7 B#1".to_owned()]);
+    send_both_ways(&["SLUICE.ORDER B#1 CANCEL".to_owned()]);
     let sold = send_both_ways(&references.map(|it| format!("SLUICE.PAYMENT {it} SETTLE pi")));
     assert_eq!([0, 2].map(|nth| sold[nth].field("order").text()), ["A#1", "C#1"]);
     assert_eq!(sold[1].status(), "refund");
     let payment = json!({ "reference": references[0], "payment": "pi" });
-    request_both_ways("POST", "/v1/payments/settle", &payment);
+    request_both_ways("POST /v1/payments/settle", &payment);
     // Staff's decision must pass the audit log, so it never takes the direct way.
     send_both_ways(&[format!("SLUICE.PAYMENT {} SETTLE pi ANEW 1", references[0])]);
-    assert_eq!(metric(&server, DIRECT), 2 * 10 + 2);
+    assert_eq!(metric(&server, DIRECT), 2 * 9 + 2);
 
     let calls = json!({ "calls": [
         { "call": "returnPurchase", "id": "R", "reference": references[0] },
@@ -95,7 +91,7 @@ fn the_commands_for_a_cart_and_for_its_orders_keep_their_order() {
         ("SLUICE.CART C HOLD ada ITEM 7 1", "reserved"),
         ("SLUICE.CART C HOLD ada", "cancelled"),
         ("SLUICE.CART C HOLD ada ITEM 7 1", "reserved"),
-        ("SLUICE.SHOW 7 C#2", "reserved"),
+        ("SLUICE.ORDER C#2 SHOW", "reserved"),
     ];
     redis.send(&steps.map(|(command, _)| resp_command(command)).concat()).unwrap();
     for (command, status) in steps {
@@ -106,11 +102,11 @@ fn the_commands_for_a_cart_and_for_its_orders_keep_their_order() {
     let calls = json!({ "calls": [
         { "call": "cancel", "id": "C#2" },
         { "call": "holdCart", "cart": "C", "user": "ada", "items": items },
-        { "call": "confirmCart", "cart": "C", "user": "ada", "items": items },
+        { "call": "showCart", "cart": "C" },
     ] });
     let http = HttpClient::new(server.http_address()).with("Connection", "keep-alive");
-    let paid = &http.send_unchecked(&format!("POST /v1/batch {calls}")).json["answers"][2];
-    assert_eq!([&paid["status"], &paid["order"]], ["confirmed", "C#3"]);
+    let held = &http.send_unchecked(&format!("POST /v1/batch {calls}")).json["answers"][2];
+    assert_eq!([&held["status"], &held["order"]], ["reserved", "C#3"]);
 }
 
 #[test]
@@ -121,7 +117,7 @@ fn an_unclear_request_does_not_end_the_hold() {
     http.expect(&format!("PUT /v1/carts/C {BODY}"), 200, "reserved");
     for (body, status, field) in [
         (json!({ "user": "ada" }), 400, "items"),
-        (json!({ "user": "ada", "items": [], "revision": 2, "sent_us": 2 }), 409, "sent_us"),
+        (json!({ "user": "ada", "items": [], "revision": 2, "tag": 2 }), 409, "tag"),
     ] {
         let refused = http.expect(&format!("PUT /v1/carts/C {body}"), status, "invalid");
         assert_eq!(refused["field"], field);
@@ -139,9 +135,8 @@ fn both_ways_give_each_item_of_a_batch_its_own_drop() {
     apply(&shop, last_hour_ms(), "slots = ['every 9h']\nusual_orders = true\nproducts.7.quota = 2");
     let item = |product, deal| json!({ "product": product, "quantity": 1, "deal": deal });
     let hold = |cart, items: &[Value]| {
-        json!({
-            "call": "holdCart", "cart": cart, "user": "ada", "items": items, "one_purchase": true,
-        })
+        let items = json!(items);
+        json!({ "call": "holdCart", "cart": cart, "user": "ada", "items": items })
     };
     let calls = json!({ "calls": [
         hold("A", &[item("7", false)]),
@@ -163,7 +158,7 @@ fn both_ways_give_each_item_of_a_batch_its_own_drop() {
     }
 
     let mut redis = RespClient::connect(shop.server.redis_address()).unwrap();
-    let mistyped = redis.call("SLUICE.CART E HOLD ada ITEM 7 1 ONE_PURCHASE 1 DEAL 8").unwrap();
+    let mistyped = redis.call("SLUICE.CART E HOLD ada ITEM 7 1 DEAL 8").unwrap();
     assert!(format!("{mistyped:?}").contains("must be products of the items"), "{mistyped:?}");
     http.expect(r#"PUT /v1/carts/E {"user":"ada","items":[],"deals":[]}"#, 400, "invalid");
 }

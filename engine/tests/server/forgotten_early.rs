@@ -16,23 +16,19 @@ fn the_answers_about_an_order_that_has_given_way_say_so() {
     let products: Vec<_> = (1..=25).map(|number: u32| number.to_string()).collect();
     let all: Vec<_> = products.iter().map(|product| (product.as_str(), 1)).collect();
     products.iter().for_each(|product| shop.set_up(&put_product(product, 100_000)));
-    let order = |id: &str| basket(id, "ada", &[("7", 1)]);
-    for port in 0..3 {
-        for id in [format!("A{port}"), format!("B{port}"), format!("C{port}#1")] {
-            shop.succeeds(&order(&id).with("confirm", true), "confirmed !forgotten_early");
-        }
+    for cart in ["A0", "A1", "A2", "last"] {
+        shop.buy(cart, "ada", &[("7", 1)]);
     }
-    shop.succeeds(&order("last").with("confirm", true), "confirmed");
     let buy_more = || {
-        shop.succeeds(&basket(&new_id(), "ada", &all).with("confirm", true), "confirmed");
-        shop.send(&show("last"))
+        shop.buy(&new_id(), "ada", &all);
+        shop.send(&show_order("last#1"))
     };
     repeat_until(buy_more, |reply| reply.has("maybe_forgotten"));
     run(&shop, "limits --records-max 9000");
 
     let mut redis = RedisPort::new(RespClient::connect(shop.server.redis_address()).unwrap());
     let mut http = HttpPort::new(&shop.operator);
-    for call in [show("last"), confirm("last")] {
+    for call in [show_order("last#1"), cancel("last#1")] {
         http.fails(&call, "maybe_forgotten forgotten_early=1 remembers_from_ms");
         let error = &redis.fails(&call, "maybe_forgotten")["detail"];
         assert!(
@@ -41,21 +37,16 @@ fn the_answers_about_an_order_that_has_given_way_say_so() {
         );
     }
     assert_eq!(shop.operator.done("GET /v1/users/ada/reservations")["forgotten_early"], true);
-    for command in ["show last", "reservations --user bob"] {
+    for command in ["show last#1", "orders --user bob"] {
         assert_eq!(run(&shop, command)["forgotten_early"], true, "{command}");
     }
 
     let ports: [&mut dyn Port; 3] =
         [&mut NativePort::connect(&shop.server.url()), &mut redis, &mut http];
     for (nth, port) in ports.into_iter().enumerate() {
-        for call in [
-            reserve(&format!("A{nth}"), "7", "ada", 1),
-            order(&format!("B{nth}")),
-            hold_cart(&format!("C{nth}"), "ada", &[("7", 1)]),
-        ] {
-            port.succeeds(&call, "reserved forgotten_early=1 detail");
-        }
-        port.succeeds(&order(&format!("D{nth}")), "reserved !forgotten_early");
+        let hold = |cart: &str| hold_cart(&format!("{cart}{nth}"), "ada", &[("7", 1)]);
+        port.succeeds(&hold("A"), "reserved forgotten_early=1 detail");
+        port.succeeds(&hold("B"), "reserved !forgotten_early");
     }
 }
 

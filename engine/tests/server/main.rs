@@ -14,8 +14,8 @@
 mod client_roles;
 mod client_tls;
 mod config;
-mod direct_baskets;
 mod direct_carts;
+mod direct_replies;
 mod draw_retention;
 mod event_threads;
 mod forgotten_early;
@@ -23,6 +23,7 @@ mod hostile_clients;
 mod http_port;
 mod lookup_index;
 mod native_port;
+mod one_purchase;
 mod ops_access;
 mod ops_port;
 mod ops_reports;

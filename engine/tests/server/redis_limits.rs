@@ -9,8 +9,8 @@ use sluice_testkit::resp_client::{RespClient, resp_command};
 
 use crate::redis_port::{answered, put_product, start_with_stock};
 
-fn reserve_line() -> String {
-    format!("SLUICE.RESERVE 7 {} 1 1", new_reservation_id())
+fn hold_line() -> String {
+    format!("SLUICE.CART {} HOLD 1 ITEM 7 1", new_reservation_id())
 }
 
 fn connect(server: &TestServer) -> RespClient {
@@ -21,12 +21,12 @@ fn connect(server: &TestServer) -> RespClient {
 fn an_oversized_command_gets_an_error_and_keeps_the_connection() {
     let (server, mut other) = start_with_stock(100);
     let mut client = connect(&server);
-    let many_words = format!("SLUICE.RESERVE{}", " 1".repeat(100_000));
+    let many_words = format!("SLUICE.CART{}", " 1".repeat(100_000));
     for line in [format!("SET key {} EX 5", "x".repeat(20 << 20)), many_words] {
         let command = resp_command(&line);
         let (first, second) = command.split_at(command.len() / 2);
         client.send(first).unwrap();
-        assert_eq!(answered(&mut other, &reserve_line()).status(), "reserved");
+        assert_eq!(answered(&mut other, &hold_line()).status(), "reserved");
         client.send(second).unwrap();
         assert_eq!(client.receive().unwrap().status(), "ERR");
         assert_eq!(client.call("PING").unwrap().status(), "PONG");
@@ -40,7 +40,7 @@ fn a_command_may_arrive_byte_by_byte_and_the_client_may_then_stop_sending() {
     });
     let (mut slow, mut other) = (connect(&server), connect(&server));
     put_product(&mut other, 1);
-    for byte in resp_command(&reserve_line()) {
+    for byte in resp_command(&hold_line()) {
         assert_eq!(other.call("PING").unwrap().status(), "PONG");
         slow.send(&[byte]).unwrap();
     }
@@ -54,11 +54,11 @@ fn a_half_written_command_ends_its_connection_and_an_idle_one_stays() {
         TestServer::start_with_config(|config| config.with("limits.frame_timeout", "100ms"));
     let (mut idle, mut half) = (connect(&server), connect(&server));
     put_product(&mut idle, 1);
-    let command = resp_command(&reserve_line());
+    let command = resp_command(&hold_line());
     half.send(&command[..command.len() - 1]).unwrap();
     let error = half.receive().unwrap_err();
     assert_eq!(error.kind(), std::io::ErrorKind::UnexpectedEof);
-    assert_eq!(answered(&mut idle, &reserve_line()).status(), "reserved");
+    assert_eq!(answered(&mut idle, &hold_line()).status(), "reserved");
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn garbage_gets_a_protocol_error_and_ends_its_connection() {
         assert_eq!(client.receive().unwrap().status(), "ERR", "{garbage:?}");
         assert!(client.receive().is_err(), "{garbage:?}");
     }
-    assert_eq!(answered(&mut other, &reserve_line()).status(), "reserved");
+    assert_eq!(answered(&mut other, &hold_line()).status(), "reserved");
 }
 
 /// Many libraries do this. The replies are far more than the buffers of the kernel hold.
@@ -96,7 +96,7 @@ fn a_client_that_never_reads_is_stopped_and_then_closed() {
         (0..200).find_map(|_| deaf.send(&megabyte).err())
     });
     while !flood.is_finished() {
-        assert_eq!(answered(&mut other, &reserve_line()).status(), "reserved");
+        assert_eq!(answered(&mut other, &hold_line()).status(), "reserved");
     }
     let error = flood.join().unwrap().expect("the server must not buffer 200 MB");
     assert_ne!(

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use sluice_client::{Client, ProductPut};
 use sluice_server::http_client;
-use sluice_testkit::resp_client::{RespClient, resp_command};
+use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
 use sluice_testkit::{TIMEOUT, TestServer};
 
 use crate::redis_port::{put_product, run_script};
@@ -26,21 +26,22 @@ pub fn connect_http(server: &TestServer) -> BufReader<TcpStream> {
     BufReader::new(socket)
 }
 
-/// A `POST` with an id. hyper serves a chunked one.
-pub fn post(path: &str, id: &str, headers: &str, body: &str, is_chunked: bool) -> String {
+/// `start` is the method and the path. hyper serves a chunked request.
+pub fn request(start: &str, headers: &str, body: &str, is_chunked: bool) -> String {
     let len = body.len();
     let rest = match is_chunked {
         true => format!("Transfer-Encoding: chunked\r\n\r\n{len:x}\r\n{body}\r\n0\r\n\r\n"),
         false => format!("Content-Length: {len}\r\n\r\n{body}"),
     };
     format!(
-        "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
-         Idempotency-Key: {id}\r\n{headers}{rest}"
+        "{start} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n{headers}{rest}"
     )
 }
 
-fn reserve(id: &str, is_chunked: bool) -> String {
-    post("/v1/reservations", id, "", r#"{"product":"7","user":"1","quantity":1}"#, is_chunked)
+/// The request that holds one unit of product 7.
+pub fn hold(cart: &str, headers: &str, is_chunked: bool) -> String {
+    let body = r#"{"user":"ada","items":[{"product":7,"quantity":1}]}"#;
+    request(&format!("PUT /v1/carts/{cart}"), headers, body, is_chunked)
 }
 
 /// The value of a metric without labels.
@@ -78,7 +79,7 @@ fn frequent_requests_need_no_adapter_thread_even_after_a_rare_one() {
     let open_connections = || metric(&server, "sluice_connections_open");
     let (before, mut http) = (open_connections(), connect_http(&server));
     // The start of the next request returns from hyper with the connection.
-    let request = reserve("a", false);
+    let request = hold("a", "", false);
     let (first, rest) = request.split_at(20);
     assert!(exchange(&mut http, &format!("{RARE}{first}")).contains("openapi"));
     // One thread runs hyper and accepts connections, so hyper has ended after this reply.
@@ -87,14 +88,14 @@ fn frequent_requests_need_no_adapter_thread_even_after_a_rare_one() {
     assert!(exchange(&mut http, rest).contains(r#""status":"reserved""#));
     run_script(
         &mut redis,
-        "SLUICE.RESERVE 7 #1 1 1 -> reserved
-        SLUICE.RESERVE shoe b ann 1 HOLD_MS 600000 NOTE gift -> reserved
-        SLUICE.CONFIRM shoe b VERSION 1 -> confirmed
-        SLUICE.CONFIRM 7 a -> confirmed
-        SLUICE.CANCEL 7 #1 -> cancelled",
+        "SLUICE.CART b HOLD 1 ITEM 7 1 -> reserved
+        SLUICE.CART c HOLD ann ITEM shoe 1 HOLD_MS 600000 NOTE gift -> reserved
+        SLUICE.PAYMENT $reference NOTICE -> reserved
+        SLUICE.PAYMENT $reference SETTLE pi -> sold
+        SLUICE.CART b HOLD 1 -> cancelled",
     );
     assert_eq!(open_connections(), before + 2);
-    run_script(&mut redis, "SLUICE.CONFIRM 7 b -> id_conflict");
+    run_script(&mut redis, "SLUICE.CART c SHOW -> paid");
     assert!(open_connections() > before + 2);
 }
 
@@ -104,10 +105,11 @@ fn both_ways_of_the_http_port_give_the_same_responses_in_the_order_of_the_reques
         let server = start(io);
         put_product(&mut RespClient::connect(server.redis_address()).unwrap(), 1);
         let mut http = connect_http(&server);
-        let [_, held, refused] = ["a", "a", "b"].map(|id| exchange(&mut http, &reserve(id, false)));
+        let [_, held, refused] =
+            ["a", "a", "b"].map(|id| exchange(&mut http, &hold(id, "", false)));
         assert!(held.starts_with("HTTP/1.1 200") && refused.starts_with("HTTP/1.1 409"));
         let pipeline = [("a", true), ("b", false), ("b", true), ("a", false)];
-        let [first, rest @ ..] = pipeline.map(|(id, is_chunked)| reserve(id, is_chunked));
+        let [first, rest @ ..] = pipeline.map(|(id, is_chunked)| hold(id, "", is_chunked));
         let rest = rest.concat();
         for cut in (0..rest.len()).step_by(13) {
             let parts =
@@ -124,27 +126,46 @@ fn each_command_of_a_shared_frame_gets_its_own_reply() {
         let server = start(io);
         let mut clients = [(); 4].map(|()| RespClient::connect(server.redis_address()).unwrap());
         put_product(&mut clients[0], 10_000);
-        let note = format!(" 1 1 NOTE {}", "n".repeat(256));
-        // Some commands name the wrong product. For a confirm, an adapter thread finds this out.
-        let rounds = [
-            ("RESERVE", &note[..], 7, ["reserved"; 2]),
-            ("CONFIRM", "", 8, ["confirmed", "id_conflict"]),
-            ("SHOW", "", 7, ["confirmed", "reserved"]),
-        ];
-        for (verb, options, other_product, statuses) in rounds {
-            let kind = |client: usize, nth: usize| usize::from(nth.is_multiple_of(client + 2));
-            for (index, client) in clients.iter_mut().enumerate() {
-                let command = |nth| {
-                    let product = [7, other_product][kind(index, nth)];
-                    resp_command(&format!("SLUICE.{verb} {product} {index}-{nth}{options}"))
-                };
-                client.send(&(0..300).flat_map(command).collect::<Vec<_>>()).unwrap();
-            }
-            for (index, client) in clients.iter_mut().enumerate() {
-                for nth in 0..300 {
-                    assert_eq!(client.receive().unwrap().status(), statuses[kind(index, nth)]);
-                }
-            }
+        let bundle = "SLUICE.PRODUCT 8 PUT 9999 -> done
+            SLUICE.PRODUCT 9 PUT 0 -> done
+            SLUICE.PRODUCT 8 SETDRAWS ITEM 9 1 -> done";
+        run_script(&mut clients[0], bundle);
+        // Some carts have the bundle. An adapter thread reads the name of the part that it lacks.
+        let has_bundle = |client: usize, nth: usize| nth.is_multiple_of(client + 2);
+        let note = "n".repeat(256);
+        let holds = send_to_each(&mut clients, |client, nth| {
+            let product = if has_bundle(client, nth) { 8 } else { 7 };
+            format!("SLUICE.CART {client}-{nth} HOLD 1 ITEM {product} 1 NOTE {note}")
+        });
+        // The first cart of each client is refused, and the second one is held.
+        let paid = |client, nth| if has_bundle(client, nth) { 1 } else { nth };
+        let sales = send_to_each(&mut clients, |client, nth| {
+            let reference = holds[client][paid(client, nth)].field("reference").text();
+            format!("SLUICE.PAYMENT {reference} SETTLE pi")
+        });
+        let carts =
+            send_to_each(&mut clients, |client, nth| format!("SLUICE.CART {client}-{nth} SHOW"));
+        for (client, nth) in (0..4).flat_map(|client| (0..300).map(move |nth| (client, nth))) {
+            let expected = match has_bundle(client, nth) {
+                true => ["insufficient", "not_held"],
+                false => ["reserved", "paid"],
+            };
+            assert_eq!([&holds, &carts].map(|it| it[client][nth].status()), expected);
+            let order = format!("{client}-{}#1", paid(client, nth));
+            assert_eq!(sales[client][nth].field("order").text(), order);
         }
     }
+}
+
+/// Sends 300 commands on each connection, and then reads the replies.
+fn send_to_each(
+    clients: &mut [RespClient],
+    line: impl Fn(usize, usize) -> String,
+) -> Vec<Vec<RespValue>> {
+    for (index, client) in clients.iter_mut().enumerate() {
+        let commands = (0..300).flat_map(|nth| resp_command(&line(index, nth)));
+        client.send(&commands.collect::<Vec<_>>()).unwrap();
+    }
+    let replies = |client: &mut RespClient| (0..300).map(|_| client.receive().unwrap()).collect();
+    clients.iter_mut().map(replies).collect()
 }

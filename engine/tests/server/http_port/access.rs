@@ -40,17 +40,15 @@ pub fn start_with_accounts(file: &Path) -> (TestServer, HttpClient) {
 /// The roles that allow an operation. The role `operate` allows all of them.
 fn roles_of(operation: &str) -> &'static [&'static str] {
     match operation {
-        "reserve" | "extend" | "confirm" | "cancel" | "resolve" | "showReservation"
-        | "showSale" | "listSales" | "listSaleProducts" => &["buy"],
-        "holdCart" | "confirmCart" | "showDrop" | "showDropResults" | "showTurn" => &["buy"],
+        "extend" | "cancel" | "showReservation" | "showOrder" | "showSale" => &["buy"],
+        "holdCart" | "showDrop" | "showDropResults" | "showTurn" | "listDraws" => &["buy"],
         "listUserReservations" | "listProductReservations" => &["buy"],
-        "reserveBasket" | "changeItems" | "showOrder" | "listDraws" => &["buy"],
         "showProduct" | "listProducts" | "showAvailable" => &["buy", "stock"],
         "putProduct" | "restock" | "writeOff" | "setStock" | "setCount" | "previewCount" => {
             &["stock"]
         }
         "deliver" => &["stock"],
-        "showReturnTerms" | "explainPurchase" | "moveHold" | "listKeyLimits" => &["buy"],
+        "showReturnTerms" | "explainPurchase" => &["buy"],
         "settle" | "announcePayment" => &["buy"],
         "showCart" => &["buy", "returns"],
         "returnUnits" | "returnPurchase" | "exchange" | "transfer" => &["returns"],
@@ -68,16 +66,16 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
 fn each_route_needs_a_token_and_its_role() {
     let directory = tempfile::tempdir().unwrap();
     let (_server, http) = start_with_accounts(&directory.path().join("accounts.toml"));
-    let (http, _) = with_new_key(&http);
+    let http = with_new_key(&http);
     let values = json!({
         "product": "1", "user": "1", "quantity": 1, "stock": "1", "secret": "a".repeat(64),
         "receipt": "0".repeat(72), "sequence": "1", "value": "b".repeat(64),
         "units": 1, "deadline_ms": "4000000000000", "place": format!("gQ{}", "A".repeat(148)),
-        "items": [{ "product": "1", "quantity": 1 }], "version": 2, "order": "1",
-        "new_items": [{ "product": "1", "quantity": 1 }], "to": "2", "limit": 1,
+        "items": [{ "product": "1", "quantity": 1 }], "order": "1",
+        "new_items": [{ "product": "1", "quantity": 1 }], "to": "2",
         "staff_reason": "goodwill", "delivery": "4711", "file": "drop = 'd'",
         "reference": "rAQAAAAAAAAAAAAAAAAAAAAEAAAAAAAAAAQABAL-Qx7s", "payment": "1",
-        "per_user_limit": 1, "sequences": ["1"], "ticket": format!("AQ{}", "A".repeat(148)),
+        "sequences": ["1"], "ticket": format!("AQ{}", "A".repeat(148)),
     });
     let openapi = http.send_unchecked("GET /openapi.json").json;
     for (path, methods) in openapi["paths"].as_object().unwrap() {

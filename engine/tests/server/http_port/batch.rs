@@ -6,13 +6,14 @@ use sluice_testkit::TestServer;
 use sluice_testkit::http_client::HttpClient;
 
 use super::access::{start_with_accounts, token_of, with_role};
-use super::start;
-use crate::shared_frames::{connect_http, exchange, metric, post};
+use super::{pay, start};
+use crate::shared_frames::{connect_http, exchange, metric, request};
 
 pub(super) const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
-fn reserve(id: &str, product: &str, user: &str) -> Value {
-    json!({ "call": "reserve", "id": id, "product": product, "user": user, "quantity": 1 })
+fn hold(cart: &str, product: &str, user: &str) -> Value {
+    let items = json!([{ "product": product, "quantity": 1 }]);
+    json!({ "call": "holdCart", "cart": cart, "user": user, "items": items })
 }
 
 pub(super) fn answers_to(
@@ -22,7 +23,7 @@ pub(super) fn answers_to(
     is_chunked: bool,
 ) -> Vec<Value> {
     let body = format!(r#"{{"calls":[{}]}}"#, calls.join(","));
-    let request = post("/v1/batch", "unused", headers, &body, is_chunked);
+    let request = request("POST /v1/batch", headers, &body, is_chunked);
     let response = exchange(&mut connect_http(server), &request);
     assert!(response.starts_with("HTTP/1.1 200"), "{response}");
     let document: Value = serde_json::from_str(&response[response.find('{').unwrap()..]).unwrap();
@@ -48,22 +49,21 @@ pub(super) fn statuses(answers: &[Value]) -> String {
 fn each_call_gets_the_document_of_its_own_route() {
     let (_server, http) = start();
     http.done(r#"PUT /v1/products/SNK {"stock":"3","per_user_limit":1}"#);
-    let items = json!([{ "product": "SNK", "quantity": 1 }]);
     let calls = [
-        reserve("a", "SNK", "ada"),
-        json!({ "call": "reserveBasket", "id": "b", "user": "bob", "items": items }),
-        reserve("c", "other", "eve"),
-        reserve("d", "SNK", "ada"),
+        hold("a", "SNK", "ada"),
+        hold("b", "SNK", "bob"),
+        hold("c", "other", "eve"),
+        hold("d", "SNK", "ada"),
     ];
     let first: Vec<_> = calls.chunks(1).flat_map(|call| send(&http, call)).collect();
     assert_eq!(statuses(&first), "reserved reserved unknown_product limit_reached");
     assert_eq!(first[0]["repeated"], false);
     for (call, answer) in calls.iter().zip(send(&http, &calls)) {
         let mut body = call.as_object().unwrap().clone();
-        let path =
-            if body.remove("call").unwrap() == "reserve" { "reservations" } else { "baskets" };
-        let http = http.with("Idempotency-Key", body.remove("id").unwrap().as_str().unwrap());
-        assert_eq!(answer, http.send(&format!("POST /v1/{path} {}", json!(body))).json);
+        body.remove("call");
+        let cart = body.remove("cart").unwrap();
+        let request = format!("PUT /v1/carts/{} {}", cart.as_str().unwrap(), json!(body));
+        assert_eq!(answer, http.send(&request).json);
     }
 }
 
@@ -72,16 +72,19 @@ fn a_bad_call_fails_alone_and_the_calls_for_one_id_keep_their_order() {
     let (server, http) = start();
     for (product, is_chunked) in [("usual", false), ("chunked", true)] {
         http.done(&format!(r#"PUT /v1/products/{product} {{"stock":"10"}}"#));
-        let [a, b] = ["a", "b"].map(|id| format!("{product}-{id}"));
+        let [a, b, r] = ["a", "b", "r"].map(|id| format!("{product}-{id}"));
+        send(&http, &[hold(&a, product, "ada")]);
+        pay(&http, &a);
+        let [sold, held] = [&a, &b].map(|cart| format!("{cart}#1"));
         let calls = [
             ("7".to_owned(), "invalid"),
-            (reserve(&a, product, "ä \"quoted\"").to_string(), "reserved"),
-            (reserve("", product, "ada").to_string(), "invalid:id"),
-            (json!({ "call": "confirm", "id": a }).to_string(), "confirmed"),
-            (json!({ "call": "returnUnits", "id": b.repeat(2), "order": a }).to_string(), "done"),
-            (json!({ "call": "cancel", "id": b }).to_string(), "tombstone"),
-            (reserve(&b, product, "bob").to_string(), "tombstone"),
-            (json!({ "call": "confirm", "id": a, "product": 1 }).to_string(), "invalid:product"),
+            (hold(&b, product, "ä \"quoted\"").to_string(), "reserved"),
+            (hold("", product, "ada").to_string(), "invalid:cart"),
+            (json!({ "call": "cancel", "id": held }).to_string(), "cancelled"),
+            (json!({ "call": "showCart", "cart": b }).to_string(), "not_held"),
+            (json!({ "call": "returnUnits", "id": r, "order": sold }).to_string(), "done"),
+            (json!({ "call": "showReservation", "id": r }).to_string(), "done"),
+            (json!({ "call": "cancel", "id": a, "product": 1 }).to_string(), "invalid:product"),
             (json!({ "call": "poll", "group": "g", "member": "1" }).to_string(), "invalid:call"),
             (json!({ "call": "retire", "product": product }).to_string(), "invalid:call"),
             (r#"{"call":"cancel","id":"x","id":"y"}"#.to_owned(), "invalid"),
@@ -102,7 +105,7 @@ fn a_usual_batch_needs_no_adapter_thread_and_each_event_has_the_trace_of_its_cal
     let (server, http) = start();
     http.done(r#"PUT /v1/groups/orders {"kinds":["reserved"]}"#);
     http.done(r#"PUT /v1/products/SNK {"stock":"150"}"#);
-    let mut calls: Vec<_> = (0..200).map(|n| reserve(&format!("o-{n}"), "SNK", "ada")).collect();
+    let mut calls: Vec<_> = (0..200).map(|n| hold(&format!("o-{n}"), "SNK", "ada")).collect();
     calls[1]["traceparent"] = TRACE.into();
     calls[2]["traceparent"] = 7.into();
     let direct = || metric(&server, "sluice_port_requests_direct_total");
@@ -121,7 +124,7 @@ fn a_usual_batch_needs_no_adapter_thread_and_each_event_has_the_trace_of_its_cal
 fn a_malformed_batch_does_nothing() {
     let (_server, http) = start();
     http.done(r#"PUT /v1/products/SNK {"stock":"1000"}"#);
-    let call = reserve("a", "SNK", "ada");
+    let call = hold("a", "SNK", "ada");
     for body in [
         json!({ "calls": vec![&call; 257] }),
         json!({ "calls": [call], "atomic": true }),
@@ -152,7 +155,7 @@ fn a_batch_needs_a_token_and_each_call_its_role() {
     let (server, http) = start_with_accounts(&directory.path().join("accounts.toml"));
     with_role(&http, "operate").done(r#"PUT /v1/products/SNK {"stock":"10"}"#);
     let calls = [
-        reserve("a", "SNK", "ada"),
+        hold("a", "SNK", "ada"),
         json!({ "call": "issueTicket", "sale": "drop", "user": "ada" }),
         json!({ "call": "returnUnits", "id": "r", "order": "a" }),
     ];

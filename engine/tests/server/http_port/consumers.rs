@@ -4,12 +4,14 @@ use std::thread;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use sluice_client::{Client, NamedReserve, ProductTerms, Start, TailBatch};
+use sluice_client::{Client, ProductTerms, Start};
+use sluice_json::event::EventJson;
 use sluice_testkit::harness::run;
 use sluice_testkit::http_client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
 use sluice_testkit::{TestServer, sample_checkout};
 
-use super::{reserve, start, with_new_key};
+use super::names::encoded;
+use super::{hold, start};
 
 const POLL: &str = "POST /v1/groups/orders/members/1/poll?wait_ms=0";
 
@@ -63,25 +65,25 @@ fn a_poll_repeats_events_until_they_are_acknowledged() {
 #[test]
 fn events_have_the_fields_of_the_relay_with_numbers_as_strings() {
     let (server, http) = start_with_events(1);
-    let (buyer, path) = with_new_key(&http);
-    buyer.expect(&reserve(1, u64::MAX), 200, "reserved");
-    http.expect(&format!(r#"POST {path}/cancel {{"reason":4}}"#), 200, "cancelled");
+    http.expect(&hold("C", "1", &u64::MAX.to_string()), 200, "reserved");
+    http.expect(r#"POST /v1/reservations/C%231/cancel {"reason":4}"#, 200, "cancelled");
     http.done(r#"PATCH /v1/products/1 {"hold_ms":77}"#);
     let native = with_native_client(&server, async |client| {
-        client.tail(Start::Beginning).await.unwrap().next(Duration::ZERO).await.unwrap()
+        let mut tail = client.tail(Start::Beginning).await.unwrap();
+        tail.next_true_events(Duration::ZERO).await.unwrap()
     });
-    let TailBatch::Events(native) = native else { panic!("{native:?}") };
-    let expected = native.iter().map(|event| {
-        let mut object = sluice_relay::event_json(event);
+    let expected = native.with_texts().map(|(event, texts)| {
+        let mut object = json!(EventJson::new(event, texts));
         for (name, value) in object.as_object_mut().unwrap() {
-            if value.is_number() && name != "reason" {
+            if value.is_number() && !["reason", "item", "item_count", "version"].contains(&&**name)
+            {
                 *value = value.to_string().into();
             }
         }
         (object["attempts"], object["redriven"]) = (0.into(), false.into());
         object
     });
-    assert_eq!(native.len(), 4);
+    assert_eq!(native.events.len(), 4);
     assert_eq!(http.done(POLL)["events"], expected.collect::<Value>());
 
     http.done(r#"PUT /v1/groups/cancels {"kinds":["cancelled"]}"#);
@@ -209,18 +211,20 @@ fn polls_streams_and_dead_letters_have_the_texts() {
     with_native_client(&server, async |client| {
         let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
         assert!(client.put_product(name, 1, terms).await.unwrap().is_done());
-        let order = NamedReserve::new(name, name, 1).with_id(name).with_note(note);
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
     });
+    let items = json!([{ "product": name, "quantity": 1 }]);
+    let body = json!({ "user": name, "items": items, "note_base64": "/wA=" });
+    http.expect(&format!("PUT /v1/carts/{} {body}", encoded(name)), 200, "reserved");
+    let id = &format!("{name}#1")[..];
     let park = |batch: &Value| {
         let event = &batch["events"][0];
         let texts = ["product", "user", "id", "note_base64"].map(|field| event[field].as_str());
-        assert_eq!(texts, [name, name, name, "/wA="].map(Some), "{batch}");
+        assert_eq!(texts, [name, name, id, "/wA="].map(Some), "{batch}");
         let body = json!({ "receipt": batch["receipt"], "sequence": event["sequence"], "permanent": true });
         http.expect(&format!("POST /v1/groups/held/nak {body}"), 200, "parked");
         with_native_client(&server, async |client| {
             let named = client.named_dead_letters("held", 0).await.unwrap().unwrap().remove(0);
-            assert_eq!((named.texts.id(), named.texts.note()), (Some(name), Some(&note[..])));
+            assert_eq!((named.texts.id(), named.texts.note()), (Some(id), Some(&note[..])));
             assert!(client.redrive("held", named.letter.sequence).await.unwrap().is_done());
         });
     };
@@ -232,11 +236,9 @@ fn polls_streams_and_dead_letters_have_the_texts() {
 fn an_event_that_is_parked_after_its_user_was_forgotten_has_no_name() {
     let (server, http) = start_with_events(0);
     http.done(r#"PUT /v1/groups/held {"kinds":["reserved"]}"#);
-    with_native_client(&server, async |client| {
-        assert!(client.put_product("CAP", 1, ProductTerms::default()).await.unwrap().is_done());
-        let order = NamedReserve::new("CAP", "ada", 1).with_id("A-1").with_note("3rd floor");
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
-    });
+    http.done(r#"PUT /v1/products/CAP {"stock":1}"#);
+    let cart = r#"{"user":"ada","items":[{"product":"CAP","quantity":1}],"note":"3rd floor"}"#;
+    http.expect(&format!("PUT /v1/carts/A {cart}"), 200, "reserved");
     let batch = http.done("POST /v1/groups/held/members/1/poll?wait_ms=0");
     let forgotten = http.done(r#"POST /v1/users/forget {"user":"ada"}"#);
     assert!(forgotten.get("group_id").is_some(), "the group is not told: {forgotten}");
@@ -245,7 +247,7 @@ fn an_event_that_is_parked_after_its_user_was_forgotten_has_no_name() {
     http.expect(&format!("POST /v1/groups/held/nak {body}"), 200, "parked");
     with_native_client(&server, async |client| {
         let texts = client.named_dead_letters("held", 0).await.unwrap().unwrap().remove(0).texts;
-        assert_eq!((texts.id(), texts.user(), texts.note()), (Some("A-1"), None, None));
+        assert_eq!((texts.id(), texts.user(), texts.note()), (Some("A#1"), None, None));
     });
 }
 

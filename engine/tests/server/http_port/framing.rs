@@ -40,7 +40,7 @@ fn both_ports_say_why_they_cannot_read_a_request() {
     http.done(r#"PUT /v1/products/1 {"stock":"1"}"#);
     let long = "a".repeat(17_000);
     for (address, path) in
-        [(server.http_address(), "/v1/reservations"), (server.ops_address(), "/reports/funnel")]
+        [(server.http_address(), "/v1/payments/settle"), (server.ops_address(), "/reports/funnel")]
     {
         for (headers, status, text) in [
             (HOST, 400, "Host must occur only once"),
@@ -64,7 +64,7 @@ fn both_ports_say_why_they_cannot_read_a_request() {
         expect(address, &whole[..whole.len() - 4], 400, "must end with an empty line");
     }
     let (port, ops) = (server.http_address(), server.ops_address());
-    expect(ops, &post("/dashboard/v1/products/1/restock", "", &long), 413, "16384 bytes");
+    expect(ops, &post("/dashboard/figures", "", &long), 413, "16384 bytes");
     expect(ops, &post("/reports/funnel", "", "7"), 400, "integer `7`\"");
     expect(ops, "GET /healthz HTTP/1.1\r\n\r\n", 200, "ok");
     expect(port, "GET /v1/products/1 HTTP/1.1\r\n\r\n", 400, "needs the header Host");
@@ -76,7 +76,7 @@ fn a_body_with_two_lengths_cannot_hide_a_second_request() {
     let (server, http) = start();
     http.done(r#"PUT /v1/products/1 {"stock":"1"}"#);
     let body = format!("0\r\n\r\n{}", post("/v1/products/1/seal", "", ""));
-    let request = post("/v1/reservations/a/cancel", "Transfer-Encoding: chunked\r\n", &body);
+    let request = post("/v1/payments/settle", "Transfer-Encoding: chunked\r\n", &body);
     assert_eq!(exchange(server.http_address(), &request).matches("HTTP/1.1 ").count(), 1);
     assert_eq!(http.done("GET /v1/products/1")["sealed"], false);
 }
@@ -88,12 +88,12 @@ fn a_client_that_closes_its_sending_side_gets_its_responses() {
     let get = |path: &str| format!("GET {path} HTTP/1.1\r\n{HOST}\r\n");
     http.done(r#"PUT /v1/products/1 {"stock":"9"}"#);
     expect(port, &get("/v1/products/1"), 200, r#""stock":"9""#);
-    let reserve = r#"{"product":1,"user":1,"quantity":1}"#;
-    let hot = post("/v1/reservations", "Idempotency-Key: a\r\n", reserve);
+    let cart = r#"{"user":1,"items":[{"product":1,"quantity":1}]}"#;
+    let hot = post("/v1/carts/a", "", cart).replacen("POST", "PUT", 1);
     let restock = post("/v1/products/1/restock", "Idempotency-Key: b\r\n", r#"{"quantity":1}"#);
     let pipeline = [&*hot, &get("/openapi.json"), &restock, &hot, &get("/v1/products/1")].concat();
     assert_eq!(exchange(port, &pipeline).matches("HTTP/1.1 200 OK").count(), 5);
-    for path in ["/healthz", "/dashboard/catalog", "/digest", "/statement?version=x"] {
+    for path in ["/healthz", "/dashboard/figures", "/digest", "/statement?version=x"] {
         expect(ops, &get(path), if path.contains('=') { 400 } else { 200 }, "}");
     }
     // Such a client may be gone, so it must not keep the only place for a statement.

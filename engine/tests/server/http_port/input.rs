@@ -11,7 +11,7 @@ use sluice_client::{
 use sluice_testkit::http_client::connect;
 use sluice_testkit::resp_client::RespClient;
 
-use super::{start, with_new_key};
+use super::start;
 use crate::redis_port::answered;
 
 /// A day in 2027, in seconds and in microseconds.
@@ -33,33 +33,32 @@ fn a_value_may_have_the_form_that_another_program_writes() {
         let terms = json!([found["stock"], found["hold_ms"], found["closes_ms"]]);
         assert_eq!(terms, json!([stock, 900_000, "4009114800000"]));
     }
-    let (buyer, path) = with_new_key(&http);
-    let body = r#"{"product":1,"user":9007199254740991,"quantity":"2","ticket":null}"#;
-    buyer.expect(&format!("POST /v1/reservations {body}"), 200, "reserved");
-    let found = http.expect(&format!("GET {path}"), 200, "reserved");
+    let body = r#"{"user":9007199254740991,"items":[{"product":1,"quantity":"2"}],"ticket":null}"#;
+    http.expect(&format!("PUT /v1/carts/C {body}"), 200, "reserved");
+    let found = http.expect("GET /v1/reservations/C%231", 200, "reserved");
     assert_eq!(json!([found["user"], found["quantity"]]), json!(["9007199254740991", 2]));
-    http.done(r#"PUT /v1/bans/7 {"reason":null,"cancels_holds":"true"}"#);
+    http.done(r#"PUT /v1/bans/7 {"reason":null}"#);
+    http.done(r#"PATCH /v1/products/1 {"late_confirms":"true"}"#);
 }
 
 #[test]
 fn an_unclear_value_is_refused_with_its_text_and_the_cause() {
     let (server, http) = start();
-    let (buyer, _) = with_new_key(&http);
+    let with_quantity = |text| format!(r#""user":7,"items":[{{"product":1,"quantity":"{text}"}}]"#);
     for (fields, cause) in [
-        (r#""user":9007199254740993,"quantity":1"#, "9007199254740993; a JSON number from 2^53"),
-        (r#""user":7,"quantity":"8.20245E+18""#, "\"8.20245E+18\"; a number with an exponent"),
-        (r#""user":7,"quantity":"007""#, "\"007\"; remove the zeros"),
-        (r#""user":7,"quantity":"1.000""#, "\"1.000\"; it is unclear"),
-        (r#""user":7,"quantity":1,"quantity":9"#, "\"quantity\" has two values"),
+        (r#""user":9007199254740993"#, "9007199254740993; a JSON number from 2^53"),
+        (&with_quantity("8.20245E+18"), "\"8.20245E+18\"; a number with an exponent"),
+        (&with_quantity("007"), "\"007\"; remove the zeros"),
+        (&with_quantity("1.000"), "\"1.000\"; it is unclear"),
+        (r#""user":7,"user":9"#, "\"user\" has two values"),
     ] {
-        let request = format!(r#"POST /v1/reservations {{"product":1,{fields}}}"#);
-        let problem = buyer.expect(&request, 400, "invalid");
+        let problem = http.expect(&format!("PUT /v1/carts/C {{{fields}}}"), 400, "invalid");
         assert!(problem["detail"].as_str().unwrap().contains(cause), "{problem}");
     }
     let mut redis = RespClient::connect(server.redis_address()).unwrap();
     let reply = format!("{:?}", redis.call("SLUICE.PRODUCT 1 PUT 1.000").unwrap());
     assert!(reply.contains("'1.000'") && reply.contains("unclear"), "{reply}");
-    let problem = http.send("PUT /v1/sales/-x").json;
+    let problem = http.send("PUT /v1/groups/-x").json;
     assert!(problem["detail"].as_str().unwrap().contains("cannot start with '-'"), "{problem}");
 }
 
@@ -71,7 +70,7 @@ fn an_error_does_not_quote_a_secret() {
         (r#"PUT /v1/sales/drop/keys/1 {"secret":"SECRET"}"#, "secret"),
         (r#"PUT /v1/sales/drop/keys/1 {"secret":["SECRET"]}"#, "secret"),
         ("PUT /v1/sales/drop/keys/SECRET", "key"),
-        (r#"PUT /v1/sales/drop {"user_rate":"SECRET"}"#, "user_rate"),
+        (r#"PUT /v1/carts/C {"user":1,"items":["SECRET"]}"#, "items"),
         (r#"PUT /v1/groups/orders {"kinds":"SECRET"}"#, "kinds"),
     ] {
         let problem = http.expect(&request.replace("SECRET", &secret), 400, "invalid");
@@ -119,14 +118,10 @@ fn a_time_in_another_unit_is_invalid_on_the_http_port_and_the_redis_port() {
     let mut redis = RespClient::connect(server.redis_address()).unwrap();
     for time in WRONG_TIMES {
         for request in [
-            r#"PUT /v1/sales/drop {"opens_ms":"TIME"}"#,
-            r#"PUT /v1/sales/drop {"closes_ms":TIME}"#,
             r#"PUT /v1/products/1 {"stock":"1","opens_ms":"TIME"}"#,
             r#"PATCH /v1/products/1 {"closes_ms":"TIME"}"#,
             r#"PUT /v1/bans/7 {"until_ms":"TIME"}"#,
-            r#"PUT /v1/sales/drop/line {"announcement":{"early_until_ms":"TIME"}}"#,
-            r#"PUT /v1/sales/drop/line {"announcement":{"early_until_ms":"0",
-                "beacon":{"source":"dice","round":"1","time_ms":"TIME"}}}"#,
+            r#"POST /v1/reservations/a/extend {"deadline_ms":TIME}"#,
         ] {
             let problem = http.expect(&request.replace("TIME", &time.to_string()), 400, "invalid");
             let detail = problem["detail"].as_str().unwrap();
@@ -135,8 +130,7 @@ fn a_time_in_another_unit_is_invalid_on_the_http_port_and_the_redis_port() {
         for command in [
             "SLUICE.PRODUCT 1 PUT 1 OPENS_MS",
             "SLUICE.PRODUCT 1 TERMS CLOSES_MS",
-            "SLUICE.LINE drop PUT ANNOUNCE",
-            "SLUICE.LINE drop PUT ANNOUNCE 0 BEACON dice 1",
+            "SLUICE.ORDER a EXTEND",
         ] {
             let reply = redis.call(&format!("{command} {time}")).unwrap();
             assert_eq!(reply.status(), "INVALID");

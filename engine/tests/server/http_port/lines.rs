@@ -3,20 +3,22 @@
 use std::time::Instant;
 
 use serde_json::{Value, json};
-use sluice_client::{Client, GroupSettings, Place, Start};
+use sluice_client::{GroupSettings, Place, Start};
 use sluice_server::http_client;
-use sluice_testkit::ports::call::{claim, join, put_line, reserve, show_line};
+use sluice_testkit::ports::call::{claim, hold_cart, join, show_line};
 use sluice_testkit::ports::{Port, RedisPort, repeat_until};
 use sluice_testkit::resp_client::{RespClient, resp_command};
 use sluice_testkit::{TIMEOUT, TestServer};
 
-use crate::scenarios::shop::{PortKind, SALE, Shop, new_id, put_quick_line};
+use crate::scenarios::shop::{DROP, HOUR_MS, PortKind, QUICK_ROOM, Shop, now_ms, opens_at};
 
+const USUAL_ROOM: &str = "waiting_room = {}";
 const ISSUE: &str = r#"POST /v1/sales/drop/tickets {"user":"1","valid_ms":3600000}"#;
 
-fn open_with_sale(stock: u64, settings: &[(&'static str, &str)]) -> Shop {
-    let mut shop = Shop::open(PortKind::Http, settings);
-    shop.put_sale_of(stock);
+/// The drop starts in an hour.
+fn open_with_room(stock: u64, room: &str, settings: &[(&'static str, &str)]) -> Shop {
+    let shop = Shop::open(PortKind::Http, settings);
+    shop.put_drop_of(stock, &format!("{}\n{room}", opens_at(now_ms() + HOUR_MS)));
     shop
 }
 
@@ -36,31 +38,30 @@ fn assert_has(reply: &Value, expected: &Value) {
     }
 }
 
-#[tokio::test]
-async fn a_claim_tells_the_wait_and_a_reserve_that_must_wait_tells_no_place() {
-    let mut shop = open_with_sale(5, &[]);
+#[test]
+fn a_claim_tells_the_wait_and_a_hold_that_must_wait_tells_no_place() {
+    let mut shop = open_with_room(5, QUICK_ROOM, &[]);
     let mut redis = RedisPort::new(connect_redis(&shop));
-    shop.set_up(&put_quick_line());
-    let claim = claim(SALE, "1", &shop.succeeds(&join(SALE, "1"), "joined")["place"]);
+    let claim = claim(DROP, "1", &shop.succeeds(&join(DROP, "1"), "joined")["place"]);
     shop.succeeds(&claim, "queueing retry_after_ms=125");
     redis.succeeds(&claim, "queueing retry_after_ms=125");
-    shop.open_sale();
-    shop.wait_for(&show_line(SALE), "done phase=admitting");
+    shop.start_drop();
+    shop.wait_for(&show_line(DROP), "done phase=admitting");
     let applicant = shop.send(&claim);
     let [low, likely, high] =
         ["wait_ms_min", "wait_ms_likely", "wait_ms_max"].map(|name| applicant.number(name));
     assert!(low <= likely && likely < high, "{applicant:?}");
     let admitted = shop.wait_for_ticket(&claim);
 
-    let client = Client::connect(&shop.server.url()).await.unwrap().with_deadline(TIMEOUT);
     let settings = GroupSettings { admission_lag_max: 1, ..GroupSettings::default() };
-    let _ = client.create_group("orders", Start::After(0), &settings).await.unwrap();
-    shop.wait_for(&show_line(SALE), "done phase=paused");
-    let id = new_id();
-    let line = format!("SLUICE.RESERVE 7 {id} 1 1 TICKET {} JSON", &admitted["ticket"]);
-    assert_eq!(connect_redis(&shop).call(&line).unwrap().text(), r#"{"status":"queueing"}"#);
-    let buy = reserve(&id, "7", "1", 1).with("ticket", &admitted["ticket"]);
-    shop.fails(&buy, "queueing !stage !ahead !ahead_max");
+    let group =
+        shop.with_client(async |it| it.create_group("orders", Start::After(0), &settings).await);
+    assert!(group.unwrap().is_done());
+    shop.wait_for(&show_line(DROP), "done phase=paused");
+    let hold = hold_cart("C", "1", &[("7", 1)]).with("ticket", &admitted["ticket"]);
+    for port in [&mut shop as &mut dyn Port, &mut redis] {
+        port.fails(&hold, "queueing !stage !ahead !ahead_max");
+    }
 }
 
 /// The number of answers that the engine has given to requests of this kind.
@@ -74,21 +75,20 @@ fn engine_answers(server: &TestServer, kind: &str) -> u64 {
 
 #[test]
 fn all_threads_answer_polls_and_early_claims_from_one_cache() {
-    let mut shop = open_with_sale(1, &[("adapters.threads", "4")]);
-    shop.set_up(&put_line(SALE));
-    let joined = shop.succeeds(&join(SALE, "1"), "joined");
+    let mut shop = open_with_room(1, USUAL_ROOM, &[("adapters.threads", "4")]);
+    let joined = shop.succeeds(&join(DROP, "1"), "joined");
     let state = format!("done line_id={} early_joins=1", &joined["line_id"]);
 
     let started = Instant::now();
     for _ in 0..50 {
         let mut redis = RedisPort::new(connect_redis(&shop));
         for port in [&mut shop as &mut dyn Port, &mut redis] {
-            port.succeeds(&show_line(SALE), &state);
-            port.succeeds(&claim(SALE, "1", &joined["place"]), "queueing ahead_max=1");
+            port.succeeds(&show_line(DROP), &state);
+            port.succeeds(&claim(DROP, "1", &joined["place"]), "queueing ahead_max=1");
         }
     }
     // Of all 101 claims, only that with a copied place reaches the engine.
-    shop.fails(&claim(SALE, "2", &joined["place"]), "bad_place fault=wrong_user");
+    shop.fails(&claim(DROP, "2", &joined["place"]), "bad_place fault=wrong_user");
     let answers = |kind| repeat_until(|| engine_answers(&shop.server, kind), |count| *count != 0);
     assert_eq!(answers("claim_ticket"), 1);
     // A slower machine only raises this bound.
@@ -104,16 +104,12 @@ fn all_threads_answer_polls_and_early_claims_from_one_cache() {
 }
 
 #[test]
-fn a_sale_with_a_line_issues_no_other_tickets_and_says_why() {
-    let shop = open_with_sale(1, &[]);
+fn a_drop_with_a_room_issues_no_other_tickets_and_says_why() {
+    let shop = open_with_room(1, USUAL_ROOM, &[]);
     let http = &shop.operator;
     http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
-    http.done("PUT /v1/sales/drop/line");
     let refusal = http.expect(ISSUE, 409, "has_line");
     assert!(refusal["detail"].as_str().unwrap().contains("Join it, and claim"), "{refusal}");
-    let refusal = http.expect(r#"PUT /v1/sales/drop {"requires_ticket":false}"#, 409, "invalid");
-    assert_eq!(refusal["field"], "requires_ticket");
-    assert!(refusal["detail"].as_str().unwrap().contains("Remove the room"), "{refusal}");
 
     let join = |tier: u8| format!(r#"POST /v1/sales/drop/line/join {{"user":"1","tier":{tier}}}"#);
     for tier in (0..=17).chain([255]) {
@@ -126,16 +122,14 @@ fn a_sale_with_a_line_issues_no_other_tickets_and_says_why() {
 
 #[test]
 fn a_pipeline_of_joins_gets_its_places_and_a_consumer_gets_their_events() {
-    let shop = open_with_sale(1, &[]);
+    let shop = open_with_room(1, USUAL_ROOM, &[]);
     let http = &shop.operator;
     http.done(r#"PUT /v1/groups/orders {"kinds":["joined"],"session_timeout_ms":600000}"#);
     let mut redis = connect_redis(&shop);
-    let mut lines = vec!["SLUICE.LINE drop PUT".to_owned()];
-    lines.extend((1..=40).map(|user| format!("SLUICE.JOIN drop {user} TIER 3")));
+    let mut lines = Vec::from_iter((1..=40).map(|user| format!("SLUICE.JOIN drop {user} TIER 3")));
     lines.push("SLUICE.LINE drop SHOW".to_owned());
     redis.send(&lines.iter().flat_map(|line| resp_command(line)).collect::<Vec<_>>()).unwrap();
 
-    assert_eq!(redis.receive().unwrap().status(), "done");
     for user in 1..=40 {
         let joined = redis.receive().unwrap();
         let claims = joined.field("place").text().parse::<Place>().unwrap().claims();

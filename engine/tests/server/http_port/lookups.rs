@@ -4,17 +4,16 @@ use serde_json::Value;
 use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::http_request;
 
-use super::names::{order, with_id};
-use super::start;
+use super::{hold, pay, start};
 
-/// Follows the cursors, and returns the sorted ids of all pages.
+/// Follows the cursors, and returns the sorted carts of all pages.
 fn ids(http: &HttpClient, target: &str) -> String {
     let (mut ids, mut cursor) = (Vec::new(), Value::from(0));
     while !cursor.is_null() {
         let mut page = http.done(&format!("GET {target}&limit=2&cursor={cursor}"));
         let found = page["reservations"].as_array().unwrap();
         assert!(found.len() <= 2 && page["remembers_from_ms"] == "0", "{page}");
-        ids.extend(found.iter().map(|it| it["id"].as_str().unwrap().to_owned()));
+        ids.extend(found.iter().map(|it| it["id"].as_str().unwrap().replace("#1", "")));
         cursor = page["next"].take();
     }
     ids.sort();
@@ -28,11 +27,11 @@ fn a_lookup_lists_what_it_selects_in_pages() {
     http.done(r#"PUT /v1/products/7 {"stock":"9"}"#);
     let orders = [("SNK", "ada"), ("SNK", "ada"), ("7", "ada"), ("SNK", "8"), ("SNK", "ada")];
     for (id, (product, user)) in (1..).zip(orders) {
-        with_id(&http, &format!("{id}")).expect(&order(product, user), 200, "reserved");
+        http.expect(&hold(&format!("{id}"), product, user), 200, "reserved");
     }
-    http.expect("POST /v1/reservations/1/cancel", 200, "cancelled");
-    http.expect("POST /v1/reservations/2/confirm", 200, "confirmed");
-    http.expect("POST /v1/reservations/4/confirm", 200, "confirmed");
+    http.expect("POST /v1/reservations/1%231/cancel", 200, "cancelled");
+    pay(&http, "2");
+    pay(&http, "4");
     for (target, expected) in [
         ("/v1/users/ada/reservations?", "1 2 3 5"),
         ("/v1/users/ada/reservations?product=SNK", "1 2 5"),
@@ -56,8 +55,9 @@ fn a_lookup_lists_what_it_selects_in_pages() {
 fn a_page_of_csv_has_no_formula_of_a_user_and_says_whether_it_is_complete() {
     let (server, http) = start();
     http.done(r#"PUT /v1/products/01234 {"stock":"9"}"#);
-    with_id(&http, "a,b").expect(&order("01234", "=1+1"), 200, "reserved");
-    with_id(&http, "c").expect(&order("01234", "7"), 200, "reserved");
+    let held = http.expect(&hold("a%2Cb", "01234", "=1+1"), 200, "reserved");
+    let other = http.expect(&hold("c", "01234", "7"), 200, "reserved");
+    let [first, second] = [&held, &other].map(|it| it["reference"].as_str().unwrap());
     let get = |query: &str| {
         let request = format!("GET /v1/products/01234/reservations?format=csv&{query}");
         let response = http_request::send(&server.http_address().to_string(), None, &request, []);
@@ -77,9 +77,10 @@ fn a_page_of_csv_has_no_formula_of_a_user_and_says_whether_it_is_complete() {
     };
     let (_, row, next) = get("limit=1");
     let next = next.unwrap();
-    assert!(row.starts_with(r#""a,b",reserved,"=""01234""",'=1+1,1,"#), "{row}");
-    assert!(row.ends_with(&format!(",,{next},,,\n")), "{row}");
+    assert!(row.starts_with(r#""a,b#1",reserved,"=""01234""",'=1+1,1,"#), "{row}");
+    assert!(row.ends_with(&format!(",,{next},{first},,\n")), "{row}");
     let (commas, row, next) = get(&format!("cursor={next}"));
-    assert!(row.starts_with("c,reserved,") && row.ends_with(",,,,,\n") && next.is_none(), "{row}");
+    assert!(row.starts_with("c#1,reserved,") && next.is_none(), "{row}");
+    assert!(row.ends_with(&format!(",,,{second},,\n")), "{row}");
     assert_eq!(row.matches(',').count(), commas);
 }

@@ -5,7 +5,6 @@ mod access;
 mod batch;
 mod consumers;
 mod dashboard;
-mod dashboard_search;
 mod framing;
 mod gap;
 mod hostile;
@@ -20,6 +19,7 @@ mod shop;
 mod short_calls;
 mod true_answers;
 
+use serde_json::json;
 use sluice_client::new_reservation_id;
 use sluice_server::config::ConfigArgs;
 use sluice_testkit::TestServer;
@@ -36,13 +36,21 @@ fn start_with(change: impl FnOnce(ConfigArgs) -> ConfigArgs) -> (TestServer, Htt
     (server, client)
 }
 
-/// Returns a client that sends a new `Idempotency-Key`, and the path of this reservation.
-fn with_new_key(http: &HttpClient) -> (HttpClient, String) {
-    let id = new_reservation_id().to_string();
-    (http.with("Idempotency-Key", &id), format!("/v1/reservations/{id}"))
+/// Returns a client that sends a new `Idempotency-Key`.
+fn with_new_key(http: &HttpClient) -> HttpClient {
+    http.with("Idempotency-Key", &new_reservation_id().to_string())
 }
 
-/// The request that reserves one unit.
-fn reserve(product: u64, user: u64) -> String {
-    format!(r#"POST /v1/reservations {{"product":"{product}","user":"{user}","quantity":1}}"#)
+/// The request that holds one unit. `cart` is a segment of its path.
+fn hold(cart: &str, product: &str, user: &str) -> String {
+    let body = json!({ "user": user, "items": [{ "product": product, "quantity": 1 }] });
+    format!("PUT /v1/carts/{cart} {body}")
+}
+
+/// Pays for the hold of a cart.
+#[track_caller]
+fn pay(http: &HttpClient, cart: &str) {
+    let held = http.expect(&format!("GET /v1/carts/{cart}"), 200, "reserved");
+    let body = json!({ "reference": held["reference"], "payment": "pi" });
+    http.expect(&format!("POST /v1/payments/settle {body}"), 200, "sold");
 }

@@ -50,13 +50,17 @@ fn responses_allow_unknown_fields_and_names_and_requests_do_not() {
 }
 
 #[test]
-fn only_the_hold_of_a_cart_has_the_fields_of_a_waiting_one() {
+fn the_document_begins_with_the_two_requests_of_a_purchase() {
     let (_server, http) = start();
-    let paths = &http.send_unchecked("GET /openapi.json").json["paths"];
-    let (hold, confirm) =
-        (&paths["/v1/carts/{cart}"]["put"], &paths["/v1/carts/{cart}/confirm"]["post"]);
-    for field in ["\"ahead\"", "\"message\""] {
-        assert!(hold["responses"]["200"].to_string().contains(field), "{hold}");
-        assert!(!confirm["responses"]["200"].to_string().contains(field), "{confirm}");
+    let openapi = http.send_unchecked("GET /openapi.json").json;
+    let paths = openapi["paths"].as_object().unwrap();
+    let first = paths.values().take(2).filter_map(|path| path.as_object()?.values().next());
+    let operations: Vec<_> = first.map(|operation| &operation["operationId"]).collect();
+    assert_eq!(operations, ["holdCart", "settle"]);
+    let introduction = openapi["info"]["description"].as_str().unwrap();
+    assert!(introduction.contains("`holdCart`") && introduction.contains("`settle`"));
+    let held = &paths["/v1/carts/{cart}"]["put"]["responses"]["200"];
+    for field in ["\"reference\"", "\"ahead\"", "\"message\""] {
+        assert!(held.to_string().contains(field), "{held}");
     }
 }

@@ -47,9 +47,7 @@ fn random_hold(random: &mut fastrand::Rng) -> (Value, Value) {
         deals.extend(deal.then_some(*product));
     }
     let mut options = json!({ "deals": deals });
-    let mut long = json!({
-        "call": "holdCart", "cart": cart, "user": cart, "items": items, "one_purchase": true,
-    });
+    let mut long = json!({ "call": "holdCart", "cart": cart, "user": cart, "items": items });
     let keys = json!(["card:00000001-0000000000000002"]);
     for (name, value) in [("note", json!("gift")), ("revision", json!(3)), ("keys", keys)] {
         if random.bool() {
@@ -121,7 +119,7 @@ fn a_short_call_enters_a_raffle_as_a_long_one_does() {
     create_raffle(&mut shop, now_ms() + HOUR_MS, None);
     let entry = |cart: &str, user: &str| {
         let long = json!({
-            "call": "holdCart", "cart": cart, "user": user, "one_purchase": true, "wait": true,
+            "call": "holdCart", "cart": cart, "user": user, "wait": true,
             "items": [{ "product": "SHOE", "quantity": 1 }],
         });
         (json!(["hold", cart, user, ["SHOE", 1], { "wait": true }]), long)
@@ -137,12 +135,12 @@ fn the_redis_port_gives_each_refused_cart_its_own_text() {
     let shop = open_shop();
     let mut redis = RespClient::connect(shop.server.redis_address()).unwrap();
     for items in ["gone 1", "away 1", "7 1 ITEM gone 1", "deal 501"].repeat(2) {
-        for options in ["", " ONE_PURCHASE 1", " ONE_PURCHASE 1 JSON"] {
+        for options in ["", " JSON"] {
             let hold = format!("SLUICE.CART C HOLD ada ITEM {items}{options}");
             let direct = redis.call(&hold).unwrap();
             assert!(format!("{direct:?}").contains("insufficient"), "{direct:?}");
             // A batch with a read is forwarded.
-            redis.send(&["SLUICE.SHOW 7 none", &hold].map(resp_command).concat()).unwrap();
+            redis.send(&["SLUICE.CART none SHOW", &hold].map(resp_command).concat()).unwrap();
             redis.receive().unwrap();
             assert_eq!(redis.receive().unwrap(), direct, "{hold}");
         }
@@ -168,7 +166,7 @@ fn a_bad_short_call_names_its_field_and_leaves_the_hold() {
         (r#"["hold","c","ada",[7,-1]]"#, "invalid:quantity"),
         (r#"["hold","c","ada",[7,2],{"deals":[8]}]"#, "invalid:deals"),
         (r#"["hold","c","ada",[],{"hold_ms":0}]"#, "invalid:hold_ms"),
-        (r#"["hold","c","ada",[],{"one_purchase":false}]"#, "invalid:one_purchase"),
+        (r#"["hold","c","ada",[],{"colour":false}]"#, "invalid:colour"),
         (r#"["hold","c","ada",[],{},{}]"#, "invalid:options"),
         (r#"["hold","c","ada",[],{"note":"a","note":"b"}]"#, "invalid"),
         (r#"["hold","c","\ud800",[]]"#, "invalid"),

@@ -2,12 +2,13 @@
 //! and HTTP ports.
 
 use serde_json::{Value, json};
-use sluice_client::{Client, ProductPut, TermsChange};
+use sluice_client::{Client, LineChange, ProductPut, SaleChange, TermsChange};
 use sluice_testkit::http_client::HttpClient;
+use sluice_testkit::older::OlderProgram;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
-use super::{reserve, start, start_with, with_new_key};
+use super::{hold, start, start_with, with_new_key};
 use crate::redis_port::{answered, run_script};
 
 async fn connect(server: &TestServer) -> Client {
@@ -31,7 +32,7 @@ async fn a_put_says_what_it_has_not_set() {
     let (server, http) = start();
     let put = r#"PUT /v1/products/7 {"stock":"0"}"#;
     assert_eq!(http.done(put)["stock_set"], Value::Null);
-    with_new_key(&http).0.done(r#"POST /v1/products/7/restock {"quantity":20}"#);
+    with_new_key(&http).done(r#"POST /v1/products/7/restock {"quantity":20}"#);
     let again = http.done(put);
     assert_eq!(json!([again["stock"], again["stock_set"]]), json!(["20", false]));
     let mut redis = RespClient::connect(server.redis_address()).unwrap();
@@ -54,7 +55,7 @@ async fn a_put_says_what_it_has_not_set() {
 async fn an_unlimited_product_has_free_units_and_gets_no_advice_to_restock() {
     let (server, http) = start();
     http.done(r#"PUT /v1/products/7 {"stock":"unlimited"}"#);
-    with_new_key(&http).0.expect(&reserve(7, 1), 200, "reserved");
+    http.expect(&hold("C", "7", "1"), 200, "reserved");
     let product = http.done("GET /v1/products/7");
     assert_eq!([&product["free"], &product["stock"]], ["1099511627776", "1099511627777"]);
     let mut redis = RespClient::connect(server.redis_address()).unwrap();
@@ -64,7 +65,7 @@ async fn an_unlimited_product_has_free_units_and_gets_no_advice_to_restock() {
     for problem in [
         http.expect(r#"PUT /v1/products/7 {"stock":"5"}"#, 409, "stock_differs"),
         http.expect(r#"PUT /v1/products/7 {"stock":"0"}"#, 409, "invalid"),
-        with_new_key(&http).0.expect(restock, 409, "invalid"),
+        with_new_key(&http).expect(restock, 409, "invalid"),
     ] {
         assert!(problem["detail"].as_str().unwrap().contains("a new product id"), "{problem}");
     }
@@ -77,8 +78,10 @@ fn a_refusal_names_its_real_cause() {
     http.done("PUT /v1/groups/orders");
     assert_eq!(http.expect("POST /v1/products/7/retire", 409, "in_use")["group"], "orders");
 
-    http.done("PUT /v1/sales/empty");
-    http.done("PUT /v1/sales/empty/line");
+    OlderProgram::new(&server.url()).call(async |client| {
+        assert!(client.put_sale("empty", SaleChange::default()).await.unwrap().is_done());
+        assert!(client.put_line("empty", LineChange::default()).await.unwrap().is_done());
+    });
     let mut redis = RespClient::connect(server.redis_address()).unwrap();
     let join = answered(&mut redis, "SLUICE.JOIN empty 1");
     assert!(join.field("detail").status().contains("no product"), "{join:?}");
@@ -101,7 +104,9 @@ async fn a_full_table_is_named() {
         assert!(
             client.put_product_with(ProductPut::new(7, 99).terms(terms)).await.unwrap().is_done()
         );
-        assert!(client.reserve(7, 1, 1).await.unwrap().is_reserved());
+        let cart = sluice_client::Cart::new(name, 1).item(7, 1);
+        let held = sluice_client::Shop::new(client.clone()).hold(cart).await.unwrap();
+        assert!(matches!(held, sluice_client::shop::HoldResult::Held { .. }), "{held:?}");
     }
     for (request, text, code) in [
         ("PUT /v1/groups/more", "64 consumer groups: remove one", "full"),

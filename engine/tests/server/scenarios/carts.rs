@@ -4,17 +4,15 @@ use serde_json::json;
 use sluice_testkit::ports::Port;
 use sluice_testkit::ports::call::*;
 
-use super::shop::{HOUR_MS, SALE, Shop, now_ms, put_quick_line};
+use super::shop::{DROP, HOUR_MS, QUICK_ROOM, Shop};
 
 on_each_port! {
     a_cart_is_held_changed_emptied_and_filled_again,
     a_refusal_never_spoils_the_next_attempt,
-    an_expired_cart_gets_a_new_hold_and_the_old_one_cannot_be_paid,
+    an_expired_cart_gets_a_new_hold_and_the_old_one_ends_for_good,
     a_refused_login_leaves_the_hold_of_the_guest_untouched,
     a_late_copy_or_a_second_tab_cannot_undo_a_newer_cart,
     a_refusal_does_not_spend_the_ticket_of_a_visitor,
-    a_confirm_sells_only_what_was_paid_for,
-    a_cart_continues_the_holds_of_a_client,
     bad_names_and_numbers_are_refused,
 }
 
@@ -34,7 +32,7 @@ fn a_cart_is_held_changed_emptied_and_filled_again(shop: &mut Shop) {
     shop.succeeds(&first, "reserved order=C#1 version=1 revision=1 repeated=1");
     let changed = shop.succeeds(&cart(&[("LACES", 2)]), "reserved order=C#1 version=2 revision=2");
     assert_eq!(changed["deadline_ms"], held["deadline_ms"]);
-    shop.succeeds(&show_order("C#1"), "reserved note=gift");
+    shop.succeeds(&show_order("C#1"), "reserved !note");
     shop.succeeds(&show_product("SHOE"), "done held=0");
 
     shop.succeeds(&cart(&[("LACES", 0)]), "cancelled revision=3 repeated=0 !version");
@@ -60,56 +58,52 @@ fn a_refusal_never_spoils_the_next_attempt(shop: &mut Shop) {
     shop.succeeds(&cart(&[("SHOE", 2)]).with("revision", 2), "reserved version=2 revision=2");
 }
 
-fn an_expired_cart_gets_a_new_hold_and_the_old_one_cannot_be_paid(shop: &mut Shop) {
+fn an_expired_cart_gets_a_new_hold_and_the_old_one_ends_for_good(shop: &mut Shop) {
     stock_up(shop);
     let shoe = cart(&[("SHOE", 2)]).with("revision", 1);
     shop.succeeds(&shoe.with("hold_ms", 1), "reserved order=C#1");
-    shop.wait_for(&show("C#1"), "expired final=0");
+    shop.wait_for(&show_order("C#1"), "expired final=0");
     shop.succeeds(&shoe, "reserved order=C#2 repeated=0");
-    shop.succeeds(&show("C#1"), "expired final=1");
+    shop.succeeds(&show_order("C#1"), "expired final=1");
     shop.succeeds(&show_product("SHOE"), "done held=2");
 }
 
 fn a_refused_login_leaves_the_hold_of_the_guest_untouched(shop: &mut Shop) {
     stock_up(shop);
-    shop.succeeds(&reserve("A-1", "SHOE", "ada", 2), "reserved");
+    shop.hold("A", "ada", &[("SHOE", 2)]);
     shop.succeeds(&hold_cart("C", "guest", &[("SHOE", 2)]), "reserved");
     shop.fails(&cart(&[("SHOE", 1)]), "limit_reached limit=2 user_units=2");
-    shop.succeeds(&show("C#1"), "reserved user=guest quantity=2");
+    shop.succeeds(&show_order("C#1"), "reserved user=guest version=1");
 
-    shop.succeeds(&change("A-1", "ada", 2, &[("SHOE", 1)]), "reserved");
+    shop.hold("A", "ada", &[("SHOE", 1)]);
     shop.succeeds(&cart(&[("SHOE", 1)]), "reserved order=C#1 version=2 revision=2");
-    shop.succeeds(&show("C#1"), "reserved user=ada quantity=1");
+    shop.succeeds(&show_order("C#1"), "reserved user=ada");
+    shop.succeeds(&show_product("SHOE"), "done held=2");
 }
 
 fn a_late_copy_or_a_second_tab_cannot_undo_a_newer_cart(shop: &mut Shop) {
     stock_up(shop);
-    for (field, start) in [("revision", 0), ("sent_us", now_ms() * 1000)] {
-        let edit =
-            |nth: u64, units| hold_cart(field, "ada", &[("LACES", units)]).with(field, start + nth);
-        let outdated = |nth: u64| format!("changed {field}={}", start + nth);
-        shop.succeeds(&edit(1, 1), "reserved");
-        shop.succeeds(&edit(2, 2), "reserved");
-        shop.fails(&edit(1, 1), &outdated(2));
-        shop.fails(&edit(2, 3), &outdated(2));
-        shop.succeeds(&show_product("LACES"), "done held=2");
+    let edit = |revision: u64, units| cart(&[("LACES", units)]).with("revision", revision);
+    shop.succeeds(&edit(1, 1), "reserved");
+    shop.succeeds(&edit(2, 2), "reserved");
+    shop.fails(&edit(1, 1), "changed revision=2");
+    shop.fails(&edit(2, 3), "changed revision=2");
+    shop.succeeds(&show_product("LACES"), "done held=2");
 
-        // The other tab has the same items.
-        shop.succeeds(&edit(3, 2), "reserved version=2 repeated=1");
-        shop.succeeds(&edit(4, 0), "cancelled");
-        shop.fails(&edit(3, 2), &outdated(4));
-        shop.succeeds(&show_product("LACES"), "done held=0");
-    }
+    // The other tab has the same items.
+    shop.succeeds(&edit(3, 2), "reserved version=2 repeated=1");
+    shop.succeeds(&edit(4, 0), "cancelled");
+    shop.fails(&edit(3, 2), "changed revision=4");
+    shop.succeeds(&show_product("LACES"), "done held=0");
 }
 
 fn a_refusal_does_not_spend_the_ticket_of_a_visitor(shop: &mut Shop) {
     shop.set_up(&put_product("LACES", 0).with("hold_ms", HOUR_MS));
-    shop.put_sale_of(2);
-    shop.open_sale();
-    shop.set_up(&put_quick_line());
+    shop.put_drop_of(2, QUICK_ROOM);
+    shop.start_drop();
     shop.operator.done("PUT /v1/bans/eve {}");
-    let joined = shop.succeeds(&join(SALE, "guest"), "joined");
-    let wish = claim(SALE, "guest", &joined["place"]).with_items(&[("7", 1)]);
+    let joined = shop.succeeds(&join(DROP, "guest"), "joined");
+    let wish = claim(DROP, "guest", &joined["place"]).with_items(&[("7", 1)]);
     let admitted = shop.wait_for(&wish, "admitted");
     let of = |user| hold_cart(user, user, &[("7", 1)]).with("ticket", &admitted["ticket"]);
 
@@ -121,35 +115,6 @@ fn a_refusal_does_not_spend_the_ticket_of_a_visitor(shop: &mut Shop) {
     shop.fails(&of("bob"), "bad_ticket fault=not_admitted");
 }
 
-fn a_confirm_sells_only_what_was_paid_for(shop: &mut Shop) {
-    stock_up(shop);
-    let items = [("SHOE", 1), ("LACES", 2)];
-    let pay = confirm_cart("C", "ada", &items);
-    assert!(shop.fails(&pay, "unknown_reservation")["detail"].contains("refund"));
-    shop.succeeds(&cart(&items), "reserved");
-    shop.fails(&pay.with_items(&[("SHOE", 1)]), "changed order=C#1 version=1");
-    shop.fails(&pay.with("user", "bob"), "changed");
-    shop.succeeds(&cart(&[]), "cancelled");
-    shop.fails(&pay, "cancelled order=C#1");
-
-    shop.succeeds(&cart(&items), "reserved");
-    shop.succeeds(&pay, "confirmed order=C#2 repeated=0 !returned");
-    shop.succeeds(&cart(&items), "confirmed order=C#2 repeated=1");
-    shop.fails(&cart(&[("SHOE", 2)]), "confirmed");
-    shop.fails(&cart(&[]), "confirmed");
-    shop.set_up(&take_back("R-1", "C#2").with_items(&[("LACES", 2)]));
-    shop.succeeds(&pay, "confirmed repeated=1 returned=2");
-    shop.succeeds(&show_product("SHOE"), "done held=0 sold=1");
-}
-
-fn a_cart_continues_the_holds_of_a_client(shop: &mut Shop) {
-    stock_up(shop);
-    shop.succeeds(&basket("C#5", "ada", &[("SHOE", 1)]), "reserved");
-    shop.succeeds(&cart(&[("SHOE", 2)]).with("last", "C#5"), "reserved order=C#5 version=2");
-    shop.succeeds(&hold_cart("D", "bob", &[("SHOE", 1)]).with("last", "C#5"), "reserved order=D#1");
-    shop.succeeds(&cart(&[]).with("last", "C#5"), "cancelled repeated=0");
-}
-
 fn bad_names_and_numbers_are_refused(shop: &mut Shop) {
     stock_up(shop);
     let laces = cart(&[("LACES", 1)]);
@@ -158,14 +123,11 @@ fn bad_names_and_numbers_are_refused(shop: &mut Shop) {
         ("cart", json!("ü".repeat(62))),
         ("cart", json!("a\0b")),
         ("revision", json!(0)),
-        ("sent_us", json!(0)),
         ("hold_ms", json!(0)),
     ] {
         shop.fails(&laces.with(field, value).malformed(), "invalid");
     }
     shop.fails(&cart(&[("LACES", 1); 101]).malformed(), "invalid");
-    shop.fails(&confirm_cart("C", "ada", &[]).malformed(), "invalid");
-    shop.fails(&confirm_cart("C", "ada", &[("LACES", 0)]), "invalid");
     for name in ["7", "a/b#1", "JSON", &"ü".repeat(61)] {
         shop.succeeds(&laces.with("cart", name), &format!("reserved order={name}#1"));
     }

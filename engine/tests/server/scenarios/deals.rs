@@ -1,13 +1,10 @@
 //! A kettle sells all year, and a drop offers some of its units as a deal.
 
 use serde_json::{Value, json};
-use sluice_client::Utc;
-use sluice_drop::{DropPlan, PlanOptions, read_drop_text};
 use sluice_testkit::ports::call::*;
 use sluice_testkit::ports::{Port, Reply, repeat_until};
 
-use super::drops::with_client;
-use super::shop::{HOUR_MS, Shop, now_ms};
+use super::shop::{HOUR_MS, Shop, apply_drop, now_ms, opens_at};
 
 on_each_port! {
     each_item_says_whether_it_has_the_deal,
@@ -18,13 +15,7 @@ on_each_port! {
 
 /// Gives the drop `deal` this start and these further keys.
 pub fn apply(shop: &Shop, opens_ms: u64, keys: &str) {
-    let file = format!("drop = 'deal'\nopens = '{}'\n{keys}", Utc(opens_ms));
-    let wanted = read_drop_text(&file).unwrap();
-    with_client(shop, async |client| {
-        let plan = DropPlan::read(&client, &wanted, &PlanOptions::default()).await.unwrap();
-        assert!(plan.obstacles.is_empty(), "{:?}", plan.obstacles);
-        plan.apply(&client, |_| {}).await.unwrap();
-    });
+    apply_drop(&shop.operator, "deal", &format!("{}\n{keys}", opens_at(opens_ms)));
 }
 
 pub fn last_hour_ms() -> u64 {
@@ -33,7 +24,7 @@ pub fn last_hour_ms() -> u64 {
 
 /// The cart has the name of its user.
 fn kettles(user: &str, units: u32) -> Call {
-    hold_cart(user, user, &[("KETTLE", units)]).with("one_purchase", true)
+    hold_cart(user, user, &[("KETTLE", units)])
 }
 
 #[track_caller]
@@ -83,7 +74,7 @@ fn each_item_says_whether_it_has_the_deal(shop: &mut Shop) {
     });
     assert_eq!(wait_for_deal(shop, "left", "1"), deal);
 
-    shop.operator.done("POST /v1/sales/deal/close");
+    shop.end_drop("deal");
     assert_usual(shop, "late", 9);
     let refused = shop.fails(&kettles("bob", 1).with_deal(0), "closed");
     assert_eq!(&refused["message"], "This deal is no longer offered.");
@@ -112,7 +103,6 @@ fn the_file_decides_whether_a_taken_quota_stops_usual_orders(shop: &mut Shop) {
     shop.wait_for(&show_available("KETTLE"), "done available=98 !drop");
     wait_for_deal(shop, "left", "0");
     assert_usual(shop, "bob", 90);
-    shop.fails(&asking.with("one_purchase", false), "invalid");
 
     apply(shop, opens_ms, "usual_orders = true\nquota = 3\nproducts.KETTLE.quota = 9");
     shop.succeeds(&asking, "reserved");
@@ -141,7 +131,7 @@ fn a_quota_is_kept_back_until_its_drop_ends(shop: &mut Shop) {
     shop.succeeds(&kettles("cy", 10).with_deal(0), "reserved");
     shop.succeeds(&asking, "reserved");
     assert_binds(shop, &kettles("bob", 1), "kept");
-    shop.operator.done("POST /v1/sales/deal/close");
+    shop.end_drop("deal");
     assert_usual(shop, "bob", 6);
 }
 

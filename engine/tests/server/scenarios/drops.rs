@@ -3,26 +3,20 @@
 use std::time::Duration;
 
 use serde_json::json;
-use sluice_client::{Client, KeyLimit, Renewal};
+use sluice_client::{KeyLimit, Renewal};
 use sluice_protocol::drops::*;
-use sluice_testkit::TIMEOUT;
-use sluice_testkit::harness::run;
+use sluice_testkit::older::OlderProgram;
 use sluice_testkit::ports::call::*;
 use sluice_testkit::ports::{Port, repeat_until};
 use sluice_testkit::resp_client::RespClient;
 
-use super::shop::{HOUR_MS, PortKind, SALE, Shop, now_ms};
+use super::shop::{DROP, HOUR_MS, PortKind, Shop, now_ms};
 
 on_each_port! {
     each_refusal_of_a_pause_has_its_message,
     a_change_of_a_product_says_that_the_terms_of_its_drop_apply,
     a_limit_says_when_it_renews_or_that_it_counts_unpaid_holds,
     an_order_names_its_drop_and_why_it_was_cancelled,
-}
-
-pub(super) fn with_client<T>(shop: &Shop, call: impl AsyncFnOnce(Client) -> T) -> T {
-    let url = shop.server.url();
-    run(async { call(Client::builder().deadline(TIMEOUT / 2).connect(&url).await.unwrap()).await })
 }
 
 /// Offers 5 of the 20 units of SEAT, each of which takes a place in HALL. Tier 1 has 2 of them.
@@ -39,7 +33,7 @@ fn create(shop: &Shop, name: &str, terms: DropTerms) -> Result<u64, DropFault> {
         products: vec![new("HALL", None), new("SEAT", Some(vec![("HALL".into(), 1)]))],
         ..terms.into()
     };
-    let made = with_client(shop, async |client| client.drop_calls(name)?.change(0, &change).await);
+    let made = shop.with_client(async |client| client.drop_calls(name)?.change(0, &change).await);
     made.unwrap().map_err(|refusal| refusal.fault)
 }
 
@@ -53,32 +47,31 @@ fn periods_from(start_ms: u64) -> Renewal {
 }
 
 fn each_refusal_of_a_pause_has_its_message(shop: &mut Shop) {
-    create(shop, SALE, open_terms()).unwrap();
+    create(shop, DROP, open_terms()).unwrap();
     shop.set_up(&put_product("7", 5));
-    shop.succeeds(&reserve("A-1", "SEAT", "ada", 1), "reserved");
+    let reference = shop.hold("A", "ada", &[("SEAT", 1)]);
     // The cache of the node now has a state from before the pause.
     shop.operator.done("GET /v1/drops/drop");
     shop.operator.done(r#"POST /v1/drops/drop/pause {"message":"Später"}"#);
     let items = [("7", 1), ("SEAT", 2)];
     for call in [
-        reserve("B-1", "SEAT", "bob", 1),
-        basket("B-2", "bob", &items),
+        hold_cart("cart", "bob", &[("SEAT", 1)]),
         hold_cart("cart", "bob", &items),
-        change("A-1", "ada", 2, &items),
+        hold_cart("A", "ada", &items),
     ] {
         shop.fails(&call, "not_open paused=1 message=Später scheduled=0");
     }
-    shop.succeeds(&confirm("A-1"), "confirmed");
+    shop.succeeds(&settle(&reference, "pi"), "sold");
     shop.operator.done("POST /v1/drops/drop/resume");
     shop.succeeds(&hold_cart("cart", "bob", &items), "reserved !paused");
 }
 
 fn a_change_of_a_product_says_that_the_terms_of_its_drop_apply(shop: &mut Shop) {
-    create(shop, SALE, open_terms()).unwrap();
+    create(shop, DROP, open_terms()).unwrap();
     let limit = |product| change_terms(product).with("per_user_limit", 1);
     shop.succeeds(&limit("SEAT"), "done drop=drop");
     shop.succeeds(&put_product("SEAT", 20), "done drop=drop");
-    shop.succeeds(&reserve("A-1", "SEAT", "ada", 2), "reserved");
+    shop.hold("A", "ada", &[("SEAT", 2)]);
     shop.set_up(&put_product("7", 5));
     shop.succeeds(&limit("7"), "done !drop");
 }
@@ -86,41 +79,31 @@ fn a_change_of_a_product_says_that_the_terms_of_its_drop_apply(shop: &mut Shop) 
 fn a_limit_says_when_it_renews_or_that_it_counts_unpaid_holds(shop: &mut Shop) {
     let renews_ms = now_ms() / 1000 * 1000 + 9 * HOUR_MS;
     let limit = KeyLimit::new("user".parse().unwrap(), 1).renewing(periods_from(renews_ms));
-    create(shop, SALE, DropTerms { key_limits: vec![limit], unpaid_holds: 1, ..open_terms() })
+    create(shop, DROP, DropTerms { key_limits: vec![limit], unpaid_holds: 1, ..open_terms() })
         .unwrap();
-    let calls = |units| {
-        [
-            reserve(&format!("R-{units}"), "SEAT", "ada", units),
-            basket(&format!("B-{units}"), "ada", &[("SEAT", units)]),
-            hold_cart("cart", "ada", &[("SEAT", units)]),
-        ]
-    };
-    for call in calls(2) {
-        shop.fails(&call, &format!("limit_reached limit=1 renews_ms={renews_ms} !unpaid_holds"));
-    }
-    shop.succeeds(&reserve("A-1", "SEAT", "ada", 1), "reserved");
-    shop.succeeds(&cancel("A-1"), "cancelled");
-    for call in calls(1) {
-        shop.fails(&call, "limit_reached limit=1 unpaid_holds=1 !renews_ms");
-    }
+    let cart = |name, units| hold_cart(name, "ada", &[("SEAT", units)]);
+    let renewing = format!("limit_reached limit=1 renews_ms={renews_ms} !unpaid_holds");
+    shop.fails(&cart("A", 2), &renewing);
+    shop.succeeds(&cart("A", 1), "reserved");
+    shop.succeeds(&cart("A", 0), "cancelled");
+    shop.fails(&cart("B", 1), "limit_reached limit=1 unpaid_holds=1 !renews_ms");
 }
 
 fn an_order_names_its_drop_and_why_it_was_cancelled(shop: &mut Shop) {
-    create(shop, SALE, open_terms()).unwrap();
+    create(shop, DROP, open_terms()).unwrap();
     shop.set_up(&put_product("7", 5));
-    shop.succeeds(&reserve("A-1", "SEAT", "ada", 1), "reserved");
-    shop.succeeds(&confirm("A-1"), "confirmed");
-    shop.succeeds(&show("A-1"), "confirmed drop=drop trial=0 !slot_ms");
-    shop.succeeds(&show_order("A-1"), "confirmed drop=drop");
-    let refused = shop.fails(&take_back("T-1", "A-1").with_items(&[("HALL", 1)]), "not_sold");
+    shop.buy("A", "ada", &[("SEAT", 1)]);
+    shop.succeeds(&show_order("A#1"), "confirmed drop=drop trial=0 !slot_ms");
+    let refused = shop.fails(&take_back("T-1", "A#1").with_items(&[("HALL", 1)]), "not_sold");
     assert!(refused["detail"].contains("capacity cannot come back alone"), "{refused:?}");
 
-    shop.succeeds(&basket("B-1", "bob", &[("SEAT", 1), ("7", 1)]), "reserved");
-    let items = shop.succeeds(&show_order("B-1"), "reserved !drop").list("items");
+    let reference = shop.hold("B", "bob", &[("SEAT", 1), ("7", 1)]);
+    let items = shop.succeeds(&show_order("B#1"), "reserved !drop").list("items");
     assert_eq!(json!([items[0]["drop"], items[1]["drop"]]), json!(["drop", null]));
     shop.operator.done("POST /v1/drops/drop/call-off");
-    shop.fails(&confirm("B-1"), "cancelled cause=called_off");
-    shop.fails(&reserve("C-1", "SEAT", "cy", 1), "closed");
+    shop.fails(&settle(&reference, "pi"), "refund cause=cancelled");
+    shop.succeeds(&show_order("B#1"), "cancelled cause=called_off");
+    shop.fails(&hold_cart("C", "cy", &[("SEAT", 1)]), "closed");
 }
 
 #[test]
@@ -131,9 +114,9 @@ fn a_page_gets_the_slots_the_quota_and_the_results() {
     let end_ms = start_ms + 9 * HOUR_MS;
     terms.calendar.slots =
         vec![SlotSeries { starts: periods_from(start_ms), ends: periods_from(end_ms) }];
-    create(&shop, SALE, terms).unwrap();
-    shop.succeeds(&reserve("A-1", "SEAT", "ada", 1), "reserved");
-    shop.succeeds(&show("A-1"), &format!("reserved slot_ms={start_ms}"));
+    create(&shop, DROP, terms).unwrap();
+    shop.hold("A", "ada", &[("SEAT", 1)]);
+    shop.succeeds(&show_order("A#1"), &format!("reserved slot_ms={start_ms}"));
     let http = &shop.operator;
     let [start, end, next] = [start_ms, end_ms, start_ms + 1000 * HOUR_MS].map(|ms| ms.to_string());
     let state = http.done("GET /v1/drops/drop");
@@ -180,31 +163,31 @@ fn a_page_gets_the_slots_the_quota_and_the_results() {
 fn a_page_does_not_see_a_trial() {
     let mut shop = Shop::open(PortKind::Http, &[]);
     let opens_ms = now_ms() + 9 * HOUR_MS;
-    create(&shop, SALE, DropTerms::new(DropCalendar::once(opens_ms, opens_ms + HOUR_MS))).unwrap();
+    create(&shop, DROP, DropTerms::new(DropCalendar::once(opens_ms, opens_ms + HOUR_MS))).unwrap();
     let before = shop.operator.done("GET /v1/products/SEAT/available");
     let trial =
         SteerAction::BeginTrial { testers: vec![7.into()], wait_ms: 0, length_ms: 3_600_000 };
-    with_client(&shop, async |client| client.drop_calls(SALE)?.steer(&trial).await).unwrap();
+    shop.with_client(async |client| client.drop_calls(DROP)?.steer(&trial).await).unwrap();
     assert_eq!(shop.operator.done("GET /v1/products/SEAT/available"), before);
     let state = shop.operator.done("GET /v1/drops/drop");
     assert_eq!(
         json!([state["state"], state["current"], state["next"]["opens_ms"]]),
         json!(["scheduled", null, opens_ms.to_string()])
     );
-    shop.succeeds(&reserve("A-1", "SEAT", "7", 1), "reserved");
-    shop.succeeds(&show("A-1"), "reserved drop=drop trial=1 slot_ms");
+    shop.hold("A", "7", &[("SEAT", 1)]);
+    shop.succeeds(&show_order("A#1"), "reserved drop=drop trial=1 slot_ms");
 }
 
 #[test]
 fn mistakes_are_named() {
     let shop = Shop::open(PortKind::Http, &[]);
     let in_seconds = DropTerms::new(DropCalendar::once(now_ms() / 1000 + 3600, NEVER));
-    assert_eq!(create(&shop, SALE, in_seconds), Err(DropFault::BadCalendar));
+    assert_eq!(create(&shop, DROP, in_seconds), Err(DropFault::BadCalendar));
     assert_eq!(create(&shop, "..", open_terms()), Err(DropFault::BadName));
     let http = &shop.operator;
     http.expect("GET /v1/drops/drop", 404, "unknown_sale");
     http.expect("POST /v1/drops/drop/pause", 404, "unknown_sale");
-    shop.put_sale(&json!({}), &[]);
+    OlderProgram::new(&shop.server.url()).open_sale(DROP, &[]);
     http.expect("POST /v1/drops/drop/call-off", 409, "wrong_phase");
     let long = format!("POST /v1/drops/drop/pause {}", json!({ "message": "ü".repeat(101) }));
     assert_eq!(http.expect(&long, 400, "invalid")["field"], "message");

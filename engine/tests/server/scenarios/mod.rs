@@ -1,8 +1,8 @@
 //! What a shop and its buyers do. Each scenario is written once, and is a test on each port, such
-//! as `scenarios::baskets::a_refusal_names_each_item_that_fails::redis`.
+//! as `scenarios::items::a_refusal_names_each_item_that_fails::redis`.
 //!
-//! - `reserves`: single reservations and their repeats; `holds`: their deadlines
-//! - `baskets`: baskets, changes and draws; `returns`: sold units that come back
+//! - `products`: the life of a product, and repeats; `holds`: the deadlines of holds
+//! - `items`: carts with several items, and draws; `returns`: sold units that come back
 //! - `carts`: the hold of a cart as one request; `stock_targets`: the same for a stock
 //! - `payments`: a cart as one purchase, and the answers to its payments
 //! - `admission`: windows, limits, tickets and bans; `lines`: the waiting room
@@ -46,19 +46,19 @@ macro_rules! on_each_port {
 }
 
 mod admission;
-mod baskets;
 mod carts;
 mod counts;
 mod customers;
 pub mod deals;
 mod drops;
 mod holds;
+mod items;
 mod lines;
 pub mod names;
 mod payment_states;
 mod payments;
+mod products;
 mod replacements;
-mod reserves;
 mod returns;
 pub mod shop;
 mod stock_targets;

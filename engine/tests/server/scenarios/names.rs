@@ -1,4 +1,4 @@
-//! Texts as products, users, ids and notes.
+//! Texts as products, users, carts, ids and notes.
 
 use sluice_testkit::ports::Port;
 use sluice_testkit::ports::call::*;
@@ -18,51 +18,57 @@ pub fn hostile_texts() -> Vec<String> {
     texts.map(String::from).into_iter().chain(["ü".repeat(64)]).collect()
 }
 
+/// As much of a text as the name of a cart can have.
+pub fn cart_name(text: &str) -> &str {
+    &text[..text.floor_char_boundary(122)]
+}
+
 fn each_text_comes_back_as_it_was_sent(shop: &mut Shop) {
     for text in &hostile_texts() {
         shop.set_up(&put_product(text, 1).with("per_user_limit", 1));
         shop.set_up(&restock(&format!("+{}", text.replace('ü', "u")), text, 1));
-        shop.succeeds(&reserve(text, text, text, 1).with("note", &text[..]), "reserved");
-        shop.succeeds(&confirm(text), "confirmed");
-        let sold = shop.succeeds(&show(text), "confirmed");
-        assert_eq!([&sold["product"], &sold["user"], &sold["note"]], [text; 3]);
-        let product = shop.succeeds(&show_product(text), "done free=1");
-        assert_eq!(&product["product"], text);
-        assert_eq!(sold["product_number"], product["product_number"]);
+        let cart = cart_name(text);
+        let reference =
+            shop.reference_of(&hold_cart(cart, text, &[(text, 1)]).with("note", &**text));
+        let order = format!("{cart}#1");
+        assert_eq!(shop.succeeds(&settle(&reference, text), "sold")["order"], order);
+        let sold = shop.succeeds(&show_order(&order), "confirmed");
+        assert_eq!([&sold["user"], &sold["note"], &sold["payment"]], [text; 3]);
+        assert_eq!(sold.list("items")[0]["product"], *text);
+        assert_eq!(&shop.succeeds(&show_product(text), "done free=1")["product"], text);
     }
 }
 
 fn names_are_exact(shop: &mut Shop) {
     shop.set_up(&put_product("7", 1));
     shop.set_up(&put_product("SNK", 9).with("per_user_limit", 1));
-    shop.succeeds(&reserve("2026-1", "SNK", "ada", 1).with("note", "gift"), "reserved");
-    shop.succeeds(&reserve("2026-1", "SNK", "ada", 1), "reserved repeated=1");
-    shop.fails(&reserve("2026-1", "SNK", "Ada", 1), "id_conflict");
-    shop.fails(&reserve("2026-2", "snk", "ada", 1), "unknown_product");
-    shop.fails(&reserve("2026-3", "07", "ada", 1), "unknown_product");
-    shop.succeeds(&reserve("2026-4", "SNK", "007", 1), "reserved");
-    shop.succeeds(&reserve("2026-5", "SNK", "7", 1), "reserved");
-    shop.succeeds(&show("2026-1"), "reserved product=SNK user=ada note=gift");
-    shop.succeeds(&show("2026-4"), "reserved user=007");
-    shop.succeeds(&cancel("2026-5"), "cancelled");
-    shop.succeeds(&resolve("2026-6"), "tombstone");
-    shop.fails(&reserve("2026-7", "SNK", &"x".repeat(129), 1).malformed(), "invalid");
+    let cart = |name, user, product| hold_cart(name, user, &[(product, 1)]);
+    shop.succeeds(&cart("a", "ada", "SNK"), "reserved");
+    shop.succeeds(&cart("a", "ada", "SNK"), "reserved repeated=1");
+    shop.fails(&cart("A", "ada", "SNK"), "limit_reached");
+    shop.succeeds(&cart("A", "Ada", "SNK"), "reserved order=A#1 repeated=0");
+    shop.fails(&cart("B", "ada", "snk"), "unknown_product");
+    shop.fails(&cart("B", "ada", "07"), "unknown_product");
+    shop.succeeds(&cart("B", "007", "SNK"), "reserved");
+    shop.succeeds(&cart("C", "7", "SNK"), "reserved");
+    shop.succeeds(&show_cart("a"), "reserved user=ada");
+    shop.succeeds(&show_cart("B"), "reserved user=007");
+    shop.fails(&hold_cart("D", &"x".repeat(129), &[("SNK", 1)]).malformed(), "invalid");
 }
 
 fn a_retired_product_keeps_its_name_until_a_request_takes_it_over(shop: &mut Shop) {
     shop.set_up(&put_product("SNK", 5));
-    shop.succeeds(&reserve("A-1", "SNK", "ada", 5), "reserved");
-    shop.succeeds(&confirm("A-1"), "confirmed");
+    let old = shop.buy("A", "ada", &[("SNK", 5)]);
     shop.set_up(&retire("SNK"));
     shop.fails(&put_product("SNK", 2), "retired");
     shop.set_up(&reuse_name("SNK", 2));
     shop.set_up(&reuse_name("SNK", 2));
     assert_eq!(shop.operator.done("GET /v1/products")["products"].as_array().unwrap().len(), 2);
 
-    shop.succeeds(&reserve("A-1", "SNK", "ada", 5), "confirmed repeated=1");
-    shop.succeeds(&confirm("A-1"), "confirmed repeated=1");
-    shop.succeeds(&reserve("A-2", "SNK", "ada", 1), "reserved");
+    shop.fails(&hold_cart("A", "ada", &[("SNK", 5)]), "paid");
+    shop.succeeds(&settle(&old, "pi"), "sold repeated=1");
+    let new = shop.hold("B", "ada", &[("SNK", 1)]);
     shop.succeeds(&show_product("SNK"), "done stock=2 free=1 held=1 sold=0 shortfall=0");
-    shop.succeeds(&confirm("A-2"), "confirmed");
+    shop.succeeds(&settle(&new, "pi"), "sold");
     shop.succeeds(&show_product("SNK"), "done product=SNK free=1 sold=1");
 }

@@ -1,10 +1,11 @@
 //! A cart is one purchase, and one request settles each of its payments.
 
 use serde_json::json;
+use sluice_testkit::older::OlderProgram;
 use sluice_testkit::ports::Port;
 use sluice_testkit::ports::call::*;
 
-use super::shop::{SALE, Shop};
+use super::shop::{DROP, Shop};
 
 on_each_port! {
     a_cart_sells_once_and_comes_back_once,
@@ -15,11 +16,7 @@ on_each_port! {
 }
 
 fn purchase(cart: &str, items: &[(&str, u32)]) -> Call {
-    hold_cart(cart, "ada", items).with("one_purchase", true)
-}
-
-fn reference_of(shop: &mut Shop, cart: &str, items: &[(&str, u32)]) -> String {
-    shop.succeeds(&purchase(cart, items), "reserved")["reference"].to_owned()
+    hold_cart(cart, "ada", items)
 }
 
 fn a_cart_sells_once_and_comes_back_once(shop: &mut Shop) {
@@ -39,7 +36,7 @@ fn a_cart_sells_once_and_comes_back_once(shop: &mut Shop) {
     shop.succeeds(&settle(reference, "pi_1"), "sold order=C#1 repeated=1 !returned");
     shop.fails(&settle(reference, "pi_2"), "refund cause=paid_twice repeated=0 message !order");
     shop.fails(&settle(reference, "pi_2"), "refund cause=paid_twice repeated=1");
-    shop.succeeds(&show("C#1"), &format!("confirmed reference={reference} payment=pi_1"));
+    shop.succeeds(&show_order("C#1"), &format!("confirmed reference={reference} payment=pi_1"));
 
     let one = return_purchase("R-1", reference).with_items(&[("SHOE", 1)]);
     shop.succeeds(&one, "done repeated=0");
@@ -72,42 +69,41 @@ fn a_cart_sells_once_and_comes_back_once(shop: &mut Shop) {
 fn a_payment_buys_its_own_goods_or_gets_a_cause(shop: &mut Shop) {
     shop.set_up(&put_product("SHOE", 1));
     shop.set_up(&put_product("LACES", 9));
-    let laces = reference_of(shop, "A", &[("LACES", 1)]);
-    reference_of(shop, "A", &[("SHOE", 1)]);
+    let laces = shop.hold("A", "ada", &[("LACES", 1)]);
+    shop.hold("A", "ada", &[("SHOE", 1)]);
     shop.succeeds(&settle(&laces, "1"), "sold");
     assert_eq!(shop.succeeds(&show_cart("A"), "paid").list("items")[0]["product"], "LACES");
 
-    let released = reference_of(shop, "B", &[("SHOE", 1)]);
+    let released = shop.hold("B", "ada", &[("SHOE", 1)]);
     shop.succeeds(&purchase("B", &[]), "cancelled !reference");
-    shop.succeeds(&show("B#1"), "cancelled cause=released");
+    shop.succeeds(&show_order("B#1"), "cancelled cause=released");
     shop.succeeds(&show_cart("B"), "not_held !reference");
     shop.fails(&announce_payment(&released).with("slow", true), "not_held message");
-    let cancelled = reference_of(shop, "C", &[("SHOE", 1)]);
+    let cancelled = shop.hold("C", "ada", &[("SHOE", 1)]);
     shop.fails(&settle(&released, "2"), "refund cause=sold_out");
     shop.succeeds(&cancel("C#1"), "cancelled");
     shop.fails(&settle(&cancelled, "3").with("anew", true), "refund cause=cancelled");
 
-    let confirmed = reference_of(shop, "D", &[("SHOE", 1)]);
-    shop.succeeds(&confirm("D#1"), "confirmed");
+    let confirmed = shop.hold("D", "ada", &[("SHOE", 1)]);
+    OlderProgram::new(&shop.server.url()).confirm("D#1");
     shop.fails(&settle(&confirmed, "4"), "unknown cause=sold_without_id message");
 }
 
 fn a_refusal_has_a_sentence_and_a_refused_card_can_be_replaced(shop: &mut Shop) {
-    shop.put_sale_of(3);
-    shop.set_up(&set_key_limit(SALE, "card", 1).with("required", true));
+    shop.put_drop_of(3, "key_limits.card = { limit = 1, required = true }");
     let hold = purchase("A", &[("7", 1)]);
     shop.fails(&hold, "not_open message !opens_ms !opens_in_ms");
-    shop.open_sale();
+    shop.start_drop();
     shop.fails(&purchase("A", &[("7", 4)]), "insufficient free=3 message !reference");
-    let [first, second] = ["A", "B"].map(|cart| reference_of(shop, cart, &[("7", 1)]));
+    let [first, second] = ["A", "B"].map(|cart| shop.hold(cart, "ada", &[("7", 1)]));
     let card = |number: u8| json!([format!("card:0000000a-{number:016x}")]);
     shop.fails(&settle(&first, "1"), "key_missing key_kind=card");
     shop.succeeds(&settle(&first, "1").with("keys", card(1)), "sold");
     shop.fails(&settle(&second, "2").with("keys", card(1)), "refund cause=limit_reached");
-    let third = reference_of(shop, "B", &[("7", 1)]);
+    let third = shop.hold("B", "ada", &[("7", 1)]);
     assert_ne!(third, second);
 
-    shop.operator.done(&format!("POST /v1/drops/{SALE}/pause"));
+    shop.operator.done(&format!("POST /v1/drops/{DROP}/pause"));
     let paused = shop.fails(&hold.with("cart", "C"), "not_open paused=1 !opens_ms");
     assert!(paused["message"].contains("paused"), "{paused:?}");
     shop.succeeds(&settle(&third, "3").with("keys", card(2)), "sold");
@@ -116,7 +112,7 @@ fn a_refusal_has_a_sentence_and_a_refused_card_can_be_replaced(shop: &mut Shop) 
 fn a_bad_request_decides_nothing(shop: &mut Shop) {
     shop.set_up(&put_product("SHOE", 1));
     let name = r#"a"b\ü"#;
-    let reference = reference_of(shop, name, &[("SHOE", 1)]);
+    let reference = shop.hold(name, "ada", &[("SHOE", 1)]);
     for damaged in [&reference[1..], &reference.to_lowercase(), ""] {
         for call in [settle(damaged, "1"), announce_payment(damaged), return_purchase("R", damaged)]
         {
@@ -127,8 +123,6 @@ fn a_bad_request_decides_nothing(shop: &mut Shop) {
         shop.fails(&settle(&reference, payment).malformed(), "invalid");
     }
     shop.fails(&show_cart(&"c".repeat(123)).malformed(), "invalid");
-    shop.fails(&purchase(name, &[]).with("sent_us", 1), "invalid");
-    shop.fails(&purchase(name, &[]).with("last", format!("{name}#1")), "invalid");
     shop.fails(&return_purchase("R", &reference), "unknown_reservation message");
     shop.succeeds(&show_cart(name), &format!("reserved reference={reference}"));
     let longest = settle(&reference, &"ü".repeat(100));
@@ -138,7 +132,7 @@ fn a_bad_request_decides_nothing(shop: &mut Shop) {
 fn a_payment_follows_an_exchange_and_can_fail_after_its_sale(shop: &mut Shop) {
     shop.set_up(&put_product("SHOE-42", 1));
     shop.set_up(&put_product("SHOE-43", 1));
-    let reference = &reference_of(shop, "C", &[("SHOE-42", 1)]);
+    let reference = &shop.hold("C", "ada", &[("SHOE-42", 1)]);
     shop.succeeds(&settle(reference, "pi_1"), "sold");
     shop.succeeds(&exchange("X", "C#1", &[("SHOE-43", 1)]), "done");
     shop.succeeds(&settle(reference, "pi_1"), "sold order=C#1 !returned");
@@ -153,7 +147,7 @@ fn a_payment_follows_an_exchange_and_can_fail_after_its_sale(shop: &mut Shop) {
     assert!(repeat["message"].contains("has failed"));
     shop.succeeds(&show_cart("C"), "not_held");
     shop.succeeds(&show_product("SHOE-43"), "done free=1 sold=0");
-    let again = &reference_of(shop, "C", &[("SHOE-42", 1)]);
+    let again = &shop.hold("C", "ada", &[("SHOE-42", 1)]);
     shop.fails(&settle(again, "pi_1"), "failed returned=1 cause=payment_failed");
     shop.succeeds(&settle(again, "pi_2"), "sold order=C#2 repeated=0");
 }

@@ -1,17 +1,23 @@
 //! The server of a scenario, the port under test, and the steps that many scenarios share.
 
 use serde_json::{Value, json};
-use sluice_client::new_reservation_id;
-use sluice_testkit::TestServer;
+use sluice_client::{Client, Utc, new_reservation_id};
+use sluice_protocol::drops::{DropCalendar, DropTerms, NEVER};
+use sluice_testkit::harness::run;
 use sluice_testkit::http_client::HttpClient;
-use sluice_testkit::ports::call::{Call, put_line, put_product};
+use sluice_testkit::ports::call::{Call, hold_cart, settle};
 use sluice_testkit::ports::{HttpPort, NativePort, Port, RedisPort, Reply};
 use sluice_testkit::resp_client::{RespClient, RespValue};
+use sluice_testkit::{TIMEOUT, TestServer};
 
 pub const HOUR_MS: u64 = 3_600_000;
 
-/// The name of the sale in each scenario.
-pub const SALE: &str = "drop";
+/// The name of the drop in each scenario.
+pub const DROP: &str = "drop";
+
+/// The key of a drop's file for a waiting room with short waves.
+pub const QUICK_ROOM: &str =
+    "waiting_room = { rate = '1200/min', wave = '500ms', ticket_time = '1h' }";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PortKind {
@@ -25,7 +31,7 @@ pub enum PortKind {
 /// A server without data. Its calls go through one port.
 pub struct Shop {
     port: Box<dyn Port>,
-    /// Sets up sales, tickets and bans, which the Redis port cannot do.
+    /// Sets up drops, tickets and bans, which the Redis port cannot do.
     pub operator: HttpClient,
     pub server: TestServer,
 }
@@ -58,32 +64,66 @@ impl Shop {
         self.succeeds(call, "done");
     }
 
-    /// Creates the sale with these settings, and adds these products.
-    pub fn put_sale(&self, settings: &Value, products: &[&str]) {
-        self.operator.done(&format!("PUT /v1/sales/{SALE} {settings}"));
-        for product in products {
-            self.operator.done(&format!("PUT /v1/sales/{SALE}/products/{product}"));
-        }
+    /// Holds a cart, and returns its reference.
+    #[track_caller]
+    pub fn hold(&mut self, cart: &str, user: &str, items: &[(&str, u32)]) -> String {
+        self.reference_of(&hold_cart(cart, user, items))
     }
 
-    /// Creates a sale that is not open, with product 7.
-    pub fn put_sale_of(&mut self, stock: u64) {
-        self.set_up(&put_product("7", stock).with("hold_ms", HOUR_MS));
-        self.put_sale(&json!({}), &["7"]);
+    /// Sends a hold that must succeed.
+    #[track_caller]
+    pub fn reference_of(&mut self, hold: &Call) -> String {
+        self.succeeds(hold, "reserved")["reference"].to_owned()
     }
 
-    pub fn open_sale(&self) {
-        self.operator.done(&format!("POST /v1/sales/{SALE}/open"));
+    /// Holds a cart, and settles the payment `pi`. The order of a new cart is `CART#1`.
+    #[track_caller]
+    pub fn buy(&mut self, cart: &str, user: &str, items: &[(&str, u32)]) -> String {
+        let reference = self.hold(cart, user, items);
+        self.succeeds(&settle(&reference, "pi"), "sold repeated=0");
+        reference
     }
 
-    /// Gives the sale a key whose secret repeats this hexadecimal digit.
+    /// Applies the file of [`DROP`], which has these further keys.
+    #[track_caller]
+    pub fn put_drop(&self, keys: &str) {
+        apply_drop(&self.operator, DROP, keys);
+    }
+
+    /// The same, with product 7.
+    #[track_caller]
+    pub fn put_drop_of(&self, stock: u64, keys: &str) {
+        self.put_drop(&format!("{keys}\nproducts.7 = {{ stock = {stock}, hold = '1h' }}"));
+    }
+
+    pub fn start_drop(&self) {
+        self.with_client(async |client| {
+            let drop = client.drop_calls(DROP).unwrap();
+            let (status, at) = drop.status().await.unwrap().unwrap();
+            let calendar = DropCalendar::once(at.time_ms, NEVER);
+            let terms = DropTerms { calendar, ..status.terms.unwrap() };
+            drop.change(status.revision, &terms.into()).await.unwrap().unwrap();
+        });
+    }
+
+    pub fn end_drop(&self, name: &str) {
+        assert!(self.with_client(async |client| client.close_sale(name).await).unwrap().is_done());
+    }
+
+    /// For what only the command line offers to staff.
+    pub fn with_client<T>(&self, call: impl AsyncFnOnce(Client) -> T) -> T {
+        let builder = Client::builder().deadline(TIMEOUT / 2);
+        run(async { call(builder.connect(&self.server.url()).await.unwrap()).await })
+    }
+
+    /// Gives the drop a key whose secret repeats this hexadecimal digit.
     pub fn add_key(&self, key: u32, digit: &str) {
         let body = json!({ "secret": digit.repeat(64) });
-        self.operator.done(&format!("PUT /v1/sales/{SALE}/keys/{key} {body}"));
+        self.operator.done(&format!("PUT /v1/sales/{DROP}/keys/{key} {body}"));
     }
 
     pub fn issue_ticket(&self, request: &Value) -> Value {
-        self.operator.done(&format!("POST /v1/sales/{SALE}/tickets {request}"))
+        self.operator.done(&format!("POST /v1/sales/{DROP}/tickets {request}"))
     }
 }
 
@@ -93,9 +133,16 @@ impl Port for Shop {
     }
 }
 
-/// Gives the sale a line with short waves.
-pub fn put_quick_line() -> Call {
-    put_line(SALE).with("rate_per_minute", 1200).with("wave_ms", 500).with("ticket_ms", HOUR_MS)
+/// Applies the file of a drop that has this name and these further keys.
+#[track_caller]
+pub fn apply_drop(operator: &HttpClient, name: &str, keys: &str) {
+    let body = json!({ "file": format!("drop = '{name}'\n{keys}") });
+    operator.done(&format!("POST /v1/drop-files {body}"));
+}
+
+/// The key of a drop's file for this start.
+pub fn opens_at(time_ms: u64) -> String {
+    format!("opens = '{}'", Utc(time_ms))
 }
 
 /// A new UUID.

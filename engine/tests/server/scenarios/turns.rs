@@ -9,7 +9,6 @@ use sluice_protocol::ticket::TicketKey;
 use sluice_testkit::ports::Port;
 use sluice_testkit::ports::call::*;
 
-use super::drops::with_client;
 use super::shop::{HOUR_MS, PortKind, Shop, now_ms};
 
 on_each_port! {
@@ -43,7 +42,7 @@ fn create(shop: &Shop, name: &str, terms: DropTerms) {
         }],
         ..terms.into()
     };
-    with_client(shop, async |client| client.drop_calls(name)?.change(0, &change).await)
+    shop.with_client(async |client| client.drop_calls(name)?.change(0, &change).await)
         .unwrap()
         .unwrap();
 }
@@ -60,7 +59,7 @@ fn forge(ticket: &str, change: impl FnOnce(&mut TicketClaims)) -> String {
 }
 
 fn purchase(cart: &str, items: &[(&str, u32)], tickets: &str) -> Call {
-    hold_cart(cart, "ada", items).with("one_purchase", true).with("ticket", tickets)
+    hold_cart(cart, "ada", items).with("ticket", tickets)
 }
 
 fn each_item_gets_its_ticket_and_socks_need_none(shop: &mut Shop) {
@@ -84,10 +83,6 @@ fn each_item_gets_its_ticket_and_socks_need_none(shop: &mut Shop) {
     for product in ["AIR", "DUNK", "MAX"] {
         shop.fails(&purchase("E", &[(product, 1)], &all), "bad_ticket fault=not_admitted");
     }
-
-    let older = hold_cart("F", "ada", &[("SOCKS", 1)]);
-    shop.fails(&older.with("ticket", &*air), "bad_ticket fault=wrong_sale !message");
-    shop.fails(&older.with("ticket", &*all).malformed(), "invalid");
 }
 
 fn a_turn_lasts_until_its_cart_is_paid(shop: &mut Shop) {
@@ -146,7 +141,7 @@ fn an_offer_names_a_room_that_is_on() {
     create(&shop, "next", DropTerms { calendar, ..with_room(TURN_MS) });
     create(&shop, "air", with_room(0));
     create(&shop, "off", with_room(TURN_MS));
-    with_client(&shop, async |it| assert!(it.switch_room_off("off").await.unwrap().is_done()));
+    shop.with_client(async |it| assert!(it.switch_room_off("off").await.unwrap().is_done()));
     for (product, room, turn_ms) in [
         ("NEXT", Some("next"), Some(TURN_MS.into())),
         ("AIR", Some("air"), None),
@@ -154,7 +149,7 @@ fn an_offer_names_a_room_that_is_on() {
     ] {
         let offer = shop.operator.done(&format!("GET /v1/products/{product}/available"));
         assert_eq!((offer["room"].as_str(), offer["turn_ms"].as_u64()), (room, turn_ms));
-        match with_client(&shop, async |it| sluice_client::Shop::new(it).offer(product).await) {
+        match shop.with_client(async |it| sluice_client::Shop::new(it).offer(product).await) {
             Ok(
                 OfferResult::OnSale { room: named, .. }
                 | OfferResult::NotOnSale { room: named, .. },
@@ -169,7 +164,7 @@ fn a_rust_shop_learns_of_rooms_and_turns_and_its_refusals_cost_no_log_entry() {
     let mut shop = Shop::open(PortKind::Native, &[]);
     create(&shop, "air", with_room(TURN_MS));
     let header = format!("air={}", get_ticket(&mut shop, "air", "guest"));
-    with_client(&shop, async |client| {
+    shop.with_client(async |client| {
         let shop = sluice_client::Shop::new(client.clone());
         let cart = |name: &str| Cart::new(name, name).item("AIR", 2);
         let Ok(HoldResult::Refused(refusal)) = shop.hold(cart("C")).await else { panic!() };

@@ -7,8 +7,7 @@ use sluice_protocol::drops::{
 use sluice_testkit::ports::Port;
 use sluice_testkit::ports::call::*;
 
-use super::drops::with_client;
-use super::shop::{HOUR_MS, SALE, Shop, now_ms};
+use super::shop::{DROP, HOUR_MS, Shop, now_ms};
 
 on_each_port! {
     a_declined_offer_goes_to_the_next_cart,
@@ -27,24 +26,14 @@ pub fn create_raffle(shop: &mut Shop, opens_ms: u64, room: Option<RoomTerms>) {
     };
     let change =
         DropChange { offers: vec![("SHOE".into(), Some(OfferTerms::new(1)))], ..terms.into() };
-    with_client(shop, async |client| client.drop_calls(SALE)?.change(0, &change).await)
+    shop.with_client(async |client| client.drop_calls(DROP)?.change(0, &change).await)
         .unwrap()
         .unwrap();
 }
 
-fn start_drop(shop: &Shop) {
-    with_client(shop, async |client| {
-        let drop = client.drop_calls(SALE).unwrap();
-        let (status, at) = drop.status().await.unwrap().unwrap();
-        let terms =
-            DropTerms { calendar: DropCalendar::once(at.time_ms, NEVER), ..status.terms.unwrap() };
-        drop.change(status.revision, &terms.into()).await.unwrap().unwrap();
-    });
-}
-
 /// The cart has the name of its user.
 fn entry(user: &str) -> Call {
-    hold_cart(user, user, &[("SHOE", 1)]).with("one_purchase", true).with("wait", true)
+    hold_cart(user, user, &[("SHOE", 1)]).with("wait", true)
 }
 
 fn a_declined_offer_goes_to_the_next_cart(shop: &mut Shop) {
@@ -57,13 +46,13 @@ fn a_declined_offer_goes_to_the_next_cart(shop: &mut Shop) {
     let shown = shop.succeeds(&show_cart("ada"), "waiting user=ada note=gift !ahead !order");
     let item = json!({
         "product": "SHOE", "quantity": 1, "returned": "0", "drawn": false,
-        "drop": SALE, "trial": false,
+        "drop": DROP, "trial": false,
     });
     assert_eq!(shown.list("items"), json!([item]));
     shop.fails(&ada.with("cart", "second"), "already_waiting message");
     shop.fails(&ada.with("user", "bob"), "invalid");
 
-    start_drop(shop);
+    shop.start_drop();
     let offer = shop.wait_for(&show_cart("ada"), "reserved note=gift");
     shop.succeeds(&ada, &format!("reserved repeated=1 reference={}", &offer["reference"]));
     shop.succeeds(&entry("bob"), "waiting ahead=0");
@@ -84,13 +73,12 @@ fn a_refused_entry_says_what_its_buyer_can_do(shop: &mut Shop) {
     let ada = entry("ada");
     let socks = ada.with_items(&[("SOCKS", 1)]);
     shop.fails(&socks, "no_list message");
-    shop.fails(&socks.with("one_purchase", false), "invalid");
     shop.fails(&ada.with_items(&[("SHOE", 1), ("SOCKS", 1)]), "invalid");
     shop.fails(&ada.with_items(&[("SHOE", 101)]), "invalid");
     let early = shop.fails(&ada, &format!("not_open opens_ms={entries_ms}"));
     assert_eq!(&early["message"], "Entries have not opened yet.");
 
-    start_drop(shop);
+    shop.start_drop();
     shop.fails(&ada, "bad_ticket room=drop wait_path=/_sluice/rooms/drop/wait");
     shop.operator.done(r#"POST /v1/drops/drop/pause {"message":"Soon"}"#);
     shop.fails(&ada, "not_open paused=1 message=Soon");

@@ -1,4 +1,4 @@
-//! A net thread passes baskets to its own frontend. Their replies and their events must be those
+//! A net thread passes carts to its own frontend. Their replies and their events must be those
 //! that an adapter thread gives.
 
 use std::collections::BTreeSet;
@@ -15,20 +15,20 @@ use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
 use crate::redis_port::{put_product, run_script};
-use crate::shared_frames::{connect_http, exchange, metric, post, start};
+use crate::scenarios::deals::last_hour_ms;
+use crate::scenarios::shop::{apply_drop, opens_at};
+use crate::shared_frames::{connect_http, exchange, hold, metric, request, start};
 
 const DIRECT: &str = "sluice_port_requests_direct_total";
 const SECRET: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
-/// What the replies to the generated baskets must contain, so that the comparison covers it.
-const COVERED: [&str; 17] = [
+/// What the replies to the generated carts must contain, so that the comparison covers it.
+const COVERED: [&str; 15] = [
     "reserved",
-    "confirmed",
+    "paid",
     "cancelled",
-    "expired",
-    "tombstone",
-    "id_conflict",
+    "changed",
     "insufficient",
     "limit_reached",
     "unknown_product",
@@ -39,12 +39,12 @@ const COVERED: [&str; 17] = [
     "failed_items",
     "drawn_product",
     "maximum age",
-    "nothing was sold",
+    "unpaid_cart",
 ];
 
 #[derive(Clone, Debug)]
-struct TestBasket {
-    id: String,
+struct TestCart {
+    name: String,
     user: &'static str,
     items: Vec<(&'static str, u32)>,
     /// The names and the values of the other fields.
@@ -54,14 +54,14 @@ struct TestBasket {
     wants_json: bool,
 }
 
-impl TestBasket {
-    fn plain(id: &str, user: &'static str, items: Vec<(&'static str, u32)>) -> Self {
-        let id = id.to_owned();
-        Self { id, user, items, options: Vec::new(), is_traced: false, wants_json: false }
+impl TestCart {
+    fn plain(name: &str, user: &'static str, items: Vec<(&'static str, u32)>) -> Self {
+        let name = name.to_owned();
+        Self { name, user, items, options: Vec::new(), is_traced: false, wants_json: false }
     }
 
     fn random(rng: &mut Rng) -> Self {
-        let id = match rng.bool() {
+        let name = match rng.bool() {
             true => format!("A-{}", rng.u32(..100_000)),
             false => new_reservation_id().to_string(),
         };
@@ -71,7 +71,7 @@ impl TestBasket {
             let products = if rng.u8(..12) == 0 { &["SOON", "NONE"][..] } else { &usual };
             (pick(rng, products), rng.u32(1..=2))
         });
-        let mut basket = Self::plain(&id, user, items.collect());
+        let mut cart = Self::plain(&name, user, items.collect());
         let now_ms = new_reservation_id().created_ms().unwrap();
         let issuer = TicketIssuer::new("drop", 1, &SECRET.parse().unwrap()).unwrap();
         let owner = UserKey::from(if rng.u8(..8) == 0 { "other" } else { user });
@@ -80,22 +80,21 @@ impl TestBasket {
             (2, "ticket", json!(ticket.to_string())),
             (3, "note", json!("gift")),
             (5, "hold_ms", json!(pick(rng, &[1_000_000, 1_000_000, 80_000_000]))),
-            (4, "confirm", json!(rng.u8(..4) > 0)),
+            (4, "revision", json!(2)),
         ] {
             if rng.u8(..one_in) == 0 {
-                basket.options.push((name, value));
+                cart.options.push((name, value));
             }
         }
-        Self { is_traced: rng.bool(), wants_json: rng.u8(..4) == 0, ..basket }
+        Self { is_traced: rng.bool(), wants_json: rng.u8(..4) == 0, ..cart }
     }
 
     fn to_command(&self) -> Vec<u8> {
-        let mut words = vec![format!("SLUICE.ORDER {} RESERVE {}", self.id, self.user)];
+        let mut words = vec![format!("SLUICE.CART {} HOLD {}", self.name, self.user)];
         words.extend(self.items.iter().map(|(product, units)| format!("ITEM {product} {units}")));
         for (name, value) in &self.options {
             words.push(match value {
                 Value::String(text) => format!("{name} {text}"),
-                Value::Bool(flag) => format!("{name} {}", u8::from(*flag)),
                 number => format!("{name} {number}"),
             });
         }
@@ -104,14 +103,14 @@ impl TestBasket {
         resp_command(&words.join(" "))
     }
 
-    fn to_post(&self, is_chunked: bool) -> String {
+    fn to_request(&self, is_chunked: bool) -> String {
         let items = self.items.iter().map(|it| json!({ "product": it.0, "quantity": it.1 }));
         let mut body = json!({ "user": self.user, "items": Value::from_iter(items) });
         for (name, value) in &self.options {
             body[name] = value.clone();
         }
         let headers = if self.is_traced { format!("traceparent: {TRACE}\r\n") } else { "".into() };
-        post("/v1/baskets", &self.id, &headers, &body.to_string(), is_chunked)
+        request(&format!("PUT /v1/carts/{}", self.name), &headers, &body.to_string(), is_chunked)
     }
 }
 
@@ -119,7 +118,7 @@ fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
     choices[rng.usize(..choices.len())]
 }
 
-/// One of two equal servers. Its baskets take one of the two ways.
+/// One of two equal servers. Its carts take one of the two ways.
 struct Twin {
     is_forwarded: bool,
     redis: RespClient,
@@ -133,7 +132,14 @@ impl Twin {
     async fn open(is_forwarded: bool) -> Self {
         let server = start("auto");
         let operator = HttpClient::new(server.http_address());
-        let rate = json!({ "requests": 1, "period_ms": 3_600_000, "burst": 2 });
+        let opens = opens_at(last_hour_ms());
+        apply_drop(
+            &operator,
+            "drop",
+            &format!("{opens}\nneeds_ticket = true\nproducts.VIP.stock = 99"),
+        );
+        let slow = "user_rate = '1/h, burst 2'\nproducts.SLOW.stock = 99";
+        apply_drop(&operator, "slow", &format!("{opens}\n{slow}"));
         for request in [
             r#"PUT /v1/products/7 {"stock":60}"#,
             r#"PUT /v1/products/SNK {"stock":"unlimited"}"#,
@@ -142,40 +148,35 @@ impl Twin {
             r#"PUT /v1/products/SEAT {"stock":99}"#,
             r#"PUT /v1/products/SEAT/draws {"draws":[{"product":"HALL","quantity":1}]}"#,
             r#"PUT /v1/products/SOON {"stock":9,"opens_ms":"9999999999999"}"#,
-            r#"PUT /v1/products/BRIEF {"stock":9,"hold_ms":1}"#,
-            r#"PUT /v1/products/VIP {"stock":99}"#,
-            r#"PUT /v1/sales/drop {"opens_ms":1,"requires_ticket":true}"#,
             &format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{SECRET}"}}"#),
-            "PUT /v1/sales/drop/products/VIP",
-            r#"PUT /v1/products/SLOW {"stock":99}"#,
-            &format!(r#"PUT /v1/sales/slow {{"opens_ms":1,"user_rate":{rate}}}"#),
-            "PUT /v1/sales/slow/products/SLOW",
             "PUT /v1/bans/eve",
         ] {
             operator.done(request);
         }
         let mut http = connect_http(&server);
-        exchange(&mut http, &expired_basket().to_post(true));
-        until("the expiry", async || operator.done("GET /v1/products/BRIEF")["held"] == "0").await;
+        let brief = TestCart { options: vec![("hold_ms", json!(1))], ..expired_cart() };
+        exchange(&mut http, &brief.to_request(true));
+        until("the expiry", async || operator.done("GET /v1/products/7")["held"] == "0").await;
         let redis = RespClient::connect(server.redis_address()).unwrap();
         Self { is_forwarded, redis, http, operator, server }
     }
 
     /// A batch with a read is forwarded as a whole.
-    fn send_by_redis(&mut self, basket: &TestBasket) -> String {
-        let read = if self.is_forwarded { resp_command("SLUICE.SHOW 7 none") } else { Vec::new() };
-        self.redis.send(&[read, basket.to_command()].concat()).unwrap();
+    fn send_by_redis(&mut self, cart: &TestCart) -> String {
+        let read =
+            if self.is_forwarded { resp_command("SLUICE.CART none SHOW") } else { Vec::new() };
+        self.redis.send(&[read, cart.to_command()].concat()).unwrap();
         if self.is_forwarded {
             self.redis.receive().unwrap();
         }
         format!("{:?}", self.redis.receive().unwrap())
     }
 
-    fn send_by_http(&mut self, basket: &TestBasket) -> String {
-        exchange(&mut self.http, &basket.to_post(self.is_forwarded))
+    fn send_by_http(&mut self, cart: &TestCart) -> String {
+        exchange(&mut self.http, &cart.to_request(self.is_forwarded))
     }
 
-    /// All events of orders, with the length of each hold instead of its times.
+    /// All events of orders, with the length of each new hold instead of its times.
     async fn events(&self) -> Vec<String> {
         let client = Client::connect(&self.server.url()).await.unwrap().with_deadline(TIMEOUT);
         let mut tail = client.tail(Start::Beginning).await.unwrap();
@@ -187,15 +188,17 @@ impl Twin {
             }
             let of_orders = read.with_texts().filter(|(_, texts)| texts.order().is_some());
             events.extend(of_orders.map(|(event, texts)| {
-                let hold_ms = event.deadline_ms().map(|ms| ms.saturating_sub(event.time_ms));
+                let is_new = texts.order().is_some_and(|part| part.version == 1);
+                let deadline_ms = event.deadline_ms().filter(|_| is_new);
+                let hold_ms = deadline_ms.map(|ms| ms.saturating_sub(event.time_ms));
                 format!("{:?}", (event.kind, event.id, event.user, event.quantity, hold_ms, texts))
             }));
         }
     }
 }
 
-fn expired_basket() -> TestBasket {
-    TestBasket::plain("brief", "ada", vec![("BRIEF", 1), ("SNK", 1)])
+fn expired_cart() -> TestCart {
+    TestCart::plain("brief", "ada", vec![("7", 1), ("SNK", 1)])
 }
 
 /// Replaces the digits of times and of waits, in which two servers differ.
@@ -211,40 +214,49 @@ fn without_times(reply: &str) -> String {
     masked
 }
 
-/// A new basket, or an earlier one: the same, with a confirm, with other items, or after its end.
-fn next_basket(rng: &mut Rng, earlier: &[TestBasket], twins: &[Twin]) -> TestBasket {
+/// A new cart, or an earlier one: the same, outdated, with other items, or after its end.
+fn next_cart(rng: &mut Rng, earlier: &[TestCart], twins: &[Twin]) -> TestCart {
     let mut old = earlier[rng.usize(earlier.len().saturating_sub(8)..earlier.len())].clone();
-    let end = |verb: &str, basket: &TestBasket| {
-        for twin in twins {
-            twin.operator.send(&format!("POST /v1/reservations/{}/{verb}", basket.id));
+    let end = |cart: &TestCart, is_paid: bool| {
+        for Twin { operator, .. } in twins {
+            let shown = operator.send(&format!("GET /v1/carts/{}", cart.name)).json;
+            let Some(reference) = shown["reference"].as_str() else { continue };
+            let payment = json!({ "reference": reference, "payment": "pi" });
+            let order = shown["order"].as_str().unwrap().replace('#', "%23");
+            operator.send(&match is_paid {
+                true => format!("POST /v1/payments/settle {payment}"),
+                false => format!("POST /v1/reservations/{order}/cancel"),
+            });
         }
     };
     match rng.u8(..16) {
-        0 => return expired_basket(),
+        0 => return expired_cart(),
         1 | 2 => {}
-        3 => old.options = vec![("confirm", json!(true))],
+        3 => old.options = vec![("revision", json!(1))],
         4 => old.items.push(("SNK", 1)),
-        5 => end("confirm", &old),
-        6 | 7 => end("cancel", &old),
-        _ => return TestBasket::random(rng),
+        5 => end(&old, true),
+        6 => end(&old, false),
+        7 => old.items.clear(),
+        _ => return TestCart::random(rng),
     }
     old
 }
 
-async fn compare_both_ways(send: fn(&mut Twin, &TestBasket) -> String) {
+async fn compare_both_ways(send: fn(&mut Twin, &TestCart) -> String) {
     let mut twins = [Twin::open(false).await, Twin::open(true).await];
     let mut rng = Rng::with_seed(1);
-    let mut baskets = vec![TestBasket::random(&mut rng)];
+    let mut carts = vec![TestCart::random(&mut rng)];
     let mut uncovered = BTreeSet::from(COVERED);
     let mut without_read = 0;
     for _ in 0..400 {
-        let basket = next_basket(&mut rng, &baskets, &twins);
-        let [direct, forwarded] = twins.each_mut().map(|twin| without_times(&send(twin, &basket)));
-        assert_eq!(direct, forwarded, "{basket:?}");
+        let cart = next_cart(&mut rng, &carts, &twins);
+        let [direct, forwarded] = twins.each_mut().map(|twin| without_times(&send(twin, &cart)));
+        assert_eq!(direct, forwarded, "{cart:?}");
         uncovered.retain(|word| !direct.contains(word));
-        let needs_read = ["drawn_product", "\"cancelled", "\"expired"];
-        without_read += u64::from(!needs_read.iter().any(|word| direct.contains(word)));
-        baskets.push(basket);
+        let lacks_ticket =
+            direct.contains("problem:bad_ticket") || direct[..40].contains("bad_ticket");
+        without_read += u64::from(!lacks_ticket && !direct.contains("drawn_product"));
+        carts.push(cart);
     }
     assert!(uncovered.is_empty(), "no reply has {uncovered:?}");
     assert_eq!(twins.each_ref().map(|twin| metric(&twin.server, DIRECT)), [without_read, 0]);
@@ -263,9 +275,9 @@ async fn both_ways_of_the_http_port_give_the_same_replies_and_events() {
     compare_both_ways(Twin::send_by_http).await;
 }
 
-/// The baskets need several frames. Each third one is refused for its last item.
+/// The carts need several frames. Each third one is refused for its last item.
 #[test]
-fn each_basket_of_a_shared_frame_gets_its_own_reply() {
+fn each_cart_of_a_shared_frame_gets_its_own_reply() {
     let server = start("auto");
     let mut clients = [(); 4].map(|()| RespClient::connect(server.redis_address()).unwrap());
     put_product(&mut clients[0], 1_000_000);
@@ -275,7 +287,7 @@ fn each_basket_of_a_shared_frame_gets_its_own_reply() {
         let command = |nth| {
             let mut items = vec![("7", 1); item_count(index, nth) - 1];
             items.push((if nth % 3 == 0 { "NONE" } else { "7" }, 1));
-            TestBasket::plain(&format!("{index}-{nth}"), "ada", items).to_command()
+            TestCart::plain(&format!("{index}-{nth}"), "ada", items).to_command()
         };
         client.send(&(0..100).flat_map(command).collect::<Vec<_>>()).unwrap();
     }
@@ -317,16 +329,15 @@ fn only_an_account_that_may_buy_takes_the_direct_way() {
         "AUTH {buyer} -> OK
         SLUICE.PRODUCT 7 PUT 2 -> done
         AUTH {reader} -> OK
-        SLUICE.ORDER A RESERVE ada ITEM 7 1 -> NOPERM
+        SLUICE.CART A HOLD ada ITEM 7 1 -> NOPERM
         AUTH {buyer} -> OK
-        SLUICE.ORDER A RESERVE ada ITEM 7 1 -> reserved repeated=0"
+        SLUICE.CART A HOLD ada ITEM 7 1 -> reserved repeated=0"
     );
     run_script(&mut RespClient::connect(server.redis_address()).unwrap(), &script);
     let mut http = connect_http(&server);
-    let body = r#"{"user":"ada","items":[{"product":"7","quantity":1}]}"#;
     for (token, expected) in [(reader, r#""code":"forbidden""#), (buyer, r#""repeated":false"#)] {
         let header = format!("Authorization: Bearer {token}\r\n");
-        let response = exchange(&mut http, &post("/v1/baskets", "B", &header, body, false));
+        let response = exchange(&mut http, &hold("B", &header, false));
         assert!(response.contains(expected), "{response}");
     }
     assert_eq!(metric(&server, DIRECT), 2);
