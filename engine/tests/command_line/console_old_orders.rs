@@ -96,7 +96,7 @@ fn a_notice_names_only_what_can_be_missing() {
 #[test]
 fn a_customer_page_says_that_orders_have_given_way_early() {
     let shop = TestShop::start_with(&["--outcome-retention=1s", "--records-max=1000"]);
-    shop.run("sluice product put TEE --stock 2000; buy B-1 TEE --user bob");
+    shop.ok("product put TEE --stock 2000; product put CAP --stock 1; buy B-1 TEE CAP --user bob");
     wait_for_folding(&shop, "B-1#1");
     let carts = (0..1000).map(|nth| Cart::new(format!("H-{nth}"), 7_u64).item("TEE", 1));
     run(async { hold_all(&connect(&shop.node.url).await, carts).await });

@@ -131,15 +131,14 @@ fn a_moved_cart_a_ban_a_late_payment_and_a_pause_are_told() {
         "sluice cart hold A S42 --user guest; sluice cart hold A S42 --user ann
         sluice ban add ann",
     );
-    let late = shop.hold("B S42 --user bob --hold 1ms").reference;
-    let pay_late = format!("sluice cancel B#1 || true; sluice payment settle {late} pay-B");
+    shop.hold("B S42 --user bob --hold 1ms");
     assert_tells(&story(&shop, "guest")["moved_carts"], &["ann has it", "A#1"]);
     for (user, state) in [("ann", "cancelled"), ("bob", "expired")] {
         run(until(state, async || story(&shop, user)["orders"][0]["state"] == state));
     }
     assert_order(&shop, "A#1", &["Cancelled"], &[], &["The ban cancelled it."]);
     for (script, told) in [
-        (pay_late.as_str(), "came after the time to pay"),
+        ("sluice cancel B#1 || true; sluice confirm B#1", "came after the time to pay"),
         ("sluice cart hold C S42 --user bob", "too many carts unpaid"),
         ("sluice drop pause d; sluice cart hold C S42 --user bob", "staff had paused"),
     ] {

@@ -67,7 +67,7 @@ fn used_tickets_stay_used_and_members_keep_their_units(store: &OrderStore) {
         format!("drop ticket drop --key 1 --key-file {key} --user dee --tier 1 --valid-for 1h");
     let member = format!("--user dee --ticket {}", text(&drill.ok(&sign)["ticket"]));
     drill.ok(&format!("buy two SHOE=2 {member}; cart hold held SHOE {member}"));
-    // Only one of these two units was set aside.
+    // Afterwards, members have all four units that are set aside.
     drill.ok(&format!("cart hold undone SHOE {member}; buy one SHOE {member}"));
     drill.ok("cancel undone#1");
     drill.drain_and_stop_sink();
@@ -79,9 +79,9 @@ fn used_tickets_stay_used_and_members_keep_their_units(store: &OrderStore) {
             assert_eq!(drill.node.outcome(&bind(ticket, "eve")).1, "bad_ticket");
         }
         drill.ok(&format!("cart hold c2 PHONE --user cy --ticket {of_cy}"));
-        drill.ok("cart hold c3 SHOE --user eve; cancel held#1");
+        drill.ok("cart hold c3 SHOE --user eve; cancel held#1; cart hold more SHOE --user eve");
         assert_eq!(drill.node.outcome("cart hold c4 SHOE --user eve").1, "insufficient");
-        drill.ok(&format!("cart hold last SHOE=2 {member}"));
+        drill.ok(&format!("cart hold last SHOE {member}"));
     }
 }
 

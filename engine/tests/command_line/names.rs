@@ -123,7 +123,8 @@ fn a_count_below_the_holds_shows_its_shortfall_everywhere() {
     assert!(shop.run("sluice orders --user 2").contains("cancelled (shortfall)"));
     let moment =
         shop.expect("sluice product show SNK", 0, "product")["counted_ms"].as_u64().unwrap();
-    let count_at = |time: &dyn std::fmt::Display| format!("sluice product count SNK 5 --at {time}");
+    let count_at =
+        |time: &dyn std::fmt::Display| format!("sluice product count SNK 5 --taken-at {time}");
     shop.expect(&count_at(&(moment - 1)), 1, "bad_moment");
     assert_eq!(shop.expect(&count_at(&moment), 0, "done")["free"], 3);
     for time in ["never", "+1m", "2026"] {
@@ -158,7 +159,7 @@ fn a_lookup_lists_each_reservation_of_several_pages_once() {
     assert_eq!((held.len(), users.len()), (1100, 1100));
     let table = list("--product SNK");
     assert_eq!(table.lines().count(), 1 + 1101 + 2);
-    assert!(table.ends_with("1101 reservations. Sluice still remembers the oldest ones.\n"));
+    assert!(table.ends_with("1101 orders. Sluice still remembers the oldest ones.\n"));
     for (flags, listed, is_complete) in [
         ("--user u7", 2, true),
         ("--user u7 --product SNK --state paid", 1, true),
@@ -185,7 +186,7 @@ fn drops_tiers_tickets_and_waiting_rooms_take_names() {
     assert_eq!(tier.unwrap()["product"], "SNK");
     shop.run("sluice drop key add drop 1 --key-file k --generate");
     let check = shop.run("sluice drop check drop || true");
-    assert!(check.contains("product SNK: It has no stock"), "{check}");
+    assert!(check.contains("product SNK: No unit is left"), "{check}");
 
     let ticket =
         shop.expect("sluice drop ticket drop --key 1 --key-file k --user ann", 0, "ticket");

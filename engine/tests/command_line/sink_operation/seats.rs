@@ -1,8 +1,7 @@
 //! The visitors of a room that counts them are no orders.
 
-use sluice_client::{Client, NamedReserve};
+use sluice_client::NamedReserve;
 use sluice_protocol::door::SEAT_NOTE;
-use sluice_testkit::harness::run;
 
 use super::sink_shop::SinkShop;
 use crate::order_store::{OrderStore, with_each_store};
@@ -18,19 +17,17 @@ fn a_seat_gets_no_row_and_is_not_missed(store: &OrderStore) {
     site.assert_equal();
     let room = site.ok("door capacity shop --visitors 9 --rate 100/s --idle 1h");
     assert!(room["groups_with_visitors"].is_null(), "{room}");
-    // This is the request with which a door takes a seat.
-    let seat = |product: &str, user: &str| {
-        let order = NamedReserve::new(product, user, 1).with_id(product).with_note(SEAT_NOTE);
-        run(async {
-            let client = Client::connect(&site.node.url).await.unwrap();
-            assert!(client.reserve_order(&order).await.unwrap().is_reserved());
-        });
-    };
-    seat("shop.seats", "visitor");
-    seat("shop.extra", "visitor");
-    site.ok("extend shop.seats --until +2h; cancel shop.extra");
-    seat("hall.seats", "eve");
-    site.ok(&format!("cart hold B hall.seats --user bob --note {SEAT_NOTE}"));
+    for (turn, product) in [(1, "seats"), (2, "extra")] {
+        site.hold(&format!("{SEAT_NOTE}:{turn} shop.{product} --user visitor --note {SEAT_NOTE}"));
+    }
+    site.ok(&format!(
+        "extend {SEAT_NOTE}:1#1 --until +2h; cancel {SEAT_NOTE}:2#1;
+        cart hold B hall.seats --user bob --note {SEAT_NOTE}"
+    ));
+    // The door of an earlier release has taken its seats without a cart.
+    let seat = NamedReserve::new("hall.seats", "eve", 1).with_note(SEAT_NOTE);
+    let taken = site.older().call(async |client| client.reserve_order(&seat).await);
+    assert!(taken.unwrap().is_reserved());
     site.assert_equal();
     let users = format!("SELECT user_text FROM {}", site.table(""));
     assert_eq!(site.rows(&users), ["ada", "bob"]);
