@@ -1,4 +1,4 @@
-// Buys one unit of product 42 for user 7 with hiredis. See docs/start/from-redis.md.
+// Buys one pair of SNK-AIR-42 for Ada with hiredis. See docs/start/from-redis.md.
 //
 // Build it with `cc buy.c -lhiredis -o buy`. It does not use TLS.
 
@@ -16,18 +16,12 @@
 
 #include <hiredis/hiredis.h>
 
-enum { ATTEMPTS = 5, ID_BYTES = 33, STATUS_BYTES = 32 };
+enum { ATTEMPTS = 5, CART_BYTES = 33 };
 
-// Writes a UUIDv7: the time in milliseconds, and then random bits.
-static void new_id(char id[ID_BYTES]) {
+static void new_cart(char cart[CART_BYTES]) {
     uint64_t random[2];
-    struct timeval now;
     if (getentropy(random, sizeof random) != 0) err(1, "getentropy");
-    gettimeofday(&now, NULL);
-    uint64_t time = (uint64_t)now.tv_sec * 1000 + now.tv_usec / 1000;
-    uint64_t high = time << 16 | 0x7000 | (random[0] & 0xfff);
-    uint64_t low = UINT64_C(1) << 63 | random[1] >> 2;
-    snprintf(id, ID_BYTES, "%016" PRIx64 "%016" PRIx64, high, low);
+    snprintf(cart, CART_BYTES, "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
 }
 
 // Connects and logs in. If the connection fails, the field `err` of the result is set.
@@ -53,9 +47,9 @@ static bool may_retry(const char *error) {
     return strstr(error, "UNAVAILABLE ") == error || strstr(error, "OUTCOME_UNKNOWN ") == error;
 }
 
-// Sends a command until it has an outcome, and writes the status. Each attempt has the same id, so
-// the command takes effect only once.
-static void call(char status[STATUS_BYTES], const char *format, ...) {
+// Sends a command until it has an outcome, and returns the reply, which the caller frees. A
+// repeated hold or settle has no further effect.
+static redisReply *call(const char *format, ...) {
     static redisContext *client;
     for (int attempt = 1;; attempt++) {
         if (!client) client = open_client();
@@ -68,9 +62,7 @@ static void call(char status[STATUS_BYTES], const char *format, ...) {
             redisFree(client);
             client = NULL;
         } else if (reply->type == REDIS_REPLY_ARRAY) {
-            snprintf(status, STATUS_BYTES, "%s", reply->element[0]->str);
-            freeReplyObject(reply);
-            return;
+            return reply;
         } else if (attempt == ATTEMPTS || !may_retry(reply->str)) {
             errx(1, "%s", reply->str);
         }
@@ -79,23 +71,37 @@ static void call(char status[STATUS_BYTES], const char *format, ...) {
     }
 }
 
+// A reply has the status, and then the name and the value of each field.
+static const char *field(const redisReply *reply, const char *name) {
+    for (size_t at = 1; at + 1 < reply->elements; at += 2) {
+        if (!strcmp(reply->element[at]->str, name)) return reply->element[at + 1]->str;
+    }
+    errx(1, "the reply has no field %s", name);
+}
+
 int main(void) {
     // Otherwise a write to a lost connection ends the program.
     signal(SIGPIPE, SIG_IGN);
-    const char *product = "42", *user = "7";
-    char id[ID_BYTES], status[STATUS_BYTES];
+    char cart[CART_BYTES];
+    new_cart(cart);
 
-    new_id(id);
-    call(status, "SLUICE.RESERVE %s %s %s 1", product, id, user);
+    redisReply *hold = call("SLUICE.CART %s HOLD %s ITEM %s 1 TAG 0", cart, "ada", "SNK-AIR-42");
+    const char *status = hold->element[0]->str;
     if (!strcmp(status, "insufficient") || !strcmp(status, "sold_out"))
         errx(1, "no unit is free");
     if (strcmp(status, "reserved") != 0)
         errx(1, "refused: %s", status);
 
-    // The user pays here. If the payment fails, send SLUICE.CANCEL instead.
-    call(status, "SLUICE.CONFIRM %s %s", product, id);
-    if (strcmp(status, "confirmed") != 0)
-        errx(1, "refund the payment: %s", status);
-    printf("bought with the id %s\n", id);
+    // Ada pays here, with the reference as the idempotency key. Your provider names the payment.
+    const char *reference = field(hold, "reference");
+    redisReply *settlement = call("SLUICE.PAYMENT %s SETTLE pay-%s", reference, cart);
+    status = settlement->element[0]->str;
+    if (!strcmp(status, "refund"))
+        errx(1, "refund the payment pay-%s", cart);
+    if (strcmp(status, "sold") != 0)
+        errx(1, "staff must decide about pay-%s: %s", cart, status);
+    printf("bought the cart %s\n", cart);
+    freeReplyObject(settlement);
+    freeReplyObject(hold);
     return 0;
 }

@@ -1,4 +1,4 @@
-// Buys one unit of product 42 for user 7 with redigo. See docs/start/from-redis.md.
+// Buys one pair of SNK-AIR-42 for Ada with redigo. See docs/start/from-redis.md.
 package main
 
 import (
@@ -26,17 +26,6 @@ func dial() (redis.Conn, error) {
 	return redis.DialURL(url, password, redis.DialReadTimeout(5*time.Second))
 }
 
-// newID returns a UUIDv7: the time in milliseconds, and then random bits.
-func newID() string {
-	random := make([]byte, 10)
-	if _, err := rand.Read(random); err != nil {
-		panic(err)
-	}
-	random[0] = 0x70 | random[0]&0x0f
-	random[2] = 0x80 | random[2]&0x3f
-	return fmt.Sprintf("%012x%x", time.Now().UnixMilli(), random)
-}
-
 func mayRetry(err error) bool {
 	var reply redis.Error
 	if !errors.As(err, &reply) {
@@ -46,51 +35,65 @@ func mayRetry(err error) bool {
 	return code == "UNAVAILABLE" || code == "OUTCOME_UNKNOWN"
 }
 
-// call sends a command until it has an outcome, and returns the status. Each attempt has the same
-// id, so the command takes effect only once.
-func call(command string, arguments ...any) (string, error) {
+// fields reads a reply, which has the status, and then the name and the value of each field.
+func fields(reply []string) map[string]string {
+	named := map[string]string{"status": reply[0]}
+	for at := 1; at+1 < len(reply); at += 2 {
+		named[reply[at]] = reply[at+1]
+	}
+	return named
+}
+
+// call sends a command until it has an outcome, and returns the fields of the reply with its
+// status. A repeated hold or settle has no further effect.
+func call(command string, arguments ...any) (map[string]string, error) {
 	for attempt := 1; ; attempt++ {
 		connection := pool.Get()
 		reply, err := redis.Strings(connection.Do(command, arguments...))
 		connection.Close()
 		if err == nil {
-			return reply[0], nil
+			return fields(reply), nil
 		}
 		if attempt == attempts || !mayRetry(err) {
-			return "", err
+			return nil, err
 		}
 		time.Sleep(time.Duration(attempt) * 100 * time.Millisecond)
 	}
 }
 
-func buy(product, user uint64) error {
-	id := newID()
-	status, err := call("SLUICE.RESERVE", product, id, user, 1)
+func buy(product, user string) error {
+	cart := rand.Text()
+	hold, err := call("SLUICE.CART", cart, "HOLD", user, "ITEM", product, 1, "TAG", 0)
 	if err != nil {
 		return err
 	}
-	switch status {
+	switch hold["status"] {
 	case "reserved":
 	case "insufficient", "sold_out":
 		return errors.New("no unit is free")
 	default:
-		return errors.New("refused: " + status)
+		return errors.New("refused: " + hold["status"])
 	}
 
-	// The user pays here. If the payment fails, send SLUICE.CANCEL instead.
-	status, err = call("SLUICE.CONFIRM", product, id)
+	// Ada pays here, with the reference as the idempotency key. Your provider names the payment.
+	payment := "pay-" + cart
+	settlement, err := call("SLUICE.PAYMENT", hold["reference"], "SETTLE", payment)
 	if err != nil {
 		return err
 	}
-	if status != "confirmed" {
-		return errors.New("refund the payment: " + status)
+	switch settlement["status"] {
+	case "sold":
+		fmt.Println("bought the cart", cart)
+		return nil
+	case "refund":
+		return errors.New("refund the payment " + payment)
+	default:
+		return fmt.Errorf("staff must decide about %s: %s", payment, settlement["status"])
 	}
-	fmt.Println("bought with the id", id)
-	return nil
 }
 
 func main() {
-	if err := buy(42, 7); err != nil {
+	if err := buy("SNK-AIR-42", "ada"); err != nil {
 		log.Fatal(err)
 	}
 }

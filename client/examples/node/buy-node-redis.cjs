@@ -1,4 +1,4 @@
-// Buys one unit of product 42 for user 7 with node-redis. See docs/start/from-redis.md.
+// Buys one pair of SNK-AIR-42 for Ada with node-redis. See docs/start/from-redis.md.
 
 const { randomUUID } = require("node:crypto");
 const { setTimeout: sleep } = require("node:timers/promises");
@@ -19,23 +19,19 @@ const client = createClient({
 });
 client.on("error", (error) => console.error(`connection: ${error.message}`));
 
-// Returns a UUIDv7: the time in milliseconds, and then random bits.
-function newId() {
-  const time = Date.now().toString(16).padStart(12, "0");
-  return time + "7" + randomUUID().replaceAll("-", "").slice(13);
-}
-
 function mayRetry(error) {
   return !(error instanceof ErrorReply) || /^(UNAVAILABLE|OUTCOME_UNKNOWN) /.test(error.message);
 }
 
-// Sends a command until it has an outcome, and returns the status. Each attempt has the same id, so
-// the command takes effect only once.
+// Sends a command until it has an outcome, and returns the fields of the reply with its `status`.
+// A repeated hold or settle has no further effect.
 async function call(...command) {
   for (let attempt = 1; ; attempt++) {
     try {
-      const [status] = await client.sendCommand(command.map(String));
-      return status;
+      const [status, ...words] = await client.sendCommand(command.map(String));
+      const fields = { status };
+      for (let at = 0; at < words.length; at += 2) fields[words[at]] = words[at + 1];
+      return fields;
     } catch (error) {
       if (attempt === ATTEMPTS || !mayRetry(error)) throw error;
     }
@@ -44,28 +40,29 @@ async function call(...command) {
 }
 
 async function buy(product, user) {
-  const id = newId();
-  const status = await call("SLUICE.RESERVE", product, id, user, 1);
-  switch (status) {
+  const cart = randomUUID();
+  const hold = await call("SLUICE.CART", cart, "HOLD", user, "ITEM", product, 1, "TAG", 0);
+  switch (hold.status) {
     case "reserved":
       break;
     case "insufficient":
     case "sold_out":
       throw new Error("no unit is free");
     default:
-      throw new Error(`refused: ${status}`);
+      throw new Error(`refused: ${hold.status}`);
   }
 
-  // The user pays here. If the payment fails, send SLUICE.CANCEL instead.
-  const paid = await call("SLUICE.CONFIRM", product, id);
-  if (paid !== "confirmed") throw new Error(`refund the payment: ${paid}`);
-  console.log(`bought with the id ${id}`);
+  // Ada pays here, with the reference as the idempotency key. Your provider names the payment.
+  const payment = `pay-${cart}`;
+  const { status } = await call("SLUICE.PAYMENT", hold.reference, "SETTLE", payment);
+  if (status === "refund") throw new Error(`refund the payment ${payment}`);
+  if (status !== "sold") throw new Error(`staff must decide about ${payment}: ${status}`);
+  console.log(`bought the cart ${cart}`);
 }
 
-// Ids have 64 bits. Keep them in strings, because a number has only 53.
 client
   .connect()
-  .then(() => buy("42", "7"))
+  .then(() => buy("SNK-AIR-42", "ada"))
   .catch((error) => {
     console.error(error.message);
     process.exitCode = 1;

@@ -1,18 +1,10 @@
 <?php
-// Buys one unit of product 42 for user 7 with Predis. See docs/start/from-redis.md.
+// Buys one pair of SNK-AIR-42 for Ada with Predis. See docs/start/from-redis.md.
 
 // With Composer, require 'vendor/autoload.php' instead.
 require 'Predis/autoload.php';
 
 const ATTEMPTS = 5;
-
-// Returns a UUIDv7: the time in milliseconds, and then random bits.
-function newId(): string
-{
-    $time = (int) (microtime(true) * 1000);
-    $random = [random_int(0, 0xfff), random_int(8, 11), random_int(0, 2 ** 60 - 1)];
-    return sprintf('%012x7%03x%x%015x', $time, ...$random);
-}
 
 function connect(): Predis\Client
 {
@@ -24,9 +16,15 @@ function connect(): Predis\Client
     return new Predis\Client($url, ['parameters' => $parameters]);
 }
 
-// Sends a command until it has an outcome, and returns the status. Each attempt has the same id, so
-// the command takes effect only once.
-function call(string|int ...$command): string
+// A reply is the status, and then the name and the value of each field.
+function fields(array $reply): array
+{
+    return ['status' => $reply[0]] + array_column(array_chunk(array_slice($reply, 1), 2), 1, 0);
+}
+
+// Sends a command until it has an outcome, and returns the fields of the reply with its `status`.
+// A repeated hold or settle has no further effect.
+function call(string|int ...$command): array
 {
     static $client = null;
     $client ??= connect();
@@ -35,7 +33,7 @@ function call(string|int ...$command): string
             // executeRaw returns an error of the server as a string, and does not throw.
             $reply = $client->executeRaw($command, $isError);
             if (!$isError) {
-                return $reply[0];
+                return fields($reply);
             }
             if ($attempt === ATTEMPTS || !preg_match('/^(UNAVAILABLE|OUTCOME_UNKNOWN) /', $reply)) {
                 throw new Exception($reply);
@@ -49,22 +47,25 @@ function call(string|int ...$command): string
     }
 }
 
-[$product, $user] = [42, 7];
-$id = newId();
-$status = call('SLUICE.RESERVE', $product, $id, $user, 1);
-switch ($status) {
+$cart = bin2hex(random_bytes(16));
+$hold = call('SLUICE.CART', $cart, 'HOLD', 'ada', 'ITEM', 'SNK-AIR-42', 1, 'TAG', 0);
+switch ($hold['status']) {
     case 'reserved':
         break;
     case 'insufficient':
     case 'sold_out':
         throw new Exception('no unit is free');
     default:
-        throw new Exception("refused: $status");
+        throw new Exception("refused: {$hold['status']}");
 }
 
-// The user pays here. If the payment fails, send SLUICE.CANCEL instead.
-$status = call('SLUICE.CONFIRM', $product, $id);
-if ($status !== 'confirmed') {
-    throw new Exception("refund the payment: $status");
+// Ada pays here, with the reference as the idempotency key. Your provider names the payment.
+$payment = "pay-$cart";
+$status = call('SLUICE.PAYMENT', $hold['reference'], 'SETTLE', $payment)['status'];
+if ($status === 'refund') {
+    throw new Exception("refund the payment $payment");
 }
-echo "bought with the id $id\n";
+if ($status !== 'sold') {
+    throw new Exception("staff must decide about $payment: $status");
+}
+echo "bought the cart $cart\n";

@@ -1,4 +1,4 @@
-"""Buys one unit of product 42 for user 7 with redis-py. See docs/start/from-redis.md."""
+"""Buys one pair of SNK-AIR-42 for Ada with redis-py. See docs/start/from-redis.md."""
 
 import os
 import sys
@@ -17,11 +17,6 @@ client = redis.Redis.from_url(
 )
 
 
-def new_id():
-    """Returns a UUIDv7: the time in milliseconds, and then random bits."""
-    return f"{time.time_ns() // 1_000_000:012x}7{uuid.uuid4().hex[13:]}"
-
-
 def may_retry(error):
     if isinstance(error, redis.ResponseError):
         return str(error).startswith(("UNAVAILABLE", "OUTCOME_UNKNOWN"))
@@ -29,32 +24,35 @@ def may_retry(error):
 
 
 def call(*command):
-    """Sends a command until it has an outcome, and returns the status.
+    """Sends a command until it has an outcome, and returns the reply's fields with its `status`.
 
-    Each attempt has the same id, so the command takes effect only once.
+    A repeated hold or settle has no further effect.
     """
     for attempt in range(1, ATTEMPTS + 1):
         try:
-            return client.execute_command(*command)[0]
+            status, *fields = client.execute_command(*command)
+            return dict(zip(fields[::2], fields[1::2], strict=True), status=status)
         except redis.RedisError as error:
             if attempt == ATTEMPTS or not may_retry(error):
                 raise
         time.sleep(0.1 * attempt)
 
 
-product, user = 42, 7
-order_id = new_id()
-status = call("SLUICE.RESERVE", product, order_id, user, 1)
-match status:
+cart = uuid.uuid4().hex
+hold = call("SLUICE.CART", cart, "HOLD", "ada", "ITEM", "SNK-AIR-42", 1, "TAG", 0)
+match hold["status"]:
     case "reserved":
         pass
     case "insufficient" | "sold_out":
         sys.exit("no unit is free")
-    case _:
+    case status:
         sys.exit(f"refused: {status}")
 
-# The user pays here. If the payment fails, send SLUICE.CANCEL instead.
-status = call("SLUICE.CONFIRM", product, order_id)
-if status != "confirmed":
-    sys.exit(f"refund the payment: {status}")
-print(f"bought with the id {order_id}")
+# Ada pays here, with the reference as the idempotency key. Your provider names the payment.
+payment = f"pay-{cart}"
+status = call("SLUICE.PAYMENT", hold["reference"], "SETTLE", payment)["status"]
+if status == "refund":
+    sys.exit(f"refund the payment {payment}")
+if status != "sold":
+    sys.exit(f"staff must decide about {payment}: {status}")
+print(f"bought the cart {cart}")

@@ -1,4 +1,4 @@
-# Buys one unit of product 42 for user 7 with redis-rb. See docs/start/from-redis.md.
+# Buys one pair of SNK-AIR-42 for Ada with redis-rb. See docs/start/from-redis.md.
 
 require "redis"
 require "securerandom"
@@ -11,21 +11,16 @@ CLIENT = Redis.new(
   timeout: 5
 )
 
-# Returns a UUIDv7: the time in milliseconds, and then random bits.
-def new_id
-  format("%012x7%s", (Time.now.to_r * 1000).to_i, SecureRandom.uuid.delete("-")[13..])
-end
-
 def may_retry?(error)
   error.is_a?(Redis::BaseConnectionError) ||
     error.message.start_with?("UNAVAILABLE", "OUTCOME_UNKNOWN")
 end
 
-# Sends a command until it has an outcome, and returns the status. Each attempt has the same id, so
-# the command takes effect only once.
+# Sends a command until it has an outcome, and returns the fields of the reply with its `status`.
+# A repeated hold or settle has no further effect.
 def call(*command)
   (1..ATTEMPTS).each do |attempt|
-    return CLIENT.call(*command).first
+    return Hash["status", *CLIENT.call(*command)]
   rescue Redis::BaseError => error
     raise if attempt == ATTEMPTS || !may_retry?(error)
 
@@ -33,18 +28,18 @@ def call(*command)
   end
 end
 
-product = 42
-user = 7
-id = new_id
-status = call("SLUICE.RESERVE", product, id, user, 1)
-case status
+cart = SecureRandom.uuid
+hold = call("SLUICE.CART", cart, "HOLD", "ada", "ITEM", "SNK-AIR-42", 1, "TAG", 0)
+case hold["status"]
 when "reserved" then nil
 when "insufficient", "sold_out"
   abort("no unit is free")
-else abort("refused: #{status}")
+else abort("refused: #{hold["status"]}")
 end
 
-# The user pays here. If the payment fails, send SLUICE.CANCEL instead.
-status = call("SLUICE.CONFIRM", product, id)
-abort("refund the payment: #{status}") unless status == "confirmed"
-puts "bought with the id #{id}"
+# Ada pays here, with the reference as the idempotency key. Your provider names the payment.
+payment = "pay-#{cart}"
+status = call("SLUICE.PAYMENT", hold["reference"], "SETTLE", payment)["status"]
+abort("refund the payment #{payment}") if status == "refund"
+abort("staff must decide about #{payment}: #{status}") unless status == "sold"
+puts "bought the cart #{cart}"

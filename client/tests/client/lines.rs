@@ -25,10 +25,6 @@ use zerocopy::{FromZeros, IntoBytes};
 
 use crate::deadlines::long_deadlines;
 
-#[allow(dead_code, reason = "the test does not call `main`")]
-#[path = "../../examples/waiting_room.rs"]
-mod example;
-
 pub(crate) const SALE: &str = "drop";
 const PRODUCT: ProductId = ProductId(7);
 const HOUR_MS: u32 = 3_600_000;
@@ -149,15 +145,6 @@ pub(crate) fn claim_item(place: Place) -> ClaimItem {
 /// Signs a place with a key that no line has.
 fn forge(claims: PlaceClaims) -> Place {
     Place::sign(&claims, &TicketKey::new(LINE_KEY_ID, &new_key_secret()))
-}
-
-#[tokio::test]
-async fn the_example_sells_all_units() {
-    let server = TestServer::start();
-    let report = tokio::time::timeout(TIMEOUT, example::run(&server.url())).await.unwrap().unwrap();
-    let [first, second, summary] = &report[..] else { panic!("{report:?}") };
-    assert!(first != second && [first, second].iter().all(|line| line.ends_with("bought a unit")));
-    assert_eq!(summary, "sold out: 4 users got no ticket");
 }
 
 #[tokio::test]

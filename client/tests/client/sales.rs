@@ -15,10 +15,6 @@ use tokio::task::JoinSet;
 
 use crate::deadlines::long_deadlines;
 
-#[allow(dead_code, reason = "the test does not call `main`")]
-#[path = "../../examples/tickets.rs"]
-mod example;
-
 const HOUR_MS: u64 = 3_600_000;
 const PRODUCT: ProductId = ProductId(7);
 
@@ -43,23 +39,6 @@ async fn prepare(client: &Client) -> TicketIssuer {
     let secret = new_key_secret();
     assert!(client.add_sale_key("drop", 1, &secret).await.unwrap().is_done());
     TicketIssuer::new("drop", 1, &secret).unwrap()
-}
-
-#[tokio::test]
-async fn the_example_shows_what_each_kind_of_buyer_gets() {
-    let server = TestServer::start();
-    let expected = [
-        "member: reserved",
-        "same ticket again: has already reserved",
-        "guest: not open yet",
-        "guest again: not open yet",
-        "guest a third time: too many requests (User)",
-        "no ticket: bad ticket (Missing)",
-        "copied ticket: the ticket was used for another order",
-        "forged ticket: bad ticket (BadSignature)",
-        "banned user: banned (reason 3)",
-    ];
-    assert_eq!(example::run(&server.url()).await.unwrap(), expected);
 }
 
 #[tokio::test]

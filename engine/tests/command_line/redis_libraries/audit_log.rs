@@ -4,7 +4,7 @@ use super::server::RedisPortServer;
 
 #[test]
 fn a_text_cannot_forge_a_line_of_the_audit_log() {
-    let server = RedisPortServer::with_stock(1);
+    let server = RedisPortServer::with_accounts();
     let (text, escaped) = ("a\"\nforged\u{1b}[2J\u{202e}", r#""a\"\nforged\u{1b}[2J\u{202e}""#);
     for action in ["PUT 1".to_owned(), format!("COUNT {text} 2")] {
         assert_eq!(server.operate(&format!("SLUICE.PRODUCT {text} {action}"))["status"], "done");

@@ -8,15 +8,14 @@ use sluice_testkit::command::{fail, succeed};
 use sluice_testkit::redis_library::LibraryProgram;
 
 use super::proxy::{ReplyFault, ReplyProxy};
-use super::resp::ReplayConnection;
-use super::server::{RedisPortServer, new_id, now_ms};
+use super::server::{RedisPortServer, SKU};
 use crate::redis_libraries::EXAMPLES;
 
 /// The server has executed each command whose reply is lost or replaced.
 const FAULTS: [ReplyFault; 3] = [
     ReplyFault::Cut("reserved"),
     ReplyFault::Error("reserved", "OUTCOME_UNKNOWN the leader did not answer in time"),
-    ReplyFault::Error("confirmed", "UNAVAILABLE this node has no leader"),
+    ReplyFault::Error("sold", "UNAVAILABLE this node has no leader"),
 ];
 
 mod thorough {
@@ -79,8 +78,8 @@ mod thorough {
 
 /// `login_error` is what the program prints for a wrong token.
 fn check_example(file: &str, login_error: &str) {
-    // The stock is large enough that a retry with a new id would succeed too.
-    let server = RedisPortServer::with_stock(3);
+    // The stock is large enough that a retry with a new cart would succeed too.
+    let server = RedisPortServer::with_accounts();
     let program = LibraryProgram::prepare(&Path::new(EXAMPLES).join(file), server.dir.path());
     let buy = |port: u16, token: &str| {
         let mut command = program.command();
@@ -89,32 +88,29 @@ fn check_example(file: &str, login_error: &str) {
         command
     };
 
-    let (proxy, started_ms) = (ReplyProxy::start(server.port, &FAULTS), now_ms());
+    let proxy = ReplyProxy::start(server.port, &FAULTS);
     let output = succeed(&mut buy(proxy.port, &server.token));
     let record = proxy.stop();
     assert!(record.faults_left.is_empty(), "{record:?}");
     assert!(record.connections.len() >= 2, "{record:?}");
-    let id = output.trim_end().strip_prefix("bought with the id ").expect(&output);
+    let cart = output.trim_end().strip_prefix("bought the cart ").expect(&output);
     let words = record.words();
-    let reserves = words.split("SLUICE.RESERVE 42 ").skip(1);
-    let ids: Vec<_> = reserves.map(|rest| rest.split(' ').next().unwrap()).collect();
-    assert!(ids.len() >= 3, "{words}");
-    assert_eq!(BTreeSet::from_iter(ids), BTreeSet::from([id]));
+    let holds = words.split("SLUICE.CART ").skip(1);
+    let carts: Vec<_> = holds.map(|rest| rest.split(' ').next().unwrap()).collect();
+    assert!(carts.len() >= 3, "{words}");
+    assert_eq!(BTreeSet::from_iter(carts), BTreeSet::from([cart]));
+    assert!(words.matches(&format!(" SETTLE pay-{cart}")).count() >= 2, "{words}");
     assert_eq!(server.held_and_sold(), [0, 1]);
-    assert_eq!(server.operate(&format!("SLUICE.SHOW 42 {id}"))["status"], "confirmed");
-
-    let bits = u128::from_str_radix(id, 16).unwrap();
-    assert_eq!(((bits >> 76) & 0xF, (bits >> 62) & 3), (7, 2), "the version and variant of {id}");
-    assert!((started_ms..=now_ms()).contains(&(bits >> 80)), "the time in {id}");
+    let shown = server.operate(&format!("SLUICE.CART {cart} SHOW"));
+    assert_eq!([&shown["status"], &shown["payment"]], ["paid", &format!("pay-{cart}")]);
 
     fail(&mut buy(server.port, "sluice_wrong"), login_error);
-    let write_off = format!("SLUICE.PRODUCT 42 WRITEOFF {} 2", new_id());
+    let write_off = format!("SLUICE.PRODUCT {SKU} WRITEOFF damaged 99");
     assert_eq!(server.operate(&write_off)["status"], "done");
     fail(&mut buy(server.port, &server.token), "no unit is free");
     assert_eq!(server.held_and_sold(), [0, 1]);
 
     // A server without accounts needs no token.
     let open = RedisPortServer::without_accounts();
-    ReplayConnection::open(open.port).call("SLUICE.PRODUCT 42 PUT 1");
     succeed(buy(open.port, "").env_remove("SLUICE_TOKEN"));
 }

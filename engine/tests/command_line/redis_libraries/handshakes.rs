@@ -8,11 +8,11 @@ use serde_json::Value;
 use sluice_testkit::resp_client::RespValue;
 
 use super::resp::ReplayConnection;
-use super::server::{RedisPortServer, SHOP_ACCOUNT, new_id};
+use super::server::{RedisPortServer, SHOP_ACCOUNT, SKU, new_cart};
 
 #[test]
 fn the_handshake_of_lettuce_works() {
-    let server = RedisPortServer::with_stock(10);
+    let server = RedisPortServer::with_accounts();
     for account in ["default", SHOP_ACCOUNT] {
         let mut lettuce = ReplayConnection::open(server.port);
         let hello = lettuce.call(&format!("HELLO 3 AUTH {account} {} SETNAME cart", server.token));
@@ -37,7 +37,7 @@ fn the_handshake_of_lettuce_works() {
 /// Lettuce falls back to RESP2 after `NOPROTO` or an unknown command. That would hide the reason.
 #[test]
 fn lettuce_learns_why_its_login_failed() {
-    let server = RedisPortServer::with_stock(10);
+    let server = RedisPortServer::with_accounts();
     let mut lettuce = ReplayConnection::open(server.port);
     assert_error(&lettuce.call("HELLO 3"), "NOAUTH ");
     assert_error(&lettuce.call("HELLO 3 AUTH default sluice_wrong"), "WRONGPASS ");
@@ -45,11 +45,11 @@ fn lettuce_learns_why_its_login_failed() {
 
 #[test]
 fn spring_gets_one_string_and_passes_its_health_check() {
-    let server = RedisPortServer::with_stock(10);
+    let server = RedisPortServer::with_accounts();
     let mut spring = ReplayConnection::open(server.port);
     spring.call(&format!("HELLO 3 AUTH default {}", server.token)).field("id");
     // The generic call of Spring reads the reply to an unknown command as one string.
-    let reply = spring.call(&format!("SLUICE.RESERVE 42 {} 7 1 JSON", new_id()));
+    let reply = spring.call(&format!("SLUICE.CART {} HOLD ada ITEM {SKU} 1 JSON", new_cart()));
     assert_eq!(serde_json::from_str::<Value>(reply.text()).unwrap()["status"], "reserved");
     // The health check of Spring Boot reads this property.
     let info = spring.call("INFO server");
@@ -58,7 +58,7 @@ fn spring_gets_one_string_and_passes_its_health_check() {
 
 #[test]
 fn the_handshakes_of_jedis_work() {
-    let server = RedisPortServer::with_stock(10);
+    let server = RedisPortServer::with_accounts();
     let token = &server.token;
     for login in [
         format!("AUTH {token}"),
@@ -86,7 +86,7 @@ fn the_handshakes_of_jedis_work() {
 
 #[test]
 fn the_handshake_of_go_redis_works() {
-    let server = RedisPortServer::with_stock(10);
+    let server = RedisPortServer::with_accounts();
     for protocol in [2, 3] {
         let mut go = ReplayConnection::open(server.port);
         // go-redis sends lower case. It reads a map, or an array with names and values.
@@ -107,8 +107,8 @@ fn the_handshake_of_go_redis_works() {
 
         let commands = go.call("command");
         let commands: Vec<_> = commands.elements().iter().map(parse_command_info).collect();
-        assert!(commands.contains(&("sluice.reserve", 1, false)), "{commands:?}");
-        assert!(commands.contains(&("sluice.show", 1, true)), "{commands:?}");
+        assert!(commands.contains(&("sluice.cart", 1, false)), "{commands:?}");
+        assert!(commands.contains(&("sluice.user", 1, true)), "{commands:?}");
         assert!(commands.contains(&("ping", 0, false)), "{commands:?}");
         buy(&mut go);
     }
@@ -121,7 +121,6 @@ fn the_handshakes_need_no_password_on_a_server_without_accounts() {
     for hello in ["HELLO 3", "HELLO 3 SETNAME cart", "hello 3"] {
         let mut client = ReplayConnection::open(server.port);
         assert_eq!(client.call(hello).field("proto"), &RespValue::Integer(3));
-        assert_eq!(client.call("SLUICE.PRODUCT 42 PUT 10").elements()[0].text(), "done");
         buy(&mut client);
     }
 }
@@ -149,15 +148,16 @@ fn parse_command_info(entry: &RespValue) -> (&str, i8, bool) {
 /// Buys one unit. Lettuce's `ValueListOutput` and go-redis's `StringSlice` need a flat array of
 /// strings.
 fn buy(connection: &mut ReplayConnection) {
-    let id = new_id();
-    for (command, status) in [
-        (format!("SLUICE.RESERVE 42 {id} 7 1"), "reserved"),
-        (format!("SLUICE.CONFIRM 42 {id}"), "confirmed"),
-    ] {
+    let mut call = |command: String, status: &str| {
         let reply = connection.call(&command);
-        let words: Vec<_> = reply.elements().iter().map(RespValue::text).collect();
+        let words: Vec<_> = reply.elements().iter().map(|word| word.text().to_owned()).collect();
         assert_eq!(words[0], status, "{words:?}");
-    }
+        words
+    };
+    let cart = new_cart();
+    let hold = call(format!("SLUICE.CART {cart} HOLD ada ITEM {SKU} 1 TAG 0"), "reserved");
+    let reference = &hold[1..].chunks(2).find(|field| field[0] == "reference").unwrap()[1];
+    call(format!("SLUICE.PAYMENT {reference} SETTLE pay-{cart}"), "sold");
 }
 
 fn ok() -> RespValue {

@@ -1,19 +1,23 @@
 //! A server process with a Redis port, with or without accounts.
 
 use std::path::PathBuf;
-use std::time::SystemTime;
 
 use serde_json::Value;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::token::AccessToken;
+use sluice_testkit::command::{sluice_command, succeed};
 use sluice_testkit::process::ServingProcess;
 use sluice_testkit::resp_client::RespValue;
 use tempfile::TempDir;
 
 use super::resp::ReplayConnection;
+use crate::redis_libraries::EXAMPLES;
 
 /// The name of the account with the role `buy`.
 pub const SHOP_ACCOUNT: &str = "webshop";
+
+/// The product of the examples and the probes.
+pub const SKU: &str = "SNK-AIR-42";
 
 /// A running server. Dropping it kills the process.
 pub struct RedisPortServer {
@@ -25,30 +29,25 @@ pub struct RedisPortServer {
     pub token: String,
     /// The token of an account with the role `operate`.
     pub operator_token: String,
+    /// The certificate of the authority, if the server has TLS.
+    pub ca: Option<PathBuf>,
 }
 
+/// Each server has the drop of the examples, which offers 100 units of [`SKU`].
 impl RedisPortServer {
-    /// Starts a server that has accounts, and product 42 with this stock.
-    pub fn with_stock(stock: u32) -> Self {
-        let server = Self::start(tempfile::tempdir().unwrap(), true, &[]);
-        assert_eq!(server.operate(&format!("SLUICE.PRODUCT 42 PUT {stock}"))["status"], "done");
-        server
+    pub fn with_accounts() -> Self {
+        Self::start(tempfile::tempdir().unwrap(), true, None)
     }
 
-    /// Starts a server that has no accounts and no product.
     pub fn without_accounts() -> Self {
-        Self::start(tempfile::tempdir().unwrap(), false, &[])
+        Self::start(tempfile::tempdir().unwrap(), false, None)
     }
 
-    /// Starts a server that has accounts, TLS and no product. Also returns the certificate of the
-    /// authority.
-    pub fn with_tls() -> (Self, PathBuf) {
+    /// Starts a server that has accounts and TLS.
+    pub fn with_tls() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let files = TestCertificates::create(&dir.path().join("tls"), &[]).unwrap();
-        let [ca, certificate, key] =
-            [&files.ca, &files.certificate, &files.key].map(|path| path.to_str().unwrap());
-        let flags = ["--tls-ca", ca, "--tls-certificate", certificate, "--tls-key", key];
-        (Self::start(dir, true, &flags), files.ca)
+        Self::start(dir, true, Some(files))
     }
 
     /// Sends a command as an operator, and returns its JSON reply.
@@ -59,9 +58,9 @@ impl RedisPortServer {
         serde_json::from_str(reply.text()).unwrap()
     }
 
-    /// The held units and the sold units of product 42.
+    /// The held units and the sold units of [`SKU`].
     pub fn held_and_sold(&self) -> [u32; 2] {
-        let product = self.operate("SLUICE.PRODUCT 42 SHOW");
+        let product = self.operate(&format!("SLUICE.PRODUCT {SKU} SHOW"));
         ["held", "sold"].map(|name| product[name].as_str().unwrap().parse().unwrap())
     }
 
@@ -70,12 +69,16 @@ impl RedisPortServer {
         self.process.child.kill_and_read_stderr()
     }
 
-    fn start(dir: TempDir, has_accounts: bool, flags: &[&str]) -> Self {
+    fn start(dir: TempDir, has_accounts: bool, tls: Option<TestCertificates>) -> Self {
         let (shop, operator) = (AccessToken::generate(), AccessToken::generate());
         let accounts = dir.path().join("accounts.toml");
-        let mut flags = flags.to_vec();
         // On a busy machine, a sync or a login may take longer than the defaults allow.
-        flags.extend(["--adapter-deadline", "30s", "--handshake-timeout", "60s"]);
+        let mut flags = vec!["--adapter-deadline", "30s", "--handshake-timeout", "60s"];
+        if let Some(files) = &tls {
+            let [ca, certificate, key] =
+                [&files.ca, &files.certificate, &files.key].map(|path| path.to_str().unwrap());
+            flags.extend(["--tls-ca", ca, "--tls-certificate", certificate, "--tls-key", key]);
+        }
         if has_accounts {
             let text = format!(
                 "[{SHOP_ACCOUNT}]\nroles = ['buy']\ntokens = ['{}']\n\
@@ -88,22 +91,38 @@ impl RedisPortServer {
         }
         let process = ServingProcess::start_with(&dir.path().join("data"), &flags);
         let (_, port) = process.redis.rsplit_once(':').unwrap();
-        Self {
+        let server = Self {
             port: port.parse().unwrap(),
             process,
             dir,
             token: shop.reveal().to_owned(),
             operator_token: operator.reveal().to_owned(),
+            ca: tls.map(|files| files.ca),
+        };
+        server.open_drop(has_accounts);
+        server
+    }
+
+    /// Runs the commands of the examples' README.
+    fn open_drop(&self, has_accounts: bool) {
+        let token_file = self.dir.path().join("operator.token");
+        std::fs::write(&token_file, &self.operator_token).unwrap();
+        for line in ["apply drop.toml", "drop start sneakers"] {
+            let mut command = sluice_command();
+            command.current_dir(EXAMPLES).args(line.split(' '));
+            command.args(["--server", &self.process.url]);
+            if has_accounts {
+                command.arg("--token-file").arg(&token_file);
+            }
+            if let Some(ca) = &self.ca {
+                command.arg("--trust").arg(ca);
+            }
+            succeed(&mut command);
         }
     }
 }
 
-/// The milliseconds since 1970.
-pub fn now_ms() -> u128 {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis()
-}
-
-/// Returns a new UUIDv7.
-pub fn new_id() -> String {
-    format!("{:012x}70008{:015x}", now_ms(), getrandom::u64().unwrap() >> 4)
+/// Returns the name of a new cart.
+pub fn new_cart() -> String {
+    format!("cart-{:x}", getrandom::u64().unwrap())
 }

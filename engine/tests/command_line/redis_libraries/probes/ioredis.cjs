@@ -1,8 +1,8 @@
-// Uses the features of ioredis that shops use. `../features.rs` checks the output.
+// Uses the features of ioredis that shops use. `../thorough/features.rs` checks the output.
 
 const { Redis } = require("ioredis");
 
-const { PORT, ACCOUNT, TOKEN, PROTOCOL, ID, MULTI_ID } = process.env;
+const { PORT, ACCOUNT, TOKEN, PROTOCOL, CART, MULTI_CART } = process.env;
 const print = (step) => (error) => console.log(`${step}:`, error.message);
 
 async function main() {
@@ -15,11 +15,13 @@ async function main() {
   console.log("name:", await client.client("GETNAME"));
   console.log("select:", await client.select(0));
   const pipeline = client.pipeline();
-  pipeline.call("SLUICE.RESERVE", 42, ID, 7, 1).call("SLUICE.CONFIRM", 42, ID);
+  pipeline.call("SLUICE.CART", CART, "HOLD", "ada", "ITEM", "SNK-AIR-42", "1");
+  pipeline.call("SLUICE.CART", CART, "SHOW");
   console.log("pipeline:", ...(await pipeline.exec()).map(([, reply]) => reply[0]));
   await client.decr("stock").catch(print("decr"));
-  await client.multi().call("SLUICE.RESERVE", 42, MULTI_ID, 8, 1).exec().catch(print("multi"));
-  console.log("json:", await client.call("SLUICE.SHOW", 42, ID, "JSON"));
+  const hold = ["SLUICE.CART", MULTI_CART, "HOLD", "bob", "ITEM", "SNK-AIR-42", "1"];
+  await client.multi().call(...hold).exec().catch(print("multi"));
+  console.log("json:", await client.call("SLUICE.CART", CART, "SHOW", "JSON"));
   await client.quit();
 }
 

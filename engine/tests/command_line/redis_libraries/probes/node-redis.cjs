@@ -1,8 +1,8 @@
-// Uses the features of node-redis that shops use. `../features.rs` checks the output.
+// Uses the features of node-redis that shops use. `../thorough/features.rs` checks the output.
 
 const { createClient } = require("redis");
 
-const { PORT, ACCOUNT, TOKEN, PROTOCOL, ID, MULTI_ID } = process.env;
+const { PORT, ACCOUNT, TOKEN, PROTOCOL, CART, MULTI_CART } = process.env;
 const print = (step) => (error) => console.log(`${step}:`, error.message);
 
 async function main() {
@@ -16,13 +16,13 @@ async function main() {
   console.log("name:", await client.clientGetName());
   console.log("select:", await client.sendCommand(["SELECT", "0"]));
   const pipeline = client.multi();
-  pipeline.addCommand(["SLUICE.RESERVE", "42", ID, "7", "1"]);
-  pipeline.addCommand(["SLUICE.CONFIRM", "42", ID]);
+  pipeline.addCommand(["SLUICE.CART", CART, "HOLD", "ada", "ITEM", "SNK-AIR-42", "1"]);
+  pipeline.addCommand(["SLUICE.CART", CART, "SHOW"]);
   console.log("pipeline:", ...(await pipeline.execAsPipeline()).map((reply) => reply[0]));
   await client.decr("stock").catch(print("decr"));
-  const transaction = client.multi().addCommand(["SLUICE.RESERVE", "42", MULTI_ID, "8", "1"]);
-  await transaction.exec().catch(print("multi"));
-  console.log("json:", await client.sendCommand(["SLUICE.SHOW", "42", ID, "JSON"]));
+  const hold = ["SLUICE.CART", MULTI_CART, "HOLD", "bob", "ITEM", "SNK-AIR-42", "1"];
+  await client.multi().addCommand(hold).exec().catch(print("multi"));
+  console.log("json:", await client.sendCommand(["SLUICE.CART", CART, "SHOW", "JSON"]));
   await client.close();
 }
 

@@ -1,5 +1,5 @@
 <?php
-// Uses the features of phpredis that shops use. `../features.rs` checks the output.
+// Uses the features of phpredis that shops use. `../thorough/features.rs` checks the output.
 
 $env = getenv();
 $client = new Redis();
@@ -9,17 +9,18 @@ $client->client('SETNAME', 'checkout');
 echo 'name: ', $client->client('GETNAME'), "\n";
 echo 'select: ', $client->select(0) ? 'OK' : 'failed', "\n";
 $replies = $client->pipeline()
-    ->rawCommand('SLUICE.RESERVE', 42, $env['ID'], 7, 1)
-    ->rawCommand('SLUICE.CONFIRM', 42, $env['ID'])
+    ->rawCommand('SLUICE.CART', $env['CART'], 'HOLD', 'ada', 'ITEM', 'SNK-AIR-42', '1')
+    ->rawCommand('SLUICE.CART', $env['CART'], 'SHOW')
     ->exec();
 echo 'pipeline: ', implode(' ', array_column($replies, 0)), "\n";
 if ($client->decr('stock') === false) {
     echo 'decr: ', $client->getLastError(), "\n";
 }
+$hold = ['SLUICE.CART', $env['MULTI_CART'], 'HOLD', 'bob', 'ITEM', 'SNK-AIR-42', '1'];
 try {
-    $client->multi()->rawCommand('SLUICE.RESERVE', 42, $env['MULTI_ID'], 8, 1)->exec();
+    $client->multi()->rawCommand(...$hold)->exec();
 } catch (RedisException $error) {
     echo 'multi: ', $error->getMessage(), "\n";
     $client->discard();
 }
-echo 'json: ', $client->rawCommand('SLUICE.SHOW', 42, $env['ID'], 'JSON'), "\n";
+echo 'json: ', $client->rawCommand('SLUICE.CART', $env['CART'], 'SHOW', 'JSON'), "\n";

@@ -1,5 +1,5 @@
 <?php
-// Uses the features of Predis that shops use. `../features.rs` checks the output.
+// Uses the features of Predis that shops use. `../thorough/features.rs` checks the output.
 
 require 'Predis/autoload.php';
 
@@ -11,9 +11,11 @@ $client = new Predis\Client(['host' => '127.0.0.1', 'port' => $env['PORT']] + $l
 $client->client('SETNAME', 'checkout');
 echo 'name: ', $client->client('GETNAME'), "\n";
 echo 'select: ', $client->select(0), "\n";
+$hold = fn ($cart, $user) =>
+    RawCommand::create('SLUICE.CART', $cart, 'HOLD', $user, 'ITEM', 'SNK-AIR-42', '1');
 $pipeline = $client->pipeline();
-$pipeline->executeCommand(RawCommand::create('SLUICE.RESERVE', 42, $env['ID'], 7, 1));
-$pipeline->executeCommand(RawCommand::create('SLUICE.CONFIRM', 42, $env['ID']));
+$pipeline->executeCommand($hold($env['CART'], 'ada'));
+$pipeline->executeCommand(RawCommand::create('SLUICE.CART', $env['CART'], 'SHOW'));
 echo 'pipeline: ', implode(' ', array_column($pipeline->execute(), 0)), "\n";
 try {
     $client->decr('stock');
@@ -21,9 +23,9 @@ try {
     echo 'decr: ', $error->getMessage(), "\n";
 }
 try {
-    $reserve = RawCommand::create('SLUICE.RESERVE', 42, $env['MULTI_ID'], 8, 1);
-    $client->transaction(fn ($transaction) => $transaction->executeCommand($reserve));
+    $command = $hold($env['MULTI_CART'], 'bob');
+    $client->transaction(fn ($transaction) => $transaction->executeCommand($command));
 } catch (Predis\PredisException $error) {
     echo 'multi: ', $error->getMessage(), "\n";
 }
-echo 'json: ', $client->executeRaw(['SLUICE.SHOW', 42, $env['ID'], 'JSON']), "\n";
+echo 'json: ', $client->executeRaw(['SLUICE.CART', $env['CART'], 'SHOW', 'JSON']), "\n";

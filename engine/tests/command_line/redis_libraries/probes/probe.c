@@ -1,4 +1,4 @@
-// Uses the features of hiredis that shops use. `../features.rs` checks the output.
+// Uses the features of hiredis that shops use. `../thorough/features.rs` checks the output.
 
 #include <err.h>
 #include <stdio.h>
@@ -18,20 +18,21 @@ static const char *next(int type) {
 }
 
 int main(void) {
-    const char *account = getenv("ACCOUNT"), *token = getenv("TOKEN"), *id = getenv("ID");
+    const char *account = getenv("ACCOUNT"), *token = getenv("TOKEN"), *cart = getenv("CART");
+    const char *multi_cart = getenv("MULTI_CART");
     client = redisConnect("127.0.0.1", atoi(getenv("PORT")));
     if (*account) redisAppendCommand(client, "AUTH %s %s", account, token);
     else redisAppendCommand(client, "AUTH %s", token);
     redisAppendCommand(client, "CLIENT SETNAME checkout");
     redisAppendCommand(client, "CLIENT GETNAME");
     redisAppendCommand(client, "SELECT 0");
-    redisAppendCommand(client, "SLUICE.RESERVE 42 %s 7 1", id);
-    redisAppendCommand(client, "SLUICE.CONFIRM 42 %s", id);
+    redisAppendCommand(client, "SLUICE.CART %s HOLD ada ITEM SNK-AIR-42 1", cart);
+    redisAppendCommand(client, "SLUICE.CART %s SHOW", cart);
     redisAppendCommand(client, "DECR stock");
     redisAppendCommand(client, "MULTI");
-    redisAppendCommand(client, "SLUICE.RESERVE 42 %s 8 1", getenv("MULTI_ID"));
+    redisAppendCommand(client, "SLUICE.CART %s HOLD bob ITEM SNK-AIR-42 1", multi_cart);
     redisAppendCommand(client, "EXEC");
-    redisAppendCommand(client, "SLUICE.SHOW 42 %s JSON", id);
+    redisAppendCommand(client, "SLUICE.CART %s SHOW JSON", cart);
 
     next(REDIS_REPLY_STATUS);
     next(REDIS_REPLY_STATUS);

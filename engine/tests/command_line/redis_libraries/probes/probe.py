@@ -1,4 +1,4 @@
-"""Uses the features of redis-py that shops use. `../features.rs` checks the output."""
+"""Uses the features of redis-py that shops use. `../thorough/features.rs` checks the output."""
 
 import os
 
@@ -21,15 +21,16 @@ client = redis.Redis(
 print("name:", client.client_getname())
 print("select:", "OK" if client.select(0) is True else "failed")
 pipeline = client.pipeline(transaction=False)
-pipeline.execute_command("SLUICE.RESERVE", 42, env["ID"], 7, 1)
-pipeline.execute_command("SLUICE.CONFIRM", 42, env["ID"])
+pipeline.execute_command("SLUICE.CART", env["CART"], "HOLD", "ada", "ITEM", "SNK-AIR-42", "1")
+pipeline.execute_command("SLUICE.CART", env["CART"], "SHOW")
 print("pipeline:", *(reply[0] for reply in pipeline.execute()))
 try:
     client.decr("stock")
 except redis.ResponseError as error:
     print("decr:", error)
+hold = "SLUICE.CART", env["MULTI_CART"], "HOLD", "bob", "ITEM", "SNK-AIR-42", "1"
 try:
-    client.pipeline().execute_command("SLUICE.RESERVE", 42, env["MULTI_ID"], 8, 1).execute()
+    client.pipeline().execute_command(*hold).execute()
 except redis.ResponseError as error:
     print("multi:", error)
-print("json:", client.execute_command("SLUICE.SHOW", 42, env["ID"], "JSON"))
+print("json:", client.execute_command("SLUICE.CART", env["CART"], "SHOW", "JSON"))

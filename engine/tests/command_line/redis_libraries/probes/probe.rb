@@ -1,4 +1,4 @@
-# Uses the features of redis-rb that shops use. `../features.rs` checks the output.
+# Uses the features of redis-rb that shops use. `../thorough/features.rs` checks the output.
 
 require "redis"
 
@@ -8,8 +8,8 @@ client = Redis.new(port: ENV["PORT"], username: account, password: ENV["TOKEN"],
 puts "name: #{client.call("CLIENT", "GETNAME")}"
 puts "select: #{client.select(0)}"
 replies = client.pipelined do |pipeline|
-  pipeline.call("SLUICE.RESERVE", 42, ENV["ID"], 7, 1)
-  pipeline.call("SLUICE.CONFIRM", 42, ENV["ID"])
+  pipeline.call("SLUICE.CART", ENV["CART"], "HOLD", "ada", "ITEM", "SNK-AIR-42", "1")
+  pipeline.call("SLUICE.CART", ENV["CART"], "SHOW")
 end
 puts "pipeline: #{replies.map(&:first).join(" ")}"
 begin
@@ -17,9 +17,10 @@ begin
 rescue Redis::CommandError => error
   puts "decr: #{error.message}"
 end
+hold = ["SLUICE.CART", ENV["MULTI_CART"], "HOLD", "bob", "ITEM", "SNK-AIR-42", "1"]
 begin
-  client.multi { |transaction| transaction.call("SLUICE.RESERVE", 42, ENV["MULTI_ID"], 8, 1) }
+  client.multi { |transaction| transaction.call(*hold) }
 rescue Redis::CommandError => error
   puts "multi: #{error.message}"
 end
-puts "json: #{client.call("SLUICE.SHOW", 42, ENV["ID"], "JSON")}"
+puts "json: #{client.call("SLUICE.CART", ENV["CART"], "SHOW", "JSON")}"

@@ -1,4 +1,4 @@
-# Uses the features of redis-cli that operators use. `../features.rs` checks the output.
+# Uses the features of redis-cli that operators use. `../thorough/features.rs` checks the output.
 set -eu
 
 set -- -p "$PORT"
@@ -11,13 +11,13 @@ replies=$(REDISCLI_AUTH=$TOKEN redis-cli --csv "$@" <<END
 CLIENT SETNAME checkout
 CLIENT GETNAME
 SELECT 0
-SLUICE.RESERVE 42 $ID 7 1
-SLUICE.CONFIRM 42 $ID
+SLUICE.CART $CART HOLD ada ITEM SNK-AIR-42 1
+SLUICE.CART $CART SHOW
 DECR stock
 MULTI
-SLUICE.RESERVE 42 $MULTI_ID 8 1
+SLUICE.CART $MULTI_CART HOLD bob ITEM SNK-AIR-42 1
 EXEC
-SLUICE.SHOW 42 $ID JSON
+SLUICE.CART $CART SHOW JSON
 END
 )
 

@@ -32,7 +32,7 @@ def read_until(*texts):
 
 
 read_until(b"> ")
-for line in [b"help sluice.reserve", b"sluice.product 42 show"]:
+for line in [b"help sluice.cart", b"sluice.product SNK-AIR-42 show"]:
     os.write(terminal, line + b"\r")
     # redis-cli repeats the prompt for each key. So only a prompt after a line break is a new one.
     read_until(b"\n", b"> ")
