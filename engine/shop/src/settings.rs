@@ -48,8 +48,8 @@ pub struct ShopSettings {
     pub name: String,
     /// The URL of the cluster.
     pub engine: String,
-    /// The SKU of the shoe. Without it, the shop sells product 1, and its users have numbers.
-    pub sku: Option<String>,
+    /// The SKU of the shoe.
+    pub sku: String,
     /// The sizes of the shoe. Without them, `sku` is its only product.
     #[serde(default)]
     pub sizes: Vec<String>,
@@ -108,9 +108,9 @@ impl ShopSettings {
 
     /// The SKU of each product, with its size if it is a shoe.
     pub fn skus(&self) -> Vec<(String, Option<String>)> {
-        let sku = self.sku.as_deref().unwrap_or("1");
+        let sku = &self.sku;
         let sizes = self.sizes.iter().map(|size| (format!("{sku}-{size}"), Some(size.clone())));
-        let only = self.sizes.is_empty().then(|| (sku.to_owned(), Some("standard".to_owned())));
+        let only = self.sizes.is_empty().then(|| (sku.clone(), Some("standard".to_owned())));
         sizes.chain(only).chain(self.socks.clone().map(|socks| (socks, None))).collect()
     }
 

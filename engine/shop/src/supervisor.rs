@@ -97,7 +97,7 @@ async fn supervise(args: &SupervisorArgs, data: &Path) -> Result<(), ShopError> 
         data: data.to_owned(),
         name: "shop".to_owned(),
         engine: cluster.url(),
-        sku: Some(SKU.to_owned()),
+        sku: SKU.to_owned(),
         sizes: SIZES.map(str::to_owned).into(),
         socks: Some(SOCKS_SKU.to_owned()),
         raffle: args.sale.raffle,

@@ -54,9 +54,6 @@ fn door_settings(shop: &ShopSettings, gateway: SocketAddr) -> Result<DoorSetting
         // Only a new hold needs a turn. Its buyer can then change and pay it on any device.
         protect: [CHECKOUT_PATH, "/api/order"].map(pattern).into(),
         bypass: bypass.map(pattern).collect(),
-        // The settings of an earlier release can name a sale, which does not offer its sizes
-        // itself.
-        offers_products: Some(true),
         limits: LimitSettings { address, visitor, work: shop.work, ..LimitSettings::default() },
         login: Some(LoginSettings { secret: login_secret(shop), page: Some("/".to_owned()) }),
         page: page_settings(shop)?,

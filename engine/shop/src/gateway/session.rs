@@ -79,10 +79,7 @@ impl ShopBuyer {
         // The list of the line is public, and anyone can hash a guessed name. So Sluice gets a
         // pseudonym.
         let secret = gateway.sessions.number(&format!("user {name}"));
-        let user = match gateway.settings.sku {
-            Some(_) => format!("C-{:016x}", secret >> 64).into(),
-            None => ((secret >> 76) as u64).into(),
-        };
+        let user = format!("C-{:016x}", secret >> 64).into();
         Self { name, user, turn: None, shoe: None }
     }
 

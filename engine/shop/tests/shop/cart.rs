@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_client::shop::Settlement;
-use sluice_client::{ProductPut, ReservationId, Return, Shop, TermsChange, UserId};
+use sluice_client::{ProductPut, ReservationId, Return, Shop, UserId};
 use sluice_shop::database::{PaymentId, PaymentOutcome, Sql};
-use sluice_shop::settings::{PRICE_CENTS, SOCKS_CENTS, SOCKS_SKU, ShopSettings, now_ms};
+use sluice_shop::settings::{PRICE_CENTS, SOCKS_CENTS, SOCKS_SKU, ShopSettings};
 use sluice_shop::workers::{GROUPS, PAID_MESSAGE, RETURNED_MESSAGE, RowDifference};
 use sluice_testkit::{TestServer, until};
 
@@ -27,7 +27,7 @@ impl GatewayFixture {
         };
         let mut fixture =
             Self::in_front_of(WorkersFixture::with_settings(server, None, 1, sizes).await);
-        fixture.open_sale().await;
+        fixture.open_drop();
         fixture.join_for("Ada", "41").await;
         fixture.wait_at_door("state", "admitted").await;
         fixture
@@ -176,8 +176,7 @@ async fn the_start_of_a_payment_extends_the_hold_up_to_its_maximum_age() {
 async fn a_late_payment_gets_the_whole_cart_or_its_money_back() {
     let mut ada = GatewayFixture::with_sizes("1h").await;
     let client = ada.shop.client.clone();
-    let terms = TermsChange { hold_ms: Some(1), ..TermsChange::default() };
-    assert!(client.change_terms(SMALL, terms).await.unwrap().is_done());
+    ada.offer(SMALL, "hold = '1ms'");
     let order = ada.order(1).await;
     until("the expiry", async || ada.free().await == [1, 1, 1]).await;
     assert!(client.write_off(SOCKS_SKU, 1).await.unwrap().is_done());
@@ -236,24 +235,20 @@ async fn a_buyer_who_waits_for_a_sold_out_size_keeps_the_place() {
 async fn only_pairs_that_are_gone_count_as_sold_out() {
     let mut shop = GatewayFixture::with_sizes("1h").await;
     let client = shop.shop.client.clone();
-    let set_times = async |sku, opens_ms, closes_ms| {
-        let (opens_ms, closes_ms) = (Some(opens_ms), Some(closes_ms));
-        let terms = TermsChange { opens_ms, closes_ms, ..TermsChange::default() };
-        assert!(client.change_terms(sku, terms).await.unwrap().is_done());
-    };
-    set_times(SMALL, 0, 1).await;
+    let (closed, not_open) = ("closes_after = '1s'", "opens_after = '2h'");
+    shop.offer(SMALL, closed);
     assert_eq!(shop.post("/api/order", json!({})).await["unavailable"], json!([SMALL]));
     shop.post("/_sluice/leave", json!({})).await;
     shop.join_for("Bo", "41").await;
     shop.wait_for_room("/products/0/stock", "closed").await;
     shop.wait_for_words(["unknown", "closed", "unknown"]).await;
 
-    set_times(SMALL, now_ms() + 3_600_000, 0).await;
+    shop.offer(SMALL, not_open);
     shop.wait_for_room("/products/0/stock", "not_open").await;
     assert!(client.write_off(LARGE, 1).await.unwrap().is_done());
     shop.wait_for_words(["not_open", "not_open", "gone"]).await;
 
-    set_times(SMALL, 0, 1).await;
+    shop.offer(SMALL, closed);
     shop.wait_for_room("/phase", "closed").await;
     shop.wait_for_words(["closed", "closed", "gone"]).await;
 
@@ -262,7 +257,7 @@ async fn only_pairs_that_are_gone_count_as_sold_out() {
     shop.wait_for_words(["gone"; 3]).await;
 
     assert!(client.restock(LARGE, 5).await.unwrap().is_done());
-    set_times(LARGE, 0, 1).await;
+    shop.offer(LARGE, closed);
     shop.wait_for_room("/phase", "closed").await;
     shop.wait_for_words(["closed", "gone", "closed"]).await;
 }

@@ -10,11 +10,14 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use sluice_client::{ClaimOutcome, Client, NamedReserve, ReservationId, TermsChange};
+use sluice_client::shop::HoldResult;
+use sluice_client::{Cart, ClaimOutcome, Client, ReservationId, Shop, TermsChange};
 use sluice_shop::http_client::JsonClient;
 use sluice_shop::settings::{SALE, SOCKS_SKU, ShopSettings};
 use sluice_testkit::process::TestProcess;
 use sluice_testkit::{PostgresServer, TIMEOUT, becomes_true, memory_dir, until};
+
+use crate::workers_fixture::{sell, sluice};
 
 /// The units at the start. They suffice for each behaviour of a buyer.
 const STOCK: u64 = 16;
@@ -124,20 +127,12 @@ async fn sell_with_kills(mut postgres: Option<PostgresServer>, victims: &[&str])
         // The crowd buys after the kill, so the kill has happened during the sale.
         wait_for_sales(before).await;
     }
-    assert!(client.confirm(other_order).await.unwrap().is_confirmed());
+    sell(&client, other_order).await;
 
     until("the end of the crowd", async || !crowd.is_running()).await;
     let report = read("crowd.out");
     assert!(crowd.0.wait().unwrap().success(), "{report} {}", read("crowd.err"));
     check_report(&report.parse().unwrap(), STOCK + u64::from(RESTOCK) * victims.len() as u64);
-}
-
-fn sluice(settings: &ShopSettings, words: &[&str]) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-shop"));
-    command.arg("sluice").args(words).args(["--deadline=60s", "--server", &settings.engine]);
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
 }
 
 fn shorten_holds(settings: &ShopSettings) {
@@ -173,9 +168,11 @@ async fn open_and_hold_one_unit(settings: &ShopSettings, client: &Client) -> Res
     until("the hold of the other user", async || {
         match client.claim_ticket(SALE, USER, &place, 1).await.unwrap() {
             ClaimOutcome::Admitted { ticket, .. } => {
-                let request = NamedReserve::new(SKU, USER, 1).with_ticket(ticket);
-                let is_reserved = client.reserve_order(&request).await.unwrap().is_reserved();
-                order = is_reserved.then(|| request.key().id());
+                let cart = Cart::new("other", USER).item(SKU, 1).with_ticket(ticket);
+                let hold = Shop::new(client.clone()).hold(cart).await.unwrap();
+                if let HoldResult::Held { order: held, .. } = hold {
+                    order = Some(held.id());
+                }
             }
             // The ticket has expired during a stall of the test.
             ClaimOutcome::PlacePassed { .. } => place = join().await.unwrap_or(place),

@@ -3,24 +3,28 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use sluice_client::{Error, LineChange, ReservationId, SaleChange, Shop, TermsChange};
+use sluice_client::{Error, ReservationId, Shop, Utc};
 use sluice_door::SolvedPuzzle;
 use sluice_launcher::free_address;
 use sluice_shop::database::{PaymentId, PaymentOutcome, Sql};
 use sluice_shop::gateway;
 use sluice_shop::http_client::JsonClient;
-use sluice_shop::settings::{SALE, SKU, ShopError, ShopSettings, now_ms};
+use sluice_shop::settings::{SALE, SKU, ShopError, now_ms};
 use sluice_testkit::{BackgroundTask, TestServer, until};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::workers_fixture::{WorkersFixture, answer};
+use crate::workers_fixture::{WorkersFixture, answer, sell, sluice};
 
 /// A gateway, and one buyer with cookies. The test starts the workers if it needs them.
 pub(crate) struct GatewayFixture {
     _gateway: BackgroundTask<(), ShopError>,
     pub(crate) shop: WorkersFixture,
     pub(crate) cookies: BTreeMap<String, String>,
+    /// The start of the drop, an hour before that of the test.
+    opens: Utc,
+    /// What the file of the drop says about each shoe.
+    offers: BTreeMap<String, &'static str>,
 }
 
 impl GatewayFixture {
@@ -34,20 +38,29 @@ impl GatewayFixture {
     pub(crate) fn in_front_of(mut shop: WorkersFixture) -> Self {
         (shop.settings.local, shop.settings.requests_per_second) = (free_address().unwrap(), 1000);
         let gateway = BackgroundTask::start(|_| gateway::run(shop.settings.clone()));
-        Self { _gateway: gateway, shop, cookies: BTreeMap::new() }
+        let offers = shop.catalogue.shoes().map(|shoe| (shoe.sku.clone(), "")).collect();
+        let opens = Utc(now_ms() - 3_600_000);
+        Self { _gateway: gateway, shop, cookies: BTreeMap::new(), opens, offers }
     }
 
-    pub(crate) async fn open_sale(&self) {
-        let client = &self.shop.client;
-        assert!(client.put_sale(SALE, SaleChange::default()).await.unwrap().is_done());
-        assert!(client.set_sale_limit(SALE, 1).await.unwrap().is_done());
-        for shoe in self.shop.catalogue.shoes() {
-            assert!(client.add_sale_products(SALE, &[shoe.id]).await.remove(0).unwrap().is_done());
+    pub(crate) fn open_drop(&self) {
+        let mut text = format!(
+            "drop = '{SALE}'\nopens = '{}'\nlimit = 1\neach_product.hold = '1h'\n\
+             waiting_room = {{ wave = '500ms', ticket_time = '1h' }}\n",
+            self.opens
+        );
+        for (sku, keys) in &self.offers {
+            text += &format!("products.{sku} = {{ {keys} }}\n");
         }
-        let (wave_ms, ticket_ms) = (Some(500), Some(3_600_000));
-        let line = LineChange { wave_ms, ticket_ms, ..LineChange::default() };
-        assert!(client.put_line(SALE, line).await.unwrap().is_done());
-        assert!(client.open_sale(SALE).await.unwrap().is_done());
+        let file = self.shop.settings.data.join("drop.toml");
+        std::fs::write(&file, text).unwrap();
+        sluice(&self.shop.settings, &["apply", "--yes", file.to_str().unwrap()]);
+    }
+
+    /// Applies the file of the drop with these keys for a shoe.
+    pub(crate) fn offer(&mut self, sku: &str, keys: &'static str) {
+        self.offers.insert(sku.to_owned(), keys);
+        self.open_drop();
     }
 
     /// Sends a request until it has an answer, as the page does.
@@ -95,7 +108,7 @@ impl GatewayFixture {
 
     /// Buys a unit, and returns the answer with the SKU, the customer and the recipient of its row.
     async fn order_and_read_details(&mut self) -> (Value, [String; 3]) {
-        self.open_sale().await;
+        self.open_drop();
         self.get_admitted().await;
         let held = self.send("/api/order", Some(json!({}))).await;
         let _workers = self.shop.start_workers();
@@ -140,25 +153,11 @@ async fn the_order_is_written_from_its_event_with_the_sku_the_customer_and_the_n
     assert_eq!([sku, recipient], [SKU, "Ada"]);
 }
 
-#[tokio::test]
-async fn settings_without_a_sku_keep_product_1_and_the_numbers_of_users() {
-    let mut shop =
-        WorkersFixture::with_settings(TestServer::start(), None, 10, |it| it.sku = None).await;
-    let text = toml::to_string(&shop.settings).unwrap().replace("sizes = []", "");
-    assert!(!text.contains("sku"));
-    std::fs::write(shop.settings.data.join("shop.toml"), text).unwrap();
-    shop.settings = ShopSettings::read(&shop.settings.data).unwrap();
-    let (held, details) = GatewayFixture::in_front_of(shop).order_and_read_details().await;
-    // The first 52 bits of the signature of this name.
-    assert_eq!(held["user"], 4_077_722_301_510_754_u64);
-    assert_eq!(details, ["1", "4077722301510754", "Ada"]);
-}
-
 /// The bug: the request named no order, so it cancelled the newest one.
 #[tokio::test]
 async fn a_late_repetition_of_a_cancel_does_not_cancel_the_next_order() {
     let mut fixture = GatewayFixture::new("1h").await;
-    fixture.open_sale().await;
+    fixture.open_drop();
     fixture.get_admitted().await;
     let cancel = json!({ "order": fixture.send("/api/order", Some(json!({}))).await["order"] });
     assert_eq!(fixture.send("/api/cancel", Some(cancel.clone())).await["state"], "cancelled");
@@ -170,16 +169,15 @@ async fn a_late_repetition_of_a_cancel_does_not_cancel_the_next_order() {
 
 /// The bug: each refusal used up one of the 16 order ids of a place.
 #[tokio::test]
-async fn a_buyer_who_clicks_during_a_postponement_buys_after_the_opening() {
+async fn a_buyer_who_clicks_during_a_pause_buys_after_it() {
     let mut fixture = GatewayFixture::new("1h").await;
-    fixture.open_sale().await;
+    fixture.open_drop();
     fixture.get_admitted().await;
-    let later = SaleChange { opens_ms: Some(now_ms() + 3_600_000), ..SaleChange::default() };
-    assert!(fixture.shop.client.put_sale(SALE, later).await.unwrap().is_done());
+    sluice(&fixture.shop.settings, &["drop", "pause", SALE]);
     for _ in 0..21 {
         assert_eq!(fixture.send("/api/order", Some(json!({}))).await["reason"], "not_open");
     }
-    assert!(fixture.shop.client.open_sale(SALE).await.unwrap().is_done());
+    sluice(&fixture.shop.settings, &["drop", "resume", SALE]);
     let held = fixture.send("/api/order", Some(json!({}))).await;
     assert_eq!(held["state"], "held");
     assert_eq!(fixture.send("/api/order", Some(json!({}))).await, held);
@@ -190,7 +188,7 @@ async fn a_buyer_who_clicks_during_a_postponement_buys_after_the_opening() {
 async fn a_callback_that_comes_again_after_the_retention_gets_its_first_answer() {
     let mut fixture = GatewayFixture::new("3s").await;
     let _workers = fixture.shop.start_workers();
-    fixture.open_sale().await;
+    fixture.open_drop();
     let mut orders = Vec::new();
     for is_paid in [false, true] {
         fixture.get_admitted().await;
@@ -219,7 +217,7 @@ async fn a_callback_that_comes_again_after_the_retention_gets_its_first_answer()
 #[tokio::test]
 async fn a_place_that_is_older_than_the_retention_orders_once() {
     let mut fixture = GatewayFixture::new("3s").await;
-    fixture.open_sale().await;
+    fixture.open_drop();
     fixture.get_admitted().await;
     // The record of a newer id moves the limit for old ids when Sluice forgets it.
     let newer = sluice_client::new_reservation_id();
@@ -239,9 +237,7 @@ async fn a_place_that_is_older_than_the_retention_orders_once() {
 #[tokio::test]
 async fn a_late_payment_gets_its_callback_at_the_end_of_the_hold() {
     let mut fixture = GatewayFixture::new("1h").await;
-    let terms = TermsChange { hold_ms: Some(500), ..TermsChange::default() };
-    assert!(fixture.shop.client.change_terms(SKU, terms).await.unwrap().is_done());
-    fixture.open_sale().await;
+    fixture.offer(SKU, "hold = '500ms'");
     fixture.get_admitted().await;
     let order = fixture.order(0).await;
     fixture.charge(order, "late").await;
@@ -262,7 +258,7 @@ async fn a_page_of_another_site_cannot_call_the_gateway() {
 #[tokio::test]
 async fn the_gateway_explains_each_request_that_it_cannot_read() {
     let mut fixture = GatewayFixture::new("1h").await;
-    fixture.open_sale().await;
+    fixture.open_drop();
     fixture.send("/api/login", Some(json!({ "name": "a" }))).await;
     let login = "POST /api/login HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
         Content-Type: application/json\r\n";
@@ -284,7 +280,7 @@ async fn the_gateway_explains_each_request_that_it_cannot_read() {
 #[tokio::test]
 async fn the_gateway_pushes_each_change_of_an_order() {
     let mut fixture = GatewayFixture::new("1h").await;
-    fixture.open_sale().await;
+    fixture.open_drop();
     fixture.get_admitted().await;
     let cookies = fixture.cookies.values().cloned().collect::<Vec<_>>().join("; ");
     let mut socket = TcpStream::connect(fixture.shop.settings.local).await.unwrap();
@@ -300,14 +296,14 @@ async fn the_gateway_pushes_each_change_of_an_order() {
     let held = fixture.send("/api/order", Some(json!({}))).await;
     assert_eq!(next_state().await, "held");
     let order: ReservationId = held["order"].as_str().unwrap().parse().unwrap();
-    assert!(fixture.shop.client.confirm(order).await.unwrap().is_confirmed());
+    sell(&fixture.shop.client, order).await;
     assert_eq!(next_state().await, "paid");
 }
 
 #[tokio::test]
 async fn a_turn_belongs_to_the_account_that_has_waited() {
     let mut fixture = GatewayFixture::new("1h").await;
-    fixture.open_sale().await;
+    fixture.open_drop();
     fixture.get_admitted().await;
     for (name, state) in [("Bo", "new"), ("Ada", "admitted")] {
         fixture.send("/api/login", Some(json!({ "name": name }))).await;

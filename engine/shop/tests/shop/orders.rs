@@ -5,7 +5,8 @@ use std::time::Duration;
 use axum::routing::post;
 use axum::{Json, Router};
 use serde_json::Value;
-use sluice_client::{Error, NamedReserve, ReservationId, ReserveOutcome, UserId};
+use sluice_client::shop::{HoldResult, RefusalReason};
+use sluice_client::{Cart, ReservationId, Shop, UserId};
 use sluice_shop::database::{Database, Inbox, OrderRow, OrderStage, PaymentOutcome, Sql};
 use sluice_shop::settings::{PRICE_CENTS, SKU, ShopSettings};
 use sluice_shop::workers::{
@@ -14,7 +15,7 @@ use sluice_shop::workers::{
 use sluice_testkit::{PostgresServer, TIMEOUT, TestServer, until};
 use tokio::net::TcpListener;
 
-use crate::workers_fixture::{WorkersFixture, answer};
+use crate::workers_fixture::{WorkersFixture, answer, sell};
 
 /// Runs each of these functions as one test with SQLite, and as one with PostgreSQL.
 macro_rules! with_both_databases {
@@ -38,7 +39,7 @@ with_both_databases!(
     repeated_events_and_calls_change_nothing,
     late_writes_change_nothing,
     any_customer_and_any_note_are_stored_as_text,
-    an_outage_stops_reservations_and_causes_no_dead_letters,
+    an_outage_stops_holds_and_causes_no_dead_letters,
     reconciliation_finds_missing_extra_and_wrong_rows,
 );
 
@@ -114,8 +115,9 @@ async fn late_writes_change_nothing(postgres: Option<PostgresServer>) {
 async fn any_customer_and_any_note_are_stored_as_text(postgres: Option<PostgresServer>) {
     let shop = WorkersFixture::new(postgres, 1).await;
     let customer = "'); DROP TABLE orders; -- $1 🙂";
-    let order = NamedReserve::new(SKU, customer, 1).with_note(*b"a\0\xff'");
-    assert!(shop.client.reserve_order(&order).await.unwrap().is_reserved());
+    let cart = Cart::new("cart", customer).item(SKU, 1).with_note(*b"a\0\xff'");
+    let hold = Shop::new(shop.client.clone()).hold(cart).await.unwrap();
+    assert!(matches!(hold, HoldResult::Held { .. }), "{hold:?}");
     let _workers = shop.start_workers();
     shop.catch_up().await;
     let select = Sql::new("SELECT customer, recipient FROM order_details");
@@ -123,7 +125,7 @@ async fn any_customer_and_any_note_are_stored_as_text(postgres: Option<PostgresS
     assert_eq!([0, 1].map(|at| rows[0].text(at).unwrap()), [customer, "a\u{fffd}\u{fffd}'"]);
 }
 
-async fn an_outage_stops_reservations_and_causes_no_dead_letters(postgres: Option<PostgresServer>) {
+async fn an_outage_stops_holds_and_causes_no_dead_letters(postgres: Option<PostgresServer>) {
     let mut shop = WorkersFixture::new(postgres, 10_000).await;
     let _workers = shop.start_workers();
     shop.pay(1).await;
@@ -141,12 +143,12 @@ async fn an_outage_stops_reservations_and_causes_no_dead_letters(postgres: Optio
     shop.pay(2).await;
     let mut orders = 2;
     loop {
-        match shop.client.reserve(SKU, 3, 1).await.unwrap() {
-            ReserveOutcome::Reserved { .. } => orders += 1,
-            ReserveOutcome::Queueing { .. } => break,
-            refused => panic!("the reservation was refused: {refused:?}"),
+        match shop.try_hold(3).await {
+            HoldResult::Held { .. } => orders += 1,
+            HoldResult::Refused(refusal) if refusal.reason == RefusalReason::Queueing => break,
+            refused => panic!("the cart was refused: {refused:?}"),
         }
-        assert!(orders < 2 * ORDERS_LAG_MAX, "the lag does not stop reservations");
+        assert!(orders < 2 * ORDERS_LAG_MAX, "the lag does not stop holds");
     }
 
     match &mut shop.postgres {
@@ -176,7 +178,7 @@ async fn reconciliation_finds_missing_extra_and_wrong_rows(postgres: Option<Post
     let rows = answer(async || shop.database.all_orders().await).await;
 
     // The worker now lags by three events, which is no difference.
-    assert!(shop.client.confirm(held).await.unwrap().is_confirmed());
+    sell(&shop.client, held).await;
     shop.pay(6).await;
     let comparison = shop.reconcile().await;
     assert!(comparison.is_equal(), "{comparison:?}");
@@ -227,10 +229,7 @@ async fn reconciliation_compares_folded_orders_by_their_sums() {
     let ids = [shop.cancel(1).await, shop.pay(2).await, shop.pay(3).await];
     shop.catch_up().await;
     for id in ids {
-        let is_gone = async || match shop.client.order(id).await {
-            Ok(found) => found.is_some_and(|order| order.is_folded),
-            Err(error) => matches!(error, Error::TooOld { .. }),
-        };
+        let is_gone = async || shop.client.order(id).await.unwrap().is_none_or(|it| it.is_folded);
         until("the engine to free the record", is_gone).await;
     }
     let comparison = shop.reconcile().await;
@@ -326,7 +325,7 @@ async fn the_stock_line_follows_the_stock() {
     assert_eq!(words().await, "few");
     assert!(shop.client.write_off(SKU, 5).await.unwrap().is_done());
     assert_eq!(words().await, "held");
-    assert!(shop.client.confirm(held).await.unwrap().is_confirmed());
+    sell(&shop.client, held).await;
     assert_eq!(words().await, "gone");
     assert!(shop.client.restock(SKU, 100).await.unwrap().is_done());
     assert_eq!(words().await, "plenty");

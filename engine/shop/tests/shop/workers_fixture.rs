@@ -1,8 +1,11 @@
 //! A server, a database and the workers of the shop, without the gateway.
 
 use std::net::SocketAddr;
+use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use sluice_client::{Client, ProductTerms, ReservationId, ReserveOutcome, TermsChange, UserId};
+use sluice_client::shop::{HoldResult, Settlement};
+use sluice_client::{Cart, Client, ProductTerms, ReservationId, Shop, TermsChange, UserId};
 use sluice_shop::catalogue::ShopCatalogue;
 use sluice_shop::database::{Database, OrderRow, OrderStage, Sql};
 use sluice_shop::settings::{SKU, ShopError, ShopSettings};
@@ -18,6 +21,7 @@ pub(crate) struct WorkersFixture {
     pub(crate) client: Client,
     pub(crate) database: Database,
     pub(crate) postgres: Option<PostgresServer>,
+    carts: AtomicU64,
     _server: TestServer,
     _data: tempfile::TempDir,
 }
@@ -47,7 +51,7 @@ impl WorkersFixture {
             data: data.path().to_owned(),
             name: "shop".to_owned(),
             engine: server.url(),
-            sku: Some(SKU.to_owned()),
+            sku: SKU.to_owned(),
             sizes: Vec::new(),
             socks: None,
             raffle: false,
@@ -70,7 +74,17 @@ impl WorkersFixture {
         let catalogue = ShopCatalogue::read(&settings, &client).await.unwrap();
         workers::create_groups(&client, &catalogue).await.unwrap();
         let database = Database::open(&settings).await.unwrap();
-        Self { settings, catalogue, client, database, postgres, _server: server, _data: data }
+        let carts = AtomicU64::new(0);
+        Self {
+            settings,
+            catalogue,
+            client,
+            database,
+            postgres,
+            carts,
+            _server: server,
+            _data: data,
+        }
     }
 
     /// Starts the workers. They have no shutdown, so the test aborts them.
@@ -89,16 +103,22 @@ impl WorkersFixture {
         until("an empty outbox", is_sent).await;
     }
 
+    /// Sends a new cart with one unit.
+    pub(crate) async fn try_hold(&self, user: u64) -> HoldResult {
+        let name = format!("cart-{}", self.carts.fetch_add(1, Ordering::Relaxed));
+        Shop::new(self.client.clone()).hold(Cart::new(name, user).item(SKU, 1)).await.unwrap()
+    }
+
     pub(crate) async fn hold(&self, user: u64) -> ReservationId {
-        match self.client.reserve(SKU, user, 1).await.unwrap() {
-            ReserveOutcome::Reserved { id, .. } => id,
-            refused => panic!("the reservation was refused: {refused:?}"),
+        match self.try_hold(user).await {
+            HoldResult::Held { order, .. } => order.id(),
+            refused => panic!("the cart was refused: {refused:?}"),
         }
     }
 
     pub(crate) async fn pay(&self, user: u64) -> ReservationId {
         let id = self.hold(user).await;
-        assert!(self.client.confirm(id).await.unwrap().is_confirmed());
+        sell(&self.client, id).await;
         id
     }
 
@@ -137,6 +157,22 @@ impl WorkersFixture {
         let change = TermsChange { hold_ms: Some(hold_ms), ..TermsChange::default() };
         assert!(self.client.change_terms(SKU, change).await.unwrap().is_done());
     }
+}
+
+/// Settles a payment for a held order, without the gateway.
+pub(crate) async fn sell(client: &Client, order: ReservationId) {
+    let reference = client.whole_order(order).await.unwrap().unwrap().reference().unwrap();
+    let settlement = Shop::new(client.clone()).settle(reference, &order.to_string()).await.unwrap();
+    assert!(matches!(settlement, Settlement::Sold { .. }), "{settlement:?}");
+}
+
+/// Runs a command of `sluice`, and returns its output.
+pub(crate) fn sluice(settings: &ShopSettings, words: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-shop"));
+    command.arg("sluice").args(words).args(["--deadline=60s", "--server", &settings.engine]);
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
 }
 
 /// Returns the first answer of a call. On a busy machine, a call can exceed its time limit. The
