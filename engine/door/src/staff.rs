@@ -32,6 +32,14 @@ pub async fn guards_stock(client: &Client, sale: &str) -> Result<bool, DoorError
     Ok(seats_of(client, sale).await?.is_none() && client.line(sale).await?.is_some())
 }
 
+/// Whether the room counts visitors, in place of giving tickets.
+///
+/// # Errors
+/// The cluster does not answer.
+pub async fn counts_visitors(client: &Client, sale: &str) -> Result<bool, DoorError> {
+    Ok(seats_in(&RoomFacts::read(client, sale).await?).is_some())
+}
+
 /// Whether the sale has a room, which may be off.
 ///
 /// # Errors

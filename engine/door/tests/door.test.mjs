@@ -6,13 +6,14 @@ import {
   button, choose, figure, inspect as inspectLayout, openShop, reads, sees,
 } from "../../tests/browser/visitor.mjs";
 import { startDoor, waitUntil } from "../../tests/browser/programs.mjs";
-import { LIMIT, ONE_SHOE, SECRET, browser, file, inShop, inspect, loginToken, startSite } from "./site.mjs";
+import { LIMIT, SECRET, browser, file, inShop, inspect, loginToken, oneShoe, startSite } from "./site.mjs";
 
 const NETWORK_ERRORS = /net::ERR_/;
 
-async function reserve(sluice, page) {
+/** Resolves to the reference of the hold. */
+async function hold(sluice, page) {
   const [user, ticket] = [await inShop(page), await page.locator("#ticket").textContent()];
-  await sluice(`reserve SHOE --id A-1 --user ${user} --ticket ${ticket}`);
+  return (await sluice(`cart hold A-1 SHOE --user ${user} --ticket ${ticket}`)).reference;
 }
 
 it("leads from the countdown to the address that was asked for", LIMIT, async (test) => {
@@ -29,22 +30,22 @@ it("leads from the countdown to the address that was asked for", LIMIT, async (t
   await secondTab.goto(`${door.url}/checkout/cart`);
   await sees(secondTab, "The sale opens soon");
 
-  await sluice("sale put drop --opens +1s");
+  await sluice("drop postpone drop --until +1s");
   assert.equal(await inShop(page), await inShop(secondTab));
   assert.equal(page.url(), `${door.url}/checkout?size=42&note=a%20b+c#pay`);
-  assert.equal((await sluice("line show drop")).early_joins, 1);
+  assert.equal((await sluice("room show drop")).early_joins, 1);
 
-  await reserve(sluice, page);
+  await hold(sluice, page);
   const next = await visit("/checkout", { locale: "zh-CN" });
   await next.locator('[data-state="in_carts"]').waitFor();
   assert.equal(await next.evaluate(() => document.documentElement.lang), "zh");
   await inspect(next, "door-in-carts-chinese");
-  await sluice("cancel A-1");
+  await sluice("cancel A-1#1");
   await inShop(next);
 });
 
 it("joins with two calls, and asks at the draw only if its turn is near", LIMIT, async (test) => {
-  const commands = [...ONE_SHOE, "line put drop --rate 1/s --wave 20s"];
+  const commands = oneShoe({ room: `rate = "1/s", wave = "20s"` });
   const { sluice, node, visit } = await startSite(test, () => [], commands);
   const post = { method: "POST", headers: { "content-type": "application/json" } };
   const join = (user) => fetch(`${node.http}/v1/sales/drop/line/join`, { ...post, body: JSON.stringify({ user }) });
@@ -55,7 +56,7 @@ it("joins with two calls, and asks at the draw only if its turn is near", LIMIT,
   await page.goto(new URL("/checkout", page.url()).href);
   await sees(page, "The sale opens soon");
   await waitUntil("it has joined", () => calls.includes("join"));
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   await page.getByText("Ahead of you").or(page.getByText("The shop")).first().waitFor();
   const asked = [...calls];
   const me = await (await page.request.post(new URL("/_sluice/me", page.url()).href, { data: { follows_state: true } })).json();
@@ -66,15 +67,13 @@ it("joins with two calls, and asks at the draw only if its turn is near", LIMIT,
   }
 });
 
-it("says that the sale is sold out, and goes on after a restock", LIMIT, async (test) => {
-  const { sluice, visit } = await startSite(test, () => ["--offer-products"]);
-  await sluice("product put BOOT --stock 0");
-  await sluice("sale product add drop BOOT");
-  await sluice("sale open drop");
+it("says that the drop is sold out, and goes on after a restock", LIMIT, async (test) => {
+  const { sluice, visit } = await startSite(test, () => ["--offer-products"], oneShoe({ more: "products.BOOT.stock = 0" }));
+  await sluice("drop start drop");
   const first = await visit("/checkout");
   await sees(first, "Please choose");
   await choose(first, /SHOE/);
-  await reserve(sluice, first);
+  const reference = await hold(sluice, first);
   const page = await visit("/checkout");
   await sees(page, "Everything is in carts");
   await choose(page, /BOOT/);
@@ -82,7 +81,7 @@ it("says that the sale is sold out, and goes on after a restock", LIMIT, async (
   await reads(page, "Your choice cannot be bought any more");
   assert.equal(await page.getByText("Ahead of you").count(), 0);
   await inspect(page, "door-choice");
-  await sluice("confirm A-1");
+  await sluice(`payment settle ${reference} pay-1`);
   await sees(page, "Sold out");
   await inspect(page, "door-sold-out");
   await sluice("product restock BOOT 1");
@@ -118,19 +117,18 @@ it("keeps the place while its door is replaced", LIMIT, async (test) => {
   await reads(page, "The connection is lost");
   await startDoor(test, [...flags, "--listen", new URL(door.url).host]);
   await page.locator("#sluice-warning:empty").waitFor({ state: "attached" });
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   await inShop(page);
-  assert.equal((await sluice("line show drop")).late_joins, 0);
+  assert.equal((await sluice("room show drop")).late_joins, 0);
 });
 
 it("tells a tab that was away for too long, and joins again on a click", LIMIT, async (test) => {
-  const { sluice, visit } = await startSite(test);
-  await sluice("line put drop --absence 0s");
+  const { sluice, visit } = await startSite(test, undefined, oneShoe({ room: `wave = "1s", absence = "0s"` }));
   const page = await visit("/checkout", { tolerate: NETWORK_ERRORS });
   await sees(page, "The sale opens soon");
   await page.context().setOffline(true);
   await sluice("product restock SHOE 1");
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   await inShop(await visit("/checkout"));
   await page.context().setOffline(false);
   await sees(page, "You missed your turn");
@@ -145,7 +143,7 @@ it("lets a tab in that has slept through its turn", LIMIT, async (test) => {
   await reads(page, "lock your phone for up to 5 min. But while it is locked, others go ahead");
   await page.context().setOffline(true);
   await sluice("product restock SHOE 1");
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   await inShop(await visit("/checkout"));
   await page.context().setOffline(false);
   await inShop(page);
@@ -153,9 +151,9 @@ it("lets a tab in that has slept through its turn", LIMIT, async (test) => {
 
 it("notices a restock behind a stale cache, and without the timers of the page", LIMIT, async (test) => {
   const { sluice, door, visit } = await startSite(test);
-  await sluice("sale open drop");
-  await reserve(sluice, await visit("/checkout"));
-  await sluice("confirm A-1");
+  await sluice("drop start drop");
+  const reference = await hold(sluice, await visit("/checkout"));
+  await sluice(`payment settle ${reference} pay-1`);
   const json = await waitUntil("it is sold out", async () => {
     const state = await (await fetch(`${door.url}/_sluice/state`)).json();
     return state.phase === "sold_out" && state;
@@ -175,7 +173,7 @@ it("notices a restock behind a stale cache, and without the timers of the page",
 
 it("keeps an admitted visitor on the page while the shop is down", LIMIT, async (test) => {
   const { sluice, door, shop, visit } = await startSite(test, (url) => ["--shop-health", url]);
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   const page = await visit("/checkout");
   await inShop(page);
   const { port } = shop.address();
@@ -186,14 +184,14 @@ it("keeps an admitted visitor on the page while the shop is down", LIMIT, async 
   await inspect(page, "door-shop-down");
   shop.listen(port, "127.0.0.1");
   await page.waitForURL(`${door.url}/checkout`);
-  await reserve(sluice, page);
+  await hold(sluice, page);
 });
 
 it("returns to the address of a Turbo link, also from a template", LIMIT, async (test) => {
   const template = file("turbo.html", `<!doctype html><link rel="icon" href="data:,"><header>Menu</header>{{room}}`);
   const { sluice, door, visit } = await startSite(test, () => ["--template", template]);
   await sluice("product restock SHOE 1");
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   for (const [name, address] of [["Buy", "/checkout?size=42"], ["Cart", "/checkout/cart"]]) {
     const page = await visit("/turbo");
     await page.getByRole("link", { name }).click();
@@ -214,7 +212,7 @@ it("says what to do if its script fails to load, and keeps a place without its w
   await page.context().route("**/worker.js", (route) => route.abort());
   await page.reload();
   await sees(page, "The sale opens soon");
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   await inShop(page);
 });
 
@@ -231,20 +229,20 @@ for (const lost of ["me,join", "join"]) {
     await page.goto(`${door.url}/checkout`);
     await joined;
     // Its first cookie has come back, so it notices the loss only when it asks next.
-    if (lost === "join") await sluice("sale open drop");
+    if (lost === "join") await sluice("drop start drop");
     await sees(page, "Please allow cookies");
     await inspect(page, "door-no-cookies");
-    const { early_joins: early, late_joins: late } = await sluice("line show drop");
+    const { early_joins: early, late_joins: late } = await sluice("room show drop");
     assert.deepEqual([early, late], [1, 0]);
   });
 }
 
 it("replaces stale cookies, and never leaves the site", LIMIT, async (test) => {
   const { sluice, door, visit } = await startSite(test);
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   const page = await visit("/");
   const stale = (name) => ({ name, value: "A".repeat(200), url: door.url });
-  await page.context().addCookies(["sluice_badge", "sluice_place"].map(stale));
+  await page.context().addCookies(["sluice_badge_drop", "sluice_place_drop"].map(stale));
   const addresses = ["//evil.example", "/\\evil.example", "javascript:alert(1)", `blob:${door.url}/a`];
   for (const address of addresses.flatMap((it) => [`#${it}`, `?to=${encodeURIComponent(it)}`])) {
     await page.evaluate(() => sessionStorage.clear());
@@ -256,7 +254,7 @@ it("replaces stale cookies, and never leaves the site", LIMIT, async (test) => {
 
 it("explains a browser without JavaScript, a form without a turn, and a loop", LIMIT, async (test) => {
   const { sluice, door, visit } = await startSite(test);
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   const plain = await visit("/checkout", { javaScriptEnabled: false });
   assert.match(await plain.locator("#sluice-room").innerText(), /needs JavaScript/);
   await inspectLayout(plain, "door-no-script");
@@ -281,7 +279,7 @@ it("asks for a login and a captcha, inside the shop's own template", LIMIT, asyn
     ...["--captcha", "turnstile", "--captcha-site-key", "key", "--captcha-url", shop],
     ...["--captcha-secret-file", file("secret", SECRET)],
   ]);
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   const page = await visit("/checkout/cart", { locale: "de-AT" });
   await sees(page, "Bitte anmelden");
   await reads(page, "Our menu");
@@ -335,7 +333,7 @@ it("follows a drop through a trial, a pause and a presale to the public start", 
   await sees(ada, "The line is paused");
   await inspect(ada, "door-paused");
   await sluice("drop resume drop");
-  await reserve(sluice, ada);
+  await hold(sluice, ada);
   await opensIn(guest, 1);
   await guest.context().close();
 
@@ -343,13 +341,13 @@ it("follows a drop through a trial, a pause and a presale to the public start", 
   await sees(bo, "Everything is in carts");
   await sluice("drop start drop");
   assert.equal(await inShop(bo), "bo");
-  const { early_joins: early, late_joins: late } = await sluice("line show drop");
+  const { early_joins: early, late_joins: late } = await sluice("room show drop");
   assert.deepEqual([early, late], [3, 0]);
 });
 
 it("serves two rooms in one browser, whose badges reach another host of the domain", LIMIT, async (test) => {
-  const boot = ONE_SHOE.map((line) => line.replace("drop", "boots").replace("SHOE", "BOOT"));
-  const { sluice, flags } = await startSite(test, undefined, [...ONE_SHOE, ...boot]);
+  const boot = oneShoe({ name: "boots", product: "BOOT" });
+  const { sluice, flags } = await startSite(test, undefined, [...oneShoe(), ...boot]);
   const rule = (room) => `[[rule]]\npath = "/${room}"\nroom = "${room}"\n[rooms.${room}]\nlead = "2h"\n`;
   const rules = file("rules.toml", `${rule("drop")}${rule("boots")}[otherwise]\naccess = "open"`);
   const shared = ["--server", "--upstream", "--work"].flatMap((name) => [name, flags[flags.indexOf(name) + 1]]);
@@ -358,10 +356,10 @@ it("serves two rooms in one browser, whose badges reach another host of the doma
   const first = await openShop(test, browser, { url: at("www", "/drop") });
   const second = await first.context().newPage();
   await second.goto(at("www", "/boots"));
-  await sluice("sale open boots");
+  await sluice("drop start boots");
   const bootBuyer = await inShop(second);
   assert.equal(new URL(first.url()).pathname, "/_sluice/rooms/drop/wait");
-  await sluice("sale open drop");
+  await sluice("drop start drop");
   const shoeBuyer = await inShop(first);
   assert.notEqual(shoeBuyer, bootBuyer);
   for (const [path, buyer] of [["/drop", shoeBuyer], ["/boots", bootBuyer]]) {

@@ -27,7 +27,7 @@ const optionalLogin = (page) =>
 /** Resolves to the reference of the hold. */
 async function hold(sluice, page, cart, items) {
   const [user, ticket] = [await inShop(page), await page.locator("#ticket").textContent()];
-  return (await sluice(`cart hold ${cart} ${items} --one-purchase --user ${user} --ticket ${ticket}`)).reference;
+  return (await sluice(`cart hold ${cart} ${items} --user ${user} --ticket ${ticket}`)).reference;
 }
 
 const returnToRoom = (page, query = "to=/checkout") =>
@@ -91,11 +91,11 @@ it("says until when a buyer can pay after her turn, and lets her join again", LI
   const page = await visit("/checkout");
   const user = await inShop(page);
   await hold(sluice, page, "cart", "SNK-42");
-  await waitUntil("the turn ends", async () => (await sluice(`line turn drop --user ${user}`)).stage === "holding");
+  await waitUntil("the turn ends", async () => (await sluice(`room turn drop --user ${user}`)).stage === "holding");
   await returnToRoom(page);
   await figure(page, "Pay by");
   await inspect(page, "door-holding");
-  await sluice(`cart hold cart --one-purchase --user ${user}`);
+  await sluice(`cart hold cart --user ${user}`);
   await page.reload();
   await reads(page, "nothing is kept for you");
   await inspect(page, "door-over");

@@ -17,12 +17,6 @@ import { DEADLINE_MS, launchBrowser, startDoor, startNode } from "../../tests/br
 
 export const LIMIT = { timeout: 3 * DEADLINE_MS };
 export const SECRET = "a secret of at least thirty-two characters";
-export const ONE_SHOE = [
-  "sale put drop --opens +1h",
-  "product put SHOE --stock 1 --hold 1h",
-  "sale product add drop SHOE",
-  "line put drop --wave 1s --ticket-time 1h",
-];
 
 const folder = mkdtempSync(join(tmpdir(), "sluice-door-"));
 export let browser;
@@ -36,6 +30,15 @@ after(async () => {
 export function file(name, contents) {
   writeFileSync(join(folder, name), contents);
   return join(folder, name);
+}
+
+/** The commands that plan a drop with one shoe, which opens in an hour. */
+export function oneShoe({ name = "drop", product = "SHOE", room = `wave = "1s"`, more = "" } = {}) {
+  const text = `drop = "${name}"
+    products.${product} = { stock = 1, hold = "1h" }
+    waiting_room = { ticket_time = "1h", ${room} }
+    ${more}`;
+  return [`apply ${file(`${name}.toml`, text)}`, `drop postpone ${name} --until +1h`];
 }
 
 const library = (path) => readFileSync(createRequire(import.meta.url).resolve(path), "utf8");
@@ -82,14 +85,14 @@ async function answer(request, response) {
     const success = form.get("secret") === SECRET && form.get("response") === "person-key";
     return send("application/json", JSON.stringify({ success }));
   }
-  const { "sluice-visitor": visitor = "", "sluice-ticket": ticket = "" } = request.headers;
+  const { "sluice-visitor": visitor = "", "sluice-tickets": ticket = "" } = request.headers;
   const form = `<form method="post" action="/checkout"><button>Buy</button></form>`;
   const facts = `<p id="visitor">${visitor}</p><p id="ticket" hidden>${ticket}</p>`;
   send("text/html", `<!doctype html><link rel="icon" href="data:,"><h1>The shop</h1>${facts}${form}`);
 }
 
-/** Starts a node, the shop and a door. The sale `drop` has one shoe, and opens in an hour. */
-export async function startSite(test, flagsFor = () => [], commands = ONE_SHOE) {
+/** Starts a node, the shop and a door. The commands prepare the drop `drop`. */
+export async function startSite(test, flagsFor = () => [], commands = oneShoe()) {
   // These hooks run in their order. A page that outlives its door would log a failed request.
   test.after(() => Promise.all(browser.contexts().map((context) => context.close())));
   const node = await startNode(test, ["--http-listen", "127.0.0.1:0"]);
@@ -102,7 +105,7 @@ export async function startSite(test, flagsFor = () => [], commands = ONE_SHOE) 
   await once(shop, "listening");
   test.after(() => shop.close().closeAllConnections());
   const upstream = `http://127.0.0.1:${shop.address().port}`;
-  const flags = ["--sale", "drop", "--server", node.url, "--upstream", upstream];
+  const flags = ["--drop", "drop", "--server", node.url, "--upstream", upstream];
   flags.push("--protect", "/checkout", "--work", "500", ...flagsFor(upstream));
   const door = await startDoor(test, flags);
   const visit = (path, options) => openShop(test, browser, { url: door.url + path }, options);

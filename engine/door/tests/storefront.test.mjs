@@ -4,7 +4,10 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { promisify } from "node:util";
 import {
@@ -13,13 +16,10 @@ import {
 import { button, openShop, reads } from "../../tests/browser/visitor.mjs";
 
 const LIMIT = { timeout: 3 * DEADLINE_MS };
-const SELLING = [
-  "sale put drop",
-  "product put SHOE --stock 9 --hold 1h",
-  "sale product add drop SHOE",
-  "line put drop --wave 1s --ticket-time 1h",
-  "sale open drop",
-];
+const SELLING = `drop = "drop"
+  opens = "2026-01-01T00:00Z"
+  products.SHOE = { stock = 9, hold = "1h" }
+  waiting_room = { wave = "1s", ticket_time = "1h" }`;
 
 /** These paths of the shop play a door that never sees the badge, and a forged refusal. */
 const REFUSALS = { "/stubborn": "/_sluice/wait#/", "/forged": "//other.localhost/_sluice/wait" };
@@ -47,13 +47,14 @@ const storefrontPage = (api) => `<!doctype html><link rel="icon" href="data:,">
   </script>`;
 
 /** One server is the storefront and, behind the door, the API.
- * @param {import("node:test").TestContext} test @param {string[]} commands */
-async function startSite(test, commands = SELLING) {
+ * @param {import("node:test").TestContext} test @param {string} command creates the room */
+async function startSite(test, command = "apply drop.toml") {
   test.after(() => Promise.all(browser.contexts().map((context) => context.close())));
   const node = await startNode(test);
-  for (const line of commands) {
-    await promisify(execFile)(process.env.SLUICE_BINARY, `${line} --server ${node.url}`.split(" "));
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), "sluice-storefront-"));
+  writeFileSync(join(folder.path, "drop.toml"), SELLING);
+  const words = `${command} --server ${node.url}`.split(" ");
+  await promisify(execFile)(process.env.SLUICE_BINARY, words, { cwd: folder.path });
   const site = { api: "", orders: 0, loads: 0 };
   const shop = createServer(({ method, url, headers }, response) => {
     response.setHeader("access-control-allow-origin", headers.origin ?? "");
@@ -74,7 +75,7 @@ async function startSite(test, commands = SELLING) {
   await once(shop, "listening");
   test.after(() => shop.close().closeAllConnections());
   const origin = (host) => `http://${host}.localhost:${shop.address().port}`;
-  const flags = ["--sale", "drop", "--server", node.url, "--protect", "/api", "--work", "500"];
+  const flags = ["--drop", "drop", "--server", node.url, "--protect", "/api", "--work", "500"];
   flags.push("--upstream", `http://127.0.0.1:${shop.address().port}`);
   flags.push("--storefront", origin("www.shop"), "--storefront", origin("other"));
   const door = await startDoor(test, flags);
@@ -131,7 +132,7 @@ it("lets nobody wait on another site, or on an origin that is not named", LIMIT,
 });
 
 it("takes a spare seat without leaving the storefront", LIMIT, async (test) => {
-  const site = await startSite(test, ["door capacity drop --visitors 100 --rate 100/s"]);
+  const site = await startSite(test, "door capacity drop --visitors 100 --rate 100/s");
   const page = await site.visit(`${site.origin("www.shop")}/shoe`);
   await button(page, "Buy").click();
   await reads(page, "status 200");

@@ -62,7 +62,7 @@ mod thorough {
                     outcome(front.port_address("redis"), &format!("SLUICE.PRODUCT {change}")).await;
                 assert_eq!(reply.status(), "done", "{change}");
             }
-            outcome(front.port_address("redis"), "SLUICE.RESERVE PAIR A-1 ada 1").await;
+            outcome(front.port_address("redis"), "SLUICE.CART A-1 HOLD ada ITEM PAIR 1").await;
             let long = "x".repeat(500);
             let keys = format!(
                 "7 stock:007 {{GRÜN}}:left s*:HALL PAIR KID ANY OLD 0 8 07 stock: a\0 {long}"
@@ -135,12 +135,8 @@ mod thorough {
     fn each_node_gives_the_message_of_a_pause_without_a_read_for_each_refusal() {
         run(async {
             let (harness, front) = start_with_front("").await;
-            let client = harness.client().await;
-            assert!(client.put_product(7, 5, Default::default()).await.unwrap().is_done());
-            assert!(client.put_sale("drop", Default::default()).await.unwrap().is_done());
-            assert!(
-                client.add_sale_products("drop", &[7.into()]).await.remove(0).unwrap().is_done()
-            );
+            let drop = "drop = 'drop'\nopens = '2026-01-01T00:00Z'\nproducts.7.stock = 5";
+            crate::sales::apply(&harness.url, None, drop);
             outcome(front.port_address("redis"), "SLUICE.DROP drop PAUSE MESSAGE Soon").await;
             let items = || -> u64 {
                 (1..=3).map(|it| metric(&port(&harness, it, "ops"), "sluice_items_total")).sum()
@@ -151,11 +147,9 @@ mod thorough {
                 for _ in 0..40 {
                     // After an election, a read can fail.
                     until("the message", async || {
-                        let reserve = format!(
-                            "SLUICE.RESERVE 7 {} 1 1 JSON",
-                            sluice_client::new_reservation_id()
-                        );
-                        outcome(&redis, &reserve).await.text().contains(r#""message":"Soon""#)
+                        let cart = sluice_client::new_reservation_id();
+                        let hold = format!("SLUICE.CART {cart} HOLD 1 ITEM 7 1 JSON");
+                        outcome(&redis, &hold).await.text().contains(r#""message":"Soon""#)
                     })
                     .await;
                 }
@@ -184,8 +178,7 @@ mod thorough {
                 assert_eq!(outcome(reader, "GET stock:7").await.text(), "5");
             }
             proxies.isolate(old);
-            let reserve = format!("SLUICE.RESERVE 7 {} 1 1", sluice_client::new_reservation_id());
-            assert_eq!(outcome(&other, &reserve).await.status(), "reserved");
+            assert_eq!(outcome(&other, "SLUICE.CART A HOLD 1 ITEM 7 1").await.status(), "reserved");
             tokio::time::sleep(AGE_MAX).await;
             let [mut member, mut front] = readers.map(|it| RespClient::connect(it).unwrap());
             front.send(&resp_command("GET 7")).unwrap();

@@ -160,8 +160,9 @@ fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_n
     let servers = PAGE.split('`').find(|text| text.starts_with("sluice://10.0.0.1:7400,")).unwrap();
     let server_flag = "--server sluice://10.0.0.1:7400";
     hosts.run(1, &format!("sluice product put 7 --stock 3 {server_flag}"));
-    let reserved = hosts.run(1, &format!("sluice reserve 7 --user 42 {server_flag}"));
-    hosts.run(1, &format!("sluice confirm {} {server_flag}", field(&reserved, "id")));
+    let held = hosts.run(1, &format!("sluice cart hold A 7 --user 42 {server_flag}"));
+    let reference = field(&held, "reference");
+    hosts.run(1, &format!("sluice payment settle {reference} pay-1 {server_flag}"));
 
     // Make it the first node of a cluster.
     hosts.stop(1, Signal::TERM);
@@ -195,7 +196,7 @@ fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_n
     // The first node is killed, and the others continue with its data.
     hosts.stop(1, Signal::KILL);
     let server_flags = format!("--deadline 60s --server {servers}");
-    hosts.run(2, &format!("sluice reserve 7 --user 43 {server_flags}"));
+    hosts.run(2, &format!("sluice cart hold B 7 --user 43 {server_flags}"));
     let shown = hosts.run(2, &format!("sluice product show 7 {server_flags}"));
     assert_eq!(["free", "held", "sold"].map(|name| field(&shown, name)), ["1 unit"; 3], "{shown}");
 }

@@ -20,6 +20,7 @@ use sluice_testkit::{http_request, until};
 use tokio::task::spawn_blocking;
 
 use crate::redis_failover::{RedisSale, RepeatingClient, exchange};
+use crate::sales::apply;
 
 pub async fn start(dir: &Path, server: &str, flags: &str) -> Result<FrontProcess, LaunchError> {
     start_front(dir, server, &Vec::from_iter(flags.split_whitespace())).await
@@ -41,13 +42,10 @@ fn buy_until_refused(mut client: RepeatingClient, progress: &SellOutProgress) {
         while progress.sold.load(Relaxed) >= progress.allowed.load(Relaxed) {
             std::thread::sleep(Duration::from_millis(5));
         }
-        let id = new_reservation_id();
-        let reply = client.call(&format!("SLUICE.RESERVE 7 {id} 1 1"));
-        if matches!(reply.status(), "insufficient" | "sold_out") {
+        if let Err(refusal) = client.buy(1) {
+            assert!(matches!(refusal.status(), "insufficient" | "sold_out"), "{refusal:?}");
             return assert_eq!(client.call("SLUICE.PRODUCT 7 SHOW").field("free").status(), "0");
         }
-        assert_eq!(reply.status(), "reserved", "{reply:?}");
-        assert_eq!(client.call(&format!("SLUICE.CONFIRM 7 {id}")).status(), "confirmed");
         progress.sold.fetch_add(1, Relaxed);
     }
 }
@@ -178,7 +176,7 @@ fn a_front_node_checks_and_reloads_accounts_and_logs_the_name_of_the_operator() 
         let (operator, shop) = (security.token(Role::Operate), security.token(Role::Buy));
         let commands = format!(
             "SLUICE.PRODUCT 7 SHOW\nAUTH {operator}\nSLUICE.PRODUCT 7 PUT 1\nAUTH {shop}\n\
-             SLUICE.RESERVE 7 {} 1 1\nSLUICE.PRODUCT 7 SEAL\nQUIT\n",
+             SLUICE.CART {} HOLD 1 ITEM 7 1\nSLUICE.PRODUCT 7 SEAL\nQUIT\n",
             new_reservation_id()
         );
         let replies = exchange(&security.client_tls, front.port_address("redis"), &commands).await;
@@ -214,27 +212,25 @@ fn the_account_of_a_front_node_limits_its_clients() {
 #[test]
 fn a_front_node_issues_tickets_and_delivers_events() {
     run(async {
-        let (_harness, security, front) = start_secured(Role::Operate).await;
+        let (harness, security, front) = start_secured(Role::Operate).await;
         let [operator, gateway, shop, orders] =
             [Role::Operate, Role::Issue, Role::Buy, Role::Consume]
                 .map(|role| http_as(&front, &security, role));
         let issue = r#"POST /v1/sales/drop/tickets {"user":"5","single_use":true}"#;
         operator.done("PUT /v1/groups/orders {}");
-        operator.done(r#"PUT /v1/sales/drop {"requires_ticket":true}"#);
+        let drop = "drop = 'drop'\nopens = '2026-01-01T00:00Z'\nneeds_ticket = true
+            products.7.stock = 5";
+        apply(&harness.url, Some(&security), drop);
         gateway.expect(issue, 409, "no_key");
         operator.done(&format!(r#"PUT /v1/sales/drop/keys/3 {{"secret":"{}"}}"#, "a".repeat(64)));
-        operator.done(r#"PUT /v1/products/7 {"stock":"5"}"#);
-        operator.done("PUT /v1/sales/drop/products/7");
-        operator.done("POST /v1/sales/drop/open");
         shop.expect(issue, 403, "forbidden");
 
-        let issued = gateway.done(issue);
-        let (id, ticket) = (issued["id"].as_str().unwrap(), &issued["ticket"]);
-        let body = format!(r#"{{"product":"7","user":"5","quantity":1,"ticket":{ticket}}}"#);
-        let reserve = format!("POST /v1/reservations {body}");
-        shop.with("Idempotency-Key", id).expect(&reserve, 200, "reserved");
+        let ticket = &gateway.done(issue)["ticket"];
+        let items = r#""items":[{"product":"7","quantity":1}]"#;
+        let hold = format!(r#"PUT /v1/carts/A {{"user":"5",{items},"ticket":{ticket}}}"#);
+        shop.expect(&hold, 200, "reserved");
         let batch = orders.done("POST /v1/groups/orders/members/1/poll");
-        assert!(batch.to_string().contains(id), "{batch}");
+        assert!(batch.to_string().contains("A#1"), "{batch}");
     });
 }
 

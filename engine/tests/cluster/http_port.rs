@@ -1,17 +1,17 @@
 //! Tests the HTTP ports of a cluster: each node serves each request, and a consumer misses no event
 //! when it changes its node or when the leader fails. A line keeps its places and its tickets. The
-//! dashboard of a follower reaches the leader.
+//! console of a follower reaches the leader.
 
 use sluice_access::role::Role;
 use sluice_client::new_reservation_id;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::http_client::{HttpClient, ack_request, sequences};
-use sluice_testkit::ports::call::{
-    Call, cancel, claim, join, put_line, put_product, reserve, restock, show_line,
-};
+use sluice_testkit::ports::call::{Call, cancel, claim, hold_cart, join, restock, show_line};
 use sluice_testkit::ports::{HttpPort, Port, RedisPort, Reply};
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::until;
+
+use crate::sales::{apply, expect};
 
 fn http_of(harness: &ClusterHarness, id: u64) -> HttpClient {
     let process = harness.cluster.node(id).process().unwrap();
@@ -26,18 +26,18 @@ fn buyers_and_a_consumer_continue_on_other_nodes_after_a_fail_over() {
         let [old, first, second] = [0, 1, 2].map(|n| http_of(&harness, (leader - 1 + n) % 3 + 1));
         first.done(r#"PUT /v1/products/7 {"stock":"5"}"#);
         second.done(r#"PUT /v1/groups/orders {"session_timeout_ms":600000}"#);
-        let id = new_reservation_id().to_string();
-        let reserve = r#"POST /v1/reservations {"product":"7","user":"1","quantity":2}"#;
-        old.with("Idempotency-Key", &id).expect(reserve, 200, "reserved");
+        let hold = r#"PUT /v1/carts/A {"user":"1","items":[{"product":"7","quantity":2}]}"#;
+        let reference = old.expect(hold, 200, "reserved")["reference"].take();
         let batch = old.done("POST /v1/groups/orders/members/1/poll?limit=1");
         assert_eq!(sequences(&batch), [1]);
         let mut stream = first.events("/v1/groups/orders/members/1/events");
         assert_eq!(sequences(&stream.next_batch()), [1, 2, 3]);
 
         harness.kill(leader);
-        let again = first.with("Idempotency-Key", &id).expect(reserve, 200, "reserved");
-        assert_eq!(again["repeated"], true);
-        second.expect(&format!("POST /v1/reservations/{id}/confirm"), 200, "confirmed");
+        let again = first.expect(hold, 200, "reserved");
+        assert_eq!([&again["repeated"], &again["reference"]], [&true.into(), &reference]);
+        let payment = format!(r#"{{"reference":{reference},"payment":"pay-1"}}"#);
+        second.expect(&format!("POST /v1/payments/settle {payment}"), 200, "sold");
         assert_eq!(sequences(&stream.next_batch()), [4]);
         drop(stream);
 
@@ -57,14 +57,13 @@ fn lasting_state(state: &Reply) -> Vec<&str> {
     names.split(' ').map(|name| &state[name]).collect()
 }
 
-/// Creates a sale that is not open, with one product and a line.
-fn put_sale_with_line(http: &HttpClient, sale: &str, product: &str, stock: u64) {
-    let mut port = HttpPort::new(http);
-    port.succeeds(&put_product(product, stock).with("hold_ms", 3_600_000), "done");
-    http.done(&format!("PUT /v1/sales/{sale}"));
-    http.done(&format!("PUT /v1/sales/{sale}/products/{product}"));
-    let line = put_line(sale).with("rate_per_minute", 1200).with("wave_ms", 500);
-    port.succeeds(&line.with("ticket_ms", 3_600_000), "done");
+/// Creates a drop without a start, with one product and a waiting room.
+fn plan_drop(harness: &ClusterHarness, name: &str, product: &str, stock: u64) {
+    let text = format!(
+        "drop = '{name}'\nproducts.{product} = {{ stock = {stock}, hold = '1h' }}
+        waiting_room = {{ rate = '20/s', wave = '500ms', ticket_time = '1h' }}"
+    );
+    apply(&harness.url, None, &text);
 }
 
 /// Joins a line. Returns the reply, and the claim of two units with this place.
@@ -86,14 +85,14 @@ fn a_line_keeps_its_places_and_tickets_when_the_leader_is_killed() {
 
         // In `taken`, user 1 has the ticket for the only unit, and a late user waits. In `empty`,
         // the whole early crowd waits for a restock.
-        put_sale_with_line(&old, "taken", "7", 1);
-        put_sale_with_line(&old, "empty", "8", 0);
+        plan_drop(&harness, "taken", "7", 1);
+        plan_drop(&harness, "empty", "8", 0);
         let mut port = HttpPort::new(&old);
         let (_, winner) = joined(&mut port, "taken", "1");
         let users = Vec::from_iter((10..30).map(|user| user.to_string()));
         let crowd = Vec::from_iter(users.iter().map(|user| joined(&mut port, "empty", user).1));
-        old.done("POST /v1/sales/taken/open");
-        old.done("POST /v1/sales/empty/open");
+        expect(&harness, "drop start taken --yes", (0, "started"));
+        expect(&harness, "drop start empty --yes", (0, "started"));
         let admitted = port.wait_for_ticket(&winner);
         let (late_join, late) = joined(&mut port, "taken", "2");
         let before = [
@@ -117,25 +116,24 @@ fn a_line_keeps_its_places_and_tickets_when_the_leader_is_killed() {
         assert!(http.send(&join("taken", "3")).number("position") > late_join.number("position"));
         http.succeeds(&winner, "admitted");
 
-        // The ticket of the old leader reserves once, and both lines continue.
-        let buy = |id, product, user, admitted: &Reply| {
-            reserve(id, product, user, 1).with("ticket", &admitted["ticket"])
+        // The ticket of the old leader holds once, and both lines continue.
+        let hold = |cart, product, user, admitted: &Reply| {
+            hold_cart(cart, user, &[(product, 1)]).with("ticket", &admitted["ticket"])
         };
-        let ids = [(); 5].map(|()| new_reservation_id().to_string());
-        http.succeeds(&buy(&ids[0], "7", "1", &admitted), "reserved");
-        http.succeeds(&cancel(&ids[0]), "cancelled");
-        http.fails(&buy(&ids[1], "7", "1", &admitted), "bad_ticket fault=not_admitted");
+        http.succeeds(&hold("A", "7", "1", &admitted), "reserved");
+        http.succeeds(&cancel("A#1"), "cancelled");
+        http.fails(&hold("B", "7", "1", &admitted), "bad_ticket fault=not_admitted");
         let next = http.wait_for_ticket(&late);
-        http.succeeds(&buy(&ids[2], "7", "2", &next), "reserved");
-        http.succeeds(&restock(&ids[3], "8", 1), "done");
+        http.succeeds(&hold("C", "7", "2", &next), "reserved");
+        http.succeeds(&restock(&new_reservation_id().to_string(), "8", 1), "done");
         let nearest = (0..crowd.len()).min_by_key(|at| ahead[*at]).unwrap();
         let next = redis.wait_for_ticket(&crowd[nearest]);
-        redis.succeeds(&buy(&ids[4], "8", &users[nearest], &next), "reserved");
+        redis.succeeds(&hold("D", "8", &users[nearest], &next), "reserved");
     });
 }
 
 #[test]
-fn the_dashboard_of_a_follower_shows_the_leader_and_logs_the_account_of_a_change() {
+fn the_console_of_a_follower_shows_the_leader_and_logs_the_account_of_a_change() {
     run(async {
         let flags = ["--adapter-deadline", "30s", "--ops-request-timeout", "1m"];
         let (mut harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
@@ -158,11 +156,13 @@ fn the_dashboard_of_a_follower_shows_the_leader_and_logs_the_account_of_a_change
         })
         .await;
 
-        let ban = with_role(Role::Operate).send_unchecked("PUT /dashboard/v1/bans/7 {}");
+        let change = r#"{"action":"ban","customer":"7","reason":0,"until_ms":0}"#;
+        let ban =
+            with_role(Role::Operate).send_unchecked(&format!("POST /console/api/help {change}"));
         assert_eq!(ban.status, 200, "{ban:?}");
         assert!(harness.client().await.ban_of(7).await.unwrap().is_some());
         until("the audit message", async || {
-            let parts = ["sluice::audit", "account=operate", "Ban(", "status=done"];
+            let parts = ["sluice::audit", "account=operate", "Ban {", "status=done"];
             harness.node_log(follower).lines().any(|line| parts.iter().all(|p| line.contains(p)))
         })
         .await;

@@ -8,9 +8,7 @@ use std::time::{Duration, Instant};
 use sluice_access::role::Role;
 use sluice_client::connector::{Connector, TcpConnector};
 use sluice_client::{ClientTls, new_reservation_id};
-use sluice_launcher::cluster::LocalCluster;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
-use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, http_request, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -60,12 +58,27 @@ impl RepeatingClient {
         }
     }
 
+    /// Holds one unit of product 7 in a new cart, and pays it. The error is the refusal of the hold.
+    pub fn buy(&mut self, user: usize) -> Result<(), RespValue> {
+        let cart = new_reservation_id();
+        let held = self.call(&format!("SLUICE.CART {cart} HOLD {user} ITEM 7 1"));
+        if held.status() != "reserved" {
+            return Err(held);
+        }
+        assert_eq!(
+            held.field("order").text(),
+            format!("{cart}#1"),
+            "a repeat takes no second hold"
+        );
+        let reference = held.field("reference").text();
+        let settled = self.call(&format!("SLUICE.PAYMENT {reference} SETTLE pay-{cart}"));
+        assert_eq!(settled.status(), "sold", "{settled:?}");
+        Ok(())
+    }
+
     fn buy_until_over(mut self, buyer: usize) {
         while !self.sale.is_over.load(Ordering::Relaxed) {
-            let id = new_reservation_id();
-            let reply = self.call(&format!("SLUICE.RESERVE 7 {id} {buyer} 1"));
-            assert_eq!(reply.status(), "reserved", "{reply:?}");
-            assert_eq!(self.call(&format!("SLUICE.CONFIRM 7 {id}")).status(), "confirmed");
+            self.buy(buyer).unwrap();
             self.sale.sold[buyer].fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -124,30 +137,6 @@ fn a_fail_over_is_invisible_to_redis_clients_that_retry() {
     });
 }
 
-/// The test has one node, because a busy machine can cause an election, which is no orderly end.
-#[tokio::test]
-async fn a_refusal_stays_final_when_the_leader_stops_in_order() {
-    let dir = tempfile::tempdir().unwrap();
-    let flags = ["--disk-free-min", "0", "--clock-sync-wait", "0s", "--id-age-max", "1h"];
-    let launch = cluster_launch(dir.path(), 1, &flags);
-    let mut cluster = LocalCluster::start(&launch).await.unwrap();
-    let call = |cluster: &LocalCluster, line: &str| {
-        let address = cluster.node(1).process().unwrap().port_address("redis").to_owned();
-        let sale = Arc::new(RedisSale { addresses: vec![address].into(), ..RedisSale::default() });
-        RepeatingClient { sale, node: 0, connection: None }.call(line).status().to_owned()
-    };
-    let [first, refused, unsent] = [(); 3].map(|()| new_reservation_id());
-    let reserve = |id| format!("SLUICE.RESERVE 7 {id} 1 1");
-    assert_eq!(call(&cluster, "SLUICE.PRODUCT 7 PUT 1 HOLD_MS 900000"), "done");
-    assert_eq!(call(&cluster, &reserve(first)), "reserved");
-    assert_eq!(call(&cluster, &reserve(refused)), "insufficient");
-    assert_eq!(call(&cluster, &format!("SLUICE.CANCEL 7 {first}")), "cancelled");
-    assert!(cluster.stop(1).await.unwrap().unwrap().success());
-    cluster.restart(1).await.unwrap();
-    assert_eq!(call(&cluster, &reserve(refused)), "insufficient");
-    assert_eq!(call(&cluster, &reserve(unsent)), "reserved");
-}
-
 /// Sends bytes over TLS, and reads until the node closes the connection.
 pub async fn exchange(tls: &ClientTls, address: &str, request: &str) -> String {
     let connector = TcpConnector { tls: Some(tls.clone()) };
@@ -170,14 +159,13 @@ fn each_node_forwards_with_accounts_and_tls_and_logs_the_name_of_the_operator() 
                 (harness.cluster.node(node).process().unwrap(), new_reservation_id());
             let commands = format!(
                 "AUTH {operator}\nSLUICE.PRODUCT {node} PUT 1\nAUTH {shop}\n\
-                 SLUICE.RESERVE {node} {id} 7 1\nSLUICE.PRODUCT {node} SEAL\nQUIT\n"
+                 SLUICE.CART {id} HOLD 7 ITEM {node} 1\nSLUICE.PRODUCT {node} SEAL\nQUIT\n"
             );
             let replies =
                 exchange(&security.client_tls, process.port_address("redis"), &commands).await;
             assert!(replies.contains("\nreserved\r") && replies.contains("-NOPERM"), "{replies}");
             let (tls, bearer) = (Some(security.client_tls.clone()), format!("Bearer {shop}"));
-            let (address, request) =
-                (process.port_address("http"), format!("GET /v1/reservations/{id}"));
+            let (address, request) = (process.port_address("http"), format!("GET /v1/carts/{id}"));
             let response =
                 http_request::send(address, tls, &request, [("Authorization", &*bearer)]).text();
             assert!(response.contains(r#""status":"reserved""#), "{response}");

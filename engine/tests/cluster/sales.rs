@@ -1,9 +1,31 @@
 //! Tests that the rules on who may buy are replicated: each node answers the reads, and a new
 //! leader enforces the rules.
 
+use std::fs;
+
+use sluice_access::role::Role;
 use sluice_client::{Client, ReadFrom};
-use sluice_testkit::command::run_sluice;
+use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::command::{run_sluice, sluice_command, succeed};
 use sluice_testkit::harness::{ClusterHarness, TIMEOUT, run, seed};
+
+/// Tickets are required, and all five units are set aside for the tier 1.
+const DROP: &str = "drop = 'drop'\nopens = '2026-01-01T00:00Z'\nneeds_ticket = true
+    products.42 = { stock = 5, tiers.1.set_aside = 5 }";
+
+/// Applies the file of a drop with this text. With accounts, it is the operator who does so.
+pub fn apply(url: &str, security: Option<&ClusterSecurity>, text: &str) {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("drop.toml");
+    fs::write(&file, text).unwrap();
+    let mut command = sluice_command();
+    command.arg("apply").arg(file).args(["--yes", "--server", url, "--deadline", "30s"]);
+    if let Some(security) = security {
+        command.env("SLUICE_TOKEN", security.token(Role::Operate));
+        command.env("SLUICE_TRUST", &security.certificates.ca);
+    }
+    succeed(&mut command);
+}
 
 /// Runs a command against the cluster, and checks its exit code and its outcome.
 pub fn expect(harness: &ClusterHarness, line: &str, expected: (i32, &str)) -> serde_json::Value {
@@ -13,25 +35,19 @@ pub fn expect(harness: &ClusterHarness, line: &str, expected: (i32, &str)) -> se
     result.json
 }
 
-/// Prepares an open sale. Returns the commands with which a member, a guest and a banned user
-/// reserve with single-use tickets.
+/// Prepares a running drop. Returns the commands with which a member, a guest and a banned user
+/// hold with single-use tickets.
 fn prepare(harness: &ClusterHarness) -> [String; 3] {
     let key_file = harness.dir.path().join("1.key").display().to_string();
-    for (line, outcome) in [
-        ("sale put drop --tickets required --opens 2020-01-01T00:00Z", "created"),
-        (&format!("sale key add drop 1 --key-file {key_file} --generate"), "added"),
-        ("product put 42 --stock 5", "done"),
-        ("sale product add drop 42", "done"),
-        ("product tier set 42 1 --set-aside 5 --set-aside-until +1h", "done"),
-        ("ban add 3", "banned"),
-    ] {
-        expect(harness, line, (0, outcome));
-    }
+    apply(&harness.url, None, DROP);
+    expect(harness, &format!("drop key add drop 1 --key-file {key_file} --generate"), (0, "added"));
+    expect(harness, "ban add 3", (0, "banned"));
     [("1", "1"), ("2", "2"), ("3", "1")].map(|(user, tier)| {
-        let key = ["sale", "ticket", "drop", "--key", "1", "--key-file", &key_file];
+        let key = ["drop", "ticket", "drop", "--key", "1", "--key-file", &key_file];
         let claims = ["--user", user, "--tier", tier, "--single-use", "--valid-for", "1h"];
         let issued = run_sluice(&[key, claims].concat());
-        format!("reserve 42 --user {user} --ticket {}", issued.json["ticket"].as_str().unwrap())
+        let ticket = issued.json["ticket"].as_str().unwrap();
+        format!("cart hold cart-{user} 42 --user {user} --ticket {ticket}")
     })
 }
 
@@ -40,15 +56,16 @@ fn a_new_leader_enforces_tickets_bans_and_tiers() {
     run(async {
         let mut harness = ClusterHarness::start(seed(), &[]).await;
         let [member, guest, banned] = prepare(&harness);
-        let id = expect(&harness, &member, (0, "reserved"))["id"].clone();
-        expect(&harness, "sale put drop --user-rate 90/d", (0, "done"));
+        let reference = expect(&harness, &member, (0, "reserved"))["reference"].take();
+        assert!(reference.is_string());
+        apply(&harness.url, None, &format!("{DROP}\nuser_rate = '90/d'"));
 
         let killed = harness.leader().await;
         harness.kill(killed);
         let again = expect(&harness, &member, (0, "reserved"));
-        assert_eq!((&again["id"], &again["repeated"]), (&id, &true.into()));
+        assert_eq!((&again["reference"], &again["repeated"]), (&reference, &true.into()));
         expect(&harness, &banned, (1, "banned"));
-        expect(&harness, "reserve 42 --user 4", (1, "bad_ticket"));
+        expect(&harness, "cart hold cart-4 42 --user 4", (1, "bad_ticket"));
         expect(&harness, &guest, (1, "insufficient"));
         let other_guest = guest.replace("--user 2", "--user 5");
         assert_eq!(expect(&harness, &other_guest, (1, "bad_ticket"))["fault"], "wrong_user");
@@ -60,7 +77,8 @@ fn a_new_leader_enforces_tickets_bans_and_tiers() {
         for _ in harness.cluster.ids() {
             assert_eq!(client.sale("drop").await.unwrap().unwrap().settings.user_rate.requests, 90);
             assert_eq!(client.sale_products("drop").await.unwrap().unwrap()[0].held, 1);
-            assert_eq!(client.tiers(42).await.unwrap().unwrap()[0].free, 4);
+            let products = client.drop_calls("drop").unwrap().products(None).await.unwrap();
+            assert_eq!(products[0].offer.as_ref().unwrap().tiers[&1].set_aside, 5);
             assert!(client.ban_of(3).await.unwrap().is_some());
         }
         harness.wait_until_caught_up().await;

@@ -1,56 +1,85 @@
 //! A `traceparent` reaches the events of its request from every port of a leader, a follower and a
 //! front node, from the client and from the command line.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufReader, Read, Write, read_to_string};
 
 use serde_json::{Value, json};
 use sluice_client::{Client, NamedReserve, Reserve, TraceParent, new_reservation_id};
 use sluice_testkit::command::run_sluice_text;
+use sluice_testkit::door::shop::{header_in, read_head};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::http_client::{HttpClient, connect};
 use sluice_testkit::resp_client::{RespClient, resp_command};
 
-/// The kinds of the events of a step, and the step in HTTP, in Redis and on the command line.
-const STEPS: [[&str; 4]; 9] = [
-    [
-        "reserved",
-        r#"POST reservations $a {"product":7,"user":1,"quantity":1}"#,
-        "RESERVE 7 $a 1 1",
-        "reserve 7 --user 1 --id $a",
-    ],
-    [
-        "",
-        r#"POST reservations $a {"product":7,"user":1,"quantity":1}"#,
-        "RESERVE 7 $a 1 1",
-        "reserve 7 --user 1 --id $a",
-    ],
-    [
+/// The hold of one unit in HTTP, in Redis and on the command line.
+const HOLD: [&str; 3] = [
+    r#"PUT carts/$a - {"user":1,"items":[{"product":7,"quantity":1}]}"#,
+    "CART $a HOLD 1 ITEM 7 1",
+    "cart hold $a 7 --user 1",
+];
+
+/// The kinds of the events of a step, and its three forms. `$r` is the reference of the last hold.
+const STEPS: [(&str, [&str; 3]); 12] = [
+    ("reserved", HOLD),
+    ("", HOLD),
+    (
         "extended",
-        r#"POST reservations/$a/extend - {"deadline_ms":$t}"#,
-        "EXTEND 7 $a $t",
-        "extend $a --until +20m",
-    ],
-    ["confirmed", "POST reservations/$a/confirm - {}", "CONFIRM 7 $a", "confirm $a"],
-    ["returned", r#"POST returns R$a {"order":"$a"}"#, "ORDER $a RETURN R$a", "return $a"],
-    [
+        [
+            r#"POST reservations/$a%231/extend - {"deadline_ms":$t}"#,
+            "ORDER $a#1 EXTEND $t",
+            "extend $a#1 --until +20m",
+        ],
+    ),
+    (
+        "extended",
+        [r#"POST payments/notice - {"reference":"$r"}"#, "PAYMENT $r NOTICE", "payment notice $r"],
+    ),
+    (
+        "confirmed",
+        [
+            r#"POST payments/settle - {"reference":"$r","payment":"P"}"#,
+            "PAYMENT $r SETTLE P",
+            "payment settle $r P",
+        ],
+    ),
+    ("returned", [r#"POST returns R$a {"order":"$a#1"}"#, "ORDER $a#1 RETURN R$a", "return $a#1"]),
+    (
         "reserved reserved",
-        r#"POST baskets B$a {"user":1,"items":[{"product":7,"quantity":1},{"product":"SKU","quantity":1}]}"#,
-        "ORDER B$a RESERVE 1 ITEM 7 1 ITEM SKU 1",
-        "basket 7 SKU --user 1 --id B$a",
-    ],
-    [
+        [
+            r#"PUT carts/B$a - {"user":1,"items":[{"product":7,"quantity":1},{"product":"SKU","quantity":1}]}"#,
+            "CART B$a HOLD 1 ITEM 7 1 ITEM SKU 1",
+            "cart hold B$a 7 SKU --user 1",
+        ],
+    ),
+    (
         "cancelled cancelled reserved",
-        r#"PUT reservations/B$a/items - {"user":1,"version":2,"items":[{"product":7,"quantity":2}]}"#,
-        "ORDER B$a CHANGE 1 2 ITEM 7 2",
-        "change B$a 7=2 --user 1 --order-version 2",
-    ],
-    ["cancelled", "POST reservations/B$a/cancel - {}", "CANCEL 7 B$a", "cancel B$a"],
-    [
+        [
+            r#"PUT carts/B$a - {"user":1,"items":[{"product":7,"quantity":2}]}"#,
+            "CART B$a HOLD 1 ITEM 7 2",
+            "cart hold B$a 7=2 --user 1",
+        ],
+    ),
+    ("cancelled", ["POST reservations/B$a%231/cancel - {}", "ORDER B$a#1 CANCEL", "cancel B$a#1"]),
+    (
+        "reserved",
+        [
+            r#"PUT carts/C$a - {"user":1,"items":[{"product":7,"quantity":1}]}"#,
+            "CART C$a HOLD 1 ITEM 7 1",
+            "cart hold C$a 7 --user 1",
+        ],
+    ),
+    (
+        "cancelled",
+        [r#"PUT carts/C$a - {"user":1,"items":[]}"#, "CART C$a HOLD 1", "cart hold C$a --user 1"],
+    ),
+    (
         "joined",
-        r#"POST sales/drop/line/join - {"user":"U$a"}"#,
-        "JOIN drop U$a",
-        "line join drop --user U$a",
-    ],
+        [
+            r#"POST sales/drop/line/join - {"user":"U$a"}"#,
+            "JOIN drop U$a",
+            "room join drop --user U$a",
+        ],
+    ),
 ];
 
 /// The kind and the trace that each event of a buyer must have.
@@ -69,40 +98,46 @@ impl ExpectedTraces {
         trace.parse().unwrap()
     }
 
-    /// Sends one column of the steps, and then a reserve with an invalid trace.
-    fn shop(&mut self, column: usize, mut send: impl FnMut(&str, &str)) {
+    /// Sends one form of the steps, and then a hold with an invalid trace. `send` returns the answer.
+    fn shop(&mut self, form: usize, mut send: impl FnMut(&str, &str) -> String) {
         let deadline_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() + 1_200_000;
         let id = new_reservation_id().to_string();
-        for step in STEPS {
-            let line = step[column].replace("$a", &id).replace("$t", &deadline_ms.to_string());
-            send(&line, &self.next(step[0]).to_string());
+        let mut reference = String::new();
+        for (kinds, forms) in STEPS {
+            let line = forms[form].replace("$a", &id).replace("$t", &deadline_ms.to_string());
+            let answer = send(&line.replace("$r", &reference), &self.next(kinds).to_string());
+            if forms == HOLD {
+                let (_, rest) = answer.split_once("reference").unwrap();
+                rest.trim_start_matches(['"', ':', ' '])[..44].clone_into(&mut reference);
+            }
         }
-        send(&STEPS[0][column].replace("$a", &format!("X{id}")), "00-wröng");
+        send(&HOLD[form].replace("$a", &format!("X{id}")), "00-wröng");
         self.events.push(json!(["reserved", null]));
     }
 
     fn shop_on_ports(&mut self, http: &str, redis: &str) {
         // The second form is left to hyper.
         for connection in ["keep-alive", "close"] {
-            self.shop(1, |line, trace| {
-                send_http(http, line, &format!("Connection: {connection}\r\nTraceparent: {trace}"));
+            self.shop(0, |line, trace| {
+                send_http(http, line, &format!("Connection: {connection}\r\nTraceparent: {trace}"))
             });
         }
         let twice = format!("traceparent: {}\r\ntraceparent: {}", self.next(""), self.next(""));
-        send_http(http, &STEPS[0][1].replace("$a", &new_reservation_id().to_string()), &twice);
+        send_http(http, &HOLD[0].replace("$a", &new_reservation_id().to_string()), &twice);
         self.events.push(json!(["reserved", null]));
 
         let mut redis = RespClient::connect(redis).unwrap();
-        self.shop(2, |line, trace| {
+        self.shop(1, |line, trace| {
             let reply = redis.call(&format!("SLUICE.{line} TRACEPARENT {trace} JSON")).unwrap();
             assert!(
                 reply.text().starts_with('{') && !reply.text().contains("conflict"),
                 "{reply:?}"
             );
+            reply.text().to_owned()
         });
         let pipeline = [(); 3].map(|()| {
             let (id, trace) = (new_reservation_id(), self.next("reserved"));
-            resp_command(&format!("SLUICE.RESERVE 7 {id} 1 1 TRACEPARENT {trace}"))
+            resp_command(&format!("SLUICE.CART {id} HOLD 1 ITEM 7 1 TRACEPARENT {trace}"))
         });
         redis.send(&pipeline.concat()).unwrap();
         (0..3).for_each(|_| assert_eq!(redis.receive().unwrap().status(), "reserved"));
@@ -122,7 +157,8 @@ impl ExpectedTraces {
     }
 }
 
-fn send_http(address: &str, step: &str, headers: &str) {
+/// Returns the body of the response.
+fn send_http(address: &str, step: &str, headers: &str) -> String {
     let [method, path, key, body] = step.split(' ').collect::<Vec<_>>().try_into().unwrap();
     let request = format!(
         "{method} /v1/{path} HTTP/1.1\r\nHost: {address}\r\n{headers}\r\nIdempotency-Key: {key}\r\n\
@@ -131,8 +167,11 @@ fn send_http(address: &str, step: &str, headers: &str) {
     );
     let mut socket = connect(address.parse().unwrap());
     socket.write_all(request.as_bytes()).unwrap();
-    let status = BufReader::new(socket).lines().next().unwrap().unwrap();
-    assert_eq!(status, "HTTP/1.1 200 OK", "{request}");
+    let mut reader = BufReader::new(socket);
+    let head = read_head(&mut reader).unwrap();
+    assert!(head.starts_with("HTTP/1.1 200 OK"), "{request}\n{head}");
+    let length = header_in(&head, "content-length").unwrap().parse().unwrap();
+    read_to_string(reader.take(length)).unwrap()
 }
 
 fn sluice(line: &str) -> String {
@@ -148,21 +187,20 @@ fn each_event_has_the_trace_of_its_first_request_on_every_way_and_after_a_restar
         let (leader, url) = (harness.leader().await, harness.url.clone());
         let port = |id, name| harness.cluster.node(id).process().unwrap().port_address(name);
         let http = HttpClient::new(port(leader, "http").parse().unwrap());
-        for product in ["SKU", "7", "8"] {
+        for product in ["SKU", "7"] {
             http.done(&format!(r#"PUT /v1/products/{product} {{"stock":999,"hold_ms":900000}}"#));
         }
-        for path in ["", "/products/8", "/line"] {
-            http.done(&format!("PUT /v1/sales/drop{path}"));
-        }
+        crate::sales::apply(&url, None, "drop = 'drop'\nproducts.8.stock = 9\n[waiting_room]");
         let (mut expected, follower) = (ExpectedTraces::default(), leader % 3 + 1);
         for node in [leader, follower] {
             expected.shop_on_ports(port(node, "http"), port(node, "redis"));
         }
         let front = crate::front_nodes::start(harness.dir.path(), &url, "").await.unwrap();
         expected.shop_on_ports(front.port_address("http"), front.port_address("redis"));
-        expected.shop(3, |line, trace| {
+        expected.shop(2, |line, trace| {
             let output = sluice(&format!("{line} --traceparent {trace} --server {url}"));
             assert_eq!(output.contains("ignoring --traceparent"), trace.len() != 55, "{output}");
+            output
         });
         expected.shop_in_batches(&harness.client().await).await;
 

@@ -20,7 +20,7 @@ fn writes(site: &GuardedShop) -> u64 {
 
 #[test]
 fn a_visitor_waits_and_then_reaches_the_shop_with_a_ticket() {
-    let site = GuardedShop::before_the_sale(5);
+    let site = GuardedShop::undated(5);
     let door = site.door(&[]);
     let mut ada = door.visitor("192.0.2.1");
     assert_eq!(ada.open("/checkout?size=42").header("location"), "/_sluice/wait#/checkout?size=42");
@@ -31,13 +31,14 @@ fn a_visitor_waits_and_then_reaches_the_shop_with_a_ticket() {
     assert_eq!(ada.get("/checkout").status, 403, "a place is no badge");
     assert_eq!(site.shop.heads().len(), 1);
 
-    site.ok("sale open drop");
+    site.ok("drop start drop --yes");
     ada.wait_for("admitted");
     let seen = ada.get("/checkout");
     let visitor = seen.seen_by_shop("sluice-visitor").unwrap();
-    let ticket = seen.seen_by_shop("sluice-ticket").unwrap();
-    assert_eq!(site.node.outcome(&format!("reserve SHOE --user {visitor}")).1, "bad_ticket");
-    site.ok(&format!("reserve SHOE --user {visitor} --ticket {ticket}"));
+    let ticket = seen.ticket("drop").unwrap();
+    let hold = format!("cart hold A SHOE --user {visitor}");
+    assert_eq!(site.node.outcome(&hold).1, "bad_ticket");
+    site.ok(&format!("{hold} --ticket {ticket}"));
     assert_eq!(ada.get("/about").seen_by_shop("sluice-turn"), seen.seen_by_shop("sluice-turn"));
     assert_eq!(ada.call("me?again", &json!({})).json()["state"], "over");
 }
@@ -48,16 +49,18 @@ fn all_copies_of_a_badge_buy_once_and_new_cookies_do_not_beat_the_account() {
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
     let mut copy = ada.clone();
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
-    assert_eq!(site.buy(&mut copy, "bo", "B-1"), "bad_ticket");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut copy, "bo", "B-1"), "bad_ticket");
     // A double click has no ticket any more, and still gets its order.
-    assert_eq!(site.ok("reserve SHOE --user ada --id A-1")["repeated"], true);
+    assert_eq!(site.ok("cart hold A-1 SHOE --user ada")["repeated"], true);
 
     let mut again = door.admitted("192.0.2.2");
     site.ok("ban add mallory");
-    assert_eq!(site.buy(&mut again, "mallory", "M-1"), "banned");
-    assert_eq!(site.buy(&mut again, "ada", "A-2"), "limit_reached");
-    assert_eq!(site.buy(&mut again, "bo", "B-2"), "bad_ticket", "the ticket is Ada's");
+    assert_eq!(site.check_out(&mut again, "mallory", "M-1"), "banned");
+    assert_eq!(site.check_out(&mut again, "ada", "A-2"), "limit_reached");
+    let ticket = again.get("/checkout").ticket("drop").unwrap().to_owned();
+    site.ok(&format!("room bind --ticket {ticket} --user ada"));
+    assert_eq!(site.check_out(&mut again, "bo", "B-2"), "bad_ticket", "the ticket is Ada's");
 }
 
 #[test]
@@ -65,17 +68,17 @@ fn a_waiting_visitor_keeps_the_place_while_the_units_are_in_carts() {
     let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     let mut ada = door.admitted("192.0.2.1");
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
     let mut bo = door.visitor("192.0.2.2");
     bo.join();
     door.wait_for_phase("in_carts");
     assert_eq!(bo.me()["state"], "waiting");
-    site.ok("cancel A-1");
+    site.ok("cancel A-1#1");
     bo.wait_for("admitted");
-    assert_eq!(site.buy(&mut bo, "bo", "B-1"), "reserved");
-    site.ok("confirm B-1");
+    assert_eq!(site.check_out(&mut bo, "bo", "B-1"), "reserved");
+    site.ok("pay B-1");
     door.wait_for_phase("sold_out");
-    site.ok("sale close drop");
+    site.ok("drop end drop --yes");
     door.wait_for_phase("closed");
     assert_eq!(bo.get("/checkout/thanks").status, 200, "a buyer is never sent back");
 }
@@ -83,7 +86,7 @@ fn a_waiting_visitor_keeps_the_place_while_the_units_are_in_carts() {
 #[test]
 fn a_visitor_who_is_away_for_too_long_is_told_so_and_can_join_again() {
     let site = GuardedShop::selling(5);
-    site.ok("line put drop --absence 0s");
+    site.change_room(|room| room.absence_ms = 0);
     let door = site.door(&[]);
     let mut sleeper = door.visitor("192.0.2.1");
     sleeper.join();
@@ -99,10 +102,8 @@ fn a_visitor_who_is_away_for_too_long_is_told_so_and_can_join_again() {
 
 #[test]
 fn a_visitor_can_wait_for_one_product() {
-    let site = GuardedShop::before_the_sale(0);
-    site.ok("product put 鞋/2 --stock 1");
-    site.ok("sale product add drop 鞋/2");
-    site.ok("sale open drop");
+    let site = GuardedShop::undated_with(0, "products.'鞋/2'.stock = 1");
+    site.ok("drop start drop --yes");
     let door = site.door(&["--offer-products"]);
     let mut ada = door.visitor("192.0.2.1");
     let products =
@@ -119,7 +120,7 @@ fn a_visitor_can_wait_for_one_product() {
 
 #[test]
 fn no_refusal_reaches_the_shop_or_the_log() {
-    let site = GuardedShop::before_the_sale(1);
+    let site = GuardedShop::undated(1);
     let door = site.door(&["--bypass", "/checkout/callback"]);
     let mut script = door.visitor("192.0.2.1");
     script.join();
@@ -127,7 +128,7 @@ fn no_refusal_reaches_the_shop_or_the_log() {
     for path in
         ["/checkout", "//checkout", "/%63heckout", "/a/../CHECKOUT", "/checkout/callback/.."]
     {
-        assert_eq!(script.send(&format!("GET {path}"), "Sluice-Ticket: mine\r\n", "").status, 403);
+        assert_eq!(script.send(&format!("GET {path}"), "Sluice-Tickets: mine\r\n", "").status, 403);
         assert_eq!(script.me()["state"], "waiting");
         assert_eq!(script.call("join", &json!({ "puzzle": "A", "answer": 1 })).status, 403);
     }
@@ -175,7 +176,7 @@ fn the_front_of_a_line_asks_within_each_wave_whatever_a_cache_says() {
     let site = GuardedShop::selling(1);
     let door = site.door(&[]);
     door.admitted("192.0.2.1");
-    site.ok("line put drop --wave 3s");
+    site.change_room(|room| room.wave_ms = 3000);
     let mut bo = door.visitor("192.0.2.2");
     bo.join();
     wait_until("a third of the wave", || {

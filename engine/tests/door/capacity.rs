@@ -4,14 +4,14 @@ use serde_json::json;
 use sluice_protocol::door::SEAT_NOTE;
 use sluice_testkit::command::sluice_command;
 use sluice_testkit::door::visitor::Visitor;
-use sluice_testkit::wait_until;
+use sluice_testkit::{copy_dir, wait_until};
 
 use crate::guarded_shop::GuardedShop;
 
 fn room(limits: &str) -> GuardedShop {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     site.ok(&format!("door capacity drop {limits}"));
-    site.ok("line put drop --wave 500ms");
+    site.change_room(|room| room.wave_ms = 500);
     site
 }
 
@@ -37,7 +37,7 @@ fn nobody_waits_below_the_limits_and_all_doors_count_together() {
     for visitor in &mut visitors[..3] {
         let page = visitor.open("/checkout?a=1");
         assert!(page.body.starts_with("GET /checkout?a=1 "), "{page:?}");
-        assert_eq!(page.seen_by_shop("sluice-ticket"), None);
+        assert_eq!(page.seen_by_shop("sluice-tickets"), None);
     }
     assert!(is_sent_to_wait(&mut visitors[3]));
     assert_eq!(visitors[3].join()["state"], "waiting");
@@ -58,7 +58,7 @@ fn seats_are_marked_and_staff_learn_which_groups_get_their_events() {
     let site = room("--visitors 3 --rate 100/s");
     let door = site.door(&[]);
     enter_freely(&mut door.visitor("192.0.2.1"));
-    let words = ["reservations", "--product", "drop.seats", "--json", "--server", &site.node.url];
+    let words = ["orders", "--product", "drop.seats", "--json", "--server", &site.node.url];
     let listed = sluice_command().args(words).output().unwrap();
     assert!(String::from_utf8_lossy(&listed.stdout).contains(SEAT_NOTE), "{listed:?}");
     site.ok("group create mails --kind confirmed");
@@ -191,8 +191,9 @@ fn requests_keep_a_seat() {
     door.wait_for_phase("admitting");
     let mut ada = door.visitor("192.0.2.1");
     let turn = ada.open("/checkout").seen_by_shop("sluice-turn").unwrap().to_owned();
-    let opened_ms = site.ok("line show drop")["start_ms"].as_u64().unwrap();
-    let deadline_ms = || site.ok(&format!("show {turn}"))["deadline_ms"].as_u64().unwrap();
+    let opened_ms = site.ok("room show drop")["start_ms"].as_u64().unwrap();
+    let deadline_ms =
+        || site.ok(&format!("show {SEAT_NOTE}:{turn}#1"))["deadline_ms"].as_u64().unwrap();
     wait_until("the extension", || deadline_ms() >= opened_ms + 75 * 60_000);
 }
 
@@ -213,11 +214,69 @@ fn admitted_visitors_keep_their_badges_over_off_and_on() {
 }
 
 #[test]
-fn a_sale_with_stock_gets_no_seats() {
+fn a_drop_with_stock_gets_no_seats() {
     let site = GuardedShop::selling(1);
     let (exit, refusal) = site.node.run_command("door capacity drop --visitors 1 --rate 1/s");
     assert!(
         exit == 1 && refusal["message"].as_str().unwrap().contains("has products"),
         "{refusal}"
     );
+}
+
+#[test]
+fn the_check_finds_no_fault_in_the_two_drops_of_a_room() {
+    let site = room("--visitors 3 --rate 100/s");
+    let door = site.door(&[]);
+    door.wait_for_phase("admitting");
+    for name in ["drop", "drop.door"] {
+        assert_eq!(site.ok(&format!("drop check {name}"))["ready"], true);
+    }
+}
+
+#[test]
+fn a_visitor_whose_seat_the_cluster_does_not_know_is_counted_again() {
+    let mut site = GuardedShop::without_drop();
+    site.ok("door capacity drop --visitors 1 --rate 100/s --idle 1h");
+    site.restart_after(|data| copy_dir(data, &data.with_file_name("before")));
+    let door = site.door(&[]);
+    let ada = door.admitted("192.0.2.1");
+    drop(door);
+
+    site.serve("before", &[]);
+    assert_eq!(site.ok("product show drop.seats")["held"], 0);
+    let door = site.door(&[]);
+    enter_freely(&mut ada.at(door.address));
+    door.wait_for_phase("full");
+    assert_eq!(site.units("drop.seats"), json!([0, 1, 0]));
+}
+
+#[test]
+fn a_room_that_consists_of_stored_sales_admits_and_changes() {
+    let site = GuardedShop::without_drop();
+    site.ok("product put drop.seats --stock 1 --hold 1h; product put drop.turns --unlimited;
+        product put drop.extra --unlimited");
+    let older = site.older();
+    older.call(async |client| {
+        let turns = client.product_id("drop.turns").await.unwrap().unwrap();
+        assert!(client.set_draws(turns, &[("drop.seats".into(), 1)]).await.unwrap().is_done());
+    });
+    older.open_sale("drop.door", &["drop.seats"]);
+    older.open_sale("drop", &["drop.turns"]);
+    site.add_stored_room();
+
+    let door = site.door(&[]);
+    enter_freely(&mut door.visitor("192.0.2.1"));
+    let mut bo = door.visitor("192.0.2.2");
+    assert_eq!(bo.join()["state"], "waiting");
+    door.wait_for_phase("full");
+    let room_before = site.ok("room show drop")["line_id"].take();
+
+    site.ok("door capacity drop --visitors 9 --rate 2/h");
+    let room = site.ok("room show drop");
+    assert_eq!([&room["line_id"], &room["rate_per_minute"]], [&room_before, &json!(1)]);
+    let entrance = older.call(async |client| client.sale("drop.door").await.unwrap().unwrap());
+    assert_eq!(entrance.settings.sale_rate.requests, 2);
+    site.ok("door capacity drop --visitors 2 --rate 100/s");
+    bo.wait_for("admitted");
+    assert_eq!(site.units("drop.seats"), json!([0, 2, 0]));
 }

@@ -101,7 +101,7 @@ fn the_check_names_a_cache_that_keeps_the_state_and_hides_its_age() {
 
 #[test]
 fn advice_is_no_failure_and_ends_when_it_is_followed() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     site.ok("door capacity drop --visitors 10 --rate 10/s");
     let secret = site.write("secret", "s".repeat(32));
     let strict =
@@ -137,7 +137,7 @@ fn the_check_follows_the_rules_of_its_room() {
 
 #[test]
 fn long_before_a_drop_the_check_finds_a_gateway_that_goes_around_the_door() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     site.plan_drop("air", "SHOE");
     let rules = format!(
         "[[rule]]\nquery = 'drop=air'\nturn = 'air'
@@ -204,7 +204,7 @@ fn the_check_names_a_login_page_and_a_health_probe_that_do_not_work() {
 
 #[test]
 fn both_checks_name_what_the_file_needs_and_a_door_lacks() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     let file = "drop = 'drop'\nopens = '2037-01-15T10:00Z'\nproducts.A.stock = 9
         waiting_room = { login = true, captcha = true, lots_per_address = 3 }";
     site.ok(&format!("apply {}", site.write("drop.toml", file).display()));

@@ -1,9 +1,9 @@
-//! A site whose sale is a drop. Its times are days away, until a test moves them.
+//! A site with a drop whose times are days away, until a test moves them.
 
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, SaleName, UserKey};
 use sluice_protocol::Status;
-use sluice_protocol::drops::{RoundTimes, SteerAction};
+use sluice_protocol::drops::{RoomTerms, RoundTimes, SteerAction};
 use sluice_testkit::harness::run;
 
 use crate::guarded_shop::GuardedShop;
@@ -17,7 +17,7 @@ pub const SLOTS: &str = "slots = ['10:00-12:00']";
 impl GuardedShop {
     /// Each round of the drop `drop` offers 2 of the 9 units of `SHOE`, one for each user.
     pub fn before_the_drop(more_lines: &str) -> Self {
-        Self::without_sale().with_drop(more_lines)
+        Self::without_drop().with_drop(more_lines)
     }
 
     pub fn with_drop(self, more_lines: &str) -> Self {
@@ -51,6 +51,16 @@ impl GuardedShop {
     pub fn steer(&self, action: &SteerAction) {
         let answer = self.call_drop(async |drop| drop.steer(action).await.unwrap());
         assert_eq!(answer.status(), Some(Status::Done));
+    }
+
+    /// Changes the settings of the waiting room, as a changed file would.
+    pub fn change_room(&self, edit: impl FnOnce(&mut RoomTerms)) {
+        self.call_drop(async |drop| {
+            let (status, _) = drop.status().await.unwrap().unwrap();
+            let mut terms = status.terms.unwrap();
+            edit(terms.room.as_mut().unwrap());
+            drop.change(status.revision, &terms.into()).await.unwrap().unwrap();
+        });
     }
 
     fn move_round(&self, edit: impl FnOnce(&mut RoundTimes, u64)) -> u64 {

@@ -31,7 +31,7 @@ fn a_badge_of_the_last_slot_can_pay_but_must_wait_for_a_new_order() {
     site.open_in(0);
     door.wait_for_phase("admitting");
     let mut ada = door.admitted("192.0.2.1");
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
     let mut bo = door.admitted("192.0.2.2");
     let first = bo.get("/checkout");
     assert_eq!(public_state(&door)["products"], json!([{ "name": "SHOE", "stock": "available" }]));
@@ -40,21 +40,20 @@ fn a_badge_of_the_last_slot_can_pay_but_must_wait_for_a_new_order() {
     door.wait_for_phase("countdown");
     let new_door = site.door(&[]);
     wait_until("the new door", || ada.at(new_door.address).get("/checkout/pay").status == 200);
-    site.ok("confirm A-1");
+    site.ok("pay A-1");
     ada.wait_for("new");
     assert_eq!(ada.join()["position"], json!(null));
 
     site.open_in(0);
     ada.wait_for("admitted");
-    assert_eq!(site.buy(&mut ada, "ada", "A-2"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-2"), "reserved");
     bo.wait_for("new");
-    wait_until("no ticket", || bo.get("/checkout").seen_by_shop("sluice-ticket").is_none());
-    let bind =
-        format!("line bind --user bo --ticket {}", first.seen_by_shop("sluice-ticket").unwrap());
+    wait_until("no ticket", || bo.get("/checkout").seen_by_shop("sluice-tickets").is_none());
+    let bind = format!("room bind --user bo --ticket {}", first.ticket("drop").unwrap());
     assert_eq!(site.node.outcome(&bind).1, "bad_ticket");
     bo.join();
     bo.wait_for("admitted");
-    assert_eq!(site.buy(&mut bo, "bo", "B-1"), "reserved");
+    assert_eq!(site.check_out(&mut bo, "bo", "B-1"), "reserved");
     wait_until("the end of the quota", || {
         public_state(&door)["products"][0]["stock"] == "in_carts"
     });
@@ -70,8 +69,8 @@ fn members_and_the_public_keep_their_early_places_through_a_presale() {
     let presale = ada.join()["line_id"].to_string();
     let opens_ms = site.open_in(1);
     ada.wait_for("admitted");
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
-    site.ok("confirm A-1");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
+    site.ok("pay A-1");
     assert_eq!(bo.join()["line_id"].to_string(), presale);
     let waiting = guest.join();
     assert_eq!((&waiting["position"], &waiting["called"]), (&json!(null), &json!(false)));
@@ -93,7 +92,7 @@ fn members_and_the_public_keep_their_early_places_through_a_presale() {
     }
     site.steer(&SteerAction::Resume);
     bo.wait_for("admitted");
-    assert_eq!(site.buy(&mut bo, "bo", "B-1"), "reserved");
+    assert_eq!(site.check_out(&mut bo, "bo", "B-1"), "reserved");
 }
 
 #[test]
@@ -112,9 +111,12 @@ fn only_testers_pass_in_a_trial_and_the_others_keep_their_places() {
     assert_eq!(site.node.run_command("door try drop --user eve").1["error"], "refused");
     let link = site.ok("door try drop --user tom")["path"].as_str().unwrap().to_owned();
     assert_eq!(tom.open(&link).header("location"), "/_sluice/wait#/");
-    assert_eq!(early.get(&format!("/_sluice/try?{}", tom.cookies["sluice_place"])).status, 404);
+    assert_eq!(
+        early.get(&format!("/_sluice/try?{}", tom.cookies["sluice_place_drop"])).status,
+        404
+    );
     tom.wait_for("admitted");
-    assert_eq!(site.buy(&mut tom, "tom", "T-1"), "reserved");
+    assert_eq!(site.check_out(&mut tom, "tom", "T-1"), "reserved");
     assert_eq!([&early.me()["line_id"], &later.join()["line_id"]], [&real; 2]);
     let state = public_state(&door);
     assert_eq!((&state["phase"], &state["opens_ms"]), (&json!("countdown"), &opens_ms));
@@ -124,7 +126,7 @@ fn only_testers_pass_in_a_trial_and_the_others_keep_their_places() {
     assert_eq!(early.get(&link).status, 404);
     site.open_in(0);
     later.wait_for("admitted");
-    assert_eq!(site.ok("line show drop")["late_joins"], 0);
+    assert_eq!(site.ok("room show drop")["late_joins"], 0);
 }
 
 #[test]
@@ -143,7 +145,7 @@ fn a_visitor_is_in_the_real_draw_after_a_trial_for_everybody_and_after_a_false_s
 
     site.open_in(0);
     site.open_in(1);
-    let repeated = site.ok("line show drop")["line_id"].take();
+    let repeated = site.ok("room show drop")["line_id"].take();
     assert_ne!(repeated, real);
     wait_until("the new draw", || early.me()["line_id"] == repeated);
     site.open_in(0);
@@ -154,7 +156,7 @@ fn a_visitor_is_in_the_real_draw_after_a_trial_for_everybody_and_after_a_false_s
 fn a_pause_has_its_message_and_keeps_badges_and_places() {
     let drop = GuardedShop::before_the_drop("");
     drop.open_in(0);
-    for site in [drop, GuardedShop::selling(2)] {
+    for site in [drop, GuardedShop::selling_stored_sale(2)] {
         let door = site.door(&[]);
         let mut ada = door.admitted("192.0.2.1");
         site.steer(&SteerAction::Pause { message: "Back at <b>8</b>".to_owned() });
@@ -162,10 +164,10 @@ fn a_pause_has_its_message_and_keeps_badges_and_places() {
         door.wait_for_phase("paused");
         let mut bo = door.visitor("192.0.2.2");
         assert_eq!(bo.join()["state"], "waiting");
-        assert_eq!(site.buy(&mut ada, "ada", "A-1"), "not_open");
+        assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "not_open");
 
         site.steer(&SteerAction::Resume);
-        assert_eq!(site.buy(&mut ada, "ada", "A-2"), "reserved");
+        assert_eq!(site.check_out(&mut ada, "ada", "A-2"), "reserved");
         bo.wait_for("admitted");
         wait_until("no message", || public_state(&door)["message"].is_null());
     }
@@ -185,12 +187,12 @@ fn staff_check_the_door_of_a_drop_and_switch_it_off_and_on() {
     site.ok("door off drop --yes");
     door.wait_for_phase("off");
     assert_eq!(ada.get("/checkout").status, 200);
-    site.ok("reserve SHOE --user bo");
+    site.ok("cart hold B-1 SHOE --user bo");
 
     site.ok("door on drop");
     site.ok(&format!("apply {}", site.path("drop.toml").display()));
-    assert_eq!(site.node.outcome("reserve SHOE --user ada").1, "bad_ticket");
+    assert_eq!(site.node.outcome("cart hold A-1 SHOE --user ada").1, "bad_ticket");
     door.wait_for_phase("admitting");
     ada.wait_for("admitted");
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
 }

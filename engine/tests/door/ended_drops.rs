@@ -20,7 +20,7 @@ fn forgetful_site() -> GuardedShop {
 fn prepared_rules(site: &GuardedShop) -> String {
     let folder = site.path("production");
     site.ok(&format!(
-        "prepare {} --host db1,db2,db3 --upstream http://shop:8000 --sale drop --protect /checkout",
+        "prepare {} --host db1,db2,db3 --upstream http://shop:8000 --drop drop --protect /checkout",
         folder.display()
     ));
     std::fs::read_to_string(folder.join("shared/door/rules.toml")).unwrap()
@@ -48,7 +48,7 @@ fn a_room_that_was_off_stays_open_after_its_drop_and_after_a_restore() {
     site.ok("door off drop --yes");
     site.ok("drop end drop --yes");
     site.wait_for_log("the drop drop is over");
-    let later_door = site.ready_door(&["--sale=drop", "--protect=/checkout"]);
+    let later_door = site.ready_door(&["--drop=drop", "--protect=/checkout"]);
     assert_eq!([&door, &later_door].map(checkout_status), [200, 200]);
     later_door.wait_for_metric("sluice_door_doors 2");
     assert_eq!(site.ok("door show drop")["phase"], "off");
@@ -70,7 +70,7 @@ fn a_room_that_was_on_stays_as_after_its_end_until_a_new_drop_takes_the_name() {
     let door = site.door_with_rules(&prepared_rules(&site), &[]);
     site.ok("drop call-off drop --yes");
     site.wait_for_log("the drop drop is over");
-    let always_guarding = site.ready_door(&["--sale=drop", "--protect=/checkout"]);
+    let always_guarding = site.ready_door(&["--drop=drop", "--protect=/checkout"]);
     assert_eq!([&door, &always_guarding].map(checkout_status), [200, 403]);
     assert_eq!(always_guarding.visitor("192.0.2.2").me()["state"], "closed");
     let check = format!("door check drop --site http://{} --protect /checkout", door.address);
@@ -85,14 +85,14 @@ fn a_room_that_was_on_stays_as_after_its_end_until_a_new_drop_takes_the_name() {
     ada.wait_until_sent_to("drop", "/checkout");
     ada.wait_for("new");
     ada.get_badge_of("drop");
-    assert!(ada.get("/checkout").seen_by_shop("sluice-ticket").is_some());
+    assert!(ada.get("/checkout").seen_by_shop("sluice-tickets").is_some());
 }
 
 #[test]
 fn status_names_an_unknown_room_until_the_last_rule_is_removed() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     site.plan_drop("air", "AIR");
-    site.ok("sale remove air --yes");
+    site.ok("drop remove air --yes");
     let door = site.door_with_rules(&own_paths(&["air", "iar"]), &[]);
     let mut ada = door.visitor("192.0.2.2");
     ada.assert_sent_to("shop", "/air");

@@ -57,8 +57,8 @@ fn while_the_cluster_is_away_admitted_visitors_pass_and_the_others_keep_their_pl
 }
 
 #[test]
-fn a_door_stays_closed_without_its_sale_and_after_its_line_is_removed() {
-    let site = GuardedShop::without_sale();
+fn a_door_stays_closed_without_its_drop_and_after_its_room_is_removed() {
+    let site = GuardedShop::without_drop();
     let door = site.door(&[]);
     let mut ada = door.visitor("192.0.2.1");
     wait_until("the first news", || ada.get("/_sluice/health").status == 200);
@@ -66,7 +66,7 @@ fn a_door_stays_closed_without_its_sale_and_after_its_line_is_removed() {
     site.ok("door capacity drop --visitors 1 --rate 1/s");
     door.wait_for_phase("admitting");
     assert_eq!(ada.open("/checkout").status, 200);
-    site.ok("line remove drop --yes");
+    site.ok("room remove drop --yes");
     door.wait_for_phase("not_ready");
     assert_eq!(door.visitor("192.0.2.2").get("/checkout").status, 403);
     assert_eq!(ada.get("/checkout").status, 200);
@@ -74,7 +74,7 @@ fn a_door_stays_closed_without_its_sale_and_after_its_line_is_removed() {
 
 #[test]
 fn doors_stay_healthy_while_their_room_is_created() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     let doors = [(); 4].map(|()| site.door(&[]));
     let get = |path: &str| doors.each_ref().map(|door| door.visitor("").get(path));
     let are_healthy = || get("/_sluice/health").iter().all(|it| it.status == 200);

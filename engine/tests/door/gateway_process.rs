@@ -1,4 +1,4 @@
-//! Runs a real gateway with a configuration that is shipped, or that eeea3107 has shipped.
+//! Runs a real gateway with a configuration that is shipped.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -26,11 +26,6 @@ impl GatewayKind {
 
     pub fn shipped(self) -> GatewayConfig {
         GatewayConfig { kind: self, text: shipped(self.file_name()), flags: Vec::new() }
-    }
-
-    pub fn released(self) -> GatewayConfig {
-        let text = read("tests/door/released_gateways", self.file_name());
-        GatewayConfig { text, ..self.shipped() }
     }
 
     fn file_name(self) -> &'static str {
@@ -104,11 +99,8 @@ impl GatewayConfig {
 }
 
 pub fn shipped(name: &str) -> String {
-    read("deploy/door", name)
-}
-
-fn read(folder: &str, name: &str) -> String {
-    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).join(name)).unwrap()
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/door");
+    fs::read_to_string(folder.join(name)).unwrap()
 }
 
 struct GatewayLaunch<'a> {

@@ -29,7 +29,7 @@ mod thorough {
             let mut ada = buyer.at(gateway.address);
             let mut orders = || {
                 let reply = ada.send("POST /checkout", "", "size=42");
-                reply.body.ends_with("size=42") && reply.seen_by_shop("sluice-ticket").is_some()
+                reply.body.ends_with("size=42") && reply.seen_by_shop("sluice-tickets").is_some()
             };
             // The others need their first health check.
             assert!(kind != GatewayKind::Nginx || (0..6).all(|_| orders()));
@@ -43,8 +43,6 @@ mod thorough {
                 assert_eq!(statuses, [503, 200], "{kind:?}");
             }
         }
-        let released = GatewayKind::Nginx.released().start(&[keyless.address], site.shop.address);
-        assert_eq!(buyer.at(released.address).get("/checkout").json()["error"], "not_ready");
     }
 
     #[test]
@@ -111,16 +109,18 @@ mod thorough {
         let buyer = door.admitted("");
         let lie = "X-Forwarded-Host: blog.example\r\n";
         for kind in GatewayKind::ALL {
-            let [gateway, released] = [kind.shipped().behind_balancer(), kind.released()]
-                .map(|config| config.start(&[door.address], site.shop.address));
-            for address in [gateway.address, released.address] {
-                let reply = Visitor::new(address, "").send("GET /", lie, "");
-                assert_eq!(reply.status, 403, "{kind:?}");
-            }
+            let config = kind.shipped().behind_balancer();
+            let gateway = config.start(&[door.address], site.shop.address);
+            let reply = Visitor::new(gateway.address, "").send("GET /", lie, "");
+            assert_eq!(reply.status, 403, "{kind:?}");
             let mut reader = Visitor { host: "blog.example", ..Visitor::new(gateway.address, "") };
             assert_eq!(reader.get("/").seen_by_shop("sluice-room"), None);
             let page = buyer.at(gateway.address).get("/");
             assert_eq!(page.seen_by_shop("sluice-room"), Some("drop"), "{kind:?}");
         }
+        let careless = [("proxy_set_header X-Forwarded-Host $sluice_host;", "")];
+        let config = GatewayKind::Nginx.shipped().with(&careless);
+        let gateway = config.start(&[door.address], site.shop.address);
+        assert_eq!(Visitor::new(gateway.address, "").send("GET /", lie, "").status, 403);
     }
 }

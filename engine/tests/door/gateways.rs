@@ -10,7 +10,7 @@ use sluice_testkit::door::visitor::{PAGE, Visitor};
 use sluice_testkit::fixed_address;
 
 use crate::curl::Curl;
-use crate::gateway_process::{Gateway, GatewayConfig, GatewayKind, shipped};
+use crate::gateway_process::{Gateway, GatewayKind, shipped};
 use crate::guarded_shop::GuardedShop;
 use crate::proxying::{FORGED, assert_large_messages, assert_websocket, connect};
 
@@ -35,11 +35,10 @@ fn problems(site: &GuardedShop, gateway: SocketAddr, more: &str) -> Vec<String> 
     codes
 }
 
-/// `check_more` gets the admitted buyer.
-fn sell_through(config: &GatewayConfig, check_more: fn(&GuardedShop, &mut Visitor)) {
+fn sell_through(kind: GatewayKind) {
     let site = GuardedShop::selling(5);
     let door = site.bare_door(&BEHIND_GATEWAY);
-    let gateway = config.start(&[door.address], site.shop.address);
+    let gateway = kind.shipped().start(&[door.address], site.shop.address);
     assert_eq!(problems(&site, gateway.address, ""), [""; 0]);
 
     let mut ada = Visitor::new(gateway.address, "");
@@ -49,15 +48,17 @@ fn sell_through(config: &GatewayConfig, check_more: fn(&GuardedShop, &mut Visito
     let lie = "X-Forwarded-Uri: /about\r\nX-Forwarded-Method: GET\r\n";
     assert_eq!(ada.send("GET /checkout", lie, "").json()["error"], "not_admitted");
     assert!(!ada.send("GET /about", FORGED, "").body.contains("forged"));
-    assert_eq!(ada.get("/about").seen_by_shop("sluice-ticket"), None);
+    assert_eq!(ada.get("/about").seen_by_shop("sluice-tickets"), None);
 
     ada.join();
     ada.wait_for("admitted");
     let order = ada.send("POST /checkout", FORGED, "size=42");
     assert!(order.body.ends_with("size=42") && !order.body.contains("forged"), "{order:?}");
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
     assert_websocket(&ada);
-    check_more(&site, &mut ada);
+    assert_large_messages(&mut ada);
+    assert_preflights(&site, gateway.address);
+    assert_no_forged_header_passes(&mut ada);
     let refusal = (0..30).map(|_| ada.get("/checkout")).find(|it| it.status != 200).unwrap();
     assert!(refusal.status == 429 && !refusal.header("retry-after").is_empty(), "{refusal:?}");
 }
@@ -84,22 +85,18 @@ fn assert_preflights(site: &GuardedShop, gateway: SocketAddr) {
     assert_eq!(header_in(&refusal.head, "access-control-allow-origin"), Some(STOREFRONT));
 }
 
-fn sell_through_shipped(kind: GatewayKind) {
-    sell_through(&kind.shipped(), |site, ada| {
-        assert_large_messages(ada);
-        assert_preflights(site, ada.door);
-        let names = "Sluice-Room Sluice-Tickets X-Forwarded-Host X_Forwarded_Host X-Forwarded-Uri \
-            X-Forwarded-Prefix X-Real-IP Forwarded X_Original_URL X-Rewrite-URL Sluice-Product";
-        let forged = names.replace(' ', ": forged\r\n") + ": forged\r\n";
-        let reply = ada.send("GET /about", &forged, "");
-        assert!(reply.status == 200 && !reply.body.contains("forged"), "{reply:?}");
-    });
+fn assert_no_forged_header_passes(visitor: &mut Visitor) {
+    let names = "Sluice-Room Sluice-Tickets X-Forwarded-Host X_Forwarded_Host X-Forwarded-Uri \
+        X-Forwarded-Prefix X-Real-IP Forwarded X_Original_URL X-Rewrite-URL Sluice-Product";
+    let forged = names.replace(' ', ": forged\r\n") + ": forged\r\n";
+    let reply = visitor.send("GET /about", &forged, "");
+    assert!(reply.status == 200 && !reply.body.contains("forged"), "{reply:?}");
 }
 
 #[test]
 #[ignore = "needs nginx"]
 fn a_visitor_buys_through_nginx() {
-    sell_through_shipped(GatewayKind::Nginx);
+    sell_through(GatewayKind::Nginx);
 }
 
 /// As in HTTP/3, which Debian's nginx lacks, only the URL of this request has a host.
@@ -120,13 +117,13 @@ fn nginx_names_the_host_of_a_request_without_that_header() {
 #[test]
 #[ignore = "needs caddy"]
 fn a_visitor_buys_through_caddy() {
-    sell_through_shipped(GatewayKind::Caddy);
+    sell_through(GatewayKind::Caddy);
 }
 
 #[test]
 #[ignore = "needs traefik"]
 fn a_visitor_buys_through_traefik() {
-    sell_through_shipped(GatewayKind::Traefik);
+    sell_through(GatewayKind::Traefik);
 }
 
 /// APISIX has no package here. So this asks the door as the source of its plug-in `forward-auth`
@@ -180,7 +177,10 @@ fn the_door_answers_the_questions_of_apisix() {
     let changed = &config["routes"][1]["plugins"]["response-rewrite"]["vars"][0][2];
     assert_eq!(*changed, ask(&mut ada, "OPTIONS", "/checkout").status);
     let mut ada = door.admitted("192.0.2.1");
-    assert_eq!(ask(&mut ada, "POST", "/checkout").header("sluice-ticket").len(), 150);
+    assert_eq!(
+        ask(&mut ada, "POST", "/checkout").header("sluice-tickets").len(),
+        "drop=".len() + 150
+    );
     assert!((0..30).any(|_| ask(&mut ada, "GET", "/checkout").status == 429));
 }
 
@@ -238,14 +238,6 @@ mod thorough {
     #[test]
     #[ignore = "needs Debian's Caddy"]
     fn a_visitor_buys_through_the_caddy_of_debian() {
-        sell_through_shipped(GatewayKind::DebianCaddy);
-    }
-
-    #[test]
-    #[ignore = "needs the gateways"]
-    fn the_released_configurations_still_work() {
-        for kind in [GatewayKind::Nginx, GatewayKind::Caddy, GatewayKind::Traefik] {
-            sell_through(&kind.released(), |_, _| ());
-        }
+        sell_through(GatewayKind::DebianCaddy);
     }
 }

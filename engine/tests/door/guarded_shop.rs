@@ -3,6 +3,7 @@
 use std::ops::{Deref, DerefMut};
 use std::process::Command;
 
+use sluice_client::LineChange;
 use sluice_testkit::command::sluice_command;
 use sluice_testkit::door::DoorProcess;
 use sluice_testkit::door::shop::EchoShop;
@@ -31,7 +32,7 @@ impl DerefMut for GuardedShop {
 }
 
 impl GuardedShop {
-    pub fn without_sale() -> Self {
+    pub fn without_drop() -> Self {
         Self::with_node_flags(&[])
     }
 
@@ -39,20 +40,42 @@ impl GuardedShop {
         Self { site: Site::start_in(memory_dir(), flags), shop: EchoShop::start() }
     }
 
-    /// The sale `drop` has this many units of `SHOE`, one for each user. It is not open yet.
-    pub fn before_the_sale(stock: u32) -> Self {
-        let site = Self::without_sale();
-        site.ok("sale put drop");
-        site.ok(&format!("product put SHOE --stock {stock} --per-user-limit 1 --hold 1h"));
-        site.ok("sale product add drop SHOE");
-        site.ok("line put drop --wave 500ms --ticket-time 1h");
+    /// The drop `drop` has this many units of `SHOE`, one for each user. It has no start yet.
+    pub fn undated(stock: u32) -> Self {
+        Self::undated_with(stock, "")
+    }
+
+    /// Like [`Self::undated`], with further lines in its file.
+    pub fn undated_with(stock: u32, more_lines: &str) -> Self {
+        let site = Self::without_drop();
+        site.apply(&format!(
+            "drop = 'drop'\n{more_lines}
+            products.SHOE.stock = {stock}\nproducts.SHOE.limit = 1\nproducts.SHOE.hold = '1h'
+            waiting_room.wave = '500ms'\nwaiting_room.ticket_time = '1h'"
+        ));
         site
     }
 
     pub fn selling(stock: u32) -> Self {
-        let site = Self::before_the_sale(stock);
-        site.ok("sale open drop");
+        let site = Self::undated(stock);
+        site.ok("drop start drop --yes");
         site
+    }
+
+    /// Like [`Self::selling`], but `drop` is a sale that an earlier release has stored.
+    pub fn selling_stored_sale(stock: u32) -> Self {
+        let site = Self::without_drop();
+        site.ok(&format!("product put SHOE --stock {stock} --per-user-limit 1 --hold 1h"));
+        site.older().open_sale("drop", &["SHOE"]);
+        site.add_stored_room();
+        site
+    }
+
+    /// Gives the stored sale `drop` a room.
+    pub fn add_stored_room(&self) {
+        let room =
+            LineChange { wave_ms: Some(500), ticket_ms: Some(3_600_000), ..LineChange::default() };
+        assert!(self.older().call(async |it| it.put_line("drop", room).await.unwrap()).is_done());
     }
 
     /// A door that believes the addresses of visitors, and protects `/checkout`.
@@ -68,20 +91,15 @@ impl GuardedShop {
     pub fn door_command(&self, flags: &[&str]) -> Command {
         let mut command = sluice_command();
         command
-            .args("door --json --sale drop --protect /checkout --work 20 --threads 1".split(' '));
+            .args("door --json --drop drop --protect /checkout --work 20 --threads 1".split(' '));
         command.args(["--listen", "127.0.0.1:0", "--metrics-listen", "127.0.0.1:0"]);
         command.args(flags).env("SLUICE_SERVER", &self.node.url);
         command
     }
 
-    /// The three lines of a shop. Returns the outcome of a failed binding, or of the reserve.
-    pub fn buy(&self, visitor: &mut Visitor, account: &str, id: &str) -> String {
-        let ticket = visitor.get("/checkout").seen_by_shop("sluice-ticket").unwrap().to_owned();
-        let (_, bound) =
-            self.node.run_command(&format!("line bind --ticket {ticket} --user {account}"));
-        let Some(ticket) = bound["ticket"].as_str() else {
-            return bound["outcome"].as_str().unwrap().to_owned();
-        };
-        self.node.outcome(&format!("reserve SHOE --user {account} --id {id} --ticket {ticket}")).1
+    /// Holds a cart with the visitor's tickets, as a shop does. Returns the outcome.
+    pub fn check_out(&self, visitor: &mut Visitor, account: &str, cart: &str) -> String {
+        let tickets = visitor.tickets("GET /checkout");
+        self.node.outcome(&format!("cart hold {cart} SHOE --user {account} --ticket {tickets}")).1
     }
 }

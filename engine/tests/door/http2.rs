@@ -96,7 +96,7 @@ fn a_buyer_uses_http_2_with_and_without_tls() {
         assert!(seen.starts_with("POST /checkout?a=%20 HTTP/1.1") && seen.ends_with("size=42"));
         assert_eq!(header_in(&seen, "host"), Some("shop.example"));
         assert_eq!(header_in(&seen, "cookie"), Some(&*cookies));
-        assert!(header_in(&seen, "sluice-ticket").is_some());
+        assert!(header_in(&seen, "sluice-tickets").is_some());
 
         let length = curl.send("/_sluice/wait", &[]).body.len().to_string();
         let head = curl.send("/_sluice/wait", &["--head"]).head;

@@ -53,7 +53,8 @@ fn a_flood_is_banned_at_all_doors_until_staff_lift_the_ban() {
 fn stale_and_forged_cookies_are_limited_and_never_banned() {
     let site = GuardedShop::selling(1);
     let door = site.door(&FEW);
-    for (name, address) in [("sluice_badge", "192.0.2.1"), ("sluice_place", "192.0.2.2")] {
+    for (name, address) in [("sluice_badge_drop", "192.0.2.1"), ("sluice_place_drop", "192.0.2.2")]
+    {
         let mut visitor = door.visitor(address);
         visitor.cookies.insert(name.to_owned(), "A".repeat(200));
         assert_eq!(errors(&mut visitor, "/", 40)[4..], ["too_many_requests"; 36]);
@@ -91,7 +92,7 @@ fn copies_of_a_badge_share_one_limit_at_all_doors() {
 
 #[test]
 fn the_joins_of_an_address_have_a_limit_and_make_the_puzzle_harder() {
-    let site = GuardedShop::before_the_sale(1);
+    let site = GuardedShop::undated(1);
     let door = site.door(&["--join-rate", "1/h, burst 200"]);
     let easy = json!(door.visitor("192.0.2.9").solve());
     let mut joins = 0;

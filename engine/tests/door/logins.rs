@@ -31,7 +31,7 @@ fn position(visitor: &mut Visitor) -> u64 {
 
 #[test]
 fn guests_who_log_in_before_the_draw_get_the_one_lot_of_the_account() {
-    let site = GuardedShop::before_the_sale(0);
+    let site = GuardedShop::undated(0);
     let door = door_with_optional_logins(&site);
     let [mut phone, mut laptop] = [(); 2].map(|()| door.visitor("192.0.2.1"));
     phone.join();
@@ -43,7 +43,7 @@ fn guests_who_log_in_before_the_draw_get_the_one_lot_of_the_account() {
     }
     log_in(&mut copy, "bo", 2, SECRET);
     copy.wait_for("new");
-    site.ok("sale open drop");
+    site.ok("drop start drop --yes");
     door.wait_for_phase("sold_out");
     assert_eq!([&mut laptop, &mut after_lost_answer].map(position), [position(&mut phone); 2]);
 }
@@ -57,16 +57,16 @@ fn a_member_who_logs_in_on_the_countdown_enters_the_presale() {
     site.open_in(1);
     log_in(&mut ada, "ada", 1, SECRET);
     ada.wait_for("admitted");
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
 }
 
 #[test]
 fn a_member_who_logs_in_after_the_draw_gets_the_tier_and_keeps_the_turn() {
-    let site = GuardedShop::before_the_sale(0);
+    let site = GuardedShop::undated(0);
     let door = door_with_optional_logins(&site);
     let [mut early, mut late] = [(); 2].map(|()| door.visitor("192.0.2.1"));
     early.join();
-    site.ok("sale open drop");
+    site.ok("drop start drop --yes");
     door.wait_for_phase("sold_out");
     late.join();
     let before = position(&mut late);
@@ -106,7 +106,7 @@ fn the_place_of_an_account_waits_while_others_use_its_browser() {
     assert_eq!(position(&mut browser), of_ada);
     site.ok("product restock SHOE 1");
     browser.wait_for("admitted");
-    assert_eq!(site.buy(&mut browser, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut browser, "ada", "A-1"), "reserved");
     log_in(&mut browser, "bo", 0, SECRET);
     assert_eq!(position(&mut browser), of_bo);
 }
@@ -171,6 +171,6 @@ fn an_account_has_its_early_place_on_a_device_that_comes_after_the_draw() {
     phone.wait_for("admitted");
     assert_eq!(watch.join()["position"], early, "also while her ticket is unused");
     watch.wait_for("admitted");
-    assert_eq!(site.buy(&mut watch, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut watch, "ada", "A-1"), "reserved");
     assert_ne!(phone.join()["position"], early, "it gives one turn");
 }

@@ -182,7 +182,7 @@ fn a_file_adds_to_the_flags_of_a_door_and_never_weakens_them() {
     assert_state(&join_with(&mut bare.visitor(OFFICE), &solved), "blocked", "no_captcha");
     let site = site.with_drop("waiting_room.login = true");
     wait_until("the change", || bare.visitor(OFFICE).me()["reason"] == "no_login");
-    assert_eq!(site.ok("line join drop --user bo")["outcome"], "joined", "a shop vouches itself");
+    assert_eq!(site.ok("room join drop --user bo")["outcome"], "joined", "a shop vouches itself");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn each_list_opens_before_its_own_draw_and_a_postponement_takes_no_place() {
     let mut guest = door.visitor(OFFICE);
     guest.wait_for("not_open");
     assert_eq!(guest.me()["list_opens_ms"], start_ms - 7_200_000);
-    assert_eq!(site.node.outcome("line join drop --user bo").1, "not_open");
+    assert_eq!(site.node.outcome("room join drop --user bo").1, "not_open");
     let mut member = door.visitor(OFFICE);
     log_in(&mut member, "ada", 1, SECRET);
     assert_eq!(member.join()["state"], "waiting");

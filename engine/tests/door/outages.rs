@@ -120,7 +120,7 @@ fn a_probe_has_the_host_of_the_site_and_a_useless_one_is_reported() {
 
 #[test]
 fn a_bad_address_for_the_probe_is_refused() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     for value in ["health", "ftp://127.0.0.1/", "http://a:b@127.0.0.1/", "*", "", "/health"] {
         let flags = ["--trusted-proxy", "127.0.0.1", "--shop-health", value];
         let output = site.door_command(&flags).output().unwrap();

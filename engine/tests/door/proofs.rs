@@ -16,23 +16,23 @@ pub fn log_in(visitor: &mut Visitor, account: &str, tier: u8, secret: &str) {
 
 #[test]
 fn one_proof_buys_one_id() {
-    let site = GuardedShop::before_the_sale(5);
+    let site = GuardedShop::undated(5);
     let door = site.door(&[]);
     let solved = door.visitor("192.0.2.1").solve();
     let mut copies = [(); 4].map(|()| door.visitor("192.0.2.1"));
     let statuses = copies.each_mut().map(|copy| copy.call("join", &json!(solved)).status);
     assert_eq!(statuses, [200, 200, 200, 403]);
-    site.ok("sale open drop");
+    site.ok("drop start drop --yes");
     let [first, second, ..] = &mut copies;
     first.wait_for("admitted");
     second.wait_for("admitted");
-    assert_eq!(site.buy(first, "ada", "A-1"), "reserved");
-    assert_eq!(site.buy(second, "bo", "B-1"), "bad_ticket");
+    assert_eq!(site.check_out(first, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(second, "bo", "B-1"), "bad_ticket");
 }
 
 #[test]
 fn the_replays_of_a_proof_leave_the_joins_of_the_address_to_others() {
-    let site = GuardedShop::before_the_sale(5);
+    let site = GuardedShop::undated(5);
     let door = site.door(&["--join-rate", "1/h, burst 5"]);
     let mut script = door.visitor("192.0.2.1");
     let solved = json!(script.solve());
@@ -66,13 +66,12 @@ fn a_wrong_answer_and_a_form_of_another_site_get_no_place() {
         &json!(solved).to_string(),
     );
     assert_eq!((form.status, visitor.call("join", &json!([7])).status), (400, 400));
-    assert_eq!(site.ok("line show drop")["late_joins"], 0);
+    assert_eq!(site.ok("room show drop")["late_joins"], 0);
 }
 
 #[test]
 fn a_login_gives_an_account_one_position_and_its_tier() {
-    let site = GuardedShop::before_the_sale(1);
-    site.ok("product tier set SHOE 2 --set-aside 1 --set-aside-until +1d");
+    let site = GuardedShop::undated_with(1, "products.SHOE.tiers.2.set_aside = 1");
     let secret = site.write("login.secret", format!("\u{feff}{SECRET}\r\n"));
     let door =
         site.door(&["--login-secret-file", secret.to_str().unwrap(), "--login-page", "/login"]);
@@ -88,7 +87,7 @@ fn a_login_gives_an_account_one_position_and_its_tier() {
     let solved_by_phone = json!(phone.solve());
     assert_eq!(other.call("join", &solved_by_phone).status, 403);
     visitors.iter_mut().for_each(|visitor| _ = visitor.join());
-    site.ok("sale open drop");
+    site.ok("drop start drop --yes");
     let [phone, laptop, other] = &mut visitors;
     phone.wait_for("admitted");
     laptop.wait_for("admitted");
@@ -96,7 +95,11 @@ fn a_login_gives_an_account_one_position_and_its_tier() {
     let [first, second] = [&mut *phone, laptop].map(|it| it.get("/checkout"));
     assert_eq!(first.seen_by_shop("sluice-visitor"), Some("%E5%BC%A0%20%E4%B8%89"));
     assert_eq!(first.seen_by_shop("sluice-turn"), second.seen_by_shop("sluice-turn"));
-    assert_eq!(site.buy(phone, "a-friend", "A-1"), "bad_ticket", "it is the ticket of the login");
+    assert_eq!(
+        site.check_out(phone, "a-friend", "A-1"),
+        "bad_ticket",
+        "it is the ticket of the login"
+    );
 }
 
 #[test]

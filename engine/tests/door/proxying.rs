@@ -15,7 +15,7 @@ use sluice_testkit::{TIMEOUT, fixed_address, wait_until};
 use crate::curl::Curl;
 use crate::guarded_shop::GuardedShop;
 
-pub const FORGED: &str = "Sluice-Visitor: forged\r\nsluice_ticket: forged\r\nSLUICE-TURN: forged\r\n\
+pub const FORGED: &str = "Sluice-Visitor: forged\r\nsluice_tickets: forged\r\nSLUICE-TURN: forged\r\n\
     Sluice.Visitor: forged\r\nX-Original-URL: /forged\r\n";
 
 pub fn connect(address: SocketAddr) -> BufReader<TcpStream> {
@@ -141,13 +141,13 @@ fn the_shop_gets_no_header_that_a_visitor_has_invented() {
     let upstream = format!("http://{}", site.shop.address);
     let door = site.bare_door(&["--upstream", &upstream, "--bypass", "/callback"]);
     let mut ada = door.admitted("192.0.2.1");
-    let headers = format!("{FORGED}X-Forwarded-Host: forged\r\nConnection: sluice-ticket\r\n");
+    let headers = format!("{FORGED}X-Forwarded-Host: forged\r\nConnection: sluice-tickets\r\n");
     for (mut visitor, path) in
         [(ada.clone(), "/checkout"), (ada.clone(), "/callback"), (door.visitor(""), "/")]
     {
         let reply = visitor.send(&format!("GET {path}"), &headers, "");
         assert!(!reply.body.contains("forged"), "{reply:?}");
-        assert_eq!(reply.seen_by_shop("sluice-ticket").is_some(), path == "/checkout");
+        assert_eq!(reply.seen_by_shop("sluice-tickets").is_some(), path == "/checkout");
         assert_eq!(reply.seen_by_shop("x-forwarded-for"), Some("127.0.0.1"));
         assert_eq!(reply.seen_by_shop("host"), Some("shop.example"));
     }

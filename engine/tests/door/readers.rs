@@ -34,7 +34,7 @@ fn fetch(door: &DoorProcess, method: &str, target: &str, headers: &str) -> DoorR
 
 #[test]
 fn a_reader_gets_the_page_of_a_nearly_empty_shop_and_otherwise_503() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     site.ok("door capacity drop --visitors 3 --rate 100/s --idle 1h");
     let door = site.door(&["--protect", "/"]);
     door.wait_for_phase("admitting");
@@ -59,7 +59,7 @@ fn a_reader_gets_the_page_of_a_nearly_empty_shop_and_otherwise_503() {
 
 #[test]
 fn dropping_cookies_is_no_way_around_the_door() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     site.ok("door capacity drop --visitors 3 --rate 100/s");
     let door = site.door(&["--visitor-rate", "1/h, burst 2"]);
     door.wait_for_phase("admitting");

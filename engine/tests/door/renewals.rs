@@ -10,7 +10,7 @@ const ADD: &str = "POST /cart?drop=air";
 
 #[test]
 fn a_slow_buyer_gets_a_new_ticket_at_any_door_and_behind_a_gateway() {
-    let site = GuardedShop::without_sale().with_room("air", BRIEF_TICKETS);
+    let site = GuardedShop::without_drop().with_room("air", BRIEF_TICKETS);
     let doors = [(); 3].map(|()| site.door_for_accounts(&turn_rules(&["air"])));
     let mut ada = ada_in(&doors[0], "air");
     site.await_expiry("air");
@@ -33,7 +33,7 @@ fn a_slow_buyer_gets_a_new_ticket_at_any_door_and_behind_a_gateway() {
 
 #[test]
 fn a_place_has_three_tickets_and_its_visitor_can_then_join_again() {
-    let site = GuardedShop::without_sale()
+    let site = GuardedShop::without_drop()
         .with_room("air", BRIEF_TICKETS)
         .with_room("dunk", BRIEF_TICKETS);
     let door = site.door_for_accounts(&turn_rules(&["dunk", "air"]));
@@ -46,7 +46,7 @@ fn a_place_has_three_tickets_and_its_visitor_can_then_join_again() {
     }
     site.await_expiry("air");
     assert_eq!(ada.destination(ADD, ""), "air");
-    assert_eq!(site.ok("line show air")["issued"], 3);
+    assert_eq!(site.ok("room show air")["issued"], 3);
 
     // Both badges are stale, so the second request of nginx must be told which room lacks.
     let both = "/cart?drop=dunk&drop=air";
@@ -62,7 +62,7 @@ fn a_place_has_three_tickets_and_its_visitor_can_then_join_again() {
 
 #[test]
 fn a_rule_with_a_room_renews_for_a_form_but_not_for_a_page() {
-    let site = GuardedShop::without_sale().with_room("air", "ticket_time = '2s'");
+    let site = GuardedShop::without_drop().with_room("air", "ticket_time = '2s'");
     let door = site.door_for_accounts(&own_paths(&["air"]));
     let mut ada = ada_in(&door, "air");
     site.await_expiry("air");

@@ -34,23 +34,21 @@ fn a_badge_opens_only_its_room_and_a_shared_checkout_gets_each_ticket() {
         assert!(answer.header("location").starts_with("/_sluice/rooms/dunk/wait"), "{answer:?}");
     }
     let mut copy = ada.clone();
-    for name in ["sluice_badge", "sluice_badge_dunk", "sluice_pass_dunk"] {
+    for name in ["sluice_badge_dunk", "sluice_pass_dunk"] {
         copy.cookies.insert(name.to_owned(), ada.cookies["sluice_badge_air"].clone());
     }
     copy.assert_sent_to("dunk", "/?add=8");
 
     ada.get_badge_of("dunk");
-    let [air, dunk] =
-        ["/air", "/?add=8"].map(|it| ada.get(it).seen_by_shop("sluice-ticket").unwrap().to_owned());
+    for (target, room) in [("/air", "air"), ("/?add=8", "dunk")] {
+        assert_eq!(ada.get(target).seen_by_shop("sluice-room"), Some(room));
+    }
     let checkout = ada.get("/checkout");
     assert_eq!(checkout.seen_by_shop("sluice-room"), Some("dunk"));
-    assert_eq!(checkout.seen_by_shop("sluice-ticket"), Some(&*dunk));
-    assert_eq!(checkout.seen_by_shop("sluice-tickets"), Some(&*format!("air={air}&dunk={dunk}")));
-    for (order, ticket) in [("air", air), ("dunk --quantity 2", dunk)] {
-        let bound = site.ok(&format!("line bind --ticket {ticket} --user ada"));
-        let ticket = bound["ticket"].as_str().unwrap();
-        site.ok(&format!("reserve {order} --user ada --ticket {ticket}"));
-    }
+    let [air, dunk] = ["air", "dunk"].map(|room| checkout.ticket(room).unwrap());
+    let tickets = format!("air={air}&dunk={dunk}");
+    assert_eq!(checkout.seen_by_shop("sluice-tickets"), Some(&*tickets));
+    site.ok(&format!("cart hold A air dunk=2 --user ada --ticket {tickets}"));
     assert_eq!(ada.get("/_sluice/wait?again").header("location"), "/_sluice/rooms/dunk/wait?again");
     wait_until("the leaving", || ada.call("leave", &json!({})).status == 200);
     assert_eq!(ada.get("/checkout").seen_by_shop("sluice-room"), Some("air"));
@@ -71,12 +69,12 @@ fn weekly_drops_take_turns_on_one_path_which_is_open_between_them() {
     ada.assert_sent_to("shop", "/shoe");
     site.plan_drop("second", "boot");
     door.wait_for_metric("sluice_door_room_guarding{room=\"second\"} 0");
-    assert!(ada.get("/shoe").seen_by_shop("sluice-ticket").is_some());
+    assert!(ada.get("/shoe").seen_by_shop("sluice-tickets").is_some());
     bo.assert_sent_to("first", "/shoe");
 
     site.ok("drop call-off first --yes");
     bo.wait_until_sent_to("shop", "/shoe");
-    assert_eq!(ada.get("/shoe").seen_by_shop("sluice-ticket"), None);
+    assert_eq!(ada.get("/shoe").seen_by_shop("sluice-tickets"), None);
 
     site.ok("drop postpone second --until +25m --yes");
     ada.wait_until_sent_to("second", "/shoe");
@@ -92,15 +90,13 @@ fn weekly_drops_take_turns_on_one_path_which_is_open_between_them() {
 fn two_doors_on_one_host_keep_each_others_cookies_and_a_file_of_rules_takes_them_over() {
     let site = GuardedShop::with_running_drops(&["air", "dunk"]);
     let [air, dunk] =
-        ["air", "dunk"].map(|sale| site.ready_door(&["--sale", sale, "--protect", "/"]));
+        ["air", "dunk"].map(|sale| site.ready_door(&["--drop", sale, "--protect", "/"]));
     let mut ada = air.admitted("192.0.2.1").at(dunk.address);
     assert_eq!(ada.get("/").status, 403);
     ada.join();
     ada.wait_for("admitted");
     assert_eq!([ada.get("/").status, ada.at(air.address).get("/").status], [200, 200]);
 
-    // A door of an earlier release has set only the names without a room.
-    ada.cookies.retain(|name, _| !name.ends_with("_dunk"));
     let both = site.door_with_rules(&own_paths(&["air", "dunk"]), &[]);
     let mut ada = ada.at(both.address);
     ada.assert_sent_to("shop", "/air /dunk");
@@ -140,7 +136,7 @@ fn a_pass_lets_staff_into_one_room_on_all_hosts_and_brings_no_ticket() {
         assert_eq!(sam.get(&path).head.contains("; Domain=shop.example"), is_shared);
     }
     let page = sam.get("/air");
-    assert_eq!(["sluice-ticket", "sluice-turn"].map(|it| page.seen_by_shop(it)), [None, None]);
+    assert_eq!(["sluice-tickets", "sluice-turn"].map(|it| page.seen_by_shop(it)), [None, None]);
     door.wait_for_metric("sluice_door_requests_total{result=\"staff\"} 1");
     assert_eq!(sam.get(&path.replace("/air/", "/dunk/")).status, 404);
     assert_eq!(sam.get(&path[..path.len() - 2]).status, 404);
@@ -194,7 +190,7 @@ fn after_a_restore_a_door_names_the_step_and_is_not_ready() {
     let mut site = GuardedShop::with_node_flags(&["--listen", &address]);
     site.plan_drop("air", "air");
     site.ok("drop start air --yes");
-    let flags = ["--sale", "air", "--protect", "/air"];
+    let flags = ["--drop", "air", "--protect", "/air"];
     let door = site.ready_door(&flags);
     let mut ada = door.admitted("192.0.2.1");
     let [backup, data] = ["backup", "restored"].map(|name| site.path(name));

@@ -19,7 +19,7 @@ pub fn own_paths(rooms: &[&str]) -> String {
 
 impl GuardedShop {
     pub fn with_running_drops(names: &[&str]) -> Self {
-        let site = Self::without_sale();
+        let site = Self::without_drop();
         for name in names {
             site.plan_drop(name, name);
             site.ok(&format!("drop start {name} --yes"));

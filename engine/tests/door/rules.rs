@@ -76,7 +76,7 @@ fn all_but_the_listed_requests_are_protected_and_the_open_ones_have_limits() {
     assert_eq!(ada.destination("GET /about", "X-HTTP-Method-Override: POST\r\n"), "air");
 
     let door = site.ready_door(&[
-        "--sale=air",
+        "--drop=air",
         "--protect=/",
         "--open=/about",
         "--protect=/about/buy",
@@ -90,7 +90,7 @@ fn all_but_the_listed_requests_are_protected_and_the_open_ones_have_limits() {
 
 #[test]
 fn a_wrong_file_is_refused_with_its_line() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     let rule = |lines: &str| format!("[[rule]]\nroom = 'air'\n{lines}\n{OTHERWISE_OPEN}");
     for (text, advice) in [
         (String::new(), "line 1: the file must end with [otherwise]"),

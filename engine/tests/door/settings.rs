@@ -44,7 +44,7 @@ fn the_page_takes_a_template_a_logo_a_colour_and_languages_as_people_save_them()
 
 #[test]
 fn a_wrong_setting_is_named_before_the_door_listens() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     let file = |name, text: &str| site.write(name, text).to_str().unwrap().to_owned();
     for (flag, value, advice) in [
         ("--protect", "checkout".to_owned(), "begins with a slash"),

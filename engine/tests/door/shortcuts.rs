@@ -22,19 +22,19 @@ fn first_proof(visitor: &mut Visitor) -> Value {
 
 #[test]
 fn two_tabs_that_join_without_asking_again_get_one_place() {
-    let site = GuardedShop::before_the_sale(1);
+    let site = GuardedShop::undated(1);
     let door = site.door(&[]);
     let mut visitor = door.visitor("192.0.2.1");
     let proofs = [(); 2].map(|()| first_proof(&mut visitor));
     let places = proofs.map(|proof| visitor.call("join", &proof).json());
     assert_eq!([&places[0]["is_quiet"], &places[1]["lot"]], [&json!(true), &places[0]["lot"]]);
-    assert_eq!(site.ok("line show drop")["early_joins"], 1);
-    assert_eq!(visitor.me().get("is_quiet"), None, "a released page has not asked for it");
+    assert_eq!(site.ok("room show drop")["early_joins"], 1);
+    assert_eq!(visitor.me().get("is_quiet"), None, "this caller has not asked for it");
 }
 
 #[test]
 fn a_browser_that_loses_its_cookies_must_ask_after_its_join() {
-    let site = GuardedShop::before_the_sale(1);
+    let site = GuardedShop::undated(1);
     let door = site.door(&[]);
     let mut visitor = door.visitor("192.0.2.1");
     let proof = first_proof(&mut visitor);
@@ -45,8 +45,7 @@ fn a_browser_that_loses_its_cookies_must_ask_after_its_join() {
 
 #[test]
 fn the_public_state_gives_each_quiet_place_its_position() {
-    let site = GuardedShop::before_the_sale(0);
-    site.ok("line put drop --rate 2/s");
+    let site = GuardedShop::undated_with(0, "waiting_room.rate = '2/s'");
     let door = site.door(&[]);
     let join = |number: u32| {
         let mut visitor = door.visitor(&format!("10.{}.{}.1", number / 200, number % 200));
@@ -57,7 +56,7 @@ fn the_public_state_gives_each_quiet_place_its_position() {
     };
     let mut crowd = Vec::from_iter((0..300).map(join));
     assert_eq!(crowd[0].0.get("/_sluice/state").json()["quiet"], Value::Null);
-    site.ok("sale open drop");
+    site.ok("drop start drop --yes");
     door.wait_for_phase("sold_out");
     let quiet = crowd[0].0.get("/_sluice/state").json()["quiet"].take();
     let seed: KeySecret = quiet["seed"].as_str().unwrap().parse().unwrap();
@@ -76,7 +75,7 @@ fn the_public_state_gives_each_quiet_place_its_position() {
 
 #[test]
 fn the_files_of_the_page_are_compressed_for_those_who_accept_it() {
-    let site = GuardedShop::before_the_sale(1);
+    let site = GuardedShop::undated(1);
     let door = site.door(&[]);
     let get = |flags: &[&str]| Curl::http1(door.address).send("/_sluice/room.js", flags);
     let plain = get(&["--header", "Accept-Encoding: br, gzip;q=0"]);

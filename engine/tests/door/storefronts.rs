@@ -102,7 +102,7 @@ fn a_storefront_can_read_that_the_shop_is_down() {
 
 #[test]
 fn a_reader_brings_no_session_and_no_other_method() {
-    let site = GuardedShop::without_sale();
+    let site = GuardedShop::without_drop();
     site.ok("door capacity drop --visitors 10 --rate 10/s");
     let door = site.door(&[]);
     let mut reader = door.visitor("192.0.2.1").without_cookies();
@@ -119,7 +119,7 @@ fn a_reader_brings_no_session_and_no_other_method() {
 #[test]
 fn the_spellings_of_wordpress_wait_and_an_open_path_in_gbk_passes() {
     let site = GuardedShop::selling(1);
-    let door = site.ready_door(&["--sale", "drop", "--protect", "/checkout"]);
+    let door = site.ready_door(&["--drop", "drop", "--protect", "/checkout"]);
     let mut visitor = door.visitor("192.0.2.1");
     visitor.assert_sent_to("drop", "/checkout-/ /-checkout/ /check~out/ /index.php/-checkout");
     visitor.assert_sent_to("shop", "/goods/%C1%AC%D2%C2%C8%B9 /checkout-help");

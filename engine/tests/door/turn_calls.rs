@@ -41,7 +41,7 @@ impl GuardedShop {
     /// Waits until Ada's ticket has run out.
     pub fn await_expiry(&self, name: &str) {
         wait_until("the end of the ticket", || {
-            self.ok(&format!("line turn {name} --user ada"))["stage"] != "ticket"
+            self.ok(&format!("room turn {name} --user ada"))["stage"] != "ticket"
         });
     }
 

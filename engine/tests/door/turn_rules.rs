@@ -15,7 +15,7 @@ fn past_running_and_coming_drops_share_a_path() {
     let running = ["drop", "air", "air-max"];
     let site = running
         .iter()
-        .fold(GuardedShop::without_sale(), |it, name| it.with_room(name, LONG_TICKETS));
+        .fold(GuardedShop::without_drop(), |it, name| it.with_room(name, LONG_TICKETS));
     site.put_room("next", LONG_TICKETS);
     site.ok("drop postpone next --until +20m --yes");
     let shared = "[[rule]]\npath = '/buy'\nturn = ['drop', 'next', 'air']\n".to_owned();
@@ -40,7 +40,7 @@ fn past_running_and_coming_drops_share_a_path() {
 
 #[test]
 fn who_holds_while_the_room_is_off_can_pay_after_it_is_on() {
-    let site = GuardedShop::without_sale().with_room("air", LONG_TICKETS);
+    let site = GuardedShop::without_drop().with_room("air", LONG_TICKETS);
     site.ok("door off air --yes");
     let door = site.door_with_rules(&turn_rules(&["air"]), &[]);
     let mut ada = door.visitor("192.0.2.1");
@@ -55,7 +55,7 @@ fn who_holds_while_the_room_is_off_can_pay_after_it_is_on() {
 
 #[test]
 fn the_page_and_the_rule_follow_a_turn_to_its_payment() {
-    let site = GuardedShop::without_sale().with_room("air", BRIEF_TICKETS);
+    let site = GuardedShop::without_drop().with_room("air", BRIEF_TICKETS);
     let door = site.door_for_accounts(&turn_rules(&["air"]));
     let mut ada = ada_in(&door, "air");
     site.await_expiry("air");
@@ -75,7 +75,7 @@ fn the_page_and_the_rule_follow_a_turn_to_its_payment() {
 
 #[test]
 fn without_turns_the_page_learns_why_a_return_is_in_vain() {
-    let site = GuardedShop::without_sale().with_room("drop", "ticket_time = '1h'");
+    let site = GuardedShop::without_drop().with_room("drop", "ticket_time = '1h'");
     let door = site.door(&["--units", "1"]);
     let mut ada = door.admitted("192.0.2.1");
     let tickets = ada.tickets("GET /checkout");
@@ -109,7 +109,7 @@ fn the_winner_of_a_presale_keeps_her_turn_through_a_pause_past_the_public_start(
 
 #[test]
 fn the_shop_learns_the_chosen_product() {
-    let site = GuardedShop::without_sale().with_room("air", LONG_TICKETS);
+    let site = GuardedShop::without_drop().with_room("air", LONG_TICKETS);
     let door = site.door_with_rules(&turn_rules(&["air"]), &["--offer-products"]);
     let mut ada = door.visitor("192.0.2.1");
     ada.cookies.insert("sluice_item".to_owned(), "air".to_owned());
@@ -130,7 +130,7 @@ fn a_badge_outlasts_the_turn_the_hold_and_the_payment() {
         let site = GuardedShop::before_the_drop(&format!("payment_hold = '10h'\n{key}"));
         let start_ms = site.open_in(0);
         let ada = site.door(&["--stay", "1ms"]).admitted("192.0.2.1");
-        let sealed = BASE64_URL_SAFE_NO_PAD.decode(&ada.cookies["sluice_badge"]).unwrap();
+        let sealed = BASE64_URL_SAFE_NO_PAD.decode(&ada.cookies["sluice_badge_drop"]).unwrap();
         // Its end follows the purpose and the period of the key.
         let expires_ms = u64::from_le_bytes(sealed[5..13].try_into().unwrap());
         assert!(expires_ms >= start_ms + hours * 3_600_000, "{key}");

@@ -15,9 +15,9 @@ fn state_after_refusal(visitor: &mut Visitor) -> VisitorState {
 
 #[test]
 fn a_lone_visitor_waits_for_no_wave() {
-    let site = GuardedShop::before_the_sale(5);
-    site.ok("line put drop --wave 10m");
-    site.ok("sale open drop");
+    let site = GuardedShop::undated(5);
+    site.change_room(|room| room.wave_ms = 600_000);
+    site.ok("drop start drop --yes");
     let door = site.door(&[]);
     door.wait_for_phase("admitting");
     door.admitted("192.0.2.1");
@@ -29,18 +29,18 @@ fn a_locked_phone_keeps_its_place_also_if_its_ticket_runs_out() {
     let door = site.door(&[]);
     let mut ada = door.visitor("192.0.2.1");
     ada.join();
-    assert_eq!(site.buy(&mut door.admitted("192.0.2.2"), "bo", "B-1"), "reserved");
-    site.ok("line put drop --ticket-time 1s");
+    assert_eq!(site.check_out(&mut door.admitted("192.0.2.2"), "bo", "B-1"), "reserved");
+    site.change_room(|room| room.ticket_ms = 1000);
     wait_until("a ticket", || {
-        ada.me()["state"] == "admitted" || site.ok("line show drop")["issued"] != 1
+        ada.me()["state"] == "admitted" || site.ok("room show drop")["issued"] != 1
     });
     wait_until("its end", || {
-        let line = site.ok("line show drop");
+        let line = site.ok("room show drop");
         line["issued"] != 1 && line["tickets"] == 0
     });
-    site.ok("line put drop --ticket-time 1h");
+    site.change_room(|room| room.ticket_ms = 3_600_000);
     wait_until("a new ticket", || ada.me()["is_new"] == true);
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
     wait_until("the end", || matches!(state_after_refusal(&mut ada), VisitorState::Over(_)));
     assert_eq!(ada.me()["state"], "admitted", "she may be paying");
 }
@@ -54,7 +54,7 @@ fn an_admitted_visitor_is_told_to_stay_during_a_pause() {
     wait_until("the pause", || ada.me()["paused"] == true);
     site.ok("drop resume drop");
     wait_until("its end", || ada.me()["paused"].is_null());
-    assert_eq!(site.buy(&mut ada, "ada", "A-1"), "reserved");
+    assert_eq!(site.check_out(&mut ada, "ada", "A-1"), "reserved");
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn one_answer_gives_one_turn_at_all_doors() {
             wait_until("a place", || copy.call("join", &solved).json()["state"] == "waiting");
         }
         first.wait_for("admitted");
-        assert_eq!(site.buy(&mut first, account, account), "reserved");
-        site.ok(&format!("cancel {account}"));
+        assert_eq!(site.check_out(&mut first, account, account), "reserved");
+        site.ok(&format!("cancel {account}#1"));
         repeat.wait_for("missed");
         wait_until("the refusal", || {
             let status = replay.call("join", &solved).status;
@@ -91,7 +91,7 @@ fn one_answer_gives_one_turn_at_all_doors() {
 
 #[test]
 fn a_browser_is_sent_to_wait_without_a_fragment() {
-    let site = GuardedShop::before_the_sale(1);
+    let site = GuardedShop::undated(1);
     let door = site.door(&[]);
     door.wait_for_phase("countdown");
     let accept = "Accept: text/html, application/xhtml+xml\r\n";

@@ -36,14 +36,15 @@ mod thorough {
             let mut words = status.split_whitespace().skip_while(|word| *word != "RssAnon:");
             1024 * words.nth(1).unwrap().parse::<usize>().unwrap()
         };
-        let reserve = |client: &mut RespClient| {
-            let reply =
-                client.call(&format!("SLUICE.RESERVE 7 {} 1 1", new_reservation_id())).unwrap();
+        let hold = |client: &mut RespClient| {
+            let reply = client
+                .call(&format!("SLUICE.CART {} HOLD 1 ITEM 7 1", new_reservation_id()))
+                .unwrap();
             assert_eq!(reply.status(), "reserved", "{reply:?}");
         };
         let mut buyer = connect();
         assert_eq!(buyer.call("SLUICE.PRODUCT 7 PUT 1000").unwrap().status(), "done");
-        reserve(&mut buyer);
+        hold(&mut buyer);
 
         let before = resident_bytes();
         let mut idle = Vec::new();
@@ -52,7 +53,7 @@ mod thorough {
             client.call("HELLO 3 SETNAME pool").unwrap();
             idle.push(client);
             if number % 100 == 0 {
-                reserve(&mut buyer);
+                hold(&mut buyer);
             }
         }
         let each = resident_bytes().saturating_sub(before) / CONNECTIONS;
@@ -61,7 +62,7 @@ mod thorough {
         let ops = server.ops.strip_prefix("http://").unwrap();
         let (_, metrics) = http_client::get(ops, "/metrics", TIMEOUT).unwrap();
         assert!(metrics.contains("sluice_redis_connections 10001\n"));
-        idle.iter_mut().step_by(100).for_each(reserve);
+        idle.iter_mut().step_by(100).for_each(hold);
         assert!(idle.iter_mut().all(|client| client.call("PING").unwrap().status() == "PONG"));
     }
 }

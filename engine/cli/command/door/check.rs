@@ -95,7 +95,7 @@ async fn add_drop_findings(
     report: &mut DoorCheckReport,
 ) -> Result<(), CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(()) };
-    if !is_drop(client, &sale).await? {
+    if !is_drop(client, &sale).await? || sluice_door::staff::counts_visitors(client, name).await? {
         return Ok(());
     }
     for problem in SaleReadiness::read(client, &sale).await?.problems {

@@ -64,7 +64,7 @@ async function stopCluster(history) {
   await history.allRead("the outage", ({ state }) => isResting(state) || ["paused", "checking"].includes(state));
   await history.sleep(LONG_MS);
   process.kill(history.site.node.pid, "SIGCONT");
-  await history.site.sluice("line show air");
+  await history.site.sluice("room show air");
   history.isClusterDown = false;
 }
 
@@ -73,7 +73,7 @@ const isResting = (state) => state === "countdown" || state === "sold_out";
 /** Checks that nobody is admitted, and that no ticket runs out. */
 async function standStill(history) {
   const count = async () => {
-    const { issued, tickets, used } = await history.site.sluice("line show air");
+    const { issued, tickets, used } = await history.site.sluice("room show air");
     return { issued: Number(issued), kept: Number(tickets) + Number(used) };
   };
   // The counters can be a second old.

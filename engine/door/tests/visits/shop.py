@@ -1,4 +1,4 @@
-"""A shop for a door with `--protect`. It passes one ticket on, and redirects with `?again`."""
+"""A shop for a door with `--protect`. It passes the tickets on, and redirects with `?again`."""
 
 from socketserver import ThreadingMixIn
 from urllib.parse import parse_qsl, quote
@@ -16,7 +16,7 @@ def checkout(request, respond):
     # A real shop takes both from its session, and counts on after each purchase.
     account = query.get("account", "ada")
     cart = f"{account}-purchase-{query.get('purchase', 1)}"
-    ticket = request.get("HTTP_SLUICE_TICKET")
+    ticket = request.get("HTTP_SLUICE_TICKETS")
     match shop.hold(cart, account, {f"SNK-AIR-{size}": 1}, ticket=ticket):
         case Held():
             status = "reserved"

@@ -53,7 +53,7 @@ export class Site {
     test.after(() => this.stopShop());
     await this.startShop();
 
-    const flags = ["--sale", "air", "--server", this.node.url, "--upstream", this.shopUrl.origin];
+    const flags = ["--drop", "air", "--server", this.node.url, "--upstream", this.shopUrl.origin];
     flags.push("--protect", "/checkout", "--work", "500", "--trusted-proxy", "127.0.0.1");
     flags.push("--login-secret-file", join(folder, "secret"));
     if (offersProducts) flags.push("--offer-products");

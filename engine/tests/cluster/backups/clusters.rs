@@ -53,7 +53,10 @@ fn each_node_of_a_secured_cluster_takes_a_current_backup_unless_it_is_alone() {
         let nodes = start_all(&mut site, &peers, "n", &flags.join(" ")).await;
         site.ok(FIRST_SALE);
         for (node, held) in nodes.iter().zip(1..) {
-            site.ok(&format!("reserve SHOE --user {held}; backup b --ops {}", node.ops_address()));
+            site.ok(&format!(
+                "cart hold cart-{held} SHOE --user {held}; backup b --ops {}",
+                node.ops_address()
+            ));
             assert_eq!(site.ok("restore b --verify")["held"], held);
         }
         let [_alone, others @ ..] = nodes;
@@ -70,7 +73,7 @@ fn one_disk_becomes_three_voters_that_reject_the_old_nodes() {
         let nodes = start_all(&mut site, &peers, "old", "").await;
         site.ok(FIRST_SALE);
         let mut events = site.events();
-        let last = site.ok("reserve SHOE --user bob");
+        let last = site.ok("cart hold cart-bob SHOE --user bob");
         nodes.iter().for_each(|node| node.pause().unwrap());
         drop(nodes);
         // A majority has the last sale, usually without knowing that it is committed.
@@ -88,7 +91,7 @@ fn one_disk_becomes_three_voters_that_reject_the_old_nodes() {
 
         let [first, restored, third] = start_all(&mut site, &peers, "new", "").await;
         site.resume();
-        site.ok("reserve SHOE --user cy");
+        site.ok("cart hold cart-cy SHOE --user cy");
         for node in [&first, &restored, &third] {
             site.select(node);
             until("three voters", async || metric(node, "sluice_raft_voters") == Some(3)).await;
@@ -103,7 +106,7 @@ fn one_disk_becomes_three_voters_that_reject_the_old_nodes() {
                 .contains(recovered["cluster"].as_str().unwrap())
         };
         until("the rejection", async || is_rejected()).await;
-        site.ok("reserve SHOE --user dee");
+        site.ok("cart hold cart-dee SHOE --user dee");
         assert_eq!(site.ok("product show SHOE")["held"], 3);
         events.truncate(known as usize);
         let found = site.events();

@@ -78,9 +78,9 @@ impl DoomedShop {
 
     /// Returns the command that waits for this user's ticket.
     pub fn join(&self, user: &str) -> String {
-        let joined = self.site.ok(&format!("line join air --user {user}"));
+        let joined = self.site.ok(&format!("room join air --user {user}"));
         format!(
-            "line claim air --user {user} --place {} --wait 1m",
+            "room claim air --user {user} --place {} --wait 1m",
             joined["place"].as_str().unwrap()
         )
     }
@@ -91,7 +91,7 @@ impl DoomedShop {
     }
 
     pub fn pay(&self, user: &str) {
-        self.site.ok(&format!("cart confirm cart-of-{user} SHOE --user {user}"));
+        self.site.ok(&format!("pay cart-of-{user}"));
     }
 
     pub fn buy(&self, user: &str) {

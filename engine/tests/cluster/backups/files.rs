@@ -131,7 +131,7 @@ fn a_damaged_log_is_given_up_only_on_request() {
         site.fails("recover old --data new", 4, "is running");
         node.terminate(TIMEOUT).unwrap();
         let node = site.serve("old", "").await;
-        site.ok("reserve SHOE --user bob");
+        site.ok("cart hold cart-bob SHOE --user bob");
         node.kill().unwrap();
         site.fails("recover old --data old/new", 2, "outside");
         site.fails("recover none --data new", 4, "not a data directory");

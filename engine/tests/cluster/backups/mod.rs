@@ -17,6 +17,7 @@ use sluice_client::pool::{Pool, PoolError};
 use sluice_client::{Client, ConsumerMessage};
 use sluice_launcher::ServerProcess;
 use sluice_server::http_client;
+use sluice_testkit::command::json_of;
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
 use sluice_testkit::site::OperatorSite;
@@ -24,7 +25,7 @@ use sluice_testkit::{NatsServer, TIMEOUT, until};
 
 /// Its events have the sequences 1 to 4.
 const FIRST_SALE: &str = "group create orders; product put SHOE --stock 9; \
-    reserve SHOE --user ann --id order-1 --note gift; confirm order-1";
+    buy order-1 SHOE --user ann --note gift";
 
 fn metric(node: &ServerProcess, name: &str) -> Option<u64> {
     let (_, text) = http_client::get(node.ops_address(), "/metrics", TIMEOUT).unwrap();
@@ -52,7 +53,7 @@ fn a_group_gets_its_unacknowledged_events_and_a_gap_and_no_sequence_twice() {
         let (events, hash) = (site.events(), site.ok("digest")["hash"].take());
         assert_eq!(site.ok("backup all --all-events")["events"], 4);
         assert_eq!(site.ok("backup b")["events"], 2);
-        let lost = site.ok("reserve SHOE --user bob");
+        let lost = site.ok("cart hold cart-bob SHOE --user bob");
         drop(old);
         let mut used = number(&lost, "sequence");
         for backend in ["segments", "sled"] {
@@ -85,7 +86,7 @@ fn a_group_gets_its_unacknowledged_events_and_a_gap_and_no_sequence_twice() {
             consumer.close().await.unwrap();
             assert_eq!(site.ok("group show orders")["cursor"], next - 1);
             site.resume();
-            used = number(&site.ok("reserve SHOE --user cy"), "sequence");
+            used = number(&site.ok("cart hold cart-cy SHOE --user cy"), "sequence");
             assert_eq!(used, next);
             site.ok("backup again --all-events");
         }
@@ -124,7 +125,7 @@ fn a_pool_gets_its_unacknowledged_events_and_one_gap() {
         assert_eq!(read(&pool).await, Ok(vec![2, 4]));
         assert_eq!(read(&pool).await, Err(PoolError::Gap { next }));
         site.resume();
-        site.ok("reserve SHOE --user cy");
+        site.ok("cart hold cart-cy SHOE --user cy");
         assert_eq!(read(&pool).await, Ok(vec![next]));
         assert_eq!(pool.ack(&[4, next]).await, Ok(2));
         assert_eq!(site.ok("group show mails")["lag"], 1);
@@ -140,9 +141,12 @@ fn secrets_are_encrypted_or_left_out_and_can_be_put_back() {
     run(async {
         let mut site = OperatorSite::new();
         let node = site.serve("old", "").await;
-        site.ok("product put 2 --stock 9; sale put drop --tickets required; sale product add drop 2; \
-            sale key add drop 1 --key-file drop.key; sale open drop; sale put queue --opens +2d; line put queue");
-        let commitment = site.ok("line show queue")["commitment"].take();
+        site.open_drop("drop", "needs_ticket = true\nproducts.2.stock = 9");
+        site.ok("drop key add drop 1 --key-file drop.key");
+        site.apply(
+            "drop = 'queue'\nopens = '2037-01-15T10:00Z'\nproducts.3.stock = 9\n[waiting_room]",
+        );
+        let commitment = site.ok("room show queue")["commitment"].take();
         assert!(commitment.is_string());
         assert_eq!(site.ok("backup plain")["secrets"], "left_out");
         drop(node);
@@ -151,7 +155,7 @@ fn secrets_are_encrypted_or_left_out_and_can_be_put_back() {
         for file in ["plain", "sealed"] {
             assert!(!fs::read(site.path(file)).unwrap().windows(8).any(|bytes| bytes == [0x5a; 8]));
         }
-        site.ok(&site.reserve_with_ticket("drop.key"));
+        site.ok(&site.hold_with_ticket("drop.key"));
 
         assert_eq!(site.ok("restore sealed --verify")["secrets"], "not_checked");
         site.fails("restore sealed --data a", 2, "--backup-key-file");
@@ -161,20 +165,25 @@ fn secrets_are_encrypted_or_left_out_and_can_be_put_back() {
         site.fails("backup sealed", 3, "at least 32");
         drop(node);
         let _node = site.serve("a", "").await;
+        // A resume without a catch-up gives each coming draw a new key.
+        assert_eq!(site.ok("room show queue")["commitment"], commitment);
         site.resume();
-        site.ok(&site.reserve_with_ticket("drop.key"));
-        assert_eq!(site.ok("line show queue")["commitment"], commitment);
+        site.ok(&site.hold_with_ticket("drop.key"));
 
         fs::write(site.path("placeholder.key"), "ff".repeat(32)).unwrap();
         for (source, data) in [("plain", "b"), ("sealed --without-secrets", "c")] {
             let restored = site.ok(&format!("restore {source} --data {data}"));
             assert_eq!(restored["sales_without_secrets"], json!(["drop", "queue"]));
             let _node = site.serve(data, "").await;
+            assert_ne!(
+                json_of(&mut site.command("room show queue")).json["commitment"],
+                commitment
+            );
             site.resume();
-            site.fails(&site.reserve_with_ticket("placeholder.key"), 1, "bad_ticket");
-            assert_eq!(site.ok("line put queue")["outcome"], "created");
-            site.ok("sale key add drop 1 --key-file drop.key");
-            site.ok(&site.reserve_with_ticket("drop.key"));
+            site.fails(&site.hold_with_ticket("placeholder.key"), 1, "bad_ticket");
+            site.ok("room join queue --user ann");
+            site.ok("drop key add drop 1 --key-file drop.key");
+            site.ok(&site.hold_with_ticket("drop.key"));
         }
     });
 }
@@ -203,12 +212,12 @@ fn a_relay_continues_its_stream_with_a_gap() {
         };
         let node = site.serve("old", "").await;
         site.ok(FIRST_SALE);
-        relay_until(&site, &node, &site.ok("backup b; reserve SHOE --user bob")).await;
+        relay_until(&site, &node, &site.ok("backup b; cart hold cart-bob SHOE --user bob")).await;
         let next = number(&site.ok("restore b --data new"), "next_sequence");
         drop(node);
         let node = site.serve("new", "").await;
         site.resume();
-        let log = relay_until(&site, &node, &site.ok("reserve SHOE --user cy")).await;
+        let log = relay_until(&site, &node, &site.ok("cart hold cart-cy SHOE --user cy")).await;
         assert!(log.contains(&format!(r#""from":6,"to":{}"#, next - 1)), "{log}");
         let context = async_nats::jetstream::new(async_nats::connect(nats.url()).await.unwrap());
         assert_eq!(context.get_stream("SLUICE").await.unwrap().cached_info().state.messages, 7);
@@ -221,7 +230,7 @@ fn a_restored_cluster_checks_the_return_of_a_folded_order() {
         let mut site = OperatorSite::new();
         let old = site.serve("old", "--outcome-retention 1s").await;
         site.ok("product put SHOE --stock 9; product returns SHOE --period 30d");
-        site.ok("basket SHOE --user ann --id order-1 --confirm");
+        site.ok("buy order-1 SHOE --user ann");
         until("the folding", async || {
             // Only a log entry moves ledger time.
             site.ok("product put SOCK --stock 1");
@@ -233,7 +242,7 @@ fn a_restored_cluster_checks_the_return_of_a_folded_order() {
         let _new = site.serve("new", "").await;
         site.resume();
         assert_eq!(site.ok("product returns SHOE")["period_ms"], 30 * 86_400_000_u64);
-        let done = site.ok("return order-1");
+        let done = site.ok("return order-1#1");
         assert_eq!((&done["returned"], &done["unverified"]), (&json!(1), &Value::Null));
     });
 }

@@ -55,7 +55,7 @@ fn a_single_node_is_found_and_a_restore_in_its_place_needs_no_declaration() {
 
         let first = serve_at(&mut site, &launch, "one").await;
         assert!(resume_without_check(&first).await);
-        site.ok("reserve CONSOLE --user ann");
+        site.ok("cart hold cart-ann CONSOLE --user ann");
         // Both come from the same backup, and neither has heard of the other.
         site.select(&second);
         assert_eq!(refused(&site, RESUME, "old_nodes_answer"), address);
@@ -175,6 +175,6 @@ fn a_new_node_at_an_old_address_proves_nothing_if_the_data_may_come_from_elsewhe
         let _new = hosts.start([1], "new").await;
         assert_eq!(refused(&hosts.site, RESUME, "old_nodes_not_reached"), json!([hosts.peer(1)]));
         hosts.site.resume();
-        hosts.site.ok("reserve CONSOLE --user ann");
+        hosts.site.ok("cart hold cart-ann CONSOLE --user ann");
     });
 }

@@ -96,10 +96,10 @@ pub async fn await_problem(site: &OperatorSite, text: &str) -> String {
     found.unwrap()
 }
 
-/// Waits until the selected node refuses buyers for this reason. A confirm changes no stock.
+/// Waits until the selected node refuses buyers for this reason. This cancel changes no stock.
 pub async fn await_stop(site: &OperatorSite, reason: &str) {
     until(reason, async || {
-        let output = site.sluice("confirm no-such-order --deadline 1s --json").output().unwrap();
+        let output = site.sluice("cancel no-such-order --deadline 1s --json").output().unwrap();
         String::from_utf8_lossy(&output.stdout).contains(reason)
     })
     .await;
@@ -133,16 +133,16 @@ async fn partition_heals(mut hosts: SiteHosts, set_cut: impl Fn(&[ServerProcess]
     assert_eq!(refused(site, &declared, "old_nodes_answer"), others);
     // A paused cluster stops nobody.
     hosts.site.select(&old[0]);
-    hosts.site.ok("reserve CONSOLE --user ann");
+    hosts.site.ok("cart hold cart-ann CONSOLE --user ann");
 
     set_cut(&old, true);
     hosts.site.select(&new);
     hosts.site.resume();
-    hosts.site.ok("reserve CONSOLE --user bob");
+    hosts.site.ok("cart hold cart-bob CONSOLE --user bob");
 
     set_cut(&old, false);
     await_problem(&hosts.site, "another one with the same stock runs at").await;
-    hosts.site.ok("reserve CONSOLE --user cy");
+    hosts.site.ok("cart hold cart-cy CONSOLE --user cy");
     until("the metric", async || metric(&new, "sluice_rival_cluster") == Some(1)).await;
     let mut fences = Vec::new();
     for (node, host) in old.iter().zip(2..) {
@@ -157,7 +157,7 @@ async fn partition_heals(mut hosts: SiteHosts, set_cut: impl Fn(&[ServerProcess]
     let _old = hosts.start([2, 3], "old").await;
     await_stop(&hosts.site, "another one has the same stock").await;
     fences.iter().for_each(|file| fs::remove_file(file).unwrap());
-    hosts.site.ok("reserve CONSOLE --user dee");
+    hosts.site.ok("cart hold cart-dee CONSOLE --user dee");
 }
 
 /// To the restored node, frozen processes look like a partition.

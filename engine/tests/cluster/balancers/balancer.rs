@@ -147,7 +147,7 @@ impl BalancedCluster {
             let exit = balancer.child.try_wait().unwrap();
             assert_eq!(exit, None, "{}", fs::read_to_string(&log).unwrap());
             TcpStream::connect(http).is_ok()
-                && self.send(http, "GET /v1/sales").status == 401
+                && self.send(http, "GET /v1/products").status == 401
                 && (0..3).all(|index| self.http_requests(index) > before[index])
         })
         .await;

@@ -1,4 +1,4 @@
-//! Buyers who reserve and confirm through a balancer without a pause. An HTTP buyer never repeats a
+//! Buyers who hold and settle through a balancer without a pause. An HTTP buyer never repeats a
 //! request. A Redis buyer repeats a command only after its connection has ended.
 
 use std::io::{self, BufRead, BufReader, Write};
@@ -10,8 +10,9 @@ use std::thread::JoinHandle;
 use std::time::Instant;
 
 use rustls::{ClientConnection, StreamOwned};
+use serde_json::Value;
 use sluice_access::role::Role;
-use sluice_client::{ClientTls, new_reservation_id};
+use sluice_client::{ClientTls, ReservationId, new_reservation_id};
 use sluice_testkit::http_request::agent;
 use sluice_testkit::{TIMEOUT, until};
 
@@ -93,11 +94,19 @@ impl Drop for BalancedBuyers {
 }
 
 impl BalancedBuyer {
-    fn expect(&self, status: &str, call: impl FnOnce() -> String) {
+    fn expect(&self, status: &str, call: impl FnOnce() -> String) -> Value {
         let started = Instant::now();
         let reply = call();
         assert!(reply.contains(&format!(r#""status":"{status}""#)), "not {status}: {reply}");
         self.longest_ms.fetch_max(started.elapsed().as_millis() as u64, Relaxed);
+        reply.parse().unwrap()
+    }
+
+    /// Returns the reference. A request that the balancer has repeated must take no second hold.
+    fn expect_hold(&self, cart: ReservationId, call: impl FnOnce() -> String) -> String {
+        let held = self.expect("reserved", call);
+        assert_eq!(held["order"], format!("{cart}#1"));
+        held["reference"].as_str().unwrap().to_owned()
     }
 
     fn buy_with_http(&self) {
@@ -105,16 +114,19 @@ impl BalancedBuyer {
         let (api, token) =
             (format!("http://{}/v1", self.address), format!("Bearer {}", self.token));
         while !self.is_over.load(Relaxed) {
-            let id = new_reservation_id().to_string();
-            let post = |path: &str, body: &str| {
-                let request = agent.post(format!("{api}/reservations{path}"));
+            let cart = new_reservation_id();
+            let send = |path: &str, body: &str| {
+                let url = format!("{api}/{path}");
                 let request =
-                    request.header("Authorization", &token).header("Idempotency-Key", &id);
+                    if path.starts_with("carts") { agent.put(url) } else { agent.post(url) };
+                let request = request.header("Authorization", &token);
                 let response = request.content_type("application/json").send(body).unwrap();
                 response.into_body().read_to_string().unwrap()
             };
-            self.expect("reserved", || post("", r#"{"product":"7","user":"1","quantity":1}"#));
-            self.expect("confirmed", || post(&format!("/{id}/confirm"), "{}"));
+            let items = r#"{"user":"1","items":[{"product":"7","quantity":1}]}"#;
+            let reference = self.expect_hold(cart, || send(&format!("carts/{cart}"), items));
+            let payment = format!(r#"{{"reference":"{reference}","payment":"pay-{cart}"}}"#);
+            self.expect("sold", || send("payments/settle", &payment));
             // A read takes the other path through the port.
             self.expect("done", || {
                 let request =
@@ -134,9 +146,11 @@ impl BalancedBuyer {
             }
         };
         while !self.is_over.load(Relaxed) {
-            let id = new_reservation_id();
-            self.expect("reserved", || call(format!("SLUICE.RESERVE 7 {id} 1 1 JSON\r\n")));
-            self.expect("confirmed", || call(format!("SLUICE.CONFIRM 7 {id} JSON\r\n")));
+            let cart = new_reservation_id();
+            let hold = format!("SLUICE.CART {cart} HOLD 1 ITEM 7 1 JSON\r\n");
+            let reference = self.expect_hold(cart, || call(hold));
+            let settle = format!("SLUICE.PAYMENT {reference} SETTLE pay-{cart} JSON\r\n");
+            self.expect("sold", || call(settle));
             self.sold.fetch_add(1, Relaxed);
         }
     }

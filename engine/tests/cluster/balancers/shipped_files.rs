@@ -5,14 +5,25 @@ use std::time::Duration;
 
 use sluice_access::role::Role;
 use sluice_testkit::harness::run;
+use sluice_testkit::http_client::HttpClient;
 use sluice_testkit::until;
 
 use super::balancer::BalancerKind::{self, Haproxy, Nginx};
 use super::balancer::{BalancedCluster, BalancerProcess};
 use crate::redis_failover::exchange;
+use crate::sales::apply;
 
-const RESERVE: &str = r#"POST /v1/reservations {"product":"a/b c","user":"1","quantity":1}"#;
 const PUT: &str = r#"PUT /v1/products/a%2Fb%20c {"stock":"100","hold_ms":3600000}"#;
+
+fn hold_request(cart: &str) -> String {
+    format!(r#"PUT /v1/carts/{cart} {{"user":"1","items":[{{"product":"a/b c","quantity":1}}]}}"#)
+}
+
+/// Returns the request that pays this hold.
+fn hold(http: &HttpClient, cart: &str) -> String {
+    let reference = &http.expect(&hold_request(cart), 200, "reserved")["reference"];
+    format!(r#"POST /v1/payments/settle {{"reference":{reference},"payment":"pay-{cart}"}}"#)
+}
 
 async fn start_site() -> BalancedCluster {
     let mut site =
@@ -48,8 +59,9 @@ fn both_ports_answer_each_request_after_the_leader_is_killed() {
         let leader = site.harness.leader().await;
         site.harness.kill(leader);
         for (order, http) in clients.iter().cycle().take(12).enumerate() {
-            http.with("Idempotency-Key", &format!("o-{order}")).expect(RESERVE, 200, "reserved");
+            hold(http, &format!("o-{order}"));
         }
+        assert_eq!(clients[0].done("GET /v1/products/a%2Fb%20c")["held"], "12");
         let commands =
             format!("AUTH {}\nSLUICE.PRODUCT 7 PUT 1\nQUIT\n", site.security.token(Role::Operate));
         for balancer in balancers.iter().cycle().take(6) {
@@ -70,11 +82,7 @@ mod thorough {
             let mut site = start_site().await;
             let direct = site.client(site.nodes[0].http);
             direct.done(PUT);
-            for order in 0..6 {
-                direct
-                    .with("Idempotency-Key", &format!("o-{order}"))
-                    .expect(RESERVE, 200, "reserved");
-            }
+            let payments = Vec::from_iter((0..6).map(|order| hold(&direct, &format!("o-{order}"))));
             for id in 1..=3 {
                 site.harness.stop(id).await;
                 let flags = &mut site.harness.cluster.node_mut(id).launch_mut().flags;
@@ -95,15 +103,13 @@ mod thorough {
                     // A probe that succeeds shows nowhere, so wait for one interval of the probes.
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
-                until("a node", async || site.send(balancer.http, "GET /v1/sales").status == 401)
-                    .await;
+                until("a node", async || {
+                    site.send(balancer.http, "GET /v1/products").status == 401
+                })
+                .await;
                 let http = site.client(balancer.http);
-                for order in orders.clone() {
-                    http.expect(
-                        &format!("POST /v1/reservations/o-{order}/confirm"),
-                        200,
-                        "confirmed",
-                    );
+                for payment in &payments[orders.clone()] {
+                    http.expect(payment, 200, "sold");
                 }
                 assert_eq!(http.done("GET /v1/products/a%2Fb%20c")["sold"], orders.end.to_string());
             }
@@ -119,19 +125,17 @@ mod thorough {
             let balancer = start_patient(&site, Nginx, &rates).await;
             let http = site.client(balancer.http);
             http.done(PUT);
-            let order = |id| http.with("Idempotency-Key", id);
-            order("a").expect(RESERVE, 200, "reserved");
-            order("b").expect(RESERVE, 200, "reserved");
-            order("c").expect(RESERVE, 429, "limited");
+            let [payment, _] = ["a", "b"].map(|cart| hold(&http, cart));
+            http.expect(&hold_request("c"), 429, "limited");
             let batch = r#"POST /v1/batch {"calls":[]}"#;
             http.expect(batch, 429, "limited");
             http.with("Sluice-Lane", "settle").done(batch);
-            http.expect("POST /v1/reservations/a/confirm", 200, "confirmed");
-            http.expect("POST /v1/reservations/b/cancel", 200, "cancelled");
+            http.expect(&payment, 200, "sold");
+            http.expect("POST /v1/reservations/b%231/cancel", 200, "cancelled");
 
             let path = "/v1/sales/drop/line";
-            http.done("PUT /v1/sales/drop");
-            http.done(&format!("PUT {path} {{}}"));
+            let drop = "drop = 'drop'\nproducts.8.stock = 1\n[waiting_room]\n";
+            apply(&site.harness.url, Some(&site.security), drop);
             for (port, request, status) in [
                 (balancer.public, format!("DELETE {path}"), 403),
                 (balancer.public, format!("POST {path}/join"), 404),
@@ -169,7 +173,7 @@ mod thorough {
                 assert!(text.starts_with("HTTP/1.1 200"), "{text}");
                 text
             };
-            http.done(&format!(r#"PUT {path} {{"rate_per_minute":4321}}"#));
+            apply(&site.harness.url, Some(&site.security), &format!("{drop}rate = '4321/min'"));
             until("the new state", async || browse().contains(":4321")).await;
             (1..=3).for_each(|id| site.harness.kill(id));
             until("the last state", async || browse().contains("X-Cache: STALE")).await;

@@ -22,7 +22,7 @@ const LONG_DRAIN: [&str; 4] = ["--drain-delay", "10m", "--adapter-deadline", "30
 const REQUESTS: [&str; 2] = [
     "POST /v1/reservations/a/cancel HTTP/1.1\r\nHost: localhost\r\n\
      Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{}",
-    "GET /v1/sales HTTP/1.1\r\nHost: localhost\r\n\r\n",
+    "GET /v1/products HTTP/1.1\r\nHost: localhost\r\n\r\n",
 ];
 
 fn get(ops: &str, path: &str) -> http_request::OpenResponse {

@@ -116,7 +116,7 @@ async fn events_pass_between_workers_and_the_operator_sees_them() {
         () = until("the worker", async || pool.info().await.unwrap().workers.len() == 1) => {}
     }
     for (sequence, worker) in [(3, "ann"), (4, "ann"), (5, "7")] {
-        sluice(&format!("reserve SHOE --user u{sequence}"));
+        sluice(&format!("cart hold cart-{sequence} SHOE --user u{sequence}"));
         assert_eq!(read(&pool, worker, 9).await, Ok(vec![sequence]));
     }
     let own = pool.read_pending("ann", 3, 9).await.unwrap();

@@ -16,25 +16,23 @@ use sluice_server::metrics::services::{ServiceKind, ServiceReport, ServiceState}
 use sluice_testkit::harness::{ClusterHarness, TIMEOUT, run, seed};
 
 use self::files::{MetricQuery, alerts, between, panel_queries, read};
-use crate::sales::expect;
+use crate::sales::{apply, expect};
 use crate::statements::ops_address;
 
-/// Starts three nodes with a sale, a line with a beacon, a group, a sold and a cancelled order, and
+/// Starts three nodes with a drop, a room with a beacon, a group, a sold and a cancelled order, and
 /// reports. Returns them with their ops addresses.
 async fn start_shop() -> (ClusterHarness, Vec<String>) {
     let harness = ClusterHarness::start(seed(), &[]).await;
-    for (line, outcome) in [
-        ("sale put drop --opens +7d", "created"),
-        ("line put drop --early-until +1d --beacon drand-quicknet", "created"),
-        ("group create orders", "created"),
-        ("product put 42 --stock 5", "done"),
-    ] {
-        expect(&harness, line, (0, outcome));
-    }
-    for (user, command, outcome) in [(1, "confirm", "confirmed"), (2, "cancel", "cancelled")] {
-        let held = expect(&harness, &format!("reserve 42 --user {user}"), (0, "reserved"));
-        expect(&harness, &format!("{command} {}", held["id"].as_str().unwrap()), (0, outcome));
-    }
+    let drop = "drop = 'drop'\nopens = '2037-01-15T10:00Z'\nproducts.43.stock = 5
+        waiting_room = { list_closes = '6d', beacon = 'drand-quicknet' }";
+    apply(&harness.url, None, drop);
+    expect(&harness, "group create orders", (0, "created"));
+    expect(&harness, "product put 42 --stock 5", (0, "done"));
+    let held = expect(&harness, "cart hold A 42 --user 1", (0, "reserved"));
+    let reference = held["reference"].as_str().unwrap();
+    expect(&harness, &format!("payment settle {reference} pay-1"), (0, "sold"));
+    expect(&harness, "cart hold B 42 --user 2", (0, "reserved"));
+    expect(&harness, "cancel B#1", (0, "cancelled"));
     let nodes: Vec<String> = harness.cluster.ids().map(|id| ops_address(&harness, id)).collect();
     let stages = json!([{ "name": "joined", "count": 1 }]);
     for node in &nodes {

@@ -90,7 +90,7 @@ mod thorough {
         let reserved = thread::scope(|scope| {
             let operator = scope.spawn(replace);
             let turns = ALL.into_iter().cycle().take_while(|_| !operator.is_finished());
-            turns.inspect(|host| hosts.reserve(*host)).count() as u64
+            turns.inspect(|host| hosts.hold(*host)).count() as u64
         });
         assert_eq!(ALL.map(|host| hosts.held(host)), [1 + reserved; 3]);
         for log in ALL.map(|host| hosts.log(host)) {

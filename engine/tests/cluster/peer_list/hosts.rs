@@ -194,16 +194,16 @@ impl ListedHosts {
         wait_until(text, || self.http(host, OPS_PORT, "GET /stats").1.contains(text));
     }
 
-    /// Creates a product, and reserves one unit.
+    /// Creates a product, and holds one unit.
     pub fn open_sale(&self, host: u8) {
         self.call(host, r#"PUT /v1/products/7 {"stock":"1000000"}"#);
-        self.reserve(host);
+        self.hold(host);
     }
 
-    pub fn reserve(&self, host: u8) {
+    pub fn hold(&self, host: u8) {
         let user = getrandom::u32().unwrap();
-        let body = format!(r#"{{"product":"7","user":"{user}","quantity":1}}"#);
-        self.call(host, &format!("POST /v1/reservations {body}"));
+        let body = format!(r#"{{"user":"{user}","items":[{{"product":"7","quantity":1}}]}}"#);
+        self.call(host, &format!("PUT /v1/carts/cart-{user} {body}"));
     }
 
     pub fn held(&self, host: u8) -> u64 {

@@ -27,7 +27,7 @@ fn run_on(hosts: &ListedHosts, host: u8, line: &str) -> (i32, String) {
 fn assert_no_sale(hosts: &ListedHosts, host: u8) -> String {
     assert_eq!(run_on(hosts, host, "product put 7 --stock 2 --deadline 60s").0, 0);
     wait_for_value("the refusal", || {
-        let (exit, text) = run_on(hosts, host, "reserve 7 --user 1 --deadline 1s");
+        let (exit, text) = run_on(hosts, host, "cart hold A 7 --user 1 --deadline 1s");
         assert_eq!(exit, 3, "{text}");
         text.contains("another one has the same stock").then_some(())
     });
@@ -89,7 +89,7 @@ fn a_node_that_lists_only_itself_sells_nothing_and_rejoins_as_its_status_says() 
     hosts.list = vec![1];
     hosts.start_with(1, &[], &WAIT);
     let problem = assert_no_sale(&hosts, 1);
-    hosts.reserve(2);
+    hosts.hold(2);
 
     // Neither silence nor a restart shows that the other cluster has ended.
     hosts.kill(&ALL);
@@ -103,7 +103,7 @@ fn a_node_that_lists_only_itself_sells_nothing_and_rejoins_as_its_status_says() 
     hosts.list = ALL.into();
     hosts.start(&[2, 3]);
     assert_eq!((hosts.wait_until_formed().cluster, hosts.held(1)), (cluster, 2));
-    hosts.reserve(1);
+    hosts.hold(1);
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn a_caller_without_the_secret_causes_a_warning_and_stops_nothing() {
     hosts.kill(&[1]);
     hosts.start_with(1, &[], &[&NO_LIST[..], &WAIT].concat());
     hosts.wait_for_report(1, "it rejects a node of cluster");
-    hosts.reserve(1);
+    hosts.hold(1);
     assert!(!fs::exists(hosts.path(1, "data/FENCED")).unwrap());
     hosts.kill(&[2]);
     wait_until("the end of the warning", || run_on(&hosts, 1, "status").0 == 0);

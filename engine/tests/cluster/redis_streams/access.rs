@@ -69,6 +69,6 @@ fn each_command_needs_its_role_also_while_it_waits() {
     worker.block("ada", &mut operator);
     write_accounts(&file, 4);
     assert_eq!(worker.0.receive().unwrap().status(), "NOAUTH");
-    operator.reserve(1);
+    operator.hold(1);
     assert_eq!(read_ids(&reader.call("XREADGROUP GROUP g b BLOCK 0 STREAMS s >")).len(), 1);
 }

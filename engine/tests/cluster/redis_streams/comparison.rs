@@ -64,7 +64,7 @@ struct Comparison {
 
 impl Comparison {
     fn add_events(&mut self) {
-        self.sluice.reserve(self.rng.usize(1..5));
+        self.sluice.hold(self.rng.usize(1..5));
         let new = self.sluice.call(&format!("XRANGE s ({} +", self.ids.last().unwrap()));
         for entry in new.elements() {
             let (id, fields) = (entry.status(), &entry.elements()[1]);

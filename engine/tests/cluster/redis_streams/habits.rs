@@ -23,14 +23,14 @@ mod thorough {
         assert_eq!(gone.0.receive().unwrap_err().kind(), std::io::ErrorKind::UnexpectedEof);
         worker.block("ada", &mut client);
         worker.0.send(&resp_command("PING")).unwrap();
-        client.reserve(1);
+        client.hold(1);
         let last = ids(&client.call("XREVRANGE s + - COUNT 1"));
         assert_eq!(read_ids(&worker.0.receive().unwrap()), last);
         assert_eq!(worker.0.receive().unwrap().status(), "PONG");
 
         let reading = std::thread::spawn(move || reader.call("XREAD BLOCK 0 STREAMS s $"));
         wait_for(|| {
-            client.reserve(1);
+            client.hold(1);
             reading.is_finished()
         });
         assert!(!read_ids(&reading.join().unwrap()).contains(&last[0]));
@@ -54,14 +54,14 @@ mod thorough {
     fn pipelines_keep_their_order_and_transactions_only_acknowledge() {
         let (_server, mut client) = start(&[]);
         client.prepare();
-        client.reserve(299);
+        client.hold(299);
         let replies =
-            client.pipeline(&["XLEN s", "SLUICE.RESERVE shoe a 1 1", "XLEN", READ, "PING"]);
+            client.pipeline(&["XLEN s", "SLUICE.CART a HOLD 1 ITEM shoe 1", "XLEN", READ, "PING"]);
         assert_eq!(replies[0], Integer(301));
         assert_eq!([1, 2, 4].map(|at| replies[at].status()), ["reserved", "ERR", "PONG"]);
         let acks: Vec<_> =
             read_ids(&replies[3]).iter().map(|id| format!("XACK s g {id}")).collect();
-        for other in ["SLUICE.RESERVE shoe b 1 1", "XACK s g x", READ, "PING"] {
+        for other in ["SLUICE.CART b HOLD 1 ITEM shoe 1", "XACK s g x", READ, "PING"] {
             let replies = client.pipeline(&["MULTI", &acks[0], other, &acks[1], "EXEC"]);
             assert_eq!(replies[4].status(), "EXECABORT", "{other}");
         }
@@ -77,7 +77,7 @@ mod thorough {
     fn batches_may_be_large_and_pending_events_are_bounded() {
         let (_server, mut client) = start(&[]);
         client.prepare();
-        client.reserve(20_001);
+        client.hold(20_001);
         let mut taken = Vec::new();
         while taken.len() < 20_000 {
             let worker = taken.len() / 2000;
@@ -105,7 +105,7 @@ mod thorough {
     fn no_command_drops_an_event() {
         let (_server, mut client) = start(&[]);
         client.prepare();
-        client.reserve(2);
+        client.hold(2);
         let taken = read_ids(&client.call(READ));
         assert_eq!(client.call(READ), NullArray);
         assert_eq!(client.call("XGROUP DELCONSUMER s g ada"), Integer(2));
@@ -160,7 +160,7 @@ mod thorough {
     fn an_id_with_another_time_names_no_event() {
         let (_server, mut client) = start(&[]);
         client.prepare();
-        client.reserve(3);
+        client.hold(3);
         let taken = read_ids(&client.call(READ));
         let (time, sequence) = taken[1].split_once('-').unwrap();
         let later = time.parse::<u64>().unwrap() + 1;
@@ -180,7 +180,7 @@ mod thorough {
     fn a_read_that_need_not_block_answers_a_client_that_has_closed_its_sending_side() {
         let (server, mut client) = start(&[]);
         client.prepare();
-        client.reserve(1);
+        client.hold(1);
         for line in ["XREAD BLOCK 0 STREAMS s 0", "XREADGROUP GROUP g ada BLOCK 0 STREAMS s >"] {
             let mut reader = StreamClient::to(&server);
             reader.0.send(&resp_command(line)).unwrap();

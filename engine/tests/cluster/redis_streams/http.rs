@@ -15,8 +15,8 @@ fn both_ports_deliver_the_same_events_of_one_pool() {
     }
     redis.expect("XGROUP CREATE s g $", "BUSYGROUP");
     redis.expect("SLUICE.PRODUCT shoe PUT 9", "done");
-    redis.expect("SLUICE.ORDER A-1 RESERVE ada ITEM shoe 2 NOTE größe\r\n42", "reserved");
-    redis.reserve(2);
+    redis.expect("SLUICE.CART A-1 HOLD ada ITEM shoe 2 NOTE größe\r\n42", "reserved");
+    redis.hold(2);
     let read = redis.call("XREADGROUP GROUP g dead COUNT 1 STREAMS s >");
     let fields = &read.elements()[0].elements()[1].elements()[0].elements()[1];
     let take =

@@ -25,7 +25,7 @@ fn start_worker(number: usize, address: &str, dir: &Path) -> ForeignProcess {
 }
 
 fn deliveries(workers: &[ForeignProcess], order: usize) -> usize {
-    let line = format!("order A-{order}\n");
+    let line = format!("order A-{order}#1\n");
     workers.iter().map(|worker| worker.log_text().matches(&line).count()).sum()
 }
 
@@ -48,7 +48,7 @@ fn unchanged_workers_get_each_order_through_a_fail_over() {
         let mut sell = |count| {
             for order in orders..orders + count {
                 assert_eq!(
-                    shop.call(&format!("SLUICE.RESERVE 7 A-{order} 1 1")).status(),
+                    shop.call(&format!("SLUICE.CART A-{order} HOLD 1 ITEM 7 1")).status(),
                     "reserved"
                 );
             }
@@ -72,8 +72,8 @@ fn unchanged_workers_get_each_order_through_a_fail_over() {
             read_ids(&client.call("XREADGROUP GROUP orderWorkers dead COUNT 5 STREAMS s >"));
         let is_acknowledged = client.call(&format!("XACK s orderWorkers {}", taken[4]));
         let entry = client.call(&format!("XRANGE s {0} {0}", taken[4]));
-        let done: usize =
-            entry.elements()[0].elements()[1].field("id").text()[2..].parse().unwrap();
+        let id = entry.elements()[0].elements()[1].field("id").text();
+        let done: usize = id["A-".len()..].strip_suffix("#1").unwrap().parse().unwrap();
         let leader = harness.leader().await;
         workers.iter().for_each(ForeignProcess::resume);
         harness.kill(leader);

@@ -45,8 +45,8 @@ impl StreamClient {
         self.expect("XGROUP CREATE s g $ MKSTREAM", "OK");
     }
 
-    fn reserve(&mut self, count: usize) {
-        let line = |user| format!("SLUICE.RESERVE shoe {} {user} 1", new_reservation_id());
+    fn hold(&mut self, count: usize) {
+        let line = |user| format!("SLUICE.CART {} HOLD {user} ITEM shoe 1", new_reservation_id());
         let replies = self.pipeline(&(0..count).map(line).collect::<Vec<_>>());
         assert_eq!(replies.iter().find(|reply| reply.status() != "reserved"), None);
     }

@@ -1,7 +1,7 @@
 //! Real libraries buy through Sentinel while the master is paused, killed or isolated.
 //!
 //! Each program in `programs/` gets the Sentinels as arguments. It sends each line of its input as
-//! a command, `GET` to a replica, and prints the status, the value or the error.
+//! a command, `GET` to a replica, and prints the words of the reply, the value or the error.
 
 use std::io::{BufRead, BufReader, Lines, Write};
 use std::path::Path;
@@ -50,22 +50,28 @@ impl SentinelBuyer {
     /// Buys one unit, and waits until a page would show this.
     async fn buy(&mut self) {
         self.free -= 1;
-        let (name, free) = (self.name, self.free.to_string());
+        let cart = sluice_client::new_reservation_id();
+        let held =
+            self.send_until(&format!("SLUICE.CART {cart} HOLD 1 ITEM 7 1"), "reserved").await;
+        let field = |name| held.split(' ').skip_while(|word| *word != name).nth(1).unwrap();
+        assert_eq!(field("order"), format!("{cart}#1"), "a repeat takes no second hold");
+        let settle = format!("SLUICE.PAYMENT {} SETTLE pay-{cart}", field("reference"));
+        self.send_until(&settle, "sold").await;
+        self.send_until("GET stock:7", &self.free.to_string()).await;
+    }
+
+    /// Repeats a command until its reply begins with this word, and returns the reply.
+    async fn send_until(&mut self, line: &str, expected: &str) -> String {
         let began = std::time::Instant::now();
-        let id = sluice_client::new_reservation_id();
-        for (line, expected) in [
-            (format!("SLUICE.RESERVE 7 {id} 1 1"), "reserved"),
-            (format!("SLUICE.CONFIRM 7 {id}"), "confirmed"),
-            ("GET stock:7".to_owned(), &free),
-        ] {
-            until(&line, async || {
-                writeln!(self.process.stdin.as_ref().unwrap(), "{line}").unwrap();
-                let reply = self.replies.next().expect("the program still runs").unwrap();
-                println!("{name} after {:.1?}: {line}: {reply}", began.elapsed());
-                reply == expected
-            })
-            .await;
-        }
+        let mut reply = String::new();
+        until(line, async || {
+            writeln!(self.process.stdin.as_ref().unwrap(), "{line}").unwrap();
+            reply = self.replies.next().expect("the program still runs").unwrap();
+            println!("{} after {:.1?}: {line}: {reply}", self.name, began.elapsed());
+            reply.split(' ').next() == Some(expected)
+        })
+        .await;
+        reply
     }
 }
 

@@ -74,7 +74,7 @@ fn subscribers_learn_the_new_master_and_an_isolated_node_turns_its_clients_away(
             );
         }
         until("the end of the connection", async || buyer.call("PING").is_err()).await;
-        assert_eq!(plain.call("SLUICE.RESERVE 7 A-1 1 1").unwrap().status(), "UNAVAILABLE");
+        assert_eq!(plain.call("SLUICE.CART A-1 HOLD 1 ITEM 7 1").unwrap().status(), "UNAVAILABLE");
         assert_eq!(plain.call("PING").unwrap().status(), "PONG");
         assert_eq!(outcome(&isolated, "SENTINEL CKQUORUM mymaster").await.status(), "NOQUORUM");
         assert!(RespClient::connect(&isolated).unwrap().call(ASK_MASTER).is_err());
@@ -118,7 +118,7 @@ fn a_front_node_names_itself_and_each_refusal_says_what_to_do() {
             ("DECR 7", "use SLUICE.CART"),
             ("decrby 7 2", "use SLUICE.CART"),
             ("HINCRBY stock 7 -1", "use SLUICE.CART"),
-            ("INCR 7", "use SLUICE.CANCEL"),
+            ("INCR 7", "HOLD user without items"),
             ("EVAL return 0", "use SLUICE.CART"),
             ("EVALSHA abc 0", "use SLUICE.CART"),
             ("SET 7 100", "use SLUICE.PRODUCT product PUT"),

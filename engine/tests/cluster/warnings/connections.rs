@@ -32,12 +32,12 @@ mod thorough {
                 .expect_warning(cluster, "Node 2 has used all or nearly all of its 8 conn")
                 .await;
             assert!(operator.metric(process(cluster, 2), "sluice_connections_open") >= 8.0);
-            let reserve = |time| {
-                shop.command(&format!("reserve 1 --user 1 --server {url} --deadline {time}"))
+            let hold = |time| {
+                shop.command(&format!("cart hold A 1 --user 1 --server {url} --deadline {time}"))
             };
-            assert_eq!(reserve("500ms").0, 3);
+            assert_eq!(hold("500ms").0, 3);
             drop(silent);
-            assert_eq!(reserve("30s").0, 0);
+            assert_eq!(hold("30s").0, 0);
             operator.expect_all_well(cluster).await;
         });
     }

@@ -53,21 +53,18 @@ mod thorough {
 
             second.set_free_space(BELOW_MIN_KIB);
             operator.expect_warning(&harness.cluster, "The disk of node 2 is nearly full").await;
-            let held = expect(&harness, "reserve 1 --user 1", (0, "reserved"));
+            let held = expect(&harness, "cart hold A 1 --user 1", (0, "reserved"));
             third.set_free_space(BELOW_MIN_KIB);
             expect_stop(&harness, "reservations are stopped").await;
-            expect(
-                &harness,
-                &format!("confirm {}", held["id"].as_str().unwrap()),
-                (0, "confirmed"),
-            );
+            let reference = held["reference"].as_str().unwrap();
+            expect(&harness, &format!("payment settle {reference} pay-1"), (0, "sold"));
 
             // One page remains for an event that is not written yet.
             [&second, &third].iter().for_each(|disk| disk.set_free_space(4));
             expect_stop(&harness, "only reads continue").await;
             [&second, &third].iter().for_each(|disk| disk.set_free_space(ENOUGH_KIB));
             operator.expect_all_well(&harness.cluster).await;
-            expect(&harness, "reserve 1 --user 2", (0, "reserved"));
+            expect(&harness, "cart hold B 1 --user 2", (0, "reserved"));
 
             // The space of a node that is down does not help.
             harness.kill(3);

@@ -23,7 +23,7 @@ add_shortcode('request', function (): string {
         'files' => array_map($file, $_FILES),
         'cookies' => array_keys($_COOKIE),
         'user' => wp_get_current_user()->user_login,
-        'door without a badge' => isset($_COOKIE['sluice_badge']) ? [] : $door,
+        'door without a badge' => isset($_COOKIE['sluice_badge_drop']) ? [] : $door,
     ], JSON_INVALID_UTF8_SUBSTITUTE | JSON_THROW_ON_ERROR));
 });
 

@@ -291,8 +291,8 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
     let data = directory.path().join("data");
     let server = ServingProcess::start(&data);
     assert_eq!(server.outcome("product put 7 --stock 3").0, 0);
-    assert_eq!(server.outcome("reserve 7 --user 1 --id 0000000000000000000000000000001f").0, 0);
-    assert_eq!(server.outcome("reserve 7 --user 1 --id 0000000000000000000000000000002f").0, 0);
+    assert_eq!(server.outcome("cart hold A 7 --user 1").0, 0);
+    assert_eq!(server.outcome("cart hold B 7 --user 1").0, 0);
     assert_eq!(server.outcome("group create orders").0, 0);
     assert_eq!(server.stop(Signal::TERM), 0);
     // This server never becomes ready and does not print its ports, so the test chooses them.
@@ -322,11 +322,11 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
     assert_eq!(product["free"], 1, "{product}");
     let (_, status) = full_server.run_command("status");
     assert_eq!(status["node"]["condition"], "not_ready", "{status}");
-    assert_eq!(full_server.run_command("show 0000000000000000000000000000001f").1["state"], "held");
-    let (code, _) = full_server.run_command("reserve 7 --user 2 --deadline 300ms");
-    assert_eq!(code, 3, "the reservation is not admitted, and its outcome is not claimed");
-    assert_eq!(full_server.run_command("confirm 0000000000000000000000000000001f").0, 0);
-    assert_eq!(full_server.run_command("cancel 0000000000000000000000000000002f").0, 0);
+    assert_eq!(full_server.run_command("show A#1").1["state"], "held");
+    let (code, _) = full_server.run_command("cart hold C 7 --user 2 --deadline 300ms");
+    assert_eq!(code, 3, "the hold is not admitted, and its outcome is not claimed");
+    assert_eq!(full_server.run_command("pay A").0, 0);
+    assert_eq!(full_server.run_command("cancel B#1").0, 0);
     assert_eq!(full_server.run_command("product show 7").1["free"], 2);
     // The commands that the documentation recommends for a full disk must work.
     for remedy in [

@@ -52,19 +52,19 @@ async fn start_with_clock(dir: &Path, offset: &str) -> (LocalCluster, Client) {
     (cluster, client)
 }
 
-/// Reserves a unit on the Redis port. `option` may contain a ticket.
-fn reserve_by_redis(cluster: &LocalCluster, id: ReservationId, option: &str) -> RespValue {
+/// Holds a unit in a new cart on the Redis port. `option` may contain a ticket.
+fn hold_by_redis(cluster: &LocalCluster, option: &str) -> RespValue {
     let address = cluster.node(1).process().unwrap().port_address("redis");
-    let command = format!("SLUICE.RESERVE 1 {id} 7 1 {option}");
+    let command = format!("SLUICE.CART {} HOLD 7 ITEM 1 1 {option}", new_reservation_id());
     RespClient::connect(address).unwrap().call(command.trim_end()).unwrap()
 }
 
-/// Reserves a unit on the HTTP port, and returns the body of the response.
-fn reserve_by_http(cluster: &LocalCluster, id: ReservationId) -> serde_json::Value {
-    let request = r#"POST /v1/reservations {"product":"1","user":"7","quantity":1}"#;
-    let key = id.to_string();
-    let headers = [("Idempotency-Key", key.as_str()), ("Content-Type", "application/json")];
-    serde_json::from_str(&send_http(cluster, "http", request, &headers)).unwrap()
+/// Holds a unit in a new cart on the HTTP port, and returns the body of the response.
+fn hold_by_http(cluster: &LocalCluster) -> serde_json::Value {
+    let body = r#"{"user":"7","items":[{"product":"1","quantity":1}]}"#;
+    let request = format!("PUT /v1/carts/{} {body}", new_reservation_id());
+    let headers = [("Content-Type", "application/json")];
+    serde_json::from_str(&send_http(cluster, "http", &request, &headers)).unwrap()
 }
 
 fn send_http(
@@ -131,7 +131,7 @@ async fn a_clock_jump_of_eight_days_needs_a_flag_and_ends_no_hold() {
 
 #[tokio::test]
 #[ignore = "needs faketime"]
-async fn new_ids_and_tickets_buy_after_a_start_with_a_clock_that_was_an_hour_ahead() {
+async fn new_carts_and_tickets_buy_after_a_start_with_a_clock_that_was_an_hour_ahead() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, client) = start_with_clock(dir.path(), "+1h").await;
     let (open, secret) = (SaleChange { opens_ms: Some(0), ..Default::default() }, new_key_secret());
@@ -144,25 +144,24 @@ async fn new_ids_and_tickets_buy_after_a_start_with_a_clock_that_was_an_hour_ahe
         cluster.stop(1).await.unwrap();
         cluster.restart(1).await.unwrap();
         cluster.wait_for_leader().await.unwrap();
-        assert_eq!(reserve_by_redis(&cluster, new_reservation_id(), "").status(), "reserved");
-        let reply = reserve_by_http(&cluster, new_reservation_id());
+        assert_eq!(hold_by_redis(&cluster, "").status(), "reserved");
+        let reply = hold_by_http(&cluster);
         let deadline_ms: u64 = reply["deadline_ms"].as_str().expect("a hold").parse().unwrap();
         assert!(deadline_ms > id_clock_ms() + HOUR_MS / 2, "ledger time is still ahead: {reply}");
         let now_ms = id_clock_ms();
         let ticket = issuer.issue_single_use(7, 0, now_ms - 5_000..=now_ms + 600_000);
-        let id = ticket.claims().reservation.unwrap();
-        let reply = reserve_by_redis(&cluster, id, &format!("TICKET {ticket}"));
+        let reply = hold_by_redis(&cluster, &format!("TICKET {ticket}"));
         assert_eq!(reply.status(), "reserved", "{reply:?}");
     }
 }
 
 #[tokio::test]
 #[ignore = "needs faketime"]
-async fn a_client_with_a_wrong_clock_gets_the_time_of_the_server_on_each_port() {
+async fn a_client_with_a_wrong_clock_buys_on_each_port() {
     // The correction changes all ids of a process, so this test needs a process of its own.
     const IS_ALONE: &str = "SLUICE_TEST_IS_ALONE";
     if std::env::var_os(IS_ALONE).is_none() {
-        let name = "a_client_with_a_wrong_clock_gets_the_time_of_the_server_on_each_port";
+        let name = "a_client_with_a_wrong_clock_buys_on_each_port";
         let mut command = Command::new(std::env::current_exe().unwrap());
         let output = command.args([name, "--ignored"]).env(IS_ALONE, "1").output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
@@ -171,28 +170,16 @@ async fn a_client_with_a_wrong_clock_gets_the_time_of_the_server_on_each_port() 
     let dir = tempfile::tempdir().unwrap();
     let (cluster, client) = start_with_clock(dir.path(), "+1h").await;
     let own_ms = id_clock_ms();
-    let time_in = |reply: RespValue| -> u64 {
-        let RespValue::Error(text) = reply else { panic!("{reply:?}") };
-        text.rsplit_once("server_time_ms=").expect(&text).1.parse().unwrap()
-    };
-    let late = reserve_by_redis(&cluster, new_reservation_id(), "");
-    assert_eq!(late.status(), "TOO_OLD");
-    let id = ReservationId::with_time(time_in(late), 1);
-    assert_eq!(reserve_by_redis(&cluster, id, "").status(), "reserved");
-    let early = reserve_by_redis(&cluster, ReservationId::with_time(own_ms + 48 * HOUR_MS, 1), "");
-    assert!(early.status() == "INVALID" && time_in(early) > own_ms + HOUR_MS / 2);
-    let problem = reserve_by_http(&cluster, new_reservation_id());
-    assert_eq!(problem["code"], "too_old");
-    let server_ms = problem["server_time_ms"].as_str().unwrap().parse().unwrap();
-    let id = ReservationId::with_time(server_ms, 2);
-    assert_eq!(reserve_by_http(&cluster, id)["status"], "reserved");
-    // The alert for wrong clocks of clients reads this series.
-    let series = r#"sluice_answers_total{kind="reserve",status="too_old"} 2"#;
-    until("the count", async || send_http(&cluster, "ops", "GET /metrics", &[]).contains(series))
-        .await;
+    // The name of a cart has no age, even if it looks like an id with a time.
+    assert_eq!(hold_by_redis(&cluster, "").status(), "reserved");
+    assert_eq!(hold_by_http(&cluster)["status"], "reserved");
 
     let pass_on = |id| client.reserve_with(Reserve::unmarked(id, ProductId(1), UserId(7), 1));
     assert!(matches!(pass_on(new_reservation_id()).await, Err(Error::TooOld { .. })));
+    // The alert for wrong clocks of clients reads this series.
+    let series = r#"sluice_answers_total{kind="reserve",status="too_old"} 1"#;
+    until("the count", async || send_http(&cluster, "ops", "GET /metrics", &[]).contains(series))
+        .await;
     assert!(last_server_time_ms() > Some(own_ms + HOUR_MS / 2));
     assert!(pass_on(new_reservation_id()).await.unwrap().is_reserved());
 

@@ -51,6 +51,12 @@ impl DoorReply {
         assert_eq!(self.status, 200, "{self:?}");
         header_in(&self.body, name)
     }
+
+    /// The ticket for this room, as the shop has got it in `Sluice-Tickets`.
+    pub fn ticket(&self, room: &str) -> Option<&str> {
+        let mut tickets = self.seen_by_shop("sluice-tickets")?.split('&');
+        tickets.find_map(|it| it.strip_prefix(room)?.strip_prefix('='))
+    }
 }
 
 impl Visitor {

@@ -23,7 +23,7 @@ const master = new Redis(options).on("error", () => {});
 const replica = new Redis({ ...options, role: "slave", enableReadyCheck: false }).on("error", () => {});
 
 async function send(words) {
-  return words[0] === "GET" ? replica.get(words[1]) : (await master.call(...words))[0];
+  return words[0] === "GET" ? replica.get(words[1]) : (await master.call(...words)).join(" ");
 }
 
 createInterface({ input: process.stdin })

@@ -23,7 +23,7 @@ const connected = client.connect();
 
 async function send(words) {
   await connected;
-  return words[0] === "GET" ? client.get(words[1]) : (await client.sendCommand(false, words))[0];
+  return words[0] === "GET" ? client.get(words[1]) : (await client.sendCommand(false, words)).join(" ");
 }
 
 createInterface({ input: process.stdin })

@@ -34,7 +34,7 @@ function connect_to_master(array $sentinels): Redis
 while ($line = fgets(STDIN)) {
     try {
         $client ??= connect_to_master(array_slice($argv, 1));
-        echo ((array) $client->rawCommand(...explode(' ', trim($line))))[0], "\n";
+        echo implode(' ', (array) $client->rawCommand(...explode(' ', trim($line)))), "\n";
     } catch (RedisException $error) {
         $client = null;
         echo json_encode($error->getMessage()), "\n";

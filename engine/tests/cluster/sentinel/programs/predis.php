@@ -21,7 +21,7 @@ while ($line = fgets(STDIN)) {
     try {
         $master ??= new Predis\Client($sentinels, $settings);
         $replica ??= new Predis\Client($sentinels, $settings);
-        echo $words[0] == 'GET' ? $replica->get($words[1]) : ((array) $master->executeRaw($words))[0], "\n";
+        echo $words[0] == 'GET' ? $replica->get($words[1]) : implode(' ', (array) $master->executeRaw($words)), "\n";
     } catch (Predis\PredisException $error) {
         // A client never asks a Sentinel again that has failed once.
         $master = $replica = null;

@@ -17,7 +17,10 @@ master, replica = sentinel.master_for("mymaster"), sentinel.slave_for("mymaster"
 for line in sys.stdin:
     words = line.split()
     try:
-        reply = replica.get(words[1]) if words[0] == "GET" else master.execute_command(*words)[0]
+        if words[0] == "GET":
+            reply = replica.get(words[1])
+        else:
+            reply = " ".join(master.execute_command(*words))
     except RedisError as error:
         reply = repr(error)
     print(reply, flush=True)

@@ -10,7 +10,7 @@ master, replica = %i[master slave].map { |role| Redis.new(role:, **options) }
 $stdout.sync = true
 $stdin.each_line do |line|
   words = line.split
-  puts words[0] == "GET" ? replica.get(words[1]) : master.call(*words)[0]
+  puts words[0] == "GET" ? replica.get(words[1]) : master.call(*words).join(" ")
 rescue Redis::BaseError, OpenSSL::SSL::SSLError => error
   puts error.inspect
 end

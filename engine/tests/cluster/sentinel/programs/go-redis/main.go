@@ -20,7 +20,7 @@ func call(ctx context.Context, client *redis.Client, words ...any) (string, erro
 	if err != nil {
 		return "", err
 	}
-	return reply[0], nil
+	return strings.Join(reply, " "), nil
 }
 
 func send(client *redis.Client, line string) (string, error) {

@@ -9,7 +9,7 @@ import org.springframework.data.redis.stream.StreamMessageListenerContainer;
 import org.springframework.data.redis.stream.StreamMessageListenerContainer.StreamReadRequest;
 
 /**
- * Like {@link WithSpring}, with a stream listener. The page counts the confirms that the listener has
+ * Like {@link WithSpring}, with a stream listener. The page counts the sales that the listener has
  * got, instead of asking for the free units.
  */
 final class SpringListener {

@@ -26,6 +26,6 @@ final class WithJedis {
     @SuppressWarnings("deprecation")
     static String call(UnifiedJedis jedis, String command, String... arguments) {
         List<?> reply = (List<?>) jedis.sendCommand(() -> command.getBytes(UTF_8), arguments);
-        return new String((byte[]) reply.get(0), UTF_8);
+        return String.join(" ", reply.stream().map(word -> new String((byte[]) word, UTF_8)).toList());
     }
 }

@@ -48,7 +48,7 @@ final class WithLettuce {
     static String call(RedisCommands<String, String> commands, String command, String... arguments) {
         ProtocolKeyword keyword = () -> command.getBytes(UTF_8);
         var words = new CommandArgs<>(StringCodec.UTF8).addValues(arguments);
-        return commands.dispatch(keyword, new ValueListOutput<>(StringCodec.UTF8), words).get(0);
+        return String.join(" ", commands.dispatch(keyword, new ValueListOutput<>(StringCodec.UTF8), words));
     }
 
     private static RedisURI.Builder secured(RedisURI.Builder address) {

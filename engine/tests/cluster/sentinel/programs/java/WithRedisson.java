@@ -29,6 +29,6 @@ final class WithRedisson {
         var request = new RedisCommand<List<Object>>(command, new ObjectListReplayDecoder<>());
         List<Object> reply = executor.get(
                 executor.writeAsync((String) null, StringCodec.INSTANCE, request, (Object[]) arguments));
-        return (String) reply.get(0);
+        return String.join(" ", reply.stream().map(String.class::cast).toList());
     }
 }

@@ -37,7 +37,9 @@ final class WithSpring {
         byte[][] words = Stream.concat(Stream.of(arguments), Stream.of("JSON"))
                 .map(word -> word.getBytes(UTF_8)).toArray(byte[][]::new);
         RedisCallback<byte[]> send = connection -> (byte[]) connection.execute(command, words);
-        return MAPPER.readTree(template.execute(send)).get("status").asText();
+        var reply = MAPPER.readTree(template.execute(send));
+        return "%s order %s reference %s".formatted(
+                reply.get("status").asText(), reply.path("order").asText(), reply.path("reference").asText());
     }
 
     static LettuceConnectionFactory connect(String[] nodes, Duration timeout) throws Exception {
