@@ -39,7 +39,7 @@ mod tests {
     fn the_cause_stays_and_the_command_goes() {
         for (text, shown) in [
             ("It has no stock. Add units with `sluice product restock`.", "It has no stock."),
-            ("Users can buy. To prevent this, set --tickets required.", "Users can buy."),
+            ("Users can buy. To prevent this, add --prune.", "Users can buy."),
             ("It is slow. Set `hold` in the file.", "It is slow."),
             ("several sheets have stock: choose one with --sheet: a", "several sheets have stock."),
             (

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import {
-  button, confirm, dialog, field, fillIn, inspect, moreSettings, link, page, sees, shop, sluice, testSteps, visit,
+  button, confirm, dialog, field, fillIn, holdCart, inspect, moreSettings, link, page, pay, sees, shop,
+  sluice, testSteps, visit,
 } from "./staff.mjs";
 
 const USUAL = "Go on selling on the usual terms";
@@ -16,9 +17,8 @@ const free = async (sku) => Number((await shop("GET", `products/${sku}`)).free);
 
 async function buy(product, quantity) {
   const id = `D-${++orders}`;
-  const { status } = await shop("POST", "reservations", { product, user: id, quantity }, id);
-  if (status !== "reserved") return status;
-  return (await shop("POST", `reservations/${id}/confirm`, {})).status;
+  const { status } = await holdCart(id, { user: id, items: [{ product, quantity }] });
+  return status === "reserved" ? (await pay(id)).status : status;
 }
 
 async function type(fields) {
@@ -83,7 +83,7 @@ testSteps("the deals of the console", {
   async "a sale after a typed count comes off it"() {
     await type({ "Count of KETTLE": "35" });
     await Promise.all([page.waitForResponse("**/api/shelves"), field("Count of KETTLE").blur()]);
-    assert.equal(await buy("KETTLE", 2), "confirmed");
+    assert.equal(await buy("KETTLE", 2), "sold");
     await save();
     assert.equal(await free("KETTLE"), 33);
   },
@@ -101,7 +101,7 @@ testSteps("the deals of the console", {
     await inspect("deal-product");
     await edit("kettles", { "Quota of KETTLE": "5" });
     await save();
-    assert.equal(await buy("KETTLE", 1), "confirmed");
+    assert.equal(await buy("KETTLE", 1), "sold");
   },
 
   async "a begun drop is postponed with a warning and its length, and says what still sells"() {
@@ -111,13 +111,13 @@ testSteps("the deals of the console", {
     await button("Cancel").click();
     await fillIn("Postpone", "Postpone the drop", { "New start": LATER.Start });
     await sees(/Ends on Mon, 1 Jul 2097, 22:00.*Products are still on sale/);
-    assert.equal(await buy("KETTLE", 1), "confirmed");
+    assert.equal(await buy("KETTLE", 1), "sold");
     await visit("product", { sku: "KETTLE" });
     await confirm("Sell only in drops");
     await sees("It sells only in drops.");
     assert.equal(await buy("KETTLE", 1), "not_open");
     await confirm("Sell outside drops too");
-    assert.equal(await buy("KETTLE", 1), "confirmed");
+    assert.equal(await buy("KETTLE", 1), "sold");
   },
 
   async "this week's drop does not sell next week's delivery"() {
@@ -134,7 +134,7 @@ testSteps("the deals of the console", {
     await type({ "Delivery of CAP": "", "Quota of CAP": "" });
     await type({ "Delivery of CAP": "30" });
     await save("quota: 30");
-    assert.deepEqual([await buy("CAP", 5), await buy("CAP", 1)], ["confirmed", "insufficient"]);
+    assert.deepEqual([await buy("CAP", 5), await buy("CAP", 1)], ["sold", "insufficient"]);
     assert.equal(await free("CAP"), 30);
     await visit("drop", { sale: "week-1" });
     await sees("0by another drop");
@@ -166,7 +166,7 @@ testSteps("the deals of the console", {
     await draft({ Name: "club-1", ...LATER, "Share of the presale": "30%" }, { HAT: "100" });
     await save("30 units (30%)");
     await confirm("Start now");
-    assert.equal(await buy("HAT", 70), "confirmed");
+    assert.equal(await buy("HAT", 70), "sold");
     await confirm("End", "End the drop");
     await link("Repeat").click();
     await save("9 units (30%)");
@@ -192,7 +192,7 @@ testSteps("the deals of the console", {
     await type({ "Raffle opens, in minutes before the start": "30000d" });
     await inspect("list-editor");
     await save("time to answer: 1h");
-    sluice("cart hold lot-1 BOOT --user ines --one-purchase --enter");
+    sluice("cart hold lot-1 BOOT --user ines --enter");
     await sees("The offers begin at the public start of the drop");
     await sees("Choose a product to see who is next");
     await sees("Waiting carts get its units first");

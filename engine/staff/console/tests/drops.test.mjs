@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { waitUntil } from "../../../tests/browser/programs.mjs";
 import {
-  HOSTILE, button, confirm, dialog, field, fillIn, hold, inspect, moreSettings, link, node, openTab, page, paid,
-  passNight, pay, sees, shop, sku, sluice, testSteps,
+  HOSTILE, applyFile, button, confirm, dialog, field, fillIn, hold, inspect, moreSettings, link, openTab,
+  page, paid, passNight, pay, sees, shop, sku, testSteps, visit,
 } from "./staff.mjs";
 
 const PRODUCTS = 200;
@@ -48,7 +48,7 @@ testSteps("the drops of the console", {
     await button("Review and save").click();
     await sees("opens: 2097-07-01 20:00");
     await inspect("plan");
-    assert.equal((await shop("GET", "sales")).sales.length, 0);
+    assert.equal((await shop("GET", "sales/summer")).status, "unknown_sale");
     await save();
     await sees("Scheduled");
     await inspect("scheduled");
@@ -78,7 +78,7 @@ testSteps("the drops of the console", {
     await fillIn("Try", "Try the drop", { Testers: "ann@example.com, tess" });
     assert.equal((await hold("T-0", sku(0), "bob@example.com")).status, "not_open");
     assert.equal((await hold("T-1", sku(0), "tess")).status, "reserved");
-    await shop("POST", "reservations/T-1/confirm", {});
+    await pay("T-1");
     await sees("Testers have paid for 1 unit");
     await inspect("trial");
     await confirm("End the trial");
@@ -116,7 +116,7 @@ testSteps("the drops of the console", {
     await sees("Back at eight");
     await inspect("paused");
     assert.equal((await hold("B-0", sku(5), "bob@example.com")).status, "not_open");
-    assert.equal((await pay("A-1")).status, "confirmed");
+    assert.equal((await pay("A-1")).status, "sold");
     await confirm("Resume", "Resume the drop");
     for (let buyer = 0; buyer < 90; buyer++) {
       await hold(`C-${buyer}`, sku(10 + (buyer % 7) * (buyer % 3)), `buyer${buyer}@example.com`);
@@ -124,8 +124,7 @@ testSteps("the drops of the console", {
     }
     await hold(HOSTILE, sku(0), HOSTILE, HOSTILE);
     await pay(HOSTILE);
-    // One more was paid in the trial.
-    await passNight(paid + 1);
+    await passNight();
     await page.getByRole("region", { name: "Units by product" }).getByText(sku(10)).waitFor();
     await hold("A-2", sku(6), "ann@example.com");
     await hold("B-1", sku(0), "bob@example.com");
@@ -157,7 +156,8 @@ testSteps("the drops of the console", {
     const rows = readFileSync(await (await download).path(), "utf8")
       .trim()
       .split("\n");
-    assert.equal(rows.length, 1 + paid);
+    // A header takes the place of the order that was paid in the trial.
+    assert.equal(rows.length, paid);
     // An apostrophe keeps the order, the customer and the note from being formulas.
     const hostile = rows.find((row) => row.includes("onerror"));
     assert.deepEqual(hostile.match(/.=1\+1/g), ["'=1+1", "'=1+1", "'=1+1"]);
@@ -228,24 +228,23 @@ testSteps("the drops of the console", {
     await page.getByRole("link", { name: /^Slot of/ }).click();
     await page.getByRole("heading", { name: /^Slot of Thu, 2 Jan 2098, 10:00/ }).waitFor();
     await link("Orders").click();
-    await link("S-1").waitFor();
+    await link("S-1#1").waitFor();
     await link("‹ summer-2").click();
     await link("Results").click();
     await confirm("Call off", "Call off the drop");
     await sees("Called off");
   },
 
-  async "an older sale is edited, and repeated as a drop"() {
-    for (const command of [
-      "sale put old --opens 2097-03-01T10:00Z --closes 2097-03-01T12:00Z",
-      "product put CAP --stock 5",
-      "sale product add old CAP",
-    ]) sluice(command);
-    await page.goto(new URL("/console#edit?sale=old", node.ops).href);
+  async "a drop from a file gets a delivery, and is repeated"() {
+    applyFile(`drop = "caps"
+      time_zone = "Europe/Berlin"
+      opens = "2097-03-01 11:00"
+      closes = "2097-03-01 13:00"
+      products.CAP.stock = 5`);
+    await visit("edit", { sale: "caps" });
     await field("Delivery of CAP").fill("3");
     await button("Review and save").click();
     await save();
-    await sees("a sale of the older kind");
     assert.equal(Number((await shop("GET", "products/CAP")).free), 8);
     await link("Repeat").click();
     await button("Review and save").click();
@@ -257,7 +256,7 @@ testSteps("the drops of the console", {
   async "a new waiting room has turns and lots, and an edit keeps its settings"() {
     await link("Edit").click();
     await moreSettings();
-    await page.getByLabel("Let customers wait in a fair line").check();
+    await page.getByLabel("Let customers wait in a fair order").check();
     await field("Title for customers").fill("Caps & more");
     await field("Minutes to join before the start").fill("90");
     await page.getByLabel("Everybody must log in").check();

@@ -76,7 +76,8 @@ testSteps("the long lists of the console", {
     // Refusals have no events.
     await button("Rehearse the drop").click();
     await sees("The crowd is buying");
-    const early = (_, n) => ({ call: "reserve", id: `early-${n}`, product: "other-0", user: `u${n}`, quantity: 1 });
+    const items = [{ product: "other-0", quantity: 1 }];
+    const early = (_, n) => ({ call: "holdCart", cart: `early-${n}`, user: `u${n}`, items });
     await shop("POST", "batch", { calls: Array.from({ length: 256 }, early) });
     await sees("real customers come first");
   },

@@ -4,14 +4,15 @@
 import assert from "node:assert/strict";
 import { waitUntil } from "../../../tests/browser/programs.mjs";
 import {
-  button, change, dialog, field, hold, inspect, link, page, pay, refusal, sees, shop, sluice,
-  testSteps, visit,
+  applyFile, button, change, dialog, field, hold, holdCart, inspect, link, orderOf, page, pay,
+  refusal, sees, shop, sluice, testSteps, visit,
 } from "./staff.mjs";
 
 const PRODUCTS = 5000;
 const HOSTILE = `<img src=x onerror=alert(1)>/..%41"\u202e\n\u001b`;
 const HOSTILE_SHOWN = `<img src=x onerror=alert(1)>/..%41"\\u{202e}\\u{a}\\u{1b}`;
 const LONGEST = "W".repeat(128);
+const CART_NAME_MAX = 122;
 
 const sku = (n) => `SNK-AIR-${String(n).padStart(4, "0")}-${["BLK", "WHT", "RED"][n % 3]}`;
 const product = (name) => `products/${encodeURIComponent(name)}`;
@@ -35,7 +36,7 @@ async function fill() {
   }
   for (const text of [HOSTILE, LONGEST]) {
     await put(text);
-    await hold(text, text, text, text);
+    await hold(text.slice(0, CART_NAME_MAX), text, text, text);
   }
 }
 
@@ -81,9 +82,8 @@ testSteps("the console with 5,000 products", {
 
   async "keeps the focus while the units change, and counts carts"() {
     await link(sku(2500)).focus();
-    const cart = { user: "ann", items: [{ product: sku(2500), quantity: 1 }] };
-    await shop("PUT", "carts/of-ann", cart);
-    await shop("POST", "carts/of-ann/confirm", cart);
+    await hold("of-ann", sku(2500), "ann");
+    await pay("of-ann");
     await sees(`${sku(2500)}On sale7231`);
     assert.equal(await page.locator(":focus").textContent(), sku(2500));
     await link("Servers").click();
@@ -100,7 +100,7 @@ testSteps("the console with 5,000 products", {
     await inspect("product");
     await link("Paid orders").click();
     await link("buyer22@example.com").click();
-    await sees(/Order 2026-4321-22Paid.*gift wrap/);
+    await sees(/Order 2026-4321-22#1Paid.*gift wrap/);
   },
 
   async "sets a count, and shows its shortfall first"() {
@@ -118,16 +118,15 @@ testSteps("the console with 5,000 products", {
     await link("Servers").click();
     await sees("Carts hold 1 unit more than were counted");
     for (const buyer of [0, 1, 2]) await pay(`2026-77-${buyer}`);
-    assert.match(JSON.stringify(await pay("2026-77-3")), /shortfall/);
+    assert.equal((await pay("2026-77-3")).status, "refund");
+    assert.match(JSON.stringify(await orderOf("2026-77-3")), /shortfall/);
     await sees("All is well");
-    await visit("order", { id: "2026-77-3" });
+    await visit("order", { id: "2026-77-3#1" });
     await page.locator(".marked", { hasText: /Cancelled.*count/ }).waitFor();
   },
 
-  async "warns before a count frees sold units, and shows the limit of a sale"() {
-    await shop("PUT", "sales/limited", {});
-    await shop("PUT", "sales/limited/limit", { per_user_limit: 2 });
-    await shop("PUT", `sales/limited/${product(sku(77))}`, {});
+  async "warns before a count frees sold units, and shows the limit of a drop"() {
+    applyFile(`drop = "limited"\nopens = "2026-01-01T00:00Z"\nlimit = 2\nproducts.${sku(77)} = {}`);
     await visit("product", { sku: sku(77) });
     await sees("the whole drop allows 2");
     await button("Count").click();
@@ -177,7 +176,7 @@ testSteps("the console with 5,000 products", {
       await inspect("odd-product");
       await link("Held orders").click();
       await page.locator("main a[href^='#order?']").click();
-      await sees(`Order ${shown}`);
+      await sees(`Order ${shown.slice(0, CART_NAME_MAX)}#1`);
       await change("Ban", {}, "is banned");
       await inspect("odd-customer");
       assert.equal(await page.locator("main img").count(), 0);
@@ -192,10 +191,10 @@ testSteps("the console with 5,000 products", {
 
   async "leads from a return to its order, and shows all items"() {
     const items = (...numbers) => numbers.map((n) => ({ product: sku(n), quantity: 2 }));
-    await shop("POST", "baskets", { user: "eve", items: items(21) }, "CART-1");
-    const paid = { user: "eve", version: 2, items: items(24, 27), confirm: true };
-    await shop("PUT", "reservations/CART-1/items", paid);
-    await shop("POST", "returns", { order: "CART-1", items: items(27) }, "RMA-1");
+    await holdCart("CART-1", { user: "eve", items: items(21) });
+    await holdCart("CART-1", { user: "eve", items: items(24, 27) });
+    await pay("CART-1");
+    await shop("POST", "returns", { order: "CART-1#1", items: items(27) }, "RMA-1");
     await visit("order", { id: "RMA-1" });
     const hasText = /Order CART-1.*0024-BLK.*0027-BLK.*([Rr]eturned|c[ao]me back)/;
     await page.locator(".marked", { hasText }).waitFor();

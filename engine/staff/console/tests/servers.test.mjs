@@ -90,7 +90,7 @@ const STEPS = {
     assert.match(page.url(), /\/console#servers$/);
   },
 
-  async "opens the sale only after a confirmation"() {
+  async "opens the drop only after a confirmation"() {
     await visit("drop", { sale: "drop" });
     await button("Start now").click();
     await button("Cancel").click();
@@ -127,7 +127,7 @@ const STEPS = {
       const height = await rise("Cart items per second", 2);
       // The table has only the answers of the current leader.
       const rows = await card("Answers").textContent();
-      if (height && /JoinDone.*CartReserved.*PaymentConfirmed/.test(rows)) return true;
+      if (height && /JoinDone.*CartHeld.*PaymentSold/.test(rows)) return true;
       await buy(`late buyer ${late++}`, true);
     });
     await reads("Time to answer", /Median: \d.*s/);
@@ -220,7 +220,7 @@ const STEPS = {
     await reads("Stock check", "Balanced185 units");
   },
 
-  async "continues with the next leader, and ends the sale there"() {
+  async "continues with the next leader, and ends the drop there"() {
     const term = async () => Number((await page.textContent(".heading")).match(/term (\d+)/)?.[1]);
     const oldTerm = await waitUntil("the page shows the term", term);
     shop.kill(`node${await leaderKnownTo(ownNode)}`);
@@ -296,7 +296,7 @@ it("each account gets the pages of its roles", LIMIT, async (test) => {
       writeFileSync(token, operator);
       // The ops port speaks no TLS, so each probe of this shop fails.
       const upstream = node.ops.replace("http:", "https:");
-      const flags = ["--sale", "air", "--protect", "/a", "--upstream", upstream];
+      const flags = ["--drop", "air", "--protect", "/a", "--upstream", upstream];
       await startDoor(test, [...flags, "--server", node.url, "--token-file", token]);
       await reads("Condition", /The door on .* cannot reach the shop/);
       await reads("Services", /door.*running.*cannot reach the shop/);

@@ -4,8 +4,9 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import {
@@ -84,14 +85,27 @@ export function shop(method, path, body, id) {
   });
 }
 
-export const hold = (id, product, user, note) =>
-  shop("POST", "reservations", { product, user, quantity: 1, note }, id);
+/** The reference of each cart that was held. */
+const references = new Map();
 
-export async function pay(id) {
-  const answer = await shop("POST", `reservations/${encodeURIComponent(id)}/confirm`, {});
-  if (answer.status === "confirmed") paid += 1;
+export async function holdCart(cart, body) {
+  const answer = await shop("PUT", `carts/${encodeURIComponent(cart)}`, body);
+  if (answer.reference) references.set(cart, answer.reference);
   return answer;
 }
+
+export const hold = (cart, product, user, note) =>
+  holdCart(cart, { user, items: [{ product, quantity: 1 }], note });
+
+export async function pay(cart) {
+  const reference = references.get(cart);
+  const answer = await shop("POST", "payments/settle", { reference, payment: `pay-${reference}` });
+  if (answer.status === "sold") paid += 1;
+  return answer;
+}
+
+/** Reads the first order of a cart. */
+export const orderOf = (cart) => shop("GET", `reservations/${encodeURIComponent(`${cart}#1`)}`);
 
 /** Lets the node forget an id. */
 async function age() {
@@ -102,10 +116,10 @@ async function age() {
 }
 
 /** Waits until the paid orders are folded. Later holds are remembered, however slow the test is. */
-export async function passNight(orders = paid) {
+export async function passNight() {
   await waitUntil("the orders are folded", async () => {
     const metrics = await (await fetch(new URL("/metrics", node.ops))).text();
-    return metrics.includes(`\nsluice_ledger_purchase_records ${orders}\n`);
+    return metrics.includes(`\nsluice_ledger_purchase_records ${paid}\n`);
   });
   sluice("limits --outcome-retention 24h");
 }
@@ -113,6 +127,18 @@ export async function passNight(orders = paid) {
 export function sluice(command) {
   const flags = ["--server", node.url, "--deadline", "60s"];
   execFileSync(process.env.SLUICE_BINARY, [...command.split(" "), ...flags]);
+}
+
+/** Applies the file of a drop. */
+export function applyFile(text) {
+  const folder = mkdtempSync(join(tmpdir(), "sluice-drop-"));
+  const file = join(folder, "drop.toml");
+  writeFileSync(file, text);
+  try {
+    sluice(`apply ${file}`);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 }
 
 /** Unfolds the rest of the editor. */

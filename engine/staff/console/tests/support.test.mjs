@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { waitUntil } from "../../../tests/browser/programs.mjs";
 import {
-  HOSTILE, HOSTILE_SHOWN, button, confirm, dialog, field, fillIn, hold, inspect, link, page,
-  passNight, pay, sees, shop, sku, sluice, testSteps,
+  HOSTILE, HOSTILE_SHOWN, applyFile, button, confirm, dialog, field, fillIn, hold, holdCart, inspect,
+  link, orderOf, page, passNight, pay, sees, shop, sku, sluice, testSteps,
 } from "./staff.mjs";
 
 async function type(text) {
@@ -55,7 +55,7 @@ testSteps("the customers of the console", {
   async "a complaint gets its answer"() {
     assert.equal((await hold("A-2", sku(6), "ann@example.com")).status, "limit_reached");
     await search("ANN@", "ann@example.com");
-    await sees("ann@example.com has 1 of 1 allowed in the drop summer, by order A-1.");
+    await sees("ann@example.com has 1 of 1 allowed in the drop summer, by order A-1#1.");
     await sees(`Paid for 1 × ${sku(5)}`);
     await sees("would have exceeded the limit");
     await inspect("customer");
@@ -88,9 +88,9 @@ testSteps("the customers of the console", {
   },
 
   async "support extends, cancels, bans and unbans"() {
-    const order = () => shop("GET", "reservations/A-3");
+    const order = () => orderOf("A-3");
     const deadline = Number((await order()).deadline_ms);
-    await search("a-3", "A-3");
+    await search("a-3", "A-3#1");
     await confirm("Give more time");
     assert.equal(Number((await order()).deadline_ms), deadline + 300_000);
     await button("Give more time").click();
@@ -121,14 +121,8 @@ testSteps("the customers of the console", {
     assert.equal(await page.locator("main img").count(), 0);
   },
 
-  async "support moves a cart, transfers an order, and exchanges it"() {
-    const order = (id) => shop("GET", `reservations/${id}`);
+  async "support transfers an order, and exchanges it"() {
     await shop("POST", "groups/orders/accept-exchanges", {});
-    assert.equal((await hold("M-1", sku(3), "guest-17")).status, "reserved");
-    await search("guest-17", "guest-17");
-    await fillIn("Move to another customer", "Move the order", { "The other customer": "mia" });
-    await pay("M-1");
-    assert.equal((await order("M-1")).user, "mia");
     await search("buyer11@", "buyer11@example.com");
     const number = "Number of the new order";
     await fillIn("Transfer", "Make the transfer", { "The new owner": "noor", [number]: "M-2" });
@@ -144,14 +138,14 @@ testSteps("the customers of the console", {
     await sees(`Got 1 × ${sku(4)} in an exchange`);
     await dialog().waitFor({ state: "detached" });
     await inspect("exchanged");
-    await link(/^Exchanged .* C-12-exchange-[0-9a-f]{8}-1$/).waitFor();
+    await link(/^Exchanged .* C-12#1-exchange-[0-9a-f]{8}-1$/).waitFor();
     await search("noor", "noor");
-    await link("Transferred from the order C-11").click();
+    await link("Transferred from the order C-11#1").click();
     await sees(`Transferred 1 × ${sku(2)} to noor`);
     assert.equal(await page.getByText("Returned").count(), 0);
     await link("Transferred into the order M-2").click();
     await sees("Got by transfer");
-    const { status, user } = await order("M-2");
+    const { status, user } = await shop("GET", "reservations/M-2");
     assert.deepEqual([status, user], ["confirmed", "noor"]);
     await fillIn("Transfer", "Make the transfer", { "The new owner": "omar" });
     await link(/^Transferred into the order M-2-transfer-[0-9a-f]{8}$/).waitFor();
@@ -160,35 +154,31 @@ testSteps("the customers of the console", {
   async "support sees who shares a card, and forgets a customer"() {
     const keys = ["card:0000000a-000000000000000b"];
     for (const [id, user] of Object.entries({ "K-1": "kim", "K-2": "kim-again" })) {
-      await shop("POST", "reservations", { product: sku(5), user, quantity: 1, keys }, id);
+      await holdCart(id, { user, items: [{ product: sku(5), quantity: 1 }], keys });
     }
     await search("kim", "kim");
     await link("Orders with the same card").click();
     await link("kim-again").click();
     await confirm("Forget", "Forget the customer");
-    const { user, keys: left } = await shop("GET", "reservations/K-2");
+    const { user, keys: left } = await orderOf("K-2");
     assert.match(user, /^\d+$/);
     assert.equal(left, undefined);
   },
 
   async "a card over its limit, and the time in a waiting room"() {
-    sluice("product put BOOT --stock 9 --opens now");
-    for (const words of ["put boots", "product add boots BOOT", "key-limit boots card 1"]) {
-      sluice(`sale ${words}`);
-    }
-    sluice("sale open boots");
+    const boots = `drop = "boots"\nproducts.BOOT.stock = 9\nkey_limits.card.limit = 1\n`;
+    applyFile(`${boots}opens = "2026-01-01T00:00Z"`);
     const keys = ["card:0000000a-000000000000000c"];
     for (const user of ["lea", "lea-again"]) {
-      await shop("POST", "reservations", { product: "BOOT", user, quantity: 1, keys }, `L-${user}`);
+      await holdCart(`L-${user}`, { user, items: [{ product: "BOOT", quantity: 1 }], keys });
     }
     await search("lea-again", "lea-again");
     await sees("It depends on the card");
     await sees("exceeded the limit for each card");
     await inspect("card");
 
-    sluice("sale put boots --tickets required --opens +9h");
-    sluice("line put boots --rate 10/s");
-    sluice("line join boots --user wes@example.com");
+    applyFile(`${boots}opens = "2097-01-01T00:00Z"\nwaiting_room.rate = "10/s"`);
+    sluice("room join boots --user wes@example.com");
     await search("wes", "wes@example.com");
     await sees("Waits for the draw at");
     assert.equal(await page.getByText("Nothing is known").count(), 0);
@@ -198,7 +188,7 @@ testSteps("the customers of the console", {
   async "a long list of orders has pages, and opens at the wanted order"() {
     sluice("product put SOCK --stock 99 --opens now");
     for (let n = 10; n < 37; n++) await hold(`P-${n}`, "SOCK", "pia");
-    await search("P-10", "P-10");
+    await search("P-10", "P-10#1");
     await sees("26 to 27 of 27");
     await sees("P-10", page.locator(".marked"));
     await inspect("many-orders");

@@ -40,7 +40,7 @@ export function funnel(results) {
   const people =
     line && !spansSlots(results)
       ? [
-          ["Joined the line", line.joined],
+          ["Joined the waiting room", line.joined],
           ["Were admitted", line.admitted],
           ["Ordered", line.ordered],
         ]

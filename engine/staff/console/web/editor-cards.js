@@ -295,5 +295,5 @@ export function roomCard(form) {
   });
   const effect =
     "Everybody who comes before the start gets a random place, so speed does not help.";
-  return card("Waiting room", choice("Let customers wait in a fair line", isOn, effect), details);
+  return card("Waiting room", choice("Let customers wait in a fair order", isOn, effect), details);
 }

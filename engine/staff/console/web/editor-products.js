@@ -266,7 +266,6 @@ export class ProductEditor {
     const hasShelves = page.some(([sku]) => this.#stock.isLimited(sku));
     fill(
       this.#rows,
-      this.#opener(),
       hasShelves &&
         note(
           "A delivery adds units. A count replaces the unsold units, with the held ones. Below it, enter how many of the counted units are sold but not shipped. Leave all empty to keep the stock.",
@@ -297,20 +296,6 @@ export class ProductEditor {
           ),
       ),
     );
-  }
-
-  /** An unlimited product that an interrupted save has left closed may be a bundle without parts. */
-  #opener() {
-    const closed = this.all().filter(
-      ({ opens, stock, contains }) => opens === "never" && (stock !== "unlimited" || contains),
-    );
-    const open = () => {
-      for (const product of closed) delete product.opens;
-      this.#touch();
-      this.#draw();
-    };
-    const text = `Let ${plural(closed.length, "closed product")} open with the drop`;
-    return closed.length > 0 && h("p", {}, button(text, open));
   }
 
   /** Undefined for a new product whose units are typed. @param {string} sku */

@@ -33,7 +33,6 @@ export function orderButtons(desk, order) {
   return [
     isHeld && helpButton(desk, "Give more time", () => extension(order)),
     isHeld && helpButton(desk, "Cancel the order", () => cancellation(order)),
-    isHeld && helpButton(desk, "Move to another customer", () => moving(desk, order)),
     canReturn && helpButton(desk, "Record a return", () => returning(desk, order)),
     canReturn && helpButton(desk, "Exchange", () => exchange(desk, order)),
     canReturn && helpButton(desk, "Transfer", () => transfer(desk, order)),
@@ -174,18 +173,6 @@ function newOrderField(byDefault) {
       "If you leave it empty, Sluice chooses one. After a refusal, enter another.",
     ),
     id: () => number.value.trim() || byDefault(),
-  };
-}
-
-/** @param {Desk} desk @param {Order} order @returns {Help} */
-function moving({ customer }, { order }) {
-  const to = textInput({ required: true, maxlength: 128 });
-  return {
-    title: `Move the order ${order} to another customer?`,
-    content: field("The other customer", to, "The cart keeps its units and its time to pay."),
-    confirm: "Move the order",
-    change: () => ({ action: "move", order, customer, to: to.value.trim() }),
-    done: "The order has moved.",
   };
 }
 

@@ -13,7 +13,7 @@ const HINTS = {
   no_consumer_group: "No order system receives the orders yet. Ask your engineers to connect one.",
   offers_unread: "Your shop does not learn of the offers to waiting carts yet. Ask your engineers.",
   no_turn: "Customers cannot add a second unit to their carts. Set the minutes to shop.",
-  no_beacon: "The order in the line is random, but outsiders cannot verify it.",
+  no_beacon: "The order in the waiting room is random, but outsiders cannot verify it.",
 };
 
 const SWITCH = "An operator can switch that on the product's page.";

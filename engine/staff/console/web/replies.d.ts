@@ -106,7 +106,7 @@ export type CustomerPage = {
 };
 
 export type DropForm = {
-  drop?: string;
+  drop: string;
   title?: string;
   time_zone: string;
   opens?: string;
@@ -135,7 +135,6 @@ export type DropForm = {
   needs_ticket?: string;
   user_rate?: string;
   drop_rate?: string;
-  sale_rate?: string;
   products?: Record<string, {
     title?: string;
     quota?: string;
@@ -152,10 +151,7 @@ export type DropForm = {
       limit?: string;
       set_aside?: string;
       set_aside_for?: string;
-      set_aside_until?: string;
     }>;
-    opens?: string;
-    closes?: string;
   }>;
   capacities?: Record<string, string | Record<string, string>>;
   waiting_room?: {
@@ -174,7 +170,6 @@ export type DropForm = {
     beacon_time?: string;
     beacon_period?: string;
     wait_for_beacon?: string;
-    early_until?: string;
   };
   waiting_list?: {
     size?: string;
@@ -188,7 +183,6 @@ export type DropForm = {
     wait_for_beacon?: string;
     form?: string;
   };
-  sale?: string;
 };
 
 export type DropList = {
@@ -378,8 +372,6 @@ export type LedgerStats = {
 export type LoadedDrop = {
   form: DropForm;
   revision: string;
-  unfinished: number;
-  ordered: Array<[string, number]>;
   has_ended: boolean;
 };
 
@@ -694,7 +686,6 @@ export type ReviewProblem = {
 export type ReviewedPlan = {
   planned: string;
   is_outdated: boolean;
-  pauses_buyers: boolean;
   opens_now: boolean;
   closes_now: boolean;
   effects: Array<string>;
@@ -753,9 +744,7 @@ export type SalesCourse = {
   curves: Array<ProductCurve>;
 };
 
-export type SavedDrop = {
-  matches: boolean;
-};
+export type SavedDrop = object;
 
 export type SearchResults = {
   customers: FoundNames;

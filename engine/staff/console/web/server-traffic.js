@@ -79,6 +79,9 @@ export function funnel({ figures, reports, hasLeader }) {
   );
 }
 
+/** @param {string} status */
+const statusWords = (status) => words({ reserved: "held", confirmed: "sold" }[status] ?? status);
+
 /** @param {Cluster} cluster */
 export function answers({ figures, hasLeader, isLive }) {
   if (!hasLeader) return card("Answers", note(NO_LEADER));
@@ -87,7 +90,7 @@ export function answers({ figures, hasLeader, isLive }) {
   const sorted = recentAnswers(figures).sort((a, b) => place(a).localeCompare(place(b)));
   if (sorted.length === 0) return card("Answers", note("This leader has answered no customer."));
   const rows = sorted.map((row) => [
-    h("div", { class: "line" }, STEPS[row.step], badge(LEVELS[row.kind], words(row.status))),
+    h("div", { class: "line" }, STEPS[row.step], badge(LEVELS[row.kind], statusWords(row.status))),
     isLive && row.rate !== undefined ? rate(row.rate) : "–",
     count(row.total),
   ]);

@@ -71,14 +71,6 @@ pub(crate) enum SupportChange {
         to: UserKey,
         keeps_limit: bool,
     },
-    Move {
-        #[serde(deserialize_with = "parsed")]
-        order: ReservationKey,
-        #[serde(deserialize_with = "parsed")]
-        customer: UserKey,
-        #[serde(deserialize_with = "parsed")]
-        to: UserKey,
-    },
     Ban {
         #[serde(deserialize_with = "parsed")]
         customer: UserKey,
@@ -175,9 +167,6 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
             let request = Replacement::transfer(order, to).keep_limit(*keeps_limit);
             let request = giving_up(request.with_id(id).user(customer), items)?;
             check_replaced(&client.replace_order(&request).await?.outcome)
-        }
-        SupportChange::Move { order, customer, to } => {
-            ConsoleError::check(&client.move_hold(order, customer, to).await?)
         }
         SupportChange::Ban { customer, reason, until_ms } => {
             let terms = BanTerms { until_ms: *until_ms, reason: *reason, cancels_holds: true };
