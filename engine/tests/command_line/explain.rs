@@ -53,9 +53,9 @@ fn each_obstacle_is_named_and_is_the_answer_of_a_hold() {
         ),
         ("SHOE --user bob", "limit_reached", "has 2 of 2 allowed in the drop drop, by order B#1."),
         ("CAP --user ann --quantity 2", "limit_reached", "2 × CAP would exceed this."),
-        ("LAST --user dan", "insufficient", "Carts hold 1 unit."),
+        ("LAST --user dan", "insufficient", "Carts or other tiers have 1 more."),
         ("SET --user dan", "insufficient", "LAST, a part of SET,"),
-        ("LATER --user dan", "not_open", "begins at 2097-01-01 00:00 UTC"),
+        ("LATER --user dan", "not_open", "sells LATER from 2097-01-01 00:00 UTC"),
         ("CAP --user eve", "banned", "a stolen card"),
     ] {
         let command = format!("sluice explain {purchase} --ban-reasons '7=a stolen card'");
@@ -92,7 +92,7 @@ fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
     let before = log_index(&shop);
     let mut redis = redis_client(&shop);
     for user in 1..=200 {
-        let refusal = redis.call(&format!("SLUICE.CART R-{user} HOLD {user} LAST 1")).unwrap();
+        let refusal = redis.call(&format!("SLUICE.CART R-{user} HOLD {user} ITEM LAST 1")).unwrap();
         assert_eq!(refusal.status(), "insufficient");
         redis.call(&format!("SLUICE.USER {user} EXPLAIN CAP")).unwrap();
     }

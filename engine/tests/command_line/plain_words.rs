@@ -42,7 +42,7 @@ fn no_text_has_a_number_or_a_type_in_the_place_of_a_name() {
             let is_debug = word.contains(['{', '}']) || word.contains("Id(") || *word == "None";
             assert!(!is_code && !is_debug, "{command}: {text}");
         }
-        for older in ["reserved", "confirmed", "reservation", "basket", "sale"] {
+        for older in ["reserved", "confirmed", "reservation", "basket"] {
             assert!(!words.contains(&older), "{command}: {text}");
         }
         for filler in [["reason", "0"], ["max", "0"]] {

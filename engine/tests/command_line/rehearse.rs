@@ -45,7 +45,7 @@ fn each_mistake_has_its_warning() {
     let early_tier = format!("{DROP}[each_product]\ntiers.1.early = '1h'\n");
     for (file, flags, warning) in [
         (DROP.replace("limit = 2", "limit = 20"), &[][..], "resellers_win"),
-        (format!("{DROP}SET.contains.SHOE = 3"), &[], "never_sold"),
+        (DROP.replace("100 }", "100, limit = 2 }") + "SET.contains.SHOE = 3", &[], "never_sold"),
         (early_tier.clone(), &["--tier-share", "1=50"], "tier_takes_all"),
         (format!("{early_tier}[waiting_room]"), &["--tier-share", "1=50"], "tier_takes_all"),
     ] {

@@ -202,8 +202,8 @@ pub struct ProductPutArgs {
     /// How long units are held for the payment, such as 10m [default: 15m]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     hold: Option<Duration>,
-    /// The longest time from the start of a hold to its end, which no extension can exceed. 0 = twice
-    /// the hold time [default: 0]
+    /// The longest time from the start of a hold to its end, which no extension can exceed.
+    /// 0 = twice the hold time [default: 0]
     #[arg(long, value_name = "TIME", value_parser = parse_hold_age)]
     max_hold_age: Option<Duration>,
     /// When the product opens, such as +10m or 2026-11-27T20:00Z. With `never`, it has no opening

@@ -126,8 +126,8 @@ impl RoomEndArgs {
         let was_on = client.line(name).await?.is_some();
         let report = client.remove_line(name).await?.report();
         let output = CommandOutput::of("room remove", json!({ "sale": name }), &report)?;
-        let note = "The drop still requires tickets. It accepts those of its own keys. `sluice door on` \
-            brings the waiting room back.";
+        let note = "The drop still requires tickets. It accepts those of its own keys. \
+            `sluice door on` brings the waiting room back.";
         Ok(output.note_if(report.is_success && was_on, note))
     }
 }
