@@ -178,7 +178,10 @@ mod thorough {
                 assert_eq!(outcome(reader, "GET stock:7").await.text(), "5");
             }
             proxies.isolate(old);
-            assert_eq!(outcome(&other, "SLUICE.CART A HOLD 1 ITEM 7 1").await.status(), "reserved");
+            assert_eq!(
+                outcome(&other, "SLUICE.CART cart-1 HOLD 1 ITEM 7 1").await.status(),
+                "reserved"
+            );
             tokio::time::sleep(AGE_MAX).await;
             let [mut member, mut front] = readers.map(|it| RespClient::connect(it).unwrap());
             front.send(&resp_command("GET 7")).unwrap();

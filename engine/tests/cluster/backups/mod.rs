@@ -173,7 +173,8 @@ fn secrets_are_encrypted_or_left_out_and_can_be_put_back() {
         fs::write(site.path("placeholder.key"), "ff".repeat(32)).unwrap();
         for (source, data) in [("plain", "b"), ("sealed --without-secrets", "c")] {
             let restored = site.ok(&format!("restore {source} --data {data}"));
-            assert_eq!(restored["sales_without_secrets"], json!(["drop", "queue"]));
+            assert_eq!(restored["sales_without_secrets"], json!(["drop"]));
+            assert_eq!(restored["drops_without_secrets"], json!(["queue"]));
             let _node = site.serve(data, "").await;
             assert_ne!(
                 json_of(&mut site.command("room show queue")).json["commitment"],

@@ -50,7 +50,8 @@ impl SentinelBuyer {
     /// Buys one unit, and waits until a page would show this.
     async fn buy(&mut self) {
         self.free -= 1;
-        let cart = sluice_client::new_reservation_id();
+        // The recorder of a checked cluster needs a name of this form.
+        let cart = format!("cart-{}", self.free + 1);
         let held =
             self.send_until(&format!("SLUICE.CART {cart} HOLD 1 ITEM 7 1"), "reserved").await;
         let field = |name| held.split(' ').skip_while(|word| *word != name).nth(1).unwrap();

@@ -74,7 +74,10 @@ fn subscribers_learn_the_new_master_and_an_isolated_node_turns_its_clients_away(
             );
         }
         until("the end of the connection", async || buyer.call("PING").is_err()).await;
-        assert_eq!(plain.call("SLUICE.CART A-1 HOLD 1 ITEM 7 1").unwrap().status(), "UNAVAILABLE");
+        assert_eq!(
+            plain.call("SLUICE.CART cart-1 HOLD 1 ITEM 7 1").unwrap().status(),
+            "UNAVAILABLE"
+        );
         assert_eq!(plain.call("PING").unwrap().status(), "PONG");
         assert_eq!(outcome(&isolated, "SENTINEL CKQUORUM mymaster").await.status(), "NOQUORUM");
         assert!(RespClient::connect(&isolated).unwrap().call(ASK_MASTER).is_err());

@@ -17,7 +17,7 @@ fn a_seat_gets_no_row_and_is_not_missed(store: &OrderStore) {
     site.assert_equal();
     let room = site.ok("door capacity shop --visitors 9 --rate 100/s --idle 1h");
     assert!(room["groups_with_visitors"].is_null(), "{room}");
-    for (turn, product) in [(1, "seats"), (2, "extra")] {
+    for (turn, product) in [(1, "seats"), (2, "extra"), (3, "extra"), (3, "seats")] {
         site.hold(&format!("{SEAT_NOTE}:{turn} shop.{product} --user visitor --note {SEAT_NOTE}"));
     }
     site.ok(&format!(

@@ -58,10 +58,7 @@ impl OperatorSite {
     /// A command that prints JSON, and waits for a busy node.
     pub fn command(&self, line: &str) -> Command {
         let mut command = self.sluice(&format!("{line} --json"));
-        if !["restore", "recover", "sale ticket", "drop ticket"]
-            .iter()
-            .any(|offline| line.starts_with(offline))
-        {
+        if !["restore", "recover", "drop ticket"].iter().any(|offline| line.starts_with(offline)) {
             command.args(["--deadline", "60s"]);
         }
         command
@@ -112,12 +109,6 @@ impl OperatorSite {
     pub fn hold_with_ticket(&self, key_file: &str) -> String {
         let issued = self.ok(&format!("drop ticket drop --key 1 --key-file {key_file} --user 9"));
         format!("cart hold ticketed 2 --user 9 --ticket {}", issued["ticket"].as_str().unwrap())
-    }
-
-    /// A command that reserves with a ticket of the sale `drop`, signed with this key.
-    pub fn reserve_with_ticket(&self, key_file: &str) -> String {
-        let issued = self.ok(&format!("sale ticket drop --key 1 --key-file {key_file} --user 9"));
-        format!("reserve 2 --user 9 --ticket {}", issued["ticket"].as_str().unwrap())
     }
 }
 
