@@ -98,8 +98,8 @@ fn the_ledger_must_have_records_and_memory_for_the_drop() {
         products.E = { stock = 'unlimited', quota = 10 }";
     apply(&shop, "hall", hall);
     apply(&shop, "daily", slots);
-    shop.run("sluice sale put old; sluice product put F --stock 7; sluice sale product add old F");
-    for (name, need) in [("hall", "100 holds need 300"), ("daily", "60 holds"), ("old", "14 holds")]
+    apply(&shop, "few", "products.F.stock = 7");
+    for (name, need) in [("hall", "100 holds need 300"), ("daily", "60 holds"), ("few", "14 holds")]
     {
         let text = expect_status(&shop, &only("ledger", name), 0, &[]);
         assert!(text.contains(need), "{text}");
