@@ -33,8 +33,8 @@ const ZIPF_PRODUCTS: u64 = 1000;
 /// Number of precomputed product ranks for the workload `zipf`. It is a power of two.
 const ZIPF_RANKS: usize = 1 << 16;
 
-/// The kinds of buyer keys that the workload `keys` limits.
-pub(crate) const KEY_KINDS: [&str; 2] = ["card", "address"];
+/// The kinds of buyer keys that the workload `keys` limits. A drop needs them sorted.
+pub(crate) const KEY_KINDS: [&str; 2] = ["address", "card"];
 
 /// The most units of one user in the drop, and of one buyer key.
 const LIMIT: u32 = 2;

@@ -177,7 +177,7 @@ fn format_report(report: &RequestCostsReport) -> String {
     }
     let pairs = purchase.held_bytes.iter().zip(&valkey.held_bytes);
     let ratios: Vec<_> = pairs.map(|(own, peer)| own / peer).collect();
-    lines
-        .push(format!("memory, purchase ÷ Valkey{}", format_ratio(median(&ratios), &ratios, None)));
+    let ratio = format_ratio(median(&ratios), &ratios, None);
+    lines.push(format!("memory, purchase ÷ Valkey{ratio}"));
     lines.join("\n")
 }
