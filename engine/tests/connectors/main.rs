@@ -48,6 +48,7 @@ macro_rules! connector_suite {
 
 mod comparison;
 mod connector;
+mod customer_order;
 mod questions;
 mod scenarios;
 mod shop;

@@ -1,5 +1,5 @@
-//! A Sluice cluster, and customers who buy, change their orders, pay, cancel and return. In a
-//! drop, most of them have a cart.
+//! A Sluice cluster, and customers who buy, change their orders, pay, cancel and return. Every
+//! seventh has an order without a reference, as a ledger of an earlier release stores them.
 
 use std::collections::HashSet;
 use std::process::Command;
@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 use sluice_client::{
-    Basket, BuyerKey, CancelOutcome, Cart, CartOutcome, Client, ExtendOutcome, GroupSettings,
-    ProductTerms, ReplaceOutcome, Replacement, ReserveOutcome, Return, Start, TraceParent,
+    BuyerKey, Client, ExtendOutcome, GroupSettings, ProductTerms, ReplaceOutcome, Replacement,
+    Return, Start, TraceParent,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
@@ -20,6 +20,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
 use crate::connector::{GROUP, binary};
+use crate::customer_order::CustomerOrder;
 
 /// After this time, the group removes a connector that is dead or paused.
 pub(crate) const SESSION_MS: u32 = 1_000;
@@ -31,7 +32,7 @@ const USERS: [&str; 5] =
     ["ann@example.com", "Ann@example.com", "o'brien\\shop", "张伟", "8202450611648205453"];
 
 /// Its holds expire at once.
-const ABANDONED_SKU: &str = "CAP-RED";
+pub(crate) const ABANDONED_SKU: &str = "CAP-RED";
 
 /// The quota of each product in the drop, and the limit of each user. No visit reaches them.
 const QUOTA: u64 = 500_000;
@@ -105,10 +106,9 @@ impl BusyShop {
     pub(crate) fn let_in(&mut self, customers: u64) {
         let (client, numbers) = (self.client.clone(), self.customers..self.customers + customers);
         self.customers = numbers.end;
-        let has_drop = self.has_drop;
         let visits = async move {
             for number in numbers {
-                visit(&client, number, &order_id(number, has_drop)).await;
+                visit(&client, number).await;
             }
         };
         self.visits.spawn_on(visits, RUNTIME.handle());
@@ -138,16 +138,13 @@ impl BusyShop {
         letters.iter().map(|letter| letter.sequence).collect()
     }
 
-    /// Reserves a unit over HTTP, and returns the sequence of the event.
+    /// Holds a cart over HTTP, and returns the sequence of the event.
     pub(crate) fn click(&self, user: &str, note: &str, traceparent: &str) -> u64 {
         let address = self.cluster.node(1).process().unwrap().port_address("http");
-        let body = json!({ "product": SKUS[0], "user": user, "quantity": 1, "note": note });
-        let headers = [
-            ("Content-Type", "application/json"),
-            ("Idempotency-Key", &format!("WEB-{}", self.last_sequence())),
-            ("traceparent", traceparent),
-        ];
-        let request = format!("POST /v1/reservations {body}");
+        let items = json!([{ "product": SKUS[0], "quantity": 1 }]);
+        let body = json!({ "user": user, "items": items, "note": note });
+        let headers = [("Content-Type", "application/json"), ("traceparent", traceparent)];
+        let request = format!("PUT /v1/carts/WEB-{} {body}", self.last_sequence());
         let text = http_request::send(address, None, &request, headers).text();
         let answer: Value = serde_json::from_str(&text).unwrap();
         answer["sequence"].as_str().unwrap_or_else(|| panic!("{text}")).parse().unwrap()
@@ -166,8 +163,8 @@ impl BusyShop {
         let events = self.command("tail --from beginning --no-follow");
         let names = events.iter().flat_map(|event| [&event["id"], &event["order"]]);
         let names: HashSet<&str> = names.filter_map(Value::as_str).collect();
-        for number in (0..self.customers).filter(|number| number % HABITS != 0) {
-            let order = order_id(number, self.has_drop);
+        for number in 0..self.customers {
+            let order = CustomerOrder::id_of(number);
             assert!(names.contains(order.as_str()), "order {order} has no event");
         }
         for event in events.iter().filter(|event| event["kind"] == "reserved") {
@@ -181,72 +178,35 @@ fn hold_times() -> impl Iterator<Item = (&'static str, u32)> {
     SKUS.into_iter().map(|sku| (sku, 3_600_000)).chain([(ABANDONED_SKU, 100)])
 }
 
-/// In a drop, six of seven orders are the first hold of a cart.
-fn order_id(customer: u64, has_drop: bool) -> String {
-    let suffix = if has_drop && !customer.is_multiple_of(7) { "#1" } else { "" };
-    format!("2026-{customer:06}{suffix}")
-}
-
-/// Gives this version of an order its items, or cancels the order if there are none.
-async fn hold(
-    client: &Client,
-    order: &str,
-    version: u16,
-    user: &str,
-    items: &[(&str, u32)],
-    note: &str,
-) {
-    if let Some(name) = order.strip_suffix("#1") {
-        let cart = Cart::new(name, user).items(items.to_vec()).with_note(note);
-        let result = client.hold_cart(&cart).await.unwrap();
-        match result.outcome {
-            CartOutcome::Reserved { .. } => assert_eq!(result.version, version),
-            CartOutcome::Emptied { .. } if items.is_empty() => {}
-            other => panic!("{order}: {other:?}"),
-        }
-    } else if items.is_empty() {
-        let outcome = client.cancel_order(order, 7).await.unwrap();
-        assert!(matches!(outcome, CancelOutcome::Cancelled { .. }), "{outcome:?}");
-    } else {
-        let basket = Basket::new(user).with_id(order).version(version).with_note(note);
-        let outcome = client.reserve_basket(&basket.items(items.to_vec())).await.unwrap().outcome;
-        // A short hold can expire before the client has repeated its request to a new leader.
-        let has_expired =
-            items[0].0 == ABANDONED_SKU && matches!(outcome, ReserveOutcome::HoldEnded { .. });
-        assert!(outcome.is_reserved() || has_expired, "{order}: {outcome:?}");
-    }
-}
-
-async fn visit(client: &Client, number: u64, order: &str) {
+async fn visit(client: &Client, number: u64) {
     let trace: TraceParent = format!("00-{:032x}-00f067aa0ba902b7-01", number + 1).parse().unwrap();
     let client = if number.is_multiple_of(3) { client.traced(trace) } else { client.clone() };
     let (habit, user) = (number % HABITS, USERS[number as usize % USERS.len()]);
     let sku = |nth: usize| SKUS[((number + number / HABITS) as usize + nth) % SKUS.len()];
     let (items, note) = match habit {
-        0 => return assert!(client.reserve(sku(0), user, 1).await.unwrap().is_reserved()),
+        0 => (vec![(sku(0), 1)], ""),
         1 => (vec![(ABANDONED_SKU, 1)], ""),
         2 => (vec![(sku(0), 1)], "Don't ring \"twice\"\n🎁"),
         _ => (vec![(sku(0), 2), (sku(1), 1)], ""),
     };
-    hold(&client, order, 1, user, &items, note).await;
+    let mut held = CustomerOrder::hold(&client, number, user, &items, note).await;
+    let order = &*CustomerOrder::id_of(number);
     match habit {
-        1 => return,
-        3 => return hold(&client, order, 2, user, &[], note).await,
-        4 => hold(&client, order, 2, user, &[(sku(1), 1), (sku(2), 3)], note).await,
+        0 | 1 => return,
+        3 => return held.release().await,
+        4 => held.change(&[(sku(1), 1), (sku(2), 3)]).await,
         5 => {
             let deadline_ms = client.order(order).await.unwrap().unwrap().deadline_ms + 1_000;
             let extended = client.extend_order(order, deadline_ms).await.unwrap();
             assert!(matches!(extended, ExtendOutcome::Held { .. }), "{extended:?}");
-            let moved = client.move_hold(order, user, format!("account-{number}")).await.unwrap();
-            assert!(moved.is_moved(), "{moved:?}");
+            held.move_to(&format!("account-{number}")).await;
         }
         _ => {}
     }
     // The first key comes after a sink has created its table.
     let card = BuyerKey::new(b"the secret of the shop", "card", user).unwrap();
     let keys = Vec::from_iter((number > HABITS && habit % 2 == 0).then_some(card));
-    let version = order.ends_with("#1").then_some(if matches!(habit, 4 | 5) { 2 } else { 1 });
-    assert!(client.confirm_with_keys(order, version, &keys).await.unwrap().is_confirmed());
+    held.pay(&keys).await;
     if habit >= 6 {
         let parcel = Return::new(order).with_id(format!("RMA-{number}").as_str()).item(sku(0), 1);
         let outcome = client.return_units(&parcel.user(user).write_off(habit == 7)).await.unwrap();

@@ -1,9 +1,13 @@
 //! The contents of the tables.
 
-use sluice_client::{Basket, Count, Event, EventKind, EventType, EventView, ProductTerms, Texts};
+use sluice_client::shop::HoldResult;
+use sluice_client::{
+    Cart, Client, Count, Event, EventKind, EventType, EventView, ProductTerms, Shop, Texts,
+};
 use sluice_mysql::{MysqlConnection, MysqlError, MysqlHandler, MysqlOrders, MysqlTransaction};
 use sluice_postgres::PostgresSink;
 use sluice_postgres::orders::OrdersTable;
+use sluice_protocol::limits::CART_NAME_MAX;
 use sluice_testkit::PostgresServer;
 
 use super::fixture::{MysqlFixture, caught_up};
@@ -45,10 +49,10 @@ pub(super) fn all_rows_are_those_of_postgres(it: &mut MysqlFixture) {
         assert!(client.put_product(7, 100, ProductTerms::default()).await.unwrap().is_done());
         for name in names {
             let note: Vec<u8> = (0..=255).collect();
-            let basket = Basket::new(name).with_id(name).item(7, 1).with_note(note);
-            assert!(client.reserve_basket(&basket).await.unwrap().is_reserved());
+            let cart = Cart::new(&name[..name.floor_char_boundary(CART_NAME_MAX)], name);
+            hold(client, cart.item(7, 1).with_note(note)).await;
         }
-        assert!(client.reserve(7, u64::MAX, 1).await.unwrap().is_reserved());
+        hold(client, Cart::new("largest-user", u64::MAX).item(7, 1)).await;
         // Its orders have notes, keys and returns.
         let _ = client.forget_user("Ann@example.com").await.unwrap();
         assert!(client.set_count(Count::new(7, 3).with_id("c-1")).await.unwrap().is_done());
@@ -127,6 +131,11 @@ pub(super) fn a_reused_id_never_overwrites_a_sold_order(it: &mut MysqlFixture) {
     }
 }
 
+async fn hold(client: &Client, cart: Cart) {
+    let result = Shop::new(client.clone()).hold(cart).await.unwrap();
+    assert!(matches!(result, HoldResult::Held { .. }), "{result:?}");
+}
+
 /// An event of the id 1. Its user, its time and its deadline are equal to its sequence.
 fn event(sequence: u64, kind: EventType) -> Event {
     let view = EventView {
@@ -145,7 +154,8 @@ fn event(sequence: u64, kind: EventType) -> Event {
 
 /// Applies events that no young cluster would create. Returns the rows, and the cause of a refusal.
 fn apply(it: &MysqlFixture, events: &[Event]) -> String {
-    assert!(block_on(it.shop.client.reserve("SNK-AIR-42", 1, 1)).unwrap().is_reserved());
+    let cart = Cart::new(format!("after-{}", it.shop.last_sequence()), 1).item("SNK-AIR-42", 1);
+    block_on(hold(&it.shop.client, cart));
     let last = it.shop.last_sequence();
     it.drain(it.sink(InPlaceOf(last, events)));
     let letters = block_on(it.shop.client.dead_letters(&it.group, 0)).unwrap().unwrap();
@@ -186,6 +196,7 @@ fn a_trace_does_not_change_a_postgres_table_without_its_column() {
         OrdersTable::default(),
     );
     assert!(block_on(client.put_product(7, 9, ProductTerms::default())).unwrap().is_done());
+    // Only an older order has no text, for which the sink would add columns.
     let sell = || {
         assert!(block_on(client.reserve(7, 1, 1)).unwrap().is_reserved());
         let sink = PostgresSink::new(

@@ -155,7 +155,7 @@ mod thorough {
         shop.postgres.kill();
         losses.wait_for("does not exist").await;
         shop.postgres.restart();
-        shop.reserve(1, 1, 1).await;
+        shop.hold(1, 1, 1).await;
         shop.assert_orders_match().await;
         running_sink.stop().await;
     }

@@ -123,7 +123,7 @@ async fn dead_letter_sequences(client: &Client) -> Vec<u64> {
 async fn check_that_a_refused_event_is_redriven(refusal_kind: RefusalKind) {
     let mut fixture = RefusalFixture::begin().await;
     fixture.shop.sell(100).await;
-    let unwanted = fixture.shop.reserve(5, REFUSED_USER, 1).await;
+    let unwanted = fixture.shop.hold(5, REFUSED_USER, 1).await;
     fixture.shop.sell(100).await;
     let sequence = fixture.shop.client.reservation(unwanted).await.unwrap().unwrap().sequence;
     let running_sink = start(fixture.sink(refusal_kind, 3));
@@ -218,9 +218,9 @@ mod thorough {
 
 async fn check_that_later_events_wait(batch_max: usize) {
     let mut fixture = RefusalFixture::begin().await;
-    let unwanted = fixture.shop.reserve(5, REFUSED_USER, 1).await;
-    let later = fixture.shop.reserve(5, 1, 1).await;
-    let in_other_partition = fixture.shop.reserve(6, 1, 1).await;
+    let unwanted = fixture.shop.hold(5, REFUSED_USER, 1).await;
+    let later = fixture.shop.hold(5, 1, 1).await;
+    let in_other_partition = fixture.shop.hold(6, 1, 1).await;
     assert_ne!(partition_of(5.into()), partition_of(6.into()));
     let sequence = async |id| fixture.shop.client.reservation(id).await.unwrap().unwrap().sequence;
     let [unwanted, later, in_other_partition] =
@@ -249,14 +249,14 @@ async fn check_that_later_events_wait(batch_max: usize) {
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn a_dead_letter_does_not_count_as_applied_after_a_crash() {
     let mut fixture = RefusalFixture::begin().await;
-    let unwanted = fixture.shop.reserve(5, REFUSED_USER, 1).await;
+    let unwanted = fixture.shop.hold(5, REFUSED_USER, 1).await;
     let sequence = fixture.shop.client.reservation(unwanted).await.unwrap().unwrap().sequence;
     // With one attempt, the event becomes a dead letter at once. The sink that refused it crashes
     // before it does anything else.
     let first = start(fixture.sink(RefusalKind::Constraint, 1));
     until("the dead letter", async || fixture.dead_letter_sequences().await == [sequence]).await;
     first.abort().await;
-    fixture.shop.reserve(5, 1, 1).await;
+    fixture.shop.hold(5, 1, 1).await;
     fixture.refuses.store(false, Ordering::Relaxed);
     let second = start(fixture.sink(RefusalKind::Constraint, 1));
     let last = fixture.shop.wait_until_caught_up().await;

@@ -108,7 +108,7 @@ mod thorough {
     #[ignore = "needs PostgreSQL"]
     async fn a_held_row_differs_only_if_its_hold_cannot_have_had_its_deadline() {
         let mut shop = SinkFixture::open().await;
-        let id = shop.reserve(1, 7, 2).await;
+        let id = shop.hold(1, 7, 2).await;
         let running_sink = start(shop.sink());
         shop.wait_until_caught_up().await;
         running_sink.stop().await;

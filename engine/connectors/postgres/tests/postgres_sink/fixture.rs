@@ -3,13 +3,15 @@
 //! Deliberately not here: the faults, which the tests inject.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use sluice_client::shop::{HoldResult, Settlement};
 use sluice_client::{
-    Client, ConsumerBuilder, EventView, GroupSettings, ProductTerms, ReservationId,
-    ReservationState, ReserveOutcome,
+    Cart, Client, ConsumerBuilder, EventView, GroupSettings, ProductTerms, Reference,
+    ReservationId, ReservationState, Shop,
 };
 use sluice_postgres::orders::{Order, OrderState, OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::snapshot::read_snapshot;
@@ -42,6 +44,7 @@ pub(crate) struct SinkFixture {
     pub(crate) postgres: PostgresServer,
     pub(crate) client: Client,
     pub(crate) reserved: Vec<ReservationId>,
+    references: HashMap<ReservationId, Reference>,
 }
 
 impl SinkFixture {
@@ -75,25 +78,26 @@ impl SinkFixture {
                 .unwrap()
                 .is_done()
         );
-        Self { _server: server, postgres, client, reserved: Vec::new() }
+        Self { _server: server, postgres, client, reserved: Vec::new(), references: HashMap::new() }
     }
 
     pub(crate) fn target(&self) -> PostgresTarget {
         self.postgres.url().parse().unwrap()
     }
 
-    pub(crate) async fn reserve(
-        &mut self,
-        product: u64,
-        user: u64,
-        quantity: u32,
-    ) -> ReservationId {
-        let id = reserve(&self.client, product, user, quantity).await;
+    pub(crate) async fn hold(&mut self, product: u64, user: u64, quantity: u32) -> ReservationId {
+        let (id, reference) = hold(&self.client, new_cart(user).item(product, quantity)).await;
         self.reserved.push(id);
+        self.references.insert(id, reference);
         id
     }
 
-    /// Makes `count` reservations. They are divided equally among four results: confirmed,
+    /// Sells an order that [`Self::hold`] has made.
+    pub(crate) async fn pay(&self, id: ReservationId) {
+        assert!(pay(&self.client, self.references[&id]).await);
+    }
+
+    /// Holds `count` carts. They are divided equally among four results: sold,
     /// cancelled, still held, and expired.
     pub(crate) async fn sell(&mut self, count: u64) {
         self.reserved.extend(sell(&self.client, count).await);
@@ -241,11 +245,25 @@ impl SinkFixture {
     }
 }
 
-async fn reserve(client: &Client, product: u64, user: u64, quantity: u32) -> ReservationId {
-    match client.reserve(product, user, quantity).await.unwrap() {
-        ReserveOutcome::Reserved { id, .. } => id,
+/// A cart with a name that no other has.
+fn new_cart(user: u64) -> Cart {
+    static CARTS: AtomicU64 = AtomicU64::new(0);
+    Cart::new(format!("cart-{}", CARTS.fetch_add(1, Ordering::Relaxed)), user)
+}
+
+/// Returns the id of the order, and its reference.
+pub(crate) async fn hold(client: &Client, cart: Cart) -> (ReservationId, Reference) {
+    match Shop::new(client.clone()).hold(cart).await.unwrap() {
+        HoldResult::Held { order, reference, .. } => (order.id(), reference),
         other => panic!("there is enough stock: {other:?}"),
     }
+}
+
+/// Settles a payment, and returns whether it has bought the cart.
+pub(crate) async fn pay(client: &Client, reference: Reference) -> bool {
+    let payment = format!("pay-{reference}");
+    let settlement = Shop::new(client.clone()).settle(reference, &payment).await.unwrap();
+    matches!(settlement, Settlement::Sold { .. })
 }
 
 /// Implements [`SinkFixture::sell`]. Returns the ids of the reservations.
@@ -255,9 +273,10 @@ pub(crate) async fn sell(client: &Client, count: u64) -> Vec<ReservationId> {
     for chunk in all.chunks(CALLS) {
         let orders = chunk.iter().map(|nth| async move {
             let product = if nth % 4 == 3 { EXPIRING_PRODUCT } else { 1 + nth % PRODUCTS };
-            let id = reserve(client, product, *nth, 1 + (*nth % 3) as u32).await;
+            let cart = new_cart(*nth).item(product, 1 + (*nth % 3) as u32);
+            let (id, reference) = hold(client, cart).await;
             match nth % 4 {
-                0 => assert!(client.confirm(id).await.unwrap().is_confirmed()),
+                0 => assert!(pay(client, reference).await),
                 1 => drop(client.cancel(id, *nth as u32).await.unwrap()),
                 _ => {}
             }

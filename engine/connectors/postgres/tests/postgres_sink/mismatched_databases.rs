@@ -77,7 +77,7 @@ async fn an_empty_database_is_refused_for_a_group_in_use_unless_skipping_is_acce
     assert!(matches!(error, PostgresSinkError::GroupInUse { .. }), "{error:?}");
     let running_sink = start(shop.sink().accept_skipped());
     shop.reserved.clear();
-    shop.reserve(1, 1, 1).await;
+    shop.hold(1, 1, 1).await;
     shop.wait_until_caught_up().await;
     until("the new order to be stored", async || {
         shop.orders().await.contains_key(&shop.reserved[0])
@@ -94,7 +94,7 @@ async fn events_skipped_on_purpose_are_recorded_as_a_gap() {
     let running_sink = start(shop.sink());
     let before = shop.wait_until_caught_up().await;
     running_sink.stop().await;
-    shop.reserve(1, 1, 1).await;
+    shop.hold(1, 1, 1).await;
     let last = shop.client.stream_bounds().await.unwrap().last;
     assert!(shop.client.seek_group(GROUP, last).await.unwrap().is_done());
     let error = start(shop.sink()).failure().await;
@@ -172,7 +172,7 @@ async fn another_consumer_is_detected_while_the_sink_is_idle() {
     let owned = members.last().unwrap().partitions;
     let product =
         (1..=PRODUCTS).find(|product| owned >> partition_of((*product).into()) & 1 == 1).unwrap();
-    shop.reserve(product, 1, 1).await;
+    shop.hold(product, 1, 1).await;
     let ConsumerMessage::Event(delivery) = consumer.next().await.unwrap().unwrap() else {
         panic!("no event")
     };

@@ -66,16 +66,16 @@ async fn members_share_the_events_and_none_is_processed_twice() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn a_late_confirmation_turns_an_expired_order_into_a_sold_one() {
+async fn a_late_payment_turns_an_expired_order_into_a_sold_one() {
     let mut shop = SinkFixture::open().await;
     let running_sink = start(shop.sink());
-    let id = shop.reserve(EXPIRING_PRODUCT, 1, 1).await;
+    let id = shop.hold(EXPIRING_PRODUCT, 1, 1).await;
     shop.wait_until_caught_up().await;
     until("the order to expire in the table", async || {
         shop.orders().await.get(&id).is_some_and(|order| order.state == OrderState::Expired)
     })
     .await;
-    assert!(shop.client.confirm(id).await.unwrap().is_confirmed());
+    shop.pay(id).await;
     shop.assert_orders_match().await;
     let order = shop.orders().await[&id];
     assert_eq!(order.state, OrderState::Sold);
@@ -90,11 +90,11 @@ async fn a_late_confirmation_turns_an_expired_order_into_a_sold_one() {
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn a_group_that_starts_late_has_the_orders_of_later_events() {
     let mut shop = SinkFixture::open().await;
-    let early = shop.reserve(1, 7, 2).await;
+    let early = shop.hold(1, 7, 2).await;
     let running_sink = start(shop.sink_with(shop.client.consume(GROUP).start(Start::End)));
     until("the group to exist", async || shop.client.group(GROUP).await.unwrap().is_some()).await;
-    assert!(shop.client.confirm(early).await.unwrap().is_confirmed());
-    shop.reserve(2, 8, 1).await;
+    shop.pay(early).await;
+    shop.hold(2, 8, 1).await;
     shop.assert_orders_match().await;
     let order = shop.orders().await[&early];
     assert_eq!((order.state, order.reserved_ms, order.deadline_ms), (OrderState::Sold, None, None));
@@ -110,7 +110,7 @@ async fn a_group_with_a_filter_stores_only_events_of_its_kinds() {
     shop.sell(200).await;
     shop.wait_until_caught_up().await;
     let orders = shop.orders().await;
-    // `sell` confirms a quarter of its 200 reservations.
+    // `sell` pays a quarter of its 200 carts.
     assert_eq!(orders.len(), 50);
     assert!(orders.values().all(|order| order.state == OrderState::Sold));
     running_sink.stop().await;
@@ -136,6 +136,7 @@ async fn the_largest_ids_are_stored_and_readable_in_sql() {
     let product = u64::MAX - 1;
     let outcome = shop.client.put_product(product, 0, terms).await.unwrap();
     assert!(outcome.is_done(), "{outcome:?}");
+    // Only an older order can have a number as its id.
     let order = Reserve::new(product, u64::MAX - 1, 1_000).with_id((u128::MAX - 1).into());
     let outcome = shop.client.reserve_with(order).await.unwrap();
     let ReserveOutcome::Reserved { id, .. } = outcome else { panic!("{outcome:?}") };
@@ -159,7 +160,7 @@ async fn a_single_event_is_written_without_a_full_batch() {
     let running_sink = start(PostgresSink::new(consumer, shop.target(), OrdersTable::default()));
     shop.wait_until_caught_up().await;
     for user in 0..20 {
-        let id = shop.reserve(3, user, 1).await;
+        let id = shop.hold(3, user, 1).await;
         until("the order to appear in the table", async || shop.orders().await.contains_key(&id))
             .await;
     }

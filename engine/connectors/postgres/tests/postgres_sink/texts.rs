@@ -1,17 +1,18 @@
 //! Tests names, notes and counts in the tables, and how a table of an earlier release gets them.
 
 use sluice_client::{
-    Count, Event, EventKind, EventType, EventView, NamedReserve, ProductTerms, Texts, UserKey,
+    Cart, Count, Event, EventKind, EventType, EventView, ProductTerms, Texts, UserKey,
 };
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::tokio_postgres::{Client, SimpleQueryMessage};
 use sluice_postgres::{
     EventHandler, EventHandlerError, PostgresSink, PostgresTarget, SchemaError, TableName,
 };
+use sluice_protocol::limits::CART_NAME_MAX;
 use sluice_protocol::text::TextFields;
 use sluice_testkit::{PostgresServer, until};
 
-use crate::fixture::{GROUP, SinkFixture, start};
+use crate::fixture::{GROUP, SinkFixture, hold, pay, start};
 
 const DROP_TEXT_COLUMNS: &str = "ALTER TABLE sluice_orders DROP product_text, DROP user_text, \
     DROP reservation_text, DROP note_bytes, DROP basket_uuid, DROP basket_text, \
@@ -20,8 +21,8 @@ const DROP_TEXT_COLUMNS: &str = "ALTER TABLE sluice_orders DROP product_text, DR
 const TEXTS: &str = "SELECT (product_text, user_text, reservation_text, encode(note_bytes, 'escape')) \
     FROM sluice_orders ORDER BY reservation";
 
-const INDEXES: &str =
-    "SELECT indexname FROM pg_indexes WHERE indexname LIKE '%text_idx' ORDER BY 1";
+const INDEXES: &str = "SELECT indexname FROM pg_indexes \
+    WHERE tablename = 'sluice_orders' AND indexname LIKE '%text_idx' ORDER BY 1";
 
 pub(crate) async fn connect(url: &str) -> Client {
     url.parse::<PostgresTarget>().unwrap().connect().await.unwrap()
@@ -87,20 +88,20 @@ async fn orders_have_their_exact_texts_and_counts_are_recorded() {
     let longest = "😀".repeat(32);
     let names = ["sku", "SKU", "sku ", "01234", "NULL", "'); --\"{a,b}\\", "\n\x1b%", &longest];
     let note: Vec<u8> = (0..=255).collect();
+    let cart_of = |name: &str| name[..name.floor_char_boundary(CART_NAME_MAX)].to_owned();
+    let mut references = Vec::new();
     for name in names {
         assert!(client.put_product(name, 10, terms).await.unwrap().is_done());
-        let order = NamedReserve::new(name, name, 2).with_id(name).with_note(&note[..]);
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
+        let cart = Cart::new(cart_of(name), name).item(name, 2).with_note(&note[..]);
+        references.push(hold(client, cart).await.1);
     }
-    for id in ["second", "third"] {
-        let order = NamedReserve::new("sku", 7, 1).with_id(id);
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
-    }
+    let (_, second) = hold(client, Cart::new("second", 7).item("sku", 1)).await;
+    let (third, _) = hold(client, Cart::new("third", 7).item("sku", 1)).await;
     // The first count writes 6 units off. The cancel pays 1 of the shortfall of 3.
     assert!(client.set_count(Count::new("sku", 1).with_id("c-1")).await.unwrap().is_done());
-    assert!(client.cancel_order("third", 5).await.unwrap().is_released());
-    assert!(client.confirm_order("second").await.unwrap().is_confirmed());
-    assert!(!client.confirm_order("sku").await.unwrap().is_confirmed());
+    assert!(client.cancel(third, 5).await.unwrap().is_released());
+    assert!(pay(client, second).await);
+    assert!(!pay(client, references[0]).await);
     assert!(client.set_count(Count::new(1, 0).with_id("c-2")).await.unwrap().is_done());
     let sink =
         start(PostgresSink::new(client.consume(GROUP), shop.target(), OrdersTable::default()));
@@ -109,15 +110,15 @@ async fn orders_have_their_exact_texts_and_counts_are_recorded() {
 
     let db = shop.connect().await;
     let by_text = "SELECT product_text, note_bytes, user_id::text FROM sluice_orders \
-                   WHERE reservation_text = $1 AND user_text = $1";
+                   WHERE reservation_text = $1 AND user_text = $2";
     for name in names {
-        let row = db.query_one(by_text, &[&name]).await.unwrap();
+        let row = db.query_one(by_text, &[&(cart_of(name) + "#1"), &name]).await.unwrap();
         let number = UserKey::from(name).id().to_string();
         assert_eq!((row.get(0), row.get(1), row.get(2)), (name, &note[..], &number[..]));
     }
     assert!(names.iter().any(|name| UserKey::from(*name).id().0 > i64::MAX as u64));
     let ended = "SELECT (reservation_text, state, reason) FROM sluice_orders WHERE state <> 'held' ORDER BY sequence";
-    let expected = ["(third,cancelled,5)", "(second,sold,)", "(sku,cancelled,4000000001)"];
+    let expected = ["(third#1,cancelled,5)", "(second#1,sold,)", "(sku#1,cancelled,4000000001)"];
     assert_eq!(column(&db, ended).await, expected);
     let counts =
         "SELECT (id_text, product_text, units, shortfall) FROM sluice_counts ORDER BY sequence";

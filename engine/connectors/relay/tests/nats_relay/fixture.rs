@@ -1,17 +1,19 @@
 //! Test fixture: a Sluice server, a NATS server, relays between them, and the check of the copied
 //! stream.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_nats::jetstream::message::StreamMessage;
 use async_nats::jetstream::{self, stream::Stream};
+use sluice_client::shop::{HoldResult, Settlement};
 use sluice_client::{
-    CancelOutcome, Client, ConfirmOutcome, EventView, ProductTerms, ReserveOutcome, Start,
-    TailBatch,
+    CancelOutcome, Cart, Client, EventView, ProductTerms, Reference, ReservationId, Shop, Start,
 };
+use sluice_json::event::EventJson;
 use sluice_relay::nats::{NatsDestination, NatsTarget};
-use sluice_relay::{Relay, RelayCounts, RelayError, RelayNotice, event_json, kind_name};
+use sluice_relay::{Relay, RelayCounts, RelayError, RelayNotice, kind_name};
 use sluice_testkit::{BackgroundTask, NatsServer, TestServer, until};
 
 const PRODUCTS: u64 = 11;
@@ -27,6 +29,12 @@ const FETCH_WAIT: Duration = Duration::from_millis(10);
 
 /// The deadline of calls. It is the longest one that the client accepts, for busy machines.
 const CALL_DEADLINE: Duration = Duration::from_secs(60);
+
+/// An event as the server has it, and the JSON that a relay must make of it.
+pub(crate) struct TailedEvent {
+    pub(crate) view: EventView,
+    json: serde_json::Value,
+}
 
 /// A Sluice server and a client that sells.
 pub(crate) struct RelayFixture {
@@ -52,22 +60,17 @@ impl RelayFixture {
         Self { client, _server: server }
     }
 
-    /// Makes `count` reservations. One third is confirmed and one third is cancelled.
+    /// Holds `count` carts. One third is sold and one third is cancelled.
     pub(crate) async fn sell(&self, count: u64) {
         let mut buyers = Vec::new();
         for buyer in 0..8 {
             let client = self.client.clone();
             buyers.push(tokio::spawn(async move {
                 for nth in (buyer..count).step_by(8) {
-                    let reserved = client.reserve(1 + nth % PRODUCTS, 1 + nth, 1).await.unwrap();
-                    let ReserveOutcome::Reserved { id, .. } = reserved else {
-                        panic!("{reserved:?}")
-                    };
+                    let cart = new_cart(1 + nth).item(1 + nth % PRODUCTS, 1);
+                    let (id, reference) = hold(&client, cart).await;
                     match nth % 3 {
-                        0 => assert!(matches!(
-                            client.confirm(id).await.unwrap(),
-                            ConfirmOutcome::Confirmed { .. }
-                        )),
+                        0 => assert!(pay(&client, reference).await),
                         1 => {
                             let cancelled = client.cancel(id, 3).await.unwrap();
                             assert!(
@@ -86,15 +89,17 @@ impl RelayFixture {
     }
 
     /// Reads all events with a tail, without a consumer group.
-    pub(crate) async fn events(&self) -> Vec<EventView> {
+    pub(crate) async fn events(&self) -> Vec<TailedEvent> {
         let last = self.last().await;
         let mut tail = self.client.tail(Start::Beginning).await.unwrap();
         let mut events = Vec::new();
         while tail.last_sequence() < last {
-            match tail.next(FETCH_WAIT).await.unwrap() {
-                TailBatch::Events(more) => events.extend(more),
-                gap => panic!("{gap:?}"),
-            }
+            let batch = tail.next_true_events(FETCH_WAIT).await.unwrap();
+            assert_eq!(batch.gap, None);
+            events.extend(batch.with_texts().map(|(event, texts)| TailedEvent {
+                view: event.stand_in(),
+                json: serde_json::to_value(EventJson::new(event, texts)).unwrap(),
+            }));
         }
         events
     }
@@ -183,13 +188,13 @@ pub(crate) async fn messages(stream: &Stream) -> Vec<StreamMessage> {
 }
 
 /// Checks that the stream contains each of these events once, in order, and nothing else.
-pub(crate) fn assert_is_copy(messages: &[StreamMessage], events: &[EventView]) {
+pub(crate) fn assert_is_copy(messages: &[StreamMessage], events: &[TailedEvent]) {
     let sequences: Vec<u64> = messages.iter().filter_map(sequence_of).collect();
-    let wanted: Vec<u64> = events.iter().map(|event| event.sequence).collect();
+    let wanted: Vec<u64> = events.iter().map(|event| event.view.sequence).collect();
     let differs = sequences.iter().zip(&wanted).position(|(got, wanted)| got != wanted);
     let around = differs.map(|at| &sequences[at.saturating_sub(2)..(at + 3).min(sequences.len())]);
     assert_eq!((sequences.len(), around), (wanted.len(), None), "not a copy");
-    for (message, event) in messages.iter().zip(events) {
+    for (message, TailedEvent { view: event, json }) in messages.iter().zip(events) {
         let id = format!("shop-{}", event.sequence);
         let subject = format!("sluice.{}.{}", kind_name(event.kind), event.product);
         // An id that NATS remembered without its message has a suffix.
@@ -198,8 +203,29 @@ pub(crate) fn assert_is_copy(messages: &[StreamMessage], events: &[EventView]) {
         // This header makes the replicas of a stream differ, or stops them.
         assert_eq!(header(message, "Nats-Expected-Last-Msg-Id"), None);
         let payload: serde_json::Value = serde_json::from_slice(&message.payload).unwrap();
-        assert_eq!(payload, event_json(event));
+        assert_eq!(&payload, json);
         assert_eq!(header(message, "Sluice-Index"), Some(event.index.to_string().as_str()));
         assert_eq!(header(message, "Sluice-Time"), Some(event.time_ms.to_string().as_str()));
     }
+}
+
+/// A cart with a name that no other has.
+pub(crate) fn new_cart(user: u64) -> Cart {
+    static CARTS: AtomicU64 = AtomicU64::new(0);
+    Cart::new(format!("cart-{}", CARTS.fetch_add(1, Ordering::Relaxed)), user)
+}
+
+/// Returns the id of the order, and its reference.
+pub(crate) async fn hold(client: &Client, cart: Cart) -> (ReservationId, Reference) {
+    match Shop::new(client.clone()).hold(cart).await.unwrap() {
+        HoldResult::Held { order, reference, .. } => (order.id(), reference),
+        other => panic!("there is enough stock: {other:?}"),
+    }
+}
+
+/// Settles a payment, and returns whether it has bought the cart.
+async fn pay(client: &Client, reference: Reference) -> bool {
+    let payment = format!("pay-{reference}");
+    let settlement = Shop::new(client.clone()).settle(reference, &payment).await.unwrap();
+    matches!(settlement, Settlement::Sold { .. })
 }

@@ -1,11 +1,13 @@
 //! Tests a relay that leaves out kinds of events.
 
-use sluice_client::{EventKind, EventType, EventView, Reserve};
+use futures_util::future::join_all;
+use sluice_client::{EventKind, EventType, EventView};
 use sluice_relay::{GROUP_DEFAULT, Relay, RelayError};
 use sluice_testkit::{NatsServer, until};
 
 use crate::fixture::{
-    RelayFixture, RunningRelay, assert_is_copy, destination, header, messages, stream,
+    RelayFixture, RunningRelay, assert_is_copy, destination, header, hold, messages, new_cart,
+    stream,
 };
 
 const PAID: &[EventType] = &[EventType::Confirmed];
@@ -27,7 +29,7 @@ async fn assert_has(
     let mut messages = messages(&stream(nats).await).await;
     messages.retain(|message| message.subject.as_str() != "sluice.position");
     let mut events = shop.events().await;
-    events.retain(is_selected);
+    events.retain(|event| is_selected(&event.view));
     assert_is_copy(&messages, &events);
 }
 
@@ -52,7 +54,7 @@ mod thorough {
     async fn other_kinds_apply_from_the_position_on_and_only_to_the_same_group() {
         let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
         shop.sell(30).await;
-        assert!(shop.client.reserve(1, 1, 1).await.unwrap().is_reserved());
+        hold(&shop.client, new_cart(1).item(1, 1)).await;
         let relay = start(&shop, &nats, PAID);
         catch_up(&shop).await;
         relay.task.stop().await;
@@ -90,9 +92,7 @@ mod thorough {
         until("the standby", async || second.has_reported("already has a member")).await;
         // These are more than the window of the consumer.
         for _ in 0..40 {
-            let holds: Vec<_> = (1..=1_000).map(|user| Reserve::new(1, user, 1)).collect();
-            let outcomes = shop.client.reserve_many(&holds).await;
-            assert!(outcomes.into_iter().all(|outcome| outcome.unwrap().is_reserved()));
+            join_all((1..=1_000).map(|user| hold(&shop.client, new_cart(user).item(1, 1)))).await;
         }
         catch_up(&shop).await;
         assert!(refusal(&shop, &nats, GROUP_DEFAULT, &[]).await.contains("still has a member"));

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use sluice_client::{NamedReserve, ProductTerms};
+use sluice_client::{Cart, ProductTerms};
+use sluice_protocol::limits::CART_NAME_MAX;
 use sluice_relay::{PayloadFormat, Relay};
 use sluice_testkit::{NatsServer, sample_checkout};
 
 use crate::fixture::{
-    RelayFixture, RunningRelay, destination, header, messages, stream, wait_until_stored,
+    RelayFixture, RunningRelay, destination, header, hold, messages, stream, wait_until_stored,
 };
 
 /// As lines of the headers, these would make NATS refuse the message.
@@ -29,11 +30,11 @@ mod thorough {
             ("a%2Eb", "a%252Eb"),
             (&longest, &longest_token),
         ];
+        let cart_of = |name: &str| name[..name.floor_char_boundary(CART_NAME_MAX)].to_owned();
         for (name, _) in names {
             let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
             assert!(shop.client.put_product(name, 1, terms).await.unwrap().is_done());
-            let order = NamedReserve::new(name, name, 1).with_id(name).with_note(NOTE);
-            assert!(shop.client.reserve_order(&order).await.unwrap().is_reserved());
+            hold(&shop.client, Cart::new(cart_of(name), name).item(name, 1).with_note(NOTE)).await;
         }
         for (group, payload) in [("json", PayloadFormat::Json), ("binary", PayloadFormat::Binary)] {
             let nats = NatsServer::start();
@@ -56,7 +57,8 @@ mod thorough {
                 };
                 let event: Value = serde_json::from_slice(text).unwrap();
                 let texts = ["product", "user", "id", "note"].map(|field| event[field].clone());
-                assert_eq!(texts, [name, name, name, NOTE].map(|text| json!(text)));
+                let order = cart_of(name) + "#1";
+                assert_eq!(texts, [name, name, &order, NOTE].map(|text| json!(text)));
             }
         }
     }

@@ -33,7 +33,7 @@ impl ReplicatedShop {
     /// Reserves ten units of one product, so that a later order follows a lost one.
     async fn sell_ten(&mut self) {
         for user in 1..=10 {
-            self.shop.reserve(1, user, 1).await;
+            self.shop.hold(1, user, 1).await;
         }
     }
 
@@ -193,7 +193,7 @@ async fn the_advice_after_a_failover_skips_no_event_of_a_partition_that_waits() 
         .postgres
         .sql("ALTER TABLE sluice_orders ADD CONSTRAINT no_666 CHECK (user_id <> 666)");
     let is_elsewhere = |product: &u64| partition_of((*product).into()) != partition_of(1.into());
-    pair.shop.reserve((2..=PRODUCTS).find(is_elsewhere).unwrap(), 666, 1).await;
+    pair.shop.hold((2..=PRODUCTS).find(is_elsewhere).unwrap(), 666, 1).await;
     pair.fall_behind().await;
     pair.fail_over();
     let error = running_sink.failure().await;

@@ -112,7 +112,7 @@ async fn errors_that_need_no_person_are_retried_and_refuse_no_event() {
              AS $$BEGIN {statement}; END$$; \
              CREATE OR REPLACE TRIGGER fail BEFORE INSERT ON sluice_orders EXECUTE FUNCTION fail()"
         ));
-        shop.reserve(1, 1, 1).await;
+        shop.hold(1, 1, 1).await;
         losses.wait_for(code).await;
     }
     shop.postgres.sql("DROP TRIGGER fail ON sluice_orders");
@@ -130,7 +130,7 @@ async fn a_locked_table_is_named_as_the_cause() {
     shop.wait_until_caught_up().await;
     let migration = shop.connect().await;
     migration.batch_execute("BEGIN; LOCK sluice_orders").await.unwrap();
-    shop.reserve(1, 1, 1).await;
+    shop.hold(1, 1, 1).await;
     losses.wait_for("Another session has locked").await;
     migration.batch_execute("COMMIT").await.unwrap();
     shop.assert_orders_match().await;
