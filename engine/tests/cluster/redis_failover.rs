@@ -58,7 +58,7 @@ impl RepeatingClient {
         }
     }
 
-    /// Holds one unit of product 7 in a new cart, and pays it. The error is the refusal of the hold.
+    /// Holds one unit of product 7 in a new cart, and pays it. An error is the refused hold.
     pub fn buy(&mut self, user: usize) -> Result<(), RespValue> {
         let cart = new_reservation_id();
         let held = self.call(&format!("SLUICE.CART {cart} HOLD {user} ITEM 7 1"));

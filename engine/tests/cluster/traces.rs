@@ -98,7 +98,7 @@ impl ExpectedTraces {
         trace.parse().unwrap()
     }
 
-    /// Sends one form of the steps, and then a hold with an invalid trace. `send` returns the answer.
+    /// Sends one form of the steps, and then a hold with an invalid trace. `send` gives the answer.
     fn shop(&mut self, form: usize, mut send: impl FnMut(&str, &str) -> String) {
         let deadline_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() + 1_200_000;
         let id = new_reservation_id().to_string();

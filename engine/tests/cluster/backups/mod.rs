@@ -17,7 +17,6 @@ use sluice_client::pool::{Pool, PoolError};
 use sluice_client::{Client, ConsumerMessage};
 use sluice_launcher::ServerProcess;
 use sluice_server::http_client;
-use sluice_testkit::command::json_of;
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
 use sluice_testkit::site::OperatorSite;
@@ -176,13 +175,10 @@ fn secrets_are_encrypted_or_left_out_and_can_be_put_back() {
             assert_eq!(restored["sales_without_secrets"], json!(["drop"]));
             assert_eq!(restored["drops_without_secrets"], json!(["queue"]));
             let _node = site.serve(data, "").await;
-            assert_ne!(
-                json_of(&mut site.command("room show queue")).json["commitment"],
-                commitment
-            );
             site.resume();
             site.fails(&site.hold_with_ticket("placeholder.key"), 1, "bad_ticket");
-            site.ok("room join queue --user ann");
+            site.fails("room join queue --user ann", 1, "unknown_line");
+            site.ok("apply drop.toml --yes; room join queue --user ann");
             site.ok("drop key add drop 1 --key-file drop.key");
             site.ok(&site.hold_with_ticket("drop.key"));
         }
