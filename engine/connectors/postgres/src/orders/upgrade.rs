@@ -26,7 +26,8 @@ pub(crate) async fn ensure_text_columns(
     if has_columns(transaction, orders, &texts::TEXT_COLUMN_TYPES).await? {
         return Ok(());
     }
-    let select = "SELECT pg_relation_size(to_regclass($1)) <= $2";
+    // If the table was dropped, the cast fails with an error that says so.
+    let select = "SELECT pg_relation_size($1::regclass) <= $2";
     let name = orders.to_string();
     let row = transaction
         .query_typed_one(select, &[(&name, Type::TEXT), (&INDEXED_BYTES_MAX, Type::INT8)])
