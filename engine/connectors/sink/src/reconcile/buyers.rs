@@ -88,7 +88,10 @@ impl BuyerComparison {
         let mut differences = self.person_differences(entry, self.persons.get(&entry.id), texts);
         differences.extend(round_difference(self.rounds.get(entry.id), texts));
         let payment = self.payments.get(&entry.id).map_or(&[][..], |payment| payment);
-        differences.extend(self.payment_differences(payment, texts));
+        // A catch-up cancels the parts of a split hold without the reference, which the rows keep.
+        if !payment.is_empty() || entry.state != ReservationState::Cancelled {
+            differences.extend(self.payment_differences(payment, texts));
+        }
         // Any other reason differs from the entry itself.
         if entry.state == ReservationState::Confirmed && row.reason.is_none_or(is_mark) {
             differences.extend(self.reason_difference(entry, row, texts));
