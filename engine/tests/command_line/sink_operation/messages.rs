@@ -78,7 +78,8 @@ fn a_dropped_table_is_reported_and_the_printed_repair_fills_it(store: &OrderStor
     let sink = site.start_sink();
     store.sql(&format!("DROP TABLE {} CASCADE", site.table("")));
     site.ok("buy c2 CAP --user 2");
-    assert!(error_of(&sink, "database").contains("exist"));
+    let message = error_of(&sink, "database");
+    assert!(message.contains("exist"), "{message}");
     let sink = site.start_sink();
     let repaired = site.paste(&message_with(&sink, "was missing"), "").1;
     assert_eq!(repaired["repaired"]["written"], 2, "{repaired}");

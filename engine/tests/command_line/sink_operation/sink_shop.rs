@@ -141,10 +141,13 @@ impl<'a> SinkShop<'a> {
         self.for_tables(|table, copy| format!("CREATE TABLE {copy} AS SELECT * FROM {table}"));
     }
 
-    /// All tables must have existed at the time of the dump.
+    /// A table that is newer than the dump becomes empty.
     pub(super) fn load_dump(&self) {
         self.for_tables(|table, copy| {
-            format!("DELETE FROM {table}; INSERT INTO {table} SELECT * FROM {copy}")
+            format!(
+                "CREATE TABLE IF NOT EXISTS {copy} AS SELECT * FROM {table} WHERE FALSE; \
+                 DELETE FROM {table}; INSERT INTO {table} SELECT * FROM {copy}"
+            )
         });
     }
 
