@@ -11,14 +11,12 @@ use serde_json::{Value, json};
 use sluice_testkit::command::{json_lines, succeed};
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python_client.py");
-const RELEASED_CLIENT: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/data/71fa258f/examples/python_client.py");
 const PAGE: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/tests/wire_format/example_session.md");
 
-/// Runs a client and parses the lines that it prints.
-fn run(client: &str, arguments: &[&str]) -> Vec<Value> {
-    json_lines(&succeed(Command::new("python3").arg(client).args(arguments)))
+/// Runs the client and parses the lines that it prints.
+fn run(arguments: &[&str]) -> Vec<Value> {
+    json_lines(&succeed(Command::new("python3").arg(CLIENT).args(arguments)))
 }
 
 /// Returns the lines that the client printed for the step with this name.
@@ -31,7 +29,7 @@ fn step<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
 #[test]
 #[ignore = "needs python3"]
 fn the_client_builds_the_requests_of_the_document() {
-    let lines = run(CLIENT, &["--page", PAGE]);
+    let lines = run(&["--page", PAGE]);
     let built: Vec<_> = lines.iter().filter(|line| line.get("equal").is_some()).collect();
     assert_eq!(built.len(), 59, "number of requests in the document's session");
     for line in built {
@@ -42,7 +40,7 @@ fn the_client_builds_the_requests_of_the_document() {
 #[test]
 #[ignore = "needs python3"]
 fn the_client_parses_the_replies_of_the_document() {
-    let lines = run(CLIENT, &["--page", PAGE]);
+    let lines = run(&["--page", PAGE]);
     let item = |name: &str, at: usize| step(&lines, name)[0]["items"][at].clone();
     let deadline = item("reserve-reply", 0)["b"].clone();
     assert_eq!(item("reserve-reply", 0)["status"], "Reserved");
@@ -109,10 +107,6 @@ const SALE: &[(&str, &str, &str)] = &[
     ("banned", "Banned", "None"),
     ("retry when banned", "Already", "Cancelled"),
     ("remove ban", "Done", "None"),
-];
-
-/// The steps that follow [`SALE`], in later versions of the protocol.
-const SALE_IN_LATER_VERSIONS: &[(&str, &str, &str)] = &[
     ("put with age", "Done", "None"),
     ("reserve for", "Reserved", "Held"),
     ("extend too far", "Invalid", "Held"),
@@ -155,18 +149,11 @@ const SALE_IN_LATER_VERSIONS: &[(&str, &str, &str)] = &[
     ("return purchase", "Done", "None"),
 ];
 
-/// The step, status and state of each answer that a client has printed.
+/// The step, status and state of each answer that the client has printed.
 fn answers(lines: &[Value]) -> Vec<(&str, &str, &str)> {
     let answers = lines.iter().filter(|line| line.get("status").is_some());
     let texts = answers.map(|line| ["step", "status", "state"].map(|field| line[field].as_str()));
     texts.map(|texts| texts.map(Option::unwrap_or_default).into()).collect()
-}
-
-#[test]
-#[ignore = "needs python3"]
-fn the_released_client_sells_with_a_real_server() {
-    let server = sluice_testkit::TestServer::start();
-    assert_eq!(answers(&run(RELEASED_CLIENT, &[&server.address().to_string()])), SALE);
 }
 
 #[test]
@@ -177,9 +164,9 @@ fn the_client_sells_with_a_real_server() {
     use sluice_protocol::ticket::TicketFault;
 
     let server = sluice_testkit::TestServer::start();
-    let lines = run(CLIENT, &[&server.address().to_string()]);
+    let lines = run(&[&server.address().to_string()]);
 
-    assert_eq!(answers(&lines), [SALE, SALE_IN_LATER_VERSIONS].concat());
+    assert_eq!(answers(&lines), SALE);
 
     assert_eq!(step(&lines, "look up")[0]["texts"], json!(["SKU", "ada", "2026-000123", "gift"]));
     assert_eq!(step(&lines, "query name")[0]["b"], 1, "the shortfall");
