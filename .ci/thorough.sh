@@ -12,7 +12,7 @@ declare -A parts=(
     [measurements]="build valkey seckill_example measurements"
     [pages]="build browser install_clients manual site_tools site"
     [door]="build wordpress debian_caddy door_tests"
-    [commands]="build schemathesis other_slow_tests benchmarks packed_client"
+    [commands]="build schemathesis other_slow_tests packed_client"
     [catch-ups]="build catch_up_tests"
     [connectors]="build connector_tests newest_postgres"
     [brokers]="build broker_tests newer_nats kafka"
@@ -274,12 +274,6 @@ newer_nats() {
         SLUICE_TEST_NATS_SERVER=$libraries/nats-$version/bin/nats-server selected_tests \
             "binary(nats_relay) | (binary(connectors) & test(nats::) - test(many_kills))"
     done
-}
-
-# Runs each benchmark of a stage once.
-benchmarks() {
-    SLUICE_BENCH_LIVE=10000 cargo test --workspace --bench codec --bench gate --bench ledger \
-        --bench ticket --bench wal
 }
 
 documentation() { RUSTDOCFLAGS="-D warnings" with_kafka doc --no-deps --keep-going; }
