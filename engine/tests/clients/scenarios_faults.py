@@ -234,8 +234,8 @@ async def the_leader_crashes_in_a_rush(stage: Stage) -> None:
         await stage.crash_leader()
 
     stage.proxy.plan("hold", [crash_before_reply] * 5)
-    # The crash waits for all scenarios on the cluster.
-    shop = await stage.client(timeout_ms=3 * PATIENT_MS)
+    # The crash waits for all scenarios on the cluster. The Rust client allows no longer timeout.
+    shop = await stage.client(timeout_ms=PATIENT_MS * (1 if stage.driver.is_native else 3))
     assert len(await rush(shop, 15)) == 10
     await stage.stock(sold=10)
 
