@@ -171,15 +171,9 @@ pub(crate) fn print_result(result: Result<CommandOutput, CommandError>, as_json:
     }
 }
 
-/// Formats an object as one line. It also gets the field names of the first release.
-pub(crate) fn json_line(mut object: Json) -> String {
-    released::add_first_release_fields(&mut object);
-    row_line(object)
-}
-
 /// Formats an object as one line, with each id as a string too. Warns once on standard error if
 /// JavaScript would round an id.
-pub(crate) fn row_line(mut object: Json) -> String {
+pub(crate) fn json_line(mut object: Json) -> String {
     static WARNING: Once = Once::new();
     if let Some(name) = released::add_id_strings(&mut object) {
         WARNING.call_once(|| {
