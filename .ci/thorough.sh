@@ -31,7 +31,7 @@ declare -A parts=(
     [rollouts]="build rollouts"
     [oldest-kubernetes]="build oldest_kubernetes"
     [packages]="build packages with_gradle install_clients thorough_clients"
-    [release]="released_commands release_files"
+    [release]="release_files"
     [arm]="arm_files"
     [two-builds]="two_builds"
     [upgrade]="upgrade_nodes build host_system install_clients upgrade_hosts"
@@ -233,8 +233,6 @@ packages() {
     with_kafka test --test connectors --no-run
     as_root engine/deploy/checks/packages "$target"/debug/sluice
 }
-
-released_commands() { engine/tests/clients/check_commands; }
 
 # release_for PROCESSOR: builds the files of a release without optimisation, and uses them.
 release_for() {

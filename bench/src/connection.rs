@@ -7,16 +7,12 @@
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
 use crate::error::BenchError;
-use crate::protocol::{ProtocolAdapter, ReceivedAnswers};
+use crate::protocol::{ProtocolAdapter, READ_TIMEOUT, ReceivedAnswers};
 
 /// Size of the input buffer. A reply frame of 1,024 answers has 48 KiB.
 const READ_BYTES: usize = 256 * 1024;
-
-/// Read timeout of a blocking connection.
-pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A burst that has not been answered completely.
 #[derive(Clone, Copy, Debug)]

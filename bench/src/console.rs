@@ -17,10 +17,10 @@ use sluice_testkit::http_request::agent;
 use ureq::Agent;
 
 use crate::args::ServerBenchArgs;
-use crate::connection::READ_TIMEOUT;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
+use crate::protocol::READ_TIMEOUT;
 use crate::purchases::hold_all;
 use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;

@@ -61,7 +61,7 @@
 //! - [`ProductKey`], [`UserKey`], [`ReservationKey`]: a number or UUID, or a text such as a SKU
 //! - [`Lookup`]: the reservations of a user or of a product
 //! - [`Client::put_sale`], [`Client::put_tier`], [`Client::add_bans`], [`TicketIssuer`]: who may
-//!   buy. `examples/tickets.rs` prepares a sale, and sells with tickets
+//!   buy. `examples/tickets.rs` sells with tickets
 //! - [`Client::put_line`], [`Client::join_line`], [`Client::claim_ticket`], [`LineCache`]: the
 //!   waiting room of a sale
 //! - [`Client::drop_state`], [`DropCache`], [`Client::availability`]: what a page shows of a drop

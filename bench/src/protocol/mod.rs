@@ -10,8 +10,12 @@ pub(crate) mod redis_port;
 pub mod sluice;
 
 use std::net::TcpStream;
+use std::time::Duration;
 
 use crate::error::BenchError;
+
+/// Read timeout of a blocking connection.
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Writes the requests and parses the replies of one system.
 pub trait ProtocolAdapter {

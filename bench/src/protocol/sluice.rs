@@ -15,8 +15,7 @@ use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX, ProductId, Status
 use zerocopy::IntoBytes;
 
 use super::frames::{append_empty_header, read_answer_frames, send_hello};
-use super::{ProtocolAdapter, ReceivedAnswers, ResponseCounts, SentBurst};
-use crate::connection::READ_TIMEOUT;
+use super::{ProtocolAdapter, READ_TIMEOUT, ReceivedAnswers, ResponseCounts, SentBurst};
 use crate::error::BenchError;
 use crate::runtime::runtime;
 use crate::workload::{KEY_KINDS, PlannedCart, Workload, WorkloadKind, scatter};

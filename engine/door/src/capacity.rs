@@ -177,7 +177,7 @@ async fn put_entrance(
     capacity: RoomCapacity,
 ) -> Result<(), DoorError> {
     let Some(mut draft) = DropDraft::read(client, name, seats.at.time_ms).await? else {
-        return change_stored_rate(client, name, capacity).await;
+        return change_stored_rate(client, name, capacity.rate).await;
     };
     draft.terms.sale_rate = capacity.rate;
     let offer = OfferTerms {
@@ -196,7 +196,7 @@ async fn put_room(
     capacity: RoomCapacity,
 ) -> Result<(), DoorError> {
     let Some(mut draft) = DropDraft::read(client, name, turns.at.time_ms).await? else {
-        return change_stored_room(client, name, capacity).await;
+        return change_stored_room(client, name, |stored| capacity.fit_room(stored)).await;
     };
     draft.terms.room = Some(capacity.fit_room(draft.terms.room));
     draft.terms.needs_ticket = true;

@@ -183,10 +183,7 @@ fn a_leader_with_a_nearly_full_disk_is_replaced_and_admits_no_reservation() {
         let log_offset = scenario.harness.node_log(scenario.node).len();
         scenario.disk.set_free_space(BELOW_MIN_KIB);
         scenario
-            .wait_for_log(
-                "reservations are stopped; confirms, cancels and reads continue",
-                log_offset,
-            )
+            .wait_for_log("new holds are stopped; payments, cancels and reads continue", log_offset)
             .await;
         let other = async {
             while scenario

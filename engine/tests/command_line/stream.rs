@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 use sluice_client::shop::Settlement;
 use sluice_client::{Cart, Client, ConsumerMessage, Count, ProductTerms, Shop};
 use sluice_testkit::TestServer;
+use sluice_testkit::command::run_step;
 use sluice_testkit::command::{
     CommandResult, json_lines, run_sluice, run_sluice_text, sluice_command,
 };
 use sluice_testkit::harness::run;
-use sluice_testkit::site::run_step;
 
 use crate::carts::{hold, hold_all};
 

@@ -3,7 +3,7 @@
 
 use crate::recorded_nodes::RecordedNodes;
 
-/// The bug: a change of its room removed a drop that nothing kept any longer, and then used its sale.
+/// The bug: a change of a room removed a drop that nothing kept, and then used its sale.
 #[tokio::test]
 async fn a_log_that_changes_an_overdue_drop_opens() {
     let nodes = RecordedNodes::open("aborted", "overdue-drop").await;

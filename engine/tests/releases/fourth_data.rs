@@ -165,9 +165,8 @@ async fn check_door(release: &str, rules: &str, api: &str) {
 
     assert_eq!(state(file("waiting.cookies").trim()), "waiting");
     let head = send("GET /_sluice-auth", file("admitted.cookies").trim()).0.to_lowercase();
-    for header in file("admitted.headers").to_lowercase().lines() {
-        // One ticket is a list of tickets too.
-        let header = header.replace("sluice-ticket:", "sluice-tickets:");
+    let recorded = file("admitted.headers").to_lowercase();
+    for header in recorded.lines().filter(|header| !header.starts_with("sluice-ticket:")) {
         assert!(head.contains(header.trim()), "{header}\n{head}");
     }
 

@@ -14,7 +14,7 @@ use crate::{ReservationId, ReservationState as State, Status, Status::*};
 
 pub(super) const SECRET_ADVICE: &str = "The keys were made with another secret than the earlier \
     ones, so limits and bans would miss them. Correct the secret. If it has changed on purpose, \
-    pass its id to `sluice sale key-limit --secret-id`.";
+    pass its id to `sluice drop change-secret`.";
 
 outcomes! {
     /// The outcome of a request to reserve units.

@@ -114,3 +114,22 @@ fn run_to_end(command: &mut Command) -> (i32, String, String) {
     let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     (code, out, err)
 }
+
+/// Runs `buy`, `pay` or a command. `run` runs one command, and returns its exit code and its JSON.
+/// If a step gets no reference, its result is that of the hold or of the empty cart.
+pub fn run_step(line: &str, run: impl Fn(&str) -> (i32, Value)) -> (i32, Value) {
+    let words: Vec<_> = line.split_whitespace().collect();
+    let ((exit, found), cart, flags) = match &words[..] {
+        ["buy", cart, rest @ ..] => {
+            (run(&format!("cart hold {cart} {}", rest.join(" "))), cart, &[][..])
+        }
+        ["pay", cart, flags @ ..] => (run(&format!("cart show {cart}")), cart, flags),
+        _ => return run(line),
+    };
+    match (exit, found["reference"].as_str()) {
+        (0, Some(reference)) => {
+            run(&format!("payment settle {reference} pay-{cart} {}", flags.join(" ")))
+        }
+        _ => (exit.max(1), found),
+    }
+}

@@ -5,7 +5,7 @@
 
 use std::thread;
 
-use sluice_client::{Basket, Cart, Client, NamedReserve, SaleChange};
+use sluice_client::{Basket, Client, NamedReserve, SaleChange};
 
 use crate::TIMEOUT;
 use crate::harness::run;
@@ -52,13 +52,6 @@ impl OlderProgram {
         let basket = Basket::new(user).with_id(id).version(version).items(parse_items(items));
         let outcome = self.call(async |client| client.reserve_basket(&basket).await.unwrap());
         assert!(outcome.is_reserved(), "{id}: {outcome:?}");
-    }
-
-    /// Holds a cart that is no purchase.
-    pub fn cart(&self, name: &str, user: &str, items: &str) {
-        let cart = Cart::new(name, user).items(parse_items(items));
-        let outcome = self.call(async |client| client.hold_cart(&cart).await.unwrap());
-        assert!(outcome.is_reserved(), "{name}: {outcome:?}");
     }
 
     /// Sells a hold.

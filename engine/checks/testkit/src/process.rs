@@ -9,8 +9,7 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::command::{CommandResult, json_of, sluice_command};
-use crate::site::run_step;
+use crate::command::{CommandResult, json_of, run_step, sluice_command};
 
 /// Flags for free ports. The server prints its addresses as JSON.
 pub const FREE_PORTS: &[&str] =

@@ -2,33 +2,33 @@
 //! have the same names and products, so doors treat both alike. Only a change of their limits
 //! differs.
 
-use sluice_client::{Client, LineChange, SaleChange};
+use sluice_client::{Client, LineChange, RateLimit, SaleChange};
 use sluice_protocol::drops::RoomTerms;
 
-use crate::capacity::RoomCapacity;
 use crate::error::DoorError;
 use crate::staff::done;
 
 pub(crate) async fn change_stored_rate(
     client: &Client,
     entrance: &str,
-    capacity: RoomCapacity,
+    rate: RateLimit,
 ) -> Result<(), DoorError> {
-    let change = SaleChange { sale_rate: Some(capacity.rate), ..SaleChange::default() };
+    let change = SaleChange { sale_rate: Some(rate), ..SaleChange::default() };
     done(&client.put_sale(entrance, change).await?)
 }
 
+/// `fit` gets the present terms of the room, and returns the new ones.
 pub(crate) async fn change_stored_room(
     client: &Client,
     sale: &str,
-    capacity: RoomCapacity,
+    fit: impl FnOnce(Option<RoomTerms>) -> RoomTerms,
 ) -> Result<(), DoorError> {
     let stored = client.line(sale).await?.map(|line| RoomTerms {
         wave_ms: line.state.settings.wave_ms,
         ticket_ms: line.state.settings.ticket_ms,
         ..RoomTerms::default()
     });
-    let room = capacity.fit_room(stored);
+    let room = fit(stored);
     let change = LineChange {
         rate_per_minute: Some(room.rate_per_minute),
         wave_ms: Some(room.wave_ms),

@@ -55,7 +55,7 @@ mod thorough {
             operator.expect_warning(&harness.cluster, "The disk of node 2 is nearly full").await;
             let held = expect(&harness, "cart hold A 1 --user 1", (0, "reserved"));
             third.set_free_space(BELOW_MIN_KIB);
-            expect_stop(&harness, "reservations are stopped").await;
+            expect_stop(&harness, "new holds are stopped").await;
             let reference = held["reference"].as_str().unwrap();
             expect(&harness, &format!("payment settle {reference} pay-1"), (0, "sold"));
 
@@ -69,7 +69,7 @@ mod thorough {
             // The space of a node that is down does not help.
             harness.kill(3);
             second.set_free_space(BELOW_MIN_KIB);
-            expect_stop(&harness, "reservations are stopped").await;
+            expect_stop(&harness, "new holds are stopped").await;
             harness.stop_and_compare().await;
         });
     }

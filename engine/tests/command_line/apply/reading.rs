@@ -113,7 +113,6 @@ fn a_mistake_has_its_line_and_its_way_out() {
         ("limit = 0", "use quota = 0"),
         ("products.A.limit = 0", "use quota = 0"),
         ("sale = 'drop'", "did you mean drop?"),
-        ("sale_rate = '1/s'", "did you mean drop_rate?"),
         ("waiting_room.early_until = '10m'", "did you mean list_closes?"),
         ("waiting_room.wait_for_beacon = true", "needs a beacon"),
         ("waiting_room.beacon = 'drand-quicknet'", "at least 13s"),

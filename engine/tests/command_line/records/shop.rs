@@ -4,9 +4,10 @@ use std::ops::{Deref, DerefMut};
 
 use serde_json::{Value, json};
 use sluice_client::Client;
+use sluice_testkit::command::run_step;
 use sluice_testkit::command::text_of;
 use sluice_testkit::harness::run;
-use sluice_testkit::site::{Site, run_step};
+use sluice_testkit::site::Site;
 
 pub struct LostShop(pub Site);
 

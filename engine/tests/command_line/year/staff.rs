@@ -7,8 +7,8 @@ use sluice_client::drop_calls::DropCalls;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, SaleName, Status, UserId};
 use sluice_drop::{
-    DropCatalogue, DropPlan, NewStart, PlanOptions, WantedDrop, move_start,
-    read_drop_file, read_drop_text, write_drop_file,
+    DropCatalogue, DropPlan, NewStart, PlanOptions, WantedDrop, move_start, read_drop_file,
+    read_drop_text, write_drop_file,
 };
 use sluice_protocol::drops::SteerAction;
 use tempfile::TempDir;

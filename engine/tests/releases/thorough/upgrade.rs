@@ -88,7 +88,7 @@ fn a_new_leader_stops_reservations_for_the_disks_of_old_followers() {
         let is_stopped = || {
             let status = sluice_testkit::command::run_sluice(&["status", "--ops", ops]);
             let problems = status.json["problems"].to_string();
-            let texts = ["reservations are stopped", "disk of node 2", "disk of node 3"];
+            let texts = ["new holds are stopped", "disk of node 2", "disk of node 3"];
             texts.iter().all(|text| problems.contains(text)).then_some(())
         };
         harness.wait_until("the warnings", is_stopped).await;

@@ -3,7 +3,7 @@
 //! - [`Site`]: a folder with one node. Most tests of commands, doors and sinks start here
 //! - [`SiteFolder`]: the files and the commands of each site
 //! - [`OperatorSite`]: a folder with keys for backups, in which a test starts each node itself
-//! - [`TestHold`], [`run_step`]: holding, paying and buying, and the file of a drop
+//! - [`TestHold`]: holding, paying and buying, and the file of a drop
 //!
 //! Deliberately not here: clusters under load ([`crate::harness`]).
 
@@ -20,7 +20,7 @@ use tempfile::TempDir;
 
 pub use self::folder::SiteFolder;
 pub use self::operator::OperatorSite;
-pub use self::purchases::{TestHold, run_step};
+pub use self::purchases::TestHold;
 use crate::command::{sluice_command, succeed};
 use crate::command_process::CommandProcess;
 use crate::process::{ServingProcess, TestProcess, add_serve, append_to, with_free_ports};

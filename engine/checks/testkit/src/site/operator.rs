@@ -8,8 +8,9 @@ use serde_json::Value;
 use sluice_launcher::{ServerLaunch, ServerProcess};
 use tempfile::TempDir;
 
-use super::{SiteFolder, run_step};
+use super::SiteFolder;
 use crate::TIMEOUT;
+use crate::command::run_step;
 use crate::command::{expect_exit, json_lines, json_of};
 use crate::launch::server_launch;
 

@@ -8,7 +8,7 @@
 use serde_json::Value;
 
 use super::SiteFolder;
-use crate::command::{CommandResult, json_of};
+use crate::command::{CommandResult, json_of, run_step};
 use crate::older::OlderProgram;
 
 /// The two steps as functions of a shell.
@@ -82,24 +82,5 @@ impl SiteFolder {
         });
         assert_eq!(exit, 0, "{line}: {output}");
         output
-    }
-}
-
-/// Runs `buy`, `pay` or a command. `run` runs one command, and returns its exit code and its JSON.
-/// If a step gets no reference, its result is that of the hold or of the empty cart.
-pub fn run_step(line: &str, run: impl Fn(&str) -> (i32, Value)) -> (i32, Value) {
-    let words: Vec<_> = line.split_whitespace().collect();
-    let ((exit, found), cart, flags) = match &words[..] {
-        ["buy", cart, rest @ ..] => {
-            (run(&format!("cart hold {cart} {}", rest.join(" "))), cart, &[][..])
-        }
-        ["pay", cart, flags @ ..] => (run(&format!("cart show {cart}")), cart, flags),
-        _ => return run(line),
-    };
-    match (exit, found["reference"].as_str()) {
-        (0, Some(reference)) => {
-            run(&format!("payment settle {reference} pay-{cart} {}", flags.join(" ")))
-        }
-        _ => (exit.max(1), found),
     }
 }

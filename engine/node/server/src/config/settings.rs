@@ -305,7 +305,7 @@ sections! {
         /// are kept longer.
         retention: Duration = "stream-retention", "24h", SettingKind::duration(MINUTE, 365 * DAY);
         /// How long after a draw its early list and all later events are retained, so that `sluice
-        /// line export` works. It gives way to `stream.retention_bytes` and to a filling disk. 0s
+        /// room export` works. It gives way to `stream.retention_bytes` and to a filling disk. 0s
         /// switches it off.
         draw_retention: Duration = "stream-draw-retention", "30d", SettingKind::duration(0, 365 * DAY);
         /// Maximum bytes of retained events. Beyond it, the oldest events are deleted earlier,

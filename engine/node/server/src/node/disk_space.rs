@@ -137,7 +137,7 @@ pub(super) fn describe_level(level: WriteLevel) -> &'static str {
     match level {
         WriteLevel::AllRequests => "all requests are admitted",
         WriteLevel::ExistingReservations => {
-            "reservations are stopped; confirms, cancels and reads continue"
+            "new holds are stopped; payments, cancels and reads continue"
         }
         WriteLevel::GroupCommands => "only reads and changes of consumer groups continue",
         WriteLevel::ReadOnly => "only reads continue",

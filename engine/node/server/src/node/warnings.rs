@@ -33,7 +33,7 @@ pub(super) fn own_warnings(
         warnings.push(format!("The leader or a majority lacks disk space: {effect}."));
     }
     if metrics.stopped_by_memory.get() > 0 {
-        let effect = "reservations get `Full`; confirms, cancels and reads continue";
+        let effect = "new holds get `Full`; payments, cancels and reads continue";
         warnings.push(format!("The leader or a majority lacks memory: {effect}."));
     }
     warnings.extend(disk_warning(node, disk));

@@ -20,9 +20,8 @@ pub(crate) const EARLY_MS_MAX: u64 = 36_500 * 24 * 3600 * 1000;
 pub(crate) const NAME_RULE: &str = "a name has 1 to 32 characters: a-z, 0-9, '-', '_' and '.'";
 
 /// Wrong keys whose spelling does not lead to the right one.
-const MISTAKEN_KEYS: [(&str, &str); 6] = [
+const MISTAKEN_KEYS: [(&str, &str); 5] = [
     ("sale", "drop"),
-    ("sale_rate", "drop_rate"),
     ("opens", "opens_after"),
     ("closes", "closes_after"),
     ("set_aside_until", "set_aside_for"),
