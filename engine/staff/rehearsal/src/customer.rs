@@ -165,7 +165,7 @@ impl Customer {
     /// The customer reads the shop's mail in the first half of the time to answer.
     pub(crate) fn take_offer(
         &mut self,
-        offer: WholeOrder,
+        offer: &WholeOrder,
         product: usize,
         units: u32,
         now_ms: u64,

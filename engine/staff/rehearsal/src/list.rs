@@ -54,7 +54,7 @@ impl ListedCustomers {
                     CartReading::Waiting { .. } => break,
                     CartReading::Empty => customer.lose_turn(),
                     CartReading::Order(offer) => {
-                        let next = customer.take_offer(offer, product, units, shop.node.now_ms());
+                        let next = customer.take_offer(&offer, product, units, shop.node.now_ms());
                         steps.extend(next.into_iter().map(|(time_ms, step)| (nth, time_ms, step)));
                     }
                 }
