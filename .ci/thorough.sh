@@ -42,7 +42,7 @@ declare -A parts=(
 
 of_java='test(/thorough::(\w+_follows_the_master|the_stream_listener|a_proxy_of_rocketmq)/)'
 # These tests need another build or a server from outside, so their own checks run them.
-needs_set_up='test(/thorough::(two_builds::|gaps::|upgrade::|the_lists_of)/) | '$of_java
+needs_set_up='test(/thorough::(two_builds::|gaps::|upgrade::)/) | '$of_java
 of_connectors='binary(connectors) | binary(postgres_sink) | binary(nats_relay)'
 of_brokers='binary(nats_relay) | binary(connectors) & test(/nats|rabbitmq|rocketmq/)'
 of_catch_ups='binary(command_line) & test(/^(catch_up|lost_\w+|reconcile\w*|sink_operation)::/)'
@@ -117,7 +117,7 @@ first_run() {
     local refusal
     cargo demo
     python3 -B engine/tests/manual/examples.py "$target"/debug "$clients_folder" README.md
-    refusal=$("$target"/debug/sluice door --sale drop --json) && return 1
+    refusal=$("$target"/debug/sluice door --drop drop --json) && return 1
     grep 'not_built.*cargo install' <<<"$refusal"
 }
 

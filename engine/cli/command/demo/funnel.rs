@@ -90,7 +90,7 @@ impl DemoFunnel {
             step("→ had a unit already", self.limit_reached),
             step("→ sold out", self.sold_out),
             step("→ gave up waiting", self.gave_up),
-            step("→ reserved", self.reserved),
+            step("→ held", self.reserved),
             part(("cancelled or expired", self.not_paid())),
             part(("paid", self.paid)),
         ]);

@@ -46,6 +46,17 @@ pub(super) fn statuses(answers: &[Value]) -> String {
 }
 
 #[test]
+fn a_resolve_never_looks_like_the_refusal_of_the_lost_request() {
+    let (server, http) = start();
+    let alone = http.send_unchecked("POST /v1/reservations/R-1/resolve");
+    assert_eq!((alone.status, &alone.json["code"]), (503, &json!("outcome_unknown")));
+    let calls = [json!({ "call": "resolve", "id": "R-1" }).to_string()];
+    for is_chunked in [false, true] {
+        assert_eq!(statuses(&answers_to(&server, "", &calls, is_chunked)), "outcome_unknown");
+    }
+}
+
+#[test]
 fn each_call_gets_the_document_of_its_own_route() {
     let (_server, http) = start();
     http.done(r#"PUT /v1/products/SNK {"stock":"3","per_user_limit":1}"#);

@@ -160,9 +160,7 @@ impl CallBatch {
             Some((Argument::List(call), rest)) => {
                 (read_short_call(&call).map_err(HttpProblem::from), true, rest)
             }
-            Some((Argument::Object(call), rest)) => {
-                (read_command(call).map_err(HttpProblem::from), false, rest)
-            }
+            Some((Argument::Object(call), rest)) => (read_command(call), false, rest),
             _ => {
                 let (call, rest) = first_value::<&RawValue>(text)?;
                 (parse_unusual_call(call.get()), call.get().starts_with('['), rest)
@@ -313,16 +311,19 @@ fn parse_unusual_call(text: &str) -> Result<AdapterCommand, HttpProblem> {
     }
     let object = parse_body(text.as_bytes())?;
     let fields = object.iter().map(|(name, value): (_, &Json)| (name.as_str(), value.into()));
-    Ok(read_command(fields.collect())?)
+    read_command(fields.collect())
 }
 
-fn read_command(mut fields: Vec<(&str, Argument<'_>)>) -> Result<AdapterCommand, ArgumentError> {
+fn read_command(mut fields: Vec<(&str, Argument<'_>)>) -> Result<AdapterCommand, HttpProblem> {
     let mut take = |name| {
         let at = fields.iter().position(|(other, _)| *other == name)?;
         Some(fields.swap_remove(at).1)
     };
     let operation = take(CALL_FIELD);
     let trace = take(TRACE_HEADER);
+    if let Some(Argument::Text("resolve")) = operation {
+        return Err(HttpProblem::of_resolve());
+    }
     let is_named = |(route, _): &&(&HttpRoute, _)| matches!(operation, Some(Argument::Text(name)) if name == route.operation);
     let (route, names) = BATCHED_ROUTES.iter().find(is_named).ok_or_else(unknown_operation)?;
     let shown = fields.iter().map(|(name, _)| *name).filter(|name| !route.hidden.contains(name));
@@ -332,7 +333,7 @@ fn read_command(mut fields: Vec<(&str, Argument<'_>)>) -> Result<AdapterCommand,
     {
         fields.push((TRACE_HEADER, Argument::Word(trace.as_bytes())));
     }
-    (route.command.parse)(&Argument::Object(fields))
+    Ok((route.command.parse)(&Argument::Object(fields))?)
 }
 
 fn unknown_operation() -> ArgumentError {

@@ -71,6 +71,13 @@ impl HttpProblem {
         Self { status, ..AdapterReply::error(ReportStatus::Invalid, detail).into() }
     }
 
+    /// A package of 0.1.3 resolves the id of a change whose answer it has lost. It would report
+    /// `invalid` as the answer to that change, which may have been made.
+    pub(super) fn of_resolve() -> Self {
+        let detail = "resolve is gone: send the request again with the same id";
+        AdapterReply::error(ReportStatus::OutcomeUnknown, detail).into()
+    }
+
     pub(super) fn wrong_method(allowed: &[&str]) -> Self {
         let allow = allowed.join(", ");
         let detail = format!("this path has only the methods {allow}");

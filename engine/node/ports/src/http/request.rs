@@ -105,6 +105,9 @@ pub(super) fn find_route(head: &Parts) -> Result<&'static HttpRoute, HttpProblem
         methods.push(route.method);
         methods.extend(has_head.then_some("HEAD"));
     }
+    if let ["", "v1", "reservations", _, "resolve"] = segments[..] {
+        return Err(HttpProblem::of_resolve());
+    }
     if methods.is_empty() {
         let detail = "this path does not exist: /openapi.json lists all paths";
         return Err(HttpProblem::invalid(StatusCode::NOT_FOUND, detail));

@@ -67,8 +67,8 @@ impl LoadedProducts<'_> {
         let all = self.steps.iter().copied().zip(self.ids.iter().copied());
         let mut stocked = Vec::from_iter(all.filter(|(step, _)| step.units > 0));
         let mut progress = ImportProgress::new("stocked", stocked.len());
-        // The products without buyers come first, so that one with shared buyers is the last.
-        stocked.sort_by_key(|(step, _)| !step.buyers.units.is_empty());
+        // The first product has the shared buyers, so it gets its stock last.
+        stocked.reverse();
         let (others, last) = stocked.split_at(stocked.len().saturating_sub(1));
         for chunk in others.chunks(ITEMS_MAX).chain([last]) {
             let (steps, ids): (Vec<&MoveStep>, Vec<ProductId>) = chunk.iter().copied().unzip();
