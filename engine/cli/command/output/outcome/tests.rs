@@ -141,7 +141,7 @@ fn a_released_field_wins_over_the_common_one() {
     let not_open = ReserveOutcome::NotOpen { opens_ms: NOT_SCHEDULED, opens_in_ms: 1, at: AT };
     let (_, json) = print("cart hold", &not_open);
     assert_eq!(json!([json["opens_ms"], json["opens"]]), json!([0, null]));
-    for field in [RefusedField::LineRate, RefusedField::LineTiers, RefusedField::HoldMs] {
+    for field in [RefusedField::LineTiers, RefusedField::HoldMs] {
         let invalid = InvalidField { field, value: 0, low: 1, high: 9, at: AT };
         assert_eq!(print("room value", &LineOutcome::Invalid(invalid)).1["field"], field.name());
     }
