@@ -68,10 +68,23 @@ async def each_stock_is_one_request(stage: Stage) -> None:
         for stock in [5, 12, 12, 2] * 5:
             answer = await shop.set_stock("done", product=stage.name, stock=stock, ok=True)
             assert int(answer["stock"]) == stock
-    for stock, status, reached in [(7, "done", 7), (1, "insufficient", 2), (2, "done", 2)]:
+    for stock in [7, 2]:
         stage.proxy.plan("stock", [delay, lose_reply])
-        answer = await shop.set_stock(status, product=stage.name, stock=stock)
-        assert int(answer["stock"]) == reached
+        answer = await shop.set_stock("done", product=stage.name, stock=stock)
+        assert int(answer["stock"]) == stock
+    await shop.set_stock("done", product=stage.name, stock=9)
+    assert (await stage.stock(held=2))["stock"] == "9"
+
+
+@scenario(http_only=True)
+async def a_refused_stock_stays_refused_after_a_lost_answer(stage: Stage) -> None:
+    """The packages of 0.1.3 ask to resolve such a call, and so end in `outcome_unknown`."""
+    shop = await stage.client()
+    await shop.hold("held", quantity=2)
+    await shop.set_stock("done", product=stage.name, stock=7)
+    stage.proxy.plan("stock", [delay, lose_reply])
+    answer = await shop.set_stock("insufficient", product=stage.name, stock=1)
+    assert int(answer["stock"]) == 2
     await shop.set_stock("done", product=stage.name, stock=9)
     assert (await stage.stock(held=2))["stock"] == "9"
 

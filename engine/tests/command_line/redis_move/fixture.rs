@@ -80,8 +80,8 @@ impl MovingShop {
     /// Starts the usual import. Its output replaces that of the last one.
     pub fn spawn_import(&self, redis: SocketAddr) -> ForeignProcess {
         let has_drop = self.sluice.dir.path().join("drop.toml").exists();
-        let limit = if has_drop { "" } else { "--per-user-limit 1" };
-        let line = import_line(&format!("{redis} {KEYS} {limit} --json"));
+        let limit = if has_drop { "" } else { " --per-user-limit 1" };
+        let line = import_line(&format!("{redis} {KEYS}{limit} --json"));
         let mut command = ForeignProcess::command(sluice_binary());
         command.args(line.split(' ')).args(["--server", &self.sluice.node.url]);
         let log = self.sluice.dir.path().join("import.log");

@@ -71,7 +71,7 @@ fn a_repeat_completes_a_killed_import() {
         assert!(matches!(import.exit_code(), None | Some(0)), "{}", import.log_text());
     }
     shop.sluice = shop.sluice.kill_and_restart();
-    shop.expect("reserved", &["P1 ada"]);
+    shop.expect("reserved", &["P999 ada"]);
     println!("{} were complete", shop.import(KEYS, 0, "done")["imported_earlier"]);
     assert_eq!(shop.sluice.expect("sluice product export all.csv", 0, "done")["units"], 14_999);
     shop.expect("limit_reached", &["P1 5000", "P999 998", "P5000 14999"]);
