@@ -12,22 +12,22 @@ const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const TEN_MINUTES_MS: i64 = 600_000;
 
-/// Starts three nodes, creates a product with one unit, and reserves this unit. Returns the
+/// Starts three nodes, creates a product with one unit, and holds this unit. Returns the
 /// cluster, the leader and the followers.
 fn cluster_with_hold() -> (TestCluster, [u64; 3]) {
     let mut cluster = TestCluster::new(3, u64::MAX);
     cluster.put(1, 1);
     let leader = cluster.leader();
-    assert_eq!(status(cluster.reserve(leader, 1)), Status::Reserved);
+    assert_eq!(status(cluster.hold(leader, 1)), Status::Reserved);
     run_for_ms(&mut cluster, 2_000);
     (cluster, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
 }
 
-/// Starts a single node, creates a product with one unit, and reserves this unit.
+/// Starts a single node, creates a product with one unit, and holds this unit.
 fn node_with_hold() -> TestNode {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
-    assert_eq!(status(node.reserve(1, 1, 1, 1)), Status::Reserved);
+    assert_eq!(status(node.hold(1, 1, 1, 1)), Status::Reserved);
     node
 }
 
@@ -62,7 +62,7 @@ fn assert_grace_period(node: &mut TestNode) {
     node.run_until_idle();
     let end_ms = node.now.system_ms + MINUTE_MS;
     node.run_for_ms(MINUTE_MS - 1);
-    let refusal = node.reserve(2, 1, 2, 1);
+    let refusal = node.hold(2, 1, 2, 1);
     assert_eq!((status(refusal), refusal.earliest_return_ms()), (Status::Insufficient, end_ms));
     node.run_for_ms(1);
     assert_eq!(node.free(1), 1);
@@ -162,7 +162,7 @@ fn a_single_node_waits_until_ntp_has_set_its_clock() {
     for wrong_ms in [START_MS + 25 * HOUR_MS, 0] {
         let mut node = TestNode::recover(node_with_hold().disk, wrong_ms);
         node.run_for_ms(5_000);
-        assert_eq!(status(node.reserve(2, 1, 2, 1)), Status::Busy);
+        assert_eq!(status(node.hold(2, 1, 2, 1)), Status::Busy);
         node.now.system_ms = START_MS + HOUR_MS;
         node.replica.clock_synchronised();
         assert_grace_period(&mut node);
@@ -200,7 +200,7 @@ fn a_suspension_is_an_outage() {
 }
 
 #[test]
-fn a_disk_without_space_for_confirms_is_an_outage() {
+fn a_disk_without_space_for_settles_is_an_outage() {
     let mut node = node_with_hold();
     node.published.set_write_level(WriteLevel::GroupCommands);
     node.run_for_ms(5 * MINUTE_MS);
@@ -209,13 +209,13 @@ fn a_disk_without_space_for_confirms_is_an_outage() {
 }
 
 #[test]
-fn a_jump_of_the_system_clock_opens_no_sale_and_causes_no_log_entries() {
+fn a_jump_of_the_system_clock_opens_no_product_and_causes_no_log_entries() {
     let mut node = TestNode::new();
     node.put(1, 1, ProductTerms { opens_ms: START_MS + MINUTE_MS, ..TERMS });
     node.now.system_ms += HOUR_MS;
     node.run_for_ms(5_000);
     let last_index = node.last_index();
-    assert_eq!(status(node.reserve(1, 1, 1, 1)), Status::NotOpen);
+    assert_eq!(status(node.hold(1, 1, 1, 1)), Status::NotOpen);
     assert_eq!(node.last_index(), last_index);
 }
 

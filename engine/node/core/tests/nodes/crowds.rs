@@ -4,72 +4,49 @@
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use sluice_core::frontend::ReplyTarget;
-use sluice_protocol::Status::{Done, Insufficient, Reserved};
+use sluice_protocol::Status::{Insufficient, Reserved};
 use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
-use sluice_protocol::cart::{CartItem, CartStamp, cart_order_id};
 use sluice_protocol::drops::{
-    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, OfferTerms,
-    SteerAction, SteerSaleItem,
+    DropCalendar, DropChange, DropTerms, OfferTerms, SteerAction, SteerSaleItem,
 };
-use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::StockChangeItem;
 use sluice_protocol::sale::{RateLimit, SaleName};
 use sluice_protocol::staff::RefusalReply;
-use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::ticket::KeySecret;
+use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
+use crate::support::carts::{self, CartLine, with_frame};
 use crate::support::cluster::TestCluster;
-use crate::support::{START_MS, TestNode, reserve_item, status};
+use crate::support::{START_MS, TestNode, status};
 
 const USERS: u64 = 24;
-
-/// Products 1 and 2 are scarce, 3 is not, 4 is in no drop, and 5 does not exist.
-#[derive(Clone, Copy, Debug)]
-struct TestCart {
-    name: u64,
-    user: u64,
-    product: u64,
-    units: u32,
-    asks_deal: bool,
-}
 
 #[derive(Clone, Debug)]
 enum ShopStep {
     /// Both twins get it alone.
-    Hold(TestCart),
-    Rush(Vec<TestCart>),
+    Hold(Box<CartLine>),
+    Rush(Vec<CartLine>),
     Ban(u64),
     Steer(SteerAction),
     PassTicks(usize),
 }
 
-fn cart(name: u64, product: u64) -> TestCart {
-    TestCart { name, user: name, product, units: 1, asks_deal: false }
+fn cart(name: u64, product: u64) -> CartLine {
+    carts::cart(name, product, name, 1)
 }
 
-fn send_to(node: &mut TestNode, connection: u64, correlation: u64, carts: &[TestCart]) {
-    let keys = Vec::from_iter(carts.iter().map(|it| cart_order_id(&it.name.to_string(), 1)));
-    let items = carts.iter().zip(&keys).map(|(it, key)| {
-        let product = if it.units == 0 { 0 } else { it.product };
-        let reserve = reserve_item(key.id().0, product, it.user, it.units);
-        CartItem::new(reserve, 1, CartStamp::None, 0).with_deal(it.asks_deal && it.units > 0)
+fn send_to(node: &mut TestNode, connection: u64, correlation: u64, carts: &[CartLine]) {
+    with_frame(carts, |items, texts| {
+        let texts = texts.iter().copied().collect::<TextList>().into();
+        let operation = items.operation();
+        let target = ReplyTarget { connection, correlation, operation, arrived_us: 0 };
+        node.frontend.submit_with_texts(target, (items, texts), 0, node.now);
     });
-    let items = Vec::from_iter(items);
-    let texts =
-        keys.iter().map(|it| TextFields { id: it.text().unwrap().as_bytes(), ..TextFields::NONE });
-    let texts = texts.collect::<TextList>().into();
-    let operation = Operation::HoldPurchase;
-    let target = ReplyTarget { connection, correlation, operation, arrived_us: 0 };
-    node.frontend.submit_with_texts(
-        target,
-        (RequestItems::HoldPurchase(&items), texts),
-        0,
-        node.now,
-    );
     node.replies.extend(node.frontend.drain_replies());
 }
 
+/// Products 1 and 2 are scarce, 3 is not, 4 is in no drop, and 5 does not exist.
 struct TestShop {
     cluster: TestCluster,
     leader: u64,
@@ -85,11 +62,7 @@ impl TestShop {
         }
         let offers = [(1_u64, 9), (2, 1), (3, 10_000)];
         let offers = offers.map(|(product, quota)| (product.into(), Some(OfferTerms::new(quota))));
-        let change = DropChange { offers: offers.into(), ..terms.into() };
-        let bytes = ChangeHead::of(&change).pack_change(&change);
-        cluster.request(leader, RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
-        let commit = CommitDropItem::new(name(), 0, 1, bytes.len(), KeySecret([1; 32]));
-        assert_eq!(status(cluster.request(leader, RequestItems::CommitDrop(&commit))), Done);
+        cluster.put_drop(name().as_str(), &DropChange { offers: offers.into(), ..terms.into() });
         Self { cluster, leader }
     }
 
@@ -98,7 +71,7 @@ impl TestShop {
     }
 
     /// All frames arrive before the node runs.
-    fn hold(&mut self, carts: &[TestCart], frame_len: usize) -> Vec<Answer> {
+    fn hold(&mut self, carts: &[CartLine], frame_len: usize) -> Vec<Answer> {
         let frames = (1 << 40..).zip(carts.chunks(frame_len));
         frames.clone().for_each(|(number, carts)| send_to(self.node(), 1, number, carts));
         self.cluster.run_until_idle();
@@ -109,7 +82,7 @@ impl TestShop {
     fn take(&mut self, step: &ShopStep, frame_len: usize) -> Vec<Answer> {
         let leader = self.leader;
         vec![match step {
-            ShopStep::Hold(cart) => return self.hold(&[*cart], 1),
+            ShopStep::Hold(cart) => return self.hold(&[**cart], 1),
             ShopStep::Rush(carts) => return self.hold(carts, frame_len),
             ShopStep::Ban(user) => {
                 let ban = AddBanItem::new(UserId(*user), BanTerms::default());
@@ -145,14 +118,11 @@ fn open_drop() -> DropTerms {
     DropTerms::new(DropCalendar::once(START_MS, START_MS + 600_000))
 }
 
-fn any_cart() -> impl Strategy<Value = TestCart> {
+fn any_cart() -> impl Strategy<Value = CartLine> {
     (1..=USERS, 0..3_u64, 1..=5_u64, prop_oneof![6 => Just(1), 1 => 0..4_u32], any::<bool>())
-        .prop_map(|(user, nth, product, units, asks_deal)| TestCart {
-            name: user + 100 * nth,
-            user,
-            product,
-            units,
-            asks_deal,
+        .prop_map(|(user, nth, product, units, asks_deal)| CartLine {
+            asks_deal: asks_deal && units > 0,
+            ..carts::cart(user + 100 * nth, product, user, units)
         })
 }
 
@@ -172,7 +142,7 @@ fn any_step() -> impl Strategy<Value = ShopStep> {
         SteerAction::BeginTrial { testers, wait_ms: 0, length_ms: 60_000 },
     ];
     prop_oneof![
-        3 => any_cart().prop_map(ShopStep::Hold),
+        3 => any_cart().prop_map(|cart| ShopStep::Hold(Box::new(cart))),
         6 => rush,
         1 => (1..=USERS).prop_map(ShopStep::Ban),
         2 => prop::sample::select(actions.to_vec()).prop_map(ShopStep::Steer),
@@ -208,7 +178,7 @@ proptest! {
         let mut twins = [(); 2].map(|()| TestShop::new(if is_cluster { 3 } else { 1 }, terms.clone()));
         for mut step in steps {
             if let ShopStep::Rush(carts) = &mut step {
-                carts.retain(|it| it.name < 100 || it.product == 3);
+                carts.retain(|it| it.cart < 100 || it.product == 3);
                 for twin in &mut twins {
                     let others = [1, 1, 2, 2, 2, 4].into_iter().zip(1000..);
                     twin.hold(&Vec::from_iter(others.map(|(product, name)| cart(name, product))), 1);
@@ -258,7 +228,7 @@ fn a_deferred_cart_does_not_keep_the_answers_of_a_shared_frame() {
         let node = shop.node();
         // The last unit is in flight, because the disk does not sync.
         send_to(node, 1, 6, &[cart(1, 4)]);
-        send_to(node, connection, 7, &[cart(2, 4), TestCart { units: 3, ..cart(3, 1) }]);
+        send_to(node, connection, 7, &[cart(2, 4), CartLine { units: 3, ..cart(3, 1) }]);
         node.drive();
         assert!(node.reply(7).is_none());
         node.pass_ms(25);

@@ -6,25 +6,21 @@ use proptest::array::uniform2;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use sluice_core::request::ReplyItems;
-use sluice_protocol::Status::{
-    BadTicket, Busy, Closed, Done, LimitReached, Limited, NotOpen, Reserved,
-};
-use sluice_protocol::cart::{CartItem, CartStamp, TicketCartItem, cart_order_id};
+use sluice_protocol::Status::{BadTicket, Busy, Closed, LimitReached, Limited, NotOpen, Reserved};
 use sluice_protocol::deal::Binding::{Kept, Quota, SharedQuota};
 use sluice_protocol::deal::{Binding, DealReply};
 use sluice_protocol::drops::{
-    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, NO_QUOTA,
-    OfferTerms, SlotSeries,
+    DropCalendar, DropChange, DropTerms, NO_QUOTA, OfferTerms, SlotSeries,
 };
 use sluice_protocol::key_limit::Renewal;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::{ProductIdItem, ProductTerms};
-use sluice_protocol::sale::{RateLimit, SaleKeyItem, SaleName};
-use sluice_protocol::text::TextFields;
+use sluice_protocol::sale::{RateLimit, SaleKeyItem};
 use sluice_protocol::ticket::{KeySecret, TicketClaims, TicketKey};
 use sluice_protocol::{Answer, DropRound, ProductId, UserId};
 
-use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
+use crate::support::carts::{CartLine, cart};
+use crate::support::{START_MS, TERMS, TestNode, status};
 
 const SECRET: KeySecret = KeySecret([1; 32]);
 
@@ -40,43 +36,26 @@ fn deal_in(second: u64, quota: u64) -> DropChange {
     DropChange { offers: offers.into(), ..terms.into() }
 }
 
-fn schedule(node: &mut TestNode, number: u64, change: &DropChange) -> SaleName {
-    let name = SaleName::new(&format!("drop-{number}")).unwrap();
-    let bytes = ChangeHead::of(change).pack_change(change);
-    node.request(RequestItems::StageDrop(&DropPartItem::split(number, &bytes)));
-    let item = CommitDropItem::new(name, 0, number, bytes.len(), SECRET);
-    let answer = node.request(RequestItems::CommitDrop(&item))[0];
-    assert_eq!(status(answer), Done, "{answer:?}");
-    name
-}
-
 /// A stock of 0 stands for no limit.
 fn node_with(stock: u64, change: &DropChange) -> TestNode {
     let mut node = TestNode::new();
     for product in [1, 2] {
         node.put(product, stock, ProductTerms { unlimited: stock == 0, ..TERMS });
     }
-    schedule(&mut node, 1, change);
+    node.put_drop("drop-1", change);
     node
 }
 
 /// Sends one frame. Each user has one cart.
-fn send(node: &mut TestNode, carts: &[(u64, &[WantedItem])], attempt: u8) -> u64 {
-    let keys = Vec::from_iter(carts.iter().map(|(user, _)| cart_order_id(&user.to_string(), 1)));
+fn send(node: &mut TestNode, carts: &[(u64, &[WantedItem])], is_retry: bool) -> u64 {
     let mut items = Vec::new();
-    let mut texts = Vec::new();
-    for ((user, wanted), key) in carts.iter().zip(&keys) {
-        texts.push(TextFields { id: key.text().unwrap().as_bytes(), ..TextFields::NONE });
-        for &(product, units, asks) in *wanted {
-            let mut reserve = reserve_item(key.id().0, product, *user, units);
-            reserve.attempt = attempt;
-            items.push(
-                CartItem::new(reserve, wanted.len() as u8, CartStamp::None, 0).with_deal(asks),
-            );
+    for &(user, wanted) in carts {
+        let lines = wanted.len() as u8;
+        for &(product, units, asks_deal) in wanted {
+            items.push(CartLine { lines, asks_deal, is_retry, ..cart(user, product, user, units) });
         }
-        texts.resize(items.len(), TextFields::NONE);
     }
-    node.send_named(RequestItems::HoldPurchase(&items), &texts)
+    node.send_holds(&items)
 }
 
 fn reply(node: &mut TestNode, frame: u64) -> ReplyItems {
@@ -85,7 +64,7 @@ fn reply(node: &mut TestNode, frame: u64) -> ReplyItems {
 }
 
 fn hold(node: &mut TestNode, user: u64, item: WantedItem) -> Answer {
-    let frame = send(node, &[(user, &[item])], 0);
+    let frame = send(node, &[(user, &[item])], false);
     reply(node, frame).to_rows()[0]
 }
 
@@ -96,7 +75,7 @@ fn rush(node: &mut TestNode, first_user: u64, asks: bool) -> (u64, Answer) {
     let before = node.frontend.counts();
     let items = [[(1, 1, asks)], [(2, 1, asks)]];
     let carts = (first_user..).zip(items.iter().map(|it| &it[..]).cycle()).take(40);
-    let frame = send(node, &Vec::from_iter(carts), 0);
+    let frame = send(node, &Vec::from_iter(carts), false);
     let answers: Vec<Answer> = reply(node, frame).to_rows();
     let held = answers.iter().filter(|answer| status(**answer) == Reserved).count() as u64;
     let after = node.frontend.counts();
@@ -138,12 +117,12 @@ fn no_refusal_in_a_rush_reaches_the_replica() {
 }
 
 #[test]
-fn reserves_of_several_products_share_the_tokens_of_one_quota() {
+fn holds_of_several_products_share_the_tokens_of_one_quota() {
     let mut change = deal_in(0, NO_QUOTA);
     change.terms.added.has_usual_orders = false;
     change.terms.added.shared_quota = 3;
     let mut node = node_with(10, &change);
-    node.reserve_all(&Vec::from_iter((1..20).map(|it| reserve_item(it.into(), it % 2 + 1, it, 1))));
+    node.hold_all(&Vec::from_iter((1..20).map(|it| cart(it, it % 2 + 1, it, 1))));
     assert_eq!((node.frontend.counts().admitted, node.free(1) + node.free(2)), (3, 17));
     node.run_for_ms(1000);
     assert_eq!([1, 2].map(|it| node.tokens(it)), [1, 2].map(|it| node.free(it)));
@@ -158,12 +137,12 @@ fn the_products_of_an_ended_drop_still_share_its_quota() {
     for product in [1, 2] {
         node.put(product, 10, ProductTerms { opens_ms: u64::MAX, ..TERMS });
     }
-    schedule(&mut node, 1, &change);
+    node.put_drop("drop-1", &change);
     assert_eq!(status(hold(&mut node, 1, (1, 1, false))), Reserved);
     node.run_for_ms(1500);
     hold(&mut node, 1, (0, 0, false));
     assert_eq!(hold(&mut node, 2, (2, 1, false)).free_units_of_line(), Some(6));
-    let frame = send(&mut node, &[(3, &[(1, 1, false), (2, 1, false)])], 0);
+    let frame = send(&mut node, &[(3, &[(1, 1, false), (2, 1, false)])], false);
     let second: Answer = reply(&mut node, frame).to_rows()[1];
     assert_eq!((status(second), second.free_units_of_line()), (Closed, Some(5)));
 }
@@ -191,17 +170,17 @@ fn each_held_item_names_its_round_however_it_is_answered() {
         )
     };
     let both: &[_] = &[(1, 1, false), (2, 1, true)];
-    let frame = send(&mut node, &[(1, both), (2, both)], 0);
+    let frame = send(&mut node, &[(1, both), (2, both)], false);
     assert_eq!(rounds(reply(&mut node, frame)), [false, true, false, true]);
     // A change, a refusal, a repeat in another order, and a new cart.
     let carts =
         [(1, &[(1, 1, true)][..]), (3, &[(1, 9, true)]), (2, &[both[1], both[0]]), (4, both)];
-    let frame = send(&mut node, &carts, 0);
+    let frame = send(&mut node, &carts, false);
     assert_eq!(rounds(reply(&mut node, frame)), [true, false, true, false, false, true]);
 
     // The deadline of the frame passes while its second cart waits for the disk.
     node.run_for_ms(1000);
-    let frame = send(&mut node, &[(2, both), (5, &both[..1])], 0);
+    let frame = send(&mut node, &[(2, both), (5, &both[..1])], false);
     node.drive();
     node.pass_ms(1000);
     node.frontend.expire(node.now);
@@ -224,7 +203,7 @@ fn a_ticket_buys_only_the_deal_of_its_own_drop() {
     let mut changes = [0, 1].map(|second| deal_in(second, 3));
     changes.iter_mut().for_each(|change| change.terms.needs_ticket = true);
     let mut node = node_with(10, &changes[1]);
-    let sale = schedule(&mut node, 2, &changes[0]);
+    let sale = node.put_drop("drop-2", &changes[0]);
     node.request(RequestItems::AddSaleKey(&SaleKeyItem::new(sale, 1, SECRET)));
     assert_eq!(
         [true, false].map(|asks| status(hold(&mut node, 1, (1, 1, asks)))),
@@ -238,13 +217,10 @@ fn a_ticket_buys_only_the_deal_of_its_own_drop() {
         latest_ms: u64::MAX,
         reservation: None,
     };
-    for (cart, wait_ms, expected) in [("a", 0, Reserved), ("b", 1000, Busy), ("b", 0, BadTicket)] {
-        let key = cart_order_id(cart, 1);
-        let line = CartItem::new(reserve_item(key.id().0, 1, 7, 1), 1, CartStamp::None, 0);
-        let item =
-            TicketCartItem::new(line.with_deal(true), TicketKey::new(1, &SECRET).sign(&claims));
-        let texts = TextFields { id: key.text().unwrap().as_bytes(), ..TextFields::NONE };
-        let frame = node.send_named(RequestItems::HoldPurchaseWithTicket(&[item]), &[texts]);
+    let ticket = TicketKey::new(1, &SECRET).sign(&claims);
+    for (number, wait_ms, expected) in [(2, 0, Reserved), (3, 1000, Busy), (3, 0, BadTicket)] {
+        let line = CartLine { asks_deal: true, ..cart(number, 1, 7, 1).with_ticket(ticket) };
+        let frame = node.send_holds(&[line]);
         node.run_for_ms(wait_ms);
         assert_eq!(status(reply(&mut node, frame).to_rows()[0]), expected);
     }
@@ -300,20 +276,20 @@ proptest! {
             change
         });
         let mut nodes = [0, 1].map(|_| node_with(16, &changes[0]));
-        nodes.iter_mut().for_each(|node| _ = schedule(node, 2, &changes[1]));
+        nodes.iter_mut().for_each(|node| _ = node.put_drop("drop-2", &changes[1]));
         for (user, wanted) in carts {
             let items = (1..).zip(wanted).map(|(product, (units, asks))| (product, units, asks));
             let mut items = Vec::from_iter(items.filter(|item| item.1 > 0));
             items.resize(items.len().max(1), (0, 0, false));
-            let [first, logged] = [0, 1].map(|attempt| {
-                let node = &mut nodes[usize::from(attempt)];
+            let [first, logged] = [false, true].map(|is_retry| {
+                let node = &mut nodes[usize::from(is_retry)];
                 node.run_for_ms(100);
                 let index = node.last_index();
-                let frame = send(node, &[(user, &items)], attempt);
+                let frame = send(node, &[(user, &items)], is_retry);
                 let reply = reply(node, frame);
                 let answers: Vec<Answer> = reply.to_rows();
                 let is_refused = answers.iter().any(Answer::is_failed_line);
-                assert!(attempt == 1 || !is_refused || node.last_index() == index, "{answers:?}");
+                assert!(is_retry || !is_refused || node.last_index() == index, "{answers:?}");
                 let told = answers.iter().map(|answer| {
                     let mut numbers = answer.numbers();
                     // The time until the opening counts from the last entry.
@@ -342,8 +318,7 @@ fn a_limit_in_all_slots_refuses_without_a_log_entry() {
         assert_eq!(status(hold(&mut node, user, (1, 1, true))), Reserved);
         let index = node.last_index();
         for earlier in 1..=user {
-            let again = reserve_item((10 * user + earlier).into(), 2, earlier, 1);
-            assert_eq!(status(node.request(RequestItems::Reserve(&[again]))[0]), LimitReached);
+            assert_eq!(status(node.hold(10 * user + earlier, 2, earlier, 1)), LimitReached);
         }
         assert_eq!(status(hold(&mut node, 9, (1, 2, true))), LimitReached);
         assert_eq!(node.last_index(), index);

@@ -10,11 +10,11 @@ use crate::support::TestNode;
 use crate::support::cluster::TestCluster;
 
 /// Advances ledger time by one digest interval for each id in `minutes`. Each interval has a
-/// reservation, because replicas take no digest if nothing has changed.
-fn run_minutes(cluster: &mut TestCluster, minutes: std::ops::Range<u128>) {
+/// hold, because replicas take no digest if nothing has changed.
+fn run_minutes(cluster: &mut TestCluster, minutes: std::ops::Range<u64>) {
     for id in minutes {
         let leader = cluster.leader();
-        assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
         cluster.pass_ticks((DIGEST_EVERY_MS / TICK_MS) as usize);
     }
 }
@@ -89,7 +89,7 @@ fn digests_are_skipped_without_changes_or_peers() {
     let mut cluster = new_cluster();
     run_minutes(&mut cluster, 1..2);
     let before = counts(cluster.node(1));
-    // The reservations are held for one minute. When they expire, the state changes again.
+    // The carts are held for one minute. When they expire, the state changes again.
     cluster.pass_ticks((3 * DIGEST_EVERY_MS / TICK_MS) as usize);
     let after = counts(cluster.node(1)).computed - before.computed;
     assert!(after <= 2, "{after} more digests were taken");
@@ -165,7 +165,7 @@ fn a_snapshot_and_a_digest_may_be_frozen_at_once() {
     run_minutes(&mut cluster, 1..2);
     for id in 100..150 {
         let leader = cluster.leader();
-        assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
     }
     cluster.assert_replicas_equal();
     assert!(cluster.node(1).snapshot_count > 3);

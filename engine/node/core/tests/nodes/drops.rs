@@ -1,43 +1,39 @@
 //! Drops on their way through the gate: what a refusal costs, and tickets at the end of a round.
 
 use sluice_protocol::drops::{
-    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal,
-    DropTerms, OfferTerms, Packed, RoomTerms,
+    ChangeHead, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal, DropTerms,
+    OfferTerms, RoomTerms,
 };
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
 use sluice_protocol::lots::{DoorJoinItem, JoinProofs};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::sale::{SaleKeyItem, SaleName};
-use sluice_protocol::ticket::{KeySecret, TicketClaims, TicketKey, TicketReserveItem};
+use sluice_protocol::ticket::{KeySecret, TicketClaims, TicketKey};
 use sluice_protocol::{Answer, Status, UserId};
 
+use crate::support::carts::cart;
 use crate::support::cluster::TestCluster;
-use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
+use crate::support::{START_MS, TERMS, TestNode, status};
 
 const SECRET: KeySecret = KeySecret([1; 32]);
 
 /// A drop of 3 units of the product 1, one for each user. It runs for a second.
 fn schedule(node: &mut TestNode, second: u64, needs_ticket: bool) -> SaleName {
-    let name = SaleName::new(&format!("drop-{second}")).unwrap();
     let opens_ms = START_MS + second * 1000;
     let calendar = DropCalendar::once(opens_ms, opens_ms + 1000);
     let terms = DropTerms { limit: 1, needs_ticket, ..DropTerms::new(calendar) };
     let offers = vec![(1.into(), Some(OfferTerms::new(3)))];
-    let bytes = DropChange { offers, ..terms.into() }.to_packed();
-    node.request(RequestItems::StageDrop(&DropPartItem::split(second, &bytes)));
-    let item = CommitDropItem::new(name, 0, second, bytes.len(), SECRET);
-    assert_eq!(status(node.request(RequestItems::CommitDrop(&item))[0]), Status::Done);
-    name
+    node.put_drop(&format!("drop-{second}"), &DropChange { offers, ..terms.into() })
 }
 
 /// Twenty users ask at once. Returns how many get a unit, and how many reach the log.
-fn rush(node: &mut TestNode, first_id: u128) -> (usize, usize) {
+fn rush(node: &mut TestNode, first_id: u64) -> (usize, usize) {
     node.proposed_sizes.clear();
-    let items = (0..20).map(|user| reserve_item(first_id + u128::from(user), 1, user, 1));
-    let answers = node.reserve_all(&items.collect::<Vec<_>>());
-    let reserved = answers.iter().filter(|answer| status(**answer) == Status::Reserved).count();
-    (reserved, node.proposed_sizes.iter().map(|(commands, _)| commands).sum())
+    let items = (0..20).map(|user| cart(first_id + user, 1, user, 1));
+    let answers = node.hold_all(&items.collect::<Vec<_>>());
+    let held = answers.iter().filter(|answer| status(**answer) == Status::Reserved).count();
+    (held, node.take_proposed_commands())
 }
 
 #[test]
@@ -68,10 +64,7 @@ fn a_round_that_takes_long_to_begin_causes_no_election() {
     let leader = cluster.leader();
     let opens_ms = cluster.now.system_ms + 3000;
     let terms = DropTerms::new(DropCalendar::once(opens_ms, opens_ms + 60_000));
-    let bytes = DropChange::from(terms).to_packed();
-    cluster.request(leader, RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
-    let item = CommitDropItem::new(SaleName::new("drop").unwrap(), 0, 1, bytes.len(), SECRET);
-    assert_eq!(status(cluster.request(leader, RequestItems::CommitDrop(&item))), Status::Done);
+    cluster.put_drop("drop", &terms.into());
     cluster.node(leader).early_messages = 0;
     cluster.pass_ticks(80);
     assert_eq!(cluster.node(leader).early_messages, 0);
@@ -98,11 +91,11 @@ fn a_ticket_that_was_verified_for_one_drop_buys_nothing_in_the_next() {
     let (user, latest_ms) = (UserId(7), u64::MAX);
     let claims = TicketClaims { sale, user, tier: 0, earliest_ms: 0, latest_ms, reservation: None };
     let ticket = TicketKey::new(1, &SECRET).sign(&claims);
-    let items = [TicketReserveItem { reserve: reserve_item(1, 1, 7, 1), ticket }];
-    let frame = node.send(RequestItems::ReserveWithTicket(&items));
+    let items = [cart(1, 1, 7, 1).with_ticket(ticket)];
+    let frame = node.send_holds(&items);
     node.run_for_ms(1000);
     assert_eq!(status(node.answers(frame)[0]), Status::Busy);
-    let repeated = node.request(RequestItems::ReserveWithTicket(&items))[0];
+    let repeated = node.hold_all(&items)[0];
     assert_eq!((status(repeated), node.tokens(1)), (Status::BadTicket, 3));
 }
 
@@ -130,16 +123,12 @@ fn join(node: &mut TestNode, items: RequestItems<'_>) -> Answer {
 fn neither_a_surplus_guest_nor_an_older_door_reaches_the_log() {
     let mut node = TestNode::new();
     node.put(1, 100, TERMS);
-    let name = SaleName::new("drop").unwrap();
     let mut room = RoomTerms::default();
     room.added.lots_per_address = 2;
     let calendar = DropCalendar::once(START_MS + 600_000, START_MS + 900_000);
     let terms = DropTerms { room: Some(room), ..DropTerms::new(calendar) };
     let offers = vec![(1.into(), Some(OfferTerms::new(3)))];
-    let change = DropChange { offers, ..terms.into() };
-    let bytes = ChangeHead::of(&change).pack_change(&change);
-    node.request(RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
-    node.request(RequestItems::CommitDrop(&CommitDropItem::new(name, 0, 1, bytes.len(), SECRET)));
+    let name = node.put_drop("drop", &DropChange { offers, ..terms.into() });
     let once = |user| JoinOnceItem::new(JoinLineItem::new(name, UserId(user), 0), 0);
     let line_id = join(&mut node, RequestItems::JoinLine(&[once(1).join])).numbers()[2];
 

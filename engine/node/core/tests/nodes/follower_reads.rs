@@ -10,10 +10,11 @@ use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem,
 };
 use sluice_protocol::response::{ProductReply, ProductView, ReservationReply};
-use sluice_protocol::{ProductId, ReservationId, ReservationState, Status};
+use sluice_protocol::{ProductId, ReservationState, Status};
 
+use crate::support::carts::{cart, order_id};
 use crate::support::cluster::TestCluster;
-use crate::support::{TERMS, TestDisk, reserve_item};
+use crate::support::{TERMS, TestDisk};
 
 /// Starts three nodes with a product of 100 units. Returns the cluster, the leader and one
 /// follower.
@@ -67,13 +68,13 @@ fn every_member_answers_what_was_committed_before_it_was_asked() {
         .unwrap();
     cluster.pass_ticks(20);
     for id in 1..=20 {
-        assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
         for node in [follower, 4, leader] {
-            assert_eq!(read_free(&mut cluster, node), Some(Ok(100 - id as u64)), "node {node}");
+            assert_eq!(read_free(&mut cluster, node), Some(Ok(100 - id)), "node {node}");
         }
     }
     // Other kinds of queries must work too.
-    let read = [ReservationIdItem::new(ReservationId(20))];
+    let read = [ReservationIdItem::new(order_id(20))];
     let sent = cluster.node(follower).send(RequestItems::QueryReservation(&read));
     cluster.run_until_idle();
     let reply: ReservationReply = cluster.node(follower).reply(sent).unwrap().to_rows()[0];
@@ -83,7 +84,7 @@ fn every_member_answers_what_was_committed_before_it_was_asked() {
     cluster.run_until_idle();
     assert_eq!(cluster.node(follower).reply(sent).unwrap().to_rows::<ProductReply>().len(), 1);
     assert_eq!(cluster.node(4).replica.status().follower_reads.answered, 20);
-    assert_eq!(cluster.reserve(follower, 99).status(), Some(Status::NotLeader));
+    assert_eq!(cluster.hold(follower, 99).status(), Some(Status::NotLeader));
 }
 
 #[test]
@@ -105,7 +106,7 @@ fn waiting_reads_share_one_read_index_request() {
 fn a_read_waits_until_its_read_index_is_applied() {
     let (mut cluster, leader, follower) = new_cluster();
     cluster.stalled_disks.insert(follower);
-    assert_eq!(cluster.reserve(leader, 1).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(leader, 1).status(), Some(Status::Reserved));
     let read = send_read(&mut cluster, follower);
     cluster.run_until_idle();
     assert_eq!(read_index_request_count(&cluster), 1);
@@ -212,7 +213,7 @@ fn read_index_requests_follow_a_leader_change() {
     cluster.node(old).replica.transfer_leadership(new).unwrap();
     cluster.pass_ticks(2);
     assert_eq!(cluster.leader(), new);
-    assert_eq!(cluster.reserve(new, 1).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(new, 1).status(), Some(Status::Reserved));
     assert_eq!(cluster.node(follower).replica.status().follower_reads.redirected, 1);
     cluster.drops_read_indexes = false;
     cluster.pass_ticks(12);
@@ -228,15 +229,15 @@ fn reads_that_wait_on_the_old_leader_and_on_a_follower_survive_a_leader_change()
     cluster.node(follower).drive();
     // This request asks for 200 of 100 units. The isolated leader cannot refuse it, because a
     // refusal needs a confirmed ReadIndex.
-    let refused = cluster.node(old).send(RequestItems::Reserve(&[reserve_item(9, 1, 9, 200)]));
+    let refused = cluster.node(old).send_holds(&[cart(9, 1, 9, 200)]);
     cluster.run_until_idle();
     let leader = cluster.leader();
-    assert_eq!(cluster.reserve(leader, 8).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(leader, 8).status(), Some(Status::Reserved));
     assert_eq!(read_result(&mut cluster, old, old_read), None);
     assert_eq!(
         read_result(&mut cluster, follower, follower_read),
         Some(Ok(100)),
-        "the query started before the reservation and must not see it"
+        "the query started before the hold and must not see it"
     );
     cluster.isolated.clear();
     cluster.pass_ticks(12);
@@ -278,11 +279,11 @@ fn a_ledger_check_at_a_deposed_leader_is_answered_not_leader() {
         cluster.request(leader, RequestItems::PutProduct(&put)).status(),
         Some(Status::Done)
     );
-    assert_eq!(cluster.reserve(leader, 7).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(leader, 7).status(), Some(Status::Reserved));
     // The user may have reached the limit, so the frontend passes the request to the replica for a
     // check against the ledger. The test holds the request back until the leadership has changed.
-    let items = [reserve_item(8, 1, 7, 1)];
-    let sent = cluster.node(leader).send(RequestItems::Reserve(&items));
+    let items = [cart(8, 1, 7, 1)];
+    let sent = cluster.node(leader).send_holds(&items);
     let outgoing: Vec<_> = cluster.node(leader).frontend.drain_outgoing().collect();
     assert_eq!(outgoing.len(), 1);
     assert!(matches!(outgoing[0].operation, ReplicaOperation::CheckThenPropose(_)));

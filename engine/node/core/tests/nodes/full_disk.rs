@@ -1,20 +1,19 @@
 //! Tests which requests a node answers when its disk is nearly full. Sales stop first. Requests
-//! that end a reservation, and commands with which operators free space, work for much longer.
+//! that end a hold, and commands with which operators free space, work for much longer.
 
 use sluice_core::published::WriteLevel;
 use sluice_core::session::RequestItems;
+use sluice_protocol::drops::RoomTerms;
 use sluice_protocol::group::{
     GroupName, GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem,
 };
-use sluice_protocol::line::{
-    ClaimItem, JoinLineItem, LineChange, LinePhase, PutLineItem, SignedReply,
-};
+use sluice_protocol::line::{ClaimItem, JoinLineItem, LinePhase, SignedReply};
 use sluice_protocol::request::ProductTerms;
-use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
-use sluice_protocol::ticket::{KeySecret, TicketReserveItem};
-use sluice_protocol::{ProductId, ReservationState, Status, UserId};
+use sluice_protocol::{Status, UserId};
 
-use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
+use crate::support::carts::cart;
+use crate::support::drops::open_drop;
+use crate::support::{START_MS, TERMS, TestNode, status};
 
 fn request_status(node: &mut TestNode, items: RequestItems<'_>) -> Status {
     status(node.request(items)[0])
@@ -36,9 +35,10 @@ fn run_group_commands(node: &mut TestNode) -> [Status; 3] {
 fn a_node_on_a_full_disk_answers_only_reads() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
+    let reference = node.hold_to_pay(9, 1, 9, 1);
     node.published.set_write_level(WriteLevel::ReadOnly);
-    assert_eq!(status(node.reserve(1, 1, 1, 1)), Status::Busy);
-    assert_eq!(status(node.confirm(1)), Status::Busy);
+    assert_eq!(status(node.hold(1, 1, 1, 1)), Status::Busy);
+    assert_eq!(status(node.settle(reference, "1")), Status::Busy);
     assert_eq!(run_group_commands(&mut node), [Status::Busy; 3]);
     assert_eq!(status(node.product(1).answer), Status::Done);
     node.pass_ms(10_000);
@@ -48,22 +48,20 @@ fn a_node_on_a_full_disk_answers_only_reads() {
     node.run_until_idle();
     assert_eq!(node.last_index(), last, "the node wrote a time entry to a full disk");
     node.published.set_write_level(WriteLevel::AllRequests);
-    assert_eq!(status(node.reserve(1, 1, 1, 1)), Status::Reserved);
+    assert_eq!(status(node.hold(1, 1, 1, 1)), Status::Reserved);
 }
 
 #[test]
-fn reservations_end_as_usual_when_nothing_can_be_reserved() {
+fn holds_end_as_usual_when_nothing_can_be_held() {
     let mut node = TestNode::new();
     node.put(1, 10, ProductTerms { hold_ms: 10_000, ..TERMS });
-    for id in 1..=3 {
-        assert_eq!(status(node.reserve(id, 1, id as u64, 1)), Status::Reserved);
-    }
+    let [paid, ..] = [1, 2, 3].map(|id| node.hold_to_pay(id, 1, id, 1));
     node.published.set_write_level(WriteLevel::ExistingReservations);
-    assert_eq!(status(node.reserve(4, 1, 4, 1)), Status::Busy);
+    assert_eq!(status(node.hold(4, 1, 4, 1)), Status::Busy);
     assert_eq!(status(node.restock(5, 1, 1)), Status::Busy);
-    assert_eq!(status(node.confirm(1)), Status::Confirmed);
+    assert_eq!(status(node.settle(paid, "1")), Status::Confirmed);
     assert_eq!(status(node.cancel(2)), Status::Cancelled);
-    assert_eq!(node.resolve(3).state(), ReservationState::Held);
+    assert_eq!(node.free(1), 8);
     node.run_for_ms(10_001);
     assert_eq!(node.free(1), 9, "the hold must expire at its deadline");
     assert_eq!(run_group_commands(&mut node), [Status::Done; 3]);
@@ -89,16 +87,12 @@ fn signed_reply(node: &mut TestNode, items: RequestItems<'_>) -> SignedReply {
 }
 
 #[test]
-fn a_line_pauses_while_its_users_cannot_reserve() {
-    let (mut node, name, user) = (TestNode::new(), SaleName::new("drop").unwrap(), UserId(7));
+fn a_waiting_room_pauses_while_its_users_cannot_hold() {
+    let (mut node, user) = (TestNode::new(), UserId(7));
     node.put(1, 10, TERMS);
-    let sale = PutSaleItem::new(name, SaleChange { opens_ms: Some(0), ..SaleChange::default() });
-    let product = [SaleProductItem::new(name, ProductId(1))];
-    let change = LineChange { wave_ms: Some(500), ticket_ms: Some(5000), ..LineChange::default() };
-    let line = PutLineItem::new(name, change, KeySecret([1; 32]), KeySecret([2; 32]));
-    node.request(RequestItems::PutSale(&sale));
-    node.request(RequestItems::AddSaleProduct(&product));
-    node.request(RequestItems::PutLine(&line));
+    let mut change = open_drop(&[1]);
+    change.terms.room = Some(RoomTerms { wave_ms: 500, ticket_ms: 5000, ..RoomTerms::default() });
+    let name = node.put_drop("drop", &change);
     let join = [JoinLineItem::new(name, user, 0)];
     let place = signed_reply(&mut node, RequestItems::JoinLine(&join)).place();
     let claim = |node: &mut TestNode| {
@@ -114,7 +108,7 @@ fn a_line_pauses_while_its_users_cannot_reserve() {
     assert_eq!(node.replica.ledger().line(name).unwrap().phase, LinePhase::Paused);
     let paused_at = node.last_index();
     node.run_for_ms(5000);
-    assert_eq!(node.last_index(), paused_at, "a paused line needs no time entries");
+    assert_eq!(node.last_index(), paused_at, "a paused room needs no time entries");
     // Other requests move ledger time on.
     for id in 100..120 {
         node.run_for_ms(500);
@@ -123,18 +117,17 @@ fn a_line_pauses_while_its_users_cannot_reserve() {
 
     node.published.set_write_level(WriteLevel::AllRequests);
     let ticket = claim(&mut node).ticket();
-    let items = [TicketReserveItem { reserve: reserve_item(1, 1, user.0, 1), ticket }];
-    let request = RequestItems::ReserveWithTicket(&items);
-    assert_eq!(request_status(&mut node, request), Status::Reserved);
+    let line = cart(1, 1, user.0, 1).with_ticket(ticket);
+    assert_eq!(status(node.hold_all(&[line])[0]), Status::Reserved);
 }
 
 #[test]
 fn operators_can_free_space_when_nothing_else_is_written() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    node.reserve(1, 1, 1, 1);
+    let reference = node.hold_to_pay(1, 1, 1, 1);
     node.published.set_write_level(WriteLevel::GroupCommands);
-    assert_eq!(status(node.confirm(1)), Status::Busy);
+    assert_eq!(status(node.settle(reference, "1")), Status::Busy);
     assert_eq!(run_group_commands(&mut node), [Status::Done; 3]);
 }
 
@@ -146,5 +139,5 @@ fn a_node_that_starts_on_a_full_disk_still_reads() {
     node.published.set_write_level(WriteLevel::ReadOnly);
     node.run_with_synchronised_clock();
     assert_eq!(status(node.product(1).answer), Status::Done);
-    assert_eq!(status(node.reserve(1, 1, 1, 1)), Status::Busy);
+    assert_eq!(status(node.hold(1, 1, 1, 1)), Status::Busy);
 }

@@ -393,7 +393,7 @@ fn a_message_that_no_replica_sends_is_rejected_for_each_of_its_fields() {
     assert_eq!(cluster.node(leader).replica.status().term, base.term);
     let disk = cluster.kill(base.follower.node);
     cluster.start(base.follower.node, base.follower.incarnation, disk);
-    assert!(cluster.reserve(leader, 1).status().is_some());
+    assert!(cluster.hold(leader, 1).status().is_some());
     cluster.pass_ticks(20);
     cluster.assert_replicas_equal();
 }

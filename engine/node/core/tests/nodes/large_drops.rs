@@ -3,22 +3,18 @@
 use std::time::Duration;
 
 use sluice_core::replica::ReplicaActions;
-use sluice_protocol::Status::{self, Done, Reserved};
-use sluice_protocol::cart::{CartItem, CartStamp, cart_order_id};
+use sluice_protocol::Status::{self, Reserved};
 use sluice_protocol::deal::DealReply;
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, NEVER, OfferTerms,
-    PARTS_PER_FRAME_MAX, Packed, ProductChange, SlotSeries, StockChange,
+    DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, ProductChange, SlotSeries, StockChange,
 };
 use sluice_protocol::key_limit::Renewal;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ProductIdItem;
-use sluice_protocol::sale::SaleName;
-use sluice_protocol::text::TextFields;
-use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{Answer, ProductId};
 
-use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
+use crate::support::carts::cart;
+use crate::support::{START_MS, TERMS, TestNode, status};
 
 const SLOT_MS: u64 = 2000;
 const PRODUCTS_IN_DROP: u64 = 16_000;
@@ -40,13 +36,7 @@ fn schedule(node: &mut TestNode, number: u64) {
         let (product, stock) = (id.into(), Some(StockChange::Create(Some(100))));
         change.products.push(ProductChange { product, stock, contains: None, is_capacity: None });
     }
-    let bytes = change.to_packed();
-    for parts in DropPartItem::split(number + 1, &bytes).chunks(PARTS_PER_FRAME_MAX) {
-        node.request(RequestItems::StageDrop(parts));
-    }
-    let name = SaleName::new(&format!("drop-{number}")).unwrap();
-    let item = CommitDropItem::new(name, 0, number + 1, bytes.len(), KeySecret([1; 32]));
-    assert_eq!(status(node.request(RequestItems::CommitDrop(&item))[0]), Done);
+    node.put_drop(&format!("drop-{number}"), &change);
 }
 
 /// Unlike [`TestNode::drive`], it leaves the further parts to later calls.
@@ -70,7 +60,7 @@ fn node_in_new_slot() -> TestNode {
     let mut node = TestNode::new();
     node.put(OTHER, 100, TERMS);
     (0..2).for_each(|number| schedule(&mut node, number));
-    assert_eq!(status(node.reserve_all(&[reserve_item(1, LAST, 1, 1)])[0]), Reserved);
+    assert_eq!(status(node.hold(1, LAST, 1, 1)), Reserved);
     assert_eq!(node.tokens(LAST), 0);
     node.run_for_ms(SLOT_MS - 1);
     node.pass_ms(1);
@@ -80,15 +70,8 @@ fn node_in_new_slot() -> TestNode {
     node
 }
 
-fn reserve(node: &mut TestNode, user: u64, product: u64) -> u64 {
-    node.send(RequestItems::Reserve(&[reserve_item(user.into(), product, user, 1)]))
-}
-
-fn hold(node: &mut TestNode, user: u64, product: u64) -> u64 {
-    let key = cart_order_id(&user.to_string(), 1);
-    let texts = TextFields { id: key.text().unwrap().as_bytes(), ..TextFields::NONE };
-    let item = CartItem::new(reserve_item(key.id().0, product, user, 1), 1, CartStamp::None, 0);
-    node.send_named(RequestItems::HoldPurchase(&[item]), &[texts])
+fn send_hold(node: &mut TestNode, user: u64, product: u64) -> u64 {
+    node.send_holds(&[cart(user, product, user, 1)])
 }
 
 fn status_of(node: &mut TestNode, frame: u64) -> Option<Status> {
@@ -97,22 +80,20 @@ fn status_of(node: &mut TestNode, frame: u64) -> Option<Status> {
 
 #[test]
 fn only_the_buyers_of_an_outdated_product_wait_and_then_meet_its_new_quota() {
-    for buy in [reserve, hold] {
-        let mut node = node_in_new_slot();
-        let [other, first, second] =
-            [(2, OTHER), (3, LAST), (4, LAST)].map(|(user, product)| buy(&mut node, user, product));
-        (0..2).for_each(|_| run_turn(&mut node));
-        assert_eq!(status_of(&mut node, other), Some(Reserved));
-        assert_eq!(status_of(&mut node, first), None);
-        assert!(is_behind(&node));
+    let mut node = node_in_new_slot();
+    let [other, first, second] = [(2, OTHER), (3, LAST), (4, LAST)]
+        .map(|(user, product)| send_hold(&mut node, user, product));
+    (0..2).for_each(|_| run_turn(&mut node));
+    assert_eq!(status_of(&mut node, other), Some(Reserved));
+    assert_eq!(status_of(&mut node, first), None);
+    assert!(is_behind(&node));
 
-        node.proposed_sizes.clear();
-        node.run_until_idle();
-        assert!(!is_behind(&node));
-        assert_eq!(status_of(&mut node, first), Some(Reserved));
-        assert!(status_of(&mut node, second).is_some_and(|it| it != Reserved));
-        assert_eq!(node.proposed_sizes.iter().map(|(commands, _)| commands).sum::<usize>(), 1);
-    }
+    node.proposed_sizes.clear();
+    node.run_until_idle();
+    assert!(!is_behind(&node));
+    assert_eq!(status_of(&mut node, first), Some(Reserved));
+    assert!(status_of(&mut node, second).is_some_and(|it| it != Reserved));
+    assert_eq!(node.take_proposed_commands(), 1);
 }
 
 #[test]
@@ -132,10 +113,10 @@ fn a_read_has_the_new_slot_at_once_and_a_display_names_its_older_position() {
 #[test]
 fn a_buyer_who_waits_for_an_outdated_product_does_not_stop_the_clock() {
     let mut node = node_in_new_slot();
-    reserve(&mut node, 2, LAST);
+    send_hold(&mut node, 2, LAST);
     for user in 3..12 {
         node.pass_ms(10);
-        reserve(&mut node, user, OTHER);
+        send_hold(&mut node, user, OTHER);
         (0..2).for_each(|_| run_turn(&mut node));
     }
     assert!(is_behind(&node));

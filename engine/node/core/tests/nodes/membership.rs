@@ -7,11 +7,10 @@ use sluice_core::replica::membership::{
 };
 use sluice_core::replica::peer::{Envelope, PeerIdentity, PeerMessage, PeerRefusal};
 use sluice_core::replica::{ABSENCE_MS_MAX, StopReason};
-use sluice_core::session::RequestItems;
 use sluice_core::time::Moment;
-use sluice_protocol::request::ReservationIdItem;
-use sluice_protocol::{ReservationId, Status};
+use sluice_protocol::Status;
 
+use crate::support::carts::cart;
 use crate::support::cluster::TestCluster;
 use crate::support::{START_MS, TestDisk, TestNode};
 
@@ -75,7 +74,7 @@ fn a_node_with_entries_that_its_cluster_has_lost_stops_and_can_restart() {
     let old_disks: Vec<TestDisk> =
         restored.iter().map(|node| cluster.node(*node).disk.clone()).collect();
     for id in 1..=30 {
-        assert_eq!(cluster.reserve(up_to_date, id).status(), Some(Status::Reserved));
+        assert_eq!(cluster.hold(up_to_date, id).status(), Some(Status::Reserved));
     }
     cluster.assert_replicas_equal();
     let new_disk = cluster.kill(up_to_date);
@@ -84,9 +83,9 @@ fn a_node_with_entries_that_its_cluster_has_lost_stops_and_can_restart() {
         cluster.start(*node, node + 100, disk);
     }
     let leader = cluster.leader();
+    cluster.put(2, 1_000);
     for id in 100..200 {
-        let resolve = [ReservationIdItem::new(ReservationId(id))];
-        cluster.request(leader, RequestItems::Resolve(&resolve));
+        cluster.hold_all(leader, &[cart(id, 2, id, 1)]);
     }
     cluster.start(up_to_date, up_to_date + 100, new_disk);
     cluster.pass_ticks(30);
@@ -192,5 +191,5 @@ fn a_cluster_survives_its_leader_directly_after_the_third_node_is_promoted() {
     cluster.change_membership(2, MembershipChange::Promote { node: 3 }).unwrap();
     cluster.kill(old);
     let new = cluster.leader();
-    assert_eq!(cluster.reserve(new, 1).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(new, 1).status(), Some(Status::Reserved));
 }

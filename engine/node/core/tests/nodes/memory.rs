@@ -8,8 +8,8 @@ use sluice_protocol::Status;
 use crate::support::cluster::TestCluster;
 use crate::support::{TERMS, TestDisk, TestNode};
 
-/// Each reservation is one log entry.
-const RESERVATIONS: u128 = 100;
+/// Each hold is one log entry.
+const HOLDS: u64 = 100;
 
 /// An idle leader sometimes writes an entry, which the followers release after the next heartbeat.
 const ENTRIES_WHILE_IDLE_MAX: usize = 1;
@@ -22,9 +22,9 @@ fn cluster_with_product() -> (TestCluster, u64) {
     (cluster, leader)
 }
 
-fn reserve_many(cluster: &mut TestCluster, leader: u64) {
-    for id in 1..=RESERVATIONS {
-        assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+fn hold_many(cluster: &mut TestCluster, leader: u64) {
+    for id in 1..=HOLDS {
+        assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
     }
 }
 
@@ -41,8 +41,8 @@ fn assert_entries_are_released(cluster: &mut TestCluster) {
 fn a_single_node_keeps_no_applied_entries() {
     let mut node = TestNode::new();
     node.put(1, 1_000, TERMS);
-    for id in 1..=RESERVATIONS {
-        node.reserve(id, 1, id as u64, 1);
+    for id in 1..=HOLDS {
+        node.hold(id, 1, id, 1);
         assert_eq!(node.replica.status().entries_in_memory, 0);
     }
     node.replica.request_snapshot();
@@ -53,7 +53,7 @@ fn a_single_node_keeps_no_applied_entries() {
 #[test]
 fn no_node_keeps_entries_that_all_members_have_stored() {
     let (mut cluster, leader) = cluster_with_product();
-    reserve_many(&mut cluster, leader);
+    hold_many(&mut cluster, leader);
     assert_entries_are_released(&mut cluster);
 }
 
@@ -63,7 +63,7 @@ fn a_lagging_follower_catches_up_from_the_log_of_the_next_leader() {
     let slow = if leader == 3 { 2 } else { 3 };
     cluster.pass_ticks(5);
     let disk = cluster.kill(slow);
-    reserve_many(&mut cluster, leader);
+    hold_many(&mut cluster, leader);
     cluster.pass_ticks(5);
     cluster.kill(leader);
     cluster.start(slow, slow + 100, disk);
@@ -77,7 +77,7 @@ fn entries_are_released_after_a_lagging_follower_has_caught_up() {
     let (mut cluster, leader) = cluster_with_product();
     let slow = if leader == 3 { 2 } else { 3 };
     let disk = cluster.kill(slow);
-    reserve_many(&mut cluster, leader);
+    hold_many(&mut cluster, leader);
     cluster.pass_ticks(5);
     cluster.start(slow, slow + 100, disk);
     assert_entries_are_released(&mut cluster);
@@ -92,7 +92,7 @@ fn the_entries_after_its_snapshot_are_kept_for_a_new_learner() {
     cluster.start(4, 104, TestDisk::default());
     cluster.node(4).loads_slowly = true;
     cluster.pass_ticks(20);
-    reserve_many(&mut cluster, leader);
+    hold_many(&mut cluster, leader);
     cluster.pass_ticks(5);
     cluster.node(4).finish_loading();
     assert_entries_are_released(&mut cluster);

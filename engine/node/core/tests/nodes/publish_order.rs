@@ -3,19 +3,20 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use sluice_protocol::{ProductId, limits};
+use sluice_protocol::ProductId;
 
-use crate::support::{TERMS, TestNode, reserve_item};
+use crate::support::carts::{CARTS_PER_FRAME, cart};
+use crate::support::{TERMS, TestNode};
 
 /// Each entry changes all these products. Their number is large, so that a reader can observe the
 /// publication in progress.
-const PRODUCTS: u64 = limits::ITEMS_MAX as u64;
+const PRODUCTS: u64 = CARTS_PER_FRAME as u64;
 
 /// The reader checks only every `CHECKED_STEP`-th product.
-const CHECKED_STEP: usize = 128;
+const CHECKED_STEP: usize = 64;
 
 /// The number of entries that are applied while the reader runs.
-const ENTRIES: u64 = 200;
+const ENTRIES: u64 = 400;
 
 /// Suppose that entry N changes a product. A thread that sees the applied index N must also see
 /// this change. Refusals depend on this order.
@@ -25,12 +26,12 @@ fn product_states_are_published_before_the_applied_index() {
     for product in 1..=PRODUCTS {
         node.put(product, ENTRIES, TERMS);
     }
-    let reserve_all_products = |round: u64, node: &mut TestNode| {
-        let item = |product| reserve_item(u128::from(round * PRODUCTS + product), product, 1, 1);
-        node.reserve_all(&(1..=PRODUCTS).map(item).collect::<Vec<_>>());
+    let hold_all_products = |round: u64, node: &mut TestNode| {
+        let item = |product| cart(round * PRODUCTS + product, product, 1, 1);
+        node.hold_all(&(1..=PRODUCTS).map(item).collect::<Vec<_>>());
     };
     // After this entry, every further one changes all products.
-    reserve_all_products(1, &mut node);
+    hold_all_products(1, &mut node);
     let (published, is_done) = (Arc::clone(&node.published), AtomicBool::new(false));
     std::thread::scope(|scope| {
         let reader = scope.spawn(|| {
@@ -51,7 +52,7 @@ fn product_states_are_published_before_the_applied_index() {
             }
         });
         for round in 2..=ENTRIES {
-            reserve_all_products(round, &mut node);
+            hold_all_products(round, &mut node);
         }
         is_done.store(true, Ordering::Relaxed);
         reader.join().expect("no index was published too early");

@@ -1,45 +1,48 @@
 //! Runs one node against random frames, retries, crashes between any two steps, and passing time.
-//! An oracle then checks the answers. It relies only on the answers and the log.
-//!
-//! The oracle makes these checks:
-//!
-//! - Each refusal that is not in the log is compared with a second ledger, which replays the log up
-//!   to the index that the answer names.
-//! - All answers about one id are compared with each other and with the final ledger.
-//! - When nothing is in flight, the gate must have as many tokens as the ledger has free units.
+//! The `oracle` then checks the answers. When nothing is in flight, the gate must have as many
+//! tokens as the ledger has free units.
 //!
 //! Deliberately not here: other nodes, sockets.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod oracle;
+
+use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use proptest::sample::select;
-use sluice_core::hash_key::HashKey;
-use sluice_core::ledger::Ledger;
-use sluice_core::ledger::effect::DiscardEffects;
-use sluice_core::ledger::settings::LedgerSettings;
+use proptest::sample::{Index, select};
 use sluice_core::session::RequestItems;
+use sluice_protocol::payment::Reference;
 use sluice_protocol::request::{
-    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, StockChangeItem,
 };
-use sluice_protocol::{Answer, FrameKind, ProductId, ReservationId, ReservationState, Status};
+use sluice_protocol::{Answer, ProductId, ReservationId, Status};
 
-use crate::support::{START_MS, TERMS, TestNode, reserve_item};
+use self::oracle::{AnsweredItem, RunHistory, SentItem};
+use crate::support::carts::{CartLine, cart, order_id};
+use crate::support::{TERMS, TestNode, status};
 
-/// Ids of restocks and write-offs start here, so that they are never equal to ids of reservations.
-const STOCK_IDS: u128 = 1 << 64;
 const PRODUCTS: u64 = 3;
+const CARTS: u64 = 32;
+const USERS: u64 = 5;
 
 /// One random step of a test run.
 #[derive(Clone, Debug)]
 enum RandomStep {
-    /// Each item is an id, a product, a user and a quantity. An id that was already sent is retried
-    /// with its original values.
-    Reserve(Vec<(u8, u64, u64, u32)>),
-    /// Sends a confirm, cancel or resolve request for these ids.
-    ById(FrameKind, Vec<u8>),
-    /// Sends a restock or a write-off: its id, the product and the quantity.
-    StockChange(FrameKind, u8, u64, u32),
+    /// Each item is a cart, a product and a quantity, and whether it rather retries the last hold
+    /// of this cart. The quantity 0 releases the hold.
+    Hold(Vec<(u64, u64, u32, bool)>),
+    /// Each item picks one of the references in the answers so far, and has the id of a payment.
+    Settle(Vec<(Index, &'static str)>),
+    Notice(Index),
+    /// Cancels the first orders of these carts.
+    Cancel(Vec<u64>),
+    /// Adds these units to a product, or writes them off.
+    ChangeStock {
+        adds: bool,
+        id: u128,
+        product: u64,
+        units: u32,
+    },
     /// Changes the user limit and the hold time of a product.
     ChangeTerms(u64, u32, u32),
     Seal(u64),
@@ -56,14 +59,17 @@ enum RandomStep {
 }
 
 fn any_step() -> impl Strategy<Value = RandomStep> {
-    let item = (any::<u8>(), 1..=PRODUCTS + 1, 0..5_u64, 1..4_u32);
+    use proptest::collection::vec;
+    let units = prop_oneof![1 => Just(0), 8 => 1..4_u32];
+    let hold = (0..CARTS, 1..=PRODUCTS + 1, units, any::<bool>());
     let product = || 1..=PRODUCTS;
     prop_oneof![
-        8 => proptest::collection::vec(item, 1..6).prop_map(RandomStep::Reserve),
-        6 => (select(vec![FrameKind::Confirm, FrameKind::Cancel, FrameKind::Resolve]), proptest::collection::vec(any::<u8>(), 1..4))
-            .prop_map(|(kind, ids)| RandomStep::ById(kind, ids)),
-        2 => (select(vec![FrameKind::Restock, FrameKind::WriteOff]), any::<u8>(), product(), 1..4_u32)
-            .prop_map(|(kind, id, product, quantity)| RandomStep::StockChange(kind, id, product, quantity)),
+        8 => vec(hold, 1..6).prop_map(RandomStep::Hold),
+        3 => vec((any::<Index>(), select(vec!["a", "b"])), 1..4).prop_map(RandomStep::Settle),
+        1 => any::<Index>().prop_map(RandomStep::Notice),
+        2 => vec(0..CARTS, 1..4).prop_map(RandomStep::Cancel),
+        2 => (any::<bool>(), 1..=16_u128, product(), 1..4_u32)
+            .prop_map(|(adds, id, product, units)| RandomStep::ChangeStock { adds, id, product, units }),
         1 => (product(), 0..4_u32, select(vec![500_u32, 1000, 60_000]))
             .prop_map(|(product, limit, hold_ms)| RandomStep::ChangeTerms(product, limit, hold_ms)),
         // Most of these products do not exist, so that an existing one is rarely sealed.
@@ -77,26 +83,14 @@ fn any_step() -> impl Strategy<Value = RandomStep> {
     ]
 }
 
-/// The content of a frame that has not been answered yet.
-#[derive(Clone, Debug)]
-enum UnansweredRequest {
-    Reserves(Vec<ReserveItem>),
-    ById(FrameKind, Vec<u128>),
-    StockChange(u128),
-    /// A frame with this number of items, whose answers are only counted.
-    Other(usize),
-}
-
 struct RandomizedNode {
     node: TestNode,
-    /// Unanswered frames by correlation id. A crash clears them.
-    unanswered: BTreeMap<u64, UnansweredRequest>,
-    /// The last request sent for each reservation id.
-    sent_reserves: BTreeMap<u128, ReserveItem>,
-    /// Ids from frames that a crash left unanswered. Their outcome is unknown.
-    unknown_outcomes: BTreeSet<u128>,
-    answers: BTreeMap<u128, Vec<(FrameKind, Answer)>>,
-    durable_log: BTreeMap<u64, (u64, bytes::Bytes)>,
+    /// The applied index when each unanswered frame was sent, and its items, by correlation id.
+    unanswered: BTreeMap<u64, (u64, Vec<SentItem>)>,
+    last_holds: BTreeMap<u64, CartLine>,
+    /// Each reference that an answer has had, with its cart.
+    references: Vec<(u64, Reference)>,
+    history: RunHistory,
 }
 
 impl RandomizedNode {
@@ -107,12 +101,11 @@ impl RandomizedNode {
             node.put(product, 6, ProductTerms { per_user_limit: limit, hold_ms: 1000, ..TERMS });
         }
         let mut randomized = Self {
+            history: RunHistory::after(node.last_index()),
             node,
             unanswered: BTreeMap::new(),
-            sent_reserves: BTreeMap::new(),
-            unknown_outcomes: BTreeSet::new(),
-            answers: BTreeMap::new(),
-            durable_log: BTreeMap::new(),
+            last_holds: BTreeMap::new(),
+            references: Vec::new(),
         };
         randomized.record_durable_log();
         randomized
@@ -122,7 +115,8 @@ impl RandomizedNode {
     /// node's log.
     fn record_durable_log(&mut self) {
         for entry in &self.node.disk.entries {
-            let earlier = self.durable_log.insert(entry.index, (entry.term, entry.data.clone()));
+            let earlier =
+                self.history.durable_log.insert(entry.index, (entry.term, entry.data.clone()));
             let is_same = earlier.is_none_or(|earlier| earlier == (entry.term, entry.data.clone()));
             assert!(is_same, "a durable entry was replaced: index {}", entry.index);
         }
@@ -130,46 +124,41 @@ impl RandomizedNode {
 
     fn run_step(&mut self, step: &RandomStep) {
         match step {
-            RandomStep::Reserve(items) => self.send_reserves(items),
-            RandomStep::ById(kind, ids) => {
-                let ids: Vec<u128> = ids.iter().map(|id| u128::from(*id % 32) + 1).collect();
-                let items: Vec<_> =
-                    ids.iter().map(|id| ReservationIdItem::new(ReservationId(*id))).collect();
-                let request = match kind {
-                    FrameKind::Confirm => RequestItems::Confirm(&items),
-                    FrameKind::Cancel => RequestItems::Cancel(&items),
-                    _ => RequestItems::Resolve(&items),
-                };
-                let correlation = self.node.send(request);
-                self.unanswered.insert(correlation, UnansweredRequest::ById(*kind, ids));
+            RandomStep::Hold(items) => self.send_holds(items),
+            RandomStep::Settle(_) | RandomStep::Notice(_) if self.references.is_empty() => {}
+            RandomStep::Settle(picks) => {
+                let picked = picks.iter().map(|(pick, id)| (*pick.get(&self.references), *id));
+                let (payments, items): (Vec<_>, _) = picked
+                    .map(|((cart, paid), id)| ((paid, id), SentItem::Settle { cart, paid, id }))
+                    .unzip();
+                let frame = self.node.send_settles(&payments);
+                self.expect_answers(frame, items);
             }
-            RandomStep::StockChange(kind, id, product, quantity) => {
-                let id = STOCK_IDS + u128::from(*id % 16);
-                let items =
-                    [StockChangeItem::new(ReservationId(id), ProductId(*product), *quantity)];
-                let request = if *kind == FrameKind::Restock {
-                    RequestItems::Restock(&items)
-                } else {
-                    RequestItems::WriteOff(&items)
-                };
-                let correlation = self.node.send(request);
-                self.unanswered.insert(correlation, UnansweredRequest::StockChange(id));
+            RandomStep::Notice(pick) => {
+                let frame = self.node.send_notice(pick.get(&self.references).1);
+                self.expect_answers(frame, vec![SentItem::Change]);
+            }
+            RandomStep::Cancel(carts) => {
+                let items = carts.iter().map(|cart| ReservationIdItem::new(order_id(*cart)));
+                self.send(RequestItems::Cancel(&Vec::from_iter(items)), SentItem::Change);
+            }
+            &RandomStep::ChangeStock { adds, id, product, units } => {
+                let items = [StockChangeItem::new(ReservationId(id), ProductId(product), units)];
+                let request = if adds { RequestItems::Restock } else { RequestItems::WriteOff };
+                self.send(request(&items), SentItem::Change);
             }
             RandomStep::ChangeTerms(product, limit, hold_ms) => {
                 let terms = ProductTerms { per_user_limit: *limit, hold_ms: *hold_ms, ..TERMS };
                 let items = [PutProductItem::new(ProductId(*product), None, terms)];
-                let correlation = self.node.send(RequestItems::PutProduct(&items));
-                self.unanswered.insert(correlation, UnansweredRequest::Other(1));
+                self.send(RequestItems::PutProduct(&items), SentItem::Change);
             }
             RandomStep::Seal(product) => {
-                let correlation =
-                    self.node.send(RequestItems::Seal(&[ProductIdItem::new(ProductId(*product))]));
-                self.unanswered.insert(correlation, UnansweredRequest::Other(1));
+                let items = [ProductIdItem::new(ProductId(*product))];
+                self.send(RequestItems::Seal(&items), SentItem::Change);
             }
             RandomStep::Read(product) => {
                 let items = [ProductIdItem::new(ProductId(*product))];
-                let correlation = self.node.send(RequestItems::QueryProduct(&items));
-                self.unanswered.insert(correlation, UnansweredRequest::Other(1));
+                self.send(RequestItems::QueryProduct(&items), SentItem::Read);
             }
             RandomStep::Run => {
                 self.node.frontend.expire(self.node.now);
@@ -184,21 +173,27 @@ impl RandomizedNode {
         self.collect_replies();
     }
 
-    fn send_reserves(&mut self, values: &[(u8, u64, u64, u32)]) {
-        let items: Vec<ReserveItem> = values
-            .iter()
-            .map(|(id, product, user, quantity)| {
-                let id = u128::from(*id % 32) + 1;
-                let earlier = self.sent_reserves.get(&id).copied();
-                let mut item =
-                    earlier.unwrap_or_else(|| reserve_item(id, *product, *user, *quantity));
-                item.attempt = u8::from(earlier.is_some());
-                self.sent_reserves.insert(id, item);
-                item
-            })
-            .collect();
-        let correlation = self.node.send(RequestItems::Reserve(&items));
-        self.unanswered.insert(correlation, UnansweredRequest::Reserves(items));
+    fn send(&mut self, items: RequestItems<'_>, item: SentItem) {
+        let frame = self.node.send(items);
+        self.expect_answers(frame, vec![item; items.len()]);
+    }
+
+    fn send_holds(&mut self, values: &[(u64, u64, u32, bool)]) {
+        let mut lines = Vec::new();
+        for &(number, product, units, retries) in values {
+            let line = match self.last_holds.get(&number) {
+                Some(last) if retries => last.retried(),
+                _ => cart(number, product, number % USERS, units),
+            };
+            self.last_holds.insert(number, line);
+            lines.push(line);
+        }
+        let frame = self.node.send_holds(&lines);
+        self.expect_answers(frame, lines.into_iter().map(SentItem::hold).collect());
+    }
+
+    fn expect_answers(&mut self, frame: u64, items: Vec<SentItem>) {
+        self.unanswered.insert(frame, (self.node.replica.ledger().index(), items));
     }
 
     /// Crashes after the disk has stored the first `synced` pending log steps, but before the
@@ -206,42 +201,29 @@ impl RandomizedNode {
     fn crash(&mut self, synced: usize) {
         self.node.sync_without_report(synced);
         self.record_durable_log();
-        for request in std::mem::take(&mut self.unanswered).into_values() {
-            match request {
-                UnansweredRequest::Reserves(items) => {
-                    self.unknown_outcomes.extend(items.iter().map(|item| item.id().0));
-                }
-                UnansweredRequest::ById(_, ids) => self.unknown_outcomes.extend(ids),
-                UnansweredRequest::StockChange(id) => self.unknown_outcomes.extend([id]),
-                UnansweredRequest::Other(_) => {}
-            }
-        }
+        let frames = std::mem::take(&mut self.unanswered).into_values();
+        self.history.unknown_outcomes.extend(frames.flat_map(|(_, items)| items));
         self.node = TestNode::recover(self.node.disk.clone(), self.node.now.system_ms);
         self.node.run_with_synchronised_clock();
     }
 
     fn collect_replies(&mut self) {
         for reply in std::mem::take(&mut self.node.replies) {
-            let request = self
-                .unanswered
-                .remove(&reply.target.correlation)
-                .expect("each frame is answered exactly once");
+            let frame = self.unanswered.remove(&reply.target.correlation);
+            let (sent_at, items) = frame.expect("each frame is answered exactly once");
             let mut answers = Vec::new();
             reply.items.visit_answers(|part| answers.extend_from_slice(part));
-            let (kind, ids): (FrameKind, Vec<u128>) = match request {
-                UnansweredRequest::Reserves(items) => {
-                    (FrameKind::Reserve, items.iter().map(|item| item.id().0).collect())
+            assert_eq!(answers.len(), items.len());
+            for (item, answer) in items.into_iter().zip(answers) {
+                if let SentItem::Hold { cart, .. } = item {
+                    self.references
+                        .extend(answer.reference_in(order_id(cart)).map(|it| (cart, it)));
                 }
-                UnansweredRequest::ById(kind, ids) => (kind, ids),
-                UnansweredRequest::StockChange(id) => (FrameKind::Restock, vec![id]),
-                UnansweredRequest::Other(len) => {
-                    assert_eq!(answers.len(), len);
-                    continue;
+                match status(answer) {
+                    Status::OutcomeUnknown => self.history.unknown_outcomes.push(item),
+                    Status::Busy | Status::NotLeader => {}
+                    _ => self.history.answered.push(AnsweredItem { item, sent_at, answer }),
                 }
-            };
-            assert_eq!(answers.len(), ids.len());
-            for (id, answer) in ids.into_iter().zip(answers) {
-                self.answers.entry(id).or_default().push((kind, answer));
             }
         }
     }
@@ -274,128 +256,6 @@ impl RandomizedNode {
             assert_eq!(view.stock, view.free + view.held + view.sold);
         }
     }
-
-    /// Checks every answer against the log, and all answers about an id against each other.
-    fn check_answers(&self) {
-        let mut unlogged = BTreeMap::<u64, Vec<(ReserveItem, Answer)>>::new();
-        for (id, answers) in &self.answers {
-            self.check_answers_agree(*id, answers);
-            let Some(item) = self.sent_reserves.get(id) else { continue };
-            let recorded = self.node.replica.ledger().reservation(ReservationId(*id));
-            for (kind, answer) in answers {
-                // The protocol reserves the numbers 16 to 47 for refusals.
-                let is_refusal = (16..48).contains(&(answer.status().unwrap() as u8));
-                let is_in_log =
-                    recorded.is_some_and(|(state, _)| state == ReservationState::Refused);
-                if *kind == FrameKind::Reserve && is_refusal && !is_in_log {
-                    unlogged.entry(answer.as_of().index).or_default().push((*item, *answer));
-                }
-            }
-        }
-        let mut replay = Ledger::new(LedgerSettings::default(), HashKey::new(4711));
-        for (index, (term, data)) in &self.durable_log {
-            replay.apply(*index, *term, data, &mut DiscardEffects).unwrap();
-            for (item, answer) in unlogged.remove(index).unwrap_or_default() {
-                check_refusal_at(&replay, &item, &answer);
-            }
-        }
-        assert!(
-            unlogged.is_empty(),
-            "answers name indexes that the log does not have: {unlogged:?}"
-        );
-        assert_eq!(replay.digest(), self.node.replica.ledger().digest());
-    }
-
-    fn check_answers_agree(&self, id: u128, answers: &[(FrameKind, Answer)]) {
-        let recorded = self.node.replica.ledger().reservation(ReservationId(id));
-        let state = recorded.map_or(ReservationState::None, |(state, _)| state);
-        let with_status = |status: Status| {
-            answers.iter().filter(move |(_, answer)| answer.status() == Some(status))
-        };
-        assert!(with_status(Status::Reserved).count() <= 1, "{id} was reserved twice: {answers:?}");
-        if with_status(Status::Reserved).next().is_some() {
-            assert_eq!(
-                with_status(Status::Tombstone).count(),
-                0,
-                "{id} was reserved, and another answer says that this is impossible: {answers:?}"
-            );
-            assert!(
-                !matches!(
-                    state,
-                    ReservationState::None
-                        | ReservationState::Tombstone
-                        | ReservationState::Refused
-                ),
-                "{id} {state:?}: {answers:?}"
-            );
-        }
-        // After each of these answers, the state of the id can no longer change.
-        for (status, final_state) in [
-            (Status::Confirmed, ReservationState::Confirmed),
-            (Status::AlreadyConfirmed, ReservationState::Confirmed),
-            (Status::Cancelled, ReservationState::Cancelled),
-            (Status::Tombstone, ReservationState::Tombstone),
-            (Status::Done, ReservationState::Applied),
-            (Status::Expired, ReservationState::Expired),
-        ] {
-            let is_consistent = with_status(status).next().is_none() || state == final_state;
-            assert!(is_consistent, "{id} is {state:?} after {status:?}: {answers:?}");
-        }
-        for (_, answer) in with_status(Status::Already) {
-            // A hold can still end, and an expired hold can still be confirmed.
-            let can_change =
-                matches!(answer.state(), ReservationState::Held | ReservationState::Expired);
-            assert!(can_change || answer.state() == state, "{id} is {state:?} after {answer:?}");
-        }
-        // Each of these answers promises that the request changed nothing. If an id has only such
-        // answers, the ledger must not know it.
-        let changed_nothing = |answer: &Answer| {
-            matches!(
-                answer.status(),
-                Some(Status::Busy | Status::NotLeader | Status::UnknownReservation)
-            )
-        };
-        if !self.unknown_outcomes.contains(&id)
-            && answers.iter().all(|(_, answer)| changed_nothing(answer))
-        {
-            assert_eq!(
-                state,
-                ReservationState::None,
-                "{id} is in the ledger, but its answers say that nothing changed: {answers:?}"
-            );
-        }
-    }
-}
-
-/// Checks that a refusal that is not in the log was correct for the state at its index.
-fn check_refusal_at(ledger: &Ledger, item: &ReserveItem, answer: &Answer) {
-    let position = ledger.position();
-    assert_eq!(answer.as_of(), position, "the answer has the time of another index");
-    let product = ledger.product_state(item.product());
-    let no_holds_due = product.is_none_or(|product| product.has_no_due_holds(position.time_ms));
-    let units = u64::from(item.quantity());
-    let user_units = ledger.user_units(item.product(), item.user());
-    match answer.status().unwrap() {
-        Status::UnknownProduct => assert!(product.is_none()),
-        Status::Insufficient => {
-            let product = product.unwrap();
-            assert_eq!((answer.free(), answer.held()), (product.free, product.held), "{item:?}");
-            assert!(
-                no_holds_due && product.free < units,
-                "{item:?} was answered {answer:?}, but the product is {product:?}"
-            );
-        }
-        Status::SoldOut => {
-            let product = product.unwrap();
-            assert!(product.sealed && product.free == 0 && product.held == 0, "{product:?}");
-        }
-        Status::LimitReached => {
-            let limit = u64::from(product.unwrap().per_user_limit);
-            assert_eq!((answer.limit(), answer.user_units()), (limit, user_units), "{item:?}");
-            assert!(no_holds_due && user_units + units > limit, "{item:?} was answered {answer:?}");
-        }
-        other => panic!("unexpected answer to {item:?}: {other:?}"),
-    }
 }
 
 proptest! {
@@ -408,20 +268,31 @@ proptest! {
             randomized.run_step(step);
         }
         randomized.finish_and_check();
-        randomized.check_answers();
+        randomized.history.check(randomized.node.replica.ledger());
     }
 }
 
-#[test]
-fn the_check_detects_a_false_refusal() {
+/// Holds one unit of product 1, lets `falsify` change the history, and checks it.
+fn check_falsified(falsify: impl FnOnce(&mut Vec<AnsweredItem>)) {
     let mut randomized = RandomizedNode::new();
-    let position = randomized.node.replica.ledger().position();
-    randomized.sent_reserves.insert(1, reserve_item(1, 1, 1, 1));
-    randomized
-        .answers
-        .insert(1, vec![(FrameKind::Reserve, Answer::insufficient(position, 5, 1, START_MS))]);
+    randomized.run_step(&RandomStep::Hold(vec![(1, 1, 1, false)]));
     randomized.finish_and_check();
-    let result =
-        std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| randomized.check_answers()));
-    assert!(result.is_err());
+    falsify(&mut randomized.history.answered);
+    randomized.history.check(randomized.node.replica.ledger());
+}
+
+#[test]
+#[should_panic(expected = "neither from the log nor true")]
+fn the_check_detects_a_false_refusal() {
+    check_falsified(|answered| {
+        let AnsweredItem { answer: held, sent_at, .. } = answered[0];
+        let answer = Answer::insufficient(held.as_of(), 5, 1, held.deadline_ms());
+        answered.push(AnsweredItem { item: SentItem::hold(cart(2, 1, 2, 1)), sent_at, answer });
+    });
+}
+
+#[test]
+#[should_panic(expected = "nobody has heard of")]
+fn the_check_detects_a_hold_whose_answer_says_that_nothing_was_done() {
+    check_falsified(Vec::clear);
 }

@@ -9,8 +9,9 @@ use sluice_core::session::RequestItems;
 use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::{ProductId, Status};
 
+use crate::support::TestDisk;
+use crate::support::carts::cart;
 use crate::support::cluster::TestCluster;
-use crate::support::{TestDisk, reserve_item};
 
 fn peer_status(cluster: &mut TestCluster, observer: u64, node: u64) -> PeerStatus {
     cluster.node(observer).replica.peers().into_iter().find(|peer| peer.node == node).unwrap()
@@ -80,7 +81,7 @@ fn a_leader_reports_the_replication_progress_of_its_peers() {
 
     cluster.stalled_disks.insert(slow);
     for id in 1..=3 {
-        assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
     }
     let progress = peer_status(&mut cluster, leader, slow).progress.unwrap();
     assert_eq!((progress.matched, progress.next), (last, last + 4));
@@ -223,7 +224,7 @@ fn only_a_refusal_costs_a_read_index() {
     cluster.assert_replicas_equal();
     cluster.node(leader).read_indexes.clear();
     for (id, status) in [(1, Status::Reserved), (2, Status::Insufficient)] {
-        let sent = cluster.node(leader).send(RequestItems::Reserve(&[reserve_item(id, 1, 1, 10)]));
+        let sent = cluster.node(leader).send_holds(&[cart(id, 1, 1, 10)]);
         cluster.run_until_idle();
         assert_eq!(cluster.node(leader).answers(sent)[0].status(), Some(status));
         assert_eq!(cluster.node(leader).read_indexes.is_empty(), status == Status::Reserved);
@@ -246,9 +247,8 @@ fn a_read_index_asks_one_follower_and_another_once_that_is_silent() {
         cluster.run_until_idle();
         asked
     };
-    let refuse = |cluster: &mut TestCluster, id| {
-        cluster.node(leader).send(RequestItems::Reserve(&[reserve_item(id, 1, 1, 11)]))
-    };
+    let refuse =
+        |cluster: &mut TestCluster, id| cluster.node(leader).send_holds(&[cart(id, 1, 1, 11)]);
     let mut sent = vec![refuse(&mut cluster, 1)];
     let [fast, spare] = turn(&mut cluster)[..] else { panic!("after a pause, both are asked") };
     sent.push(refuse(&mut cluster, 2));
@@ -275,7 +275,7 @@ fn a_read_index_asks_one_follower_and_another_once_that_is_silent() {
 fn a_single_node_starts_no_read_index() {
     let mut cluster = TestCluster::new(1, u64::MAX);
     cluster.put(1, 10);
-    let refused = cluster.node(1).send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 11)]));
+    let refused = cluster.node(1).send_holds(&[cart(1, 1, 1, 11)]);
     cluster.run_until_idle();
     assert_eq!(cluster.node(1).answers(refused)[0].status(), Some(Status::Insufficient));
     assert!(cluster.node(1).read_indexes.is_empty());
@@ -299,9 +299,9 @@ fn a_voter_that_lacks_a_snapshot_or_entries_is_not_current() {
     }));
     // It misses one entry, and learns that from the next one.
     cluster.dropped_message = Some((slow, MessageType::MsgAppend));
-    cluster.reserve(leader, 100);
+    cluster.hold(leader, 100);
     cluster.dropped_message = None;
-    cluster.node(leader).send(RequestItems::Reserve(&[reserve_item(101, 1, 101, 1)]));
+    cluster.node(leader).send_holds(&[cart(101, 1, 101, 1)]);
     cluster.run_once();
     assert!(!is_current(&mut cluster));
     cluster.pass_ticks(5);

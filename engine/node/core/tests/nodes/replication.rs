@@ -10,29 +10,27 @@ use sluice_core::formats::Formats;
 use sluice_core::replica::membership::{MembershipChange, MembershipChangeError};
 use sluice_core::replica::peer::{Envelope, PeerHello, PeerMessage, PeerRefusal};
 use sluice_core::replica::{LOG_STEPS_MAX, StopReason, TICK_MS};
-use sluice_core::request::ReplyItems;
-use sluice_core::session::RequestItems;
-use sluice_protocol::request::ReservationIdItem;
-use sluice_protocol::{ReservationId, Status};
+use sluice_protocol::{Answer, Status};
 
+use crate::support::carts::cart;
 use crate::support::cluster::TestCluster;
-use crate::support::{TestDisk, TestNode, reserve_item};
+use crate::support::{TestDisk, TestNode};
 
 #[test]
-fn three_replicas_take_a_reservation_and_survive_the_loss_of_their_leader() {
+fn three_replicas_hold_a_cart_and_survive_the_loss_of_their_leader() {
     let mut cluster = TestCluster::new(3, u64::MAX);
     cluster.put(1, 3);
     let first = cluster.leader();
-    assert_eq!(cluster.reserve(first, 1).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(first, 1).status(), Some(Status::Reserved));
     cluster.assert_replicas_equal();
     let follower = if first == 1 { 2 } else { 1 };
-    assert_eq!(cluster.reserve(follower, 2).status(), Some(Status::NotLeader));
+    assert_eq!(cluster.hold(follower, 2).status(), Some(Status::NotLeader));
 
     // The leader crashes, and another node must take over.
     let disk = cluster.kill(first);
     let second = cluster.leader();
     assert_ne!(first, second);
-    assert_eq!(cluster.reserve(second, 3).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(second, 3).status(), Some(Status::Reserved));
     cluster.start(first, first + 100, disk);
     cluster.assert_replicas_equal();
     assert_eq!(cluster.node(first).free(1), 1);
@@ -44,26 +42,22 @@ fn proposals_of_a_deposed_leader_are_reported_as_not_done() {
     cluster.put(1, 1);
     let old = cluster.leader();
     cluster.isolated.insert(old);
-    let lost = cluster.node(old).send(RequestItems::Reserve(&[reserve_item(7, 1, 7, 1)]));
+    let lost = cluster.node(old).send_holds(&[cart(7, 1, 7, 1)]);
     cluster.run_until_idle();
-    assert!(
-        cluster.node(old).reply(lost).is_none(),
-        "a reservation was answered without a majority"
-    );
+    assert!(cluster.node(old).reply(lost).is_none(), "a hold was answered without a majority");
     let new = cluster.leader();
-    assert_eq!(cluster.reserve(new, 8).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(new, 8).status(), Some(Status::Reserved));
     // The old leader must not refuse this request, because the refusal would depend on a
-    // reservation that will be truncated. It waits for a ReadIndex, or has already stepped down.
-    let refused = cluster.node(old).send(RequestItems::Reserve(&[reserve_item(9, 1, 9, 1)]));
+    // hold that will be truncated. It waits for a ReadIndex, or has already stepped down.
+    let refused = cluster.node(old).send_holds(&[cart(9, 1, 9, 1)]);
     cluster.run_until_idle();
     if let Some(reply) = cluster.node(old).reply(refused) {
-        let ReplyItems::Answers(answers) = reply else { panic!("{reply:?}") };
-        assert_eq!(answers[0].status(), Some(Status::NotLeader));
+        assert_eq!(reply.to_rows::<Answer>()[0].status(), Some(Status::NotLeader));
     }
     cluster.isolated.clear();
     cluster.assert_replicas_equal();
     assert_eq!(cluster.node(old).answers(lost)[0].status(), Some(Status::NotLeader));
-    assert_eq!(cluster.reserve(new, 10).status(), Some(Status::Insufficient));
+    assert_eq!(cluster.hold(new, 10).status(), Some(Status::Insufficient));
 }
 
 #[test]
@@ -72,13 +66,13 @@ fn requests_at_an_isolated_deposed_leader_are_answered_unknown() {
     cluster.put(1, 2);
     let old = cluster.leader();
     cluster.isolated.insert(old);
-    let lost = cluster.node(old).send(RequestItems::Reserve(&[reserve_item(7, 1, 7, 1)]));
+    let lost = cluster.node(old).send_holds(&[cart(7, 1, 7, 1)]);
     let new = cluster.leader();
-    assert_eq!(cluster.reserve(new, 8).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(new, 8).status(), Some(Status::Reserved));
     cluster.pass_ticks(40);
     assert_eq!(cluster.node(old).answers(lost)[0].status(), Some(Status::OutcomeUnknown));
     // The client can ask the new leader instead. The old leader must not answer a second time.
-    assert_eq!(cluster.reserve(new, 7).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(new, 7).status(), Some(Status::Reserved));
     cluster.isolated.clear();
     cluster.assert_replicas_equal();
     assert!(cluster.node(old).reply(lost).is_none());
@@ -132,7 +126,7 @@ fn members_are_added_promoted_and_removed_permanently() {
     let other = (1..=3).find(|node| *node != removed && *node != leader).unwrap();
     cluster.kill(removed);
     cluster.kill(other);
-    assert_eq!(cluster.reserve(leader, 1).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(leader, 1).status(), Some(Status::Reserved));
 }
 
 #[test]
@@ -154,12 +148,12 @@ fn membership_changes_keep_a_reachable_quorum_and_leadership_is_not_transferred_
     let transferred = cluster.node(leader).replica.transfer_leadership(down);
     assert_eq!(transferred, Err(MembershipChangeError::Unreachable { node: down }));
     assert_eq!(
-        cluster.reserve(leader, 1).status(),
+        cluster.hold(leader, 1).status(),
         Some(Status::Reserved),
         "the failed changes must not block requests"
     );
     cluster.change_membership(2, MembershipChange::Remove { node: down }).unwrap();
-    assert_eq!(cluster.reserve(leader, 2).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(leader, 2).status(), Some(Status::Reserved));
 }
 
 #[test]
@@ -185,7 +179,7 @@ fn an_unreachable_learner_is_not_promoted() {
         Err(MembershipChangeError::Unreachable { node: 2 }),
         "a node that is down must not become a voter"
     );
-    assert_eq!(cluster.reserve(1, 1).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(1, 1).status(), Some(Status::Reserved));
     cluster.start(2, 102, disk);
     cluster.pass_ticks(20);
     cluster.change_membership(4, MembershipChange::Promote { node: 2 }).unwrap();
@@ -204,8 +198,7 @@ fn leadership_is_transferred_on_request_and_when_the_disk_stalls() {
     // From now on, the leader's disk completes no write.
     let leader = cluster.node(to);
     leader.drive();
-    let resolve = [ReservationIdItem::new(ReservationId(77))];
-    leader.send(RequestItems::Resolve(&resolve));
+    leader.send_holds(&[cart(77, 1, 77, 1)]);
     for _ in 0..40 {
         cluster.now.mono_ms += TICK_MS;
         cluster.now.system_ms += TICK_MS;
@@ -245,7 +238,7 @@ fn excluded_processes_are_refused_and_stop() {
     cluster.put(1, 10);
     let leader = cluster.leader();
     let excluded = if leader == 3 { 2 } else { 3 };
-    cluster.reserve(leader, 1);
+    cluster.hold(leader, 1);
     cluster.assert_replicas_equal();
     let intact = cluster.kill(excluded);
     // Wiped disk: a new data directory with the same node id.
@@ -296,7 +289,7 @@ fn a_follower_with_a_stalled_disk_does_not_overfill_the_log_queue() {
     let slow = if leader == 3 { 2 } else { 3 };
     cluster.stalled_disks.insert(slow);
     for id in 1..100 {
-        assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
     }
     let pending = cluster.node(slow).pending_log_steps.len();
     assert!(pending <= LOG_STEPS_MAX, "{pending} log steps are in flight");
@@ -321,7 +314,7 @@ fn the_only_voter_stays_leader_while_its_disk_stalls() {
     cluster.pass_ticks(20);
     cluster.assert_replicas_equal();
     cluster.stalled_disks.insert(1);
-    let request = cluster.node(1).send(RequestItems::Reserve(&[reserve_item(7, 1, 7, 1)]));
+    let request = cluster.node(1).send_holds(&[cart(7, 1, 7, 1)]);
     cluster.pass_ticks(60);
     assert!(cluster.node(1).reply(request).is_none());
     assert!(
@@ -397,8 +390,7 @@ fn entries_truncated_by_a_later_term_are_answered_at_once() {
     let old = cluster.leader();
     cluster.isolated.insert(old);
     let send = |id: u64, cluster: &mut TestCluster| {
-        let sent =
-            cluster.node(old).send(RequestItems::Reserve(&[reserve_item(id.into(), 1, id, 1)]));
+        let sent = cluster.node(old).send_holds(&[cart(id, 1, id, 1)]);
         cluster.run_until_idle();
         sent
     };
@@ -416,7 +408,7 @@ fn entries_truncated_by_a_later_term_are_answered_at_once() {
     for lost in lost {
         assert_eq!(cluster.node(old).answers(lost)[0].status(), Some(Status::NotLeader));
     }
-    assert_eq!(cluster.reserve(old, 21).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(old, 21).status(), Some(Status::Reserved));
     assert_eq!(cluster.node(old).free(1), 99);
 }
 
@@ -463,14 +455,14 @@ fn a_hello_contains_the_state_recovered_from_disk() {
 
 #[test]
 fn a_long_catch_up_does_not_delay_the_next_election() {
-    for (snapshot_every_bytes, reservations) in [(u64::MAX, 200), (400, 60)] {
+    for (snapshot_every_bytes, carts) in [(u64::MAX, 200), (400, 60)] {
         let mut cluster = TestCluster::new(3, snapshot_every_bytes);
         cluster.put(1, 1_000);
         let leader = cluster.leader();
         let slow = if leader == 3 { 2 } else { 3 };
         let disk = cluster.kill(slow);
-        for id in 1..=reservations {
-            assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        for id in 1..=carts {
+            assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
         }
         cluster.start(slow, slow + 100, disk);
         cluster.pass_ticks(40);

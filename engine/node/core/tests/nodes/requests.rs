@@ -5,35 +5,54 @@ use sluice_core::published::WriteLevel;
 use sluice_core::session::RequestItems;
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::replacement::ReplaceItem;
-use sluice_protocol::request::ProductTerms;
+use sluice_protocol::request::{ProductTerms, PutProductItem};
 use sluice_protocol::response::ProductView;
 use sluice_protocol::restore::TakeOverItem;
-use sluice_protocol::{ProductId, ReservationState, Status};
+use sluice_protocol::{Answer, ProductId, ReservationState, Status};
 use zerocopy::FromZeros;
 
-use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
+use crate::support::carts::{CARTS_PER_FRAME, cart, crowd, reference};
+use crate::support::{START_MS, TERMS, TestNode, status};
+
+/// Runs the node, which may apply and answer a frame only after it has synced.
+#[track_caller]
+fn answer_after_sync(node: &mut TestNode, frame: u64) -> Answer {
+    let digest = node.replica.ledger().digest();
+    node.drive();
+    assert!(node.reply(frame).is_none(), "the request was answered before the disk had stored it");
+    assert_eq!(node.replica.ledger().digest(), digest, "an entry was applied before its sync");
+    node.sync();
+    node.drive();
+    let answer = node.answers(frame)[0];
+    node.run_until_idle();
+    answer
+}
 
 #[test]
 fn nothing_is_answered_before_its_own_sync_has_returned() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    let frame = node.send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
-    node.drive();
-    assert!(
-        node.reply(frame).is_none(),
-        "the reservation was answered before the disk had stored it"
-    );
-    assert_eq!(node.free(1), 10, "the entry was applied before it was durable");
-    node.sync();
-    node.drive();
-    assert_eq!(status(node.answers(frame)[0]), Status::Reserved);
+    // A new cart, its change, its release, and its second order.
+    for (units, expected) in [(1, Status::Reserved), (2, Status::Reserved), (0, Status::Cancelled)]
+    {
+        let frame = node.send_holds(&[cart(1, 1, 1, units)]);
+        assert_eq!(status(answer_after_sync(&mut node, frame)), expected);
+    }
+    let frame = node.send_holds(&[cart(1, 1, 1, 1)]);
+    let reference = reference(1, answer_after_sync(&mut node, frame));
+    let frame = node.send_notice(reference);
+    assert_eq!(status(answer_after_sync(&mut node, frame)), Status::Reserved);
+    for (payment, expected) in [("first", Status::Confirmed), ("second", Status::Cancelled)] {
+        let frame = node.send_settles(&[(reference, payment)]);
+        assert_eq!(status(answer_after_sync(&mut node, frame)), expected);
+    }
 }
 
 #[test]
 fn a_single_request_is_written_in_one_log_step() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    node.send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
+    node.send_holds(&[cart(1, 1, 1, 1)]);
     node.drive();
     assert_eq!(node.pending_log_steps.len(), 1);
     assert_eq!(node.pending_log_steps[0].1.entries.len(), 1);
@@ -44,7 +63,7 @@ fn requests_are_batched_while_the_disk_syncs() {
     let mut node = TestNode::new();
     node.put(1, 1000, TERMS);
     for id in 1..=50 {
-        node.send(RequestItems::Reserve(&[reserve_item(id, 1, id as u64, 1)]));
+        node.send_holds(&[cart(id, 1, id, 1)]);
         node.drive();
     }
     assert_eq!(node.pending_log_steps.len(), 1, "requests must wait while a log step is in flight");
@@ -72,12 +91,10 @@ fn a_frame_that_would_exceed_an_entry_is_invalid() {
 fn full_entries_do_not_wait_for_the_disk_and_stay_within_the_size_limit() {
     let mut node = TestNode::new();
     node.put(1, 1_000_000, TERMS);
-    node.send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
+    node.send_holds(&[cart(1, 1, 1, 1)]);
     node.drive();
-    for frame in 1..=20_u128 {
-        let items: Vec<_> =
-            (0..1024).map(|at| reserve_item(frame * 10_000 + at, 1, 7, 1)).collect();
-        node.send(RequestItems::Reserve(&items));
+    for items in crowd(2..=20_001, 1).chunks(CARTS_PER_FRAME) {
+        node.send_holds(items);
         node.drive();
     }
     assert!(node.pending_log_steps.len() > 1, "full entries must not wait for the disk");
@@ -87,33 +104,37 @@ fn full_entries_do_not_wait_for_the_disk_and_stay_within_the_size_limit() {
             .all(|(_, bytes)| *bytes <= sluice_core::replica::ENTRY_BYTES_MAX)
     );
     node.run_until_idle();
-    assert_eq!(node.replies.len(), 21);
-    assert_eq!(node.free(1), 1_000_000 - 20 * 1024 - 1);
+    assert_eq!(node.replies.len(), 1 + 20_000 / CARTS_PER_FRAME);
+    assert_eq!(node.free(1), 1_000_000 - 20_001);
 }
 
 #[test]
-fn resolve_returns_the_outcome_of_a_synced_but_unanswered_request() {
+fn a_repeat_gets_the_outcome_of_a_synced_but_unanswered_request() {
+    let crash_after_sync = |mut node: TestNode| {
+        node.drive();
+        node.sync();
+        node.crash()
+    };
     let mut node = TestNode::new();
-    node.put(1, 10, TERMS);
-    node.send(RequestItems::Reserve(&[reserve_item(2, 1, 2, 1)]));
-    node.drive();
-    node.sync();
-    let mut node = node.crash();
-    let resolved = node.resolve(2);
-    assert_eq!((status(resolved), resolved.state()), (Status::Already, ReservationState::Held));
-    // Resolving an unknown id makes it unusable.
-    assert_eq!(status(node.resolve(3)), Status::Tombstone);
-    assert_eq!(status(node.retry(3, 1, 3, 1)), Status::Tombstone);
+    node.put(1, 1, TERMS);
+    node.send_holds(&[cart(2, 1, 2, 1)]);
+    let mut node = crash_after_sync(node);
+    let held = node.retry(2, 1, 2, 1);
+    assert_eq!((status(held), held.state()), (Status::Already, ReservationState::Held));
+    let payment = [(reference(2, held), "payment")];
+    node.send_settles(&payment);
+    let sold = crash_after_sync(node).settle(payment[0].0, payment[0].1);
+    assert_eq!((status(sold), sold.state()), (Status::Already, ReservationState::Confirmed));
 }
 
 #[test]
 fn sold_out_is_answered_without_the_log() {
     let mut node = TestNode::new();
     node.put(1, 2, TERMS);
-    node.reserve(1, 1, 1, 2);
+    let reference = node.hold_to_pay(1, 1, 1, 2);
     let last = node.last_index();
     for id in 10..1000 {
-        let frame = node.send(RequestItems::Reserve(&[reserve_item(id, 1, id as u64, 1)]));
+        let frame = node.send_holds(&[cart(id, 1, id, 1)]);
         let answer = node.answers(frame)[0];
         assert_eq!(status(answer), Status::Insufficient);
         assert_eq!((answer.free(), answer.held()), (0, 2));
@@ -122,8 +143,8 @@ fn sold_out_is_answered_without_the_log() {
     }
     assert_eq!(node.last_index(), last, "a refusal was written to the log");
     node.seal(1);
-    node.confirm(1);
-    let frame = node.send(RequestItems::Reserve(&[reserve_item(2000, 1, 1, 1)]));
+    node.settle(reference, "payment");
+    let frame = node.send_holds(&[cart(2000, 1, 1, 1)]);
     assert_eq!(
         status(node.answers(frame)[0]),
         Status::SoldOut,
@@ -136,16 +157,15 @@ fn units_in_flight_are_no_reason_to_refuse() {
     let mut node = TestNode::new();
     let terms = ProductTerms { per_user_limit: 1, ..TERMS };
     node.put(1, 1, terms);
-    node.reserve(1, 1, 7, 1);
+    node.hold(1, 1, 7, 1);
     node.cancel(1);
-    node.reserve(2, 1, 7, 1);
+    node.hold(2, 1, 7, 1);
     node.cancel(2);
-    // One user sends two reservations, which take both tokens. The ledger will refuse the second
+    // One user sends two holds, which take both tokens. The ledger will refuse the second
     // one because of the user's limit.
     node.put(2, 2, terms);
-    let both =
-        node.send(RequestItems::Reserve(&[reserve_item(3, 2, 7, 1), reserve_item(4, 2, 7, 1)]));
-    let late = node.send(RequestItems::Reserve(&[reserve_item(5, 2, 8, 1)]));
+    let both = node.send_holds(&[cart(3, 2, 7, 1), cart(4, 2, 7, 1)]);
+    let late = node.send_holds(&[cart(5, 2, 8, 1)]);
     node.drive();
     assert!(node.reply(late).is_none(), "units in flight must not cause a refusal");
     assert!(node.frontend.needs_recheck());
@@ -160,8 +180,8 @@ fn units_in_flight_are_no_reason_to_refuse() {
 fn a_deferred_request_is_answered_busy_at_its_deadline() {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
-    node.send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
-    let late = node.send(RequestItems::Reserve(&[reserve_item(2, 1, 2, 1)]));
+    node.send_holds(&[cart(1, 1, 1, 1)]);
+    let late = node.send_holds(&[cart(2, 1, 2, 1)]);
     node.drive();
     node.pass_ms(1001);
     node.drive();
@@ -176,21 +196,21 @@ fn a_deferred_request_is_answered_busy_at_its_deadline() {
 fn a_buyer_at_the_limit_is_refused_without_the_log_and_a_duplicate_gets_its_outcome() {
     let mut node = TestNode::new();
     node.put(1, 100, ProductTerms { per_user_limit: 2, ..TERMS });
-    node.reserve(1, 1, 7, 2);
+    node.hold(1, 1, 7, 2);
     let last = node.last_index();
-    let refused = node.reserve(2, 1, 7, 1);
+    let refused = node.hold(2, 1, 7, 1);
     assert_eq!(
         (status(refused), refused.limit(), refused.user_units()),
         (Status::LimitReached, 2, 2)
     );
     assert_eq!(node.last_index(), last, "a refusal was written to the log");
     assert_eq!(node.tokens(1), 98);
-    // A faulty client sends a known id again as a first attempt.
-    let duplicate = node.reserve(1, 1, 7, 2);
+    // The buyer goes to the checkout again.
+    let duplicate = node.hold(1, 1, 7, 2);
     assert_eq!((status(duplicate), duplicate.state()), (Status::Already, ReservationState::Held));
     node.cancel(1);
     assert_eq!(
-        status(node.reserve(3, 1, 7, 2)),
+        status(node.hold(3, 1, 7, 2)),
         Status::Reserved,
         "cancelled units must not count for the limit"
     );
@@ -201,48 +221,66 @@ fn a_buyer_at_the_limit_is_refused_without_the_log_and_a_duplicate_gets_its_outc
 fn a_duplicate_first_attempt_gets_its_outcome_although_no_units_are_free() {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
-    node.reserve(1, 1, 7, 1);
-    let duplicate = node.reserve(1, 1, 7, 1);
+    node.hold(1, 1, 7, 1);
+    let duplicate = node.hold(1, 1, 7, 1);
     assert_eq!((status(duplicate), duplicate.state()), (Status::Already, ReservationState::Held));
-    assert_eq!(status(node.reserve(1, 1, 8, 1)), Status::IdConflict);
+    assert_eq!(status(node.hold(2, 1, 7, 1)), Status::Insufficient);
 }
 
 #[test]
-fn a_retry_is_decided_in_the_log_and_its_refusal_is_final() {
+fn a_retry_is_decided_in_the_log_after_its_first_attempt() {
+    let mut node = TestNode::new();
+    node.put(1, 5, TERMS);
+    let send_terms = |node: &mut TestNode, terms| {
+        node.send(RequestItems::PutProduct(&[PutProductItem::new(ProductId(1), None, terms)]));
+    };
+    // One entry closes the product. The next one opens it again, and has the first attempt.
+    send_terms(&mut node, ProductTerms { closes_ms: START_MS, ..TERMS });
+    node.drive();
+    send_terms(&mut node, TERMS);
+    let first = node.send_holds(&[cart(1, 1, 7, 1)]);
+    node.drive();
+    node.sync();
+    node.drive();
+    let retry = node.send_holds(&[cart(1, 1, 7, 1).retried()]);
+    let other = node.send_holds(&[cart(2, 1, 7, 1)]);
+    assert_eq!(status(node.answers(other)[0]), Status::Closed);
+    node.run_until_idle();
+    assert_eq!(status(node.answers(first)[0]), Status::Reserved);
+    let repeat = node.answers(retry)[0];
+    assert_eq!((status(repeat), repeat.state()), (Status::Already, ReservationState::Held));
+    assert_eq!((node.free(1), node.tokens(1)), (4, 4));
+}
+
+#[test]
+fn a_request_that_the_replica_does_not_accept_returns_its_tokens() {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
-    node.reserve(1, 1, 1, 1);
-    let last = node.last_index();
-    assert_eq!(status(node.retry(2, 1, 2, 1)), Status::Insufficient);
-    assert!(node.last_index() > last);
-    node.cancel(1);
-    // The delayed first attempt arrives. A unit is free now, but the id was already refused, so the
-    // request must not get it.
-    let late = node.reserve(2, 1, 2, 1);
-    assert_eq!((status(late), late.state()), (Status::Already, ReservationState::Refused));
-    assert_eq!(late.refused_with(), Some(Status::Insufficient));
-    assert_eq!((node.free(1), node.tokens(1)), (1, 1));
+    let frame = node.send_holds(&[cart(1, 1, 1, 1)]);
+    assert_eq!(node.tokens(1), 0);
+    let request = node.frontend.drain_outgoing().next().unwrap();
+    node.frontend.return_unsent(request);
+    assert_eq!(status(node.hold(2, 1, 2, 1)), Status::Reserved);
+    assert_eq!(status(node.answers(frame)[0]), Status::Busy);
 }
 
 #[test]
 fn time_alone_expires_holds_and_their_units_sell_again() {
     let mut node = TestNode::new();
     node.put(1, 3, ProductTerms { hold_ms: 1000, ..TERMS });
-    for id in 1..=3 {
-        node.reserve(id, 1, id as u64, 1);
-    }
-    assert_eq!(status(node.reserve(4, 1, 4, 1)), Status::Insufficient);
+    let [late, ..] = [1, 2, 3].map(|id| node.hold_to_pay(id, 1, id, 1));
+    assert_eq!(status(node.hold(4, 1, 4, 1)), Status::Insufficient);
     node.pass_ms(1000);
     node.run_until_idle();
     assert_eq!((node.free(1), node.tokens(1)), (3, 3));
-    assert_eq!(status(node.reserve(5, 1, 4, 1)), Status::Reserved);
-    // A late confirmation takes a unit again without a token.
-    assert_eq!(status(node.confirm(1)), Status::Confirmed);
+    assert_eq!(status(node.hold(5, 1, 4, 1)), Status::Reserved);
+    // A late payment takes a unit again without a token.
+    assert_eq!(status(node.settle(late, "payment")), Status::Confirmed);
     assert_eq!((node.free(1), node.tokens(1)), (1, 1));
 }
 
 #[test]
-fn a_sale_opens_and_closes_by_the_clock() {
+fn a_product_opens_and_closes_by_the_clock() {
     let mut node = TestNode::new();
     node.put(
         1,
@@ -250,24 +288,20 @@ fn a_sale_opens_and_closes_by_the_clock() {
         ProductTerms { opens_ms: START_MS + 5000, closes_ms: START_MS + 9000, ..TERMS },
     );
     let last = node.last_index();
-    let early = node.reserve(1, 1, 1, 1);
+    let early = node.hold(1, 1, 1, 1);
     assert_eq!((status(early), early.opens_ms()), (Status::NotOpen, START_MS + 5000));
     assert_eq!(early.opens_in_ms(), START_MS + 5000 - early.as_of().time_ms);
     assert_eq!(node.last_index(), last);
     node.pass_ms(5000);
-    assert_eq!(
-        status(node.reserve(2, 1, 1, 1)),
-        Status::Reserved,
-        "the sale must be open at this time"
-    );
+    let reference = node.hold_to_pay(2, 1, 1, 1);
     node.pass_ms(4000);
     node.run_until_idle();
-    let late = node.reserve(3, 1, 1, 1);
+    let late = node.hold(3, 1, 1, 1);
     assert_eq!((status(late), late.closes_ms()), (Status::Closed, START_MS + 9000));
     assert_eq!(
-        status(node.confirm(2)),
+        status(node.settle(reference, "payment")),
         Status::Confirmed,
-        "a hold must be confirmed even after the sale has closed"
+        "a hold must be sold even after its product has closed"
     );
 }
 
@@ -275,7 +309,7 @@ fn a_sale_opens_and_closes_by_the_clock() {
 fn restock_and_write_off_while_selling_keep_gate_and_ledger_equal() {
     let mut node = TestNode::new();
     node.put(1, 5, TERMS);
-    node.reserve(1, 1, 1, 2);
+    node.hold(1, 1, 1, 2);
     assert_eq!(status(node.write_off(2, 1, 2)), Status::Done);
     assert_eq!((node.free(1), node.tokens(1)), (1, 1));
     let refused = node.write_off(3, 1, 2);
@@ -292,14 +326,14 @@ fn restock_and_write_off_while_selling_keep_gate_and_ledger_equal() {
 }
 
 #[test]
-fn a_write_off_that_overtakes_reservations_in_flight_oversells_nothing() {
+fn a_write_off_that_overtakes_holds_in_flight_oversells_nothing() {
     let mut node = TestNode::new();
     node.put(1, 5, TERMS);
-    let items: Vec<_> = (1..=5).map(|id| reserve_item(id, 1, id as u64, 1)).collect();
-    // The reservations take all five tokens, but the write-off comes first in the log.
+    let items: Vec<_> = (1..=5).map(|id| cart(id, 1, id, 1)).collect();
+    // The holds take all five tokens, but the write-off comes first in the log.
     let write_off = sluice_protocol::request::StockChangeItem::new(100.into(), 1.into(), 3);
     let first = node.send(RequestItems::WriteOff(&[write_off]));
-    let second = node.send(RequestItems::Reserve(&items));
+    let second = node.send_holds(&items);
     node.run_until_idle();
     assert_eq!(status(node.answers(first)[0]), Status::Done);
     let reserved =
@@ -318,7 +352,7 @@ fn a_write_off_that_overtakes_reservations_in_flight_oversells_nothing() {
 fn the_next_action_is_immediate_only_if_a_time_entry_is_needed_and_can_be_written() {
     let mut node = TestNode::new();
     node.put(1, 10, ProductTerms { hold_ms: 1000, ..TERMS });
-    node.reserve(1, 1, 1, 1);
+    node.hold(1, 1, 1, 1);
     assert!(node.replica.next_action_in_ms(node.now) > 0);
     node.pass_ms(1000);
     assert_eq!(
@@ -341,10 +375,10 @@ fn the_next_action_is_immediate_only_if_a_time_entry_is_needed_and_can_be_writte
 }
 
 #[test]
-fn a_frame_that_times_out_is_answered_unknown_and_resolve_returns_the_outcome() {
+fn a_frame_that_times_out_is_answered_unknown_and_its_repeat_gets_the_outcome() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    let frame = node.send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
+    let frame = node.send_holds(&[cart(1, 1, 1, 1)]);
     node.drive();
     node.pass_ms(1001);
     node.frontend.expire(node.now);
@@ -352,15 +386,14 @@ fn a_frame_that_times_out_is_answered_unknown_and_resolve_returns_the_outcome() 
     assert_eq!(status(node.answers(frame)[0]), Status::OutcomeUnknown);
     // The frontend stores the next frame in the place of the frame that timed out. The replica's
     // late answer to the old frame must not become the answer to the new one.
-    let other =
-        node.send(RequestItems::Reserve(&[reserve_item(2, 1, 2, 1), reserve_item(3, 1, 3, 1)]));
+    let other = node.send_holds(&[cart(2, 1, 2, 1), cart(3, 1, 3, 1)]);
     node.run_until_idle();
     assert_eq!(
         node.answers(other).into_iter().map(status).collect::<Vec<_>>(),
         [Status::Reserved; 2]
     );
     assert!(node.replies.is_empty());
-    assert_eq!(node.resolve(1).state(), ReservationState::Held);
+    assert_eq!(status(node.retry(1, 1, 1, 1)), Status::Already);
     assert_eq!(node.tokens(1), node.free(1));
 }
 
@@ -368,14 +401,10 @@ fn a_frame_that_times_out_is_answered_unknown_and_resolve_returns_the_outcome() 
 fn a_frame_is_answered_once_if_the_replica_refuses_some_items_and_proposes_others() {
     let mut node = TestNode::new();
     node.put(1, 100, ProductTerms { per_user_limit: 2, ..TERMS });
-    node.reserve(1, 1, 7, 2);
-    node.reserve(2, 1, 8, 1);
-    let statuses = node.reserve_all(&[
-        reserve_item(3, 1, 7, 1),
-        reserve_item(4, 1, 8, 1),
-        reserve_item(5, 1, 9, 1),
-        reserve_item(6, 1, 8, 9),
-    ]);
+    node.hold(1, 1, 7, 2);
+    node.hold(2, 1, 8, 1);
+    let statuses =
+        node.hold_all(&[cart(3, 1, 7, 1), cart(4, 1, 8, 1), cart(5, 1, 9, 1), cart(6, 1, 8, 9)]);
     let statuses: Vec<_> = statuses.into_iter().map(status).collect();
     assert_eq!(
         statuses,
@@ -389,21 +418,18 @@ fn a_frame_is_answered_once_if_the_replica_refuses_some_items_and_proposes_other
 fn refusals_are_not_written_to_the_log_after_the_id_table_has_grown() {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
-    node.reserve(1, 1, 1, 1);
+    node.hold(1, 1, 1, 1);
     node.put(2, 1, ProductTerms { opens_ms: START_MS + 5000, ..TERMS });
     // The table was created for far fewer ids than these.
-    for id in 2..=10_000 {
-        node.resolve(id);
+    node.put(4, 10_000, TERMS);
+    for items in crowd(2..=10_000, 4).chunks(CARTS_PER_FRAME) {
+        node.hold_all(items);
     }
     let before = (node.replica.totals().records, node.last_index());
-    for id in 0..1000_u128 {
-        let id = 1 << 64 | id << 2;
-        let items = [
-            reserve_item(id, 1, 2, 1),
-            reserve_item(id + 1, 2, 2, 1),
-            reserve_item(id + 2, 3, 2, 1),
-        ];
-        let statuses: Vec<_> = node.reserve_all(&items).into_iter().map(status).collect();
+    for id in 0..1000 {
+        let id = 1 << 32 | id << 2;
+        let items = [cart(id, 1, 2, 1), cart(id + 1, 2, 2, 1), cart(id + 2, 3, 2, 1)];
+        let statuses: Vec<_> = node.hold_all(&items).into_iter().map(status).collect();
         assert_eq!(statuses, [Status::Insufficient, Status::NotOpen, Status::UnknownProduct]);
     }
     assert_eq!(
@@ -419,40 +445,35 @@ fn a_retry_that_takes_a_unit_without_a_token_is_debited_at_the_gate() {
     node.put(1, 2, ProductTerms { per_user_limit: 1, ..TERMS });
     // Two requests of one user take both tokens, so the retry of another user is proposed without a
     // token. The retry still gets a unit, because the first user may have only one.
-    node.send(RequestItems::Reserve(&[reserve_item(1, 1, 7, 1), reserve_item(2, 1, 7, 1)]));
+    node.send_holds(&[cart(1, 1, 7, 1), cart(2, 1, 7, 1)]);
     assert_eq!(status(node.retry(3, 1, 8, 1)), Status::Reserved);
     assert_eq!((node.free(1), node.tokens(1)), (0, 0));
 }
 
 #[test]
-fn a_reserve_above_the_user_limit_takes_no_tokens() {
+fn a_hold_above_the_user_limit_takes_no_tokens() {
     let mut node = TestNode::new();
     node.put(1, 5, ProductTerms { per_user_limit: 2, ..TERMS });
     let last = node.last_index();
-    let refused = node.reserve(1, 1, 7, 3);
+    let refused = node.hold(1, 1, 7, 3);
     assert_eq!(
         (status(refused), refused.limit(), refused.user_units()),
         (Status::LimitReached, 2, 0)
     );
-    assert_eq!(node.last_index(), last, "an impossible reservation was written to the log");
+    assert_eq!(node.last_index(), last, "an impossible hold was written to the log");
 }
 
 #[test]
-fn a_net_thread_does_not_refuse_a_folded_or_forgotten_id_as_if_it_were_new() {
-    for (jumps, expected) in [(1, Status::Already), (16, Status::TooOld)] {
-        let mut node = TestNode::new();
-        node.put(1, 1, TERMS);
-        let id = sluice_protocol::ReservationId::with_time(node.now.system_ms, 1).0;
-        node.reserve(id, 1, 1, 1);
-        node.confirm(id);
-        // Ledger time jumps by at most a week.
-        for _ in 0..jumps {
-            node.pass_ms(6 * 24 * 3_600_000);
-            node.run_for_ms(62_000);
-        }
-        assert_eq!(status(node.reserve(id, 1, 1, 1)), expected);
-        node.replica.request_snapshot();
-        node.run_until_idle();
-        assert_eq!(status(node.crash().reserve(id, 1, 1, 1)), expected);
-    }
+fn a_net_thread_does_not_refuse_a_folded_purchase_as_if_it_were_new() {
+    let mut node = TestNode::new();
+    node.put(1, 1, TERMS);
+    let reference = node.hold_to_pay(1, 1, 1, 1);
+    node.settle(reference, "payment");
+    node.pass_ms(6 * 24 * 3_600_000);
+    node.run_for_ms(62_000);
+    assert_eq!(node.replica.ledger().folded(ProductId(1)).units, 1);
+    assert_eq!(status(node.hold(1, 1, 1, 1)), Status::AlreadyConfirmed);
+    node.replica.request_snapshot();
+    node.run_until_idle();
+    assert_eq!(status(node.crash().hold(1, 1, 1, 1)), Status::AlreadyConfirmed);
 }

@@ -4,25 +4,25 @@ use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::session::RequestItems;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::{ReservationState, Status};
 
-use crate::support::{START_MS, TERMS, TestDisk, TestNode, reserve_item, status};
+use crate::support::carts::cart;
+use crate::support::{START_MS, TERMS, TestDisk, TestNode, status};
 
 #[test]
 fn a_crash_loses_unsynced_entries_and_no_answered_request() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    let reserved = node.reserve(1, 1, 1, 1);
-    node.send(RequestItems::Reserve(&[reserve_item(2, 1, 2, 1)]));
+    let held = node.hold(1, 1, 1, 1);
+    node.send_holds(&[cart(2, 1, 2, 1)]);
     node.drive();
     let mut node = node.crash();
     let retried = node.retry(1, 1, 1, 1);
     assert_eq!((status(retried), retried.state()), (Status::Already, ReservationState::Held));
-    assert_eq!(retried.sequence(), reserved.sequence());
-    assert_eq!(retried.deadline_ms(), reserved.deadline_ms());
-    assert_eq!(node.free(1), 9, "only the durable reservation may take units");
+    assert_eq!(retried.sequence(), held.sequence());
+    assert_eq!(retried.deadline_ms(), held.deadline_ms());
+    assert_eq!(node.free(1), 9, "only the durable hold may take units");
     assert_eq!(node.tokens(1), 9);
 }
 
@@ -30,10 +30,10 @@ fn a_crash_loses_unsynced_entries_and_no_answered_request() {
 fn a_stopping_node_completes_requests_in_flight_and_refuses_new_ones() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    let before = node.send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
+    let before = node.send_holds(&[cart(1, 1, 1, 1)]);
     node.drive();
     node.replica.begin_shutdown();
-    let after = node.send(RequestItems::Reserve(&[reserve_item(2, 1, 2, 1)]));
+    let after = node.send_holds(&[cart(2, 1, 2, 1)]);
     assert_eq!(
         status(node.answers(after)[0]),
         Status::Busy,
@@ -48,16 +48,14 @@ fn a_stopping_node_completes_requests_in_flight_and_refuses_new_ones() {
 fn a_restart_from_snapshot_and_log_is_the_same_ledger() {
     let mut node = TestNode::new();
     node.put(1, 100, TERMS);
-    for id in 1..=20 {
-        node.reserve(id, 1, id as u64, 1);
-    }
+    let references = Vec::from_iter((1..=20).map(|id| node.hold_to_pay(id, 1, id, 1)));
     node.replica.request_snapshot();
     node.run_until_idle();
-    for id in 1..=10 {
-        node.confirm(id);
+    for reference in &references[..10] {
+        node.settle(*reference, "payment");
     }
     for id in 11..=15 {
-        node.cancel(id);
+        node.release(id, id);
     }
     let digest = node.replica.ledger().digest();
     let (index, now_ms) = (node.replica.ledger().index(), node.replica.ledger().now_ms());
@@ -82,7 +80,8 @@ fn a_restart_from_snapshot_and_log_is_the_same_ledger() {
         Some((85, 5, 10))
     );
     assert_eq!(node.tokens(1), 85);
-    assert_eq!(node.confirm(1).state(), ReservationState::Confirmed);
+    let repeat = node.settle(references[0], "payment");
+    assert_eq!((status(repeat), repeat.state()), (Status::Already, ReservationState::Confirmed));
 }
 
 #[test]
@@ -92,7 +91,7 @@ fn ledger_time_catches_up_before_the_gate_opens() {
     let disk = node.disk.clone();
     let mut node = TestNode::recover(disk, START_MS + 8 * 3_600_000);
     node.run_with_synchronised_clock();
-    assert_eq!(status(node.reserve(1, 1, 1, 1)), Status::Reserved);
+    assert_eq!(status(node.hold(1, 1, 1, 1)), Status::Reserved);
 }
 
 #[test]
@@ -105,7 +104,7 @@ fn a_failed_snapshot_is_retried_only_after_the_log_has_grown() {
     let mut id = 0;
     while node.snapshot_count == 0 {
         id += 1;
-        node.reserve(id, 1, 1, 1);
+        node.hold(id, 1, 1, 1);
     }
     for _ in 0..100 {
         node.drive();
@@ -113,12 +112,12 @@ fn a_failed_snapshot_is_retried_only_after_the_log_has_grown() {
     assert_eq!(node.snapshot_count, 1, "the failed snapshot was retried at once");
     while node.snapshot_count == 1 {
         id += 1;
-        node.reserve(id, 1, 1, 1);
+        node.hold(id, 1, 1, 1);
     }
     node.snapshots_fail = false;
     while node.snapshot_count == 2 {
         id += 1;
-        node.reserve(id, 1, 1, 1);
+        node.hold(id, 1, 1, 1);
     }
     assert!(node.replica.status().log_bytes < EVERY);
 }

@@ -8,21 +8,17 @@ use proptest::test_runner::RngSeed;
 use sluice_protocol::Status::{
     self, BadTicket, Confirmed, Done, Insufficient, LimitReached, Reserved,
 };
-use sluice_protocol::cart::{CartItem, CartStamp, TicketCartItem, cart_order_id};
-use sluice_protocol::drops::{
-    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, OfferTerms,
-    RoomTerms,
-};
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, OfferTerms, RoomTerms};
 use sluice_protocol::line::{ClaimItem, JoinLineItem, SignedReply, WantedUnits, WishItem};
 use sluice_protocol::operation::RequestItems;
-use sluice_protocol::payment::{Reference, SettleItem};
+use sluice_protocol::payment::Reference;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::text::TextFields;
-use sluice_protocol::ticket::{KeySecret, Ticket, TicketFault};
+use sluice_protocol::ticket::{Ticket, TicketFault};
 use sluice_protocol::{Answer, ProductId, UserId};
 
+use crate::support::carts::{self, CartLine, order_id};
 use crate::support::cluster::TestCluster;
-use crate::support::{START_MS, TestNode, reserve_item, status};
+use crate::support::{START_MS, TestNode, status};
 
 const USERS: u64 = 6;
 const TICKET_MS: u32 = 4000;
@@ -78,11 +74,7 @@ impl TestRoom {
         let calendar = DropCalendar::once(START_MS, START_MS + 600_000);
         let terms = DropTerms { limit, room: Some(room), ..DropTerms::new(calendar) };
         let offers = stocks.map(|(product, quota)| (product.into(), Some(OfferTerms::new(quota))));
-        let change = DropChange { offers: offers.into(), ..terms.into() };
-        let bytes = ChangeHead::of(&change).pack_change(&change);
-        cluster.request(leader, RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
-        let commit = CommitDropItem::new(name(), 0, 1, bytes.len(), KeySecret([1; 32]));
-        assert_eq!(status(cluster.request(leader, RequestItems::CommitDrop(&commit))), Done);
+        cluster.put_drop(name().as_str(), &DropChange { offers: offers.into(), ..terms.into() });
         cluster.pass_ticks(5);
         Self { cluster, leader, tickets: BTreeMap::new(), references: BTreeMap::new() }
     }
@@ -112,25 +104,19 @@ impl TestRoom {
         status(reply.answer)
     }
 
-    fn send(&mut self, carts: &[TestCart], attempt: u8) -> u64 {
-        let keys = Vec::from_iter(carts.iter().map(|it| cart_order_id(&it.name.to_string(), 1)));
-        let item = |(it, id): (&TestCart, u128)| {
-            let product = if it.units == 0 { 0 } else { it.product };
-            let mut reserve = reserve_item(id, product, it.user, it.units);
-            reserve.attempt = attempt;
+    fn send(&mut self, carts: &[TestCart], is_retry: bool) -> u64 {
+        let line = |it: &TestCart| {
             let mut ticket = self.tickets[&it.holder].to_bytes();
             *ticket.last_mut().unwrap() ^= u8::from(it.is_forged);
-            let line = CartItem::new(reserve, 1, CartStamp::None, 0);
-            TicketCartItem::new(line, Ticket::from_bytes(ticket))
+            let line = CartLine { is_retry, ..carts::cart(it.name, it.product, it.user, it.units) };
+            line.with_ticket(Ticket::from_bytes(ticket))
         };
-        let items = Vec::from_iter(carts.iter().zip(keys.iter().map(|it| it.id().0)).map(item));
-        let texts = keys.iter().map(|it| it.text().unwrap().as_bytes());
-        let texts = Vec::from_iter(texts.map(|id| TextFields { id, ..TextFields::NONE }));
-        self.node().send_named(RequestItems::HoldPurchaseWithTicket(&items), &texts)
+        let lines = Vec::from_iter(carts.iter().map(line));
+        self.node().send_holds(&lines)
     }
 
-    fn hold(&mut self, carts: &[TestCart], attempt: u8) -> Vec<Answer> {
-        let frame = self.send(carts, attempt);
+    fn hold(&mut self, carts: &[TestCart], is_retry: bool) -> Vec<Answer> {
+        let frame = self.send(carts, is_retry);
         self.cluster.run_until_idle();
         // A frontend that has got its ReadIndex leaves work for the next run.
         self.cluster.run_until_idle();
@@ -140,16 +126,15 @@ impl TestRoom {
 
     fn note_references(&mut self, carts: &[TestCart], answers: Vec<Answer>) -> Vec<Answer> {
         for (cart, answer) in carts.iter().zip(&answers) {
-            let reference = answer.reference_in(cart_order_id(&cart.name.to_string(), 1).id());
+            let reference = answer.reference_in(order_id(cart.name));
             self.references.extend(reference.map(|it| (cart.user, it)));
         }
         answers
     }
 
     fn pay(&mut self, user: u64) -> Option<Status> {
-        let item = [SettleItem::new(*self.references.get(&user)?, false)];
-        let texts = [TextFields { note: b"payment", ..TextFields::NONE }];
-        let frame = self.node().send_named(RequestItems::Settle(&item), &texts);
+        let reference = *self.references.get(&user)?;
+        let frame = self.node().send_settles(&[(reference, "payment")]);
         self.cluster.run_until_idle();
         Some(status(self.node().reply(frame).unwrap().to_rows()[0]))
     }
@@ -181,7 +166,7 @@ impl TestRoom {
     /// the replica has had to check.
     fn cost(&mut self, carts: &[TestCart]) -> (Answer, usize, u64, u64) {
         let (index, checks) = (self.node().last_index(), self.node().frontend.counts());
-        let frame = self.send(carts, 0);
+        let frame = self.send(carts, false);
         let mut steps = 0_usize;
         loop {
             self.cluster.run_once();
@@ -246,18 +231,18 @@ proptest! {
             carts.retain(|it| fast.tickets.contains_key(&it.holder));
             carts.sort_by_key(|it| it.name);
             carts.dedup_by_key(|it| it.name);
-            let clock_entry = reserve_item(nth, 4, 99, 1);
+            let clock_entry = carts::cart(1000 + nth, 4, 99, 1);
             // A refusal is true at the time of the last entry, and only one twin's carts add one.
             for twin in [&mut fast, &mut logged] {
-                twin.cluster.request(twin.leader, RequestItems::Reserve(&[clock_entry]));
+                twin.cluster.hold_all(twin.leader, &[clock_entry]);
             }
             // The log would name a second fault of a forged ticket first.
-            let repeat = |it: &TestCart| logged.hold(&[*it], u8::from(!it.is_forged));
+            let repeat = |it: &TestCart| logged.hold(&[*it], !it.is_forged);
             let expected = Vec::from_iter(carts.iter().flat_map(repeat));
             // Only refused carts cannot change each other's answers.
             let are_refused = expected.iter().all(|it| status(*it) as u8 >= 16);
             let frames = carts.chunks(if are_refused { 64 } else { 1 });
-            let answers = Vec::from_iter(frames.flat_map(|it| fast.hold(it, 0)));
+            let answers = Vec::from_iter(frames.flat_map(|it| fast.hold(it, false)));
             for (answer, expected) in answers.into_iter().zip(expected) {
                 // A net thread looks for no limit if the units are too few anyway.
                 if (status(answer), status(expected)) != (Insufficient, LimitReached) {
@@ -308,9 +293,9 @@ fn carts_with_tickets_share_a_refusal_only_if_the_room_says_the_same_to_them() {
     for user in 1..=4 {
         assert_eq!(room.claim(user, 1, None), Done);
     }
-    room.hold(&[cart(1, 1)], 0);
+    room.hold(&[cart(1, 1)], false);
     let forged = TestCart { is_forged: true, ..cart(4, 1) };
-    let answers = room.hold(&[cart(2, 1), forged, cart(3, 1)], 0);
+    let answers = room.hold(&[cart(2, 1), forged, cart(3, 1)], false);
     assert_eq!(
         Vec::from_iter(answers.into_iter().map(status)),
         [Insufficient, BadTicket, Insufficient]

@@ -16,7 +16,7 @@ fn a_lagging_follower_receives_a_snapshot() {
     let disk = cluster.kill(slow);
     assert!(disk.log_reset_index > 0, "the node must recover from a snapshot");
     cluster.start(slow, slow + 100, disk);
-    assert_eq!(cluster.reserve(leader, 200).status(), Some(Status::Reserved));
+    assert_eq!(cluster.hold(leader, 200).status(), Some(Status::Reserved));
     cluster.pass_ticks(20);
     cluster.assert_replicas_equal();
     assert_eq!(cluster.node(slow).free(1), 800);
@@ -92,7 +92,7 @@ fn a_snapshot_older_than_the_applied_log_is_dropped() {
     cluster.put(1, 1_000);
     let disk = cluster.kill(slow);
     for id in 1..100 {
-        assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
     }
     cluster.dropped_message = Some((slow, MessageType::MsgSnapshot));
     cluster.start(slow, slow + 100, disk);

@@ -18,8 +18,9 @@ use sluice_protocol::group::{
 };
 use sluice_protocol::{Answer, ProductId, Status};
 
+use crate::support::carts::{CARTS_PER_FRAME, cart, crowd, order_id};
 use crate::support::cluster::TestCluster;
-use crate::support::{TERMS, TestNode, reserve_item, status};
+use crate::support::{TERMS, TestNode, status};
 
 const ORDERS: &str = "orders";
 
@@ -100,10 +101,10 @@ fn every_change_is_delivered_once_and_in_order() {
     let (mut node, before) = node_with_group();
     let mut member = join(&mut node, 7);
     assert_eq!(member.partitions, u64::MAX);
-    node.reserve(0xa1, 1, 5, 2);
-    node.confirm(0xa1);
-    node.reserve(0xa2, 1, 6, 1);
-    node.cancel(0xa2);
+    let reference = node.hold_to_pay(0xa1, 1, 5, 2);
+    node.settle(reference, "payment");
+    node.hold(0xa2, 1, 6, 1);
+    node.release(0xa2, 6);
     let frame = node.send(RequestItems::Fetch(&member.item()));
     node.run_until_idle();
     let (header, events) = delivery(&mut node, frame).expect("events are available");
@@ -114,12 +115,12 @@ fn every_change_is_delivered_once_and_in_order() {
         (1..=before + 4).collect::<Vec<_>>()
     );
     let kinds: Vec<_> =
-        views[before as usize..].iter().map(|view| (view.kind, view.id.0, view.user.0)).collect();
+        views[before as usize..].iter().map(|view| (view.kind, view.id, view.user.0)).collect();
     let expected = [
-        (EventKind::Reserved, 0xa1, 5),
-        (EventKind::Confirmed, 0xa1, 5),
-        (EventKind::Reserved, 0xa2, 6),
-        (EventKind::Cancelled, 0xa2, 6),
+        (EventKind::Reserved, order_id(0xa1), 5),
+        (EventKind::Confirmed, order_id(0xa1), 5),
+        (EventKind::Reserved, order_id(0xa2), 6),
+        (EventKind::Cancelled, order_id(0xa2), 6),
     ];
     assert_eq!(kinds, expected);
     member.apply_delivery(&header);
@@ -151,7 +152,7 @@ fn a_fetch_waits_for_events_until_its_timeout() {
     let frame = node.send(RequestItems::Fetch(&member.item().with_wait_ms(500)));
     node.run_until_idle();
     assert!(node.reply(frame).is_none() && node.frontend.needs_recheck());
-    node.reserve(0xa1, 1, 5, 2);
+    node.hold(0xa1, 1, 5, 2);
     let (header, events) = delivery(&mut node, frame).expect("a new event has arrived");
     assert_eq!(events[0].sequence(), last + 1);
     member.apply_delivery(&header);
@@ -174,7 +175,7 @@ fn an_event_is_not_seen_before_it_is_durable() {
     let mut member = join(&mut node, 7);
     member.fetch(&mut node);
     let fetch = node.send(RequestItems::Fetch(&member.item().with_wait_ms(500)));
-    node.send(RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
+    node.send_holds(&[cart(1, 1, 1, 1)]);
     node.drive();
     assert!(node.reply(fetch).is_none());
     node.sync();
@@ -238,7 +239,7 @@ fn a_silent_member_is_removed_and_an_active_one_stays() {
 fn a_gap_reports_the_first_retained_sequence() {
     let (mut node, last) = node_with_group();
     let mut member = join(&mut node, 7);
-    node.reserve(0xa1, 1, 5, 1);
+    node.hold(0xa1, 1, 5, 1);
     node.published.stream.recent.set_first_stored(last + 1);
     let (header, events) = member.fetch(&mut node);
     assert_eq!(
@@ -256,8 +257,8 @@ fn a_dead_letter_is_skipped_until_it_is_redriven() {
     let mut member = join(&mut node, 7);
     member.fetch(&mut node);
     member.ack(&mut node, last);
-    node.reserve(0xa1, 1, 5, 1);
-    node.reserve(0xa2, 1, 5, 1);
+    node.hold(0xa1, 1, 5, 1);
+    node.hold(0xa2, 1, 5, 1);
     for (attempt, expected) in [(0, Status::Done), (1, Status::Parked)] {
         member.scanned_upto = last;
         let frame = node.send(RequestItems::Fetch(&member.item()));
@@ -296,9 +297,8 @@ fn a_queue_position_counts_unacknowledged_events() {
     );
     let member = join(&mut node, 7);
     let mut sequence = 0;
-    for frame in 0..20_u128 {
-        let items: Vec<_> = (1..=1000).map(|id| reserve_item(frame << 64 | id, 1, 5, 1)).collect();
-        sequence = node.reserve_all(&items).last().expect("there are answers").sequence();
+    for items in crowd(1..=20_000, 1).chunks(CARTS_PER_FRAME) {
+        sequence = node.hold_all(items).last().expect("there are answers").sequence();
     }
     node.cancel(1);
     let queue_position_of = |node: &mut TestNode, sequence: u64| {
@@ -343,7 +343,7 @@ fn a_queue_position_counts_unacknowledged_events() {
 fn a_stream_query_returns_the_range_and_the_sequence_of_a_time() {
     let (mut node, last) = node_with_group();
     node.pass_ms(1_000);
-    node.reserve(0xa1, 1, 5, 1);
+    node.hold(0xa1, 1, 5, 1);
     let now = node.replica.ledger().now_ms();
     let mut query = |time_ms: u64| {
         node.request(RequestItems::QueryStream(&QueryStreamItem::new(time_ms)))[0].numbers()

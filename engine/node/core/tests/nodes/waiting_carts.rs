@@ -3,93 +3,63 @@
 use sluice_core::ledger::settings::RANKED_CARTS_PER_ENTRY;
 use sluice_core::published::WriteLevel;
 use sluice_core::replica::TICK_MS;
-use sluice_protocol::cart::{CartItem, CartStamp, cart_order_id};
-use sluice_protocol::drops::{
-    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, ListTerms,
-    OfferTerms,
-};
-use sluice_protocol::operation::RequestItems;
+use sluice_protocol::Status;
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, ListTerms, OfferTerms};
 use sluice_protocol::outcome::{CartOutcome, Outcome};
-use sluice_protocol::sale::SaleName;
-use sluice_protocol::text::TextFields;
-use sluice_protocol::ticket::KeySecret;
-use sluice_protocol::{Answer, Status};
 
+use crate::support::carts::{CartLine, cart};
 use crate::support::cluster::TestCluster;
-use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
+use crate::support::{START_MS, TERMS, TestNode, status};
 
 /// A raffle for one of 10 units. It takes 3 carts, opens after a second, and is drawn after two.
 fn node_with_raffle() -> TestNode {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
-    put_raffle(START_MS, 3, |items| node.request(items)[0]);
+    node.put_drop("raffle", &raffle(START_MS, 3));
     node
 }
 
-fn put_raffle(now_ms: u64, size: u32, mut request: impl FnMut(RequestItems<'_>) -> Answer) {
+fn raffle(now_ms: u64, size: u32) -> DropChange {
     let calendar = DropCalendar::once(now_ms + 2000, now_ms + 3_600_000);
     let mut terms = DropTerms { limit: 1, ..DropTerms::new(calendar) };
     terms.added.list =
         ListTerms { size, answer_ms: 600_000, opens_lead_ms: 1000, ..ListTerms::default() };
-    let change = DropChange { offers: vec![(1.into(), Some(OfferTerms::new(1)))], ..terms.into() };
-    let bytes = ChangeHead::of(&change).pack_change(&change);
-    request(RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
-    let name = SaleName::new("raffle").unwrap();
-    let item = CommitDropItem::new(name, 0, 1, bytes.len(), KeySecret([1; 32]));
-    assert_eq!(status(request(RequestItems::CommitDrop(&item))), Status::Done);
+    DropChange { offers: vec![(1.into(), Some(OfferTerms::new(1)))], ..terms.into() }
 }
 
 /// Returns the status, and the number of commands that have reached the log.
 fn send(
     node: &mut TestNode,
-    cart: &str,
+    number: u64,
     user: u64,
     units: u32,
     waits: bool,
 ) -> (&'static str, usize) {
-    send_item(node, cart, cart_item(cart, user, units).with_wait(waits), b"note")
+    send_line(node, CartLine { waits, note: "note", ..cart(number, 1, user, units) })
 }
 
-fn cart_item(cart: &str, user: u64, units: u32) -> CartItem {
-    let reserve = reserve_item(cart_order_id(cart, 1).id().0, u64::from(units > 0), user, units);
-    CartItem::new(reserve, 1, CartStamp::None, 0)
-}
-
-fn submit(node: &mut TestNode, cart: &str, item: CartItem, note: &[u8]) -> u64 {
-    let order = cart_order_id(cart, 1);
-    let texts = TextFields { id: order.text().unwrap().as_bytes(), note, ..TextFields::NONE };
-    node.send_named(RequestItems::HoldPurchase(&[item]), &[texts])
-}
-
-fn send_item(
-    node: &mut TestNode,
-    cart: &str,
-    item: CartItem,
-    note: &[u8],
-) -> (&'static str, usize) {
+fn send_line(node: &mut TestNode, line: CartLine) -> (&'static str, usize) {
     node.proposed_sizes.clear();
-    let frame = submit(node, cart, item, note);
-    node.run_until_idle();
-    let answer = node.reply(frame).unwrap().to_rows()[0];
+    let answer = node.hold_all(&[line])[0];
     let report = CartOutcome::from_answer(&answer).unwrap().report();
-    (report.status.name(), node.proposed_sizes.iter().map(|(commands, _)| commands).sum())
+    (report.status.name(), node.take_proposed_commands())
 }
 
 #[test]
 fn neither_a_refused_nor_a_repeated_entry_reaches_the_log() {
     let mut node = node_with_raffle();
-    assert_eq!(send(&mut node, "a", 1, 1, true), ("not_open", 0));
+    assert_eq!(send(&mut node, 11, 1, 1, true), ("not_open", 0));
     node.run_for_ms(1100);
     for (cart, user, units, expected) in [
-        ("a", 1, 1, ("waiting", 1)),
-        ("a", 1, 1, ("waiting", 0)),
-        ("b", 1, 1, ("already_waiting", 0)),
-        ("b", 2, 2, ("limit_reached", 0)),
-        ("b", 2, 1, ("waiting", 1)),
-        ("c", 3, 1, ("waiting", 1)),
-        ("d", 4, 1, ("list_full", 0)),
-        ("c", 3, 0, ("cancelled", 1)),
-        ("d", 4, 1, ("waiting", 1)),
+        (11, 1, 1, ("waiting", 1)),
+        (11, 1, 1, ("waiting", 0)),
+        (12, 1, 1, ("already_waiting", 0)),
+        (12, 2, 2, ("limit_reached", 0)),
+        (12, 2, 1, ("waiting", 1)),
+        (13, 3, 1, ("waiting", 1)),
+        (14, 4, 1, ("list_full", 0)),
+        (13, 3, 0, ("cancelled", 1)),
+        (14, 4, 1, ("waiting", 1)),
     ] {
         assert_eq!(send(&mut node, cart, user, units, true), expected, "{cart} of {user}");
     }
@@ -100,24 +70,24 @@ fn neither_a_refused_nor_a_repeated_entry_reaches_the_log() {
 fn a_restarted_node_makes_the_offers_and_its_gate_follows() {
     let mut node = node_with_raffle();
     node.run_for_ms(1100);
-    send(&mut node, "a", 1, 1, true);
+    send(&mut node, 11, 1, 1, true);
     let mut node = node.crash();
     node.run_with_synchronised_clock();
     node.run_for_ms(1000);
-    assert_eq!(send(&mut node, "a", 1, 1, true), ("reserved", 0));
-    assert_eq!(send(&mut node, "b", 2, 1, false), ("insufficient", 0));
-    assert_eq!(send(&mut node, "b", 2, 1, true), ("waiting", 1));
-    send(&mut node, "a", 1, 0, false);
-    assert_eq!(send(&mut node, "c", 3, 1, false), ("insufficient", 0));
-    send(&mut node, "b", 2, 0, false);
-    assert_eq!(send(&mut node, "c", 3, 1, false), ("reserved", 1));
+    assert_eq!(send(&mut node, 11, 1, 1, true), ("reserved", 0));
+    assert_eq!(send(&mut node, 12, 2, 1, false), ("insufficient", 0));
+    assert_eq!(send(&mut node, 12, 2, 1, true), ("waiting", 1));
+    send(&mut node, 11, 1, 0, false);
+    assert_eq!(send(&mut node, 13, 3, 1, false), ("insufficient", 0));
+    send(&mut node, 12, 2, 0, false);
+    assert_eq!(send(&mut node, 13, 3, 1, false), ("reserved", 1));
 }
 
 #[test]
 fn no_offer_is_made_while_the_disk_is_nearly_full() {
     let mut node = node_with_raffle();
     node.run_for_ms(1100);
-    send(&mut node, "a", 1, 1, true);
+    send(&mut node, 11, 1, 1, true);
     node.published.set_write_level(WriteLevel::ExistingReservations);
     node.run_for_ms(2000);
     assert_eq!(node.tokens(1), 1);
@@ -130,24 +100,22 @@ fn no_offer_is_made_while_the_disk_is_nearly_full() {
 fn a_list_without_memory_refuses_only_what_would_let_it_grow() {
     let mut node = node_with_raffle();
     node.run_for_ms(1100);
-    send(&mut node, "a", 1, 1, true);
+    send(&mut node, 11, 1, 1, true);
     node.published.set_lacks_list_memory(true);
-    for (cart, user, attempt, note, expected) in [
-        ("b", 2, 0, "note", ("list_full", 0)),
-        ("b", 2, 1, "note", ("list_full", 1)),
-        ("a", 1, 1, "note", ("waiting", 1)),
-        ("a", 1, 0, "longer note", ("list_full", 0)),
-        ("a", 1, 0, "new", ("waiting", 1)),
+    for (number, user, is_retry, note, expected) in [
+        (12, 2, false, "note", ("list_full", 0)),
+        (12, 2, true, "note", ("list_full", 1)),
+        (11, 1, true, "note", ("waiting", 1)),
+        (11, 1, false, "longer note", ("list_full", 0)),
+        (11, 1, false, "new", ("waiting", 1)),
     ] {
-        let mut item = cart_item(cart, user, 1).with_wait(true);
-        item.reserve.attempt = attempt;
-        let answer = send_item(&mut node, cart, item, note.as_bytes());
-        assert_eq!(answer, expected, "{cart}, attempt {attempt}, {note}");
+        let line = CartLine { waits: true, is_retry, note, ..cart(number, 1, user, 1) };
+        assert_eq!(send_line(&mut node, line), expected, "{line:?}");
     }
     node.run_for_ms(2000);
     assert_eq!(node.tokens(1), 0, "the offer was made");
     node.published.set_lacks_list_memory(false);
-    assert_eq!(send(&mut node, "b", 2, 1, true), ("waiting", 1));
+    assert_eq!(send(&mut node, 12, 2, 1, true), ("waiting", 1));
 }
 
 /// Each further entry would rank carts too, and all later requests would wait for that.
@@ -159,11 +127,10 @@ fn small_entries_do_not_pile_up_during_a_draw() {
     cluster.put(2, 100);
     let leader = cluster.leader();
     let draw_ms = cluster.now.system_ms + 2000;
-    put_raffle(cluster.now.system_ms, CARTS as u32, |items| cluster.request(leader, items));
+    cluster.put_drop("raffle", &raffle(cluster.now.system_ms, CARTS as u32));
     cluster.pass_ticks((2000 / TICK_MS - 1) as usize);
     for user in 1..=CARTS {
-        let cart = format!("cart-{user}");
-        submit(cluster.node(leader), &cart, cart_item(&cart, user, 1).with_wait(true), b"");
+        cluster.node(leader).send_holds(&[CartLine { waits: true, ..cart(user, 1, user, 1) }]);
         if user % 128 == 0 {
             cluster.run_until_idle();
         }
@@ -178,7 +145,7 @@ fn small_entries_do_not_pile_up_during_a_draw() {
     let node = cluster.node(leader);
     let before = node.last_index();
     let frames = Vec::from_iter((1..=20).map(|id| {
-        let frame = node.send(RequestItems::Reserve(&[reserve_item(id, 2, id as u64, 1)]));
+        let frame = node.send_holds(&[cart(CARTS + id, 2, id, 1)]);
         node.run_until_idle();
         frame
     }));

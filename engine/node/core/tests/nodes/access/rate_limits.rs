@@ -6,23 +6,28 @@ use std::thread;
 use proptest::prelude::*;
 use sluice_core::frontend::{Frontend, ReplyTarget};
 use sluice_core::gate::{SaleBucket, UserBuckets};
-use sluice_core::session::RequestItems;
-use sluice_protocol::operation::Operation;
-use sluice_protocol::request::ProductTerms;
-use sluice_protocol::sale::{RateLimit, RateScope, SaleChange};
-use sluice_protocol::{Answer, ReservationState, Status};
+use sluice_protocol::drops::DropChange;
+use sluice_protocol::sale::{RateLimit, RateScope};
+use sluice_protocol::text::TextList;
+use sluice_protocol::{Answer, Status};
 
-use super::{as_retry, claims, first, forge, honest};
-use crate::support::{LIMITS, TERMS, TestNode, status};
+use super::{DROP, claims, first, forge, honest, phones};
+use crate::support::carts::{reference, with_frame};
+use crate::support::drops::first_offer;
+use crate::support::{LIMITS, START_MS, TestNode, status};
 
 /// Two requests at once, and then one every 250 ms.
 const LIMIT: RateLimit = RateLimit { requests: 4, period_ms: 1000, burst: 2 };
 
-fn limited_node(stock: u64, user_rate: RateLimit, sale_rate: RateLimit) -> TestNode {
-    let mut node = TestNode::with_sale(stock);
-    let (user_rate, sale_rate) = (Some(user_rate), Some(sale_rate));
-    node.change_sale(SaleChange { user_rate, sale_rate, ..SaleChange::default() });
-    node
+fn limited_drop(user_rate: RateLimit, drop_rate: RateLimit) -> DropChange {
+    let mut change = phones();
+    change.terms.user_rate = user_rate;
+    change.terms.sale_rate = drop_rate;
+    change
+}
+
+fn limited_node(stock: u64, user_rate: RateLimit, drop_rate: RateLimit) -> TestNode {
+    TestNode::with_drop(stock, &limited_drop(user_rate, drop_rate))
 }
 
 #[test]
@@ -34,41 +39,53 @@ fn a_limited_user_succeeds_exactly_after_the_time_in_the_answer() {
     assert_eq!(node.buy_without_replica(honest(3, 7)), Answer::limited(RateScope::User, 250));
     assert_eq!(status(node.buy(honest(4, 8))), Status::Reserved);
     node.pass_ms(249);
-    let retry = as_retry(honest(3, 7));
+    let retry = honest(3, 7).retried();
     assert_eq!(node.buy_without_replica(retry), Answer::limited(RateScope::User, 1));
     node.pass_ms(1);
     assert_eq!(status(node.buy(retry)), Status::Reserved);
 }
 
 #[test]
-fn a_limit_hides_no_outcome_and_never_applies_to_confirm_and_cancel() {
-    for (user_rate, sale_rate) in [(LIMIT, RateLimit::NONE), (RateLimit::NONE, LIMIT)] {
-        let mut node = limited_node(10, user_rate, sale_rate);
-        let statuses = [1, 2, 3].map(|id| status(node.buy(honest(id, 7))));
-        assert_eq!(statuses, [Status::Reserved, Status::Reserved, Status::Limited]);
-        for item in [honest(1, 7), as_retry(honest(1, 7))] {
-            assert_eq!(node.buy(item).state(), ReservationState::Held);
-        }
-        assert_eq!(status(node.confirm(1)), Status::Confirmed);
-        assert_eq!(status(node.cancel(2)), Status::Cancelled);
+fn a_limit_never_applies_to_a_request_that_ends_a_hold() {
+    let limit = RateLimit { burst: 3, ..LIMIT };
+    for (user_rate, drop_rate) in [(limit, RateLimit::NONE), (RateLimit::NONE, limit)] {
+        let mut node = limited_node(10, user_rate, drop_rate);
+        let [paid, ..] = [1, 2, 3].map(|id| reference(id, node.buy(honest(id, 7))));
+        assert_eq!(status(node.buy(honest(4, 7))), Status::Limited);
+        let notice = node.send_notice(paid);
+        assert_eq!(status(node.settle(paid, "payment")), Status::Confirmed);
+        assert_eq!(status(node.answers(notice)[0]), Status::Reserved);
+        assert_eq!(status(node.release(2, 7)), Status::Cancelled);
+        assert_eq!(status(node.cancel(3)), Status::Cancelled);
     }
 }
 
 #[test]
-fn replays_beyond_the_limit_cost_no_log_entry() {
+fn replays_beyond_the_limit_cost_no_log_entry_and_get_their_hold_after_the_wait() {
     let mut node = limited_node(10, RateLimit::per_second(1), RateLimit::NONE);
-    let (reserved, last_index) = (node.buy(honest(1, 7)), node.last_index());
-    for item in [honest(1, 7), as_retry(honest(1, 7))] {
-        let answer = node.buy(item);
-        assert_eq!((status(answer), answer.sequence()), (Status::Already, reserved.sequence()));
+    let (held, last_index) = (node.buy(honest(1, 7)), node.last_index());
+    for line in [honest(1, 7), honest(1, 7).retried()] {
+        assert_eq!(node.buy(line), Answer::limited(RateScope::User, 1000));
     }
     assert_eq!(node.last_index(), last_index);
+    node.pass_ms(1000);
+    let answer = node.buy(honest(1, 7).retried());
+    assert_eq!((status(answer), reference(1, answer)), (Status::Already, reference(1, held)));
 }
 
 #[test]
-fn a_user_at_the_per_user_limit_takes_no_token_of_the_sale() {
-    let mut node = limited_node(10, RateLimit::NONE, RateLimit::per_second(3));
-    node.put(1, 10, ProductTerms { per_user_limit: 2, ..TERMS });
+fn a_cart_that_is_held_already_takes_no_token_of_the_drop() {
+    let mut node = limited_node(10, RateLimit::NONE, LIMIT);
+    let statuses = [1, 1, 2, 3, 1].map(|id| status(node.buy(honest(id, 7))));
+    use Status::{Already, Limited, Reserved};
+    assert_eq!(statuses, [Reserved, Already, Reserved, Limited, Already]);
+}
+
+#[test]
+fn a_user_at_the_per_user_limit_takes_no_token_of_the_drop() {
+    let mut change = limited_drop(RateLimit::NONE, RateLimit::per_second(3));
+    first_offer(&mut change).limit = 2;
+    let mut node = TestNode::with_drop(10, &change);
     let statuses = [1, 2, 3, 4].map(|id| status(node.buy(honest(id, 7))));
     assert_eq!(statuses[1..], [Status::Reserved, Status::LimitReached, Status::LimitReached]);
     // The second unit of a user is checked by the replica, and needs a token too.
@@ -82,13 +99,12 @@ fn a_user_is_one_user_on_all_net_threads() {
     node.buy(honest(1, 7));
     node.buy(honest(2, 7));
     let mut other = Frontend::new(1, Arc::clone(&node.published), LIMITS);
-    let target = ReplyTarget {
-        connection: 9,
-        correlation: 1,
-        operation: Operation::ReserveWithTicket,
-        arrived_us: 0,
-    };
-    other.submit(target, RequestItems::ReserveWithTicket(&[honest(3, 7)]), 0, node.now);
+    with_frame(&[honest(3, 7)], |items, texts| {
+        let texts = texts.iter().copied().collect::<TextList>().into();
+        let operation = items.operation();
+        let target = ReplyTarget { connection: 9, correlation: 1, operation, arrived_us: 0 };
+        other.submit_with_texts(target, (items, texts), 0, node.now);
+    });
     node.replies.extend(other.drain_replies());
     assert_eq!(node.answers(1), [Answer::limited(RateScope::User, 250)]);
 }
@@ -103,16 +119,16 @@ fn forged_tickets_take_no_tokens() {
 }
 
 #[test]
-fn the_limit_of_a_sale_does_not_hide_that_no_units_are_left() {
+fn the_limit_of_a_drop_does_not_hide_that_no_units_are_left() {
     let mut node = limited_node(2, RateLimit::NONE, LIMIT);
-    let statuses = [1, 2, 3].map(|user| status(node.buy(honest(user.into(), user))));
+    let statuses = [1, 2, 3].map(|user| status(node.buy(honest(user, user))));
     assert_eq!(statuses, [Status::Reserved, Status::Reserved, Status::Insufficient]);
     node.cancel(1);
     assert_eq!(node.buy_without_replica(honest(3, 3)), Answer::limited(RateScope::Sale, 250));
 }
 
 #[test]
-fn the_wait_for_the_sale_includes_the_wait_for_the_user() {
+fn the_wait_for_the_drop_includes_the_wait_for_the_user() {
     let mut node = limited_node(10, RateLimit::per_second(1), LIMIT);
     node.buy(honest(1, 1));
     node.buy(honest(2, 2));
@@ -125,17 +141,18 @@ fn the_wait_for_the_sale_includes_the_wait_for_the_user() {
 fn only_a_change_of_a_limit_fills_its_buckets() {
     for scope in [RateScope::User, RateScope::Sale] {
         let change = |limit| match scope {
-            RateScope::User => SaleChange { user_rate: Some(limit), ..SaleChange::default() },
-            RateScope::Sale => SaleChange { sale_rate: Some(limit), ..SaleChange::default() },
+            RateScope::User => limited_drop(limit, RateLimit::NONE),
+            RateScope::Sale => limited_drop(RateLimit::NONE, limit),
         };
-        let mut node = TestNode::with_sale(10);
-        node.change_sale(change(RateLimit::per_second(1)));
+        let mut slow = change(RateLimit::per_second(1));
+        let mut node = TestNode::with_drop(10, &slow);
         node.buy(honest(1, 7));
-        node.change_sale(SaleChange { opens_ms: Some(1), ..SaleChange::default() });
+        slow.terms.calendar.closes_ms = START_MS + 60_000;
+        node.change_drop(DROP, 1, &slow);
         assert_eq!(node.buy(honest(2, 7)), Answer::limited(scope, 1000));
-        node.change_sale(change(LIMIT));
+        node.change_drop(DROP, 2, &change(LIMIT));
         assert_eq!(status(node.buy(honest(2, 7))), Status::Reserved);
-        node.change_sale(change(RateLimit::NONE));
+        node.change_drop(DROP, 3, &change(RateLimit::NONE));
         assert!((3..9).all(|id| status(node.buy(honest(id, 7))) == Status::Reserved));
     }
 }
@@ -145,7 +162,7 @@ fn a_deferred_request_takes_its_tokens_once() {
     let mut node = limited_node(1, LIMIT, LIMIT);
     // The second request waits for the first, and is decided again many times.
     let items = [honest(1, 7), honest(2, 8)];
-    let correlation = node.send(RequestItems::ReserveWithTicket(&items));
+    let correlation = node.send_holds(&items);
     (0..10).for_each(|_| node.frontend.recheck(node.now));
     node.run_until_idle();
     assert_eq!(status(node.answers(correlation)[1]), Status::Insufficient);

@@ -12,7 +12,8 @@ use sluice_core::formats::Formats;
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::{
-    CommandBatch, EntryPayload, PutProductCommand, ReserveCommand, TicketVerdict,
+    CartCommand, CartTerms, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand,
+    TicketVerdict,
 };
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
@@ -23,7 +24,9 @@ use sluice_core::replica::peer::{
     SnapshotFileId,
 };
 use sluice_core::time::Moment;
+use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::ids::ClusterId;
+use sluice_protocol::text::TextFields;
 
 use crate::support::{START_MS, TestDisk, TestNode, to_file};
 
@@ -46,7 +49,7 @@ enum Data {
     Nothing,
     /// A time entry with this time.
     Time(u64),
-    /// Creates this product, and reserves this quantity.
+    /// Creates this product, and holds this quantity.
     Sale(u64, u32),
     /// A membership change for this node: 0 adds a voter, 1 removes it, 2 adds a learner.
     Change(u64, u8),
@@ -152,30 +155,7 @@ fn entry_data(data: Data, term: u64) -> (EntryType, Bytes) {
         Data::Nothing => (EntryType::EntryNormal, Bytes::new()),
         Data::Time(time_ms) => (EntryType::EntryNormal, payload(time_ms, Vec::new())),
         Data::Sale(product, quantity) => {
-            let put = PutProductCommand {
-                product,
-                stock: Some(9),
-                opens_ms: 0,
-                closes_ms: 0,
-                per_user_limit: 0,
-                hold_ms: 1000,
-                flags: 0,
-            };
-            let reserve = ReserveCommand {
-                id: u128::from(term) << 8 | u128::from(quantity),
-                product,
-                user: 7,
-                quantity,
-                ticket: TicketVerdict::Absent,
-                hold_ms: None,
-            };
-            (
-                EntryType::EntryNormal,
-                payload(
-                    START_MS,
-                    vec![CommandBatch::PutProduct(vec![put]), CommandBatch::Reserve(vec![reserve])],
-                ),
-            )
+            (EntryType::EntryNormal, payload(START_MS, sale(product, quantity, term)))
         }
         Data::Change(node, kind) => {
             let kinds = [
@@ -191,6 +171,36 @@ fn entry_data(data: Data, term: u64) -> (EntryType, Bytes) {
         ]),
         Data::Garbage => (EntryType::EntryNormal, Bytes::from_static(b"neither nor")),
     }
+}
+
+fn sale(product: u64, quantity: u32, term: u64) -> Vec<CommandBatch> {
+    let put = PutProductCommand {
+        product,
+        stock: Some(9),
+        opens_ms: 0,
+        closes_ms: 0,
+        per_user_limit: 0,
+        hold_ms: 1000,
+        flags: 0,
+    };
+    let order = cart_order_id(&format!("{term}-{quantity}"), 1);
+    let mut texts = Vec::new();
+    TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE }.encode(&mut texts);
+    let line = ReserveCommand {
+        id: order.id().0,
+        product,
+        user: 7,
+        quantity,
+        ticket: TicketVerdict::Absent,
+        hold_ms: None,
+    };
+    let terms = CartTerms::new(CartStamp::None, line.user).as_purchase();
+    let hold = CartCommand { item: line.into(), terms };
+    vec![
+        CommandBatch::PutProduct(vec![put]),
+        CommandBatch::Texts(texts),
+        CommandBatch::Cart(vec![hold]),
+    ]
 }
 
 struct TestedReplica {

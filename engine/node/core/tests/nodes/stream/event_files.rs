@@ -14,13 +14,14 @@ use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::event::EventRecord;
 
 use super::{TestMember, delivery, join, node_with_group};
-use crate::support::{TERMS, TestNode, reserve_item, status};
+use crate::support::carts::{CARTS_PER_FRAME, cart, crowd};
+use crate::support::{TERMS, TestNode, status};
 
 #[test]
 fn older_events_are_read_from_files() {
     let (mut node, _) = node_with_group();
     for id in 1..=20 {
-        node.reserve(id, 1, 5, 1);
+        node.hold(id, 1, 5, 1);
     }
     let mut member = join(&mut node, 7);
     member.fetch(&mut node);
@@ -45,7 +46,7 @@ fn older_events_are_read_from_files() {
     assert_eq!((header.answer.numbers()[0], events), (last, delivered[5..].to_vec()));
     // The next event comes from memory again.
     member.apply_delivery(&header);
-    node.reserve(0xff, 1, 5, 1);
+    node.hold(0xff, 1, 5, 1);
     assert_eq!(member.fetch(&mut node).1, [last + 1]);
     // Events that cannot be read are not skipped.
     member.scanned_upto = 3;
@@ -60,17 +61,13 @@ fn older_events_are_read_from_files() {
     assert_eq!(status(header.answer), Status::Busy);
 }
 
-/// Makes a little more than 4 MiB of events, which count as written to the files. Returns the file
+/// Makes more than 4 MiB of events, which count as written to the files. Returns the file
 /// reads that a reader without a group causes if it starts with the first of them.
 fn file_reads_after_a_sale(mut node: TestNode) -> Vec<EventFileRead> {
     node.put(2, 100_000, TERMS);
     let before = node.replica.ledger().sequence();
-    for first in (1..54_000).step_by(1_000) {
-        let items: Vec<_> =
-            (first..first + 1_000).map(|user| reserve_item(user.into(), 2, user, 1)).collect();
-        let frame = node.send(RequestItems::Reserve(&items));
-        node.run_until_idle();
-        assert!(node.answers(frame).into_iter().all(|answer| status(answer) == Status::Reserved));
+    for items in crowd(1..=54_000, 2).chunks(CARTS_PER_FRAME) {
+        assert!(node.hold_all(items).into_iter().all(|answer| status(answer) == Status::Reserved));
         node.published.stream.recent.set_stored_upto(node.replica.ledger().sequence());
     }
     let fetch = FetchItem::new(MemberItem::new(0, 0), 0).starting_after(before, 0);
@@ -101,7 +98,7 @@ fn a_failed_file_read_does_not_affect_other_fetches() {
     assert_eq!(node.frontend.drain_file_reads().collect::<Vec<_>>(), [EventFileRead::Events(2)]);
     // A new event exists, but the frontend has not seen it when it learns that the files cannot be
     // read.
-    node.send(RequestItems::Reserve(&[reserve_item(0xa1, 1, 5, 1)]));
+    node.send_holds(&[cart(0xa1, 1, 5, 1)]);
     node.drive();
     node.sync();
     let mut actions = ReplicaActions::default();
@@ -123,7 +120,7 @@ fn a_failed_file_read_does_not_affect_other_fetches() {
 fn lost_events_are_a_gap_and_absent_ones_are_waited_for() {
     let (mut node, _) = node_with_group();
     for id in 1..=20 {
-        node.reserve(id, 1, 5, 1);
+        node.hold(id, 1, 5, 1);
     }
     let mut member = join(&mut node, 7);
     node.replica.request_snapshot();

@@ -16,8 +16,9 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, Status};
 
 use super::{delivery, group_name};
+use crate::support::carts::{CARTS_PER_FRAME, crowd};
 use crate::support::cluster::TestCluster;
-use crate::support::{TERMS, TestNode, reserve_item, status};
+use crate::support::{TERMS, TestNode, status};
 
 /// More ticks than the session timeout and two checks of the leader.
 const TIMEOUT_TICKS: usize = 26;
@@ -79,7 +80,8 @@ impl ModelledPool {
         let any = self.selected.iter().nth(pick.index(self.selected.len() + 1)).copied();
         match kind {
             0..4 => {
-                let answer = self.request(R::Reserve(&[reserve_item(last.into(), 1, last, 1)]));
+                let leader = self.cluster.leader();
+                let answer = self.cluster.hold(leader, last);
                 self.selected.insert(answer.sequence());
                 self.unacked.insert(answer.sequence());
             }
@@ -179,9 +181,8 @@ fn node_with_events(count: usize) -> TestNode {
     let mut node = TestNode::new();
     node.put(1, 100_000, TERMS);
     node.request(R::CreatePool(&new_pool()));
-    let items: Vec<_> = (1..=count as u64).map(|id| reserve_item(id.into(), 1, id, 1)).collect();
-    for part in items.chunks(1000) {
-        node.reserve_all(part);
+    for part in crowd(1..=count as u64, 1).chunks(CARTS_PER_FRAME) {
+        node.hold_all(part);
     }
     node
 }
@@ -211,11 +212,11 @@ fn one_pending_event_does_not_stop_the_sale_and_survives_a_snapshot() {
     let mut node = node_with_events(9);
     let settings = GroupSettings { admission_lag_max: 3, ..new_pool().settings() };
     node.request(R::PutGroup(&PutGroupItem::new(group_name(), 0, &settings)));
-    assert_eq!(status(node.reserve(0xa1, 1, 77, 1)), Status::Queueing);
+    assert_eq!(status(node.hold(0xa1, 1, 77, 1)), Status::Queueing);
     let mut taken = take(&mut node, 0, 9, 0).1;
     let open = taken.remove(1);
     node.request(R::AckEvents(&taken.iter().copied().map(ack_item).collect::<Vec<_>>()));
-    assert_eq!(status(node.reserve(0xa2, 1, 77, 1)), Status::Reserved);
+    assert_eq!(status(node.hold(0xa2, 1, 77, 1)), Status::Reserved);
     node.replica.request_snapshot();
     node.run_until_idle();
     let mut node = node.crash();

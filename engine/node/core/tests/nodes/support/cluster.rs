@@ -12,7 +12,8 @@ use sluice_core::session::RequestItems;
 use sluice_core::time::Moment;
 use sluice_protocol::{Answer, ProductId, Status};
 
-use super::{START_MS, TERMS, TestDisk, TestNode, reserve_item};
+use super::carts::{CartLine, cart};
+use super::{START_MS, TERMS, TestDisk, TestNode};
 
 /// Returns whether this is a Raft message of type `kind`.
 fn has_raft_type(message: &Envelope, kind: MessageType) -> bool {
@@ -45,17 +46,16 @@ pub(crate) struct TestCluster {
 }
 
 impl TestCluster {
-    /// Starts three nodes and kills one follower. The others then accept `reservations`
-    /// reservations and take snapshots. Returns the cluster, the leader, the killed node and the
-    /// disk of the killed node.
-    pub(crate) fn with_lagging_node(reservations: u128) -> (Self, u64, u64, TestDisk) {
+    /// Starts three nodes and kills one follower. The others then hold this many carts, and take
+    /// snapshots. Returns the cluster, the leader, the killed node and the disk of the killed node.
+    pub(crate) fn with_lagging_node(carts: u64) -> (Self, u64, u64, TestDisk) {
         let mut cluster = Self::new(3, 400);
         cluster.put(1, 1_000);
         let leader = cluster.leader();
         let slow = if leader == 3 { 2 } else { 3 };
         let disk = cluster.kill(slow);
-        for id in 1..=reservations {
-            assert_eq!(cluster.reserve(leader, id).status(), Some(Status::Reserved));
+        for id in 1..=carts {
+            assert_eq!(cluster.hold(leader, id).status(), Some(Status::Reserved));
         }
         (cluster, leader, slow, disk)
     }
@@ -225,8 +225,15 @@ impl TestCluster {
         );
     }
 
-    pub(crate) fn reserve(&mut self, node: u64, id: u128) -> Answer {
-        self.request(node, RequestItems::Reserve(&[reserve_item(id, 1, id as u64, 1)]))
+    /// Holds one unit of product 1, for the user with the number of the cart.
+    pub(crate) fn hold(&mut self, node: u64, number: u64) -> Answer {
+        self.hold_all(node, &[cart(number, 1, number, 1)])[0]
+    }
+
+    pub(crate) fn hold_all(&mut self, node: u64, lines: &[CartLine]) -> Vec<Answer> {
+        let correlation = self.node(node).send_holds(lines);
+        self.run_until_idle();
+        self.node(node).answers(correlation)
     }
 
     pub(crate) fn change_membership(

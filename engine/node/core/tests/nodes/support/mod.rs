@@ -1,7 +1,9 @@
 //! A whole node without threads, sockets or files. It has a frontend, a replica, and a disk that
 //! syncs only when the test says so.
 
+pub(crate) mod carts;
 pub(crate) mod cluster;
+pub(crate) mod drops;
 
 mod requests;
 
@@ -14,7 +16,6 @@ use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::ledger::{Image, Ledger};
 use sluice_core::published::PublishedState;
-use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{HardState, LogEntry, LogStep, Membership, SnapshotMeta};
 use sluice_core::replica::membership::MembershipChangeError;
 use sluice_core::replica::peer::{Envelope, PeerIdentity, SnapshotChunk, SnapshotFileId};
@@ -27,9 +28,9 @@ use sluice_core::session::RequestItems;
 use sluice_core::stream::RecentEvents;
 use sluice_core::time::Moment;
 use sluice_protocol::ids::ClusterId;
-use sluice_protocol::request::{ProductTerms, ReserveItem};
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::{Answer, NodeId, ProductId, ReservationId, Status, UserId};
+use sluice_protocol::{Answer, NodeId, ProductId, Status};
 
 pub(crate) const START_MS: u64 = 1_700_000_000_000;
 
@@ -44,8 +45,6 @@ pub(crate) struct TestDisk {
     /// The index to which the log was last reset, or 0.
     pub(crate) log_reset_index: u64,
     pub(crate) boots: u64,
-    /// A setting that the node reads at each start.
-    pub(crate) refusal_limits: RefusalLimits,
 }
 
 impl TestDisk {
@@ -152,9 +151,7 @@ impl TestNode {
     ) -> Self {
         crate::mutants::enable_from_env();
         disk.boots += 1;
-        let published = Arc::new(
-            new_published_state(node, disk.boots).with_refusal_limits(disk.refusal_limits),
-        );
+        let published = Arc::new(new_published_state(node, disk.boots));
         let (snapshot, ledger) = match &disk.snapshot {
             Some((meta, sections)) => (meta.clone(), load(sections)),
             None => (
@@ -415,11 +412,15 @@ impl TestNode {
         Some(self.replies.remove(at).items)
     }
 
+    /// Takes a reply whose rows are plain answers.
+    #[track_caller]
     pub(crate) fn answers(&mut self, correlation: u64) -> Vec<Answer> {
-        match self.reply(correlation) {
-            Some(ReplyItems::Answers(answers)) => answers,
-            other => panic!("expected plain answers, got {other:?}"),
-        }
+        self.reply(correlation).expect("the frame is answered").to_rows()
+    }
+
+    /// The number of commands that were proposed since the last call.
+    pub(crate) fn take_proposed_commands(&mut self) -> usize {
+        self.proposed_sizes.drain(..).map(|(commands, _)| commands).sum()
     }
 
     /// The free tokens that the gate has for a product.
@@ -440,10 +441,6 @@ impl TestNode {
     pub(crate) fn last_index(&self) -> u64 {
         self.replica.status().last_index
     }
-}
-
-pub(crate) fn reserve_item(id: u128, product: u64, user: u64, quantity: u32) -> ReserveItem {
-    ReserveItem::new(ReservationId(id), ProductId(product), UserId(user), quantity)
 }
 
 /// The status of an answer. Panics if this version of the protocol does not know it.
