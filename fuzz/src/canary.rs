@@ -6,8 +6,9 @@
 //! must contain a certain 32-bit number at the right position. Random inputs will not do this, but
 //! a fuzzer that traces comparisons finds such a frame soon.
 
-use sluice_protocol::FrameKind;
-use sluice_protocol::header::FrameHeader;
+use sluice_protocol::header::Header;
+use sluice_protocol::operation::Operation;
+use sluice_protocol::{FrameType, PROTOCOL_VERSION_MAX};
 
 use crate::reference;
 
@@ -27,11 +28,11 @@ pub fn target(data: &[u8]) {
         header[12..16].fill(0);
     }
     reference::correct_header(&mut bytes);
-    let Ok(Some(header)) = FrameHeader::parse(&bytes) else { return };
-    if header.kind != FrameKind::Confirm || header.check_body(&bytes).is_err() {
+    let Ok(Some(header)) = Header::parse(&bytes, PROTOCOL_VERSION_MAX) else { return };
+    if header.kind != FrameType::Request(Operation::Confirm) || header.check_body(&bytes).is_err() {
         return;
     }
-    let body = &bytes[reference::HEADER_LEN..];
+    let body = &bytes[reference::HEADER_LEN..][..ITEM_LEN * usize::from(header.count)];
     let expected: Vec<u64> =
         body.chunks(ITEM_LEN).map(|item| reference::number(&item[..16])).collect();
     assert_eq!(ids(body).len(), expected.len(), "canary: the planted bug was found");

@@ -18,7 +18,9 @@ use sluice_core::ledger::settings::LedgerSettings;
 
 use crate::allocations;
 use crate::observed_ledger::ObservedLedger;
-use crate::script::{FIRST_NAMED_PRODUCT, ScriptCommand, ScriptLine, ScriptOrder, ScriptRule};
+use crate::script::{
+    FIRST_NAMED_PRODUCT, ScriptCommand, ScriptLine, ScriptOrder, ScriptPurchase, ScriptRule,
+};
 
 /// The term in which the prepared ledger was created.
 const TERM: u64 = 7;
@@ -76,6 +78,29 @@ pub fn named_ledger() -> ObservedLedger {
         observed.apply_batch(observed.ledger.index() + 1, TERM, &payload);
     }
     observed
+}
+
+/// Returns the named ledger with purchases, and their entries. One cart is sold and paid twice, and
+/// the payment of the other is under way.
+pub fn ledger_with_purchases() -> (ObservedLedger, Vec<Vec<u8>>) {
+    let hold =
+        |cart, items| ScriptPurchase::Hold { cart, buyer: 1, stamp: 0, hold_ms: None, items };
+    let settle = |payment| ScriptPurchase::Settle { reference: 0, payment, is_anew: false };
+    let commands = [
+        hold(0, vec![(1, 1), (3, 2)]),
+        settle(0),
+        settle(1),
+        hold(1, vec![(3, 1)]),
+        ScriptPurchase::Notice { reference: 0, is_slow: true },
+    ];
+    let mut observed = named_ledger();
+    let entries = commands.map(|command| {
+        let batches = command.to_batches(&observed.purchases);
+        let payload =
+            EntryPayload { proposer_term: TERM, proposer_time_ms: 2300, grace_ms: 0, batches };
+        observed.apply_batch(observed.ledger.index() + 1, TERM, &payload)
+    });
+    (observed, entries.into())
 }
 
 /// Returns a ledger that has products with different terms, ids in every state, and a line with an
@@ -327,4 +352,11 @@ fn the_named_ledger_has_texts_a_shortfall_and_a_return() {
     assert_eq!(ledger.banned_name(3_u64.into()), b"a");
     assert_eq!(ledger.totals().shortfall, 1);
     assert_eq!(ledger.reservation_reply(41_u128.into()).answer.numbers()[0], 1);
+}
+
+#[test]
+fn the_ledger_with_purchases_has_two_holds_and_one_sale() {
+    let (mut observed, _) = ledger_with_purchases();
+    observed.reload();
+    assert_eq!((observed.purchases.references().len(), observed.purchases.sold().len()), (2, 1));
 }

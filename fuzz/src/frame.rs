@@ -5,19 +5,20 @@
 //! checksum. With a valid header, the fuzzer reaches the later checks. Deliberately not here: the
 //! valid order of frames. The fuzz target `session` tests it.
 
-use sluice_protocol::consumer_request::DeadLetterItem;
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
-use sluice_protocol::header::{self, FrameHeader};
+use sluice_protocol::header::{Header, complete_frame};
 use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{
     self, ListProductsItem, PUT_MUST_EXIST, ProductIdItem, PutProductItem, RequestItem,
-    ReservationIdItem, ReserveItem, StockChangeItem,
+    ReservationIdItem, StockChangeItem,
 };
 use sluice_protocol::response::{
     self, Answer, ProductRecord, ProductReply, ProductView, ReservationRecord, ReservationReply,
     ReservationView,
 };
-use sluice_protocol::{DecodeError, FrameKind};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{DecodeError, FrameType, PROTOCOL_VERSION_MAX};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use crate::{allocations, reference};
@@ -25,6 +26,7 @@ use crate::{allocations, reference};
 mod access;
 mod consumers;
 mod lines;
+mod purchases;
 
 /// The fuzz target: compares the parser with the reference implementation.
 pub fn target(data: &[u8]) {
@@ -33,12 +35,16 @@ pub fn target(data: &[u8]) {
     if mode & 1 == 1 {
         reference::correct_header(&mut bytes);
     }
-    let (header, allocated) = allocations::allocated_by(|| FrameHeader::parse(&bytes));
+    if bytes.get(8).is_some_and(|kind| reference::is_retired(*kind)) {
+        return;
+    }
+    let (header, allocated) =
+        allocations::allocated_by(|| Header::parse(&bytes, PROTOCOL_VERSION_MAX));
     assert_eq!(allocated, 0, "parsing a header does not allocate");
-    let expected = reference::parse_header(&bytes, 1);
+    let expected = reference::parse_header(&bytes);
     assert_eq!(header.as_ref().err().map(fault_code), expected.as_ref().err().copied());
     let (Ok(Some(header)), Ok(Some(expected))) = (header, expected) else { return };
-    assert_eq!((header.kind as u8, header.length as usize), (expected.row.kind, expected.length));
+    assert_eq!((header.kind.byte(), header.length as usize), (expected.row.kind, expected.length));
     let (low, high) = expected.row.count;
     assert_eq!(header.kind.item_count_range(), (low.into(), high.into()));
     assert_eq!(header.kind.item_len().unwrap_or(0), expected.row.item_len);
@@ -52,8 +58,15 @@ fn fault_code(error: &DecodeError) -> u16 {
     error.code() as u16
 }
 
+/// The texts of an item, in the form of the reference.
+pub(crate) fn to_item_texts(texts: TextFields<'_>) -> reference::texts::ItemTexts {
+    let TextFields { product, user, id, note, order, keys, round, payment, trace } = texts;
+    let trace = trace.map_or(&[][..], IntoBytes::as_bytes);
+    [product, user, id, note, order, keys.as_bytes(), round, payment, trace].map(Vec::from)
+}
+
 /// Compares the results for a frame that is complete. Both parsers have accepted its header.
-fn check_frame(header: &FrameHeader, reference_header: &reference::ReferenceHeader, frame: &[u8]) {
+fn check_frame(header: &Header, reference_header: &reference::ReferenceHeader, frame: &[u8]) {
     let (result, allocated) = allocations::allocated_by(|| header.check_body(frame));
     assert_eq!(allocated, 0, "checking a body does not allocate");
     assert_eq!(
@@ -65,7 +78,7 @@ fn check_frame(header: &FrameHeader, reference_header: &reference::ReferenceHead
     }
     let mut reencoded = frame.to_vec();
     reencoded[..reference::HEADER_LEN].fill(0xee);
-    header::write_header(
+    complete_frame(
         &mut reencoded,
         header.kind,
         header.version,
@@ -77,10 +90,19 @@ fn check_frame(header: &FrameHeader, reference_header: &reference::ReferenceHead
 
     let body = &frame[reference::HEADER_LEN..];
     let row = &reference_header.row;
+    let parts = header.split_body(body);
+    if let FrameType::Request(_) = header.kind {
+        let rest = &body[row.item_len * usize::from(header.count)..];
+        let texts = parts.as_ref().ok().map(|(_, texts)| {
+            Vec::from_iter((0..header.count.into()).map(|nth| to_item_texts(texts.get(nth))))
+        });
+        assert_eq!(texts, reference::texts::parse(row.kind, header.count, rest));
+    }
+    let Ok((body, _)) = parts else { return };
     let result = reencode(header.kind, body);
     let expected = match header.kind {
         // Fault codes of 32 and higher come from the session, so the decoder never returns them.
-        FrameKind::Hello => reference::parse_hello(body).err().filter(|fault| *fault < 32),
+        FrameType::Hello => reference::parse_hello(body).err().filter(|fault| *fault < 32),
         kind if kind.is_request() && row.item_len != 0 => reference::check_items(row, body).err(),
         _ => result.as_ref().err().map(fault_code),
     };
@@ -90,19 +112,32 @@ fn check_frame(header: &FrameHeader, reference_header: &reference::ReferenceHead
     }
 }
 
-/// Decodes a body and encodes it again. The rows of a reply are only decoded, and are returned
-/// unchanged.
-fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
-    use FrameKind as K;
+/// Decodes a body without its texts, and encodes it again. The rows of a reply are only decoded,
+/// and are returned unchanged.
+fn reencode(kind: FrameType, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
     match kind {
-        K::Hello => Hello::decode(body).map(|hello| encoded(|out| hello.encode(out))),
-        K::Welcome => Welcome::decode(body).map(|welcome| encoded(|out| welcome.encode(out))),
-        K::Fault => ProtocolFault::decode(body).map(|fault| encoded(|out| fault.encode(out))),
-        K::Ping | K::Pong => Ok(Vec::new()),
+        FrameType::Hello => Hello::decode(body).map(|hello| encoded(|out| hello.encode(out))),
+        FrameType::Welcome => Welcome::decode(body).map(|it| encoded(|out| it.encode(out))),
+        FrameType::Fault => ProtocolFault::decode(body).map(|it| encoded(|out| it.encode(out))),
+        FrameType::Request(operation) => reencode_request(operation, body),
+        FrameType::Reply(operation) => {
+            read_reply(operation, body);
+            Ok(body.to_vec())
+        }
+    }
+}
 
-        K::Reserve => reencode_items(body, reencode_reserve),
-        K::ReserveWithTicket => reencode_items(body, access::reencode_ticket_reserve),
-        K::Confirm | K::Cancel | K::Resolve | K::QueryReservation => {
+fn reencode_request(operation: Operation, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
+    use Operation as K;
+    match operation {
+        K::HoldPurchase => reencode_items(body, purchases::reencode_hold),
+        K::HoldPurchaseWithTicket => reencode_items(body, purchases::reencode_ticket_hold),
+        K::AnnouncePayment => reencode_items(body, purchases::reencode_notice),
+        K::Settle => reencode_items(body, purchases::reencode_settle),
+        K::ReturnPurchase => reencode_items(body, purchases::reencode_return),
+        K::QueryCart => reencode_items(body, purchases::reencode_cart_id),
+
+        K::Confirm | K::Cancel | K::QueryReservation => {
             reencode_items(body, |item: &ReservationIdItem| {
                 ReservationIdItem::with_reason(item.id(), item.reason())
             })
@@ -124,11 +159,8 @@ fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
             reencode_items(body, access::reencode_sale_name)
         }
         K::ListSales | K::ListSaleProducts => reencode_items(body, access::reencode_sale_page),
-        K::AddSaleProduct | K::RemoveSaleProduct => {
-            reencode_items(body, access::reencode_sale_product)
-        }
+        K::RemoveSaleProduct => reencode_items(body, access::reencode_sale_product),
         K::AddSaleKey | K::RemoveSaleKey => reencode_items(body, access::reencode_sale_key),
-        K::PutTier => reencode_items(body, access::reencode_put_tier),
         K::AddBan => reencode_items(body, access::reencode_add_ban),
         K::RemoveBan => reencode_items(body, access::reencode_user),
         K::ListBans => reencode_items(body, access::reencode_list_bans),
@@ -148,62 +180,35 @@ fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
         K::Fetch => reencode_items(body, consumers::reencode_fetch),
         K::Ack => reencode_items(body, consumers::reencode_ack),
         K::Nak => reencode_items(body, consumers::reencode_nak),
-        K::ListDeadLetters | K::Redrive | K::DropDeadLetter | K::QueryQueuePosition => {
-            reencode_items(body, |item: &DeadLetterItem| *item)
-        }
 
-        K::QueryReservationReply => Ok(read_rows(body, read_reservation)),
-        K::QueryProductReply | K::ListProductsReply | K::ListSaleProductsReply => {
-            Ok(read_rows(body, read_product))
-        }
-        K::ListSalesReply => Ok(read_rows(body, access::read_sale)),
-        K::ListTiersReply => Ok(read_rows(body, access::read_tier)),
-        K::ListBansReply => Ok(read_rows(body, access::read_ban)),
-        K::QueryLineReply => Ok(read_rows(body, lines::read_line)),
-        K::JoinLineReply | K::ClaimTicketReply => Ok(read_rows(body, lines::read_signed)),
-        K::ListGroupsReply => Ok(read_rows(body, consumers::read_group)),
-        K::ListMembersReply => Ok(read_rows(body, consumers::read_member)),
-        K::ListDeadLettersReply => Ok(read_rows(body, consumers::read_dead_letter)),
-        K::FetchReply => {
+        // The items of the other requests are only checked.
+        _ => RequestItems::parse(operation, body).map(|items| items.bytes().to_vec()),
+    }
+}
+
+fn read_reply(operation: Operation, body: &[u8]) {
+    use Operation as K;
+    match operation {
+        K::Ping => {}
+        K::QueryReservation => read_rows(body, read_reservation),
+        K::QueryProduct | K::ListProducts | K::ListSaleProducts => read_rows(body, read_product),
+        K::ListSales => read_rows(body, access::read_sale),
+        K::ListTiers => read_rows(body, access::read_tier),
+        K::ListBans => read_rows(body, access::read_ban),
+        K::QueryLine => read_rows(body, lines::read_line),
+        K::JoinLine | K::ClaimTicket => read_rows(body, lines::read_signed),
+        K::ListGroups => read_rows(body, consumers::read_group),
+        K::ListMembers => read_rows(body, consumers::read_member),
+        K::ListDeadLetters => read_rows(body, consumers::read_dead_letter),
+        K::Fetch => {
             consumers::read_delivery(body);
             Ok(body.to_vec())
         }
-        K::ReserveReply
-        | K::ConfirmReply
-        | K::CancelReply
-        | K::ResolveReply
-        | K::ReserveWithTicketReply
-        | K::PutProductReply
-        | K::RestockReply
-        | K::WriteOffReply
-        | K::SealReply
-        | K::RetireReply
-        | K::RaiseLimitsReply
-        | K::PutGroupReply
-        | K::RemoveGroupReply
-        | K::SeekGroupReply
-        | K::QueryStreamReply
-        | K::JoinReply
-        | K::LeaveReply
-        | K::AckReply
-        | K::NakReply
-        | K::RedriveReply
-        | K::DropDeadLetterReply
-        | K::QueryQueuePositionReply
-        | K::PutSaleReply
-        | K::OpenSaleReply
-        | K::CloseSaleReply
-        | K::RemoveSaleReply
-        | K::AddSaleProductReply
-        | K::RemoveSaleProductReply
-        | K::AddSaleKeyReply
-        | K::RemoveSaleKeyReply
-        | K::PutTierReply
-        | K::AddBanReply
-        | K::RemoveBanReply
-        | K::PutLineReply
-        | K::RemoveLineReply
-        | K::PutBeaconValueReply => Ok(read_rows(body, read_answer)),
+        K::Fetch | K::TakeEvents => consumers::read_delivery(body),
+        // Each other row begins with an answer.
+        _ => body.chunks(operation.declaration().row_len).for_each(|row| {
+            read_answer(Answer::ref_from_prefix(row).expect("a row has an answer").0);
+        }),
     }
 }
 
@@ -222,12 +227,6 @@ fn reencode_items<T: RequestItem>(
     let (items, allocated) = allocations::allocated_by(|| request::parse_items::<T>(body));
     assert_eq!(allocated, 0, "items are read without allocation");
     Ok(items?.iter().flat_map(|item| reencode(item).as_bytes().to_vec()).collect())
-}
-
-fn reencode_reserve(item: &ReserveItem) -> ReserveItem {
-    let mut reencoded = ReserveItem::new(item.id(), item.product(), item.user(), item.quantity());
-    reencoded.attempt = item.attempt;
-    reencoded
 }
 
 fn reencode_stock_change(item: &StockChangeItem) -> StockChangeItem {
@@ -252,14 +251,13 @@ fn reencode_products(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
     Ok(out)
 }
 
-/// Passes each row of a reply to `read`, and returns the bytes of the rows.
-fn read_rows<T>(body: &[u8], read: impl Fn(&T)) -> Vec<u8>
+/// Passes each row of a reply to `read`.
+fn read_rows<T>(body: &[u8], read: impl Fn(&T))
 where
-    T: FromBytes + IntoBytes + KnownLayout + Immutable + Unaligned,
+    T: FromBytes + KnownLayout + Immutable + Unaligned,
 {
     let rows: &[T] = response::parse_items(body).expect("the length matches the number of items");
     rows.iter().for_each(read);
-    rows.as_bytes().to_vec()
 }
 
 fn read_reservation(row: &ReservationReply) {
@@ -284,4 +282,5 @@ fn read_answer(answer: &Answer) {
     assert!(!format!("{answer:?}").is_empty());
     let _ = (answer.state(), answer.refused_with(), answer.refused_field());
     let _ = (answer.ticket_fault(), answer.rate_scope(), answer.wait_stage(), answer.line_phase());
+    let _ = (answer.reference_in(1.into()), answer.cart_tag(), answer.payment_cause());
 }

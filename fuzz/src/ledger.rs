@@ -4,16 +4,22 @@
 //! The state is computed in three ways, which must have the same result: from all entries, from all
 //! entries with another hash key, and from an image and the entries after it.
 //!
+//! Like the log of an upgraded node, a script begins with older commands, and goes on with
+//! purchases.
+//!
 //! Deliberately not here: invalid entries. The fuzz target `entry` tests them.
 
 use arbitrary::{Arbitrary, Unstructured};
 use sluice_core::hash_key::HashKey;
-use sluice_core::ledger::command::EntryPayload;
+use sluice_core::ledger::command::{CommandBatch, EntryPayload};
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::{Image, Ledger};
 
 use crate::observed_ledger::{ObservedLedger, Sections, load};
-use crate::script::{BEGIN_MS, ScriptCommand, ScriptSettings, ScriptStep, ScriptTime};
+use crate::observed_purchases::ObservedPurchases;
+use crate::script::{
+    BEGIN_MS, ScriptCommand, ScriptPurchase, ScriptSettings, ScriptStep, ScriptTime,
+};
 
 const TERM: u64 = 7;
 
@@ -21,23 +27,33 @@ const TERM: u64 = 7;
 #[derive(Debug, Arbitrary)]
 struct LedgerScript {
     settings: ScriptSettings,
-    steps: Vec<ScriptStep>,
+    older_steps: Vec<ScriptStep<ScriptCommand>>,
+    steps: Vec<ScriptStep<ScriptPurchase>>,
 }
 
 /// The fuzz target: runs a script, and then repeats its entries with a new ledger.
 pub fn target(data: &[u8]) {
-    let Ok(script) = LedgerScript::arbitrary(&mut Unstructured::new(data)) else { return };
+    run(data);
+}
+
+/// Returns the ledger at the end of the script.
+pub(crate) fn run(data: &[u8]) -> Option<ObservedLedger> {
+    let script = LedgerScript::arbitrary(&mut Unstructured::new(data)).ok()?;
     let mut run = ScriptRun {
         observed: ObservedLedger::new(script.settings.settings()),
         log: Vec::new(),
         proposer_time_ms: BEGIN_MS,
         image: None,
     };
+    for step in &script.older_steps {
+        run.step(step, |command, _| command.to_batches().collect());
+    }
     for step in &script.steps {
-        run.step(step);
+        run.step(step, ScriptPurchase::to_batches);
     }
     run.check_frozen_image();
     run.replay(script.settings);
+    Some(run.observed)
 }
 
 /// A ledger, and the entries that were applied to it.
@@ -53,11 +69,20 @@ struct ScriptRun {
 }
 
 impl ScriptRun {
-    fn step(&mut self, step: &ScriptStep) {
+    fn step<Command>(
+        &mut self,
+        step: &ScriptStep<Command>,
+        to_batches: fn(&Command, &ObservedPurchases) -> Vec<CommandBatch>,
+    ) {
+        let batches = |commands: &[Command]| {
+            commands.iter().flat_map(|it| to_batches(it, &self.observed.purchases)).collect()
+        };
         match step {
-            ScriptStep::Entry { time, commands } => self.apply_entry(*time, commands, TERM),
+            ScriptStep::Entry { time, commands } => {
+                self.apply_entry(*time, batches(commands), TERM)
+            }
             ScriptStep::OtherTerm(commands) => {
-                self.apply_entry(ScriptTime::Later(1), commands, TERM + 1);
+                self.apply_entry(ScriptTime::Later(1), batches(commands), TERM + 1);
             }
             ScriptStep::NoOp => {
                 self.log.push((TERM, Vec::new()));
@@ -74,9 +99,8 @@ impl ScriptRun {
     }
 
     /// Applies an entry that was proposed in [`TERM`] and committed in `term`.
-    fn apply_entry(&mut self, time: ScriptTime, commands: &[ScriptCommand], term: u64) {
+    fn apply_entry(&mut self, time: ScriptTime, batches: Vec<CommandBatch>, term: u64) {
         self.proposer_time_ms = time.after(self.proposer_time_ms);
-        let batches = commands.iter().flat_map(ScriptCommand::to_batches).collect();
         let payload = EntryPayload {
             proposer_term: TERM,
             proposer_time_ms: self.proposer_time_ms,
@@ -157,6 +181,49 @@ mod tests {
             folded += observed.ledger.folded(4_u64.into()).units;
         }
         assert!(folded > 0);
+    }
+
+    /// It also needs long to find a hold that ends or changes, and is paid twice.
+    #[test]
+    fn the_oracles_hold_for_purchases() {
+        let (mut held, mut sold) = (0, 0);
+        for seed in 0..60 {
+            let mut observed = crate::entry::prepared_ledger();
+            for step in 0..40 {
+                let bytes = hash_words(&[seed, step]).to_le_bytes();
+                let payload = EntryPayload {
+                    proposer_term: TERM,
+                    proposer_time_ms: observed.ledger.now_ms() + u64::from(bytes[15]),
+                    grace_ms: 0,
+                    batches: likely_purchase(bytes).to_batches(&observed.purchases),
+                };
+                observed.apply_batch(observed.ledger.index() + 1, TERM, &payload);
+                observed.reload();
+            }
+            held += observed.purchases.references().len();
+            sold += observed.purchases.sold().len();
+        }
+        assert!(sold > 60 && held > 2 * sold, "{held} holds, {sold} sales");
+    }
+
+    fn likely_purchase(bytes: [u8; 16]) -> ScriptPurchase {
+        let [_, kind, cart, other, stamp, lines, ..] = bytes;
+        let reference = if other < 224 { other % 4 } else { other };
+        match kind {
+            0..150 => {
+                let items = (0..lines % 3).map(|nth| (1 + (other / 4 + nth) % 3, 1 + other % 2));
+                let (cart, items) = (cart % 2, items.collect());
+                ScriptPurchase::Hold { cart, buyer: 1, stamp, hold_ms: None, items }
+            }
+            150..175 => ScriptPurchase::Notice { reference, is_slow: stamp < 99 },
+            175..215 => ScriptPurchase::Settle { reference, payment: stamp, is_anew: lines < 30 },
+            215..235 => {
+                let payment = (lines < 170).then_some((stamp, lines < 85));
+                ScriptPurchase::Return { own_id: 40 + cart % 20, reference, payment }
+            }
+            235..245 => ScriptPurchase::Other(ScriptCommand::Cancel(vec![(224 + cart % 6, 1)])),
+            _ => ScriptPurchase::Other(ScriptCommand::Order(likely_order(bytes))),
+        }
     }
 
     fn likely_order([kind, order, other, stamp, product, ..]: [u8; 16]) -> ScriptOrder {

@@ -14,6 +14,7 @@
 //! - [`observed_ledger`]: a ledger whose output is checked after each entry
 //! - [`observed_state`]: the state that follows from this output
 //! - [`observed_lines`]: the early lists that follow from this output
+//! - [`observed_purchases`]: the references and sales that follow from this output
 //! - [`script`]: converts bytes to commands
 //! - [`allocations`]: counts allocated bytes
 //!
@@ -28,6 +29,7 @@ pub mod http_request;
 pub mod ledger;
 pub mod observed_ledger;
 pub mod observed_lines;
+pub mod observed_purchases;
 pub mod observed_state;
 pub mod peer;
 pub mod reference;

@@ -14,6 +14,7 @@ use sluice_protocol::stock::{ListReservationsItem, REASON_SHORTFALL};
 use sluice_protocol::{Answer, ProductId, ReservationState, Status, UserId};
 
 use crate::observed_lines::ObservedLines;
+use crate::observed_purchases::ObservedPurchases;
 use crate::observed_state::{ObservedState, RecordedEffects};
 
 /// The sections of an encoded ledger.
@@ -28,6 +29,8 @@ pub fn load(sections: &[Vec<u8>], hash_key: u64) -> Result<Ledger, ImageError> {
 pub struct ObservedLedger {
     /// The observed ledger.
     pub ledger: Ledger,
+    /// What the answers have said about purchases.
+    pub purchases: ObservedPurchases,
     /// The same state with another hash key, and without the index for lookups.
     second_ledger: Ledger,
     /// The state that follows from the events and answers.
@@ -47,6 +50,7 @@ impl ObservedLedger {
         ledger.set_lookup_index(true);
         Self {
             ledger,
+            purchases: ObservedPurchases::default(),
             second_ledger: Ledger::new(settings, HashKey::new(2)),
             state: ObservedState::default(),
             lines: Some(ObservedLines::default()),
@@ -77,8 +81,15 @@ impl ObservedLedger {
         let has_draws = ledger
             .products_from(ProductId(0))
             .any(|view| ledger.components_of(view.product).count() > 0);
-        let mut observed =
-            Self { ledger, second_ledger, state, lines: None, second_hash_key: 3, has_draws };
+        let mut observed = Self {
+            ledger,
+            purchases: ObservedPurchases::default(),
+            second_ledger,
+            state,
+            lines: None,
+            second_hash_key: 3,
+            has_draws,
+        };
         observed.check();
         Ok(observed)
     }
@@ -193,14 +204,16 @@ impl ObservedLedger {
             for position in 0..batch.len() {
                 let answer = answers.next().expect("there is one answer for each command");
                 self.check_answer(batch, position, answer);
+                self.purchases.observe_answer(batch, position, answer, &effects.events);
             }
         }
         assert_eq!(answers.next(), None);
         let has_lines = (0..effects.events.len())
             .any(|nth| effects.event_texts.get(nth).link().is_some())
-            || payload.batches.iter().any(is_basket);
+            || payload.batches.iter().any(|batch| is_basket(batch) || is_payment(batch));
         let check_counts = |status: Status, is_change: fn(LedgerChange) -> bool| {
-            // An order has one answer for each item, and one event for each line.
+            // An order has one answer for each item, and one event for each line. A payment can hold
+            // and cancel too.
             if has_lines {
                 return;
             }
@@ -321,6 +334,10 @@ fn is_basket(batch: &CommandBatch) -> bool {
         batch,
         CommandBatch::Basket(_) | CommandBatch::Cart(_) | CommandBatch::CartWithTicketId(_)
     )
+}
+
+fn is_payment(batch: &CommandBatch) -> bool {
+    matches!(batch, CommandBatch::AnnouncePayment(_) | CommandBatch::Settle(_))
 }
 
 /// Decodes the commands of an entry. Returns `None` if the entry is not valid.

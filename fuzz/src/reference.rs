@@ -5,12 +5,15 @@
 //! It is slow and as simple as the specification. So if the results differ, the error is probably
 //! in Sluice. The constants of the protocol are written out again on purpose, so that a wrong
 //! constant in Sluice is found. Deliberately not here: partial reads, the limit of frames in
-//! flight, and replies.
+//! flight, replies, and the requests that only older programs send.
 
 mod kinds;
 pub mod texts;
 
-pub use kinds::{KINDS, KINDS_OF_VERSION_2, KINDS_OF_VERSION_3, KindRow, kind};
+pub use kinds::{KINDS, KindRow, is_retired, item_flags, kind};
+
+/// The versions of the protocol that a server speaks.
+pub const VERSIONS: std::ops::RangeInclusive<u8> = 6..=7;
 
 /// Length of a frame header, in bytes.
 pub const HEADER_LEN: usize = 32;
@@ -50,7 +53,7 @@ pub struct ReferenceHeader {
     pub budget_ms: u32,
     /// The correlation id.
     pub correlation: u64,
-    /// Whether texts may follow the items of this request.
+    /// Whether texts may follow the items or rows.
     pub allows_texts: bool,
 }
 
@@ -61,7 +64,7 @@ pub fn number(bytes: &[u8]) -> u64 {
 
 /// Parses the header at the start of `bytes`. Returns `None` if it is incomplete, and the fault
 /// code if it is invalid.
-pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>, u16> {
+pub fn parse_header(bytes: &[u8]) -> Result<Option<ReferenceHeader>, u16> {
     if bytes.len() < HEADER_LEN {
         return Ok(None);
     }
@@ -71,28 +74,9 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
     if number(&bytes[24..28]) != 0 {
         return Err(RESERVED_NOT_ZERO);
     }
-    let Some(row) = kind(bytes[8], version) else { return Err(BAD_KIND) };
+    let Some(row) = kind(bytes[8]) else { return Err(BAD_KIND) };
     let length = number(&bytes[4..8]) as usize;
-    let has_reply_texts = version >= 2
-        && matches!(
-            row.kind,
-            0x88 | 0x89
-                | 0x8b
-                | 0x8c
-                | 0x94
-                | 0x95
-                | 0x99
-                | 0xa4
-                | 0xac
-                | 0xb8
-                | 0xbb
-                | 0xc7
-                | 0xce
-                | 0xe1
-                | 0xe4
-                | 0xe5
-        );
-    if length > row.body_max + if has_reply_texts { 1024 * 1329 } else { 0 } {
+    if length > row.body_max + if texts::are_in_reply(row.kind) { 1024 * 1329 } else { 0 } {
         return Err(BODY_TOO_LONG);
     }
     Ok(Some(ReferenceHeader {
@@ -102,8 +86,7 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
         count: number(&bytes[10..12]) as u16,
         budget_ms: number(&bytes[12..16]) as u32,
         correlation: number(&bytes[16..24]),
-        allows_texts: version >= 2
-            && (texts::allowed(row.kind) != [false; 5] || texts::allows_trace(row.kind)),
+        allows_texts: !texts::allowed(row.kind).is_empty() || texts::are_in_reply(row.kind),
     }))
 }
 
@@ -119,7 +102,7 @@ pub fn check_body(header: &ReferenceHeader, frame: &[u8]) -> Result<(), u16> {
     }
     let items_len = header.row.item_len * usize::from(header.count);
     if header.allows_texts && header.length > items_len {
-        if header.length > 57_344 {
+        if header.length > 57_344 && header.row.kind < 0x80 {
             return Err(BODY_TOO_LONG);
         }
     } else if header.row.item_len != 0 && header.length != items_len {
@@ -131,53 +114,17 @@ pub fn check_body(header: &ReferenceHeader, frame: &[u8]) -> Result<(), u16> {
     Ok(())
 }
 
-/// Returns the position of the flags in an item, and the mask of the valid flags. `None` if items
-/// of this kind have no flags.
-pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
-    match kind {
-        0x06 => Some((72, 7)),                  // JoinAtDoor
-        0x07 => Some((48, 1)),                  // BanAddress
-        0x08 | 0x09 => Some((53, 3)),           // HoldPurchase
-        0x0a | 0x0b => Some((28, 1)),           // AnnouncePayment, Settle
-        0x19 => Some((25, 1)),                  // ListReservations
-        0x20 | 0x27 | 0x29 => Some((40, 255)),  // PutProduct
-        0x1a | 0x1b => Some((44, 0x01ff_ffff)), // ReserveBasket, with the version and the lines
-        0x0d | 0x2a => Some((52, 0x07ff)),      // Return, with the lines
-        0x2e => Some((60, 0x03ff_ffff)),        // TakeOver, with the lines and the state
-        0x2f => Some((12, 15)),                 // Resume
-        0x30 | 0x60 => Some((44, 1)),           // PutGroup
-        0x3a => Some((32, 1)),                  // Nak
-        0x40 => Some((72, 63)),                 // PutSale
-        0x4c => Some((20, 1)),                  // AddBan
-        0x50 => Some((44, 15)),                 // PutLine
-        0x61 => Some((80, 15)),                 // TakeEvents
-        0x65 => Some((60, 1)),                  // ListPending
-        0x68..=0x6a => Some((53, 3)),           // HoldCart
-        0x6d => Some((52, 1)),                  // CommitDrop
-        0x72 => Some((40, 1)),                  // BindGroup
-        _ => None,
-    }
-}
-
 /// Checks the items of a request.
 pub fn check_items(row: &KindRow, body: &[u8]) -> Result<(), u16> {
     for item in body.chunks(row.item_len) {
         let is_set = |(from, to): &(usize, usize)| item[*from..*to].iter().any(|byte| *byte != 0);
-        let (at, valid_flags) = item_flags(row.kind).unwrap_or((0, u64::MAX));
-        let flags = number(&item[at..at + 4]);
+        let has_unknown_flag =
+            item_flags(row.kind).iter().any(|(at, valid)| item[*at] & !valid != 0);
         // In the settings of a group, a cancel reason is valid only with the flag that cancels the
-        // reservations of dead letters.
-        let has_unused_reason = matches!(row.kind, 0x30 | 0x60) && flags == 0 && is_set(&(48, 52));
-        // The field `keep` of a PutGroup (0x30) has ten defined bits. The others must be zero.
-        let keeps_unknown_settings =
-            matches!(row.kind, 0x30 | 0x60) && number(&item[68..72]) >= 1 << 10;
-        if flags & !valid_flags != 0
-            || has_unused_reason
-            || keeps_unknown_settings
-            // The selection of a TakeEvents has one flag.
-            || (row.kind == 0x61 && item[60] > 1)
-            || row.reserved.iter().any(is_set)
-        {
+        // holds of dead letters.
+        let has_unused_reason =
+            matches!(row.kind, 0x30 | 0x60) && item[44] == 0 && is_set(&(48, 52));
+        if has_unknown_flag || has_unused_reason || row.reserved.iter().any(is_set) {
             return Err(RESERVED_NOT_ZERO);
         }
     }
@@ -198,7 +145,7 @@ pub fn parse_hello(body: &[u8]) -> Result<String, u16> {
         return Err(BAD_LENGTH);
     }
     let name = String::from_utf8(body[8..8 + name_len].to_vec()).map_err(|_| BAD_TEXT)?;
-    if !(body[0]..=body[1]).any(|version| (1..=6).contains(&version)) {
+    if !(body[0]..=body[1]).any(|version| VERSIONS.contains(&version)) {
         return Err(NO_COMMON_VERSION);
     }
     Ok(name)
@@ -240,7 +187,7 @@ pub fn parse_stream(bytes: &[u8]) -> Vec<(usize, ClientMessage)> {
             Ok(Some((len, message))) => {
                 if version == 0 {
                     // The message is a hello. Its second byte is the client's highest version.
-                    version = bytes[at + HEADER_LEN + 1].min(6);
+                    version = bytes[at + HEADER_LEN + 1].min(*VERSIONS.end());
                 }
                 at += len;
                 messages.push((at, message));
@@ -260,7 +207,7 @@ fn first_message(
     bytes: &[u8],
     version: u8,
 ) -> Result<Option<(usize, ClientMessage)>, (usize, u16)> {
-    let Some(header) = parse_header(bytes, version).map_err(|fault| (HEADER_LEN, fault))? else {
+    let Some(header) = parse_header(bytes).map_err(|fault| (HEADER_LEN, fault))? else {
         return Ok(None);
     };
     let kind = header.row.kind;

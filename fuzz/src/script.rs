@@ -1,11 +1,15 @@
 //! Creates commands from the bytes of the fuzzer. There are only a few ids, products and users, so
 //! that the commands affect each other. Some numbers are at the limits of their ranges.
 //!
+//! A new variant in one of these enums changes the meaning of all stored inputs, which cover the
+//! commands of old logs. So the commands of purchases are an enum of their own.
+//!
 //! Deliberately not here: the expected results.
 
 mod access;
 mod lines;
 mod orders;
+mod purchases;
 
 use arbitrary::Arbitrary;
 use sluice_core::ledger::command::{
@@ -21,6 +25,7 @@ use sluice_protocol::text::{TextFields, TraceParent};
 pub use self::access::{ScriptRule, sale_names};
 pub use self::lines::ScriptLine;
 pub use self::orders::ScriptOrder;
+pub use self::purchases::ScriptPurchase;
 
 /// Time of the first entry, in milliseconds.
 pub const BEGIN_MS: u64 = 1_000_000;
@@ -49,16 +54,16 @@ impl ScriptSettings {
 
 /// One entry, or an operation between two entries.
 #[derive(Debug, Arbitrary)]
-pub enum ScriptStep {
+pub enum ScriptStep<Command> {
     /// A log entry.
     Entry {
         /// The time of the entry, relative to the previous one.
         time: ScriptTime,
         /// The commands of the entry.
-        commands: Vec<ScriptCommand>,
+        commands: Vec<Command>,
     },
     /// An entry that was proposed in one term and committed in another, so it has no effect.
-    OtherTerm(Vec<ScriptCommand>),
+    OtherTerm(Vec<Command>),
     /// The empty entry of a new leader.
     NoOp,
     /// Freezes the ledger. The image is encoded only at the next `Freeze` or at the end, so the

@@ -5,17 +5,22 @@
 //!
 //! The input is decoded to a plan. It lists the pieces of the stream, which are valid frames,
 //! damaged frames or random bytes. It also says where the stream is split, and in which order the
-//! frames are answered. Deliberately not here: the meaning of requests.
+//! frames are answered. Deliberately not here: the meaning of requests, and those that only older
+//! programs send.
 
 use arbitrary::{Arbitrary, Unstructured};
 use sluice_core::request::ReplyItems;
 use sluice_core::session::{ServerInfo, ServerSession, SessionEvent};
-use sluice_protocol::header::{HEADER_LEN, complete_frame, write_header};
+use sluice_protocol::header::{HEADER_LEN, complete_frame};
 use sluice_protocol::limits::REQUEST_BODY_MAX;
 use sluice_protocol::operation::Operation;
-use sluice_protocol::{Answer, ClusterId, FaultCode, FrameKind, FrameType, NodeId};
+use sluice_protocol::{Answer, ClusterId, FaultCode, FrameType, NodeId};
 
-use crate::reference::{self, ClientMessage};
+use crate::frame::to_item_texts;
+use crate::reference::{self, ClientMessage, KindRow};
+
+/// The version of the valid frames.
+const VERSION: u8 = 7;
 
 /// Maximum number of items in a [`StreamPiece::Request`]. Other pieces have no such limit.
 const ITEMS_MAX: u8 = 5;
@@ -62,20 +67,28 @@ enum StreamPiece {
     Damaged { piece: Box<StreamPiece>, at: u8, mask: u8 },
     /// Any bytes.
     AnyBytes(Vec<u8>),
-    /// A valid hello frame that offers version 2.
+    /// A valid hello frame that also offers versions that do not exist yet.
     NewerHello,
-    /// A request of version 2 or 6 with items of zeros, their texts, and any further bytes.
+    /// A request with items of zeros, their texts, and any further bytes.
     WithTexts { kind: u8, texts: Vec<[Vec<u8>; 5]>, rest: Option<Vec<u8>> },
 }
 
 /// Passes the stream of a plan to a session and to the reference parser, and compares the results.
 pub fn target(data: &[u8]) {
-    let Ok(plan) = SessionPlan::arbitrary(&mut Unstructured::new(data)) else { return };
-    run(&plan);
+    run_input(data);
 }
 
-fn run(plan: &SessionPlan) {
-    let stream: Vec<u8> = plan.pieces.iter().flat_map(encode_piece).collect();
+/// Returns the messages of the stream.
+pub(crate) fn run_input(data: &[u8]) -> Vec<(usize, ClientMessage)> {
+    let Ok(plan) = &SessionPlan::arbitrary(&mut Unstructured::new(data)) else { return Vec::new() };
+    let mut stream: Vec<u8> = plan.pieces.iter().flat_map(encode_piece).collect();
+    // Any bytes can happen to be a retired request. The stream then ends before it.
+    let mut ends = reference::parse_stream(&stream).into_iter();
+    let last_start =
+        ends.rfind(|(_, it)| !matches!(it, ClientMessage::Fault(_))).map_or(0, |it| it.0);
+    if stream.get(last_start + 8).is_some_and(|kind| reference::is_retired(*kind)) {
+        stream.truncate(last_start);
+    }
     let expected = reference::parse_stream(&stream);
     let mut observed = ObservedSession::new(plan, &expected);
     let mut splits: Vec<usize> =
@@ -89,11 +102,12 @@ fn run(plan: &SessionPlan) {
         start = end;
     }
     observed.finish(plan.closes);
+    expected
 }
 
 /// Encodes a frame with a valid length and checksum.
 fn encode_frame(
-    kind: FrameKind,
+    kind: u8,
     version: u8,
     count: u16,
     budget_ms: u32,
@@ -102,7 +116,8 @@ fn encode_frame(
 ) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     frame.extend_from_slice(body);
-    write_header(&mut frame, kind, version, count, budget_ms, correlation);
+    let kind = FrameType::from_byte(kind, VERSION).expect("the documented kinds exist in the code");
+    complete_frame(&mut frame, kind, version, count, budget_ms, correlation);
     frame
 }
 
@@ -110,10 +125,12 @@ fn encode_frame(
 fn encode_piece(piece: &StreamPiece) -> Vec<u8> {
     match piece {
         StreamPiece::Hello => {
-            let body = [1, 1, 4, 0, 0, 0, 0, 0, b'f', b'u', b'z', b'z'];
-            encode_frame(FrameKind::Hello, 0, 0, 0, 0, &body)
+            let body = [1, VERSION, 4, 0, 0, 0, 0, 0, b'f', b'u', b'z', b'z'];
+            encode_frame(reference::HELLO, 0, 0, 0, 0, &body)
         }
-        StreamPiece::Ping(correlation) => encode_frame(FrameKind::Ping, 1, 0, 0, *correlation, &[]),
+        StreamPiece::Ping(correlation) => {
+            encode_frame(reference::PING, VERSION, 0, 0, *correlation, &[])
+        }
         StreamPiece::Request {
             kind,
             count,
@@ -122,11 +139,7 @@ fn encode_piece(piece: &StreamPiece) -> Vec<u8> {
             correlation,
             budget_ms,
         } => {
-            let rows: Vec<_> = reference::KINDS
-                .iter()
-                .filter(|row| row.item_len != 0 && row.kind < 0x80)
-                .collect();
-            let row = rows[usize::from(*kind) % rows.len()];
+            let row = request_row(*kind);
             let count = if row.count.1 == 1 { 1 } else { 1 + u16::from(*count % ITEMS_MAX) };
             let mut body: Vec<u8> = content
                 .iter()
@@ -136,27 +149,21 @@ fn encode_piece(piece: &StreamPiece) -> Vec<u8> {
                 .collect();
             for item in body.chunks_mut(row.item_len).filter(|_| *has_valid_reserved) {
                 row.reserved.iter().for_each(|(from, to)| item[*from..*to].fill(0));
-                if let Some((at, valid_flags)) = reference::item_flags(row.kind) {
-                    // Any valid flags will do. The content length is used as a source of bits.
-                    let flags = content.len() as u8 & valid_flags as u8;
-                    item[at..at + 4].copy_from_slice(&[flags, 0, 0, 0]);
-                    // A PutGroup (0x30) without flags must have the cancel reason 0.
-                    if row.kind == 0x30 && flags == 0 {
-                        item[48..52].fill(0);
-                    }
+                reference::item_flags(row.kind).iter().for_each(|(at, valid)| item[*at] &= valid);
+                // A group without flags must have the cancel reason 0.
+                if matches!(row.kind, 0x30 | 0x60) && item[44] == 0 {
+                    item[48..52].fill(0);
                 }
             }
-            let kind =
-                FrameKind::from_byte(row.kind).expect("the documented kinds exist in the code");
-            encode_frame(kind, 1, count, u32::from(*budget_ms), *correlation, &body)
+            encode_frame(row.kind, VERSION, count, u32::from(*budget_ms), *correlation, &body)
         }
         StreamPiece::AnyHello { body } => {
-            encode_frame(FrameKind::Hello, 0, 0, 0, 0, &body[..body.len().min(4168)])
+            encode_frame(reference::HELLO, 0, 0, 0, 0, &body[..body.len().min(4168)])
         }
         StreamPiece::AnyFrame { kind, version, count, budget_ms, correlation, body } => {
-            let kind = FrameKind::ALL[usize::from(*kind) % FrameKind::ALL.len()];
-            let body = &body[..body.len().min(kind.body_len_max())];
-            encode_frame(kind, *version, *count, *budget_ms, *correlation, body)
+            let row = reference::KINDS[usize::from(*kind) % reference::KINDS.len()];
+            let body = &body[..body.len().min(row.body_max)];
+            encode_frame(row.kind, *version, *count, *budget_ms, *correlation, body)
         }
         StreamPiece::Damaged { piece, at, mask } => {
             let mut bytes = encode_piece(piece);
@@ -168,7 +175,7 @@ fn encode_piece(piece: &StreamPiece) -> Vec<u8> {
         }
         StreamPiece::AnyBytes(bytes) => bytes.clone(),
         StreamPiece::NewerHello => {
-            encode_frame(FrameKind::Hello, 0, 0, 0, 0, &[1, 2, 0, 0, 0, 0, 0, 0])
+            encode_frame(reference::HELLO, 0, 0, 0, 0, &[VERSION, 255, 0, 0, 0, 0, 0, 0])
         }
         StreamPiece::WithTexts { kind, texts, rest } => {
             encode_with_texts(*kind, texts, rest.as_deref())
@@ -176,32 +183,36 @@ fn encode_piece(piece: &StreamPiece) -> Vec<u8> {
     }
 }
 
+/// Selects a request that has items.
+fn request_row(byte: u8) -> KindRow {
+    let rows = reference::KINDS.iter().filter(|row| row.item_len != 0 && row.kind < 0x80);
+    *rows.cycle().nth(byte.into()).expect("the list has no end")
+}
+
 fn encode_with_texts(kind: u8, texts: &[[Vec<u8>; 5]], rest: Option<&[u8]>) -> Vec<u8> {
-    let operation = Operation::ALL[1 + usize::from(kind) % (Operation::ALL.len() - 1)];
+    let row = request_row(kind);
     let texts = &texts[..texts.len().min(ITEMS_MAX.into())];
-    let mut frame = vec![0; HEADER_LEN + texts.len() * operation.declaration().item_len];
+    let mut body = vec![0; texts.len() * row.item_len];
     for (nth, item) in texts.iter().enumerate() {
-        frame.extend(item[..3].iter().map(|text| text.len() as u8));
+        body.extend(item[..3].iter().map(|text| text.len() as u8));
         let has_order = !item[4].is_empty();
         let has_trace = kind >= 128 && nth % 2 == 0;
         let bits = u16::from(has_order) << 15 | u16::from(has_trace) << 14;
-        frame.extend((item[3].len() as u16 | bits).to_le_bytes());
-        frame.extend(item[..4].concat());
+        body.extend((item[3].len() as u16 | bits).to_le_bytes());
+        body.extend(item[..4].concat());
         if has_order {
             // Two bytes of the fuzzer complete the link, and the others are the name.
             let start = [0_u8; reference::texts::LINK_LEN - 2];
-            frame.push((start.len() + item[4].len()) as u8);
-            frame.extend_from_slice(&start);
-            frame.extend_from_slice(&item[4]);
+            body.push((start.len() + item[4].len()) as u8);
+            body.extend_from_slice(&start);
+            body.extend_from_slice(&item[4]);
         }
         if has_trace {
-            frame.extend([nth as u8; 25]);
+            body.extend([nth as u8; 25]);
         }
     }
-    frame.extend(rest.unwrap_or_default());
-    let version = if operation.declaration().since >= 4 { 6 } else { 2 };
-    complete_frame(&mut frame, FrameType::Request(operation), version, texts.len() as u16, 0, 1);
-    frame
+    body.extend(rest.unwrap_or_default());
+    encode_frame(row.kind, VERSION, texts.len() as u16, 0, 1, &body)
 }
 
 /// The kind, the correlation id and the number of items of a frame. The kinds 0x81, 0x82 and 0xff
@@ -283,13 +294,7 @@ impl<'a> ObservedSession<'a> {
                         correlation,
                         budget_ms,
                         body: items.bytes().to_vec(),
-                        texts: texts
-                            .map(|it| {
-                                let trace = it.trace.map_or(Vec::new(), |it| it.to_wire().to_vec());
-                                [it.product, it.user, it.id, it.note, it.order, &trace]
-                                    .map(Vec::from)
-                            })
-                            .collect(),
+                        texts: texts.map(to_item_texts).collect(),
                     }
                 }
                 Err(fault) => ClientMessage::Fault(fault.code() as u16),
@@ -393,7 +398,7 @@ impl<'a> ObservedSession<'a> {
 /// follows a fault.
 fn check_sent_frames(mut bytes: &[u8], expected: &[FrameSummary]) {
     let mut frames = Vec::new();
-    while let Some(header) = reference::parse_header(bytes, 6).expect("the header is valid") {
+    while let Some(header) = reference::parse_header(bytes).expect("the header is valid") {
         let (frame, rest) = bytes.split_at(reference::HEADER_LEN + header.length);
         assert_eq!(reference::check_body(&header, frame), Ok(()));
         frames.push((header.row.kind, header.correlation, header.count));
@@ -405,26 +410,4 @@ fn check_sent_frames(mut bytes: &[u8], expected: &[FrameSummary]) {
         frames.iter().rev().skip(1).all(|(kind, ..)| *kind != 0xff),
         "no frame follows a fault"
     );
-}
-
-#[test]
-fn the_reference_and_the_session_accept_each_request_of_versions_4_to_6() {
-    let mut plan = SessionPlan::arbitrary(&mut Unstructured::new(&[])).expect("it has defaults");
-    plan.pieces.push(StreamPiece::AnyHello { body: vec![1, 6, 0, 0, 0, 0, 0, 0] });
-    for (kind, operation) in (0..).zip(&Operation::ALL[1..]) {
-        if operation.declaration().since >= 4 {
-            let [has_product, _, has_id, ..] = reference::texts::allowed(*operation as u8);
-            let texts = if has_id { ["", "", "cart#1", "", ""] } else { ["sku", "", "", "", ""] };
-            let mut frame = encode_with_texts(kind, &[texts.map(Vec::from)], None);
-            if !has_id && !has_product {
-                frame.truncate(HEADER_LEN + operation.declaration().item_len);
-                complete_frame(&mut frame, FrameType::Request(*operation), 6, 1, 0, 1);
-            }
-            plan.pieces.push(StreamPiece::AnyBytes(frame));
-        }
-    }
-    let stream: Vec<u8> = plan.pieces.iter().flat_map(encode_piece).collect();
-    let last = reference::parse_stream(&stream).pop();
-    assert!(matches!(last, Some((_, ClientMessage::Request { .. }))), "{last:?}");
-    run(&plan);
 }

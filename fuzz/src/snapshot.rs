@@ -7,7 +7,7 @@
 //! - a file that is parsed unchanged
 //! - a file that is built from its parts and then damaged
 //! - a valid image with changed bytes and corrected checksums, and entries to apply after it. Bit 2
-//!   selects an image with texts.
+//!   selects an image with texts, and bit 3 adds purchases to it.
 //! - a list of random sections
 //!
 //! This module contains a second implementation of the file format, written from
@@ -15,11 +15,11 @@
 //! files.
 
 use arbitrary::{Arbitrary, Unstructured};
-use sluice_core::ledger::command::EntryPayload;
+use sluice_core::ledger::command::{CommandBatch, EntryPayload};
 use sluice_storage::snapshot::Snapshot;
 
 use crate::observed_ledger::{ObservedLedger, Sections, load};
-use crate::script::{ScriptCommand, ScriptTime};
+use crate::script::{ScriptCommand, ScriptPurchase, ScriptTime};
 use crate::{allocations, entry};
 
 /// The term of all entries.
@@ -50,11 +50,10 @@ pub fn target(data: &[u8]) {
         }
         2 => {
             if let Ok(image) = AlteredImage::arbitrary(&mut input) {
-                let has_texts = mode & 4 != 0;
-                image.check(if has_texts {
-                    entry::named_ledger()
-                } else {
-                    entry::prepared_ledger()
+                image.check(match mode & 12 {
+                    0 | 8 => entry::prepared_ledger(),
+                    4 => entry::named_ledger(),
+                    _ => entry::ledger_with_purchases().0,
                 });
             }
         }
@@ -62,7 +61,7 @@ pub fn target(data: &[u8]) {
             if let Ok(sections) = Vec::<(u8, Vec<u8>)>::arbitrary(&mut input) {
                 let sections =
                     sections.iter().map(|(kind, archive)| encode_section(1 + kind % 7, archive));
-                check_image(&sections.collect::<Sections>(), &[]);
+                check_image(&sections.collect::<Sections>(), &LaterEntries::default());
             }
         }
     }
@@ -185,14 +184,21 @@ fn check_file(bytes: Vec<u8>) {
         sections: snapshot.sections().map(<[u8]>::to_vec).collect(),
     };
     assert!(file.encode() == original, "an accepted file encodes to the same bytes");
-    check_image(&file.sections, &[]);
+    check_image(&file.sections, &LaterEntries::default());
 }
 
 /// A valid image with changed bytes, and the entries that are applied after loading it.
 #[derive(Debug, Arbitrary)]
 struct AlteredImage {
     alterations: Vec<ImageAlteration>,
-    entries: Vec<(ScriptTime, Vec<ScriptCommand>)>,
+    entries: LaterEntries,
+}
+
+/// The entries after an image. Those with purchases are the last.
+#[derive(Debug, Default, Arbitrary)]
+struct LaterEntries {
+    older: Vec<(ScriptTime, Vec<ScriptCommand>)>,
+    purchases: Vec<(ScriptTime, Vec<ScriptPurchase>)>,
 }
 
 /// A change of an image. Positions are counted from the end of a section. The rkyv archive in it
@@ -274,7 +280,7 @@ fn correct_prefix(section: &mut [u8]) {
 
 /// Loads an image. If it is accepted, the invariants of the ledger must hold, also after these
 /// entries.
-fn check_image(sections: &[Vec<u8>], entries: &[(ScriptTime, Vec<ScriptCommand>)]) {
+fn check_image(sections: &[Vec<u8>], entries: &LaterEntries) {
     let len: usize = sections.iter().map(Vec::len).sum();
     let hash_key = 9;
     let (is_valid, allocated) = allocations::allocated_by(|| load(sections, hash_key).is_ok());
@@ -289,24 +295,21 @@ fn check_image(sections: &[Vec<u8>], entries: &[(ScriptTime, Vec<ScriptCommand>)
     let mut observed =
         ObservedLedger::from_sections(sections).expect("the same image was loaded before");
     let mut proposer_time_ms = observed.ledger.now_ms();
-    for (time, commands) in entries.iter().take(16) {
-        proposer_time_ms = time.after(proposer_time_ms);
-        let batches = commands.iter().map(ScriptCommand::to_batch).collect();
-        let index = observed
-            .ledger
-            .index()
-            .checked_add(1)
-            .expect("the index of a valid image is far below the maximum");
-        observed.apply_batch(
-            index,
-            TERM,
-            &EntryPayload {
-                proposer_term: TERM,
-                proposer_time_ms,
-                grace_ms: time.grace_ms(),
-                batches,
-            },
-        );
+    let mut apply =
+        |observed: &mut ObservedLedger, time: ScriptTime, batches: Vec<CommandBatch>| {
+            proposer_time_ms = time.after(proposer_time_ms);
+            let index = observed.ledger.index().checked_add(1);
+            let index = index.expect("the index of a valid image is far below the maximum");
+            let grace_ms = time.grace_ms();
+            let payload = EntryPayload { proposer_term: TERM, proposer_time_ms, grace_ms, batches };
+            observed.apply_batch(index, TERM, &payload);
+        };
+    for (time, commands) in entries.older.iter().take(16) {
+        apply(&mut observed, *time, commands.iter().map(ScriptCommand::to_batch).collect());
+    }
+    for (time, commands) in entries.purchases.iter().take(16) {
+        let batches = commands.iter().flat_map(|it| it.to_batches(&observed.purchases)).collect();
+        apply(&mut observed, *time, batches);
     }
     observed.reload();
 }

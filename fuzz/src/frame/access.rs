@@ -4,16 +4,7 @@ use sluice_protocol::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
 use sluice_protocol::sale::{
     PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply,
 };
-use sluice_protocol::ticket::{Ticket, TicketReserveItem};
-use sluice_protocol::tier::{PutTierItem, TierReply};
-
-use super::reencode_reserve;
-
-pub(super) fn reencode_ticket_reserve(item: &TicketReserveItem) -> TicketReserveItem {
-    let _ = (item.ticket.is_well_formed(), format!("{item:?}"));
-    let ticket: Ticket = item.ticket.to_string().parse().expect("the text is valid");
-    TicketReserveItem { reserve: reencode_reserve(&item.reserve), ticket }
-}
+use sluice_protocol::tier::TierReply;
 
 /// The decoder ignores the values of settings that are kept, so only the change is compared.
 pub(super) fn reencode_put_sale(item: &PutSaleItem) -> PutSaleItem {
@@ -35,10 +26,6 @@ pub(super) fn reencode_sale_product(item: &SaleProductItem) -> SaleProductItem {
 
 pub(super) fn reencode_sale_key(item: &SaleKeyItem) -> SaleKeyItem {
     SaleKeyItem::new(item.name, item.key_id(), item.secret)
-}
-
-pub(super) fn reencode_put_tier(item: &PutTierItem) -> PutTierItem {
-    PutTierItem::new(item.product(), item.tier, item.terms())
 }
 
 pub(super) fn reencode_add_ban(item: &AddBanItem) -> AddBanItem {

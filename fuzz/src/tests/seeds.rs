@@ -1,8 +1,9 @@
 //! Creates the first inputs of all targets except `segments` and `canary` from valid data. So the
 //! fuzzer does not have to find the valid formats by chance.
 //!
-//! With `SLUICE_RECORD=1`, the test also writes them to `corpus/`. Deliberately not here: inputs
-//! that the fuzzer has found.
+//! With `SLUICE_RECORD=1`, the test also adds the new ones to
+//! `corpus/`. It replaces none, because no build can write the older formats again. Deliberately
+//! not here: inputs that the fuzzer has found.
 
 use std::fs;
 use std::path::Path;
@@ -21,50 +22,106 @@ use sluice_protocol::ids::ClusterId;
 use sluice_storage::wal::record::{self, LogState};
 use sluice_storage::wal::sync_mark::{self, SyncMark};
 
+use super::{requests, variant};
 use crate::observed_ledger::Sections;
 use crate::{entry, snapshot};
 
 #[test]
 fn the_targets_accept_their_first_inputs() {
     let specification = include_str!("../../../protocol/tests/wire_format/example_session.md");
-    for (number, frame) in specified_frames(specification).into_iter().enumerate() {
-        try_input("frame", number, &[&[0], frame.as_slice()].concat());
+    for frame in specified_frames(specification) {
+        try_input("frame", &[&[0], frame.as_slice()].concat());
     }
-    for (number, entry) in entry::prepared_entries().into_iter().enumerate() {
-        let len = (entry.len() as u16).to_le_bytes();
-        try_input("entry", number, &[&[2], len.as_slice(), &entry].concat());
-        let archive = &entry[8..];
-        let len = (archive.len() as u16).to_le_bytes();
-        try_input("entry", 100 + number, &[&[3], len.as_slice(), archive].concat());
+    for entry in entry::prepared_entries() {
+        try_entries(&[entry]);
     }
     let image: Sections = entry::named_ledger().ledger.freeze().sections().collect();
     let empty_image: Sections =
         Ledger::new(LedgerSettings::default(), HashKey::new(0)).freeze().sections().collect();
-    for (number, sections) in [image, empty_image].into_iter().enumerate() {
-        try_input("snapshot", number, &[&[0], snapshot::file(sections).as_slice()].concat());
+    for sections in [image, empty_image] {
+        try_input("snapshot", &[&[0], snapshot::file(sections).as_slice()].concat());
     }
-    for mode in [1, 2, 3, 6_u8] {
-        try_input("snapshot", 10 + usize::from(mode), &[mode; 200]);
+    for mode in [1, 2, 3, 6, 14_u8] {
+        try_input("snapshot", &[mode; 200]);
     }
     let hard = HardState { term: 5, vote: 2, commit: 9 };
     let state = LogState { step: 7, end_index: 12, compact_to: 3, hard, reset_index: 0 };
     let data = b"data".as_slice().into();
     let entry = LogEntry { index: 11, term: 4, kind: EntryKind::Normal, data };
-    try_input("wal", 0, &[&[0], record::encode_entry(&entry, &state).0.as_slice()].concat());
-    try_input("wal", 1, &[&[1], record::encode_state(&state).as_slice()].concat());
+    try_input("wal", &[&[0], record::encode_entry(&entry, &state).0.as_slice()].concat());
+    try_input("wal", &[&[1], record::encode_state(&state).as_slice()].concat());
     let mark = SyncMark { step: 7, index: 12, term: 4, last_crc: 5, compact_to: 3 };
-    try_input("wal", 2, &[&[2], &sync_mark::encode(9, &mark)[..56]].concat());
-    try_input("wal", 3, &[&[3], &sync_mark::encode(8, &mark)[..56]].concat());
-    try_input("wal", 4, &[4; 100]);
-    for (number, message) in messages().into_iter().enumerate() {
+    try_input("wal", &[&[2], &sync_mark::encode(9, &mark)[..56]].concat());
+    try_input("wal", &[&[3], &sync_mark::encode(8, &mark)[..56]].concat());
+    try_input("wal", &[4; 100]);
+    for message in messages() {
         let bytes = message.encode();
-        try_input("peer", number, &[&[0, bytes[1]], &bytes[8..]].concat());
-        try_input("peer", 100 + number, &[&[1], &bytes[..]].concat());
+        try_input("peer", &[&[0, bytes[1]], &bytes[8..]].concat());
+        try_input("peer", &[&[1], &bytes[..]].concat());
     }
     // These targets convert any bytes to a script, so their first input can be arbitrary.
-    for (number, name) in ["ledger", "session"].into_iter().enumerate() {
+    for name in ["ledger", "session"] {
         let bytes: Vec<u8> = (0..600_u32).map(|byte| (byte * byte * 7 / 16) as u8).collect();
-        try_input(name, number, &bytes);
+        try_input(name, &bytes);
+    }
+}
+
+#[test]
+fn the_targets_accept_their_first_inputs_with_purchases() {
+    let (mut observed, entries) = entry::ledger_with_purchases();
+    try_entries(&entries);
+    let image = snapshot::file(observed.ledger.freeze().sections().collect());
+    try_input("snapshot", &[&[0], image.as_slice()].concat());
+
+    let script = purchase_script();
+    let purchases = crate::ledger::run(&script).unwrap().purchases;
+    assert_eq!((purchases.references().len(), purchases.sold().len()), (3, 2));
+    try_input("ledger", &script);
+
+    let frames = requests::purchase_frames();
+    for frame in &frames[1..] {
+        try_input("frame", &[&[1], frame.as_slice()].concat());
+    }
+    try_input("session", &requests::plan_with_bytes(&frames.concat()));
+}
+
+/// One cart is held, announced, sold and returned. The other changes, and is paid late and twice.
+fn purchase_script() -> Vec<u8> {
+    // Each element of a list follows an odd byte, and an even one ends the list.
+    let list = |elements: &[Vec<u8>]| {
+        [elements.iter().flat_map(|it| [&[1], &it[..]].concat()).collect(), vec![0]].concat()
+    };
+    let command = |number, fields: &[u8]| [&variant(number, 5), fields].concat();
+    let hold = |cart, units| command(0, &[&[cart, 1, 0, 0], &list(&[vec![1, units]])[..]].concat());
+    let settle = |reference, payment| command(2, &[reference, payment, 0]);
+    // The product 1 has 9 units, and holds of 80 ms.
+    let put = [&variant(4, 16)[..], &list(&[vec![1, 1, 9, 0, 0, 0, 10, 0]])].concat();
+    let entry = |later_ms, command| {
+        [&variant(0, 5)[..], &variant(1, 6), &[later_ms], &list(&[command])].concat()
+    };
+    let steps = [
+        entry(0, command(4, &put)),
+        entry(1, hold(0, 2)),
+        entry(1, command(1, &[0, 0])),
+        entry(1, settle(0, 0)),
+        entry(1, command(3, &[9, 0, 0])),
+        entry(1, hold(1, 1)),
+        entry(1, hold(1, 2)),
+        entry(200, settle(1, 1)),
+        entry(1, settle(0, 2)),
+    ];
+    // The settings, no older steps, and the steps.
+    [&[100, 255], &list(&[])[..], &list(&steps)].concat()
+}
+
+/// Tries one input with these entries as they are, and one from which the target builds them.
+fn try_entries(entries: &[Vec<u8>]) {
+    for (mode, prefix_len) in [(2, 0), (3, 8)] {
+        let framed = entries.iter().flat_map(|entry| {
+            let bytes = &entry[prefix_len..];
+            [&[mode], &(bytes.len() as u16).to_le_bytes()[..], bytes].concat()
+        });
+        try_input("entry", &Vec::from_iter(framed));
     }
 }
 
@@ -131,8 +188,8 @@ fn a_decoded_message_of_each_kind_equals_the_encoded_one() {
     }
 }
 
-/// Writes an input of a target to `corpus/`.
-fn try_input(target: &str, number: usize, bytes: &[u8]) {
+/// Runs a target with an input, and records the input if that is wanted.
+fn try_input(target: &str, bytes: &[u8]) {
     let (_, run) = crate::TARGETS.iter().find(|(name, _)| *name == target).unwrap();
     run(bytes);
     if std::env::var_os("SLUICE_RECORD").is_none() {
@@ -140,7 +197,11 @@ fn try_input(target: &str, number: usize, bytes: &[u8]) {
     }
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
     fs::create_dir_all(&folder).unwrap();
-    fs::write(folder.join(format!("seed-{number:03}")), bytes).unwrap();
+    let mut stored =
+        fs::read_dir(&folder).unwrap().map(|file| fs::read(file.unwrap().path()).unwrap());
+    if !stored.any(|input| input == bytes) {
+        fs::write(folder.join(format!("seed-{:08x}", crc32fast::hash(bytes))), bytes).unwrap();
+    }
 }
 
 /// Returns the frames in the hex blocks of the specification.
