@@ -18,7 +18,7 @@ use crate::log_command::{CommandKind, LogCommand, hash_of};
 pub enum AccessOperation {
     /// Change a sale, its products or its keys.
     Sale(SaleCommand),
-    /// Replace the terms of a tier.
+    /// Replace the terms of a tier. Only stored logs have it.
     PutTier(PutTierItem),
     /// Ban a user.
     AddBan(AddBanItem),

@@ -1,15 +1,13 @@
-//! Baskets, returns and replacements. Each is a run of items in one frame, and counts as one call.
+//! Returns, replacements and the baskets of stored logs. Each is a run of items with one command.
 //!
 //! Deliberately not here: their effects ([`crate::model`]).
 
-use sluice_ledger::command::{BasketCommand, ReserveCommand, TicketVerdict};
-use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_ledger::command::BasketCommand;
+use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::payment::{PurchaseReturnItem, Reference};
 use sluice_protocol::replacement::ReplaceItem;
-use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductId, Texts};
 use zerocopy::IntoBytes;
 
@@ -64,7 +62,7 @@ impl RunItems {
     }
 }
 
-/// The items of one basket or return in the log.
+/// The items of one cart, basket or return in the log.
 #[derive(Clone, Debug)]
 pub struct ItemRun<T> {
     pub(crate) items: Vec<T>,
@@ -72,31 +70,6 @@ pub struct ItemRun<T> {
     /// The length that the first item names, if the run lacks it. All later items of the batch then
     /// belong to this run.
     pub(crate) wrong_len: Option<u8>,
-}
-
-/// A basket, or a change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BasketRequest {
-    /// What all items share. Its product, its quantity and its number of lines mean nothing.
-    pub shared: BasketItem,
-    /// The products and quantities.
-    pub items: RunItems,
-    /// The ticket, if there is one.
-    pub ticket: Option<Ticket>,
-}
-
-impl BasketRequest {
-    /// The items of its frame, without the ticket.
-    pub fn wire_items(&self) -> Vec<BasketItem> {
-        let (buyer, lines) = (self.shared.reserve, self.items.iter().count() as u8);
-        let wire_item = |item: RunItem| {
-            let mut line = self.shared;
-            line.reserve = ReserveItem::new(buyer.id(), item.product, buyer.user(), item.quantity);
-            (line.reserve.attempt, line.lines) = (buyer.attempt, lines);
-            line
-        };
-        self.items.iter().map(wire_item).collect()
-    }
 }
 
 /// An exchange or a transfer.
@@ -120,20 +93,6 @@ impl ReplaceRequest {
         };
         (0..).zip(self.items.to_return(self.shared.line)).map(wire_item).collect()
     }
-}
-
-/// The command for an item of a basket, without a verdict on a ticket.
-pub(crate) fn basket_line(item: &BasketItem) -> BasketCommand {
-    let reserve = ReserveCommand {
-        id: item.reserve.id().0,
-        product: item.reserve.product().0,
-        user: item.reserve.user().0,
-        quantity: item.reserve.quantity(),
-        ticket: TicketVerdict::Absent,
-        hold_ms: None,
-    };
-    let (hold_ms, version, confirms) = (item.hold_ms(), item.version(), item.confirms());
-    BasketCommand { reserve, hold_ms, version, item_count: item.lines, confirms }
 }
 
 pub(crate) fn basket_runs(items: &[BasketCommand], texts: &[Texts]) -> Vec<ItemRun<BasketCommand>> {

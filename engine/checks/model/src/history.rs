@@ -3,14 +3,11 @@
 //! Requests are stored in the order in which they were sent. Times are in microseconds of the run's
 //! own clock. Deliberately not here: checking the replies.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use sluice_protocol::ban::BanReply;
 use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::line::{LineReply, SignedReply};
-use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::{ProductReply, ReservationReply};
 use sluice_protocol::sale::SaleReply;
 use sluice_protocol::tier::TierReply;
@@ -28,7 +25,7 @@ pub struct CallId(pub u32);
 pub enum RecordedReply {
     /// Only an answer.
     Answer(Answer),
-    /// The answers to all items of a basket or a return.
+    /// The answers to all items of a hold or a return.
     Run(Vec<Answer>),
     /// An answer and a reservation.
     Reservation(ReservationReply),
@@ -145,41 +142,6 @@ impl RecordedReply {
         let asserts_state = |answer: Answer| answer.status_byte() < Status::Busy as u8;
         !self.answer().is_some_and(asserts_state)
     }
-}
-
-/// The reserve request for each id that clients used. An id is left out if clients sent it with
-/// different parameters, because the replies do not show which of the requests was executed. It is
-/// also left out if it names its product, because a name can stand for several products, and if a
-/// change or a return may have taken its units back.
-pub fn reserve_requests_by_id(calls: &[RecordedCall]) -> BTreeMap<u128, ReserveItem> {
-    let mut requests: BTreeMap<u128, Option<ReserveItem>> = BTreeMap::new();
-    for call in calls {
-        let Some(item) = call.request.reserve_item() else { continue };
-        let first = requests.entry(item.id().0).or_insert(Some(*item));
-        let is_same = |first: &ReserveItem| {
-            (first.product(), first.user(), first.quantity())
-                == (item.product(), item.user(), item.quantity())
-        };
-        *first = first.filter(is_same).filter(|_| call.texts.product().is_none());
-    }
-    // The return of a folded order can take the units of any other.
-    let mut returned_products = BTreeSet::new();
-    for call in calls {
-        match call.request {
-            RecordedRequest::Basket(basket) => drop(requests.remove(&basket.shared.reserve.id().0)),
-            RecordedRequest::Return(shared, items) => {
-                requests.remove(&shared.order().0);
-                returned_products.extend(items.iter().map(|item| item.product));
-            }
-            RecordedRequest::MoveHold(item) => drop(requests.remove(&item.id().0)),
-            RecordedRequest::Replace(request) => {
-                _ = requests.remove(&request.shared.line.order().0);
-            }
-            _ => {}
-        }
-    }
-    let known = requests.into_iter().filter_map(|(id, item)| Some((id, item?)));
-    known.filter(|(_, item)| !returned_products.contains(&item.product())).collect()
 }
 
 /// All calls of a run, in the order in which they were sent.

@@ -1,4 +1,4 @@
-//! Invariant 20: a buyer with a place or a ticket who does everything in time loses nothing because
+//! Invariant 19: a buyer with a place or a ticket who does everything in time loses nothing because
 //! of other buyers, or because the service does not sell for a while.
 //!
 //! - A ticket keeps its units until it is used or its time is over. Only an operator ends it

@@ -4,7 +4,7 @@
 //! - [`history`]: the requests and replies of clients
 //! - [`group_operation`], [`access_operation`], [`line_request`]: the requests about consumer
 //!   groups, about sales, tiers and bans, and about lines
-//! - [`checkout_request`]: baskets and returns; [`cart_request`]: carts
+//! - [`checkout_request`]: returns and replacements; [`cart_request`]: holds
 //! - `recorded_request`: all requests; [`request_frames`]: their frames
 //! - [`command`]: the commands in the log; [`log_command`]: one form in which all can be compared
 //! - [`model`]: the state and the rules of the whole service

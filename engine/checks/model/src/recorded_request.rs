@@ -2,19 +2,14 @@
 //!
 //! Deliberately not here: their frames (`request_frames`).
 
-use sluice_ledger::command::{
-    PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
-};
-use sluice_protocol::Texts;
-use sluice_protocol::basket::{DrawsItem, ReturnItem, VersionItem, line_id};
-use sluice_protocol::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
-use sluice_protocol::limits::ATTEMPT_UNMARKED;
+use sluice_ledger::command::{PutProductCommand, StockChangeCommand, TicketVerdict};
+use sluice_protocol::basket::{DrawsItem, ReturnItem};
+use sluice_protocol::hold::{ExtendItem, HoldAgePutItem};
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::payment::{PayingItem, Reference, SettleItem};
 use sluice_protocol::pool::{PoolAckItem, PoolChangeItem, TakeItem};
-use sluice_protocol::replacement::MoveHoldItem;
 use sluice_protocol::request::{
-    ListProductsItem, PUT_UNLIMITED, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
+    ListProductsItem, PUT_UNLIMITED, ProductIdItem, PutProductItem, ReservationIdItem,
     StockChangeItem,
 };
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
@@ -22,11 +17,11 @@ use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::stock::{
     BuyerItem, CountItem, DeliveryItem, ListReservationsItem, SetStockItem,
 };
-use sluice_protocol::ticket::{Ticket, TicketReserveItem};
+use sluice_protocol::{ReservationId, Texts};
 
 use crate::access_operation::{AccessOperation, AccessQuery};
-use crate::cart_request::CartRequest;
-use crate::checkout_request::{BasketRequest, ItemRun, ReplaceRequest, RunItems, basket_line};
+use crate::cart_request::RecordedHold;
+use crate::checkout_request::{ItemRun, ReplaceRequest, RunItems};
 use crate::command::ModelCommand;
 use crate::group_operation::GroupOperation;
 use crate::line_request::LineRequest;
@@ -35,28 +30,18 @@ use crate::log_command::{CommandKind, LogCommand};
 /// The request for one item, or for one run of items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordedRequest {
-    /// Reserve units.
-    Reserve(ReserveItem),
-    /// Reserve units with a ticket.
-    TicketReserve(TicketReserveItem),
-    /// Reserve units for a chosen time. The checkers of tickets do not see its ticket.
-    ReserveFor(ReserveForItem),
-    /// Reserve a basket, or change a hold.
-    Basket(BasketRequest),
-    /// Hold or confirm a cart.
-    Cart(CartRequest),
+    /// Hold a cart.
+    Hold(RecordedHold),
+    /// Let no late copy of a hold take units. The id is that of its attempt.
+    GiveUpAttempt(ReservationIdItem),
     /// Settle the payment whose id is the note of the call.
     Settle(SettleItem),
     /// Say that a payment is under way.
     AnnouncePayment(PayingItem),
     /// Like [`Self::Return`], for the purchase with this reference.
     ReturnPurchase(ReturnItem, RunItems, Reference),
-    /// Confirm a reservation, unless it has another version.
-    ConfirmVersion(VersionItem),
     /// Take sold units back: what all items share, and their units.
     Return(ReturnItem, RunItems),
-    /// Give a hold to another user.
-    MoveHold(MoveHoldItem),
     /// Exchange or transfer sold units.
     Replace(ReplaceRequest),
     /// Set the products on which a product draws.
@@ -67,12 +52,10 @@ pub enum RecordedRequest {
     Extend(ExtendItem),
     /// Change the maximum age of holds. Some checkers do not see other changes in this request.
     PutHoldAge(HoldAgePutItem),
-    /// Confirm a reservation after its payment.
+    /// Sell a hold by its id, as staff do.
     Confirm(ReservationIdItem),
-    /// Cancel a reservation. An unknown id gets a tombstone.
+    /// Cancel a hold by its id. An unknown id gets a tombstone.
     Cancel(ReservationIdItem),
-    /// Return the outcome of an id. An unknown id gets a tombstone.
-    Resolve(ReservationIdItem),
     /// Create a product or change its terms.
     PutProduct(PutProductItem),
     /// Give the name of a retired product to a new one.
@@ -117,7 +100,7 @@ pub enum RecordedRequest {
     ListReservations(ListReservationsItem),
     /// An operation on a consumer group.
     Group(GroupOperation),
-    /// A change of a sale, a tier or a ban.
+    /// A change of a drop or a ban.
     Access(AccessOperation),
     /// A read of sales, tiers or bans.
     AccessQuery(AccessQuery),
@@ -143,23 +126,14 @@ impl RecordedRequest {
         Some(command.log_command(0, &if has_own_texts { Texts::default() } else { texts.clone() }))
     }
 
-    /// The command for this request. A plain reserve gets the verdict on its ticket. `None` if the
+    /// The command for this request. A hold gets the verdict on its ticket. `None` if the
     /// request has no command, and for lines and pools, whose commands the leader completes.
     pub fn to_command(&self, ticket: TicketVerdict, texts: &Texts) -> Option<ModelCommand> {
         use ModelCommand as Command;
-        let reserve = |item, hold_ms| Command::Reserve(reserve_command(item, ticket, hold_ms));
         Some(match self {
-            Self::Reserve(item) => reserve(item, None),
-            Self::TicketReserve(item) => reserve(&item.reserve, None),
-            Self::ReserveFor(item) => reserve(&item.reserve, Some(item.hold_ms())),
-            Self::Basket(basket) => Command::Basket(ItemRun {
-                items: basket.wire_items().iter().map(basket_line).collect(),
-                texts: basket.items.texts(texts),
-                wrong_len: None,
-            }),
-            Self::Cart(cart) => Command::Cart(ItemRun {
-                items: cart.commands(),
-                texts: cart.basket.items.texts(texts),
+            Self::Hold(hold) => Command::Cart(ItemRun {
+                items: hold.commands(ticket),
+                texts: hold.items.texts(texts),
                 wrong_len: None,
             }),
             Self::Return(shared, items) => Command::Return(ItemRun {
@@ -174,7 +148,6 @@ impl RecordedRequest {
                 texts: items.texts(texts),
                 wrong_len: None,
             }),
-            Self::MoveHold(item) => Command::MoveHold(*item),
             Self::Replace(request) => Command::ReplaceOrder(ItemRun {
                 items: request.wire_items(),
                 texts: request.items.texts(texts),
@@ -182,9 +155,8 @@ impl RecordedRequest {
             }),
             Self::Extend(item) => Command::Extend(item.id().0, item.deadline_ms()),
             Self::Confirm(item) => Command::Confirm(item.id().0),
-            Self::ConfirmVersion(item) => Command::ConfirmVersion(item.id().0, item.version()),
             Self::Cancel(item) => Command::Cancel(item.id().0, item.reason()),
-            Self::Resolve(item) => Command::Resolve(item.id().0),
+            Self::GiveUpAttempt(item) => Command::Resolve(item.id().0),
             Self::PutProduct(item) => Command::Put(put_command(item), None),
             Self::PutHoldAge(it) => Command::Put(put_command(&it.put), Some(it.hold_age_ms_max())),
             Self::ReuseName(it) => Command::ReuseName(put_command(&it.put), it.hold_age_ms_max()),
@@ -216,105 +188,59 @@ impl RecordedRequest {
         })
     }
 
-    /// The request to reserve units, without its ticket. `None` for other requests.
-    pub fn reserve_item(&self) -> Option<&ReserveItem> {
-        match self {
-            Self::Reserve(item) => Some(item),
-            Self::TicketReserve(item) => Some(&item.reserve),
-            Self::ReserveFor(item) => Some(&item.reserve),
-            _ => None,
-        }
+    /// The request, if it is a hold.
+    pub fn hold(&self) -> Option<&RecordedHold> {
+        if let Self::Hold(hold) = self { Some(hold) } else { None }
     }
 
-    /// A basket, a change, or the items that a cart should hold.
-    pub fn basket(&self) -> Option<&BasketRequest> {
-        match self {
-            Self::Basket(basket) => Some(basket),
-            Self::Cart(cart) if !cart.basket.shared.confirms() => Some(&cart.basket),
-            _ => None,
-        }
-    }
-
-    /// Like [`Self::reserve_item`], but also what the items of a basket share.
-    pub fn buyer_item(&self) -> Option<&ReserveItem> {
-        self.basket().map(|basket| &basket.shared.reserve).or(self.reserve_item())
-    }
-
-    /// The only item of a reserve, or all items of a basket.
-    pub fn reserve_items(&self) -> Vec<ReserveItem> {
-        match self.basket() {
-            Some(basket) => basket.wire_items().iter().map(|item| item.reserve).collect(),
-            None => Vec::from_iter(self.reserve_item().copied()),
-        }
-    }
-
-    /// The items of a basket or of a return.
+    /// The items of a hold, a return or a replacement.
     pub fn run(&self) -> Option<RunItems> {
         match self {
-            Self::Basket(BasketRequest { items, .. })
-            | Self::Return(_, items)
-            | Self::ReturnPurchase(_, items, _) => Some(*items),
+            Self::Hold(hold) => Some(hold.items),
+            Self::Return(_, items) | Self::ReturnPurchase(_, items, _) => Some(*items),
             Self::Replace(request) => Some(request.items),
-            Self::Cart(cart) => Some(cart.basket.items),
             _ => None,
         }
     }
 
-    /// Whether the request replaces the lines of a hold.
-    pub fn is_change(&self) -> bool {
-        matches!(self, Self::Basket(basket) if basket.shared.version() > 1)
-    }
-
-    /// The id under which the refusal of a reserve, a basket or a change is remembered.
-    pub fn refusal_id(&self) -> Option<u128> {
-        let version = match self {
-            Self::Basket(basket) => basket.shared.version(),
-            Self::Cart(_) => return None,
-            _ => 1,
-        };
-        Some(line_id(self.buyer_item()?.id(), version, 1).0)
-    }
-
-    /// The ticket of a reserve or of a basket.
-    pub fn ticket(&self) -> Option<Ticket> {
-        match self {
-            Self::TicketReserve(item) => Some(item.ticket),
-            _ => self.basket()?.ticket,
-        }
-    }
-
-    /// The tier that the ticket of the request names. 0 without a ticket.
-    pub fn tier(&self) -> u8 {
-        self.ticket().map_or(0, |ticket| ticket.claims().tier)
-    }
-
-    /// The id of the reservation or of the stock change. `None` if the request contains no such id.
+    /// The id of the order or of the stock change that the request names. `None` for a request
+    /// about a cart, because the ledger chooses its order.
     pub fn id(&self) -> Option<u128> {
         match self {
-            Self::ConfirmVersion(item) => Some(item.id().0),
             Self::Return(item, _) => Some(item.id().0),
-            Self::MoveHold(item) => Some(item.id().0),
             Self::Replace(request) => Some(request.shared.line.id().0),
             Self::Extend(item) => Some(item.id().0),
             Self::SetCount(item) => Some(item.id().0),
             Self::SetStock(item) => Some(item.id().0),
             Self::Confirm(item)
             | Self::Cancel(item)
-            | Self::Resolve(item)
+            | Self::GiveUpAttempt(item)
             | Self::QueryReservation(item) => Some(item.id().0),
             Self::Restock(item) | Self::WriteOff(item) => Some(item.id().0),
-            // The ledger chooses the order.
-            Self::Cart(_) => None,
-            _ => Some(self.buyer_item()?.id().0),
+            _ => None,
         }
     }
 
-    /// The product in the request. `None` if the request contains no product.
+    /// The id of the first order of the cart that the request holds, or whose reference it names.
+    pub fn cart(&self) -> Option<ReservationId> {
+        match self {
+            Self::Hold(hold) => Some(hold.id),
+            Self::Settle(item) => Some(item.reference.cart()),
+            Self::AnnouncePayment(item) => Some(item.reference.cart()),
+            Self::ReturnPurchase(.., reference) => Some(reference.cart()),
+            _ => None,
+        }
+    }
+
+    /// Its id, or else its cart.
+    pub fn subject(&self) -> Option<u128> {
+        self.id().or(self.cart().map(|cart| cart.0))
+    }
+
+    /// The product in the request, or in the first item of a hold. `None` if there is none.
     pub fn product(&self) -> Option<u64> {
         match self {
-            Self::Reserve(item) => Some(item.product().0),
-            Self::TicketReserve(item) => Some(item.reserve.product().0),
-            Self::ReserveFor(item) => Some(item.reserve.product().0),
+            Self::Hold(hold) => hold.items.iter().next().map(|item| item.product.0),
             Self::PutHoldAge(item) | Self::ReuseName(item) => Some(item.put.product().0),
             Self::SetCount(item) => Some(item.product().0),
             Self::SetStock(item) => Some(item.product().0),
@@ -331,22 +257,18 @@ impl RecordedRequest {
     /// The kind of command that this request writes to the log. `None` for queries.
     pub fn command_kind(&self) -> Option<CommandKind> {
         Some(match self {
-            Self::Reserve(_) | Self::TicketReserve(_) | Self::ReserveFor(_) => CommandKind::Reserve,
             Self::Extend(_) => CommandKind::Extend,
-            Self::Basket(_) => CommandKind::Basket,
-            Self::Cart(_) => CommandKind::Cart,
+            Self::Hold(_) => CommandKind::Cart,
             Self::Settle(_) => CommandKind::Settle,
             Self::AnnouncePayment(_) => CommandKind::AnnouncePayment,
             Self::ReturnPurchase(..) => CommandKind::ReturnPurchase,
-            Self::ConfirmVersion(_) => CommandKind::ConfirmVersion,
             Self::Return(..) => CommandKind::Return,
-            Self::MoveHold(_) => CommandKind::MoveHold,
             Self::Replace(_) => CommandKind::ReplaceOrder,
             Self::SetDraws(_) => CommandKind::SetDraws,
             Self::SetReturnTerms(_) => CommandKind::SetReturnTerms,
             Self::Confirm(_) => CommandKind::Confirm,
             Self::Cancel(_) => CommandKind::Cancel,
-            Self::Resolve(_) => CommandKind::Resolve,
+            Self::GiveUpAttempt(_) => CommandKind::Resolve,
             Self::PutProduct(_) | Self::PutHoldAge(_) => CommandKind::Put,
             Self::ReuseName(_) => CommandKind::ReuseName,
             Self::SetCount(_) => CommandKind::Count,
@@ -376,17 +298,10 @@ impl RecordedRequest {
         })
     }
 
-    /// Whether the server may answer the request without a log entry. This is true for first
-    /// attempts to reserve, for unmarked requests, and for queries.
+    /// Whether the server may refuse or answer the request without a log entry. This is true for
+    /// the first attempt of a hold, and for queries.
     pub fn may_bypass_log(&self) -> bool {
-        let is_no_retry = |item: &ReserveItem| matches!(item.attempt, 0 | ATTEMPT_UNMARKED);
-        self.buyer_item().map_or(self.command_kind().is_none(), is_no_retry)
-    }
-
-    /// Whether this is a reserve request whose sender does not know if it was sent before.
-    pub fn is_unmarked(&self) -> bool {
-        !matches!(self, Self::Cart(_))
-            && self.buyer_item().is_some_and(|item| item.attempt == ATTEMPT_UNMARKED)
+        self.hold().map_or(self.command_kind().is_none(), |hold| !hold.is_retry())
     }
 }
 
@@ -401,21 +316,6 @@ fn put_command(item: &PutProductItem) -> PutProductCommand {
         per_user_limit: terms.per_user_limit,
         hold_ms: terms.hold_ms,
         flags: (unlimited | item.kept() | item.late_confirm_flags()) as u8,
-    }
-}
-
-fn reserve_command(
-    item: &ReserveItem,
-    ticket: TicketVerdict,
-    hold_ms: Option<u32>,
-) -> ReserveCommand {
-    ReserveCommand {
-        id: item.id().0,
-        product: item.product().0,
-        user: item.user().0,
-        quantity: item.quantity(),
-        ticket,
-        hold_ms,
     }
 }
 

@@ -1,7 +1,6 @@
 //! Converts recorded requests to the frames of the newest version of the protocol.
 
 use sluice_ledger::command::{LineCommand, SaleCommand};
-use sluice_protocol::basket::TicketBasketItem;
 use sluice_protocol::cart::TicketCartItem;
 use sluice_protocol::consumer_request::{DeadLetterItem, MemberItem};
 use sluice_protocol::definition::RecordCatalogueItem;
@@ -9,8 +8,7 @@ use sluice_protocol::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use sluice_protocol::operation::{Operation, RequestItems as R};
 
 use crate::access_operation::{AccessOperation, AccessQuery};
-use crate::cart_request::CartRequest;
-use crate::checkout_request::BasketRequest;
+use crate::cart_request::RecordedHold;
 use crate::group_operation::GroupOperation;
 use crate::line_request::LineRequest;
 use crate::recorded_request::RecordedRequest;
@@ -20,21 +18,18 @@ pub type EncodedFrame = (Operation, Vec<u8>);
 
 impl RecordedRequest {
     /// The kind and the body of a frame with only this request.
+    ///
+    /// # Panics
+    /// If it has a command that only stored logs contain.
     pub fn encode(&self) -> EncodedFrame {
         match *self {
-            Self::Reserve(item) => encode(R::Reserve(&[item])),
-            Self::TicketReserve(item) => encode(R::ReserveWithTicket(&[item])),
-            Self::ReserveFor(item) => encode(R::ReserveFor(&[item])),
-            Self::Basket(basket) => encode_basket(&basket),
-            Self::Cart(cart) => encode_cart(&cart),
+            Self::Hold(hold) => encode_hold(&hold),
             Self::Settle(item) => encode(R::Settle(&[item])),
             Self::AnnouncePayment(item) => encode(R::AnnouncePayment(&[item])),
             Self::ReturnPurchase(shared, items, paid) => {
                 encode(R::ReturnPurchase(&items.to_purchase_return(shared, paid)))
             }
-            Self::ConfirmVersion(item) => encode(R::ConfirmVersion(&[item])),
             Self::Return(shared, items) => encode(R::Return(&items.to_return(shared))),
-            Self::MoveHold(item) => encode(R::MoveHold(&[item])),
             Self::Replace(request) => encode(R::ReplaceOrder(&request.wire_items())),
             Self::SetDraws(item) => encode(R::SetDraws(&item)),
             Self::SetReturnTerms(item) => encode(R::SetReturnTerms(&[item])),
@@ -47,7 +42,7 @@ impl RecordedRequest {
             Self::ListReservations(item) => encode(R::ListReservations(&item)),
             Self::Confirm(item) => encode(R::Confirm(&[item])),
             Self::Cancel(item) => encode(R::Cancel(&[item])),
-            Self::Resolve(item) => encode(R::Resolve(&[item])),
+            Self::GiveUpAttempt(item) => encode(R::Resolve(&[item])),
             Self::PutProduct(item) => encode(R::PutProduct(&[item])),
             Self::Restock(item) => encode(R::Restock(&[item])),
             Self::WriteOff(item) => encode(R::WriteOff(&[item])),
@@ -70,13 +65,14 @@ impl RecordedRequest {
                 SaleCommand::Open(name) => encode(R::OpenSale(&name)),
                 SaleCommand::Close(name) => encode(R::CloseSale(&name)),
                 SaleCommand::Remove(name) => encode(R::RemoveSale(&name)),
-                SaleCommand::AddProduct(item) => encode(R::AddSaleProduct(&[item])),
                 SaleCommand::RemoveProduct(item) => encode(R::RemoveSaleProduct(&[item])),
-                SaleCommand::SetLimit(item) => encode(R::SetSaleLimit(&item)),
                 SaleCommand::AddKey(item) => encode(R::AddSaleKey(&item)),
                 SaleCommand::RemoveKey(item) => encode(R::RemoveSaleKey(&item)),
+                SaleCommand::AddProduct(_) | SaleCommand::SetLimit(_) => {
+                    panic!("no request has the command {command:?}")
+                }
             },
-            Self::Access(AccessOperation::PutTier(item)) => encode(R::PutTier(&[item])),
+            Self::Access(AccessOperation::PutTier(item)) => panic!("no request has {item:?}"),
             Self::Access(AccessOperation::AddBan(item)) => encode(R::AddBan(&[item])),
             Self::Access(AccessOperation::RemoveBan(item)) => encode(R::RemoveBan(&[item])),
             Self::Access(AccessOperation::KeyLimit(item)) => encode(R::SetKeyLimit(&item)),
@@ -120,31 +116,11 @@ fn encode_line(request: LineRequest) -> EncodedFrame {
     }
 }
 
-fn encode_basket(basket: &BasketRequest) -> EncodedFrame {
-    let items = basket.wire_items();
-    let Some(ticket) = basket.ticket else { return encode(R::ReserveBasket(&items)) };
-    let items: Vec<_> = items.into_iter().map(|line| TicketBasketItem::new(line, ticket)).collect();
-    encode(R::ReserveBasketWithTicket(&items))
-}
-
-fn encode_cart(cart: &CartRequest) -> EncodedFrame {
-    let items = cart.wire_items();
-    if cart.basket.shared.confirms() {
-        return encode(R::ConfirmCart(&items));
-    }
-    let Some(ticket) = cart.basket.ticket else {
-        return encode(if cart.is_purchase {
-            R::HoldPurchase(&items)
-        } else {
-            R::HoldCart(&items)
-        });
-    };
+fn encode_hold(hold: &RecordedHold) -> EncodedFrame {
+    let items = hold.wire_items();
+    let Some(ticket) = hold.ticket else { return encode(R::HoldPurchase(&items)) };
     let items: Vec<_> = items.into_iter().map(|line| TicketCartItem::new(line, ticket)).collect();
-    encode(if cart.is_purchase {
-        R::HoldPurchaseWithTicket(&items)
-    } else {
-        R::HoldCartWithTicket(&items)
-    })
+    encode(R::HoldPurchaseWithTicket(&items))
 }
 
 fn encode_group_operation(operation: GroupOperation) -> EncodedFrame {

@@ -5,7 +5,6 @@ use std::fmt;
 use std::str::FromStr;
 
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::OutageRules;
 use sluice_protocol::ReservationId;
 
@@ -67,8 +66,6 @@ pub struct RunScope {
     pub no_operator: bool,
     /// The checkers do not compare ledgers byte by byte. The replicas still compare their digests.
     pub no_digests: bool,
-    /// The shop has no drops, so its buyers keep to sales and ordinary products.
-    pub no_drops: bool,
 }
 
 /// The parameters of one run.
@@ -87,26 +84,23 @@ pub struct RunPlan {
     /// The time during which faults and client jobs can start, in microseconds of virtual time.
     /// After it, all faults end, and the cluster must recover.
     pub span_us: u64,
-    /// The number of client jobs, without those of `ticket_buyers` and `repeating_buyers`.
+    /// The number of client jobs, without those of `ticket_buyers`.
     pub jobs: usize,
-    /// The number of buyers and bots with tickets. If it is 0, the run has no sales or tiers.
+    /// The number of buyers and bots with tickets. If it is 0, no drop needs a ticket of the
+    /// shop's gateway.
     pub ticket_buyers: usize,
-    /// The number of buyers whose requests are unmarked, and arrive several times.
-    pub repeating_buyers: usize,
     /// The number of users who join a line. If it is 0, the run has no line.
     pub line_users: usize,
     /// Whether the shop uses texts, counts and lookups.
     pub uses_texts: bool,
-    /// The number of jobs with baskets, changes and returns.
+    /// The number of jobs with large carts, returns and exchanges.
     pub checkout_jobs: usize,
     /// The number of jobs with imports, pools, connectors and raised limits.
     pub upkeep_jobs: usize,
-    /// Whether most of the `jobs` buy in drops. A line is then the waiting room of a drop.
-    pub has_drops: bool,
+    /// Whether most of the `jobs` buy in a drop with time slots, or in the one after it.
+    pub has_slots: bool,
     /// If the cluster starts as a restored one, the last sequence that its restore has skipped.
     pub gap_end: Option<u64>,
-    /// How the nodes remember their refusals of unmarked requests.
-    pub refusal_limits: RefusalLimits,
     /// The number of clients.
     pub clients: usize,
     /// The number of products.
@@ -135,26 +129,23 @@ const SECOND_US: u64 = 1_000_000;
 /// which is at most one day.
 const RETENTION_MS: u64 = 8 * 24 * 3600 * 1000;
 
-/// The number of buyers with tickets in a run with sales, and the largest number of other jobs.
+/// The number of buyers with tickets in a run that has them, and the largest number of other jobs.
 /// Together they create fewer than 4,096 records, because the model requires that a ban sweep ends
 /// within one entry.
 const TICKET_BUYERS: u64 = 300;
-const JOBS_WITH_SALES_MAX: u64 = 500;
-
-/// The number of buyers with unmarked requests in a run that has them.
-const REPEATING_BUYERS: usize = 200;
+const JOBS_WITH_TICKETS_MAX: u64 = 500;
 
 /// The number of users in a run with a line.
 const LINE_USERS: usize = 120;
 
-/// The number of jobs with baskets in a run that has them. Each creates about four records.
+/// The number of jobs at the checkout in a run that has them. Each creates about four records.
 const CHECKOUT_JOBS: usize = 150;
 
 /// The number of jobs of the programs around the shop, in a run that has them.
 const UPKEEP_JOBS: usize = 12;
 
-/// The largest number of jobs in a run with drops. Calling one off needs a ban sweep too.
-const JOBS_WITH_DROPS_MAX: u64 = 1200;
+/// The largest number of jobs in a run with slots. Calling a drop off needs a ban sweep too.
+const JOBS_WITH_SLOTS_MAX: u64 = 1200;
 
 /// The sequences that a restore skips. A hold from a list of orders needs 1,800.
 const GAP_END: u64 = 2000;
@@ -181,13 +172,11 @@ impl RunPlan {
         let jobs =
             if small { random.between(6, 16) } else { random.between(300, 600) + 2 * seconds };
         let (jobs, ticket_buyers) = draw_ticket_buyers(seed, small, jobs);
-        let (repeating_buyers, refusal_limits) = draw_copy_parameters(seed, small);
         let may_have_line = !small && !fills_up && ticket_buyers == 0;
         let has_line = may_have_line && SimRng::new(seed).fork("line", 0).chance(1, 3);
         let has_checkout = !small && SimRng::new(seed).fork("shop", 0).chance(1, 3);
         let (upkeep_jobs, gap_end) = draw_upkeep(seed, small, fills_up);
-        let may_have_drops = !small && !scope.no_drops;
-        let has_drops = may_have_drops && SimRng::new(seed).fork("drops", 7).chance(3, 4);
+        let has_slots = !small && SimRng::new(seed).fork("drops", 7).chance(3, 4);
         Self {
             seed,
             mode,
@@ -195,16 +184,14 @@ impl RunPlan {
             stripes: random.between(1, 2) as usize,
             snapshot_every_bytes: random.log_uniform(4 << 10, 128 << 10),
             span_us,
-            jobs: if has_drops { jobs.min(JOBS_WITH_DROPS_MAX) } else { jobs } as usize,
+            jobs: if has_slots { jobs.min(JOBS_WITH_SLOTS_MAX) } else { jobs } as usize,
             ticket_buyers: ticket_buyers as usize,
-            repeating_buyers,
             line_users: if has_line { LINE_USERS } else { 0 },
             uses_texts: !small && SimRng::new(seed).fork("texts", 0).chance(1, 3),
             checkout_jobs: if has_checkout { CHECKOUT_JOBS } else { 0 },
             upkeep_jobs,
-            has_drops,
+            has_slots,
             gap_end,
-            refusal_limits,
             clients: if small { 3 } else { random.between(3, 16) as usize },
             products: if small { random.between(1, 2) } else { random.between(2, 6) },
             steps: if small {
@@ -235,7 +222,7 @@ impl RunPlan {
 
     /// Creates an id at this virtual time. If the ledger forgets ids during the run, the id
     /// contains its creation time. Without this time, the ledger would treat a forgotten id as new,
-    /// and a client that repeats a request would buy twice.
+    /// and a client that repeats a request would change the stock twice.
     pub fn new_id(&self, random: &mut SimRng, now_us: u64) -> ReservationId {
         let unique = u128::from(random.next_u64() | 1);
         if self.settings.retention_ms < RETENTION_MS {
@@ -255,7 +242,7 @@ impl RunPlan {
 fn draw_ticket_buyers(seed: u64, is_small: bool, jobs: u64) -> (u64, u64) {
     match (SimRng::new(seed).fork("sales", 0).chance(1, 3), is_small) {
         (false, _) => (jobs, 0),
-        (true, false) => (jobs.min(JOBS_WITH_SALES_MAX), TICKET_BUYERS),
+        (true, false) => (jobs.min(JOBS_WITH_TICKETS_MAX), TICKET_BUYERS),
         (true, true) => (jobs / 2, jobs / 2),
     }
 }
@@ -268,22 +255,6 @@ fn draw_outage_rules(random: &mut SimRng, is_small: bool) -> OutageRules {
         sync_wait_ms: *random.pick(&[0, 3_000, 30_000]),
         jump_ms_max: u64::MAX,
     }
-}
-
-/// Returns the number of buyers with unmarked requests, and the limits of the refusal memory. Half
-/// of the runs have a tiny memory, so that the leaders evict refusals. Small runs have no such
-/// buyers, because the search for an order of the calls does not know the refusal memory.
-fn draw_copy_parameters(seed: u64, is_small: bool) -> (usize, RefusalLimits) {
-    let mut random = SimRng::new(seed).fork("copies", 0);
-    let buyers = if random.chance(1, 2) && !is_small { REPEATING_BUYERS } else { 0 };
-    let mut limits = RefusalLimits::default();
-    if random.chance(1, 2) {
-        limits.refusals = random.log_uniform(1, 16) as usize;
-    }
-    if random.chance(1, 2) {
-        limits.id_age_ms_max = random.log_uniform(1_000, 10_000);
-    }
-    (buyers, limits)
 }
 
 /// Returns the number of jobs of the programs around the shop, and the end of the gap if the

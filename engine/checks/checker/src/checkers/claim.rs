@@ -2,6 +2,7 @@
 //! common type, so that checkers can compare them.
 
 use sluice_core::ledger::Ledger;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::model::AnswerSource;
 use sluice_protocol::response::{LedgerPosition, ReservationView};
@@ -38,12 +39,12 @@ impl Claim {
         reply: &RecordedReply,
         source: AnswerSource,
     ) -> Option<(u128, Self)> {
-        // Their answers are about two orders or two users. The model checks them.
-        if matches!(call.request, RecordedRequest::MoveHold(_) | RecordedRequest::Replace(_)) {
-            return None;
+        if let Some(hold) = call.request.hold() {
+            return Self::from_hold(hold, &reply.answer()?);
         }
-        // Its `Insufficient` is no refusal, and the model checks it too.
-        if matches!(call.request, RecordedRequest::SetStock(_)) {
+        // The answer to a replacement is about two orders, and the `Insufficient` of a new stock is
+        // no refusal. The model checks both.
+        if matches!(call.request, RecordedRequest::Replace(_) | RecordedRequest::SetStock(_)) {
             return None;
         }
         let (id, answer) = (call.request.id()?, reply.answer()?);
@@ -52,22 +53,12 @@ impl Claim {
         let claim = match answer.status()? {
             // A missing key is no outcome.
             Status::WrongPhase if answer.key_kind().is_some() => return None,
-            // The refusal of a change is not the outcome of its order.
-            _ if call.request.is_change() && claim.state == ReservationState::Refused => {
-                return None;
-            }
             Status::UnknownReservation | Status::WrongPhase if is_return => {
                 Self { state: ReservationState::Refused, refused_with: answer.status(), ..claim }
             }
-            Status::Reserved => {
-                Self { sequence: answer.sequence(), deadline_ms: answer.deadline_ms(), ..claim }
-            }
             Status::Expired => Self { sequence: answer.sequence(), is_final: true, ..claim },
             Status::Already if answer.state() == ReservationState::Refused => {
-                let is_final = matches!(
-                    call.request,
-                    RecordedRequest::Cancel(_) | RecordedRequest::Resolve(_)
-                );
+                let is_final = matches!(call.request, RecordedRequest::Cancel(_));
                 Self { refused_with: answer.refused_with(), is_final, ..claim }
             }
             Status::Already => Self {
@@ -90,6 +81,18 @@ impl Claim {
             }
         };
         Some((id, claim))
+    }
+
+    /// A cart stores no refusal, so only an answer that names its order says anything about one.
+    fn from_hold(hold: &RecordedHold, answer: &Answer) -> Option<(u128, Self)> {
+        let order = hold.order_in(answer)?;
+        let is_held = answer.state() == ReservationState::Held;
+        let claim = Self {
+            sequence: answer.sequence(),
+            deadline_ms: if is_held { answer.deadline_ms() } else { 0 },
+            ..Self::new(answer.as_of(), answer.state())
+        };
+        Some((order.0, claim))
     }
 
     /// Returns the claim of the answer `Done`, whose meaning depends on the request.
@@ -121,17 +124,11 @@ impl Claim {
     ) -> Option<Self> {
         let can_store_refusal = matches!(
             call.request,
-            RecordedRequest::Reserve(_)
-                | RecordedRequest::TicketReserve(_)
-                | RecordedRequest::ReserveFor(_)
-                | RecordedRequest::Restock(_)
+            RecordedRequest::Restock(_)
                 | RecordedRequest::WriteOff(_)
                 | RecordedRequest::SetCount(_)
-                | RecordedRequest::Basket(_)
                 | RecordedRequest::Return(..)
-        ) && !call.request.is_change();
-        let has_single_use_ticket =
-            call.request.ticket().is_some_and(|ticket| ticket.claims().reservation.is_some());
+        );
         let is_never_stored = matches!(
             status,
             Status::Invalid
@@ -141,7 +138,7 @@ impl Claim {
                 | Status::Gap
                 | Status::InUse
                 | Status::WrongPhase
-        ) || status == Status::NotOpen && has_single_use_ticket;
+        );
         let is_stored = can_store_refusal && !is_never_stored && source == AnswerSource::Log;
         is_stored.then_some(Self {
             state: ReservationState::Refused,

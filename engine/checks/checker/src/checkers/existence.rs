@@ -26,10 +26,14 @@ impl ExistenceChecker {
         reply: &RecordedReply,
         timeline: &Timeline,
     ) -> Result<(), Violation> {
-        let (Some(id), Some(answer)) = (call.request.id(), reply.answer()) else { return Ok(()) };
-        if answer.state() == ReservationState::None {
+        let Some(answer) = reply.answer() else { return Ok(()) };
+        let id = match call.request.hold() {
+            Some(hold) => hold.order_in(&answer).map(|order| order.0),
+            None => call.request.id(),
+        };
+        let Some(id) = id.filter(|_| answer.state() != ReservationState::None) else {
             return Ok(());
-        }
+        };
         self.checks += 1;
         match timeline.first_index_of(id) {
             Some(first_index) if first_index <= answer.as_of().index => Ok(()),

@@ -1,6 +1,6 @@
-//! The part of invariant 19 about the tickets of a line:
+//! The part of invariant 18 about the tickets of a line:
 //!
-//! - A place buys at most once, and a ticket gives at most one reservation, for any owner.
+//! - A place buys at most once, and a ticket gives at most one hold, for any owner.
 //! - The line passes no user who has presented a called place, unless this user gets a ticket.
 //! - The line promises only free units, and issues no ticket while a consumer group lags.
 //! - A ticket lasts its full time. Outages and pauses use up neither tickets nor waves.
@@ -11,13 +11,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::command::{BindCommand, ClaimCommand};
-use sluice_core::ledger::formats::Formats;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::honest_buyers::threshold;
 use sluice_model::line_request::LoggedLineCommand;
 use sluice_model::log_command::CommandKind;
 use sluice_model::model::{AppliedEntry, CommandAnswer, Timeline};
 use sluice_protocol::line::{LinePhase, LineView, WaitStage, WishObstacle};
-use sluice_protocol::ticket::TicketReserveItem;
 use sluice_protocol::{Answer, ReservationState, Status};
 
 /// The part of a gap between two entries that is beyond this time is an outage, in milliseconds.
@@ -53,7 +52,7 @@ struct CertainTicket {
 struct LineUser {
     /// The tier and the position of each place with which the user has applied.
     places: BTreeSet<(u8, u64)>,
-    /// Whether the user has applied since the last reservation.
+    /// Whether the user has applied since the last hold.
     has_applied: bool,
     /// Whether the user has named products. The line can then pass the place, and keep the wish.
     has_wished: bool,
@@ -63,13 +62,13 @@ struct LineUser {
     has_given_place: bool,
     /// The tickets and places of other users that have moved to this one.
     received: usize,
-    reservations: usize,
+    holds: usize,
     /// The former certain tickets, each with the last index after which it was certain.
     former_tickets: Vec<(CertainTicket, u64)>,
 }
 
 /// The tickets of one line. For each entry, call [`Self::begin_entry`], then report its claims and
-/// reservations in order, and then call [`Self::end_entry`].
+/// holds in order, and then call [`Self::end_entry`].
 #[derive(Debug, Default)]
 pub(super) struct LineTickets {
     users: BTreeMap<u64, LineUser>,
@@ -145,8 +144,7 @@ impl LineTickets {
         // also returns if its user presents a later one.
         let is_done = answer.status() == Some(Status::Done);
         let uses_kept_place = is_done && std::mem::take(&mut state.has_kept_place);
-        if line.forgives()
-            && (is_passed || uses_kept_place)
+        if (is_passed || uses_kept_place)
             && matches!(answer.status(), Some(Status::Done | Status::Queueing))
         {
             state.places.insert((tier, position));
@@ -170,7 +168,7 @@ impl LineTickets {
                 Err(format!("{claim:?} got {answer:?}, but the user has a ticket"))
             }
             // A ticket ends the other places of its user.
-            Some(Status::PlacePassed) if line.forgives() && has_had_turn => Ok(()),
+            Some(Status::PlacePassed) if has_had_turn => Ok(()),
             Some(Status::PlacePassed) if !is_passed => Err(format!("{claim:?} was not passed")),
             Some(Status::Queueing) if stage != Some(WaitStage::BeforeDraw) => {
                 if !is_passed || line.has_change {
@@ -275,24 +273,19 @@ impl LineTickets {
         self.is_wave_disturbed = true;
     }
 
-    pub(super) fn check_reservation(
-        &mut self,
-        user: u64,
-        units: u64,
-        index: u64,
-    ) -> Result<(), String> {
+    pub(super) fn check_hold(&mut self, user: u64, units: u64, index: u64) -> Result<(), String> {
         // The answer to a wish can show only a part of the ticket's units.
         let is_exact = self.users.get(&user).is_none_or(|state| !state.has_wished);
         if is_exact && self.certain.get(&user).is_some_and(|ticket| units > ticket.units) {
-            return Err(format!("user {user} has reserved more units than the ticket allows"));
+            return Err(format!("user {user} holds more units than the ticket allows"));
         }
         self.end_ticket(user, index);
         let state = self.users.entry(user).or_default();
-        state.reservations += 1;
+        state.holds += 1;
         state.has_kept_place = false;
         let tickets_max = state.places.len() + state.received;
-        if !std::mem::take(&mut state.has_applied) || state.reservations > tickets_max {
-            return Err(format!("user {user} has reserved without an unused ticket: {state:?}"));
+        if !std::mem::take(&mut state.has_applied) || state.holds > tickets_max {
+            return Err(format!("user {user} holds units without an unused ticket: {state:?}"));
         }
         Ok(())
     }
@@ -310,15 +303,16 @@ impl LineTickets {
     }
 
     /// Whether the line had a ticket for this request both before and after the entry at `index`.
-    pub(super) fn had_ticket(&self, item: &TicketReserveItem, index: u64) -> bool {
-        let user = item.reserve.user().0;
+    pub(super) fn had_ticket(&self, hold: &RecordedHold, index: u64) -> bool {
+        let user = hold.user.0;
+        let units: u64 = hold.items.iter().map(|item| u64::from(item.quantity)).sum();
         let former = self.users.get(&user).into_iter().flat_map(|state| &state.former_tickets);
         let former = former.map(|(ticket, last_index)| (ticket, *last_index));
         let current = self.certain.get(&user).map(|ticket| (ticket, u64::MAX));
         former.chain(current).any(|(ticket, last_index)| {
             (ticket.since_index + 1..=last_index).contains(&index)
-                && ticket.tier == item.ticket.claims().tier
-                && ticket.units >= item.reserve.quantity().into()
+                && ticket.tier == hold.tier()
+                && ticket.units >= units
         })
     }
 
@@ -352,15 +346,11 @@ impl LineTickets {
 }
 
 impl LineEntry<'_> {
-    fn forgives(&self) -> bool {
-        self.entry.format >= Some(Formats::ABSENCES_FROM)
-    }
-
     /// Whether a claim may have ended a wave in the middle of the entry.
     fn may_admit_at_once(&self) -> bool {
         let is_claim =
             |it: &_| matches!(it, LoggedLineCommand::Claim(_) | LoggedLineCommand::Wish(_));
-        self.forgives() && self.entry.line_commands.iter().any(|(command, _)| is_claim(command))
+        self.entry.line_commands.iter().any(|(command, _)| is_claim(command))
     }
 
     /// Whether the entry may have banned a user, or taken units without a ticket. With several

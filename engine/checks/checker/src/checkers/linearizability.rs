@@ -6,6 +6,7 @@
 //! `search` checks the answers without this index.
 
 use sluice_core::ledger::command::TicketVerdict;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::model::{AnswerSource, Timeline};
 use sluice_model::violation::Violation;
@@ -62,9 +63,9 @@ impl LinearizabilityChecker {
         for answer in reply.answers() {
             let index = answer.as_of().index;
             // "Sold out" is final, because the product is sealed. So any node may return it, even
-            // with an old index. The same holds for a basket that no state allows.
+            // with an old index. The same holds for a hold that no state allows.
             let is_malformed =
-                source == AnswerSource::State && timeline.is_malformed_basket(call, answer.as_of());
+                source == AnswerSource::State && timeline.is_malformed_hold(call, answer.as_of());
             if index < lowest_index && answer.status() != Some(Status::SoldOut) && !is_malformed {
                 return violation!(
                     "linearizability",
@@ -77,9 +78,9 @@ impl LinearizabilityChecker {
             }
             self.highest_seen_index = self.highest_seen_index.max(index);
         }
-        if source == AnswerSource::State {
+        if let (AnswerSource::State, Some(hold)) = (source, call.request.hold()) {
             for item in reply.answers().into_iter().enumerate() {
-                check_ticket_fault(&call.request, item, lowest_index, timeline)?;
+                check_ticket_fault(hold, item, lowest_index, timeline)?;
             }
         }
         Ok(source)
@@ -118,13 +119,15 @@ fn check_empty_page(
 /// Checks the fault in a `BadTicket` that is not in the log. It must be true for the ticket at an
 /// index from `lowest_index` to that of the answer.
 fn check_ticket_fault(
-    request: &RecordedRequest,
+    hold: &RecordedHold,
     (position, answer): (usize, Answer),
     lowest_index: u64,
     timeline: &Timeline,
 ) -> Result<(), Violation> {
-    let is_own = request.run().is_none() || answer.is_failed_line();
-    if !is_own || request.ticket().is_none() || answer.status() != Some(Status::BadTicket) {
+    if !answer.is_failed_line()
+        || hold.ticket.is_none()
+        || answer.status() != Some(Status::BadTicket)
+    {
         return Ok(());
     }
     let at = answer.as_of();
@@ -133,17 +136,12 @@ fn check_ticket_fault(
         fault => TicketVerdict::Invalid(fault.map_or(0, |fault| fault as u8)),
     };
     let times_ms = timeline.at(lowest_index).time_ms..=at.time_ms;
-    if timeline.is_verdict_possible(
-        verdict,
-        (request, position),
-        lowest_index..=at.index,
-        &times_ms,
-    ) {
+    if timeline.is_verdict_possible(verdict, (hold, position), lowest_index..=at.index, &times_ms) {
         return Ok(());
     }
     violation!(
         "linearizability",
         "{answer:?} names a fault that the ticket has at no index from {lowest_index} on: \
-         {request:?}"
+         {hold:?}"
     )
 }

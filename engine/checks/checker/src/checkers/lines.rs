@@ -1,4 +1,4 @@
-//! Invariant 19: lines are fair, and keep their promises.
+//! Invariant 18: lines are fair, and keep their promises.
 //!
 //! This file checks places. A client gets the place that the log has given to it. Each claim in the
 //! log belongs to a genuine place that its own user has presented, and contains the position of
@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::command::ClaimCommand;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::checkout_request::RunItems;
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::line_request::{LineRequest, LoggedLineCommand};
@@ -20,7 +21,7 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status};
 use zerocopy::IntoBytes;
 
-use super::line_order::{LineOrder, position_of};
+use super::line_order::{check_view, position_of};
 use super::line_tickets::{LineEntry, LineTickets};
 use super::setup::violation;
 
@@ -42,7 +43,7 @@ pub(super) struct LineChecker {
     givers: BTreeSet<u64>,
     /// The items of each request to hold a cart, because its command has only their hash.
     carts: BTreeMap<LogCommand, RunItems>,
-    lines: BTreeMap<u64, (LineOrder, LineTickets)>,
+    lines: BTreeMap<u64, LineTickets>,
     /// The carts that have had a hold in a room with turns.
     with_turn: BTreeSet<u128>,
 }
@@ -50,8 +51,8 @@ pub(super) struct LineChecker {
 impl LineChecker {
     pub(super) fn on_request(&mut self, call: &RecordedCall) {
         let request = &call.request;
-        if let RecordedRequest::Cart(cart) = request {
-            self.carts.extend(call.log_command().map(|command| (command, cart.basket.items)));
+        if let RecordedRequest::Hold(hold) = request {
+            self.carts.extend(call.log_command().map(|command| (command, hold.items)));
         }
         if let RecordedRequest::Line(request) = request
             && let Some(item) = request.join()
@@ -82,7 +83,7 @@ impl LineChecker {
         timeline: &Timeline,
     ) -> Result<(), Violation> {
         let Some(answer) = reply.answer() else { return Ok(()) };
-        let (status, index) = (answer.status(), answer.as_of().index);
+        let status = answer.status();
         let is_correct = match (request, reply) {
             (RecordedRequest::Line(line), RecordedReply::Signed(signed))
                 if let Some(item) = &line.join()
@@ -123,15 +124,8 @@ impl LineChecker {
                 let ids = (1..=timeline.last_index()).filter_map(|index| Some(line_at(index)?.id));
                 ids.collect::<BTreeSet<_>>().len() > 1
             }
-            (RecordedRequest::TicketReserve(item), _) if is_line_refusal(&answer) => {
-                // With several products, the units may be promised to another ticket.
-                let sale = timeline.access(index).sale(item.ticket.claims().sale);
-                sale.is_some_and(|sale| sale.products.len() > 1)
-                    && answer.ticket_fault() == Some(TicketFault::TooManyUnits)
-                    || !self.lines.iter().any(|(id, (_, tickets))| {
-                        let line = timeline.line(item.ticket.claims().sale, index);
-                        line.is_some_and(|line| line.id == *id) && tickets.had_ticket(item, index)
-                    })
+            (RecordedRequest::Hold(hold), _) if is_line_refusal(&answer) => {
+                self.may_refuse_ticket(hold, &answer, timeline)
             }
             _ => return Ok(()),
         };
@@ -164,10 +158,10 @@ impl LineChecker {
         let has_turns = timeline.access(index).turn_ms(after.name) > 0;
         if !self.lines.contains_key(&after.id) {
             let presale = timeline.line(after.name, index - 1).filter(|_| has_turns);
-            let tickets = presale.map(|it| self.lines[&it.id].1.pass_on()).unwrap_or_default();
-            self.lines.insert(after.id, (LineOrder::new(sale.is_drop), tickets));
+            let tickets = presale.map(|it| self.lines[&it.id].pass_on()).unwrap_or_default();
+            self.lines.insert(after.id, tickets);
         }
-        let (order, tickets) = self.lines.get_mut(&after.id).expect("it was added");
+        let tickets = self.lines.get_mut(&after.id).expect("it was added");
         let is_change = |(command, _): &_| matches!(command, &LoggedLineCommand::Change(_));
         let line = LineEntry {
             before: before.unwrap_or(after),
@@ -184,7 +178,7 @@ impl LineChecker {
             match command.kind {
                 CommandKind::Line => {
                     let logged = (line_commands.next(), answer);
-                    check_command(logged, &line, before, order, tickets, &self.presented)?;
+                    check_command(logged, &line, tickets, &self.presented)?;
                 }
                 _ => {
                     let units = new_units((command, answer), &sale.products, &self.carts);
@@ -195,15 +189,30 @@ impl LineChecker {
                         // The cart needs no further ticket, but may have used one.
                         tickets.end_ticket(user, index);
                     } else if units > 0 && before.is_some() {
-                        // In the first entry of a line, a reservation can come before the line.
-                        tickets.check_reservation(user, if is_turn { 1 } else { units }, index)?;
+                        // In the first entry of a line, a hold can come before the line.
+                        tickets.check_hold(user, if is_turn { 1 } else { units }, index)?;
                     }
                     self.with_turn.extend((is_turn && units > 0).then_some(command.subject));
                 }
             }
         }
         tickets.end_entry(&line)?;
-        order.check_view(before, after, timeline)
+        check_view(before, after, timeline)
+    }
+
+    /// Whether the line may have refused the ticket of a hold.
+    fn may_refuse_ticket(&self, hold: &RecordedHold, answer: &Answer, timeline: &Timeline) -> bool {
+        let index = answer.as_of().index;
+        let Some(claims) = hold.ticket.map(|ticket| ticket.claims()) else { return false };
+        // With several products, the units may be promised to another ticket.
+        let sale = timeline.access(index).sale(claims.sale);
+        if sale.is_some_and(|sale| sale.products.len() > 1)
+            && answer.ticket_fault() == Some(TicketFault::TooManyUnits)
+        {
+            return true;
+        }
+        let tickets = timeline.line(claims.sale, index).and_then(|line| self.lines.get(&line.id));
+        !tickets.is_some_and(|tickets| tickets.had_ticket(hold, index))
     }
 
     /// Whether a refusal can be due to a place that was given away. The model checks the log's.
@@ -233,27 +242,15 @@ impl LineChecker {
     }
 }
 
-/// `before` is `None` in the first entry of a line.
 fn check_command(
     (command, answer): (Option<&LoggedLineCommand>, &Answer),
     line: &LineEntry<'_>,
-    before: Option<&LineView>,
-    order: &mut LineOrder,
     tickets: &mut LineTickets,
     presented: &BTreeMap<(u64, u64), Vec<PlaceClaims>>,
 ) -> Result<(), String> {
     let after = line.after;
     let index = line.timeline.last_index();
     match command {
-        Some(LoggedLineCommand::Join(item)) if has_joined(answer, after.id) => {
-            order.check_join(item.user().0, answer, before)?;
-        }
-        Some(LoggedLineCommand::JoinOnce(item)) if has_joined(answer, after.id) => {
-            order.check_join(item.join.user().0, answer, before)?;
-        }
-        Some(LoggedLineCommand::JoinAtDoor(item)) if has_joined(answer, after.id) => {
-            order.check_join(item.once.join.user().0, answer, before)?;
-        }
         Some(LoggedLineCommand::Claim(claim)) if claim.line_id == after.id => {
             check_place(claim, after, presented)?;
             tickets.check_claim(claim, answer, line)?;
@@ -285,10 +282,8 @@ fn new_units(
     products: &BTreeSet<u64>,
     carts: &BTreeMap<LogCommand, RunItems>,
 ) -> u64 {
-    let [product, _, units, ..] = command.payload;
     match command.kind {
         _ if answer.status() != Some(Status::Reserved) => 0,
-        CommandKind::Reserve if products.contains(&product) => units,
         CommandKind::Cart if answer.cart().is_some_and(|cart| cart.version == 1) => {
             let items = carts.get(command).into_iter().flat_map(RunItems::iter);
             items

@@ -59,7 +59,7 @@ impl LivenessChecker {
     }
 
     /// Checks that every call that was sent after the faults had ended is answered, and that the
-    /// outcome of every id is known. Call this when no request is in flight.
+    /// outcome of every id and cart is known. Call this when no request is in flight.
     ///
     /// # Errors
     /// [`Violation`]
@@ -68,7 +68,7 @@ impl LivenessChecker {
         // The first call with an unknown outcome for each id, and the ids whose outcome a client
         // has learned after the faults had ended.
         let mut unknown: BTreeMap<u128, &RecordedCall> = BTreeMap::new();
-        let mut resolved = BTreeSet::new();
+        let mut learned = BTreeSet::new();
         for call in calls {
             self.checks += 1;
             let reply = call.reply.as_ref().map(|(_, reply)| reply);
@@ -81,7 +81,7 @@ impl LivenessChecker {
                     call.request
                 );
             }
-            let (Some(id), Some(_)) = (call.request.id(), call.request.command_kind()) else {
+            let (Some(id), Some(_)) = (call.request.subject(), call.request.command_kind()) else {
                 continue;
             };
             match reply {
@@ -96,12 +96,12 @@ impl LivenessChecker {
                         && determines_outcome(reply)
                         && call.sent_us >= faults_ended_us =>
                 {
-                    resolved.insert(id);
+                    learned.insert(id);
                 }
                 Some(_) => {}
             }
         }
-        match unknown.into_iter().find(|(id, _)| !resolved.contains(id)) {
+        match unknown.into_iter().find(|(id, _)| !learned.contains(id)) {
             None => Ok(()),
             Some((id, call)) => violation!(
                 "liveness",

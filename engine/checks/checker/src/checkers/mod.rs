@@ -21,15 +21,13 @@
 //! - 15, [`liveness`]: without faults, every call is answered in time.
 //! - 16, `tickets`: each ticket verdict in the log is true for a ticket that a client has sent.
 //! - 17, `rates`: rate limits hold, and `Limited` is true.
-//! - 18, `copies`: all copies of an unmarked request agree.
-//! - 19, `lines`, `line_order` and `line_tickets`: lines are fair, and keep their promises.
-//! - 20, [`honest_buyers`]: a buyer who does everything in time loses no place and no ticket.
-//! - 21, `honest_ids`: fresh ids and unused tickets buy, and a hand-over keeps refusals final.
-//! - 22, `texts`: replies and deliveries have the texts of the shop.
-//! - 23, [`PageChecker`]: the pages of a lookup skip and repeat nothing.
-//! - 24, [`orders`]: the lines of an order change together, and only sold units come back.
-//! - 25, [`pools`]: a pool passes no event that its workers have not acknowledged.
-//! - 26, [`payments`]: a payment has one answer, and buys its own goods. A cart sells once.
+//! - 18, `lines`, `line_order` and `line_tickets`: lines are fair, and keep their promises.
+//! - 19, [`honest_buyers`]: a buyer who does everything in time loses no place and no ticket.
+//! - 20, `texts`: replies and deliveries have the texts of the shop.
+//! - 21, [`PageChecker`]: the pages of a lookup skip and repeat nothing.
+//! - 22, [`orders`]: the lines of an order change together, and only sold units come back.
+//! - 23, [`pools`]: a pool passes no event that its workers have not acknowledged.
+//! - 24, [`payments`]: a payment has one answer, and buys its own goods. A cart sells once.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -41,6 +39,7 @@
 //! - `call_window`: the indexes whose state may have decided a call
 //! - `claim`: what an answer says about an id
 //! - `sequential`: the simple server that `search` uses
+//! - `sold_carts`: what the replies report as sold
 //! - `setup`: the settings of the checkers, and their results
 //!
 //! Some checkers use only the log, some only the answers of clients, and some only the ledgers. So
@@ -51,14 +50,12 @@
 mod call_window;
 mod claim;
 pub mod conservation;
-mod copies;
 mod events;
 pub mod exclusion;
 pub mod existence;
 pub mod finality;
 pub mod gate;
 pub mod groups;
-mod honest_ids;
 pub mod limits;
 mod line_order;
 mod line_tickets;
@@ -79,6 +76,7 @@ mod run_checkers;
 pub mod search;
 mod sequential;
 mod setup;
+mod sold_carts;
 pub mod stream;
 mod texts;
 mod tickets;
@@ -99,8 +97,7 @@ use self::node_disks::NodeDisks;
 pub(crate) use self::run_checkers::RunCheckers;
 use self::setup::violation;
 pub use self::setup::{
-    CheckCounts, CheckerSetup, CopyCase, MemberAction, OpenedEventFiles, RecoveredDisk,
-    first_ledger,
+    CheckCounts, CheckerSetup, MemberAction, OpenedEventFiles, RecoveredDisk, first_ledger,
 };
 
 /// All checkers of one run. The test creates them before the first node starts. It calls one of the
@@ -121,8 +118,6 @@ pub struct Checkers {
     windows: CallWindows,
     tickets: tickets::TicketChecker,
     rates: rates::RateChecker,
-    copies: copies::CopyChecker,
-    honest_ids: honest_ids::HonestIdChecker,
     lines: lines::LineChecker,
     honest_buyers: honest_buyers::HonestBuyerChecker,
     pages: PageChecker,
@@ -146,8 +141,6 @@ impl Checkers {
             windows: CallWindows::default(),
             tickets: tickets::TicketChecker::default(),
             rates: rates::RateChecker::new(setup.drift_ppm_max),
-            copies: copies::CopyChecker::new(setup.refusal_limits),
-            honest_ids: honest_ids::HonestIdChecker::new(setup.refusal_limits),
             lines: lines::LineChecker::default(),
             honest_buyers: honest_buyers::HonestBuyerChecker::default(),
             pages: PageChecker::default(),
@@ -214,12 +207,6 @@ impl Checkers {
             let (window, timeline) = (self.windows.get(id), &self.run_checkers.timeline);
             self.rates.check_limited((id, call), &answer, window, timeline)?;
         }
-        if let Some(answer) = reply.answer()
-            && answer.status() == Some(Status::TooOld)
-        {
-            self.copies.on_too_old(id, &answer, &self.run_checkers.timeline);
-            self.honest_ids.on_too_old(id);
-        }
         self.run_checkers.check_reply(id, reply).into_iter().next().map_or(Ok(()), Err)?;
         let RunCheckers { history, timeline, .. } = &self.run_checkers;
         let result = self.pages.check_reply(history.get(id), reply, timeline);
@@ -239,21 +226,9 @@ impl Checkers {
         }
     }
 
-    /// Reports the ledger clock of the leader of a term. Call this when its gate opens, and
-    /// whenever it may have decided an unmarked request.
-    pub fn on_leader_clock(&mut self, term: u64, clock_ms: u64) {
-        self.copies.on_leader_clock(term, clock_ms);
-        self.honest_ids.on_leader_clock(clock_ms);
-    }
-
     /// Reports by how many milliseconds a leader finds the clocks of the voters ahead of its own.
     pub fn on_voters_offset(&mut self, offset_ms: i64) {
         self.tickets.on_voters_offset(offset_ms);
-    }
-
-    /// Reports after which index a leader has handed all its refusals over, or that it has not.
-    pub fn on_hand_over_state(&mut self, node: u64, term: u64, after: Option<u64>) {
-        self.honest_ids.on_hand_over_state(node, term, after);
     }
 
     /// Reports the membership after a committed entry. Call this when the first node applies the
@@ -366,7 +341,6 @@ impl Checkers {
         ledger: &Ledger,
     ) -> Result<(), Violation> {
         self.run_checkers.time.on_restart(node);
-        self.honest_ids.on_snapshot_installed(node, index);
         if self.setup.disks_are_reliable {
             self.quorum.on_applied_index(node, index);
             self.run_checkers.replicas.check_installed(
@@ -463,11 +437,6 @@ impl Checkers {
             }
             let RunCheckers { history, timeline, .. } = &self.run_checkers;
             self.rates.finish(history.calls(), &self.windows, timeline)?;
-            let was_ahead = self.tickets.ledger_lead_ms > 0;
-            let calls =
-                copies::UnmarkedCalls::new(history.calls(), &self.windows, timeline, was_ahead);
-            self.honest_ids.finish(&calls, timeline)?;
-            self.copies.finish(&calls, timeline)?;
             orders::check_events(timeline.events_after(0).iter())?;
             if self.setup.searches_order {
                 sequential_search.run(history.calls(), timeline, self.setup.settings)?;
@@ -486,15 +455,11 @@ impl Checkers {
             ("pools", self.pools.checks),
             ("tickets", self.tickets.checks),
             ("rates", self.rates.checks),
-            ("copies", self.copies.checks),
-            ("honest_ids", self.honest_ids.checks),
             ("lines", self.lines.checks),
             ("texts", self.text_checks),
             ("pages", self.pages.checks),
             ("honest buyers", self.honest_buyers.checks),
         ]);
-
-        counts.copy_cases = self.copies.cases;
         Ok(counts)
     }
 }

@@ -1,4 +1,4 @@
-//! Invariant 24: the lines of an order change together, a change leaves a hold of a higher version,
+//! Invariant 22: the lines of an order change together, a change leaves a hold of a higher version,
 //! and no more units of a line come back than it has sold.
 //!
 //! This checker reads only the events, as an order system does. So it also finds an error that the

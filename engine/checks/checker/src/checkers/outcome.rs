@@ -29,8 +29,7 @@ pub struct OutcomeChecker {
     pinned_index: BTreeMap<u128, u64>,
     /// The claims about each id, by the log index of the answer.
     claims: BTreeMap<u128, BTreeMap<u64, Vec<Claim>>>,
-    /// The ids for which a client has sent a change or a move. Each version is held by another
-    /// event.
+    /// The orders that may have several versions. Each version is held by another event.
     changed_ids: BTreeSet<u128>,
 }
 
@@ -67,7 +66,7 @@ impl OutcomeChecker {
 
     /// Whether this claim is a refusal that the ledger may have evicted later. The ledger deletes
     /// its oldest refusal early (evicts it) when it stores too many. So an eviction is possible
-    /// only if clients have sent more than `refusals_max` ids, and if no cancel or resolve has
+    /// only if clients have sent more than `refusals_max` ids, and if no cancel has
     /// pinned the refusal.
     pub fn may_be_evicted(&self, id: u128, claim: &Claim) -> bool {
         let is_pinned = claim.is_final
@@ -77,7 +76,7 @@ impl OutcomeChecker {
             && self.first_sent_ms.len() > self.refusals_max
     }
 
-    /// Records that a client sends a change or a move of a hold.
+    /// Records that a client sends a request that may give a hold another version.
     pub(super) fn on_change(&mut self, id: u128) {
         self.changed_ids.insert(id);
         let earlier = self.claims.get_mut(&id).into_iter().flat_map(|it| it.values_mut().flatten());

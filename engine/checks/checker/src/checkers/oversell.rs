@@ -5,13 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::Ledger;
-use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest, reserve_requests_by_id};
+use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::violation::Violation;
 use sluice_protocol::event::{Event, EventType};
 use sluice_protocol::response::ProductView;
 use sluice_protocol::{ProductId, ReservationId, ReservationState, Status};
 
 use super::setup::violation;
+use super::sold_carts::sold_items;
 
 /// The units of a product according to the requests and replies of clients.
 #[derive(Debug, Default)]
@@ -21,7 +22,7 @@ struct ClientSideTotals {
     /// Units of all restocks and counts that may have been executed. One that was sent before the
     /// product was created can be executed after it.
     restocked: u64,
-    /// Units of reservations that clients know to be confirmed.
+    /// The units that clients know to be sold.
     sold: u64,
     /// Whether the product is unlimited, so that it cannot be oversold.
     is_unlimited: bool,
@@ -131,7 +132,6 @@ impl OversellChecker {
     /// # Errors
     /// [`Violation`]
     pub fn check_replies(&mut self, calls: &[RecordedCall]) -> Result<(), Violation> {
-        let confirmed = confirmed_ids(calls);
         let mut totals: BTreeMap<u64, ClientSideTotals> = BTreeMap::new();
         let mut counted_restocks = BTreeSet::new();
         for call in calls {
@@ -156,9 +156,8 @@ impl OversellChecker {
                 }
             }
         }
-        let reserve_requests = reserve_requests_by_id(calls);
-        for item in confirmed.iter().filter_map(|id| reserve_requests.get(id)) {
-            totals.entry(item.product().0).or_default().sold += u64::from(item.quantity());
+        for (_, item) in sold_items(calls) {
+            totals.entry(item.product.0).or_default().sold += u64::from(item.quantity);
         }
         for (product, totals) in totals {
             self.checks += 1;
@@ -198,19 +197,4 @@ fn added_units(
 /// Whether the status is a refusal. The protocol reserves the numbers 16 to 47 for refusals.
 fn is_refusal(status: Option<Status>) -> bool {
     status.is_some_and(|status| (16..48).contains(&(status as u8)))
-}
-
-/// The ids that any client knows to be confirmed.
-fn confirmed_ids(calls: &[RecordedCall]) -> BTreeSet<u128> {
-    let confirmed = calls.iter().filter(|call| {
-        let Some((_, reply)) = &call.reply else { return false };
-        match reply {
-            RecordedReply::Answer(answer) => answer.state() == ReservationState::Confirmed,
-            RecordedReply::Reservation(reply) => {
-                reply.answer.state() == ReservationState::Confirmed
-            }
-            _ => false,
-        }
-    });
-    confirmed.filter_map(|call| call.request.id()).collect()
 }

@@ -1,4 +1,4 @@
-//! Invariant 26: each payment has one final answer, each cart keeps one payment, a payment buys the
+//! Invariant 24: each payment has one final answer, each cart keeps one payment, a payment buys the
 //! goods of its reference, and no reference is issued twice. No entry of a list gets two offers.
 //!
 //! This checker reads only what a shop sees: its calls, and the events. So it also finds an error
@@ -122,15 +122,14 @@ impl PaymentBooks {
     fn check_call(&self, call: &RecordedCall) -> Result<(), Violation> {
         let Some(answer) = call.reply.as_ref().and_then(|it| it.1.answer()) else { return Ok(()) };
         match call.request {
-            RecordedRequest::Cart(cart)
-                if cart.is_purchase
-                    && matches!(answer.status(), Some(Status::Reserved | Status::Already)) =>
+            RecordedRequest::Hold(hold)
+                if matches!(answer.status(), Some(Status::Reserved | Status::Already)) =>
             {
-                let Some(reference) = answer.reference_in(cart.basket.shared.reserve.id()) else {
+                let Some(reference) = answer.reference_in(hold.id) else {
                     return Ok(());
                 };
                 let mut goods = OrderedGoods::default();
-                for (item, texts) in cart.basket.items.iter().zip(call.item_texts()) {
+                for (item, texts) in hold.items.iter().zip(call.item_texts()) {
                     goods.add(item.product, &texts, item.quantity.into());
                 }
                 if self.issued.get(&reference).is_none_or(|it| it.0 != goods) {

@@ -1,4 +1,4 @@
-//! Invariant 25: a pool passes an event only if a worker has acknowledged it, or if the pool does
+//! Invariant 23: a pool passes an event only if a worker has acknowledged it, or if the pool does
 //! not select it.
 //!
 //! The leader widens each acknowledgement to a range, from what only it knows about the deliveries.

@@ -2,18 +2,19 @@
 //!
 //! - In one term, no more requests pass a limit than its burst and its rate allow. This holds for
 //!   each user over all net threads, and for the whole sale.
-//! - Only a reserve request gets `Limited`, and only if its id has no outcome, its sale has this
-//!   limit, and enough other requests were sent to empty the bucket.
+//! - Only a hold gets `Limited`, and only if its drop has this limit, and enough other requests
+//!   were sent to empty the bucket.
 //!
 //! Buckets are not in the log. The checker knows only that a request takes its token between the
 //! call and the reply, so it assumes the times that are best for the server.
 
 use std::collections::BTreeMap;
 
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{CallId, RecordedCall};
 use sluice_model::model::{ModelAccess, OFFER_REFUSALS, Timeline};
 use sluice_model::violation::Violation;
-use sluice_protocol::request::ReserveItem;
+use sluice_protocol::cart::CartStamp;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::{Answer, Status};
 
@@ -61,20 +62,16 @@ impl RateChecker {
     ) -> Result<(), Violation> {
         self.checks += 1;
         let (request, last) = (&call.request, timeline.last_index());
-        let Some(scope) = request.buyer_item().and(answer.rate_scope()) else {
+        let Some((hold, scope)) = request.hold().zip(answer.rate_scope()) else {
             return violation!("rates", "{answer:?} is no possible answer to {request:?}");
         };
-        // A cart has no outcome.
-        if let Some(own_id) = request.refusal_id()
-            && !(window.committed..=last).any(|index| timeline.is_unused(own_id, index))
-        {
-            return violation!("rates", "{answer:?} hides the outcome of {request:?}");
-        }
-        let items = request.reserve_items();
+        let items = 0..hold.items.iter().count();
         let limits_of = |scope: RateScope| -> Vec<RateLimit> {
             let versions = timeline.access_versions(window.committed..=last);
-            let pairs = versions.flat_map(|access| items.iter().map(move |item| (access, item)));
-            pairs.filter_map(|(access, item)| Some(limit_of(access, item, scope)?.1)).collect()
+            let pairs = versions.flat_map(|access| items.clone().map(move |nth| (access, nth)));
+            pairs
+                .filter_map(|(access, nth)| Some(limit_of(access, (hold, nth), scope)?.1))
+                .collect()
         };
         let limits = limits_of(scope);
         if limits.is_empty() {
@@ -99,16 +96,19 @@ impl RateChecker {
     ) -> Result<(), Violation> {
         let mut buckets: BTreeMap<BucketKey, (RateLimit, Vec<(u64, u64)>)> = BTreeMap::new();
         for (number, call) in (0..).zip(calls) {
-            let Some((replied_us, _)) = call.reply else { continue };
+            let Some((hold, (replied_us, reply))) = call.request.hold().zip(call.reply.as_ref())
+            else {
+                continue;
+            };
+            let Some(answer) = reply.answer() else { continue };
             let first = windows.get(CallId(number)).acknowledged;
             for scope in RateScope::ALL {
-                // A basket takes one token in each of its sales.
-                let items = call.request.reserve_items().into_iter();
-                let passed =
-                    items.filter_map(|it| passed_bucket((call, &it), *scope, first, timeline));
+                // A hold takes one token in each of its drops.
+                let passed = (0..hold.items.iter().count())
+                    .filter_map(|nth| passed_bucket((hold, nth), &answer, *scope, first, timeline));
                 for (key, limit) in BTreeMap::from_iter(passed) {
                     let (_, passes) = buckets.entry(key).or_insert((limit, Vec::new()));
-                    passes.push((call.sent_us, replied_us));
+                    passes.push((call.sent_us, *replied_us));
                 }
             }
         }
@@ -165,13 +165,13 @@ fn tokens_within(limit: RateLimit, time_us: u64) -> u128 {
     u128::from(limit.burst) + u128::from(time_us) * u128::from(limit.requests) / period_us
 }
 
-/// The sale of the requested product and its limit, if it has this limit.
+/// The drop of the item at this position and its limit, if it has this limit.
 fn limit_of(
     access: &ModelAccess,
-    item: &ReserveItem,
+    (hold, nth): (&RecordedHold, usize),
     scope: RateScope,
 ) -> Option<(SaleName, RateLimit)> {
-    let sale = access.sale_of(item.product().0)?;
+    let sale = access.sale_for(hold.items.iter().nth(nth)?.product.0, hold.asks_deal(nth))?;
     let limit = match scope {
         RateScope::User => sale.settings.user_rate,
         RateScope::Sale => sale.settings.sale_rate,
@@ -186,35 +186,35 @@ fn limit_of(
 /// before the ledger decides, such a request can still succeed. So a call counts only if no reason
 /// to refuse it existed between `first` and its answer.
 fn passed_bucket(
-    (call, item): (&RecordedCall, &ReserveItem),
+    item @ (hold, nth): (&RecordedHold, usize),
+    answer: &Answer,
     scope: RateScope,
     first: u64,
     timeline: &Timeline,
 ) -> Option<(BucketKey, RateLimit)> {
-    let (request, answer) = (&call.request, call.reply.as_ref()?.1.answer()?);
     let (status, index) = (answer.status()?, answer.as_of().index);
-    let (product, user) = (item.product().0, item.user().0);
-    let has_passed = match (request.run(), scope) {
-        (None, RateScope::User) => status == Status::Reserved || OFFER_REFUSALS.contains(&status),
-        // Any other item can be the reason to expect a refusal of a retry.
-        (Some(_), RateScope::Sale) => status == Status::Reserved && request.may_bypass_log(),
-        _ => status == Status::Reserved,
+    let (wanted, user) = (hold.items.iter().nth(nth)?, hold.user.0);
+    let is_new = status == Status::Reserved && answer.cart().is_some_and(|it| it.version == 1);
+    let has_passed = match scope {
+        // A call learns a tag only from an earlier request, which has taken its token.
+        RateScope::User if matches!(hold.stamp, CartStamp::Tagged { tag: 1.., .. }) => false,
+        RateScope::User => is_new || hold.only_item().is_some() && OFFER_REFUSALS.contains(&status),
+        // Any limit can be the reason to expect a refusal of a retry.
+        RateScope::Sale => is_new && !hold.is_retry(),
     };
-    if !has_passed
-        || timeline.first_index_of(request.refusal_id()?).is_some_and(|known| known < index)
-    {
+    if !has_passed || timeline.first_index_of(hold.id.0).is_some_and(|known| known < index) {
         return None;
     }
     let (sale, limit) = limit_of(timeline.access(index), item, scope)?;
     let is_unchanged = |access: &ModelAccess| {
-        let settings = |access: &ModelAccess| access.sale_of(product).map(|sale| sale.settings);
+        let settings = |access: &ModelAccess| access.sale(sale).map(|sale| sale.settings);
         limit_of(access, item, scope) == Some((sale, limit))
             && settings(access) == settings(timeline.access(index))
             && access.ban(user, 0).is_none()
     };
     let is_refusable = |index: u64| {
-        let offer = timeline.offer(product, call.request.tier(), index);
-        let units = item.quantity().into();
+        let offer = timeline.selling_offer(wanted.product.0, hold.tier(), index);
+        let units = wanted.quantity.into();
         offer.is_none_or(|offer| !offer.refusals(timeline.at(index), 0, units).is_empty())
     };
     if !timeline.access_versions(first..=index).all(is_unchanged)
@@ -240,11 +240,12 @@ fn passed_bucket(
 fn token_ages_us(calls: &[RecordedCall], id: CallId, scope: RateScope) -> Vec<u64> {
     let limited = &calls[id.0 as usize];
     let replied_us = |call: &RecordedCall| call.reply.as_ref().map_or(u64::MAX, |(us, _)| *us);
-    let user = |call: &RecordedCall| call.request.buyer_item().map(ReserveItem::user);
+    let user = |call: &RecordedCall| call.request.hold().map(|hold| hold.user);
     let may_have_token = |call: &&RecordedCall| {
         let answer = call.reply.as_ref().and_then(|(_, reply)| reply.answer());
-        // A basket may have taken a token in another sale before.
-        let got_no_token = answer.filter(|_| call.request.run().is_none()).is_some_and(|answer| {
+        // Several items may have taken a token in another drop before.
+        let has_one_item = call.request.hold().is_some_and(|hold| hold.only_item().is_some());
+        let got_no_token = answer.filter(|_| has_one_item).is_some_and(|answer| {
             answer.status() == Some(Status::Limited) && answer.rate_scope() == Some(scope)
         });
         call.node == limited.node

@@ -4,12 +4,15 @@
 //!
 //! Deliberately not here: whether a run ends after a violation.
 
+use std::collections::BTreeMap;
+
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::settings::LedgerSettings;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{CallHistory, CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::model::{AnswerSource, Timeline};
 use sluice_model::violation::Violation;
-use sluice_protocol::{ProductId, ReservationState};
+use sluice_protocol::{ProductId, ReservationId, ReservationState};
 
 use super::claim::Claim;
 use super::replicas::AppliedEntries;
@@ -18,6 +21,10 @@ use super::{
     conservation, existence, finality, limits, linearizability, outcome, oversell, payments, raft,
     replicas, time,
 };
+
+/// So many orders of each cart are followed by their ids. Later ones count as forgotten, so that
+/// only the model checks them.
+const FOLLOWED_ORDERS: u16 = 4;
 
 /// The checkers, the calls of the clients, and the model's timeline. Report all requests, replies
 /// and applied entries in order, and call [`Self::check_totals`] at the end.
@@ -35,6 +42,8 @@ pub(crate) struct RunCheckers {
     pub(crate) time: time::TimeChecker,
     pub(crate) replicas: replicas::ReplicaChecker,
     pub(crate) raft: raft::RaftChecker,
+    /// The first hold of each cart.
+    first_holds: BTreeMap<ReservationId, RecordedHold>,
     retention_ms: u64,
     payment_checks: u64,
 }
@@ -54,6 +63,7 @@ impl RunCheckers {
             time: time::TimeChecker::default(),
             replicas: replicas::ReplicaChecker::new(settings, digest_every),
             raft: raft::RaftChecker::default(),
+            first_holds: BTreeMap::new(),
             retention_ms: settings.retention_ms,
             payment_checks: 0,
         }
@@ -74,15 +84,49 @@ impl RunCheckers {
         self.linearizability.on_request();
         if let Some(id) = call.request.id() {
             self.outcome.on_request(id);
-            if call.request.is_change() || matches!(call.request, RecordedRequest::MoveHold(_)) {
-                self.outcome.on_change(id);
-                self.time.on_change(id);
-            }
         }
-        if let RecordedRequest::Extend(item) = call.request {
-            self.time.on_extension(item.id().0, item.deadline_ms());
+        match call.request {
+            RecordedRequest::Extend(item) => {
+                self.time.on_extension(item.id().0, item.deadline_ms())
+            }
+            RecordedRequest::TakeOver(item) => self.allow_any_deadline(item.id().0),
+            request => self.follow_cart(&request),
         }
         self.history.record_call(call)
+    }
+
+    /// Says what a request may do to the orders of its cart.
+    fn follow_cart(&mut self, request: &RecordedRequest) {
+        if let Some(hold) = request.hold() {
+            self.first_holds.entry(hold.id).or_insert(*hold);
+        }
+        let Some(&first) = request.cart().and_then(|cart| self.first_holds.get(&cart)) else {
+            return;
+        };
+        for number in 1..=FOLLOWED_ORDERS {
+            let order = RecordedHold::order_key(first.cart, number).id().0;
+            self.outcome.on_request(order);
+            match request {
+                RecordedRequest::AnnouncePayment(_) => self.allow_any_deadline(order),
+                // An offer lasts longer while nobody can answer it.
+                RecordedRequest::Hold(hold) if hold.waits => self.allow_any_deadline(order),
+                RecordedRequest::Hold(hold)
+                    if hold.deals | first.deals != 0 || !hold.has_goods_of(&first) =>
+                {
+                    self.outcome.on_change(order);
+                    self.time.on_change(order);
+                }
+                // A refund gives the hold a new reference.
+                RecordedRequest::Settle(_) => self.outcome.on_change(order),
+                _ => {}
+            }
+        }
+    }
+
+    fn allow_any_deadline(&mut self, order: u128) {
+        self.outcome.on_change(order);
+        self.time.on_change(order);
+        self.time.on_extension(order, u64::MAX);
     }
 
     /// Checks a reply. Returns the first violation that each checker finds.
@@ -99,8 +143,7 @@ impl RunCheckers {
             }
         };
         self.finality.on_reply(id, source);
-        // An answer from the memory of a leader is not the outcome of its id.
-        if matches!(source, AnswerSource::NoSource | AnswerSource::RefusalMemory) {
+        if source == AnswerSource::NoSource {
             return violations;
         }
         violations.extend(self.existence.check_reply(call, reply, &self.timeline).err());
@@ -162,7 +205,7 @@ impl RunCheckers {
             self.finality.finish(calls, &self.timeline),
             self.oversell.check_replies(calls),
             self.oversell.check_counts(&events),
-            self.limits.check_replies(calls),
+            self.limits.check_replies(calls, &self.timeline),
             payments::check_run(calls, self.timeline.events_after(0), self.retention_ms)
                 .map(|checks| self.payment_checks = checks),
         ]

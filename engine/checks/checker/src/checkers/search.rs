@@ -7,9 +7,8 @@
 //! expired. A call without an answer may have been executed at any time after it was sent, or
 //! never. If its command is in the log, the search uses the ledger time of the log entry. Otherwise
 //! the search omits the call. The calls are divided into *sets*, so that calls of different sets
-//! share no product and no id. Each set is searched separately. Sales and bans concern several
-//! products, so a run that changes them has only one set. The sequential server has no memory of
-//! unmarked requests, so runs with such requests are not searched.
+//! share no product, no id and no cart. Each set is searched separately. Drops and bans concern
+//! several products, so a run that changes them has only one set.
 
 use std::collections::hash_map::DefaultHasher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,11 +16,11 @@ use std::hash::{Hash, Hasher};
 
 use sluice_core::ledger::command::TicketVerdict;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_model::access_operation::AccessOperation;
 use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::log_command::LogCommand;
 use sluice_model::model::{ModelState, Timeline};
 use sluice_model::violation::Violation;
+use sluice_protocol::cart::{CartStamp, attempt_id, cart_order_id, split_cart_order_id};
 use sluice_protocol::{Answer, Status};
 
 use super::sequential::{SequentialCall, states_after};
@@ -50,13 +49,36 @@ struct RelatedObjects {
 /// A product, an id or the rules that a call refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ObjectKey {
-    /// All sales, tiers and bans.
+    /// All drops and bans.
     Access,
     Product(u64),
+    /// An id, or the first order of a cart.
     Id(u128),
 }
 
 impl RelatedObjects {
+    fn of_calls(calls: &[RecordedCall]) -> Self {
+        let mut related = Self::default();
+        let changes_access =
+            calls.iter().any(|it| matches!(it.request, RecordedRequest::Access(_)));
+        for call in calls {
+            let mut objects = objects_of(&call.request);
+            objects.extend(changes_access.then_some(ObjectKey::Access));
+            // Staff can name a later order of a cart.
+            let order = call.texts.id().and_then(|id| split_cart_order_id(id.as_bytes()));
+            objects.extend(order.map(|(cart, _)| ObjectKey::Id(cart_order_id(cart, 1).id().0)));
+            // A client can give the attempt of a hold up.
+            if let Some(CartStamp::Tagged { attempt, .. }) = call.request.hold().map(|it| it.stamp)
+            {
+                objects.push(ObjectKey::Id(attempt_id(attempt.into()).0));
+            }
+            for key in &objects {
+                related.merge(objects[0], *key);
+            }
+        }
+        related
+    }
+
     /// The key that represents all objects of the same set.
     fn representative(&self, mut key: ObjectKey) -> ObjectKey {
         while let Some(parent) = self.parents.get(&key) {
@@ -73,22 +95,25 @@ impl RelatedObjects {
     }
 }
 
-/// The product or id by which a call is assigned to a set. `None` for requests without a product or
-/// id, such as `ListProducts`. They are not searched.
-fn object_of(request: &RecordedRequest) -> Option<ObjectKey> {
-    if let RecordedRequest::Access(_) = request {
-        return Some(ObjectKey::Access);
-    }
-    request.product().map(ObjectKey::Product).or(request.id().map(ObjectKey::Id))
+/// The objects by which a call is assigned to a set. A request without any, such as `ListProducts`,
+/// is not searched.
+fn objects_of(request: &RecordedRequest) -> Vec<ObjectKey> {
+    let mut products = Vec::from_iter(request.product());
+    products.extend(request.run().iter().flat_map(|run| run.iter()).map(|item| item.product.0));
+    let mut objects = Vec::from_iter(request.subject().map(ObjectKey::Id));
+    objects.extend(products.into_iter().map(ObjectKey::Product));
+    objects.extend(matches!(request, RecordedRequest::Access(_)).then_some(ObjectKey::Access));
+    objects
 }
 
-/// Whether the call sets units aside. The sequential server expires due holds before each call, but
+/// Whether a drop sets units aside. The sequential server expires due holds before each call, but
 /// the ledger expires them only if it lacks units. This changes which units a tier takes.
-fn sets_units_aside(call: &RecordedCall) -> bool {
-    let RecordedRequest::Access(AccessOperation::PutTier(item)) = call.request else {
-        return false;
-    };
-    item.terms().set_aside > 0
+fn sets_units_aside(timeline: &Timeline) -> bool {
+    (1..=timeline.last_index()).filter(|index| timeline.changes_access(*index)).any(|index| {
+        let products = timeline.products_from(0, index);
+        let mut offers = products.filter_map(|it| timeline.selling_offer(it.product.0, 0, index));
+        offers.any(|offer| offer.set_aside > 0)
+    })
 }
 
 impl SequentialSearch {
@@ -112,26 +137,16 @@ impl SequentialSearch {
         let first_ms = times.next().unwrap_or(0);
         if timeline.at(timeline.last_index()).time_ms - first_ms >= settings.retention_ms
             || timeline.state().may_have_evicted()
-            || calls.iter().any(|call| sets_units_aside(call) || call.request.is_unmarked())
+            || sets_units_aside(timeline)
         {
             self.undecided += 1;
             return Ok(());
         }
-        let mut related = RelatedObjects::default();
-        let changes_access =
-            calls.iter().any(|call| object_of(&call.request) == Some(ObjectKey::Access));
-        for call in calls {
-            if let Some(key) = object_of(&call.request).filter(|_| changes_access) {
-                related.merge(ObjectKey::Access, key);
-            }
-            if let (Some(product), Some(id)) = (call.request.product(), call.request.id()) {
-                related.merge(ObjectKey::Product(product), ObjectKey::Id(id));
-            }
-        }
+        let related = RelatedObjects::of_calls(calls);
         let mut sets: BTreeMap<ObjectKey, Vec<SequentialCall>> = BTreeMap::new();
         let mut positions = LogPositions::new(calls, timeline);
         for call in calls {
-            let Some(key) = object_of(&call.request) else { continue };
+            let Some(&key) = objects_of(&call.request).first() else { continue };
             if let Some(sequential) = positions.sequential_call(call, timeline) {
                 sets.entry(related.representative(key)).or_default().push(sequential);
             }
@@ -203,7 +218,7 @@ impl LogPositions {
         let mut received: BTreeMap<_, Vec<Answer>> = BTreeMap::new();
         for call in calls {
             let answer = call.reply.as_ref().and_then(|(_, reply)| reply.answer());
-            if let (Some(command), Some(answer)) = (call.request.log_command(), answer) {
+            if let (Some(command), Some(answer)) = (call.log_command(), answer) {
                 received.entry((command, answer.as_of().index)).or_default().push(answer);
             }
         }
@@ -250,9 +265,10 @@ impl LogPositions {
         });
         let Some((replied_us, reply)) = reply else {
             let (index, position, time_ms) =
-                self.unanswered.get_mut(&call.request.log_command()?)?.pop()?;
+                self.unanswered.get_mut(&call.log_command()?)?.pop()?;
             return Some(SequentialCall {
                 request: call.request,
+                texts: call.texts.clone(),
                 sent_us: call.sent_us,
                 reply: None,
                 time_ms,
@@ -267,7 +283,7 @@ impl LogPositions {
         }
         let answer = reply.answer()?;
         let at = answer.as_of();
-        let command = call.request.log_command();
+        let command = call.log_command();
         let positions = command.and_then(|command| self.answered.get_mut(&(command, at.index)));
         let position = positions.and_then(|positions| {
             let earliest = positions.iter().rposition(|(_, logged)| *logged == answer)?;
@@ -276,6 +292,7 @@ impl LogPositions {
         let position = position.unwrap_or(usize::MAX);
         Some(SequentialCall {
             request: call.request,
+            texts: call.texts.clone(),
             sent_us: call.sent_us,
             reply: Some((*replied_us, reply.clone())),
             time_ms: at.time_ms,

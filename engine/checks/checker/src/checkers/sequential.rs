@@ -5,16 +5,15 @@ use std::fmt;
 
 use sluice_core::ledger::command::TicketVerdict;
 use sluice_model::history::{RecordedReply, RecordedRequest};
-use sluice_model::model::{EntryChanges, ModelApplier, ModelState, unlogged_refusals};
-use sluice_protocol::response::{
-    LedgerPosition, ProductView, ReservationRecord, ReservationReply, ReservationView,
-};
+use sluice_model::model::{EntryChanges, ModelApplier, ModelState};
+use sluice_protocol::response::{ProductView, ReservationRecord, ReservationView};
 use sluice_protocol::{Answer, Status, Texts};
 
 /// A call for which the search must find a place in the order.
 #[derive(Clone, Debug)]
 pub(super) struct SequentialCall {
     pub(super) request: RecordedRequest,
+    pub(super) texts: Texts,
     pub(super) sent_us: u64,
     /// The time and content of the reply. `None` if the call may have been executed at any time or
     /// never.
@@ -48,12 +47,13 @@ impl fmt::Display for SequentialCall {
 /// The parts of an answer that the sequential server can compute: the status, the state, the
 /// waiting time, and some of the numbers. That server knows neither log indexes nor the sequences
 /// of events. The statuses below 16 are not refusals, and their answers contain sequences. So of
-/// their numbers, only the deadline is kept.
+/// their numbers, only the deadline is kept. The free units beside another reason for a refusal
+/// depend on when the ledger expires holds, so they are left out too.
 fn without_log_position(answer: &Answer) -> (u8, u8, u32, [u64; 3]) {
     let numbers = match answer.status() {
         Some(Status::Reserved | Status::Already) => [0, answer.deadline_ms(), 0],
         Some(status) if (status as u8) < 16 || status == Status::AlreadyConfirmed => [0; 3],
-        _ => [answer.free(), answer.held(), answer.earliest_return_ms()],
+        _ => answer.with_free_units(None).numbers(),
     };
     (answer.status_byte(), answer.state() as u8, answer.retry_after_ms(), numbers)
 }
@@ -68,95 +68,50 @@ fn without_sequence(record: ReservationRecord) -> ReservationView {
 /// The ledger cancels the holds of banned users at the end of an entry. The search knows no
 /// entries, so this may happen after any call.
 pub(super) fn states_after(state: &ModelState, call: &SequentialCall) -> Vec<ModelState> {
-    let mut states = Vec::new();
-    for state in execute(state, call) {
-        let mut swept = state.clone();
-        ModelApplier::at_time(&mut swept, &mut EntryChanges::default(), call.time_ms)
-            .cancel_revoked_holds();
-        states.extend((swept != state).then_some(swept));
-        states.push(state);
-    }
-    states
+    let Some(next) = execute(state, call).or_else(|| refuse_without_log(state, call)) else {
+        return Vec::new();
+    };
+    let mut swept = next.clone();
+    ModelApplier::at_time(&mut swept, &mut EntryChanges::default(), call.time_ms)
+        .cancel_revoked_holds();
+    if swept == next { vec![next] } else { vec![swept, next] }
 }
 
-fn execute(state: &ModelState, call: &SequentialCall) -> Vec<ModelState> {
+/// The state after the call. `None` if it gets another answer in this state.
+fn execute(state: &ModelState, call: &SequentialCall) -> Option<ModelState> {
     let mut next = state.clone();
     let mut changes = EntryChanges::default();
     let mut applier = ModelApplier::at_time(&mut next, &mut changes, call.time_ms);
-    let Some(command) = call.request.to_command(call.verdict, &Texts::default()) else {
-        return if matches_read(&next, call) { vec![next] } else { Vec::new() };
-    };
-    let answer = applier.execute(&command)[0];
-    let Some((_, RecordedReply::Answer(received))) = &call.reply else { return vec![next] };
-    let mut states = Vec::new();
-    if without_log_position(&answer) == without_log_position(received) {
-        states.push(next);
-    }
-    // The server may refuse a first attempt without storing an outcome, which gives a second
-    // possible state. The numbers of refusals start at 16.
-    if call.request.may_bypass_log()
-        && received.status().is_some_and(|status| status as u8 >= 16)
-        && let Some(state) = unlogged_refusal(state, &call.request, received, call.time_ms)
-    {
-        states.push(state);
-        // The search tries the states in this order. If the log does not contain the command, the
-        // refusal was probably not logged, so that state comes first.
-        if call.log_position.1 == usize::MAX {
-            states.reverse();
-        }
-    }
-    states
-}
-
-/// The state after a refusal for which the server stores no outcome. `None` if the refusal is not
-/// correct in this state.
-fn unlogged_refusal(
-    state: &ModelState,
-    request: &RecordedRequest,
-    received: &Answer,
-    time_ms: u64,
-) -> Option<ModelState> {
-    let item = request.reserve_item()?;
-    let mut next = state.clone();
-    // Expires the holds that are due at this time.
-    ModelApplier::at_time(&mut next, &mut EntryChanges::default(), time_ms);
-    if next.records().contains_key(&item.id().0) {
-        return None;
-    }
-    let offer = next.offer(item.product().0, request.tier(), time_ms);
-    let user_units = next.units().get(&(item.product().0, item.user().0)).copied().unwrap_or(0);
-    let at = LedgerPosition { index: 0, time_ms };
-    let refusals = unlogged_refusals(request, at, next.access(), offer, user_units);
-    let is_received = |refusal| without_log_position(refusal) == without_log_position(received);
-    refusals.iter().any(is_received).then_some(next)
-}
-
-/// Whether the answer to a read agrees with this state.
-fn matches_read(state: &ModelState, call: &SequentialCall) -> bool {
-    let at = LedgerPosition { index: 0, time_ms: call.time_ms };
-    match (&call.request, &call.reply) {
-        (
-            RecordedRequest::QueryReservation(item),
-            Some((_, RecordedReply::Reservation(received))),
-        ) => {
-            let expected: ReservationReply = match state.records().get(&item.id().0) {
-                None => (Answer::status_only(at, Status::UnknownReservation), None).into(),
-                Some(record) => {
-                    let (state, view) = record.view(item.id().0, call.time_ms);
-                    let found = Answer::reservation_found(at, state);
-                    let found = record.refused_with.map_or(found, |it| found.with_refusal(it));
-                    (found, Some(view)).into()
-                }
-            };
+    let answers = applier.execute_call(call.request, &call.texts, call.verdict);
+    let is_received = match (answers, &call.reply) {
+        (_, None) => true,
+        (Some(answers), Some((_, received))) => answers
+            .iter()
+            .map(without_log_position)
+            .eq(received.answers().iter().map(without_log_position)),
+        (None, Some((_, RecordedReply::Reservation(received)))) => {
+            let expected = applier.order_reply(call.request.id().expect("the query has an id"));
             without_log_position(&expected.answer) == without_log_position(&received.answer)
                 && without_sequence(expected.record) == without_sequence(received.record)
         }
-        (RecordedRequest::QueryProduct(item), Some((_, RecordedReply::Product(received)))) => {
-            let expected = state.product_view(item.product().0);
+        (None, Some((_, RecordedReply::Product(received)))) => {
+            let expected = next.product_view(call.request.product()?);
             let status = if expected.is_some() { Status::Done } else { Status::UnknownProduct };
             received.answer.status() == Some(status)
                 && expected.is_none_or(|view| ProductView::from(received.record) == view)
         }
-        _ => true,
-    }
+        (None, Some(_)) => true,
+    };
+    is_received.then_some(next)
+}
+
+/// Without the log, the first attempt of a hold can get any refusal that is true. Returns the state
+/// after it, or `None` if the call has no such refusal.
+fn refuse_without_log(state: &ModelState, call: &SequentialCall) -> Option<ModelState> {
+    let hold = call.request.hold().filter(|hold| !hold.is_retry())?;
+    let received = without_log_position(&call.reply.as_ref()?.1.answer()?);
+    let mut next = state.clone();
+    let refusals = ModelApplier::at_time(&mut next, &mut EntryChanges::default(), call.time_ms)
+        .unlogged_refusals(hold, &call.texts);
+    refusals.iter().any(|refusal| without_log_position(refusal) == received).then_some(next)
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{HardState, LogEntry, Membership};
 use sluice_model::model::{CheckoutCase, PaymentCase};
 use sluice_protocol::ClusterId;
@@ -24,8 +23,6 @@ pub struct CheckerSetup {
     /// If the first image is that of an empty ledger which was restored, the last sequence that the
     /// restore has skipped.
     pub gap_end: Option<u64>,
-    /// How the nodes remember their refusals of unmarked requests.
-    pub refusal_limits: RefusalLimits,
     /// The digests of the ledgers are compared at each multiple of this log index, and at the end.
     /// 0 disables this. Each comparison reads the whole state.
     pub digest_every: u64,
@@ -50,7 +47,6 @@ impl CheckerSetup {
             members: Membership { voters: voters.to_vec(), ..Membership::default() },
             settings: LedgerSettings::default(),
             gap_end: None,
-            refusal_limits: RefusalLimits::default(),
             digest_every: 512,
             wait_us_max: 15_000_000,
             drift_ppm_max: 0,
@@ -110,8 +106,6 @@ pub struct CheckCounts {
     pub checks: BTreeMap<&'static str, u64>,
     /// The highest index that any node has applied.
     pub committed: u64,
-    /// Each occurrence of a situation that the checker `copies` distinguishes.
-    pub copy_cases: Vec<CopyCase>,
     /// Each occurrence of a rare case of a checkout in the log.
     pub checkout_cases: Vec<CheckoutCase>,
     /// Those of payments.
@@ -131,27 +125,6 @@ pub struct OpenedEventFiles<'a> {
     pub next: u64,
     /// The sequence of the last event that the files report as deleted by retention.
     pub dropped_up_to: u64,
-}
-
-/// A correct situation of an unmarked request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CopyCase {
-    /// A copy got the refusal of an earlier copy from the memory of the leader.
-    RefusalRepeated,
-    /// A copy got the outcome of its id without a log entry.
-    OutcomeRepeated,
-    /// The log contains several copies of one request.
-    SeveralCopiesLogged,
-    /// An id that was created before the leadership took units.
-    IdOlderThanLeaderAdmitted,
-    /// An id that was created before the leadership was too old.
-    TooOldForNewLeader,
-    /// An id was too old because the leader had evicted refusals.
-    TooOldAfterEviction,
-    /// A copy took units although an earlier leader had refused the request.
-    ReservedByNextLeader,
-    /// A copy took units because the leader had evicted the refusal of the request.
-    ReservedAfterEviction,
 }
 
 /// Returns a [`Violation`] as an error.

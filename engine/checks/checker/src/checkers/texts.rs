@@ -1,9 +1,9 @@
-//! Invariant 22: each row of a reply and each delivered event has the texts that the log gives it.
+//! Invariant 20: each row of a reply and each delivered event has the texts that the log gives it.
 //!
 //! Deliberately not here: the rows and events themselves (`linearizability`, `stream`), and the
 //! texts in a ledger (`replicas`).
 
-use sluice_model::cart_request::CartRequest;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{RecordedDelivery, RecordedReply};
 use sluice_model::model::Timeline;
 use sluice_model::violation::Violation;
@@ -24,7 +24,7 @@ impl Checkers {
     pub fn check_texts(
         &mut self,
         node: u64,
-        carts: &[CartRequest],
+        carts: &[RecordedHold],
         replies: &[RecordedReply],
         texts: &TextList,
     ) -> Result<(), Violation> {
@@ -34,8 +34,7 @@ impl Checkers {
         let timeline = &self.run_checkers.timeline;
         let of_reply = |(nth, reply)| texts_of(reply, texts.get(nth).id, timeline);
         let mut expected: Vec<Texts> = replies.iter().enumerate().flat_map(of_reply).collect();
-        let items =
-            carts.iter().flat_map(|cart| cart.basket.items.iter().map(move |it| (cart, it)));
+        let items = carts.iter().flat_map(|cart| cart.items.iter().map(move |it| (cart, it)));
         for (nth, (cart, item)) in items.enumerate() {
             let answer = replies[nth].answer().expect("each item has an answer");
             let round = &timeline.round_of_item(cart, item, &answer);

@@ -20,11 +20,11 @@ use super::setup::violation;
 pub(super) struct TicketChecker {
     /// The number of checked verdicts.
     pub(super) checks: u64,
-    /// The reserve calls, by the command that they request.
+    /// The holds, by the command that they request.
     calls: BTreeMap<LogCommand, Vec<CallId>>,
     /// The most by which a leader has found its ledger clock ahead of the voters, and behind them.
     /// A ticket is also valid by the clocks of the voters.
-    pub(super) ledger_lead_ms: u64,
+    ledger_lead_ms: u64,
     ledger_lag_ms: u64,
 }
 
@@ -36,7 +36,7 @@ impl TicketChecker {
     }
 
     pub(super) fn on_request(&mut self, id: CallId, call: &RecordedCall) {
-        if let (Some(_), Some(command)) = (call.request.buyer_item(), call.log_command()) {
+        if let (Some(_), Some(command)) = (call.request.hold(), call.log_command()) {
             self.calls.entry(command).or_default().push(id);
         }
     }
@@ -67,8 +67,8 @@ impl TicketChecker {
                 let last_ms = entry.time_ms + CLOCK_TOLERANCE_MS + self.ledger_lag_ms;
                 let times_ms =
                     timeline.at(first).time_ms.saturating_sub(self.ledger_lead_ms)..=last_ms;
-                let request = &history.get(*call).request;
-                timeline.is_verdict_possible(*verdict, (request, nth), first..=index - 1, &times_ms)
+                let hold = history.get(*call).request.hold().expect("only holds are kept");
+                timeline.is_verdict_possible(*verdict, (hold, nth), first..=index - 1, &times_ms)
             };
             if !calls.iter().any(justifies) {
                 let requests: Vec<_> = calls.iter().map(|id| history.get(*id).request).collect();

@@ -7,12 +7,12 @@ use std::sync::Mutex;
 
 use sluice_core::ledger::command::{LineCommand, SaleCommand};
 use sluice_model::access_operation::{AccessOperation, AccessQuery};
-use sluice_model::cart_request::CartRequest;
-use sluice_model::checkout_request::{BasketRequest, ReplaceRequest, RunItem, RunItems};
+use sluice_model::cart_request::RecordedHold;
+use sluice_model::checkout_request::{ReplaceRequest, RunItem, RunItems};
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
-use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::CartItem;
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::consumer_response::DeliveryHeader;
@@ -24,7 +24,7 @@ use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{Answer, ProductId, Texts};
 use zerocopy::{FromBytes, Immutable, KnownLayout, Unaligned};
 
-/// One item of a frame, or the items of one basket or return.
+/// One item of a frame, or the items of one hold or return.
 #[derive(Clone, Debug)]
 pub struct FrameCall {
     /// The request, in the terms of the model.
@@ -47,33 +47,21 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         // Nodes copy missing events from each other through the port for clients.
         R::Fetch(item) if item.member == MemberItem::new(0, FetchItem::LOCAL_ONLY) => Vec::new(),
 
-        R::Reserve(items) => each(items, texts, Call::Reserve),
-        R::ReserveWithTicket(items) => each(items, texts, Call::TicketReserve),
-        R::ReserveFor(items) => each(items, texts, Call::ReserveFor),
-        R::ReserveBasket(items) => baskets(items, texts, |item| (*item, None)),
-        R::ReserveBasketWithTicket(items) => baskets(items, texts, |it| (it.line, Some(it.ticket))),
-        R::HoldCart(items) => carts(items, texts, false, |item| (*item, None)),
-        R::HoldCartWithTicket(items) => carts(items, texts, false, |it| (it.line, Some(it.ticket))),
-        R::ConfirmCart(items) => carts(items, texts, true, |item| (*item, None)),
-        R::HoldPurchase(items) => purchases(carts(items, texts, false, |item| (*item, None))),
-        R::HoldPurchaseWithTicket(items) => {
-            purchases(carts(items, texts, false, |it| (it.line, Some(it.ticket))))
-        }
+        R::HoldPurchase(items) => holds(items, texts, |item| (*item, None)),
+        R::HoldPurchaseWithTicket(items) => holds(items, texts, |it| (it.line, Some(it.ticket))),
+        R::Resolve(items) => each(items, texts, Call::GiveUpAttempt),
         R::AnnouncePayment(items) => each(items, texts, Call::AnnouncePayment),
         R::Settle(items) => each(items, texts, Call::Settle),
         R::ReturnPurchase(items) => runs(
             items,
             texts,
             |it| (it.line.product(), it.line.quantity(), it.line.lines),
-            |first, items| Call::ReturnPurchase(first.line, items, first.reference),
+            |run, items, _| Call::ReturnPurchase(run[0].line, items, run[0].reference),
         ),
         R::Extend(items) => each(items, texts, Call::Extend),
         R::Confirm(items) => each(items, texts, Call::Confirm),
-        R::ConfirmVersion(items) => each(items, texts, Call::ConfirmVersion),
         R::Cancel(items) => each(items, texts, Call::Cancel),
-        R::Resolve(items) => each(items, texts, Call::Resolve),
         R::Return(items) => returns(items, texts),
-        R::MoveHold(items) => each(items, texts, Call::MoveHold),
         R::ReplaceOrder(items) => replacements(items, texts),
         R::QueryReservation(items) => each(items, texts, Call::QueryReservation),
         R::ListReservations(item) => one(Call::ListReservations(*item)),
@@ -124,14 +112,11 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::OpenSale(name) => one(sale(SaleCommand::Open(*name))),
         R::CloseSale(name) => one(sale(SaleCommand::Close(*name))),
         R::RemoveSale(name) => one(sale(SaleCommand::Remove(*name))),
-        R::AddSaleProduct(items) => each(items, texts, |it| sale(SaleCommand::AddProduct(it))),
         R::RemoveSaleProduct(items) => {
             each(items, texts, |item| sale(SaleCommand::RemoveProduct(item)))
         }
         R::AddSaleKey(item) => one(sale(SaleCommand::AddKey(*item))),
         R::RemoveSaleKey(item) => one(sale(SaleCommand::RemoveKey(*item))),
-        R::SetSaleLimit(item) => one(sale(SaleCommand::SetLimit(*item))),
-        R::PutTier(items) => each(items, texts, |it| Call::Access(AccessOperation::PutTier(it))),
         R::AddBan(items) => each(items, texts, |it| Call::Access(AccessOperation::AddBan(it))),
         R::RemoveBan(items) => {
             each(items, texts, |item| Call::Access(AccessOperation::RemoveBan(item)))
@@ -178,6 +163,22 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::TakeOver(items) => each(items, texts, Call::TakeOver),
         R::Resume(item) => one(Call::Resume(*item)),
 
+        // Only programs of earlier releases send these.
+        R::Reserve(_)
+        | R::ReserveWithTicket(_)
+        | R::ReserveFor(_)
+        | R::ReserveBasket(_)
+        | R::ReserveBasketWithTicket(_)
+        | R::HoldCart(_)
+        | R::HoldCartWithTicket(_)
+        | R::ConfirmCart(_)
+        | R::ConfirmVersion(_)
+        | R::MoveHold(_)
+        | R::AddSaleProduct(_)
+        | R::SetSaleLimit(_)
+        | R::PutTier(_)
+        | R::LockSale(_) => return None,
+
         // None of these changes the ledger.
         R::QueryRestore(_)
         | R::CheckOldNodes(_)
@@ -193,7 +194,6 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::QueryPurchase(_)
         | R::ListRefusals(_)
         | R::ListVisits(_)
-        | R::LockSale(_)
         | R::ListGroups(_)
         | R::ListMembers(_)
         | R::ListDeadLetters(_)
@@ -244,7 +244,7 @@ pub fn replies_in(
     replies
 }
 
-/// Gives each request its answer. A basket or a return gets the answers to all its items.
+/// Gives each request its answer. A hold or a return gets the answers to all its items.
 fn plain_answers(requests: &[RecordedRequest], mut answers: &[Answer]) -> Vec<RecordedReply> {
     let mut replies = Vec::new();
     for request in requests {
@@ -272,83 +272,54 @@ fn each<T: Copy>(
 }
 
 /// The checkers know a cart by the number in its name.
-fn carts<T>(
+fn holds<T>(
     items: &[T],
     texts: &TextList,
-    confirms: bool,
     split: impl Fn(&T) -> (CartItem, Option<Ticket>),
 ) -> Vec<FrameCall> {
-    let mut calls = baskets(items, texts, |item| {
-        let (line, ticket) = split(item);
-        (BasketItem::new(line.reserve, line.lines, 1, line.hold_ms(), confirms), ticket)
-    });
-    let mut position = 0;
-    for call in &mut calls {
-        let RecordedRequest::Basket(basket) = call.request else { unreachable!() };
-        let (first, _) = split(&items[position]);
-        position += usize::from(first.lines);
-        let number = call.texts.id().and_then(|id| id.strip_prefix("cart-")?.strip_suffix("#1"));
-        let cart = number.and_then(|it| it.parse().ok()).expect("a checked cart is named cart-N");
-        call.request = RecordedRequest::Cart(CartRequest {
-            cart,
-            basket,
-            stamp: first.stamp(),
-            is_purchase: false,
-            deals: 0,
-            waits: false,
-        });
-    }
-    calls
-}
-
-fn purchases(mut carts: Vec<FrameCall>) -> Vec<FrameCall> {
-    for call in &mut carts {
-        let RecordedRequest::Cart(cart) = &mut call.request else { unreachable!() };
-        cart.is_purchase = true;
-    }
-    carts
-}
-
-fn baskets<T>(
-    items: &[T],
-    texts: &TextList,
-    split: impl Fn(&T) -> (BasketItem, Option<Ticket>),
-) -> Vec<FrameCall> {
     let to_line = |item: &T| {
-        let (BasketItem { reserve, lines, .. }, _) = split(item);
+        let (CartItem { reserve, lines, .. }, _) = split(item);
         (reserve.product(), reserve.quantity(), lines)
     };
-    runs(items, texts, to_line, |first, items| {
-        let (shared, ticket) = split(first);
-        RecordedRequest::Basket(BasketRequest { shared, items, ticket })
+    runs(items, texts, to_line, |run, items, texts| {
+        let (first, ticket) = split(&run[0]);
+        let number = texts.id().and_then(|id| id.strip_prefix("cart-")?.strip_suffix("#1"));
+        let asks = run.iter().map(|item| u8::from(split(item).0.asks_deal()));
+        RecordedRequest::Hold(RecordedHold {
+            cart: number.and_then(|it| it.parse().ok()).expect("a checked cart is named cart-N"),
+            id: first.reserve.id(),
+            user: first.reserve.user(),
+            items,
+            stamp: first.stamp(),
+            attempt: first.reserve.attempt,
+            hold_ms: first.hold_ms(),
+            ticket,
+            deals: asks.rev().fold(0, |bits, bit| bits << 1 | bit),
+            waits: first.waits(),
+        })
     })
 }
 
 fn returns(items: &[ReturnItem], texts: &TextList) -> Vec<FrameCall> {
     let to_line = |item: &ReturnItem| (item.product(), item.quantity(), item.lines);
-    runs(items, texts, to_line, |first, items| RecordedRequest::Return(*first, items))
+    runs(items, texts, to_line, |run, items, _| RecordedRequest::Return(run[0], items))
 }
 
 fn replacements(all: &[ReplaceItem], texts: &TextList) -> Vec<FrameCall> {
     let to_line = |it: &ReplaceItem| (it.line.product(), it.line.quantity(), it.line.lines);
-    runs(all, texts, to_line, |first, items| {
-        let run = &all[all
-            .iter()
-            .position(|it| std::ptr::eq(it, first))
-            .expect("`runs` passes one of the items")..];
-        let run = run.iter().take(items.iter().count());
-        let old_items = run.take_while(|item| !item.is_new_line()).count() as u8;
-        RecordedRequest::Replace(ReplaceRequest { shared: *first, items, old_items })
+    runs(all, texts, to_line, |run, items, _| {
+        let old_items = run.iter().take_while(|item| !item.is_new_line()).count() as u8;
+        RecordedRequest::Replace(ReplaceRequest { shared: run[0], items, old_items })
     })
 }
 
-/// Splits a frame into its baskets or returns. `to_line` returns the product and the quantity of an
+/// Splits a frame into its holds or returns. `to_line` returns the product and the quantity of an
 /// item, and the length of its run.
 fn runs<T>(
     items: &[T],
     texts: &TextList,
     to_line: impl Fn(&T) -> (ProductId, u32, u8),
-    to_request: impl Fn(&T, RunItems) -> RecordedRequest,
+    to_request: impl Fn(&[T], RunItems, &Texts) -> RecordedRequest,
 ) -> Vec<FrameCall> {
     let mut calls = Vec::new();
     let mut start = 0;
@@ -362,8 +333,8 @@ fn runs<T>(
         };
         let run = RunItems::new(&(start..end).map(to_item).collect::<Vec<_>>());
         assert_eq!(run.iter().count(), end - start, "the model has no room for so many items");
-        let shared_texts = TextFields { product: &[], ..texts.get(start) };
-        calls.push(FrameCall { request: to_request(first, run), texts: shared_texts.into() });
+        let texts = TextFields { product: &[], ..texts.get(start) }.into();
+        calls.push(FrameCall { request: to_request(&items[start..end], run, &texts), texts });
         start = end;
     }
     calls

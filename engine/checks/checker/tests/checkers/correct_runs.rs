@@ -1,18 +1,22 @@
 //! Tests that the checkers accept correct runs of every kind, with many clients, late and lost
 //! answers, retries, and refusals without the log. A checker with false alarms would be useless.
 
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
 use sluice_checker::checkers::{CheckCounts, CheckerSetup};
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_model::history::{CallId, RecordedReply, RecordedRequest};
+use sluice_protocol::payment::Reference;
 use sluice_protocol::request::{
-    ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem,
+    ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem,
     StockChangeItem,
 };
-use sluice_protocol::response::ReservationReply;
-use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
+use sluice_protocol::{Answer, ProductId, ReservationId, Status};
 
-use crate::scripted::run::{NODES, ScriptedRun, TERMS, command_batch, reserve};
+use crate::scripted::run::{
+    NODES, ScriptedRun, TERMS, batches_of, hold, order, reply_to, retry, settle,
+};
 
 struct RandomClients {
     run: ScriptedRun,
@@ -21,30 +25,36 @@ struct RandomClients {
     open: Vec<(CallId, RecordedRequest)>,
     /// Replies that were sent, but not received.
     replies_in_flight: Vec<(CallId, RecordedReply)>,
-    /// The id, the product, the user and the quantity of each reserve request so far.
-    used: Vec<(u128, u64, u64, u32)>,
-    next_id: u128,
+    /// The carts that have been sent.
+    used: BTreeSet<u64>,
+    /// The references that holds have got.
+    references: Vec<Reference>,
+    /// The next number of a cart, or of the id of a stock change.
+    next_id: u64,
 }
 
 impl RandomClients {
     fn random_request(&mut self) -> RecordedRequest {
         let product = 1 + self.random.u64(..2);
         let id = match self.random.u64(..3) {
-            0 if self.next_id > 1 => 1 + u128::from(self.random.u64(..self.next_id as u64)),
+            0 if self.next_id > 1 => 1 + self.random.u64(..self.next_id),
             _ => self.next_id,
         };
         self.next_id = self.next_id.max(id + 1);
-        let item = ReservationIdItem::new(ReservationId(id));
+        let item = ReservationIdItem::new(order(id));
         let stock = StockChangeItem::new(
-            ReservationId(id),
+            ReservationId(id.into()),
             ProductId(product),
             1 + self.random.u64(..2) as u32,
         );
         match self.random.u64(..20) {
-            0..=7 => self.reserve(id, product),
-            8..=9 => RecordedRequest::Confirm(item),
+            0..=6 => self.hold(id, product),
+            7..=9 => match self.random.choice(&self.references) {
+                Some(reference) => settle(*reference),
+                None => self.hold(id, product),
+            },
             10 => RecordedRequest::Cancel(item),
-            11 => RecordedRequest::Resolve(item),
+            11 => RecordedRequest::Confirm(item),
             12 => RecordedRequest::Restock(stock),
             13 => RecordedRequest::WriteOff(stock),
             14 => {
@@ -65,17 +75,11 @@ impl RandomClients {
         }
     }
 
-    /// Creates a first attempt, or a retry if the id was used before.
-    fn reserve(&mut self, id: u128, product: u64) -> RecordedRequest {
-        let before = self.used.iter().find(|(used, ..)| *used == id).copied();
-        let (.., product, user, quantity) = before.unwrap_or_else(|| {
-            (id, product, self.random.u64(..3), 1 + self.random.u64(..2) as u32)
-        });
-        let mut item =
-            ReserveItem::new(ReservationId(id), ProductId(product), UserId(user), quantity);
-        item.attempt = u8::from(before.is_some());
-        self.used.push((id, product, user, quantity));
-        RecordedRequest::Reserve(item)
+    /// Creates the first attempt for a new cart. A known cart gets other items, or a retry.
+    fn hold(&mut self, cart: u64, product: u64) -> RecordedRequest {
+        let is_retry = !self.used.insert(cart) && self.random.bool();
+        let (user, quantity) = (self.random.u64(..3), self.random.u32(1..=2));
+        (if is_retry { retry } else { hold })(cart, product, user, quantity)
     }
 
     fn step(&mut self) {
@@ -111,19 +115,18 @@ impl RandomClients {
         for (call, request) in std::mem::take(&mut self.open) {
             match self.random.u64(..12) {
                 0..=6 if request.command_kind().is_some() => taken.push((call, request)),
-                7 => self
-                    .replies_in_flight
-                    .push((call, RecordedReply::Answer(Answer::not_leader(2)))),
+                7 => self.replies_in_flight.push((call, reply_to(&request, Answer::not_leader(2)))),
                 8 => {}
                 _ => self.open.push((call, request)),
             }
         }
         let answers =
-            self.run.commit(taken.iter().map(|(_, request)| command_batch(request)).collect());
-        for ((call, _), answer) in taken.into_iter().zip(answers) {
+            self.run.commit(taken.iter().flat_map(|(_, request)| batches_of(request)).collect());
+        for ((call, request), answer) in taken.into_iter().zip(answers) {
+            self.references.extend(request.hold().and_then(|it| answer.reference_in(it.id)));
             let answer =
                 if self.random.u64(..15) == 0 { Answer::outcome_unknown() } else { answer };
-            self.replies_in_flight.push((call, RecordedReply::Answer(answer)));
+            self.replies_in_flight.push((call, reply_to(&request, answer)));
         }
     }
 
@@ -141,8 +144,7 @@ impl RandomClients {
         let (ledger, at) = (&self.run.log.ledger, self.run.at());
         match request {
             RecordedRequest::QueryReservation(item) => {
-                let reply: ReservationReply = self.run.read_reservation(item.id().0);
-                Some(RecordedReply::Reservation(reply))
+                Some(RecordedReply::Reservation(ledger.reservation_reply(item.id())))
             }
             RecordedRequest::QueryProduct(item) => {
                 Some(RecordedReply::Product(self.run.read_product(item.product().0)))
@@ -152,23 +154,25 @@ impl RandomClients {
                 let page = page.map(|view| ledger.product_reply(view));
                 Some(RecordedReply::Products(page.collect()))
             }
-            RecordedRequest::Reserve(item)
-                if item.attempt == 0 && ledger.reservation(item.id()).is_none() =>
+            RecordedRequest::Hold(hold)
+                if !hold.is_retry() && ledger.reservation(hold.id).is_none() =>
             {
-                let Some(state) = ledger.product_state(item.product()) else {
-                    return Some(RecordedReply::Answer(Answer::status_only(
-                        at,
-                        Status::UnknownProduct,
-                    )));
+                let item = hold.only_item()?;
+                let Some(state) = ledger.product_state(item.product) else {
+                    let unknown = Answer::status_only(at, Status::UnknownProduct);
+                    return Some(reply_to(
+                        request,
+                        unknown.with_free_units(None).for_failed_line(),
+                    ));
                 };
-                let short = !state.has_free(u64::from(item.quantity()));
-                short.then(|| RecordedReply::Answer(state.shortage_answer(at)))
+                let is_short = !state.has_free(item.quantity.into());
+                is_short.then(|| reply_to(request, self.run.shortage(item.product.0)))
             }
             _ => None,
         }
     }
 
-    /// Answers all requests, resolves all ids, and runs the final checks.
+    /// Answers all requests, cancels all ids, and runs the final checks.
     fn finish(mut self) -> CheckCounts {
         while !self.open.is_empty() {
             self.read();
@@ -184,7 +188,9 @@ impl RandomClients {
             self.run.receive_reply(call, reply).unwrap();
         }
         for id in 1..self.next_id {
-            self.run.resolve(id);
+            self.run.cancel(id);
+            self.run
+                .execute(RecordedRequest::Cancel(ReservationIdItem::new(ReservationId(id.into()))));
         }
         self.run.check_idle().unwrap();
         self.run.checkers.finish().unwrap()
@@ -204,7 +210,8 @@ fn run_random_clients(seed: u64, steps: u64, settings: LedgerSettings) -> CheckC
         random: fastrand::Rng::with_seed(seed),
         open: Vec::new(),
         replies_in_flight: Vec::new(),
-        used: Vec::new(),
+        used: BTreeSet::new(),
+        references: Vec::new(),
         next_id: 1,
     };
     clients.run.put(1, 4, TERMS);
@@ -214,22 +221,16 @@ fn run_random_clients(seed: u64, steps: u64, settings: LedgerSettings) -> CheckC
     clients.finish()
 }
 
-/// One entry stores a refusal and evicts it again, and the same request is also
-/// refused from the state at this index. The checkers must accept both answers.
+/// The log refuses a hold, and a copy is refused from the state at the same index. The checkers
+/// must accept both answers, although the log has only one command.
 #[test]
-fn a_refusal_that_its_own_entry_has_evicted_can_be_repeated_without_the_log() {
-    let settings = LedgerSettings { records_max: 1, ..LedgerSettings::default() };
-    let mut run = ScriptedRun::with(CheckerSetup { settings, ..CheckerSetup::new(&NODES) });
+fn a_refusal_of_the_log_can_be_repeated_without_it() {
+    let mut run = ScriptedRun::new();
     run.put(1, 4, TERMS);
-    let requests = [1, 2, 1].map(|id| reserve(id, 1, 7, 5));
-    let calls = requests.map(|request| run.send(request));
-    let mut answers = run.commit(requests[..2].iter().map(command_batch).collect());
-    assert!(run.log.ledger.reservation(ReservationId(1)).is_none(), "the refusal is evicted");
-    answers.push(run.shortage(1));
-    assert_eq!(answers[0], answers[2]);
-    for (call, answer) in calls.into_iter().zip(answers) {
-        run.receive(call, answer).unwrap();
-    }
+    let copy = run.send(hold(1, 1, 7, 5));
+    let refusal = run.hold(1, 1, 7, 5);
+    assert_eq!(refusal, run.shortage(1));
+    run.receive(copy, refusal).unwrap();
     run.finish().unwrap();
 }
 

@@ -6,13 +6,13 @@ use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{ProductId, ReservationState};
 
-use crate::scripted::run::{CheckResult, ScriptedRun, TERMS, assert_found};
+use crate::scripted::run::{CheckResult, ScriptedRun, TERMS, assert_found, order};
 
 fn run_with_three_holds() -> ScriptedRun {
     let mut run = ScriptedRun::new();
     run.put(1, 9, TERMS);
-    for id in 1..=3 {
-        run.reserve(id, 1, 7, 1);
+    for cart in 1..=3 {
+        run.hold(cart, 1, 7, 1);
     }
     run
 }
@@ -32,7 +32,7 @@ fn read(run: &mut ScriptedRun, asked: u32, answered: u32) -> CheckResult {
 }
 
 #[test]
-fn a_page_that_skips_or_repeats_a_reservation_is_found() {
+fn a_page_that_skips_or_repeats_an_order_is_found() {
     let second_page = |answered| {
         let mut run = run_with_three_holds();
         read(&mut run, 0, 0).unwrap();
@@ -46,8 +46,9 @@ fn a_page_that_skips_or_repeats_a_reservation_is_found() {
 #[test]
 fn a_text_that_the_log_does_not_have_is_found() {
     let mut run = run_with_three_holds();
-    let replies = [RecordedReply::Reservation(run.read_reservation(1))];
-    run.checkers.check_texts(1, &[], &replies, &TextList::new()).unwrap();
-    let texts = TextList::from_iter([TextFields { user: b"ada", ..TextFields::NONE }]);
+    let replies = [RecordedReply::Reservation(run.read_order(1))];
+    let stored = run.checkers.timeline().query_texts(order(1).0, &[], run.at().index);
+    run.checkers.check_texts(1, &[], &replies, &TextList::from_iter([stored.fields()])).unwrap();
+    let texts = TextList::from_iter([TextFields { user: b"ada", ..stored.fields() }]);
     assert_found(run.checkers.check_texts(1, &[], &replies, &texts), "texts");
 }

@@ -8,9 +8,8 @@ mod scripted;
 
 mod access;
 mod answers;
-mod baskets;
-mod copies;
 mod correct_runs;
+mod holds;
 mod lookups;
 mod model;
 mod nodes;

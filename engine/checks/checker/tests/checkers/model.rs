@@ -1,5 +1,5 @@
 //! Applies random logs to the model and to the real ledger. Both must have the same answers, events
-//! and state after each entry.
+//! and state after each entry. Some commands are those that only stored logs have.
 
 use proptest::prelude::*;
 use sluice_core::ledger::command::{

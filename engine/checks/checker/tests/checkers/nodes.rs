@@ -4,6 +4,7 @@
 use sluice_checker::checkers::{CheckerSetup, Checkers, MemberAction, RecoveredDisk};
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
+use sluice_core::ledger::command::CommandBatch;
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::replica::disk::{HardState, LogEntry, LogStep, Membership};
@@ -12,15 +13,12 @@ use sluice_protocol::request::PutProductItem;
 use sluice_protocol::{Answer, ProductId};
 
 use crate::scripted::run::{
-    NODES, ScriptedRun, TERMS, assert_found, command_batch, entry_of, reserve,
+    NODES, ScriptedRun, TERMS, assert_found, batches_of, entry_of, hold, retry,
 };
 
-fn put(product: u64, stock: u64) -> sluice_core::ledger::command::CommandBatch {
-    command_batch(&RecordedRequest::PutProduct(PutProductItem::new(
-        ProductId(product),
-        Some(stock),
-        TERMS,
-    )))
+fn put(product: u64, stock: u64) -> CommandBatch {
+    let item = PutProductItem::new(ProductId(product), Some(stock), TERMS);
+    CommandBatch::PutProduct(vec![(&item).into()])
 }
 
 /// A log step that stores these entries, and a vote for node `vote` in this term. 0 means no vote.
@@ -223,7 +221,7 @@ fn an_answer_before_its_node_has_applied_the_entry_is_found() {
     let mut run = ScriptedRun::new();
     let request = RecordedRequest::PutProduct(PutProductItem::new(ProductId(1), Some(1), TERMS));
     let call = run.send(request);
-    let entry = run.log.entry(vec![command_batch(&request)]);
+    let entry = run.log.entry(batches_of(&request));
     for node in NODES {
         run.durable(node, &entry).unwrap();
     }
@@ -240,12 +238,12 @@ fn a_replica_that_differs_is_found() {
     let mut run = ScriptedRun::new();
     let answers = run.commit(vec![put(1, 1)]);
     assert_eq!(answers.len(), 1);
-    let entry = run.log.entry(vec![command_batch(&reserve(1, 1, 7, 1))]);
+    let entry = run.log.entry(batches_of(&hold(1, 1, 7, 1)));
     for node in NODES {
         run.durable(node, &entry).unwrap();
     }
     run.lead(&entry).unwrap();
-    let other = run.log.entry(vec![command_batch(&reserve(1, 1, 8, 1))]);
+    let other = run.log.entry(batches_of(&hold(1, 1, 8, 1)));
     let ledger = run.others.get_mut(&2).unwrap();
     ledger.apply(entry.index, entry.term, &other.data, &mut DiscardEffects).unwrap();
     assert_found(run.checkers.on_entry_applied(2, &entry, entry.term, ledger), "replicas");
@@ -287,7 +285,7 @@ fn a_skipped_entry_is_found() {
 fn a_snapshot_with_another_state_is_found() {
     let mut run = ScriptedRun::new();
     run.put(1, 1, TERMS);
-    run.reserve(1, 1, 7, 1);
+    run.hold(1, 1, 7, 1);
     let replay = |entries: &[LogEntry]| {
         let mut ledger = Ledger::new(LedgerSettings::default(), HashKey::new(9));
         for entry in entries {
@@ -300,7 +298,7 @@ fn a_snapshot_with_another_state_is_found() {
     let mut without = run.log.entries.clone();
     without[1] = entry_of(2, 1, vec![]);
     assert_found(run.checkers.on_snapshot_installed(2, 2, &replay(&without)), "replicas");
-    without[1] = entry_of(2, 1, vec![command_batch(&reserve(1, 1, 8, 1))]);
+    without[1] = entry_of(2, 1, batches_of(&hold(1, 1, 8, 1)));
     assert_found(run.checkers.on_snapshot_installed(2, 2, &replay(&without)), "replicas");
     assert_found(run.checkers.on_snapshot_installed(2, 9, &whole), "replicas");
 }
@@ -308,12 +306,12 @@ fn a_snapshot_with_another_state_is_found() {
 #[test]
 fn several_entries_may_be_applied_at_once() {
     let mut run = ScriptedRun::new();
-    let request = reserve(1, 1, 7, 1);
+    let request = hold(1, 1, 7, 1);
     run.send(RecordedRequest::PutProduct(PutProductItem::new(ProductId(1), Some(1), TERMS)));
     run.send(request);
     let first = run.log.entry(vec![put(1, 1)]);
     run.log.apply(&first);
-    let second = run.log.entry(vec![command_batch(&request)]);
+    let second = run.log.entry(batches_of(&request));
     run.log.apply(&second);
     for entry in [&first, &second] {
         for node in NODES {
@@ -408,7 +406,7 @@ fn a_late_or_missing_answer_is_found() {
         if have_faults_ended {
             run.checkers.on_faults_ended(run.now_us);
         }
-        let call = run.send(reserve(1, 1, 7, 1));
+        let call = run.send(hold(1, 1, 7, 1));
         run.advance_ms(ms);
         run.receive(call, Answer::busy(5))
     };
@@ -420,19 +418,19 @@ fn a_late_or_missing_answer_is_found() {
     let mut run = ScriptedRun::new();
     run.put(1, 1, TERMS);
     run.checkers.on_faults_ended(run.now_us);
-    run.send(reserve(1, 1, 7, 1));
+    run.send(hold(1, 1, 7, 1));
     assert_found(run.check_idle(), "liveness");
 }
 
 #[test]
-fn an_unresolved_id_is_found() {
+fn a_hold_whose_outcome_stays_unknown_is_found() {
     let mut run = ScriptedRun::new();
     run.put(1, 1, TERMS);
-    run.send(reserve(1, 1, 7, 1));
+    run.send(hold(1, 1, 7, 1));
     run.checkers.on_faults_ended(run.now_us + 1);
     run.advance_ms(1);
     assert_found(run.check_idle(), "liveness");
-    run.resolve(1);
+    run.execute(retry(1, 1, 7, 1));
     run.check_idle().unwrap();
     run.finish().unwrap();
 }
@@ -443,7 +441,7 @@ fn with_unreliable_disks_only_ledgers_and_gates_are_checked() {
         ScriptedRun::with(CheckerSetup { disks_are_reliable: false, ..CheckerSetup::new(&NODES) });
     let entry = run.log.entry(vec![put(1, 1)]);
     run.lead(&entry).unwrap();
-    let call = run.send(reserve(1, 1, 7, 1));
+    let call = run.send(hold(1, 1, 7, 1));
     run.receive(call, Answer::sold_out(run.at())).unwrap();
     assert_found(run.checkers.check_gate(1, 1, 2, 1), "gate");
     run.finish().unwrap();

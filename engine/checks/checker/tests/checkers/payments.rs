@@ -1,20 +1,15 @@
 //! The checker `payments` judges a real ledger without the model, and finds falsified runs.
 
 use sluice_checker::checkers::payments::check_run;
-use sluice_core::ledger::command::CommandBatch;
-use sluice_model::cart_request::CartRequest;
-use sluice_model::checkout_request::{BasketRequest, RunItem, RunItems};
+use sluice_core::ledger::command::{CommandBatch, TicketVerdict};
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
-use sluice_protocol::basket::BasketItem;
-use sluice_protocol::cart::CartStamp;
+use sluice_protocol::Answer;
 use sluice_protocol::event::EventType;
 use sluice_protocol::payment::{Reference, SettleItem};
-use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ProductId, UserId};
 
 use crate::scripted::ScriptedLog;
-use crate::scripted::run::{CheckResult, ScriptedRun, TERMS, assert_found};
+use crate::scripted::run::{CheckResult, ScriptedRun, TERMS, assert_found, call_of, cart};
 
 /// Calls that have reached only a ledger.
 struct PaymentRun {
@@ -41,23 +36,11 @@ impl PaymentRun {
         run
     }
 
-    fn hold(&mut self, cart: u64, product: u64) -> Option<Reference> {
-        let order = CartRequest::first_order(cart);
-        let buyer = ReserveItem::new(order.id(), ProductId(0), UserId(7), 0);
-        let items = RunItems::new(&[RunItem { product: product.into(), name: "", quantity: 1 }]);
-        let basket =
-            BasketRequest { shared: BasketItem::new(buyer, 1, 1, 0, false), items, ticket: None };
-        let cart = CartRequest {
-            cart,
-            basket,
-            stamp: CartStamp::None,
-            is_purchase: true,
-            deals: 0,
-            waits: false,
-        };
-        let texts = TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE };
-        self.send(RecordedRequest::Cart(cart), texts, CommandBatch::Cart(cart.commands()))
-            .reference_in(order.id())
+    fn hold(&mut self, number: u64, product: u64) -> Option<Reference> {
+        let hold = cart(number, product, 7, 1);
+        let call = call_of(RecordedRequest::Hold(hold), 0);
+        let batch = CommandBatch::Cart(hold.commands(TicketVerdict::Absent));
+        self.send(call.request, call.texts.fields(), batch).reference_in(hold.id)
     }
 
     fn pay(&mut self, reference: Reference, number: u8) {

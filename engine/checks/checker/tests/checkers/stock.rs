@@ -6,14 +6,18 @@ use sluice_checker::checkers::conservation::ConservationChecker;
 use sluice_checker::checkers::limits::LimitChecker;
 use sluice_checker::checkers::oversell::OversellChecker;
 use sluice_checker::checkers::time::TimeChecker;
-use sluice_core::ledger::command::{CommandBatch, ReserveCommand, TicketVerdict};
-use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
+use sluice_core::ledger::command::{CommandBatch, TicketVerdict};
+use sluice_core::ledger::settings::LedgerSettings;
+use sluice_model::history::{RecordedCall, RecordedRequest};
+use sluice_model::model::Timeline;
 use sluice_protocol::event::{Event, EventKind, EventType, EventView};
-use sluice_protocol::request::{ProductTerms, PutProductItem, ReservationIdItem};
+use sluice_protocol::request::{ProductTerms, PutProductItem};
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
 
-use crate::scripted::run::{ScriptedRun, TERMS, assert_found, command_batch, reserve};
+use crate::scripted::run::{
+    ScriptedRun, TERMS, assert_found, batches_of, call_of, hold, order, reply_to, settle,
+};
 use crate::scripted::{START_MS, ScriptedLog};
 
 const AT: LedgerPosition = LedgerPosition { index: 7, time_ms: START_MS };
@@ -57,19 +61,19 @@ fn an_oversold_unit_is_found_in_the_counters() {
 }
 
 #[test]
-fn counters_that_match_the_sums_of_the_reservations_pass() {
+fn counters_that_match_the_sums_of_the_orders_pass() {
     let mut run = ScriptedRun::new();
     run.put(1, 5, TERMS);
-    run.reserve(1, 1, 7, 2);
-    run.reserve(2, 1, 7, 3);
-    run.confirm(2);
+    run.hold(1, 1, 7, 2);
+    let held = run.hold(2, 1, 7, 3);
+    run.pay(2, held);
     OversellChecker::default().check_reservations(1, &run.log.ledger).unwrap();
 }
 
 fn call(request: RecordedRequest, answer: Option<Answer>) -> RecordedCall {
     RecordedCall {
-        reply: answer.map(|answer| (1, RecordedReply::Answer(answer))),
-        ..RecordedCall::new(1, 1, request, 0)
+        reply: answer.map(|answer| (1, reply_to(&request, answer))),
+        ..call_of(request, 0)
     }
 }
 
@@ -80,11 +84,15 @@ fn put(stock: u64, per_user_limit: u32) -> RecordedCall {
     call(request, Some(Answer::done(AT, 2)))
 }
 
-/// The calls of a purchase: a reservation whose answer was lost, and its confirmation.
-fn bought(id: u128, user: u64, quantity: u32) -> [RecordedCall; 2] {
-    let took = call(reserve(id, 1, user, quantity), None);
-    let confirm = RecordedRequest::Confirm(ReservationIdItem::new(ReservationId(id)));
-    [took, call(confirm, Some(Answer::confirmed(AT, 9)))]
+/// The calls of a purchase. Its cart has had other goods before, which must not count.
+fn bought(cart: u64, user: u64, quantity: u32) -> [RecordedCall; 3] {
+    let held = |version: u16| Answer::reserved(AT, version.into(), START_MS).of_cart(1, version, 0);
+    let payment = settle(held(2).reference_in(order(cart)).unwrap());
+    [
+        call(hold(cart, 1, user, 50), Some(held(1))),
+        call(hold(cart, 1, user, quantity), Some(held(2))),
+        call(payment, Some(Answer::confirmed(AT, 9))),
+    ]
 }
 
 #[test]
@@ -123,15 +131,16 @@ fn a_user_above_the_limit_is_found() {
     limits.check_user(1, 7, (1, 7), (5, 4), 3).unwrap();
     assert_found(limits.check_user(1, 7, (1, 7), (3, 4), 3), "limits");
 
+    let timeline = Timeline::new(LedgerSettings::default());
     let mut calls = vec![put(99, 3)];
     calls.extend(bought(1, 7, 2));
     calls.extend(bought(2, 8, 3));
     calls.extend(bought(3, 7, 1));
-    LimitChecker::default().check_replies(&calls).unwrap();
+    LimitChecker::default().check_replies(&calls, &timeline).unwrap();
     calls.extend(bought(4, 7, 1));
-    assert_found(LimitChecker::default().check_replies(&calls), "limits");
+    assert_found(LimitChecker::default().check_replies(&calls, &timeline), "limits");
     calls.push(put(99, 0));
-    LimitChecker::default().check_replies(&calls).unwrap();
+    LimitChecker::default().check_replies(&calls, &timeline).unwrap();
 }
 
 #[test]
@@ -201,7 +210,7 @@ fn a_hold_that_is_shorter_than_promised_is_found() {
 #[test]
 fn the_model_has_the_sweep_limits_of_the_ledger() {
     let mut log = ScriptedLog::new();
-    let mut timeline = sluice_model::model::Timeline::new(log.ledger.settings());
+    let mut timeline = Timeline::new(log.ledger.settings());
     let mut apply = |log: &mut ScriptedLog, groups| {
         let entry = log.entry(groups);
         let answers = log.apply(&entry);
@@ -212,37 +221,28 @@ fn the_model_has_the_sweep_limits_of_the_ledger() {
         timeline.compare_ledger(&log.ledger).unwrap();
         answers
     };
-    let hold = |id: u128, quantity| ReserveCommand {
-        id,
-        product: 1,
-        user: 7,
-        quantity,
-        ticket: TicketVerdict::Absent,
-        hold_ms: None,
+    let holds = |carts: &[(u64, u32)]| {
+        let (mut texts, mut commands) = (Vec::new(), Vec::new());
+        for (number, quantity) in carts {
+            let request = hold(*number, 1, *number, *quantity);
+            call_of(request, 0).texts.fields().encode(&mut texts);
+            commands.extend(request.hold().unwrap().commands(TicketVerdict::Absent));
+        }
+        vec![CommandBatch::Texts(texts), CommandBatch::Cart(commands)]
     };
     let terms =
         PutProductItem::new(ProductId(1), Some(10_000), ProductTerms { hold_ms: 1000, ..TERMS });
-    apply(&mut log, vec![command_batch(&RecordedRequest::PutProduct(terms))]);
+    apply(&mut log, batches_of(&RecordedRequest::PutProduct(terms)));
     for first in (1..10_000).step_by(1000) {
-        apply(
-            &mut log,
-            vec![CommandBatch::Reserve((first..first + 1000).map(|id| hold(id, 1)).collect())],
-        );
+        apply(&mut log, holds(&Vec::from_iter((first..first + 1000).map(|cart| (cart, 1)))));
     }
     log.now_ms += 1000;
     // The first two requests need 5,000 sweeps, which is more than one entry may make for its
     // commands. So one request gets `Busy`, with the retry delay of 20 ms.
-    let reserves = vec![
-        hold(20_001, 3000),
-        hold(20_002, 2000),
-        hold(20_003, 2),
-        hold(20_004, 5),
-        hold(20_005, 4),
-    ];
-    let answers = apply(
-        &mut log,
-        vec![CommandBatch::Reserve(reserves), CommandBatch::Confirm(vec![9_999, 9_998])],
-    );
+    let mut batches =
+        holds(&[(20_001, 3000), (20_002, 2000), (20_003, 2), (20_004, 5), (20_005, 4)]);
+    batches.push(CommandBatch::Confirm(vec![order(9_999).0, order(9_998).0]));
+    let answers = apply(&mut log, batches);
     assert!(answers.contains(&Answer::busy(20)), "{answers:?}");
     for _ in 0..5 {
         apply(&mut log, vec![]);

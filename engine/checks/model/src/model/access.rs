@@ -342,10 +342,6 @@ impl ProductOffer {
 pub const OFFER_REFUSALS: [Status; 5] =
     [Status::Closed, Status::NotOpen, Status::LimitReached, Status::Insufficient, Status::SoldOut];
 
-/// The other refusals that a server gives without the log. They need no valid ticket.
-pub const ACCESS_REFUSALS: [Status; 3] =
-    [Status::BadTicket, Status::Banned, Status::UnknownProduct];
-
 /// The units that are still set aside for a tier at this ledger time.
 pub(super) fn units_left(tier: &TierView, time_ms: u64) -> u64 {
     if time_ms >= tier.terms.set_aside_until_ms {

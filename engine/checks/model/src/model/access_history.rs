@@ -10,7 +10,7 @@ use sluice_protocol::ban::BanReply;
 use sluice_protocol::limits::{ITEMS_MAX, SALES_PAGE_MAX};
 use sluice_protocol::response::{LedgerPosition, ProductReply, ProductView};
 use sluice_protocol::sale::{SaleName, SaleReply};
-use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
+use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, ProductId, RefusedField, Status, UserId};
 
@@ -19,7 +19,8 @@ use super::shop_state::ShopState;
 use super::ticket::is_verdict_true;
 use super::timeline::{PastState, Timeline};
 use crate::access_operation::AccessQuery;
-use crate::history::{RecordedReply, RecordedRequest};
+use crate::cart_request::RecordedHold;
+use crate::history::RecordedReply;
 
 impl Timeline {
     /// What a product offers to the users of a tier at this index.
@@ -34,6 +35,11 @@ impl Timeline {
     pub fn selling_offer(&self, product: u64, tier: u8, index: u64) -> Option<ProductOffer> {
         let shop: &dyn ShopState = &PastState(self, self.at(index));
         shop.selling_offer(product, tier)
+    }
+
+    /// The revision of a drop at the last index. `None` if there is no such drop.
+    pub fn drop_revision(&self, name: SaleName) -> Option<u64> {
+        self.access(self.last_index()).drops.all.get(&name).map(|drop| drop.revision)
     }
 
     /// The versions of the sales and bans at these indexes, the newest first.
@@ -56,19 +62,16 @@ impl Timeline {
     pub fn is_verdict_possible(
         &self,
         verdict: TicketVerdict,
-        (request, position): (&RecordedRequest, usize),
+        (hold, position): (&RecordedHold, usize),
         indexes: RangeInclusive<u64>,
         times_ms: &RangeInclusive<u64>,
     ) -> bool {
-        let Some(ticket) = request.ticket() else {
+        let Some(ticket) = hold.ticket else {
             return verdict == TicketVerdict::Absent;
         };
-        let items = request.reserve_items();
-        let item = TicketReserveItem { reserve: items[position], ticket };
         // A cart acts under the id of its ticket, until something has used this id.
         let ticket_id = ticket.claims().reservation;
-        let cart_ticket = ticket_id.filter(|_| matches!(request, RecordedRequest::Cart(_)));
-        if let Some(id) = cart_ticket
+        if let Some(id) = ticket_id
             && verdict == TicketVerdict::Invalid(TicketFault::WrongReservation as u8)
         {
             let mut states = indexes.map(|index| PastState(self, self.at(index)));
@@ -84,26 +87,18 @@ impl Timeline {
         {
             return true;
         }
-        let order = cart_ticket.unwrap_or(item.reserve.id()).0;
-        // A basket has no verdict for an unknown product.
-        let product = item.reserve.product().0;
-        let is_unknown =
-            request.run().is_some() && self.product(product, *indexes.start()).is_none();
-        let is_purchase = matches!(request, RecordedRequest::Cart(cart) if cart.is_purchase);
+        let order = ticket_id.unwrap_or(hold.id).0;
+        let product = hold.items.iter().nth(position).expect("the hold has this item").product.0;
+        // An unknown product gets no verdict.
+        let is_unknown = self.product(product, *indexes.start()).is_none();
         self.access_versions(indexes).any(|access| {
-            let sale_of = |nth: usize| {
-                let asks = matches!(request, RecordedRequest::Cart(cart) if cart.asks_deal(nth));
-                access.sale_for(items[nth].product().0, asks)
-            };
-            let is_in_sale = |nth| sale_of(nth).is_some_and(|it| it.name == ticket.claims().sale);
-            let applies =
-                is_in_sale(position) || !(is_purchase || (0..items.len()).any(is_in_sale));
-            let sale = sale_of(position);
-            let is_true = |verdict| is_verdict_true(verdict, &item, order, sale, times_ms);
-            // A purchase ignores an invalid ticket unless its sale requires one.
+            let sale = access.sale_for(product, hold.asks_deal(position));
+            let applies = sale.is_some_and(|it| it.name == ticket.claims().sale);
+            let is_true =
+                |verdict| is_verdict_true(verdict, (&ticket, hold.user), order, sale, times_ms);
+            // An invalid ticket is ignored unless its sale requires one.
             let is_ignored = || {
-                is_purchase
-                    && sale.is_some_and(|sale| !sale.settings.requires_ticket)
+                sale.is_some_and(|sale| !sale.settings.requires_ticket)
                     && TicketFault::ALL.iter().any(|it| is_true(TicketVerdict::Invalid(*it as u8)))
             };
             match verdict {

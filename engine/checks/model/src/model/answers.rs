@@ -2,7 +2,7 @@
 //! with the log entry at this index, and with the state at this index.
 
 use sluice_protocol::event::EventRecord;
-use sluice_protocol::request::{ListProductsItem, ReserveItem};
+use sluice_protocol::request::ListProductsItem;
 use sluice_protocol::response::{
     LedgerPosition, ProductRecord, ProductReply, ProductView, RefusedField, ReservationReply,
 };
@@ -10,9 +10,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ProductId, ReservationState, Status, limits};
 
-use super::access::{ACCESS_REFUSALS, ModelAccess, OFFER_REFUSALS, ProductOffer};
-use super::horizon::id_time_ms;
-use super::record::{ModelRecord, RecordKind};
+use super::record::ModelRecord;
 use super::shop_state::ShopState;
 use super::timeline::{AnswerSource, PastState, Timeline};
 use crate::history::{RecordedCall, RecordedReply, RecordedRequest};
@@ -83,14 +81,7 @@ impl Timeline {
             return Ok(AnswerSource::NoSource);
         }
         if self.is_logged(call, &answer) {
-            if request.reserve_item().is_some() && self.check_unlogged_answer(call, &answer).is_ok()
-            {
-                return Ok(AnswerSource::LogOrState);
-            }
             return Ok(AnswerSource::Log);
-        }
-        if self.may_be_from_memory(request, &answer) {
-            return Ok(AnswerSource::RefusalMemory);
         }
         self.check_from_state(call, reply, &answer).map(|()| AnswerSource::State)
     }
@@ -104,9 +95,6 @@ impl Timeline {
     ) -> Result<(), String> {
         let (request, texts, at) = (&call.request, call.texts.fields(), answer.as_of());
         match (request, reply) {
-            (_, RecordedReply::Answer(_)) if request.reserve_item().is_some() => {
-                self.check_unlogged_answer(call, answer)
-            }
             (RecordedRequest::QueryReservation(item), RecordedReply::Reservation(reply)) => {
                 self.check_equal(reply, &self.reservation_reply(item.id().0, texts.id, at))
             }
@@ -173,19 +161,6 @@ impl Timeline {
         self.check_equal(&record.event(), &Some(*expected))
     }
 
-    /// Whether a leader can give this answer from its memory of unmarked requests.
-    pub(super) fn may_be_from_memory(&self, request: &RecordedRequest, answer: &Answer) -> bool {
-        let Some(id) = request.refusal_id().filter(|_| request.is_unmarked()) else {
-            return false;
-        };
-        let (at, horizon_ms) = (answer.as_of(), answer.remembers_from_ms());
-        let is_too_old = id_time_ms(id, at.time_ms).is_some_and(|ms| ms < horizon_ms)
-            && *answer == Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms);
-        let mut refusals = OFFER_REFUSALS.into_iter().chain(ACCESS_REFUSALS);
-        self.is_unused(id, at.index)
-            && (is_too_old || refusals.any(|status| *answer == Answer::already_refused(at, status)))
-    }
-
     pub(super) fn not_logged_error(&self, call: &RecordedCall, answer: &Answer) -> String {
         let RecordedCall { request, texts, .. } = call;
         let entry = self.applied_entry(answer.as_of().index);
@@ -225,21 +200,7 @@ impl Timeline {
         record: Option<&ModelRecord>,
         at: LedgerPosition,
     ) -> ReservationReply {
-        let shop: &dyn ShopState = &PastState(self, at);
-        let Some(record) = record else {
-            return (shop.unknown_answer(id), None).into();
-        };
-        let (state, view) = record.view(id, self.cutoff_ms(at.index));
-        let is_final = record.is_final || shop.is_discontinued(record);
-        let found = Answer::reservation_found(at, state).with_final_expiry(is_final);
-        let found = record.refused_with.map_or(found, |status| found.with_refusal(status));
-        let answer = match state.took_nothing() {
-            true => shop.with_doubt(found, id),
-            false => found
-                .with_payment_state(shop.payment_state((id, *record)))
-                .with_returned(record.returned.into()),
-        };
-        (answer, Some(view)).into()
+        <dyn ShopState>::order_row(&PastState(self, at), id, record)
     }
 
     fn product_reply(&self, product: u64, at: LedgerPosition) -> ProductReply {
@@ -303,105 +264,26 @@ impl Timeline {
         }
         Ok(())
     }
-
-    /// The answer to a reserve request whose id has this record. Returns an error if only the log
-    /// may answer, because the hold is due or revoked.
-    fn stored_outcome(
-        &self,
-        (item, texts): (&ReserveItem, TextFields<'_>),
-        record: &ModelRecord,
-        at: LedgerPosition,
-    ) -> Result<Answer, String> {
-        self.check_not_ending(record, at)?;
-        let product = self.number_of(item.product(), texts, at.index);
-        let payload = (product, item.user().0, item.quantity());
-        Ok(match self.state().is_repetition(record, RecordKind::Reservation, payload, texts) {
-            true => <dyn ShopState>::repeated_outcome(&PastState(self, at), item.id().0),
-            false => Answer::status_only(at, Status::IdConflict),
-        })
-    }
-
-    /// Checks an answer to a reserve request that is not in the log. It must be the outcome of the
-    /// id, or a refusal whose reason is correct at its index.
-    fn check_unlogged_answer(&self, call: &RecordedCall, answer: &Answer) -> Result<(), String> {
-        let (request, texts) = (&call.request, call.texts.fields());
-        let item =
-            request.reserve_item().expect("only reserve requests are refused from the state");
-        let at = answer.as_of();
-        if answer.status() == Some(Status::Invalid) {
-            let quantity_max = u64::from(limits::QUANTITY_MAX);
-            let quantity = u64::from(item.quantity());
-            let has_product = item.product().0 != 0 || !texts.product.is_empty();
-            let expected = match (item.id().0, has_product) {
-                (0, _) => Answer::invalid(at, RefusedField::Reservation, 0, 1, u64::MAX),
-                (_, false) => Answer::invalid(at, RefusedField::Product, 0, 1, u64::MAX),
-                _ => Answer::invalid(at, RefusedField::Quantity, quantity, 1, quantity_max),
-            };
-            let is_invalid = expected.status() == Some(Status::Invalid)
-                && (item.id().0 == 0 || !has_product || quantity == 0 || quantity > quantity_max);
-            return if is_invalid && *answer == expected {
-                Ok(())
-            } else {
-                Err(format!("{answer:?} is wrong for {item:?}"))
-            };
-        }
-        if let Some(folded) = self.folded_answer_to(call, at) {
-            return self.check_equal(answer, &folded);
-        }
-        if let Some(record) = self.record(item.id().0, at.index) {
-            if record.link.is_some() || record.changed_to.is_some() {
-                return self.check_unlogged_basket(call, &[*answer]);
-            }
-            return self.check_equal(answer, &self.stored_outcome((item, texts), record, at)?);
-        }
-        let unknown = self.horizon(at.index).unknown_answer(at, item.id().0);
-        if unknown.status() == Some(Status::TooOld) {
-            return self.check_equal(answer, &unknown);
-        }
-        if !request.may_bypass_log() {
-            return Err(self.not_logged_error(call, answer));
-        }
-        let product = self.number_of(item.product(), texts, at.index);
-        let shop: &dyn ShopState = &PastState(self, at);
-        let round = shop.access().drops.round_for(product, false);
-        let offer = shop.offer_for_user(round, product, item.user().0, request.tier());
-        let user_units = shop.units_in(round, product, item.user().0);
-        let refusals = unlogged_refusals(request, at, self.access(at.index), offer, user_units);
-        if refusals.contains(answer) || self.check_unlogged_basket(call, &[*answer]).is_ok() {
-            return Ok(());
-        }
-        Err(format!(
-            "{answer:?} to {request:?} is wrong at its index: the user has {user_units} units, \
-             and the product offers {offer:?}"
-        ))
-    }
 }
 
-/// All refusals that the server may give to a reserve request without the log, with their numbers.
-/// `offer` is `None` if the product does not exist.
-///
-/// For a request with a ticket, the list contains each fault of a ticket. A fault can date from an
-/// earlier index, so the checker `linearizability` decides whether it is true.
-pub fn unlogged_refusals(
-    request: &RecordedRequest,
-    at: LedgerPosition,
-    access: &ModelAccess,
-    offer: Option<ProductOffer>,
-    user_units: u64,
-) -> Vec<Answer> {
-    let Some(item) = request.reserve_item() else { return Vec::new() };
-    let Some(offer) = offer else { return vec![Answer::status_only(at, Status::UnknownProduct)] };
-    let mut refusals = offer.refusals(at, user_units, item.quantity().into());
-    refusals.extend(access.ban(item.user().0, at.time_ms).map(|ban| Answer::banned(at, &ban)));
-    if let RecordedRequest::TicketReserve(_) = request {
-        refusals.extend(TicketFault::ALL.iter().map(|fault| Answer::bad_ticket(at, *fault)));
-    } else if access
-        .sale_for(item.product().0, false)
-        .is_some_and(|sale| sale.settings.requires_ticket)
-    {
-        refusals.push(Answer::bad_ticket(at, TicketFault::Missing));
+impl dyn ShopState + '_ {
+    /// The row that shows a record under this id.
+    pub(super) fn order_row(&self, id: u128, record: Option<&ModelRecord>) -> ReservationReply {
+        let Some(record) = record else {
+            return (self.unknown_answer(id), None).into();
+        };
+        let (state, view) = record.view(id, self.cutoff_ms());
+        let is_final = record.is_final || self.is_discontinued(record);
+        let found = Answer::reservation_found(self.at(), state).with_final_expiry(is_final);
+        let found = record.refused_with.map_or(found, |status| found.with_refusal(status));
+        let answer = match state.took_nothing() {
+            true => self.with_doubt(found, id),
+            false => found
+                .with_payment_state(self.payment_state((id, *record)))
+                .with_returned(record.returned.into()),
+        };
+        (answer, Some(view)).into()
     }
-    refusals
 }
 
 fn has_valid_limit(item: &ListProductsItem) -> bool {

@@ -34,6 +34,7 @@
 //! - `catalogue`: the events about changes, with their definitions
 //! - `restore_state`, `pause`: a restored ledger. `takeover` repeats what it lacks.
 //! - `timeline`: the state at each index, with an `applied_entry` for each
+//! - `single_calls`: answers a call without a log entry, for the search for an order of the calls
 //! - `openings`: when the units of a new hold have gone on sale
 //! - `answers` decides whether a reply is correct at its index.
 //!   `access_history` does the same for sales, tiers and bans, `line_history` for lines, and
@@ -110,6 +111,7 @@ mod run_answers;
 mod sale_commands;
 mod shop_state;
 mod signature;
+mod single_calls;
 mod staff_orders;
 mod state;
 mod stock;
@@ -120,9 +122,8 @@ mod ticket;
 mod tier_commands;
 mod timeline;
 
-pub use self::access::{ACCESS_REFUSALS, OFFER_REFUSALS};
+pub use self::access::OFFER_REFUSALS;
 pub use self::access::{ModelAccess, ModelSale, ProductOffer};
-pub use self::answers::unlogged_refusals;
 pub use self::applied_entry::AppliedEntry;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
 pub use self::checkout_case::{CheckoutCase, DealCase, DropCase, PaymentCase, TurnCase};

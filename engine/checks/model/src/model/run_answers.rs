@@ -1,8 +1,8 @@
-//! Decides whether the answers to a basket or a return are correct. All of them must come from one
+//! Decides whether the answers to a hold or a return are correct. All of them must come from one
 //! run in the log, or from the state at one index.
 
-use sluice_ledger::command::{BasketCommand, CartCommand, FORMAT, ReserveCommand, TicketVerdict};
-use sluice_protocol::basket::{BasketItem, line_id};
+use sluice_ledger::command::{BasketCommand, FORMAT, ReserveCommand, TicketVerdict};
+use sluice_protocol::basket::line_id;
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::TicketFault;
@@ -15,35 +15,29 @@ use super::record::ModelRecord;
 use super::shop_state::ShopState;
 use super::ticket::LINE_FAULTS;
 use super::timeline::{AnswerSource, PastState, Timeline};
-use crate::cart_request::CartRequest;
-use crate::checkout_request::{RunItem, basket_line};
-use crate::history::{RecordedCall, RecordedRequest};
+use crate::cart_request::RecordedHold;
+use crate::checkout_request::RunItem;
+use crate::history::RecordedCall;
 
 impl Timeline {
-    /// Whether the call is a basket with a field out of its range. The result is the same at each
+    /// Whether the call is a hold with a field out of its range. The result is the same at each
     /// position. Too many summed units do not count, because they depend on the draws.
-    pub fn is_malformed_basket(&self, call: &RecordedCall, at: LedgerPosition) -> bool {
+    pub fn is_malformed_hold(&self, call: &RecordedCall, at: LedgerPosition) -> bool {
         let shop: &dyn ShopState = &PastState(self, at);
         let texts = call.item_texts();
-        let items = self.basket_lines(&call.request, &texts, at.index);
-        match call.request {
-            RecordedRequest::Basket(_) => shop.invalid_basket(&items, &texts).is_some(),
-            RecordedRequest::Cart(cart) if !items.is_empty() => {
-                shop.invalid_cart(&SentCart::new(&cart.commands(), items, &texts)).is_some()
-            }
-            _ => false,
-        }
+        let sent = call.request.hold().map(|hold| self.sent_cart(hold, &texts, at.index));
+        sent.is_some_and(|sent| shop.invalid_cart(&sent).is_some())
     }
 
     /// The text `round` of the answer to one item of a cart.
-    pub fn round_of_item(&self, cart: &CartRequest, item: RunItem, answer: &Answer) -> Vec<u8> {
+    pub fn round_of_item(&self, cart: &RecordedHold, item: RunItem, answer: &Answer) -> Vec<u8> {
         let is_held = matches!(answer.status(), Some(Status::Reserved | Status::Already))
             && answer.state() == ReservationState::Held;
-        let Some(position) = answer.cart().filter(|_| is_held && cart.is_purchase) else {
+        let Some(position) = answer.cart().filter(|_| is_held) else {
             return Vec::new();
         };
         let shop: &dyn ShopState = &PastState(self, answer.as_of());
-        let order = cart_order_id(&format!("cart-{}", cart.cart), position.number).id();
+        let order = RecordedHold::order_key(cart.cart, position.number).id();
         let lines = shop.lines_of_version(line_id(order, position.version, 1).0);
         let own = lines.iter().find(|(_, line)| {
             shop.take_items_of(line.product, &mut vec![(item.product.0, item.name.as_bytes(), 1)])
@@ -53,11 +47,11 @@ impl Timeline {
     }
 
     /// Whether a refusal may name this order: an unpaid one of its user, in another cart.
-    pub fn may_be_in_the_way(&self, order: &[u8], cart: &CartRequest, answer: &Answer) -> bool {
+    pub fn may_be_in_the_way(&self, order: &[u8], cart: &RecordedHold, answer: &Answer) -> bool {
         let Some((name, number)) = split_cart_order_id(order) else { return false };
         let shop: &dyn ShopState = &PastState(self, answer.as_of());
         let is_own_hold = |(_, line): &(u128, ModelRecord)| {
-            line.state == ReservationState::Held && line.user == cart.basket.shared.reserve.user().0
+            line.state == ReservationState::Held && line.user == cart.user.0
         };
         answer.status() == Some(Status::LimitReached)
             && name != format!("cart-{}", cart.cart)
@@ -75,78 +69,28 @@ impl Timeline {
         let is_logged = entry.windows(answers.len()).any(|run| {
             Some(run[0].0) == command && run.iter().map(|(_, answer)| answer).eq(answers)
         });
-        let from_state = match call.request {
-            RecordedRequest::Basket(_) => self.check_unlogged_basket(call, answers),
-            RecordedRequest::Cart(cart) if !cart.basket.shared.confirms() => {
-                self.check_unlogged_cart(call, &cart.commands(), answers)
-            }
-            _ => Err("only the log decides this request".to_owned()),
+        let from_state = match call.request.hold() {
+            Some(hold) => self.check_unlogged_hold(hold, &call.item_texts(), answers),
+            None => Err("only the log decides this request".to_owned()),
         };
-        let is_uniform = answers.iter().all(|answer| answer == first);
         match (is_logged, from_state) {
             (true, Ok(())) => Ok(AnswerSource::LogOrState),
             (true, Err(_)) => Ok(AnswerSource::Log),
             (false, Ok(())) => Ok(AnswerSource::State),
-            _ if is_uniform && self.may_be_from_memory(&call.request, first) => {
-                Ok(AnswerSource::RefusalMemory)
-            }
             (false, Err(why)) => Err(format!("{}. {why}", self.not_logged_error(call, first))),
         }
     }
 
-    /// Checks that the state at their index gives these answers to a basket, or to a plain reserve
-    /// that is decided like one.
-    pub(super) fn check_unlogged_basket(
-        &self,
-        call: &RecordedCall,
-        answers: &[Answer],
-    ) -> Result<(), String> {
-        let (at, texts) = (answers[0].as_of(), call.item_texts());
-        let shop: &dyn ShopState = &PastState(self, at);
-        let items = self.basket_lines(&call.request, &texts, at.index);
-        let (id, all_equal) = (items[0].reserve.id, |it| self.check_all_equal(answers, it));
-        if let Some(invalid) = shop.invalid_basket(&items, &texts) {
-            return all_equal(invalid);
-        }
-        if let Some(folded) = shop.folded_answer(&items, &texts) {
-            return all_equal(folded);
-        }
-        shop.lines(id).iter().try_for_each(|(_, line)| self.check_not_ending(line, at))?;
-        let unknown = shop.horizon().unknown_answer(at, id);
-        let is_too_old = shop.record(id).is_none() && unknown.status() == Some(Status::TooOld);
-        if let Some(outcome) = shop.earlier_answer(&items, &texts).or(is_too_old.then_some(unknown))
-        {
-            return all_equal(outcome);
-        }
-        let keys = call.texts.fields().keys;
-        self.check_unlogged_refusal(call, &items, answers, |it| {
-            OrderPlan::without_ban(shop, it, keys, FORMAT)
-        })
-    }
-
-    /// The answer to a plain reserve, if it means a folded order.
-    pub(super) fn folded_answer_to(
-        &self,
-        call: &RecordedCall,
-        at: LedgerPosition,
-    ) -> Option<Answer> {
-        let shop: &dyn ShopState = &PastState(self, at);
-        let texts = call.item_texts();
-        shop.folded_answer(&self.basket_lines(&call.request, &texts, at.index), &texts)
-    }
-
     /// Without the log, a cart can only get an answer that changes nothing, or a true refusal.
-    fn check_unlogged_cart(
+    fn check_unlogged_hold(
         &self,
-        call: &RecordedCall,
-        commands: &[CartCommand],
+        hold: &RecordedHold,
+        texts: &[Texts],
         answers: &[Answer],
     ) -> Result<(), String> {
         let at = answers[0].as_of();
         let shop: &dyn ShopState = &PastState(self, at);
-        let texts = call.item_texts();
-        let request =
-            SentCart::new(commands, self.basket_lines(&call.request, &texts, at.index), &texts);
+        let request = self.sent_cart(hold, texts, at.index);
         let cart = match shop.find_cart(&request) {
             Ok(cart) => cart,
             Err(invalid) => return self.check_all_equal(answers, invalid),
@@ -155,21 +99,9 @@ impl Timeline {
         match shop.cart_action(&request, &cart, FORMAT) {
             CartAction::Answer(answer) => self.check_all_equal(answers, answer),
             CartAction::Hold => match shop.basket_of_cart(&request, &cart) {
-                Ok(items) => {
-                    let with_turns = self.check_unlogged_refusal(call, &items, answers, |items| {
-                        OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
-                    });
-                    if with_turns.is_ok() || request.terms.is_purchase() || cart.last.is_some() {
-                        return with_turns;
-                    }
-                    // A net thread knows no turns, and a new cart has none that could help it. So
-                    // it can get the true refusal of a basket, even if a turn gives a further one.
-                    let keys = call.texts.fields().keys;
-                    let like_basket = self.check_unlogged_refusal(call, &items, answers, |items| {
-                        OrderPlan::without_ban(shop, items, keys, FORMAT)
-                    });
-                    like_basket.or(with_turns)
-                }
+                Ok(items) => self.check_unlogged_refusal(hold, &items, answers, |items| {
+                    OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
+                }),
                 Err(invalid) => self.check_all_equal(answers, invalid),
             },
             CartAction::Wait => {
@@ -182,13 +114,13 @@ impl Timeline {
     /// Checks that the state at the index of the answers refuses these items.
     fn check_unlogged_refusal(
         &self,
-        call: &RecordedCall,
+        hold: &RecordedHold,
         items: &[BasketCommand],
         answers: &[Answer],
         plan: impl Fn(&mut [BasketCommand]) -> Result<OrderPlan, Answer>,
     ) -> Result<(), String> {
         let shop: &dyn ShopState = &PastState(self, answers[0].as_of());
-        if !call.request.may_bypass_log() {
+        if hold.is_retry() {
             return Err("only the log refuses a retry".to_owned());
         }
         // The verdicts can date from an earlier index, so the ticket may have applied to any items.
@@ -201,22 +133,19 @@ impl Timeline {
                 });
                 item.reserve.ticket = match fault {
                     _ if with_ticket >> nth & 1 == 0 => TicketVerdict::Absent,
-                    None | Some(TicketFault::Missing) => TicketVerdict::Valid(call.request.tier()),
+                    None | Some(TicketFault::Missing) => TicketVerdict::Valid(hold.tier()),
                     Some(fault) => TicketVerdict::Invalid(fault as u8),
                 };
             }
-            let is_plain = call.request.reserve_item().is_some();
-            let plan = plan_with_genuine_tickets(&mut items, call.request.tier(), &plan);
-            self.check_refusal(shop, plan, &items, answers, is_plain)
+            let plan = plan_with_genuine_tickets(&mut items, hold.tier(), &plan);
+            self.check_refusal(shop, plan, &items, answers)
         };
-        if call.request.ticket().is_none() {
+        if hold.ticket.is_none() {
             return check(0);
         }
-        // A purchase ignores a ticket that no item needs.
-        let is_purchase = matches!(call.request, RecordedRequest::Cart(cart) if cart.is_purchase);
-        let choices = (2..1 << items.len()).chain(is_purchase.then_some(0));
+        // A ticket that no item needs is ignored.
         let mut reasons = Vec::new();
-        for choice in std::iter::once(1).chain(choices) {
+        for choice in (1..1 << items.len()).chain([0]) {
             match check(choice) {
                 Ok(()) => return Ok(()),
                 Err(reason) => {
@@ -234,12 +163,10 @@ impl Timeline {
         plan: Result<OrderPlan, Answer>,
         items: &[BasketCommand],
         answers: &[Answer],
-        is_plain: bool,
     ) -> Result<(), String> {
         if let ([item], [answer]) = (items, answers)
-            && !is_plain
             && let Ok(plan) = &plan
-            && refusals_like_reserve(shop, plan, item).contains(answer)
+            && refusals_of_only_item(shop, plan, item).contains(answer)
         {
             return Ok(());
         }
@@ -263,15 +190,13 @@ impl Timeline {
                     && it.ticket_fault() == Some(TicketFault::TooManyUnits)
             };
             let is_untold = |is_kind: fn(&Answer) -> bool| {
-                let is_told = is_kind(answer) && (is_plain || answer.is_failed_line());
+                let is_told = is_kind(answer) && answer.is_failed_line();
                 reason.as_ref().is_some_and(is_kind) && !is_told
             };
             if is_untold(is_early) || is_untold(is_promised) {
                 *reason = plan.stock_reason(shop, item.reserve.product);
             }
-            if !is_plain {
-                *reason = reason.map(|it| plan.unlogged_answer(shop, item, it, answer));
-            }
+            *reason = reason.map(|it| plan.unlogged_answer(shop, item, it, answer));
         }
         let mut products = plan.lines.iter().filter_map(|it| self.product(it.product, at.index));
         if reasons.iter().flatten().any(depends_on_holds)
@@ -279,8 +204,7 @@ impl Timeline {
         {
             return Err("a due hold may have the missing units".to_owned());
         }
-        let expected =
-            if is_plain { reasons[0].map(|it| vec![it]) } else { refusal_answers(&reasons) };
+        let expected = refusal_answers(&reasons);
         if expected.is_none() && may_spare_promises(shop, &plan, items, answers) {
             return Ok(());
         }
@@ -295,23 +219,15 @@ impl Timeline {
         answers.iter().try_for_each(|answer| self.check_equal(answer, &expected))
     }
 
-    /// The commands for a request, with the numbers that its names have at this index.
-    fn basket_lines(
-        &self,
-        request: &RecordedRequest,
-        texts: &[Texts],
-        index: u64,
-    ) -> Vec<BasketCommand> {
-        let plain = request.reserve_item().map(|item| BasketItem::new(*item, 1, 1, 0, false));
-        let items = match request.basket() {
-            Some(basket) => basket.wire_items(),
-            None => Vec::from_iter(plain),
-        };
+    /// The request with the numbers that its names have at this index.
+    fn sent_cart<'a>(&self, hold: &RecordedHold, texts: &'a [Texts], index: u64) -> SentCart<'a> {
+        let commands = hold.commands(TicketVerdict::Absent);
         let numbered = |(line, texts): (BasketCommand, &Texts)| {
             let product = self.number_of(line.reserve.product.into(), texts.fields(), index);
             BasketCommand { reserve: ReserveCommand { product, ..line.reserve }, ..line }
         };
-        items.iter().map(basket_line).zip(texts).map(numbered).collect()
+        let items = commands.iter().map(|it| it.item).zip(texts).map(numbered).collect();
+        SentCart::new(&commands, items, texts)
     }
 }
 
@@ -354,9 +270,9 @@ fn may_spare_promises(
     })
 }
 
-/// Without the log, a basket of one item without draws can get any refusal that applies, like a
-/// reserve. These are the ones that need not be its first reason.
-fn refusals_like_reserve(
+/// Without the log, a new hold of one item without draws can get any refusal that applies. These
+/// are the ones that need not be its first reason.
+pub(super) fn refusals_of_only_item(
     shop: &dyn ShopState,
     plan: &OrderPlan,
     item: &BasketCommand,

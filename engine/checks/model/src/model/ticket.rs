@@ -7,8 +7,8 @@
 use std::ops::RangeInclusive;
 
 use sluice_ledger::command::TicketVerdict;
-use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
-use sluice_protocol::{Answer, Status};
+use sluice_protocol::ticket::{Ticket, TicketFault};
+use sluice_protocol::{Answer, Status, UserId};
 
 use super::access::ModelSale;
 use super::horizon::id_time_ms;
@@ -22,12 +22,12 @@ pub(super) const LINE_FAULTS: [TicketFault; 2] =
 /// sale of the requested product.
 pub(super) fn is_verdict_true(
     verdict: TicketVerdict,
-    item: &TicketReserveItem,
+    (ticket, user): (&Ticket, UserId),
     order: u128,
     sale: Option<&ModelSale>,
     times_ms: &RangeInclusive<u64>,
 ) -> bool {
-    let bytes = item.ticket.to_bytes();
+    let bytes = ticket.to_bytes();
     let number = |from: usize, to: usize| {
         bytes[from..to].iter().rev().fold(0, |number, byte| number << 8 | u128::from(*byte))
     };
@@ -52,7 +52,7 @@ pub(super) fn is_verdict_true(
                 || id != 0 && id_time_ms(id, earliest_ms) != Some(earliest_ms)
         }
         TicketFault::WrongSale => sale.is_none_or(|sale| sale.name.bytes() != bytes[8..40]),
-        TicketFault::WrongUser => number(40, 48) != u128::from(item.reserve.user().0),
+        TicketFault::WrongUser => number(40, 48) != u128::from(user.0),
         TicketFault::WrongReservation => id != 0 && id != order,
         TicketFault::TooEarly => *times_ms.start() < earliest_ms,
         TicketFault::Expired => *times_ms.end() > latest_ms,

@@ -43,12 +43,8 @@ pub enum AnswerSource {
     /// The state at the answer's index.
     State,
     /// The log entry or the state. The server can give the same answer at the same index from its
-    /// state if the entry has only returned a stored outcome, or has stored a refusal and then
-    /// evicted it.
+    /// state if the entry has refused a hold, or has left its cart as it was.
     LogOrState,
-    /// The leader's memory of unmarked requests. The id has no outcome at the answer's index. Only
-    /// the checker `copies` can decide whether the answer is justified.
-    RefusalMemory,
     /// No source, because the answer says nothing about the ledger. An example is `Busy`.
     NoSource,
 }

@@ -93,9 +93,6 @@ pub(crate) struct RunScopeArgs {
     /// Do not compare ledgers byte by byte
     #[arg(long)]
     no_digests: bool,
-    /// Sell without drops
-    #[arg(long)]
-    no_drops: bool,
 }
 
 impl RunScopeArgs {
@@ -114,7 +111,6 @@ impl RunScopeArgs {
             jobs: self.jobs,
             no_operator: self.no_operator,
             no_digests: self.no_digests,
-            no_drops: self.no_drops,
         })
     }
 }
@@ -143,9 +139,6 @@ pub(crate) fn options(mode: RunMode, run_options: &RunOptions, scope: &RunScope)
     }
     if scope.no_digests {
         options += " --no-digests";
-    }
-    if scope.no_drops {
-        options += " --no-drops";
     }
     options
 }

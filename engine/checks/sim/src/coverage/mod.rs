@@ -15,6 +15,38 @@ use sluice_protocol::operation::{Effect, Operation};
 
 pub use self::paths::{PATHS, Path};
 
+/// The requests that only programs of earlier releases send.
+const RETIRED_REQUESTS: [Operation; 13] = [
+    Operation::Reserve,
+    Operation::ReserveWithTicket,
+    Operation::ReserveFor,
+    Operation::ReserveBasket,
+    Operation::ReserveBasketWithTicket,
+    Operation::HoldCart,
+    Operation::HoldCartWithTicket,
+    Operation::ConfirmCart,
+    Operation::ConfirmVersion,
+    Operation::MoveHold,
+    Operation::AddSaleProduct,
+    Operation::SetSaleLimit,
+    Operation::PutTier,
+];
+
+/// Only the commands of stored logs cause these cases. The model's test `comparison` requires them.
+const STORED_CASES: [CheckoutCase; 11] = [
+    CheckoutCase::ConfirmedAtOnce,
+    CheckoutCase::LaterItemFailed,
+    CheckoutCase::SaleLimitReached,
+    CheckoutCase::Changed,
+    CheckoutCase::ChangeRefused,
+    CheckoutCase::OlderVersion,
+    CheckoutCase::OtherVersionPaid,
+    CheckoutCase::Moved,
+    CheckoutCase::FoldedRepeated,
+    CheckoutCase::OtherCartPaid,
+    CheckoutCase::CartReused,
+];
+
 /// The counts of all paths and statuses, for one run or for a campaign.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Coverage {
@@ -67,7 +99,7 @@ impl Coverage {
 
     /// Returns each request that the protocol declares as a write, with its count.
     pub fn writes(&self) -> impl Iterator<Item = (Operation, u64)> {
-        let all = Operation::ALL.iter().copied();
+        let all = Operation::ALL.iter().copied().filter(|it| !RETIRED_REQUESTS.contains(it));
         let writes = all.filter(|it| matches!(it.declaration().effect, Effect::Write(_)));
         writes.map(|operation| (operation, self.requests.get(&operation).copied().unwrap_or(0)))
     }
@@ -92,8 +124,9 @@ impl Coverage {
 
     /// Returns all counts with their names.
     pub fn rows(&self) -> Vec<(String, u64)> {
-        // The server checks the roles of an account. The simulated nodes have no accounts.
-        let possible = Status::ALL.iter().filter(|status| **status != Status::Forbidden);
+        // The simulated nodes have no accounts, and no stored sales.
+        let impossible = [Status::Forbidden, Status::InOtherSale];
+        let possible = Status::ALL.iter().filter(|status| !impossible.contains(status));
         let statuses = possible.map(|status| {
             (
                 format!("status: {status:?}"),
@@ -102,17 +135,14 @@ impl Coverage {
         });
         let paths =
             PATHS.iter().zip(&self.paths).map(|((_, name, _), count)| ((*name).to_owned(), *count));
-        let cases = CheckoutCase::ALL.iter().map(|case| format!("checkout: {case:?}"));
+        let cases = CheckoutCase::ALL.iter().zip(self.checkout_cases);
+        let cases = cases.filter(|(case, _)| !STORED_CASES.contains(case));
+        let cases = cases.map(|(case, count)| (format!("checkout: {case:?}"), count));
         let writes = self.writes().map(|(it, count)| (format!("request: {it:?}"), count));
         // The model's test `comparison` requires the other cases.
         let payments = PaymentCase::ALL.iter().filter(|it| **it <= PaymentCase::PaymentFailed);
         let payments = payments.map(|case| format!("payment: {case:?}")).zip(self.payment_cases);
-        paths
-            .chain(cases.zip(self.checkout_cases))
-            .chain(payments)
-            .chain(writes)
-            .chain(statuses)
-            .collect()
+        paths.chain(cases).chain(payments).chain(writes).chain(statuses).collect()
     }
 
     /// Returns the names of required paths, requests and statuses that never occurred.

@@ -1,7 +1,5 @@
 //! The faults and the rare situations that a campaign should contain.
 
-use sluice_checker::checkers::CopyCase;
-
 macro_rules! paths {
     ($($(#[doc = $what:literal])+ $path:ident = $name:literal, $required:literal;)*) => {
         /// An event that should occur in some runs of a campaign.
@@ -146,18 +144,16 @@ paths! {
     ReadIndexRedirected = "ReadIndex request sent to a new leader", true;
     /// A replica compared its digest with that of another one.
     DigestsCompared = "digests compared", true;
-    /// An id was resolved while its reservation was in flight.
-    ResolvedInFlight = "resolve of an in-flight id", true;
+    /// A client gave the attempt of a hold up while it was in flight.
+    GivenUpInFlight = "attempt given up in flight", true;
     /// A reply arrived after the client had stopped waiting for it.
     LateReply = "reply after the client's timeout", true;
     /// A client followed a hint to the leader.
     HintFollowed = "hint to the leader followed", true;
 
-    /// A request was refused because its sale had no schedule.
-    SaleNotScheduled = "sale: not scheduled", true;
-    /// A request was refused before the opening time of its sale.
+    /// A request was refused before the opening time of its offer.
     SaleNotOpen = "sale: not open", true;
-    /// A request was refused after the closing time of its sale.
+    /// A request was refused after the closing time of its offer.
     SaleClosed = "sale: closed", true;
     /// A client read a page of sales.
     SalesListed = "sale: sales listed", true;
@@ -173,11 +169,9 @@ paths! {
     TicketAccepted = "ticket: accepted", true;
     /// A ticket was accepted after its sale had got a newer key.
     OldKeyAccepted = "ticket: accepted with an older key", true;
-    /// A copy of a ticket for one id got the outcome of the first request.
-    CopiedTicket = "ticket: copy gets the first outcome", true;
     /// A request with an expired ticket got the outcome of an earlier request.
     OutcomeDespiteExpiry = "ticket: outcome after its expiry", true;
-    /// The ledger stored `BadTicket` as the outcome of an id.
+    /// A log entry refused a ticket.
     BadTicketLogged = "ticket: refused by the log", true;
     /// A request had no ticket, although its sale required one.
     TicketMissing = "ticket: missing", true;
@@ -199,34 +193,30 @@ paths! {
     TicketBadSignature = "ticket: bad signature", true;
     /// A banned user was refused without a log entry.
     BanUnlogged = "ban: refused without the log", true;
-    /// The ledger stored `Banned` as the outcome of an id.
+    /// A log entry refused a banned user.
     BanLogged = "ban: refused by the log", true;
     /// A banned user got the outcome of an earlier request.
     OutcomeDespiteBan = "ban: outcome for a banned user", true;
-    /// A confirm found that a ban had cancelled the hold.
+    /// A request found that a ban had cancelled a hold.
     HoldCancelledByBan = "ban: hold cancelled", true;
-    /// A late confirm failed while a ban revoked the holds of its user.
-    LateConfirmRevoked = "ban: late confirm refused", true;
+    /// A payment was refunded because of a ban.
+    BannedPaymentRefunded = "ban: payment refunded", true;
     /// A user got units after a ban without an end was removed.
-    ReservedAfterUnban = "ban: reserved after its removal", true;
+    HeldAfterUnban = "ban: held after its removal", true;
     /// A user got units after the end of a ban.
-    ReservedAfterBanEnd = "ban: reserved after its end", true;
+    HeldAfterBanEnd = "ban: held after its end", true;
     /// A client read a page of bans.
     BansListed = "ban: bans listed", true;
     /// A tier got units before the product had opened for other users.
-    TierReservedEarly = "tier: reserved early", true;
+    TierHeldEarly = "tier: held early", true;
     /// A user reached the limit of a tier.
     TierLimitReached = "tier: own limit reached", true;
     /// A user got units that were set aside for the tier.
     SetAsideTaken = "tier: set-aside units taken", true;
-    /// A hold with set-aside units was cancelled.
-    SetAsideReturned = "tier: set-aside units returned", true;
     /// A request was refused only because free units were set aside for other tiers.
     SetAsideRefused = "tier: refused because of set-aside units", true;
     /// A sealed product was not sold out only because units were set aside.
     OnlySetAsideLeft = "tier: sealed, only set-aside units left", true;
-    /// A user got units that had been set aside until an earlier time.
-    ReleasedUnitsTaken = "tier: released units taken", true;
     /// A client read the tiers of a product.
     TiersListed = "tier: tiers listed", true;
 
@@ -259,28 +249,11 @@ paths! {
     /// A user requested more units than the line had promised.
     TicketTooManyUnits = "line: too many units", true;
 
-    /// A copy got the refusal of an earlier copy from the memory of the leader.
-    RefusalRepeated = "copy: refusal repeated from memory", true;
-    /// A copy got the outcome of its id without a log entry.
-    OutcomeRepeated = "copy: outcome without the log", true;
-    /// The log contains several copies of one request.
-    SeveralCopiesLogged = "copy: several in the log", true;
-    /// An id that was created before the leadership took units.
-    IdOlderThanLeaderAdmitted = "copy: id older than the leader admitted", true;
-    /// An id that was created before the leadership was too old.
-    TooOldForNewLeader = "copy: too old for a new leader", true;
-    /// An id was too old because the leader had evicted refusals.
-    TooOldAfterEviction = "copy: too old after an eviction", true;
-    /// A copy took units although an earlier leader had refused the request.
-    ReservedByNextLeader = "copy: refused, then reserved by next leader", true;
-    /// A copy took units because the leader had evicted the refusal of the request.
-    ReservedAfterEviction = "copy: refused, evicted, then reserved", true;
-
     /// A request that names its product got units.
-    ReservedByName = "text: reserved by name", true;
+    HeldByName = "text: held by name", true;
     /// A request got units of a product that had taken the name of a retired one.
-    ReservedByReusedName = "text: reserved by a reused name", true;
-    /// A cancel or a resolve found that its id belongs to another text.
+    HeldByReusedName = "text: held by a reused name", true;
+    /// A cancel found that its id belongs to another text.
     OtherText = "text: id of another text", true;
     /// Events were delivered with their texts.
     TextsDelivered = "text: delivered", true;
@@ -292,23 +265,15 @@ paths! {
     BadMoment = "count: bad moment", true;
     /// A repeated count got its first outcome.
     CountRepeated = "count: repeated", true;
-    /// A confirm found that a count had not found its units.
-    ConfirmBeyondCount = "count: confirm cancelled", true;
+    /// A payment found that a count had not found its units.
+    PaidBeyondCount = "count: payment refunded", true;
     /// A lookup continued with a cursor.
     LaterPage = "lookup: later page", true;
 
-    /// A later item of a basket was refused without a log entry.
-    BasketUnlogged = "basket: later item refused without the log", true;
-    /// A change was refused without a log entry.
-    ChangeUnlogged = "basket: change refused without the log", true;
-    /// The copy of a basket or a change got a refusal from the memory of the leader.
-    BasketRefusalRepeated = "basket: refusal repeated from memory", true;
-    /// The retry of a basket or a change got its outcome.
-    BasketRepeated = "basket: outcome for a retry", true;
-    /// A basket with a ticket got units.
-    BasketWithTicket = "basket: ticket accepted", true;
-    /// A basket found the bucket of a rate limit empty.
-    BasketLimited = "basket: rate limited", true;
+    /// Only a later item of a cart was refused, without a log entry.
+    LaterItemUnlogged = "cart: later item refused without the log", true;
+    /// A hold was sent again with the tag that its cart has.
+    TagLearned = "cart: tag learned", true;
     /// A new cart was refused without a log entry.
     NewCartUnlogged = "cart: new one refused without the log", true;
     /// A cart that has had a hold was refused without a log entry.
@@ -353,24 +318,10 @@ paths! {
     CartMetUnpaidHolds = "drop: cart refused by unpaid holds", true;
     /// The pause of a drop has refused a cart.
     CartMetPause = "drop: cart refused by a pause", true;
-    /// A round of a drop has given units to a reserve or a basket.
-    ReservedInRound = "drop: reserved", true;
-    /// A member has got units before the start of a slot.
-    ReservedInPresale = "drop: reserved in presale", true;
-    /// A tester has got units.
-    ReservedInTrial = "drop: reserved in trial", true;
     /// A hold has ended with its drop or its trial.
     HoldCalledOff = "drop: hold called off", true;
-    /// A pause has refused a reserve without a log entry.
-    PauseUnlogged = "drop: paused, without log", true;
-    /// A quota has done so, although the stock had the units.
-    QuotaUnlogged = "drop: quota, without log", true;
-    /// A limit of a round or of a period has done so.
-    RoundLimitUnlogged = "drop: limit, without log", true;
-    /// The limit of unpaid holds has done so.
-    UnpaidHoldsUnlogged = "drop: unpaid holds, without log", true;
     /// A client read the draws of a product.
-    DrawsListed = "basket: draws listed", true;
+    DrawsListed = "bundle: draws listed", true;
 
     /// A restored cluster took over an order.
     OrderTakenOver = "restore: order taken over", true;
@@ -411,19 +362,4 @@ paths! {
     StoppedAfterRemoval = "stopped: removed", true;
     /// A process stopped because its disk had failed.
     StoppedAfterDiskFailure = "stopped: disk failed", true;
-}
-
-impl From<CopyCase> for Path {
-    fn from(case: CopyCase) -> Self {
-        match case {
-            CopyCase::RefusalRepeated => Self::RefusalRepeated,
-            CopyCase::OutcomeRepeated => Self::OutcomeRepeated,
-            CopyCase::SeveralCopiesLogged => Self::SeveralCopiesLogged,
-            CopyCase::IdOlderThanLeaderAdmitted => Self::IdOlderThanLeaderAdmitted,
-            CopyCase::TooOldForNewLeader => Self::TooOldForNewLeader,
-            CopyCase::TooOldAfterEviction => Self::TooOldAfterEviction,
-            CopyCase::ReservedByNextLeader => Self::ReservedByNextLeader,
-            CopyCase::ReservedAfterEviction => Self::ReservedAfterEviction,
-        }
-    }
 }

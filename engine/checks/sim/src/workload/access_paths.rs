@@ -6,16 +6,18 @@
 use std::collections::BTreeMap;
 
 use sluice_model::access_operation::AccessQuery;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::RecordedRequest;
 use sluice_model::model::Timeline;
-use sluice_protocol::sale::{NOT_SCHEDULED, RateScope};
+use sluice_protocol::deal::Binding;
+use sluice_protocol::payment::RefundCause;
+use sluice_protocol::sale::RateScope;
 use sluice_protocol::stock::REASON_SHORTFALL;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::tier::TierView;
-use sluice_protocol::{Answer, ReservationState, Status};
+use sluice_protocol::{Answer, Status};
 
-use super::sale_jobs::BAN_REASON_FIRST;
-use super::{cart_jobs, checkout_jobs, drop_paths, text_jobs};
+use super::staff_jobs::BAN_REASON_FIRST;
+use super::{drop_paths, text_jobs};
 use crate::coverage::{Coverage, Path};
 
 /// Remembers the rejections of each user, and counts the paths of each answer.
@@ -38,22 +40,23 @@ impl AccessPaths {
         let Some(status) = answer.status() else { return };
         text_jobs::path_of(request, answer, timeline).into_iter().for_each(|it| coverage.hit(it));
         drop_paths::path_of(request, answer, timeline).into_iter().for_each(|it| coverage.hit(it));
-        let paths = match (request, request.reserve_item()) {
-            (RecordedRequest::AccessQuery(query), _) => {
+        let paths = match request {
+            RecordedRequest::AccessQuery(query) => {
                 vec![(status == Status::Done, query_path(query))]
             }
-            (RecordedRequest::Confirm(item), _) => confirm_paths(item.id().0, answer, timeline),
-            (RecordedRequest::AckEvent(_), _) => {
+            RecordedRequest::Settle(item) => {
+                settle_paths(item.reference.cart().0, answer, timeline)
+            }
+            RecordedRequest::AckEvent(_) => {
                 vec![(status == Status::Done && answer.numbers()[0] == 1, Path::PoolEventAcked)]
             }
-            (RecordedRequest::TakeOver(_), _) => {
+            RecordedRequest::TakeOver(_) => {
                 vec![(status == Status::Done && answer.has_changed(), Path::OrderTakenOver)]
             }
-            (RecordedRequest::Cart(cart), _) => cart_jobs::paths_of(cart, answer, timeline),
-            (RecordedRequest::Basket(_), _) => checkout_jobs::paths_of(request, answer, timeline),
-            (_, Some(item)) => {
-                let mut paths = self.user_paths(item.user().0, answer, now_us);
-                paths.extend(reserve_paths(request, answer, timeline).into_iter().flatten());
+            RecordedRequest::Hold(hold) => {
+                let mut paths = self.user_paths(hold.user.0, answer, now_us);
+                paths.extend(log_paths(hold, answer, timeline));
+                paths.extend(offer_paths(hold, answer, timeline).into_iter().flatten());
                 paths
             }
             _ => return,
@@ -82,8 +85,8 @@ impl AccessPaths {
             }
             Some(Status::Reserved) => match self.banned_until_ms.remove(&user) {
                 Some(until_ms) => vec![
-                    (until_ms == 0, Path::ReservedAfterUnban),
-                    ((1..=answer.as_of().time_ms).contains(&until_ms), Path::ReservedAfterBanEnd),
+                    (until_ms == 0, Path::HeldAfterUnban),
+                    ((1..=answer.as_of().time_ms).contains(&until_ms), Path::HeldAfterBanEnd),
                 ],
                 None => Vec::new(),
             },
@@ -95,78 +98,71 @@ impl AccessPaths {
     }
 }
 
-/// The paths of a reserve request that depend on the state at the index of its answer.
-fn reserve_paths(
-    request: &RecordedRequest,
+/// The paths that depend on whether the log has refused a hold.
+fn log_paths(hold: &RecordedHold, answer: &Answer, timeline: &Timeline) -> Vec<(bool, Path)> {
+    let index = answer.as_of().index;
+    let mut logged = timeline.applied_entry(index).into_iter().flat_map(|entry| &entry.answers);
+    let is_logged = logged.any(|(command, _)| command.subject == hold.id.0);
+    match answer.status() {
+        Some(Status::Insufficient | Status::LimitReached) if !is_logged => vec![
+            (timeline.is_unused(hold.id.0, index), Path::NewCartUnlogged),
+            (!timeline.is_unused(hold.id.0, index), Path::KnownCartUnlogged),
+            (!answer.is_failed_line(), Path::LaterItemUnlogged),
+        ],
+        Some(Status::Banned) => vec![(is_logged, Path::BanLogged), (!is_logged, Path::BanUnlogged)],
+        Some(Status::BadTicket) => vec![(is_logged, Path::BadTicketLogged)],
+        _ => Vec::new(),
+    }
+}
+
+/// The paths of a hold with one item that depend on the state at the index of its answer.
+fn offer_paths(
+    hold: &RecordedHold,
     answer: &Answer,
     timeline: &Timeline,
 ) -> Option<Vec<(bool, Path)>> {
-    let (item, at, tier) = (request.reserve_item()?, answer.as_of(), request.tier());
-    let (product, access) = (item.product().0, timeline.access(at.index));
-    let (view, tiers) = (timeline.product(product, at.index)?, timeline.tiers(product, at.index));
-    let (offer, public) =
-        (timeline.offer(product, tier, at.index)?, timeline.offer(product, 0, at.index)?);
-    let (record, sale) = (timeline.record(item.id().0, at.index), access.sale_of(product));
-    let ticket =
-        if let RecordedRequest::TicketReserve(item) = request { Some(item.ticket) } else { None };
-    let newest_key = sale.and_then(|sale| sale.keys.keys().next_back());
-    let is_released = |tier: &TierView| {
-        tier.terms.set_aside > tier.taken + view.free && tier.free(at.time_ms) == 0
-    };
+    let (product, at) = (hold.only_item()?.product.0, answer.as_of());
+    let access = timeline.access(at.index);
+    let sale = access.selling_sale_of(product)?;
+    let offer = timeline.selling_offer(product, hold.tier(), at.index)?;
+    let public = timeline.selling_offer(product, 0, at.index)?;
+    let newest_key = sale.keys.keys().next_back();
     Some(match answer.status()? {
-        Status::Reserved => vec![
-            (ticket.is_some(), Path::TicketAccepted),
-            (
-                ticket.is_some_and(|ticket| Some(&ticket.key_id()) < newest_key),
-                Path::OldKeyAccepted,
-            ),
-            (at.time_ms < public.opens_ms, Path::TierReservedEarly),
-            (record?.set_aside_units > 0, Path::SetAsideTaken),
-            (tiers.iter().any(is_released), Path::ReleasedUnitsTaken),
-        ],
-        Status::Already => vec![
-            (access.ban(item.user().0, at.time_ms).is_some(), Path::OutcomeDespiteBan),
-            (ticket?.claims().latest_ms < at.time_ms, Path::OutcomeDespiteExpiry),
-            (ticket?.claims().reservation.is_some() && item.attempt == 0, Path::CopiedTicket),
-            (
-                record?.set_aside_units > 0 && answer.state() == ReservationState::Cancelled,
-                Path::SetAsideReturned,
-            ),
-        ],
-        Status::Banned => {
-            vec![(record.is_some(), Path::BanLogged), (record.is_none(), Path::BanUnlogged)]
+        Status::Reserved => {
+            let record = timeline.record(hold.order_in(answer)?.0, at.index)?;
+            let key_id = hold.ticket.filter(|_| record.tier > 0)?.key_id();
+            vec![
+                (true, Path::TicketAccepted),
+                (Some(&key_id) < newest_key, Path::OldKeyAccepted),
+                (at.time_ms < public.opens_ms, Path::TierHeldEarly),
+                (public.set_aside > offer.set_aside, Path::SetAsideTaken),
+            ]
         }
-        Status::BadTicket => vec![(record.is_some(), Path::BadTicketLogged)],
-        Status::NotOpen => vec![
-            (offer.opens_ms == NOT_SCHEDULED, Path::SaleNotScheduled),
-            (offer.opens_ms == sale?.settings.opens_ms, Path::SaleNotOpen),
+        Status::Already | Status::AlreadyConfirmed => vec![
+            (access.ban(hold.user.0, at.time_ms).is_some(), Path::OutcomeDespiteBan),
+            (hold.ticket?.claims().latest_ms < at.time_ms, Path::OutcomeDespiteExpiry),
         ],
-        Status::Closed => vec![(offer.closes_ms == sale?.settings.closes_ms, Path::SaleClosed)],
+        Status::NotOpen => vec![(!answer.is_paused(), Path::SaleNotOpen)],
+        Status::Closed => vec![(offer.closes_ms != 0, Path::SaleClosed)],
         Status::LimitReached => {
             vec![(offer.per_user_limit != public.per_user_limit, Path::TierLimitReached)]
         }
-        Status::Insufficient => vec![
-            (offer.set_aside > 0 && view.free >= item.quantity().into(), Path::SetAsideRefused),
-            (
-                offer.set_aside > 0
-                    && view.sealed
-                    && view.free == offer.set_aside
-                    && view.held == 0,
-                Path::OnlySetAsideLeft,
-            ),
-        ],
+        Status::Insufficient if answer.binding() == Some(Binding::SetAside) => {
+            let is_sealed = timeline.product(product, at.index)?.sealed;
+            vec![(true, Path::SetAsideRefused), (is_sealed, Path::OnlySetAsideLeft)]
+        }
         _ => Vec::new(),
     })
 }
 
-fn confirm_paths(id: u128, answer: &Answer, timeline: &Timeline) -> Vec<(bool, Path)> {
-    let at = answer.as_of();
-    let Some(record) = timeline.record(id, at.index) else { return Vec::new() };
-    let ban = timeline.access(at.index).ban(record.user, at.time_ms);
-    let is_revoked = ban.is_some_and(|ban| ban.cancels_holds);
+/// The paths of a payment for the cart whose first order has this id.
+fn settle_paths(id: u128, answer: &Answer, timeline: &Timeline) -> Vec<(bool, Path)> {
+    let Some(record) = timeline.record(id, answer.as_of().index) else { return Vec::new() };
+    let refund = |cause| Answer::refund(answer.as_of(), answer.sequence(), cause, false);
     vec![
         ((BAN_REASON_FIRST..REASON_SHORTFALL).contains(&record.reason), Path::HoldCancelledByBan),
-        (is_revoked && answer.status() == Some(Status::Expired), Path::LateConfirmRevoked),
+        (record.reason == REASON_SHORTFALL, Path::PaidBeyondCount),
+        (*answer == refund(RefundCause::Banned), Path::BannedPaymentRefunded),
     ]
 }
 

@@ -1,49 +1,48 @@
-//! The jobs of a shop with a checkout: baskets, changes, payments and returns, and the operators of
-//! its products.
+//! The jobs of a shop with a checkout: large carts, changes, payments, returns and exchanges, and
+//! the operators of its products.
 //!
-//! Some baskets also have products of the other jobs, with their sales, tickets, tiers and names.
+//! Some carts also have products of the other jobs, with their drops, tickets, tiers and names.
 
 use std::time::Duration;
 
-use sluice_core::ledger::command::SaleCommand;
 use sluice_model::access_operation::AccessOperation::{self, AddBan, Forget};
 use sluice_model::access_operation::AccessQuery;
-use sluice_model::checkout_request::{BasketRequest, ReplaceRequest, RunItem, RunItems};
+use sluice_model::cart_request::RecordedHold;
+use sluice_model::checkout_request::{ReplaceRequest, RunItem, RunItems};
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::RecordedRequest as Request;
-use sluice_model::model::Timeline;
 use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
-use sluice_protocol::basket::{BasketItem, DrawsItem, ReturnItem, SaleLimitItem, VersionItem};
+use sluice_protocol::basket::{DrawsItem, ReturnItem};
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, NO_QUOTA, OfferTerms};
 use sluice_protocol::group::GroupName;
 use sluice_protocol::hold::ExtendItem;
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, Renewal};
-use sluice_protocol::limits::ATTEMPT_UNMARKED;
-use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
+use sluice_protocol::replacement::{AcceptReplacementsItem, ReplaceItem};
 use sluice_protocol::request::{
-    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, StockChangeItem,
 };
 use sluice_protocol::returns::ReturnTermsItem;
-use sluice_protocol::sale::{RateLimit, SaleChange, SaleName, SalePageItem, SaleProductItem};
+use sluice_protocol::sale::{RateLimit, SaleName, SalePageItem};
 use sluice_protocol::stock::CountItem;
-use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
+use sluice_protocol::{ProductId, UserId};
 
-use super::choices::{SECOND_US, draw_start, follow_up_requests};
+use super::choices::{SECOND_US, draw_start, edit, follow_up_requests, new_hold, one};
 use super::client_job::{ClientJob, JobSteps};
 use super::gateway::{draw_fault, issue, ledger_ms, spoil};
-use super::sale_jobs::{BAN_REASON_FIRST, put_sale, sale_request};
-use super::vocabulary::{BESTSELLER, BESTSELLER_NAME, buyer_key};
-use crate::coverage::Path;
+use super::payers::blank_payment;
+use super::staff_jobs::{BAN_REASON_FIRST, commit, pause};
+use super::vocabulary::{BESTSELLER, buyer_key};
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
-/// Two sizes of a shoe, in a sale with a limit for each user.
+/// Two sizes of a shoe, in a drop with a limit for each user.
 const SMALL: ProductId = ProductId(301);
 const LARGE: ProductId = ProductId(302);
 const SOCKS: ProductId = ProductId(303);
 /// It is unlimited, and draws one small shoe and two socks.
 const BUNDLE: ProductId = ProductId(304);
 /// It usually has no free unit.
-const RARITY: ProductId = ProductId(305);
+pub(super) const RARITY: ProductId = ProductId(305);
 /// It is unlimited and keeps its return period, so its orders are sold, folded and remembered.
 pub(super) const VOUCHER: ProductId = ProductId(306);
 
@@ -65,36 +64,13 @@ pub(super) fn add_jobs(
         match if number == 0 { 0 } else { user.random.weighted(&[2, 60, 6, 4, 12, 20, 6, 18]) } {
             0 => user.prepare_shop(),
             1 => user.buy(),
-            2 => user.cross_baskets(),
+            2 => user.cross_carts(),
             3 => user.lose_units(),
             4 => user.manage_customers(),
-            5 => user.fill_cart(number),
+            5 => user.fill_cart(),
             6 => user.return_to_order(),
             _ => user.operate(),
         }
-    }
-}
-
-/// The rare situations that the first answer to a basket can show.
-pub(super) fn paths_of(
-    request: &Request,
-    answer: &Answer,
-    timeline: &Timeline,
-) -> Vec<(bool, Path)> {
-    let is_unlogged =
-        request.refusal_id().is_some_and(|id| timeline.is_unused(id, answer.as_of().index));
-    match answer.status() {
-        Some(Status::Insufficient | Status::LimitReached) if is_unlogged => vec![
-            (!answer.is_failed_line(), Path::BasketUnlogged),
-            (request.is_change(), Path::ChangeUnlogged),
-        ],
-        Some(Status::Already) => vec![
-            (is_unlogged && !request.is_change(), Path::BasketRefusalRepeated),
-            (!request.may_bypass_log(), Path::BasketRepeated),
-        ],
-        Some(Status::Reserved) => vec![(request.ticket().is_some(), Path::BasketWithTicket)],
-        Some(Status::Limited) => vec![(true, Path::BasketLimited)],
-        _ => Vec::new(),
     }
 }
 
@@ -117,41 +93,46 @@ impl CheckoutUser<'_> {
                 ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit, hold_ms, unlimited };
             Request::PutProduct(PutProductItem::new(product, Some(stock), terms))
         };
-        let user_rate = Some(RateLimit { requests: 2, period_ms: 1000, burst: 3 });
         let requests = [
-            put_sale(sale(), SaleChange { opens_ms: Some(0), user_rate, ..SaleChange::default() }),
-            set_limit(4),
             put(SMALL, 40, 0, HOLD_MS),
-            add_to_sale(SMALL),
             put(LARGE, 15, 3, 2 * HOLD_MS),
-            add_to_sale(LARGE),
             put(SOCKS, 80, 0, HOLD_MS),
             put(RARITY, 0, 0, HOLD_MS),
             put(VOUCHER, 0, 0, HOLD_MS),
             put(BUNDLE, 0, 0, 3 * HOLD_MS),
             set_draws(2),
         ];
-        self.add_job(0, requests.map(|request| (0, request)).into());
+        let mut steps = Vec::from(requests.map(|request| (0, request)));
+        steps.extend(self.offer_shoes(4, true));
+        self.add_job(0, steps);
+    }
+
+    /// Makes or changes the drop, which has this limit for each user.
+    fn offer_shoes(&mut self, limit: u32, has_large: bool) -> JobSteps {
+        let mut terms = DropTerms::new(DropCalendar::once(ledger_ms(0), NEVER));
+        terms.limit = limit;
+        terms.user_rate = RateLimit { requests: 2, period_ms: 1000, burst: 3 };
+        let mut change = DropChange::from(terms);
+        for (product, limit, holds) in [(SMALL, 0, 1), (LARGE, 3, 2), (BUNDLE, 0, 3)] {
+            let offer = OfferTerms { limit, hold_ms: holds * HOLD_MS, ..OfferTerms::new(NO_QUOTA) };
+            change.offers.push((product.into(), (has_large || product != LARGE).then_some(offer)));
+        }
+        commit(sale(), &change, &mut self.random)
     }
 
     fn operate(&mut self) {
         let product = *self.random.pick(&[SMALL, LARGE, SOCKS]);
         let (units, later_us) = (self.random.between(1, 12) as u32, self.delay_us(5));
-        let leave = sale_request(SaleCommand::RemoveProduct(SaleProductItem::new(sale(), LARGE)));
         let draws = Request::AccessQuery(AccessQuery::Draws(ProductIdItem::new(BUNDLE)));
         let sales = AccessQuery::Sales(SalePageItem::new(sale(), ProductId(0), 1));
         let steps = match self.random.below(10) {
-            0 => vec![
-                (0, set_limit(units % 7)),
-                (0, Request::AccessQuery(sales)),
-                (later_us, set_limit(4)),
-            ],
-            1 => vec![(0, leave), (later_us, add_to_sale(LARGE))],
+            choice @ 0..2 => {
+                let mut steps = self.offer_shoes(units % 7, choice == 0);
+                steps.push((later_us, Request::AccessQuery(sales)));
+                [steps, self.offer_shoes(4, true)].concat()
+            }
             2 => vec![(0, draws), (0, set_draws(1 + units % 2))],
-            3 => vec![
-                (0, sale_request(SaleCommand::Close(sale()))),
-                (later_us, sale_request(SaleCommand::Open(sale()))),
-            ],
+            3 => pause(sale(), later_us),
             4 => vec![(0, Request::QueryProduct(ProductIdItem::new(product)))],
             5 => {
                 let (period_ms, allows) = (u64::from(units % 3) * 2000, units % 2 > 0);
@@ -191,50 +172,34 @@ impl CheckoutUser<'_> {
         self.add_job(0, vec![(0, Request::Access(operation))]);
     }
 
-    /// Fills a basket, changes it, pays, and sends units back.
+    /// Fills a cart, changes it, pays, and lets staff take units back.
     pub(super) fn buy(&mut self) {
         let mut items: Vec<_> = (0..=self.random.below(3)).map(|_| self.draw_item()).collect();
-        let mut basket = self.new_basket(&items);
-        let (buyer, mut version) = (basket.shared.reserve, 1);
-        if self.is_in_drop {
-            basket.ticket = self.draw_member_ticket(buyer.user());
-        } else if self.plan.ticket_buyers > 0 && self.random.chance(1, 3) {
-            items.push(one(ProductId(self.plan.main_product())));
-            basket = self.with_ticket(BasketRequest { items: RunItems::new(&items), ..basket });
+        let mut hold = self.new_cart(&items);
+        if !self.is_in_drop && self.plan.ticket_buyers > 0 && self.random.chance(1, 3) {
+            hold = self.with_ticket(hold, &items);
+            items = hold.items.iter().collect();
         }
-        let first = match basket.wire_items()[..] {
-            [only] if [LARGE, BUNDLE].contains(&items[0].product) => Request::Reserve(only.reserve),
-            _ => Request::Basket(basket),
-        };
-        let mut steps = vec![(0, first)];
+        let mut steps = vec![(0, Request::Hold(hold))];
         for _ in 0..self.random.below(4) {
-            match self.random.below(4) {
+            match self.random.below(5) {
                 0 => items.insert(0, self.draw_item()),
                 1 => items[0] = self.draw_item(),
                 2 => items[0].quantity = self.random.between(1, 3) as u32,
+                3 => hold.user.0 ^= 1,
                 _ => drop(items.drain(..items.len() - 1)),
             }
-            version += self.random.between(1, 2) as u16;
-            basket.shared = BasketItem::new(buyer, 0, version, 0, self.random.chance(1, 10));
-            basket.items = RunItems::new(&items);
-            steps.push((self.delay_us(2), Request::Basket(basket)));
+            hold = edit(hold, &items);
+            steps.push((self.delay_us(2), Request::Hold(hold)));
         }
         // The network delays a change until the next one has arrived.
         if steps.len() > 2 && self.random.chance(1, 4) {
             steps.swap(1, 2);
         }
-        let mut buyer = buyer;
-        if self.random.chance(1, 5) {
-            let account = UserId(buyer.user().0 ^ 1);
-            let item = MoveHoldItem::new(buyer.id(), buyer.user(), account);
-            steps.push((self.delay_us(2), Request::MoveHold(item)));
-            buyer = ReserveItem::new(buyer.id(), buyer.product(), account, buyer.quantity());
-            version += 1;
-        }
-        steps.extend(self.pay(buyer.id(), version));
+        steps.extend(self.pay(hold));
         for _ in 0..self.random.below(3) {
             let at_us = steps.iter().map(|(after_us, _)| after_us).sum();
-            let (delay_us, mut request) = self.send_back(&buyer, &items, at_us);
+            let (delay_us, mut request) = self.send_back(&hold, &items, at_us);
             if let Request::Return(shared, back) = request
                 && self.random.chance(1, 3)
             {
@@ -247,13 +212,13 @@ impl CheckoutUser<'_> {
         self.add_job(0, steps);
     }
 
-    fn pay(&mut self, id: ReservationId, version: u16) -> JobSteps {
+    fn pay(&mut self, hold: RecordedHold) -> JobSteps {
         let deadline_ms = ledger_ms(self.at_us) + self.random.between(4000, 8000);
-        let confirm = (self.delay_us(20), Request::ConfirmVersion(VersionItem::new(id, version)));
+        let payment = (self.delay_us(20), blank_payment(hold.id));
         match self.random.below(4) {
-            0 => vec![(0, Request::Extend(ExtendItem::new(id, deadline_ms))), confirm],
-            1 => vec![confirm, (0, Request::QueryReservation(ReservationIdItem::new(id)))],
-            _ => follow_up_requests(id, &mut self.random, false),
+            0 => vec![(0, Request::Extend(ExtendItem::new(hold.id, deadline_ms))), payment],
+            1 => vec![payment, (0, Request::QueryReservation(ReservationIdItem::new(hold.id)))],
+            _ => follow_up_requests(hold, &mut self.random, false),
         }
     }
 
@@ -261,7 +226,7 @@ impl CheckoutUser<'_> {
     /// order may be folded, if the run lasts so long.
     fn send_back(
         &mut self,
-        buyer: &ReserveItem,
+        hold: &RecordedHold,
         items: &[RunItem],
         after_us: u64,
     ) -> (u64, Request) {
@@ -271,8 +236,7 @@ impl CheckoutUser<'_> {
             && self.random.chance(1, 2);
         let delay_us = if is_late { folded_us } else { self.delay_us(5) };
         let id = self.plan.new_id(&mut self.random, at_us + delay_us);
-        let shared =
-            ReturnItem::new(id, buyer.id(), self.random.chance(3, 4).then(|| buyer.user()));
+        let shared = ReturnItem::new(id, hold.id, self.random.chance(3, 4).then_some(hold.user));
         let shared = shared.with_terms(self.random.chance(1, 4), self.random.chance(1, 4));
         let items = match self.random.below(3) {
             0 => RunItems::new(&[RunItem::default()]),
@@ -299,29 +263,30 @@ impl CheckoutUser<'_> {
         ReplaceRequest { shared, items: RunItems::new(&items), old_items }
     }
 
-    /// Other clients send some baskets, changes and returns again: as retries, or unmarked.
+    /// Other clients send some holds and returns again, as first attempts or as retries.
     pub(super) fn add_copies(&mut self, steps: &JobSteps) {
         let mut after_us = 0;
         for (delay_us, request) in steps {
             after_us += delay_us;
-            let can_repeat = request.run().is_some() || request.buyer_item().is_some();
-            if can_repeat && self.random.chance(if request.is_unmarked() { 5 } else { 1 }, 6) {
+            if request.run().is_some() && self.random.chance(1, 4) {
                 let again_us = after_us + self.delay_us(20);
-                self.add_job(again_us, vec![(0, *request)]).count_attempt();
+                let attempt = self.random.below(2) as u8;
+                let job = self.add_job(again_us, vec![(0, *request)]);
+                (job.is_copy, job.attempt) = (true, attempt);
             }
         }
     }
 
-    /// Three buyers want the last unit and another product, in both orders. Their baskets arrive
+    /// Three buyers want the last unit and another product, in both orders. Their carts arrive
     /// in one frame, or at the same time.
-    fn cross_baskets(&mut self) {
+    fn cross_carts(&mut self) {
         let restock = self.restock(RARITY, 1);
         self.add_job(0, vec![(0, restock)]);
         let (first_job, is_one_frame) = (self.jobs.len(), self.random.chance(1, 2));
         for products in [[RARITY, SOCKS], [SOCKS, RARITY], [SOCKS, RARITY]] {
-            let basket = self.new_basket(&products.map(one));
-            let mut steps = vec![(0, Request::Basket(basket))];
-            steps.extend(self.pay(basket.shared.reserve.id(), 1));
+            let hold = self.new_cart(&products.map(one));
+            let mut steps = vec![(0, Request::Hold(hold))];
+            steps.extend(self.pay(hold));
             self.add_job(SECOND_US / 2, steps);
         }
         for job in (first_job + 1..self.jobs.len()).filter(|_| is_one_frame) {
@@ -332,35 +297,37 @@ impl CheckoutUser<'_> {
 
     /// A count misses the unit of one line. The buyer pays in time, or late.
     fn lose_units(&mut self) {
-        let basket = self.new_basket(&[SOCKS, RARITY].map(one));
+        let hold = self.new_cart(&[SOCKS, RARITY].map(one));
         let count = CountItem::new(self.plan.new_id(&mut self.random, self.at_us), RARITY, 0, 0);
-        let confirm = Request::Confirm(ReservationIdItem::new(basket.shared.reserve.id()));
         let steps = vec![
             (0, self.restock(RARITY, 1)),
-            (0, Request::Basket(basket)),
+            (0, Request::Hold(hold)),
             (0, Request::SetCount(count)),
-            (self.random.below(2000 * u64::from(HOLD_MS)), confirm),
+            (self.random.below(2000 * u64::from(HOLD_MS)), blank_payment(hold.id)),
         ];
         self.add_job(0, steps);
     }
 
-    pub(super) fn new_basket(&mut self, items: &[RunItem]) -> BasketRequest {
-        let Self { plan, random, at_us, .. } = self;
+    pub(super) fn new_cart(&mut self, items: &[RunItem]) -> RecordedHold {
         // The first users buy most, and are also those whom operators ban.
-        let user = UserId(random.log_uniform(1, 300));
-        let mut buyer = ReserveItem::new(plan.new_id(random, *at_us), ProductId(0), user, 0);
-        buyer.attempt = if random.chance(1, 3) { ATTEMPT_UNMARKED } else { 0 };
-        let hold_ms = if random.chance(1, 6) { random.between(1, 7000) as u32 } else { 0 };
-        let shared = BasketItem::new(buyer, 0, 1, hold_ms, random.chance(1, 8));
-        BasketRequest { shared, items: RunItems::new(items), ticket: None }
+        let user = UserId(self.random.log_uniform(1, 300));
+        let mut hold = new_hold(&mut self.random, user, items);
+        if self.is_in_drop {
+            hold.ticket = self.draw_member_ticket(user);
+        } else if self.random.chance(1, 6) {
+            hold.hold_ms = self.random.between(1, 7000) as u32;
+        }
+        hold
     }
 
-    /// Adds a ticket for the sale of the last item. One in five has a fault.
-    pub(super) fn with_ticket(&mut self, basket: BasketRequest) -> BasketRequest {
+    /// The cart has these items and the main product, with a ticket. One in five has a fault.
+    pub(super) fn with_ticket(&mut self, cart: RecordedHold, items: &[RunItem]) -> RecordedHold {
         let Self { plan, random, at_us, .. } = self;
-        let ticket = basket.wire_items().last().map(|it| issue(plan, random, &it.reserve, *at_us));
-        let spoilt = ticket.and_then(|ticket| spoil(ticket, draw_fault(random), random));
-        BasketRequest { ticket: if random.chance(1, 5) { spoilt } else { ticket }, ..basket }
+        let product = ProductId(plan.main_product());
+        let ticket = issue(plan, random, (product, cart.user), *at_us);
+        let spoilt = spoil(ticket, draw_fault(random), random);
+        let ticket = if random.chance(1, 5) { spoilt } else { Some(ticket) };
+        RecordedHold { items: RunItems::new(&[items, &[one(product)]].concat()), ticket, ..cart }
     }
 
     pub(super) fn draw_item(&mut self) -> RunItem {
@@ -371,11 +338,10 @@ impl CheckoutUser<'_> {
         let named = if self.plan.uses_texts { BESTSELLER } else { SOCKS };
         let products = [SMALL, LARGE, SOCKS, BUNDLE, RARITY, other, named];
         let product = products[self.random.weighted(&[5, 5, 4, 5, 1, 2, 2])];
-        let name = if product == BESTSELLER { BESTSELLER_NAME } else { "" };
-        RunItem { product, name, quantity: *self.random.pick(&[1, 1, 1, 2, 3]) }
+        RunItem { quantity: *self.random.pick(&[1, 1, 1, 2, 3]), ..one(product) }
     }
 
-    fn restock(&mut self, product: ProductId, units: u32) -> Request {
+    pub(super) fn restock(&mut self, product: ProductId, units: u32) -> Request {
         let id = self.plan.new_id(&mut self.random, self.at_us);
         Request::Restock(StockChangeItem::new(id, product, units))
     }
@@ -391,20 +357,8 @@ impl CheckoutUser<'_> {
     }
 }
 
-pub(super) fn one(product: ProductId) -> RunItem {
-    RunItem { product, name: "", quantity: 1 }
-}
-
 fn sale() -> SaleName {
     SaleName::new("shoes").expect("the name is valid")
-}
-
-fn set_limit(limit: u32) -> Request {
-    sale_request(SaleCommand::SetLimit(SaleLimitItem::new(sale(), limit)))
-}
-
-fn add_to_sale(product: ProductId) -> Request {
-    sale_request(SaleCommand::AddProduct(SaleProductItem::new(sale(), product)))
 }
 
 fn set_draws(socks: u32) -> Request {

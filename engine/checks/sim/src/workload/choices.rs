@@ -1,10 +1,15 @@
 //! The random choices that all kinds of jobs share.
 
+use sluice_model::cart_request::RecordedHold;
+use sluice_model::checkout_request::{RunItem, RunItems};
 use sluice_model::history::RecordedRequest;
-use sluice_protocol::ReservationId;
+use sluice_protocol::cart::CartStamp;
 use sluice_protocol::request::{ProductTerms, ReservationIdItem};
+use sluice_protocol::{ProductId, UserId};
 
 use super::client_job::JobSteps;
+use super::payers::blank_payment;
+use super::vocabulary::name_of;
 use crate::clock::START_MS;
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
@@ -58,37 +63,60 @@ pub(super) fn draw_start(random: &mut SimRng, plan: &RunPlan, fault_times_us: &[
     (at_us + random.below(4 * SECOND_US)).saturating_sub(SECOND_US).min(plan.span_us)
 }
 
-/// Chooses the requests that follow a reservation, each with its delay in microseconds.
-pub(super) fn follow_up_requests(id: ReservationId, random: &mut SimRng, small: bool) -> JobSteps {
-    let item = ReservationIdItem::new(id);
+/// One unit of a product.
+pub(super) fn one(product: ProductId) -> RunItem {
+    RunItem { product, name: name_of(product), quantity: 1 }
+}
+
+/// The first hold of a new cart. Its shop follows the tags of its carts, counts their revisions, or
+/// does neither. Each attempt gets its number when it is sent.
+pub(super) fn new_hold(random: &mut SimRng, user: UserId, items: &[RunItem]) -> RecordedHold {
+    let stamps =
+        [CartStamp::Tagged { attempt: 0, tag: 0 }, CartStamp::Revision(1), CartStamp::None];
+    let stamp = stamps[random.weighted(&[2, 2, 1])];
+    RecordedHold { stamp, ..RecordedHold::new(random.next_u64(), user, items) }
+}
+
+/// The next hold of a cart, which has these items.
+pub(super) fn edit(hold: RecordedHold, items: &[RunItem]) -> RecordedHold {
+    let stamp = match hold.stamp {
+        CartStamp::Revision(revision) => CartStamp::Revision(revision + 1),
+        other => other,
+    };
+    let empty = [RunItem::default()];
+    RecordedHold {
+        stamp,
+        items: RunItems::new(if items.is_empty() { &empty } else { items }),
+        ..hold
+    }
+}
+
+/// Chooses the requests that follow a hold, each with its delay in microseconds.
+pub(super) fn follow_up_requests(hold: RecordedHold, random: &mut SimRng, small: bool) -> JobSteps {
+    let (order, payment) = (ReservationIdItem::new(hold.id), blank_payment(hold.id));
+    let (cancel, query) =
+        (RecordedRequest::Cancel(order), RecordedRequest::QueryReservation(order));
     let longest_us = if small { 2 * SECOND_US } else { 20 * SECOND_US };
     let later_us = random.log_uniform(1000, longest_us);
     let soon_us = random.log_uniform(100, 200_000);
-    match random.weighted(&[35, 20, 15, 8, 6, 6, 5, 5]) {
-        0 => vec![(later_us, RecordedRequest::Confirm(item))],
+    match random.weighted(&[35, 20, 10, 6, 6, 6, 5, 5, 5, 4]) {
+        0 => vec![(later_us, payment)],
         // The user never pays, so the hold expires.
         1 => Vec::new(),
-        2 => vec![(later_us, RecordedRequest::Cancel(item))],
-        3 => vec![
-            (later_us, RecordedRequest::Confirm(item)),
-            (soon_us, RecordedRequest::Confirm(item)),
-        ],
-        4 => vec![
-            (later_us, RecordedRequest::Confirm(item)),
-            (soon_us, RecordedRequest::Cancel(item)),
-        ],
-        5 => vec![
-            (later_us, RecordedRequest::Cancel(item)),
-            (soon_us, RecordedRequest::Confirm(item)),
-        ],
-        6 => vec![
-            (soon_us, RecordedRequest::Resolve(item)),
-            (later_us, RecordedRequest::QueryReservation(item)),
-        ],
+        2 => vec![(later_us, RecordedRequest::Hold(edit(hold, &[])))],
+        3 => vec![(later_us, cancel)],
+        4 => vec![(later_us, payment), (soon_us, cancel)],
+        5 => vec![(later_us, cancel), (soon_us, payment)],
+        6 => vec![(soon_us, RecordedRequest::Hold(hold)), (later_us, query)],
         // The user pays near the deadline.
-        _ => vec![
-            (longest_us, RecordedRequest::Confirm(item)),
-            (soon_us, RecordedRequest::QueryReservation(item)),
-        ],
+        7 => vec![(longest_us, payment), (soon_us, query)],
+        // Staff sell the hold, perhaps after they have cancelled it.
+        8 => vec![(later_us, RecordedRequest::Confirm(order)), (soon_us, payment)],
+        _ => vec![(later_us, cancel), (soon_us, RecordedRequest::Confirm(order))],
     }
+}
+
+/// A hold, and the requests that follow it.
+pub(super) fn purchase(hold: RecordedHold, random: &mut SimRng, small: bool) -> JobSteps {
+    [vec![(0, RecordedRequest::Hold(hold))], follow_up_requests(hold, random, small)].concat()
 }

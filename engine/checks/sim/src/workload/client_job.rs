@@ -26,8 +26,8 @@ pub(crate) struct ClientJob {
     pub(super) requests: VecDeque<JobRequest>,
     /// Jobs whose first request is sent in the same frame.
     pub(super) batched_jobs: Vec<usize>,
-    /// The attempt number in the current request. Requests after the first one of a job never have
-    /// attempt 0, because the server may already know the id. Unmarked requests ignore this number.
+    /// The attempt number in the current request. Requests after the first one of a job do not have
+    /// attempt 0, because the server may already know the id. But each hold starts with 0.
     pub(super) attempt: u8,
     /// How often the current request was repeated.
     pub(super) retries: u32,
@@ -37,6 +37,12 @@ pub(crate) struct ClientJob {
     pub(super) outcome_is_unknown: bool,
     /// Whether its ids have other texts than those of all other jobs.
     pub(super) is_twin: bool,
+    /// Whether it only repeats the request of another job, and so learns no tag.
+    pub(super) is_copy: bool,
+    /// The job whose payment it repeats.
+    pub(super) payer: Option<usize>,
+    /// The last hold that it has sent with a tag has this attempt.
+    pub(super) tagged_attempt: u32,
     /// Whether it never gives up, because no buyer of a drop gets a unit without it.
     pub(super) is_persistent: bool,
 }
@@ -53,10 +59,7 @@ impl ClientJob {
     pub(super) fn with_steps(client: usize, begins_us: u64, steps: JobSteps) -> Self {
         let requests =
             steps.into_iter().map(|(after_us, request)| JobRequest { after_us, request });
-        Self::new(client, begins_us, requests.collect())
-    }
-
-    pub(super) fn new(client: usize, begins_us: u64, requests: VecDeque<JobRequest>) -> Self {
+        let requests = requests.collect();
         let (batched_jobs, pending_frame) = (Vec::new(), None);
         Self {
             begins_us,
@@ -68,6 +71,9 @@ impl ClientJob {
             pending_frame,
             outcome_is_unknown: false,
             is_twin: false,
+            is_copy: false,
+            payer: None,
+            tagged_attempt: 0,
             is_persistent: false,
         }
     }

@@ -1,30 +1,27 @@
-//! The jobs in a run with drops. One drop has time slots and a presale. A second one sells the same
+//! The jobs in a run with slots. One drop has time slots and a presale. A second one sells the same
 //! products afterwards, and is called off. Staff change, try and pause them meanwhile.
-//!
-//! Three in four buyers have a cart. The others send reserves and baskets for the same products.
 
 use std::time::Duration;
 
 use sluice_core::ledger::command::SaleCommand;
-use sluice_model::access_operation::AccessOperation;
 use sluice_model::checkout_request::RunItem;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_protocol::drops::{
-    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, ListTerms,
-    NEVER, OfferTerms, OfferTier, ProductChange, SlotSeries, SteerAction, SteerSaleItem,
+    DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms, OfferTier, ProductChange,
+    SlotSeries, SteerAction,
 };
 use sluice_protocol::key_limit::{KeyLimit, Renewal};
-use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem};
+use sluice_protocol::request::{ProductTerms, PutProductItem};
 use sluice_protocol::sale::{SaleKeyItem, SaleName};
 use sluice_protocol::text::KeyKind;
-use sluice_protocol::ticket::{Ticket, TicketClaims, TicketReserveItem};
+use sluice_protocol::ticket::{Ticket, TicketClaims};
 use sluice_protocol::{ProductId, UserId};
 
-use super::checkout_jobs::{CheckoutUser, one};
-use super::choices::{SECOND_US, draw_start, follow_up_requests};
+use super::checkout_jobs::CheckoutUser;
+use super::choices::{SECOND_US, draw_start, new_hold, one, purchase};
 use super::client_job::{ClientJob, JobSteps};
 use super::gateway::{ledger_ms, secret, sign};
-use super::sale_jobs::sale_request;
+use super::staff_jobs::{commit, pause, sale_request, steer};
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
@@ -40,12 +37,9 @@ const GIFT: ProductId = ProductId(705);
 /// The slots repeat after this part of a run.
 const PERIODS: u64 = 6;
 
-/// The number of the first cart. The lower ones are those of other jobs.
-const CART_FIRST: u64 = 10_000;
-
 /// Whether the drops of a run have the settings of deals, and turns.
 pub(super) fn has_deals(plan: &RunPlan) -> bool {
-    plan.has_drops && plan.seed.is_multiple_of(2)
+    plan.has_slots && plan.seed.is_multiple_of(2)
 }
 
 /// Adds the jobs of the staff, and those of `count` buyers.
@@ -61,8 +55,7 @@ pub(super) fn add_jobs(
     let mut busy_times_us = fault_times_us.to_vec();
     for nth in 1..PERIODS {
         let name = drop_at(plan, nth * period_us);
-        let pause = steer(name, &SteerAction::Pause { message: "Back soon".to_owned() });
-        let steps = vec![(0, pause), (period_us / 12, steer(name, &SteerAction::Resume))];
+        let steps = pause(name, period_us / 12);
         jobs.push(ClientJob::persistent(nth * period_us + random.below(period_us), steps));
         let testers = (1..=4).map(UserId).collect();
         let trial =
@@ -82,10 +75,10 @@ pub(super) fn add_jobs(
         let at_us = draw_start(&mut random, plan, &busy_times_us);
         let mut buyer = CheckoutUser { plan, random, at_us, jobs, is_in_drop: true };
         match buyer.random.weighted(&[2, 1, 9]) {
-            0 => buyer.reserve_in_drop(),
+            0 => buyer.buy_at_once(),
             1 => buyer.buy(),
-            _ if has_lists(plan) && number % 2 == 1 => buyer.wait_with_cart(CART_FIRST + number),
-            _ => buyer.fill_cart(CART_FIRST + number),
+            _ if has_lists(plan) && number % 2 == 1 => buyer.wait_with_cart(),
+            _ => buyer.fill_cart(),
         }
     }
 }
@@ -113,17 +106,12 @@ impl CheckoutUser<'_> {
         self.random.chance(1, 3).then(|| sign(1, &claims))
     }
 
-    fn reserve_in_drop(&mut self) {
-        let id = self.plan.new_id(&mut self.random, self.at_us);
-        let user = UserId(self.random.log_uniform(1, 12));
-        let item = self.draw_drop_item();
-        let reserve = ReserveItem::new(id, item.product, user, item.quantity);
-        let request = match self.draw_member_ticket(user) {
-            Some(ticket) => Request::TicketReserve(TicketReserveItem { reserve, ticket }),
-            None => Request::Reserve(reserve),
-        };
-        let mut steps = vec![(0, request)];
-        steps.extend(follow_up_requests(id, &mut self.random, false));
+    /// These buyers are few, so that they meet their limits and are the testers of a trial.
+    fn buy_at_once(&mut self) {
+        let (user, item) = (UserId(self.random.log_uniform(1, 12)), self.draw_drop_item());
+        let mut hold = new_hold(&mut self.random, user, &[item]);
+        hold.ticket = self.draw_member_ticket(user);
+        let steps = purchase(hold, &mut self.random, false);
         self.add_job(0, steps);
     }
 }
@@ -190,15 +178,15 @@ fn plan_drops(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
         }
     }
     for (name, terms) in [(first, &slots), (second, &once)] {
-        steps.extend(commit(name, 0, &draw_change(terms, period_ms, random), random));
+        steps.extend(commit(name, &draw_change(terms, period_ms, random), random));
         steps.push((
             0,
             sale_request(SaleCommand::AddKey(SaleKeyItem::new(name, 1, secret(name, 1)))),
         ));
     }
     // The job may start only after the faults, and must then end in time.
-    for revision in 1..=2 {
-        let mut later = commit(first, revision, &draw_change(&slots, period_ms, random), random);
+    for _ in 0..2 {
+        let mut later = commit(first, &draw_change(&slots, period_ms, random), random);
         later[0].0 = random.below(period_us(plan).min(20 * SECOND_US) * 2);
         steps.extend(later);
     }
@@ -230,21 +218,4 @@ fn draw_change(terms: &DropTerms, period_ms: u64, random: &mut SimRng) -> DropCh
         });
     }
     change
-}
-
-pub(super) fn commit(
-    name: SaleName,
-    revision: u64,
-    change: &DropChange,
-    random: &mut SimRng,
-) -> JobSteps {
-    let (number, bytes) = (random.next_u64(), ChangeHead::of(change).pack_change(change));
-    let item = CommitDropItem::new(name, revision, number, bytes.len(), secret(name, 2));
-    let parts = DropPartItem::split(number, &bytes).into_iter().map(AccessOperation::StageDrop);
-    parts.chain([AccessOperation::CommitDrop(item)]).map(|it| (0, Request::Access(it))).collect()
-}
-
-pub(super) fn steer(name: SaleName, action: &SteerAction) -> Request {
-    let item = SteerSaleItem::new(name, action).expect("the action is valid");
-    Request::Access(AccessOperation::SteerSale(item))
 }

@@ -1,13 +1,12 @@
-//! Finds out which rules of drops an answer shows, for carts and for the older requests.
+//! Finds out which rules of drops an answer shows.
 
-use sluice_model::cart_request::CartRequest;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_model::model::Timeline;
 use sluice_protocol::deal::Binding;
 use sluice_protocol::stock::REASON_CALLED_OFF;
 use sluice_protocol::{Answer, DropRound, ReservationState, Status};
 
-use super::cart_jobs::order_of_cart;
 use super::line_jobs::line_sale;
 use super::upkeep_jobs::LOST_CARTS;
 use crate::coverage::Path;
@@ -17,31 +16,35 @@ pub(super) fn path_of(request: &Request, answer: &Answer, timeline: &Timeline) -
     match request {
         _ if answer.binding() == Some(Binding::SharedQuota) => Some(Path::CartMetSharedQuota),
         _ if answer.binding() == Some(Binding::Kept) => Some(Path::CartMetKeptUnits),
-        Request::Cart(_) if answer.carts_ahead().is_some() => Some(Path::CartInList),
-        Request::Cart(_) if answer.is_waiting_cart() => Some(Path::CartInRaffle),
-        Request::Cart(cart) if cart.waits && answer.state() == ReservationState::Held => {
+        Request::Hold(_) if answer.carts_ahead().is_some() => Some(Path::CartInList),
+        Request::Hold(_) if answer.is_waiting_cart() => Some(Path::CartInRaffle),
+        Request::Hold(cart) if cart.waits && answer.state() == ReservationState::Held => {
             Some(Path::CartFoundOffer)
         }
-        Request::Cart(cart) if answer.cart().is_some() => cart_path(cart, answer, timeline),
-        Request::Cart(cart) => refused_cart_path(cart, answer, timeline),
+        Request::Hold(cart) if answer.cart().is_some() => cart_path(cart, answer, timeline),
+        Request::Hold(cart) => refused_cart_path(cart, answer, timeline),
+        Request::Settle(item) if answer.state() == ReservationState::Cancelled => {
+            let record = timeline.record(item.reference.cart().0, answer.as_of().index)?;
+            (record.reason == REASON_CALLED_OFF).then_some(Path::HoldCalledOff)
+        }
         Request::Settle(_) if answer.status() == Some(Status::Confirmed) => {
             let (_, texts) = timeline.event_with_texts(answer.sequence())?;
             DropRound::from_text(texts.fields().round).map(|_| Path::CartPaidInDrop)
         }
-        _ => older_path(request, answer, timeline),
+        _ => None,
     }
 }
 
 /// The path of an answer that names the order of a cart.
-fn cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option<Path> {
+fn cart_path(cart: &RecordedHold, answer: &Answer, timeline: &Timeline) -> Option<Path> {
     let (position, at) = (answer.cart()?, answer.as_of());
-    let order = order_of_cart(cart.cart, position.number);
+    let order = RecordedHold::order_key(cart.cart, position.number).id();
     let round = DropRound::from_text(timeline.record_texts(order.0, at.index).round)?;
     let record = timeline.record(order.0, at.index)?;
     let is_lost = LOST_CARTS.contains(&cart.cart) && timeline.event(record.sequence).is_none();
     Some(match answer.status()? {
         _ if is_lost => Path::CartFromList,
-        Status::Reserved if answer.turn_ends_ms().is_some() && cart.basket.ticket.is_none() => {
+        Status::Reserved if answer.turn_ends_ms().is_some() && cart.ticket.is_none() => {
             Path::CartHeldInTurn
         }
         Status::Reserved if position.version > 1 => Path::CartChangedInDrop,
@@ -50,9 +53,7 @@ fn cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option
         Status::Reserved if at.time_ms < round.slot_ms => Path::CartHeldInPresale,
         Status::Reserved if cart.asks_deal(0) => Path::CartGotDeal,
         Status::Reserved => Path::CartHeldInDrop,
-        Status::Confirmed => Path::CartPaidInDrop,
         _ if record.reason == REASON_CALLED_OFF => Path::HoldCalledOff,
-        _ if cart.basket.shared.confirms() => return None,
         Status::IdConflict => Path::CartCopyOutdated,
         _ if answer.state() == ReservationState::Confirmed => Path::CartSentAfterPayment,
         _ => return None,
@@ -60,9 +61,9 @@ fn cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option
 }
 
 /// The path of a refusal that the first item has caused.
-fn refused_cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option<Path> {
+fn refused_cart_path(cart: &RecordedHold, answer: &Answer, timeline: &Timeline) -> Option<Path> {
     let index = answer.as_of().index;
-    let product = cart.basket.items.iter().next().filter(|_| answer.is_failed_line())?.product.0;
+    let product = cart.items.iter().next().filter(|_| answer.is_failed_line())?.product.0;
     timeline.access(index).selling_sale_of(product).filter(|sale| sale.is_drop)?;
     match answer.status()? {
         Status::NotOpen if answer.is_paused() => Some(Path::CartMetPause),
@@ -71,32 +72,6 @@ fn refused_cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -
         // Only a quota can refuse an unlimited product.
         Status::Insufficient if timeline.product(product, index)?.terms.unlimited => {
             Some(Path::CartMetQuota)
-        }
-        _ => None,
-    }
-}
-
-fn older_path(request: &Request, answer: &Answer, timeline: &Timeline) -> Option<Path> {
-    let index = answer.as_of().index;
-    if let Some(record) = timeline.record(request.id()?, index) {
-        let round = DropRound::from_text(timeline.state().texts(record.texts).round)?;
-        return match answer.status()? {
-            Status::Reserved if round.is_trial => Some(Path::ReservedInTrial),
-            Status::Reserved if answer.as_of().time_ms < round.slot_ms => {
-                Some(Path::ReservedInPresale)
-            }
-            Status::Reserved => Some(Path::ReservedInRound),
-            _ => (record.reason == REASON_CALLED_OFF).then_some(Path::HoldCalledOff),
-        };
-    }
-    let product = request.reserve_item()?.product().0;
-    timeline.access(index).selling_sale_of(product).filter(|sale| sale.is_drop)?;
-    match answer.status()? {
-        Status::NotOpen if answer.is_paused() => Some(Path::PauseUnlogged),
-        Status::LimitReached if answer.is_too_many_unpaid() => Some(Path::UnpaidHoldsUnlogged),
-        Status::LimitReached => Some(Path::RoundLimitUnlogged),
-        Status::Insufficient if timeline.product(product, index)?.free > 1 => {
-            Some(Path::QuotaUnlogged)
         }
         _ => None,
     }

@@ -1,13 +1,19 @@
 //! Sends the requests of the simulated clients and processes the replies.
 
 use sluice_checker::checkers::Violation;
+use sluice_model::access_operation::AccessOperation;
+use sluice_model::cart_request::RecordedHold;
+use sluice_model::checkout_request::RunItem;
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
-use sluice_protocol::request::{ReservationIdItem, ReserveItem};
-use sluice_protocol::{ProductId, ReservationId, Status, Texts, UserId};
+use sluice_model::model::Timeline;
+use sluice_protocol::cart::{CartStamp, attempt_id};
+use sluice_protocol::request::ReservationIdItem;
+use sluice_protocol::{ProductId, Status, Texts, UserId};
 
 use super::client_job::{ClientJob, JobRequest};
 use super::outgoing_frame::{FrameRequest, OutgoingFrame};
+use super::staff_jobs::{edits_unknown_drop, with_revision};
 use super::{ClientFrame, SimWorkload, WorkloadContext, line_users, text_jobs, upkeep_jobs};
 use crate::coverage::Path;
 use crate::random::SimRng;
@@ -22,6 +28,8 @@ enum ClientAction {
     Retry(u64),
     /// A rate limit is reached for this number of microseconds.
     Wait(u64),
+    /// The cart has this tag, and not that of the hold.
+    LearnTag(u32),
     /// The outcome of the request is unknown.
     InDoubt,
 }
@@ -41,10 +49,12 @@ impl SimWorkload {
             return Ok(None);
         }
         self.payers.fill_in(&mut self.jobs[job]);
+        let timeline = context.checkers.timeline();
+        self.jobs[job].requests.pop_front_if(|next| edits_unknown_drop(&next.request, timeline));
         let batched = std::mem::take(&mut self.jobs[job].batched_jobs);
         let jobs: Vec<usize> = std::iter::once(job).chain(batched).collect();
         let requests: Vec<RecordedRequest> =
-            jobs.iter().map_while(|job| self.current_request(*job)).collect();
+            jobs.iter().map_while(|job| self.current_request(*job, timeline)).collect();
         if requests.is_empty() || requests.len() < jobs.len() {
             return Ok(None);
         }
@@ -62,6 +72,7 @@ impl SimWorkload {
         let (mut calls, mut texts) = (Vec::new(), Vec::new());
         for (job, request) in jobs.iter().zip(&requests) {
             let mut call = RecordedCall::new(client as u32, node, *request, sent_us);
+            self.carts.extend(request.hold().map(|hold| (hold.id, hold.cart)));
             call.texts = self.texts_of(*job, request);
             texts.extend(call.item_texts());
             calls.push((context.checkers.on_request(call), *request));
@@ -83,21 +94,26 @@ impl SimWorkload {
         Ok(Some(OutgoingFrame { node, request, timeout_us }))
     }
 
-    /// The current request of a job, with its attempt number.
-    fn current_request(&self, job: usize) -> Option<RecordedRequest> {
-        let job = &self.jobs[job];
+    /// The current request of a job, with the numbers that it gets when it is sent.
+    fn current_request(&mut self, job: usize, timeline: &Timeline) -> Option<RecordedRequest> {
+        let job = &mut self.jobs[job];
         let mut request = job.requests.front()?.request;
-        if request.is_unmarked() {
-            return Some(request);
-        }
         match &mut request {
-            RecordedRequest::Reserve(item) => item.attempt = job.attempt,
-            RecordedRequest::TicketReserve(item) => item.reserve.attempt = job.attempt,
-            RecordedRequest::Basket(basket) => basket.shared.reserve.attempt = job.attempt,
-            RecordedRequest::Cart(cart) => cart.basket.shared.reserve.attempt = job.attempt,
-            RecordedRequest::ReserveFor(item) => item.reserve.attempt = job.attempt,
+            RecordedRequest::Hold(hold) => {
+                hold.attempt = job.attempt;
+                if let CartStamp::Tagged { attempt, .. } = &mut hold.stamp {
+                    // A job can choose the number of its first attempt.
+                    if *attempt == 0 || job.attempt > 0 {
+                        *attempt = self.random.between(1, u32::MAX.into()) as u32;
+                    }
+                    job.tagged_attempt = *attempt;
+                }
+            }
             RecordedRequest::Restock(item) | RecordedRequest::WriteOff(item) => {
                 item.attempt = job.attempt;
+            }
+            RecordedRequest::Access(AccessOperation::CommitDrop(item)) => {
+                *item = with_revision(item, timeline);
             }
             _ => {}
         }
@@ -138,11 +154,10 @@ impl SimWorkload {
                     context.coverage,
                 );
             }
-            // `Queueing` does not say what an earlier attempt has done. `heal` resolves only the
-            // ids that were in doubt before it.
-            let must_resolve = self.is_healed
-                && reply.says_nothing_about_ledger()
-                && request.id().is_some_and(|id| self.ids_with_unknown_outcome.contains(&id));
+            // `Queueing` does not say what an earlier attempt has done.
+            let must_ask_again = self.is_healed
+                && answer.is_some_and(|answer| answer.status() == Some(Status::Queueing))
+                && request.subject().is_some_and(|id| self.requests_in_doubt.contains_key(&id));
             if self.jobs[*job].pending_frame == Some(correlation) && !self.is_healed {
                 text_jobs::follow_reply(&mut self.jobs[*job], &reply);
                 upkeep_jobs::follow_reply(&mut self.jobs[*job], &reply);
@@ -165,7 +180,8 @@ impl SimWorkload {
                 next_jobs.extend(self.line_users.react((request, reply), sender, &mut self.jobs));
             }
             let delay_us = match action {
-                ClientAction::Continue if must_resolve => self.resolve_job(*job, US_PER_MS),
+                ClientAction::Continue if must_ask_again => self.retry_job(*job, 100 * US_PER_MS),
+                ClientAction::LearnTag(tag) => self.learn_tag(*job, tag, context),
                 ClientAction::Continue => self.advance(*job, is_refused),
                 ClientAction::Retry(after_us) => self.retry_job(*job, after_us),
                 ClientAction::Wait(wait_us) => self.wait_for_token(*job, wait_us),
@@ -201,7 +217,7 @@ impl SimWorkload {
             }
             Some(Status::Limited) => ClientAction::Wait(wait_us(answer.retry_after_ms())),
             Some(Status::OutcomeUnknown) => ClientAction::InDoubt,
-            _ => ClientAction::Continue,
+            _ => answer.cart_tag().map_or(ClientAction::Continue, ClientAction::LearnTag),
         }
     }
 
@@ -221,9 +237,9 @@ impl SimWorkload {
         if self.random.chance(2, 3) {
             self.switch_server(&frame, context.nodes);
         }
-        let next_jobs = self.mark_all_in_doubt(&frame, correlation, context);
+        let jobs = frame.jobs.clone();
         self.frames.insert(correlation, frame);
-        next_jobs
+        self.mark_all_in_doubt(&jobs, correlation, context)
     }
 
     /// If the client still sends its requests to the node that did not answer, it chooses a random
@@ -236,12 +252,12 @@ impl SimWorkload {
 
     fn mark_all_in_doubt(
         &mut self,
-        frame: &ClientFrame,
+        jobs: &[usize],
         correlation: u64,
         context: &mut WorkloadContext<'_>,
     ) -> Vec<(usize, u64)> {
         let mut next_jobs = Vec::new();
-        for job in &frame.jobs {
+        for job in jobs {
             if self.jobs[*job].pending_frame == Some(correlation) {
                 self.jobs[*job].pending_frame = None;
                 next_jobs
@@ -256,26 +272,41 @@ impl SimWorkload {
     fn advance(&mut self, job_index: usize, is_refused: bool) -> Option<u64> {
         let gives_up = is_refused && self.random.chance(9, 10);
         let job = &mut self.jobs[job_index];
+        let done = job.requests.pop_front().map(|done| done.request);
+        let next_is_hold = job.requests.front().is_some_and(|next| next.request.hold().is_some());
         // A buyer keeps the hold if a change is refused, and a shop can mend a refused return.
-        let goes_on = job.requests.pop_front().is_some_and(|done| {
-            use RecordedRequest::{
-                AnnouncePayment, Cart, Group, MoveHold, Replace, Return, ReturnPurchase, Settle,
-            };
-            done.request.is_change()
-                || matches!(done.request, Cart(_) | Return(..) | MoveHold(_) | Replace(_))
-                || matches!(done.request, Settle(_) | AnnouncePayment(_) | ReturnPurchase(..))
-                || matches!(done.request, Group(GroupOperation::Accept(_)))
+        let goes_on = done.is_some_and(|done| {
+            use RecordedRequest::{GiveUpAttempt, Group, Hold, Replace, Return, WriteOff};
+            match done {
+                Hold(hold) => next_is_hold || self.payers.has_reference(hold.id),
+                GiveUpAttempt(_) | Return(..) | Replace(_) | WriteOff(_) => true,
+                Group(GroupOperation::Accept(_)) => true,
+                _ => done.cart().is_some(),
+            }
         });
-        // The remaining requests use the same id. The server may know it, so they are not first
-        // attempts. But each change and each cart has a first attempt of its own.
-        let is_change = job.requests.front().is_some_and(|next| {
-            next.request.is_change() || matches!(next.request, RecordedRequest::Cart(_))
-        });
-        (job.attempt, job.retries) = (u8::from(!is_change), 0);
+        (job.attempt, job.retries) = (u8::from(!next_is_hold), 0);
         if gives_up && !goes_on && !job.is_persistent {
             job.requests.clear();
         }
         job.requests.front().map(|next| next.after_us)
+    }
+
+    /// Sends a hold again with the tag of its cart. The next request is no retry.
+    fn learn_tag(
+        &mut self,
+        job_index: usize,
+        tag: u32,
+        context: &mut WorkloadContext<'_>,
+    ) -> Option<u64> {
+        let job = &mut self.jobs[job_index];
+        match job.requests.front_mut().map(|next| &mut next.request) {
+            Some(RecordedRequest::Hold(hold)) if !job.is_copy => {
+                context.coverage.hit(Path::TagLearned);
+                (hold.stamp, job.attempt) = (CartStamp::Tagged { attempt: 0, tag }, 0);
+                Some(1)
+            }
+            _ => self.advance(job_index, true),
+        }
     }
 
     /// Returns the delay before the request is repeated, in microseconds. Returns `None` if the
@@ -294,7 +325,7 @@ impl SimWorkload {
     }
 
     /// Chooses what the client does after `Limited`: it gives up, repeats the request at once, or
-    /// waits. After the faults it always waits, because it must learn the outcome of its id.
+    /// waits. After the faults it always waits, because it must learn the outcome.
     /// Returns the delay before its next request in microseconds.
     fn wait_for_token(&mut self, job_index: usize, wait_us: u64) -> Option<u64> {
         let choice = self.random.below(4);
@@ -308,8 +339,8 @@ impl SimWorkload {
     }
 
     /// Chooses what the client does if the outcome of its request is unknown: it repeats the
-    /// request, resolves the id, or gives up. Returns the delay before its next request in
-    /// microseconds.
+    /// request, perhaps after it has given the attempt of a hold up, or it stops. Returns the delay
+    /// before its next request in microseconds.
     fn mark_in_doubt(
         &mut self,
         job_index: usize,
@@ -317,43 +348,28 @@ impl SimWorkload {
     ) -> Option<u64> {
         let wait_us = self.random.log_uniform(1, 500) * US_PER_MS;
         let choice = self.random.below(10);
-        let current = self.jobs[job_index].requests.front().copied()?;
-        if let Some(id) = current.request.id().filter(|_| current.request.command_kind().is_some())
-        {
-            self.ids_with_unknown_outcome.insert(id);
+        let request = self.jobs[job_index].requests.front()?.request;
+        if let Some(id) = request.subject().filter(|_| request.command_kind().is_some()) {
+            self.requests_in_doubt.entry(id).or_insert((job_index, request));
         }
+        let is_tagged =
+            request.hold().is_some_and(|it| matches!(it.stamp, CartStamp::Tagged { .. }));
         match choice {
             _ if self.is_healed => self.retry_job(job_index, wait_us),
             0 if !self.jobs[job_index].is_persistent => self.abandon_job(job_index),
-            1..4 if matches!(
-                current.request,
-                RecordedRequest::Reserve(_)
-                    | RecordedRequest::TicketReserve(_)
-                    | RecordedRequest::ReserveFor(_)
-                    | RecordedRequest::Restock(_)
-                    | RecordedRequest::WriteOff(_)
-                    | RecordedRequest::SetCount(_)
-                    | RecordedRequest::Basket(_)
-                    | RecordedRequest::Return(..)
-                    | RecordedRequest::Replace(_)
-            ) =>
-            {
+            1..6 if is_tagged => {
                 if self.frames.values().any(|frame| frame.jobs.contains(&job_index)) {
-                    context.coverage.hit(Path::ResolvedInFlight);
+                    context.coverage.hit(Path::GivenUpInFlight);
                 }
-                self.resolve_job(job_index, wait_us)
+                let job = &mut self.jobs[job_index];
+                let attempt = ReservationIdItem::new(attempt_id(job.tagged_attempt.into()));
+                job.requests[0].after_us = 0;
+                let request = RecordedRequest::GiveUpAttempt(attempt);
+                job.requests.push_front(JobRequest { after_us: 0, request });
+                Some(wait_us)
             }
             _ => self.retry_job(job_index, wait_us),
         }
-    }
-
-    /// Replaces the current request with one that resolves its id. Returns its delay.
-    fn resolve_job(&mut self, job_index: usize, wait_us: u64) -> Option<u64> {
-        let current = &mut self.jobs[job_index].requests[0];
-        let id = current.request.id().expect("the request has an id");
-        let request = RecordedRequest::Resolve(ReservationIdItem::new(ReservationId(id)));
-        *current = JobRequest { after_us: 0, request };
-        Some(wait_us)
     }
 
     /// The client gives up without a final answer. After all faults have ended, [`Self::heal`]
@@ -363,7 +379,7 @@ impl SimWorkload {
         None
     }
 
-    /// Creates one probe for each pair of a product and a number of units: a job that reserves
+    /// Creates one probe for each pair of a product and a number of units: a job that holds
     /// these units at once. Each probe has a new user, and sends its request to `node`, the leader.
     /// Returns the jobs.
     pub(crate) fn create_probes(
@@ -376,11 +392,9 @@ impl SimWorkload {
         self.targets[0] = node;
         self.probes_from = from;
         for (product, units) in free {
-            let id = ReservationId(u128::from(random.next_u64() | 1));
-            let user = UserId(1 << 32 | product);
-            let item = ReserveItem::new(id, ProductId(*product), user, *units);
-            let request = JobRequest { after_us: 0, request: RecordedRequest::Reserve(item) };
-            self.jobs.push(ClientJob::new(0, 0, [request].into()));
+            let item = RunItem { product: ProductId(*product), name: "", quantity: *units };
+            let hold = RecordedHold::new(random.next_u64(), UserId(1 << 32 | product), &[item]);
+            self.jobs.push(ClientJob::with_steps(0, 0, vec![(0, RecordedRequest::Hold(hold))]));
         }
         (from..self.jobs.len()).collect()
     }
@@ -391,12 +405,12 @@ impl SimWorkload {
             job.requests.clear();
             job.outcome_is_unknown = false;
         }
-        self.ids_with_unknown_outcome.clear();
+        self.requests_in_doubt.clear();
     }
 
-    /// Called when all faults have ended. Every id that ever had an unknown outcome is resolved. A
-    /// request without an id cannot be resolved, so a client that gave up such a request sends it
-    /// again. Returns the jobs that send a request, each with its delay in microseconds.
+    /// Called when all faults have ended. For each id and each cart, the first request whose
+    /// outcome was ever unknown is sent again. A client that has given up any other request goes
+    /// on. Returns the jobs that send a request, each with its delay in microseconds.
     pub(crate) fn heal(&mut self) -> Vec<(usize, u64)> {
         self.is_healed = true;
         let mut next_jobs = Vec::new();
@@ -406,17 +420,18 @@ impl SimWorkload {
             if !std::mem::take(&mut job.outcome_is_unknown) {
                 continue;
             }
-            if job.requests.front().is_some_and(|current| current.request.id().is_some()) {
+            if job.requests.front().is_some_and(|current| current.request.subject().is_some()) {
                 job.requests.clear();
             }
             job.count_attempt();
             job.retries = 0;
             next_jobs.push((job_index, wait_us));
         }
-        for id in std::mem::take(&mut self.ids_with_unknown_outcome) {
-            let request = RecordedRequest::Resolve(ReservationIdItem::new(ReservationId(id)));
+        for &(origin, request) in self.requests_in_doubt.values() {
             let client = self.random.below(self.targets.len() as u64) as usize;
-            let job = ClientJob::new(client, 0, [JobRequest { after_us: 0, request }].into());
+            let mut job = ClientJob::with_steps(client, 0, vec![(0, request)]);
+            (job.attempt, job.is_copy) = (1, true);
+            (job.payer, job.is_twin) = (Some(origin), self.jobs[origin].is_twin);
             next_jobs.push((self.jobs.len(), self.random.between(1, 4000) * US_PER_MS));
             self.jobs.push(job);
         }
@@ -424,7 +439,7 @@ impl SimWorkload {
     }
 }
 
-/// Returns one reply for each call. The answers to a basket or a return become one.
+/// Returns one reply for each call. The answers to a hold or a return become one.
 fn join_runs(frame: &ClientFrame, replies: Vec<RecordedReply>) -> Vec<RecordedReply> {
     let mut replies = replies.into_iter();
     let reply_to = |(_, request): &(_, RecordedRequest)| {

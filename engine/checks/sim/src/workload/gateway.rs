@@ -1,12 +1,11 @@
-//! The simulated shop's sales, and its gateway, which issues tickets and rotates its keys.
+//! The simulated shop's drops with tickets, and its gateway, which issues tickets and rotates its keys.
 //!
 //! Everything here is computed from the plan and the virtual time. So the gateway does not know
 //! whether the cluster has received a key, just as a real gateway may not.
 
-use sluice_protocol::request::ReserveItem;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, TicketKey};
-use sluice_protocol::{ReservationId, UserId};
+use sluice_protocol::{ProductId, ReservationId, UserId};
 
 use crate::clock::START_MS;
 use crate::plan::RunPlan;
@@ -18,12 +17,12 @@ pub(super) const KEYS: u32 = 4;
 /// The tiers for which products have terms. Tickets also name the next one.
 pub(super) const TIERS: u64 = 2;
 
-/// The names of the sales. The last sale is usually empty, so that it can be removed.
+/// The names of the drops. The last one never opens, so that it can be removed.
 pub(super) fn sale_names() -> [SaleName; 3] {
     ["main", "side", "spare"].map(|name| SaleName::new(name).expect("the name is valid"))
 }
 
-/// The sale to which a product usually belongs.
+/// The drop that a ticket for this product names.
 pub(super) fn usual_sale(plan: &RunPlan, product: u64) -> SaleName {
     sale_names()[usize::from(product != plan.main_product())]
 }
@@ -43,18 +42,25 @@ pub(super) fn secret(sale: SaleName, key_id: u32) -> KeySecret {
     KeySecret(sale.bytes().map(|byte| byte ^ key_id as u8))
 }
 
-/// Issues a ticket for a request that is first sent at `at_us`. The ticket names the id if the id
-/// contains a time. Some tickets are older than the newest key, and some expire soon.
-pub(super) fn issue(plan: &RunPlan, random: &mut SimRng, item: &ReserveItem, at_us: u64) -> Ticket {
+/// Issues a ticket for a hold that is first sent at `at_us`. Half of the tickets are for a single
+/// use. Some are older than the newest key, and some expire soon.
+pub(super) fn issue(
+    plan: &RunPlan,
+    random: &mut SimRng,
+    (product, user): (ProductId, UserId),
+    at_us: u64,
+) -> Ticket {
     let issued_us = at_us.saturating_sub(random.log_uniform(1000, plan.span_us / 8));
     let key_id = (1..=KEYS).rfind(|id| key_begins_us(plan, *id) <= issued_us).unwrap_or(1);
+    let earliest_ms = ledger_ms(issued_us) - 500;
+    let id = ReservationId::with_time(earliest_ms, random.next_u64().into());
     let claims = TicketClaims {
-        sale: usual_sale(plan, item.product().0),
-        user: item.user(),
+        sale: usual_sale(plan, product.0),
+        user,
         tier: random.below(TIERS + 2) as u8,
-        earliest_ms: item.id().created_ms().unwrap_or(ledger_ms(issued_us) - 500),
+        earliest_ms,
         latest_ms: ledger_ms(at_us) + random.log_uniform(200, 120_000),
-        reservation: item.id().created_ms().map(|_| item.id()),
+        reservation: random.chance(1, 2).then_some(id),
     };
     sign(key_id, &claims)
 }
@@ -72,8 +78,10 @@ pub(super) fn spoil(ticket: Ticket, fault: TicketFault, random: &mut SimRng) -> 
     let mut bytes = ticket.to_bytes();
     match fault {
         TicketFault::Missing => return None,
-        // These faults depend on the state of a line, and not on the ticket.
-        TicketFault::NotAdmitted | TicketFault::TooManyUnits => return Some(ticket),
+        // These faults depend on earlier uses and on the state of a line, and not on the ticket.
+        TicketFault::WrongReservation | TicketFault::NotAdmitted | TicketFault::TooManyUnits => {
+            return Some(ticket);
+        }
         TicketFault::Malformed if random.chance(1, 2) => {
             claims.reservation = Some(ReservationId::with_time(claims.earliest_ms + 1, 1));
         }
@@ -89,9 +97,6 @@ pub(super) fn spoil(ticket: Ticket, fault: TicketFault, random: &mut SimRng) -> 
         }
         TicketFault::WrongSale => claims.sale = sale_names()[2],
         TicketFault::WrongUser => claims.user = UserId(claims.user.0 + 1),
-        TicketFault::WrongReservation => {
-            claims.reservation = Some(ReservationId::with_time(claims.earliest_ms, 1));
-        }
         TicketFault::TooEarly => {
             claims.reservation = None;
             claims.earliest_ms = claims.latest_ms;

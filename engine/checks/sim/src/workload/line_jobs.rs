@@ -1,10 +1,10 @@
 //! The jobs in a run with a line: its operator, and the joins of its users.
 //!
-//! The line has products of its own. It is the waiting room of a drop if the run has drops, and
-//! otherwise it belongs to a sale. Deliberately not here: what users do with their places and
-//! tickets (`line_users`).
+//! The line is the waiting room of a drop, which has products of its own.
+//!
+//! Deliberately not here: what users do with their places and tickets (`line_users`).
 
-use sluice_core::ledger::command::{LineCommand, SaleCommand};
+use sluice_core::ledger::command::LineCommand;
 use sluice_model::access_operation::AccessOperation;
 use sluice_model::history::RecordedRequest;
 use sluice_model::line_request::LineRequest;
@@ -15,27 +15,25 @@ use sluice_protocol::drops::{
 };
 use sluice_protocol::line::order::Bytes32;
 use sluice_protocol::line::{
-    Beacon, BeaconSource, BeaconValueItem, JoinLineItem, LineAnnouncement, LineChange, OutageItem,
-    PutLineItem,
+    BeaconSource, BeaconValueItem, JoinLineItem, LineChange, OutageItem, PutLineItem,
 };
 use sluice_protocol::request::{ProductTerms, PutProductItem, StockChangeItem};
-use sluice_protocol::sale::{SaleChange, SaleName, SaleProductItem};
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::KeySecret;
-use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, UserId};
 
 use super::choices::{SECOND_US, draw_start};
 use super::client_job::{ClientJob, JobSteps};
-use super::drop_jobs::{commit, has_deals, steer};
+use super::drop_jobs::has_deals;
 use super::gateway::ledger_ms;
-use super::sale_jobs::{BAN_REASON_FIRST, put_sale, sale_request};
+use super::staff_jobs::{BAN_REASON_FIRST, commit, pause, steer};
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
-/// The first product of the sale. No other job uses it.
+/// The first product of the drop. No other job uses it.
 pub(super) const LINE_PRODUCT: ProductId = ProductId(100);
 
-/// The products that users can name. In half of the runs there are none, and the sale has only
+/// The products that users can name. In half of the runs there are none, and the drop has only
 /// [`LINE_PRODUCT`].
 pub(crate) fn line_sizes(plan: &RunPlan) -> Vec<ProductId> {
     let count = *plan.random("line sizes", 0).pick(&[0, 0, 0, 1, 2, 3]);
@@ -50,12 +48,12 @@ pub(super) fn turn_ms(plan: &RunPlan) -> u32 {
 /// The first user of the line. No other job uses these users.
 const USER_FIRST: u64 = 10_000;
 
-/// The name of the sale that has the line.
+/// The name of the drop that has the line.
 pub(super) fn line_sale() -> SaleName {
     SaleName::new("line").expect("the name is valid")
 }
 
-/// The virtual time at which the sale opens.
+/// The virtual time at which the drop opens.
 pub(super) fn line_start_us(plan: &RunPlan) -> u64 {
     plan.span_us / 10 + 3 * SECOND_US
 }
@@ -63,13 +61,11 @@ pub(super) fn line_start_us(plan: &RunPlan) -> u64 {
 /// Returns the jobs of the operator, and the joins of about `users` users.
 pub(super) fn draw_jobs(plan: &RunPlan, users: usize, fault_times_us: &[u64]) -> Vec<ClientJob> {
     let (mut random, start_us) = (plan.random("line setup", 0), line_start_us(plan));
-    let mut jobs = vec![match plan.has_drops {
-        true => ClientJob::persistent(0, prepare_room(plan, &mut random)),
-        false => ClientJob::with_steps(0, 0, prepare_line(plan, &mut random)),
-    }];
+    let mut jobs = vec![ClientJob::persistent(0, prepare_room(plan, &mut random))];
     // The value of the beacon comes too early, in time, and too late.
-    let mut times_us = vec![start_us / 3, start_us - SECOND_US, start_us + 2 * SECOND_US];
-    times_us.extend(plan.has_drops.then(|| start_us - presale_us(plan) - SECOND_US));
+    let before_presale_us = start_us - presale_us(plan) - SECOND_US;
+    let times_us =
+        [start_us / 3, before_presale_us, start_us - SECOND_US, start_us + 2 * SECOND_US];
     for at_us in times_us {
         let item = BeaconValueItem { name: line_sale(), value: Bytes32(draw_bytes(&mut random)) };
         let steps = vec![(0, change_line(LineCommand::BeaconValue(item)))];
@@ -97,13 +93,8 @@ pub(super) fn draw_jobs(plan: &RunPlan, users: usize, fault_times_us: &[u64]) ->
     jobs.push(ClientJob::with_steps(0, start_us / 2, vec![(0, steer(line_sale(), &absence))]));
     let outage = LineCommand::Outage(OutageItem::new(line_sale(), random.below(3000) as u32));
     jobs.push(ClientJob::with_steps(0, random.below(plan.span_us), vec![(0, change_line(outage))]));
-    // The operator interrupts the sale when only tier 1 may have access.
-    let commands = [SaleCommand::Close(line_sale()), SaleCommand::Open(line_sale())];
-    let steps = match plan.has_drops {
-        true => pause(0),
-        false => commands.map(|command| (0, sale_request(command))).to_vec(),
-    };
-    jobs.push(ClientJob::with_steps(0, start_us - SECOND_US / 4, steps));
+    // The operator pauses the drop when only tier 1 may have access.
+    jobs.push(ClientJob::with_steps(0, start_us - SECOND_US / 4, pause(line_sale(), 0)));
     jobs
 }
 
@@ -144,47 +135,13 @@ fn prepare_room(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
             .insert(1, OfferTier { early_ms, set_aside: random.below(2), ..OfferTier::default() });
         change.offers.push((product.into(), Some(offer)));
     }
-    steps.extend(commit(line_sale(), 0, &change, random));
-    steps
-}
-
-/// Creates the product, the sale and the line. Tier 1 has units of its own and starts earlier.
-fn prepare_line(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
-    let (name, opens_ms) = (line_sale(), ledger_ms(line_start_us(plan)));
-    let terms = ProductTerms {
-        opens_ms: 0,
-        closes_ms: 0,
-        per_user_limit: (random.below(2) * random.between(1, 4)) as u32,
-        hold_ms: random.log_uniform(300, 20_000) as u32,
-        unlimited: false,
-    };
-    let product = PutProductItem::new(LINE_PRODUCT, Some(random.log_uniform(3, 40)), terms);
-    let tier = TierTerms {
-        early_ms: random.below(2) * 500,
-        per_user_limit: 0,
-        set_aside: random.below(3),
-        set_aside_until_ms: ledger_ms(plan.span_us / 2),
-    };
-    let tier = AccessOperation::PutTier(PutTierItem::new(LINE_PRODUCT, 1, tier));
-    let source = BeaconSource::new("beacon").expect("the name is valid");
-    let beacon = Some(Beacon { source, round: 1, time_ms: opens_ms - 1500 });
-    let announcement = LineAnnouncement { early_until_ms: opens_ms - 2500, beacon };
-    let announcement = random.chance(2, 3).then_some(announcement);
-    // The operator sets the final start before or after the line is created.
-    let first_opens_ms = opens_ms + random.below(2) * 60_000;
-    let mut steps = vec![
-        (0, RecordedRequest::PutProduct(product)),
-        (0, schedule(first_opens_ms)),
-        (0, sale_request(SaleCommand::AddProduct(SaleProductItem::new(name, LINE_PRODUCT)))),
-        (0, RecordedRequest::Access(tier)),
-        (0, put_line(random, announcement)),
-        (0, schedule(opens_ms)),
-    ];
-    for size in line_sizes(plan).into_iter().skip(1) {
-        let product = PutProductItem::new(size, Some(random.between(1, 4)), terms);
-        steps.push((0, RecordedRequest::PutProduct(product)));
-        steps.push((0, sale_request(SaleCommand::AddProduct(SaleProductItem::new(name, size)))));
+    // Half of the drops get their final start only with a second change.
+    if random.chance(1, 2) {
+        let mut later = change.clone();
+        later.terms.calendar = DropCalendar::once(opens_ms + 60_000, NEVER);
+        steps.extend(commit(line_sale(), &later, random));
     }
+    steps.extend(commit(line_sale(), &change, random));
     steps
 }
 
@@ -195,7 +152,7 @@ fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) ->
     let request = match random.weighted(&[50, 8, 6, 8, 30, 4, 5]) {
         0 => RecordedRequest::Restock(stock_change),
         1 => RecordedRequest::WriteOff(stock_change),
-        2 => put_line(random, None),
+        2 => put_line(random),
         3 => {
             let user = UserId(USER_FIRST + random.below(2 * users as u64));
             let until_ms = ledger_ms(at_us) + random.log_uniform(1000, 60_000);
@@ -203,13 +160,12 @@ fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) ->
             RecordedRequest::Access(AccessOperation::AddBan(AddBanItem::new(user, terms)))
         }
         4 => RecordedRequest::Line(LineRequest::Query(line_sale())),
-        5 if plan.has_drops => return pause(random.below(4 * SECOND_US)),
-        5 => schedule(ledger_ms(at_us.max(line_start_us(plan))) + random.log_uniform(200, 4000)),
+        5 => return pause(line_sale(), random.below(4 * SECOND_US)),
         // The next line would give no turns.
-        _ if turn_ms(plan) > 0 && at_us < plan.span_us => put_line(random, None),
+        _ if turn_ms(plan) > 0 && at_us < plan.span_us => put_line(random),
         _ => {
             let remove = change_line(LineCommand::Remove(line_sale()));
-            return vec![(0, remove), (random.below(SECOND_US), put_line(random, None))];
+            return vec![(0, remove), (random.below(SECOND_US), put_line(random))];
         }
     };
     vec![(0, request)]
@@ -219,21 +175,12 @@ fn presale_us(plan: &RunPlan) -> u64 {
     line_start_us(plan) / 4
 }
 
-fn pause(length_us: u64) -> JobSteps {
-    let pause = steer(line_sale(), &SteerAction::Pause { message: String::new() });
-    vec![(0, pause), (length_us, steer(line_sale(), &SteerAction::Resume))]
-}
-
-fn schedule(opens_ms: u64) -> RecordedRequest {
-    put_sale(line_sale(), SaleChange { opens_ms: Some(opens_ms), ..SaleChange::default() })
-}
-
-fn put_line(random: &mut SimRng, announcement: Option<LineAnnouncement>) -> RecordedRequest {
+fn put_line(random: &mut SimRng) -> RecordedRequest {
     let change = LineChange {
         rate_per_minute: Some(random.log_uniform(40, 1200) as u32),
         wave_ms: Some(random.between(500, 3000) as u32),
         ticket_ms: Some(random.log_uniform(1000, 15_000) as u32),
-        announcement,
+        announcement: None,
     };
     let [signing_key, ordering_key] = [(); 2].map(|()| KeySecret(draw_bytes(random)));
     change_line(LineCommand::Put(PutLineItem::new(line_sale(), change, signing_key, ordering_key)))

@@ -5,25 +5,24 @@
 //! Deliberately not here: the operator and the first joins (`line_jobs`).
 
 use sluice_core::ledger::command::LineCommand;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::checkout_request::RunItem;
 use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
 use sluice_model::model::Timeline;
-use sluice_protocol::cart::CartStamp;
 use sluice_protocol::line::{
     BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, LinePhase, MovePlaceItem,
     MoveToTierItem, Place, SignedReply, WaitStage, WantedUnits, WishItem, WishObstacle,
 };
 use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinProofs};
-use sluice_protocol::request::ReserveItem;
-use sluice_protocol::ticket::{KeySecret, Ticket, TicketKey, TicketReserveItem};
+use sluice_protocol::ticket::{KeySecret, TicketKey};
 use sluice_protocol::{ProductId, Status, UserId};
 
-use super::cart_jobs::{cart_request, payment_of};
-use super::choices::{SECOND_US, follow_up_requests};
+use super::choices::{SECOND_US, edit, new_hold, one, purchase};
 use super::client_job::{ClientJob, JobSteps};
 use super::gateway::ledger_ms;
 use super::line_jobs::{LINE_PRODUCT, line_sale, line_sizes, line_start_us, turn_ms};
+use super::payers::blank_payment;
 use crate::coverage::{Coverage, Path};
 use crate::plan::RunPlan;
 use crate::random::SimRng;
@@ -136,7 +135,7 @@ impl LineUsers {
             (LineRequest::Bind(item), Some(Status::Done)) => {
                 let product =
                     if self.sizes.is_empty() { LINE_PRODUCT } else { *random.pick(&self.sizes) };
-                self.reserve(item.user(), product, reply, now_us)
+                self.buy(item.user(), product, reply, now_us)
             }
             _ => Vec::new(),
         }
@@ -155,14 +154,14 @@ impl LineUsers {
         line_request(LineRequest::Wish(WishItem::new(claim, wanted)))
     }
 
-    /// The user reserves, and may bind the ticket to accounts or present the place again.
+    /// The user buys, and may bind the ticket to accounts or present the place again.
     fn use_ticket(
         &mut self,
         (item, product): (ClaimItem, ProductId),
         reply: &SignedReply,
         now_us: u64,
     ) -> Vec<(u64, JobSteps)> {
-        let mut jobs = self.reserve(item.user(), product, reply, now_us);
+        let mut jobs = self.buy(item.user(), product, reply, now_us);
         let (longest_us, random) = (longest_wait_us(reply, now_us), &mut self.random);
         if random.chance(1, 3) {
             jobs.push((random.below(longest_us), claim(item)));
@@ -177,8 +176,8 @@ impl LineUsers {
         jobs
     }
 
-    /// The user reserves no, one or two times with the ticket of this reply.
-    fn reserve(
+    /// The user fills no, one or two carts with the ticket of this reply.
+    fn buy(
         &mut self,
         user: UserId,
         product: ProductId,
@@ -189,14 +188,12 @@ impl LineUsers {
         let mut jobs = Vec::new();
         for _ in 0..random.weighted(&[2, 5, 3]) {
             let quantity = reply.answer.numbers()[1] as u32 + u32::from(random.chance(1, 10));
-            let id = self.plan.new_id(random, now_us);
-            let reserve = ReserveItem::new(id, product, user, quantity);
-            let steps = if self.plan.has_drops && random.chance(4, 5) {
-                let buy = if turn_ms(&self.plan) > 0 { shop_in_turn } else { buy_with_cart };
-                buy(&reserve, ticket, &self.sizes, random)
-            } else {
-                let first = RecordedRequest::TicketReserve(TicketReserveItem { reserve, ticket });
-                [vec![(0, first)], follow_up_requests(id, random, false)].concat()
+            let mut hold = new_hold(random, user, &[RunItem { quantity, ..one(product) }]);
+            hold.ticket = Some(ticket);
+            let steps = match turn_ms(&self.plan) {
+                _ if random.chance(1, 3) => purchase(hold, random, false),
+                0 => change_size(hold, &self.sizes, random),
+                _ => shop_in_turn(hold, &self.sizes, random),
             };
             jobs.push((random.log_uniform(10_000, longest_wait_us(reply, now_us)), steps));
         }
@@ -259,26 +256,14 @@ pub(super) fn count_paths(
 }
 
 /// Holds a cart, perhaps takes another size, and usually pays. The first request may come again.
-fn buy_with_cart(
-    wanted: &ReserveItem,
-    ticket: Ticket,
-    sizes: &[ProductId],
-    random: &mut SimRng,
-) -> JobSteps {
-    let cart = random.next_u64();
-    let edit = |product, revision| {
-        let item = RunItem { product, name: "", quantity: wanted.quantity() };
-        let mut request = cart_request(cart, wanted.user(), &[item], CartStamp::Revision(revision));
-        request.basket.ticket = Some(ticket);
-        request
-    };
-    let mut last = edit(wanted.product(), 1);
-    let mut steps = vec![(0, RecordedRequest::Cart(last))];
+fn change_size(first: RecordedHold, sizes: &[ProductId], random: &mut SimRng) -> JobSteps {
+    let mut steps = vec![(0, RecordedRequest::Hold(first))];
     if !sizes.is_empty() && random.chance(1, 3) {
-        last = edit(*random.pick(sizes), 2);
-        steps.push((random.log_uniform(1000, 2 * SECOND_US), RecordedRequest::Cart(last)));
+        let item = first.only_item().expect("the ticket is for one item");
+        let other = edit(first, &[RunItem { product: *random.pick(sizes), ..item }]);
+        steps.push((random.log_uniform(1000, 2 * SECOND_US), RecordedRequest::Hold(other)));
     }
-    for request in [payment_of(last), steps[0].1] {
+    for request in [blank_payment(first.id), steps[0].1] {
         if random.chance(2, 3) {
             steps.push((random.log_uniform(10_000, 20 * SECOND_US), request));
         }
@@ -287,35 +272,21 @@ fn buy_with_cart(
 }
 
 /// Holds a cart, and lets it grow, shrink or become empty. After a login, it has no ticket.
-fn shop_in_turn(
-    wanted: &ReserveItem,
-    ticket: Ticket,
-    sizes: &[ProductId],
-    random: &mut SimRng,
-) -> JobSteps {
-    let cart = random.next_u64();
-    let mut user = wanted.user();
-    let mut items =
-        vec![RunItem { product: wanted.product(), name: "", quantity: wanted.quantity() }];
+fn shop_in_turn(first: RecordedHold, sizes: &[ProductId], random: &mut SimRng) -> JobSteps {
+    let wanted = first.only_item().expect("the ticket is for one item");
+    let (mut hold, mut items) = (first, vec![wanted]);
     let mut steps = JobSteps::new();
-    for revision in 1..=random.between(2, 5) {
-        let mut request = cart_request(cart, user, &items, CartStamp::Revision(revision));
-        let has_ticket = user == wanted.user() && (revision == 1 || random.chance(1, 3));
-        request.basket.ticket = has_ticket.then_some(ticket);
-        steps.push((random.log_uniform(1000, 2 * SECOND_US), RecordedRequest::Cart(request)));
-        let product = if sizes.is_empty() { wanted.product() } else { *random.pick(sizes) };
+    for _ in 0..random.between(2, 5) {
+        steps.push((random.log_uniform(1000, 2 * SECOND_US), RecordedRequest::Hold(hold)));
+        let product = if sizes.is_empty() { wanted.product } else { *random.pick(sizes) };
         match random.below(8) {
             0 => items.clear(),
-            1 => user = *random.pick(&ACCOUNTS),
-            2 => steps.push((SECOND_US, payment_of(request))),
-            _ => {
-                items.push(RunItem {
-                    product,
-                    name: "",
-                    quantity: random.log_uniform(1, 4) as u32,
-                });
-            }
+            1 => hold.user = *random.pick(&ACCOUNTS),
+            2 => steps.push((SECOND_US, blank_payment(hold.id))),
+            _ => items.push(RunItem { quantity: random.log_uniform(1, 4) as u32, ..one(product) }),
         }
+        hold = edit(hold, &items);
+        hold.ticket = first.ticket.filter(|_| hold.user == first.user && random.chance(1, 3));
     }
     steps
 }

@@ -2,27 +2,27 @@
 //!
 //! - `client_job`: one job
 //! - `jobs`: the jobs, computed from the seed; `choices`: what all kinds of jobs choose alike
-//! - `sale_jobs`, `ticket_jobs`: the additional jobs in a run with sales; `gateway`: their tickets
-//! - `copy_jobs`: the additional jobs in a run with unmarked requests
-//! - `checkout_jobs`: the additional jobs in a run with baskets, changes and returns
-//! - `drop_jobs`: the staff and the buyers of drops; `drop_paths`: the rules that they have reached
-//! - `cart_jobs`: the buyers with carts, in drops and outside them; `payers`: their payments
+//! - `staff_jobs`, `ticket_jobs`: the additional jobs in a run with tickets; `gateway`: the tickets
+//! - `checkout_jobs`: the additional jobs in a run with large carts, returns and exchanges
+//! - `drop_jobs`: the staff and the buyers of slots; `drop_paths`: the rules that they have reached
+//! - `cart_jobs`: the buyers who edit their carts; `payers`: the payments of all buyers
 //! - `extension_jobs`: the additional jobs in a run in which requests choose deadlines
 //! - `line_jobs`, `line_users`: the additional jobs in a run with a line
 //! - `text_jobs`: the additional jobs in a run with texts; `vocabulary`: the texts of all its jobs
 //! - `upkeep_jobs`: the additional jobs in a run with imports, pools and connectors
-//! - `access_paths`: counts which rules of sales, tiers and bans the replies have reached
+//! - `access_paths`: counts which rules of tickets, tiers and bans the replies have reached
 //! - `exchange`: sends requests and processes replies; `outgoing_frame`: its frames
 //! - `consumers`: members of consumer groups
 //! - `consumer_requests`: which requests the consumers send
 //! - `deliveries`: how the consumers process events
 //!
-//! A job contains all requests for one purpose. Examples are: reserve and confirm, reserve and
-//! abandon, confirm too late, cancel before the reservation, or restock. If a reply is lost or
-//! late, the client retries the request with the same id, resolves the id, or gives up. After all
-//! faults have ended, the clients resolve all ids whose outcome was unknown at some time.
+//! A job contains all requests for one purpose. Examples are: hold and pay, hold and abandon,
+//! pay too late, or restock. If a reply is lost or late, the client repeats the request or gives
+//! up. After all faults have ended, the clients repeat a request for each id and each cart whose
+//! outcome was unknown at some time.
 //!
 //! The clients use only information that real clients have: answers, and hints about the leader.
+//! Only staff take the revision of a drop from the model, instead of reading it.
 
 mod access_paths;
 mod cart_jobs;
@@ -31,7 +31,6 @@ mod choices;
 mod client_job;
 mod consumer_requests;
 pub(crate) mod consumers;
-mod copy_jobs;
 mod deliveries;
 mod drop_jobs;
 mod drop_paths;
@@ -43,20 +42,20 @@ mod line_jobs;
 mod line_users;
 mod outgoing_frame;
 mod payers;
-mod sale_jobs;
+mod staff_jobs;
 mod text_jobs;
 mod ticket_jobs;
 mod upkeep_jobs;
 mod vocabulary;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use sluice_checker::checkers::Checkers;
-use sluice_core::ledger::Ledger;
-use sluice_model::cart_request::CartRequest;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{CallId, RecordedRequest};
-use sluice_protocol::Texts;
+use sluice_protocol::basket::OrderLink;
 use sluice_protocol::text::TextFields;
+use sluice_protocol::{ReservationId, Texts};
 
 use self::access_paths::AccessPaths;
 use self::client_job::ClientJob;
@@ -66,7 +65,6 @@ pub(crate) use self::line_jobs::line_sizes;
 use self::line_users::LineUsers;
 pub(crate) use self::outgoing_frame::FrameRequest;
 use self::payers::CartPayers;
-use self::upkeep_jobs::LOST_CARTS;
 use crate::coverage::Coverage;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
@@ -104,12 +102,14 @@ pub(crate) struct SimWorkload {
     targets: Vec<u64>,
     frames: BTreeMap<u64, ClientFrame>,
     correlation: u64,
-    /// Ids for which a client did not know the outcome of a request at some time.
-    ids_with_unknown_outcome: BTreeSet<u128>,
+    /// For each id and cart, the first request whose outcome was unknown, with its job.
+    requests_in_doubt: BTreeMap<u128, (usize, RecordedRequest)>,
+    /// The number of each cart, by the id of its first order.
+    carts: BTreeMap<ReservationId, u64>,
     /// Whether all faults have ended.
     is_healed: bool,
     /// The index of the first probe in `jobs`, and the number of retries of all probes. A probe is
-    /// a job that reserves free units after all faults have ended.
+    /// a job that holds free units after all faults have ended.
     probes_from: usize,
     pub(crate) probe_retries: usize,
     /// Maximum number of retries of one request while faults can occur. Small runs have a lower
@@ -125,13 +125,16 @@ pub(crate) struct SimWorkload {
 impl SimWorkload {
     /// Creates the jobs of a run. `fault_times_us` are the start times of the faults.
     pub(crate) fn new(plan: &RunPlan, fault_times_us: &[u64]) -> Self {
+        let jobs = jobs::draw_jobs(plan, fault_times_us);
+        let holds = jobs.iter().flat_map(|job| &job.requests).filter_map(|it| it.request.hold());
         Self {
+            carts: holds.map(|hold| (hold.id, hold.cart)).collect(),
             random: plan.random("workload", 0),
-            jobs: jobs::draw_jobs(plan, fault_times_us),
+            jobs,
             targets: vec![1; plan.clients],
             frames: BTreeMap::new(),
             correlation: 0,
-            ids_with_unknown_outcome: BTreeSet::new(),
+            requests_in_doubt: BTreeMap::new(),
             is_healed: false,
             probes_from: usize::MAX,
             probe_retries: 0,
@@ -144,33 +147,50 @@ impl SimWorkload {
         }
     }
 
-    /// Creates the jobs that let any new user take all free units of this ledger. Returns them.
-    pub(crate) fn lift_restrictions(&mut self, ledger: &Ledger) -> Vec<usize> {
+    /// Creates the jobs that put the ordinary products on their own terms again. Returns them.
+    pub(crate) fn end_ticket_drops(&mut self) -> Vec<usize> {
         let from = self.jobs.len();
-        let requests = sale_jobs::lift_restrictions(ledger).into_iter();
+        let requests = staff_jobs::end_drops();
         self.jobs.extend(requests.map(|request| ClientJob::with_steps(0, 0, vec![(0, request)])));
         (from..self.jobs.len()).collect()
     }
 
     /// The texts with which a job sends this request.
     fn texts_of(&self, job: usize, request: &RecordedRequest) -> Texts {
+        let ClientJob { is_twin, payer, .. } = self.jobs[job];
         let texts = match self.uses_texts {
-            true => vocabulary::texts_of(request, self.jobs[job].is_twin, self.correlation),
+            true => vocabulary::texts_of(request, is_twin, self.correlation),
             false => Texts::default(),
         };
-        let cart = match request {
-            RecordedRequest::Cart(request) => request.cart,
-            RecordedRequest::TakeOver(item) if LOST_CARTS.contains(&item.user().0) => item.user().0,
+        let returned = match request {
             RecordedRequest::Settle(_) | RecordedRequest::ReturnPurchase(..) => {
-                let payment = payers::payment_id(job, request);
+                let payment = payers::payment_id(payer.unwrap_or(job), request);
                 let failure = payers::failure_id(request);
                 let id = failure.as_ref().map_or(texts.fields().id, String::as_bytes);
                 return TextFields { id, note: payment.as_bytes(), ..texts.fields() }.into();
             }
-            _ => return texts,
+            RecordedRequest::Return(item, _) => item.order(),
+            RecordedRequest::Replace(request) => request.shared.line.order(),
+            _ => {
+                let id = match request {
+                    RecordedRequest::Hold(hold) => Some(hold.id),
+                    RecordedRequest::TakeOver(item) => Some(item.id()),
+                    _ => request.id().map(ReservationId),
+                };
+                let Some(name) = id.and_then(|id| self.order_name(id)) else { return texts };
+                let name = if is_twin { name.to_uppercase() } else { name };
+                return TextFields { id: name.as_bytes(), ..texts.fields() }.into();
+            }
         };
-        let order = CartRequest::first_order(cart);
-        TextFields { id: order.text().unwrap_or_default().as_bytes(), ..texts.fields() }.into()
+        let name = self.order_name(returned).expect("staff take back only the units of carts");
+        let mut order = Vec::new();
+        OrderLink::new(returned, 0, 0, 0, false).write(name.as_bytes(), &mut order);
+        TextFields { order: &order, ..texts.fields() }.into()
+    }
+
+    /// The text of an id, if it is that of the first order of a cart.
+    fn order_name(&self, id: ReservationId) -> Option<String> {
+        RecordedHold::order_key(*self.carts.get(&id)?, 1).text().map(str::to_owned)
     }
 
     /// Whether all jobs are complete and all outcomes are known.

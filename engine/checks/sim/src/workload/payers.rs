@@ -1,4 +1,4 @@
-//! The payments for carts that are one purchase.
+//! The payments of all buyers.
 //!
 //! A job cannot know a reference in advance. So it has a settle with a *blank* one, which is
 //! replaced with the requests of a payment when its turn comes.
@@ -13,13 +13,15 @@ use sluice_protocol::{Answer, ReservationId, Status};
 
 use super::choices::SECOND_US;
 use super::client_job::{ClientJob, JobRequest};
-use crate::plan::RunPlan;
+use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
 
 /// What the shop knows about its carts.
 #[derive(Debug)]
 pub(super) struct CartPayers {
     random: SimRng,
+    /// Whether a payment has at most two requests, as in a small run.
+    is_brief: bool,
     /// The references that each cart has got, each with the first item of its request.
     references: BTreeMap<ReservationId, Vec<(Reference, RunItem)>>,
 }
@@ -48,23 +50,31 @@ pub(super) fn failure_id(request: &Request) -> Option<String> {
 
 impl CartPayers {
     pub(super) fn new(plan: &RunPlan) -> Self {
-        Self { random: plan.random("payers", 0), references: BTreeMap::new() }
+        Self {
+            is_brief: plan.mode == RunMode::Small,
+            random: plan.random("payers", 0),
+            references: BTreeMap::new(),
+        }
     }
 
     pub(super) fn on_answer(&mut self, request: &Request, answer: &Answer) {
-        if let Request::Cart(cart) = request
-            && cart.is_purchase
+        if let Request::Hold(cart) = request
             && matches!(answer.status(), Some(Status::Reserved | Status::Already))
-            && let Some(reference) = answer.reference_in(cart.basket.shared.reserve.id())
-            && let Some(item) = cart.basket.items.iter().next()
+            && let Some(reference) = answer.reference_in(cart.id)
+            && let Some(item) = cart.items.iter().next()
         {
             self.references.entry(reference.cart()).or_default().push((reference, item));
         }
     }
 
+    /// Whether a hold of the cart with this first order has succeeded.
+    pub(super) fn has_reference(&self, cart: ReservationId) -> bool {
+        self.references.contains_key(&cart)
+    }
+
     /// Replaces the next request of a job, if it has a blank reference.
     pub(super) fn fill_in(&mut self, job: &mut ClientJob) {
-        if let Some(Request::Settle(item)) = job.requests.front().map(|next| next.request)
+        while let Some(Request::Settle(item)) = job.requests.front().map(|next| next.request)
             && item.reference.sequence() == 0
         {
             job.requests.pop_front();
@@ -75,11 +85,12 @@ impl CartPayers {
         }
     }
 
-    /// Half of the buyers pay in their oldest tab. A cart without a reference gets only a notice.
+    /// Half of the buyers pay in their oldest tab. A cart without a reference gets at most a notice.
     fn draw_payment(&mut self, blank: Reference) -> Vec<Request> {
         let random = &mut self.random;
         let Some(known) = self.references.get(&blank.cart()) else {
-            return vec![Request::AnnouncePayment(PayingItem::new(blank, false))];
+            let notice = Request::AnnouncePayment(PayingItem::new(blank, false));
+            return Vec::from_iter((!self.is_brief && random.chance(1, 4)).then_some(notice));
         };
         let (reference, item) = known[if random.chance(1, 2) { 0 } else { known.len() - 1 }];
         let notice = Request::AnnouncePayment(PayingItem::new(reference, random.chance(2, 3)));
@@ -89,10 +100,11 @@ impl CartPayers {
         let send_back = Request::ReturnPurchase(line, RunItems::new(&[back]), reference);
         let all = RunItems::new(&[RunItem::default()]);
         let fail = Request::ReturnPurchase(line.with_terms(false, true), all, reference);
-        match random.below(7) {
+        match random.below(9) {
             0 => vec![settle, settle],
-            1 => vec![settle, send_back, send_back, settle],
-            2 => vec![notice, settle],
+            1 => vec![notice, settle],
+            _ if self.is_brief => vec![settle],
+            2 => vec![settle, send_back, send_back, settle],
             3 => vec![notice, notice, settle],
             4 => vec![settle, fail, settle],
             _ => vec![settle],

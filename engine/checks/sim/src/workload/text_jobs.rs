@@ -1,24 +1,22 @@
 //! The jobs in a run with texts: buyers who name products, a warehouse that counts, and support
-//! staff who look reservations up.
+//! staff who look orders up.
 //!
 //! Deliberately not here: the texts themselves (`vocabulary`).
 
+use sluice_model::cart_request::RecordedHold;
+use sluice_model::checkout_request::RunItem;
 use sluice_model::history::{RecordedReply, RecordedRequest as Request};
 use sluice_model::model::Timeline;
 use sluice_protocol::hold::HoldAgePutItem;
-use sluice_protocol::limits::ATTEMPT_UNMARKED;
-use sluice_protocol::request::{
-    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem,
-};
+use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem};
 use sluice_protocol::response::ProductView;
-use sluice_protocol::stock::{
-    CountItem, DeliveryItem, ListReservationsItem, REASON_SHORTFALL, SetStockItem,
-};
+use sluice_protocol::stock::{CountItem, DeliveryItem, ListReservationsItem, SetStockItem};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
-use super::choices::{SECOND_US, draw_start, follow_up_requests};
+use super::choices::{SECOND_US, draw_start, new_hold, one, purchase};
 use super::client_job::{ClientJob, JobRequest, JobSteps};
 use super::gateway::ledger_ms;
+use super::payers::blank_payment;
 use super::vocabulary::{BESTSELLER, PADDED_ONE, SEASONAL};
 use crate::coverage::Path;
 use crate::plan::RunPlan;
@@ -43,11 +41,14 @@ pub(super) fn draw_jobs(plan: &RunPlan, count: usize, fault_times_us: &[u64]) ->
             5 => user.set_stock(),
             _ => vec![(0, query(PADDED_ONE))],
         };
-        // Some requests arrive a second time: as a copy, or with another text for their id.
-        if let Some(item) = steps[0].1.reserve_item().filter(|_| user.random.chance(1, 3)) {
+        // Some orders are cancelled with another text for their id.
+        if let Some(hold) = steps[0].1.hold().filter(|_| user.random.chance(1, 6)) {
             let again_us = at_us + user.random.log_uniform(100, 10 * SECOND_US);
-            let job = ClientJob::with_steps(0, again_us, steps.clone());
-            jobs.push(ClientJob { is_twin: item.attempt != ATTEMPT_UNMARKED, ..job });
+            let cancel = Request::Cancel(ReservationIdItem::new(hold.id));
+            jobs.push(ClientJob {
+                is_twin: true,
+                ..ClientJob::with_steps(0, again_us, vec![(0, cancel)])
+            });
         }
         jobs.push(ClientJob::with_steps(client, at_us, steps));
     }
@@ -87,18 +88,14 @@ pub(super) fn follow_reply(job: &mut ClientJob, reply: &RecordedReply) {
 pub(super) fn path_of(request: &Request, answer: &Answer, timeline: &Timeline) -> Option<Path> {
     let (index, state) = (answer.as_of().index, timeline.state());
     match (request, answer.status()?) {
-        (Request::Reserve(item), Status::Reserved) if item.product() == SEASONAL => {
-            let product = timeline.record(item.id().0, index)?.product;
+        (Request::Hold(hold), Status::Reserved) if request.product() == Some(SEASONAL.0) => {
+            let product = timeline.record(hold.order_in(answer)?.0, index)?.product;
             let mut older = state.products().range(..product);
             let is_reused =
                 older.any(|(id, _)| state.product_name(*id) == state.product_name(product));
-            Some(if is_reused { Path::ReservedByReusedName } else { Path::ReservedByName })
+            Some(if is_reused { Path::HeldByReusedName } else { Path::HeldByName })
         }
-        (Request::Confirm(item), Status::Already) => {
-            let reason = timeline.record(item.id().0, index)?.reason;
-            (reason == REASON_SHORTFALL).then_some(Path::ConfirmBeyondCount)
-        }
-        (Request::Cancel(_) | Request::Resolve(_), Status::IdConflict) => Some(Path::OtherText),
+        (Request::Cancel(_), Status::IdConflict) => Some(Path::OtherText),
         (Request::SetCount(item), Status::Done) if item.taken_ms() != 0 => {
             Some(Path::CountWithMoment)
         }
@@ -121,26 +118,17 @@ struct ShopUser<'a> {
 impl ShopUser<'_> {
     fn buy(&mut self) -> JobSteps {
         let product = if self.random.chance(1, 4) { SEASONAL } else { BESTSELLER };
-        let mut item = self.draw_item(product);
-        if self.random.chance(1, 4) {
-            item.attempt = ATTEMPT_UNMARKED;
-        }
-        let mut steps = vec![(0, Request::Reserve(item))];
-        steps.extend(follow_up_requests(item.id(), &mut self.random, false));
-        steps
+        purchase(self.draw_hold(product), &mut self.random, false)
     }
 
     /// A count probably misses the units of a hold, and a later one finds many.
     fn count_during_hold(&mut self) -> JobSteps {
         let product = self.draw_product();
-        let (item, units) = (self.draw_item(product), self.random.below(4) as u32);
-        let mut steps = vec![(0, Request::Reserve(item))];
+        let (hold, units) = (self.draw_hold(product), self.random.below(4) as u32);
+        let mut steps = vec![(0, Request::Hold(hold))];
         steps.extend(self.count_steps(product, units, 0));
-        let end = if self.random.chance(1, 2) { Request::Confirm } else { Request::Cancel };
-        steps.push((
-            self.random.log_uniform(100, SECOND_US),
-            end(ReservationIdItem::new(item.id())),
-        ));
+        let ends = [blank_payment(hold.id), Request::Cancel(ReservationIdItem::new(hold.id))];
+        steps.push((self.random.log_uniform(100, SECOND_US), *self.random.pick(&ends)));
         steps.extend(self.count_steps(product, 100, 0));
         steps
     }
@@ -201,10 +189,10 @@ impl ShopUser<'_> {
         if self.random.chance(1, 2) { BESTSELLER } else { number }
     }
 
-    fn draw_item(&mut self, product: ProductId) -> ReserveItem {
-        let id = self.plan.new_id(&mut self.random, self.at_us);
-        let (user, quantity) = (self.random.log_uniform(1, 300), self.random.between(1, 3));
-        ReserveItem::new(id, product, UserId(user), quantity as u32)
+    fn draw_hold(&mut self, product: ProductId) -> RecordedHold {
+        let user = UserId(self.random.log_uniform(1, 300));
+        let item = RunItem { quantity: self.random.between(1, 3) as u32, ..one(product) };
+        new_hold(&mut self.random, user, &[item])
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedReply, RecordedRequest as Request};
 use sluice_protocol::binding::{BindGroupItem, DestinationRecord};
@@ -13,18 +14,17 @@ use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::pool::{
     PoolAckItem, PoolChange, PoolChangeItem, SelectionItem, TAKE_PENDING, TakeItem,
 };
-use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem, StockChangeItem};
+use sluice_protocol::request::{ProductTerms, PutProductItem, ReservationIdItem, StockChangeItem};
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::listed::ListedHead;
 use sluice_protocol::stock::BuyerItem;
 use sluice_protocol::{ProductId, ReservationState, UserId};
 
-use super::cart_jobs::{cart_request, order_of_cart, payment_of};
-use super::checkout_jobs::one;
-use super::choices::{SECOND_US, draw_start};
+use super::choices::{SECOND_US, draw_start, edit, new_hold, one};
 use super::client_job::{ClientJob, JobRequest, JobSteps};
 use super::drop_jobs::{CAP, SHOE};
 use super::gateway::ledger_ms;
+use super::payers::blank_payment;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
@@ -69,7 +69,7 @@ fn end_pause(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob> {
         ClientJob::with_steps(1, at_us + SECOND_US / 2, program.resume(false)),
         ClientJob::with_steps(2, at_us + 3 * SECOND_US, program.resume(true)),
     ];
-    if plan.has_drops {
+    if plan.has_slots {
         jobs.iter_mut().for_each(|job| job.is_persistent = true);
         jobs.extend(LOST_CARTS.flat_map(|cart| program.recover_cart(cart)));
     }
@@ -122,10 +122,10 @@ impl ShopProgram<'_> {
                     .push(Request::ImportBuyer(BuyerItem::new(product, user, units, started_ms)));
             }
         }
-        let [restock, order] = [(); 2].map(|()| plan.new_id(random, *at_us));
+        let restock = plan.new_id(random, *at_us);
         requests.push(Request::Restock(StockChangeItem::new(restock, product, 5)));
         let user = UserId(random.between(1, 3));
-        requests.push(Request::Reserve(ReserveItem::new(order, product, user, 1)));
+        requests.push(Request::Hold(new_hold(random, user, &[one(product)])));
         at_once(requests)
     }
 
@@ -162,20 +162,20 @@ impl ShopProgram<'_> {
         at_once(requests)
     }
 
-    /// The list has the second revision of a cart. Late copies of both revisions and the payment
+    /// The list has the second revision of a cart. Late copies of both revisions and the sale
     /// arrive in any order, during the pause or after it.
     fn recover_cart(&mut self, cart: u64) -> Vec<ClientJob> {
         use ReservationState::{Confirmed, Expired, Held};
         let state = *self.random.pick(&[Held, Held, Confirmed, Expired]);
-        let head = ListedHead::new(order_of_cart(cart, 1), UserId(cart), state);
+        let first = RecordedHold::new(cart, UserId(cart), &[one(SHOE)]);
+        let first = RecordedHold { stamp: CartStamp::Revision(1), ..first };
+        let head = ListedHead::new(first.id, UserId(cart), state);
         let listed = Request::TakeOver(head.items(&[(CAP, 1, false)])[0]);
         let mut jobs = vec![ClientJob::with_steps(0, self.at_us, vec![(0, listed)])];
-        let [first, mut second] = [(SHOE, 1), (CAP, 2)].map(|(product, revision)| {
-            cart_request(cart, UserId(cart), &[one(product)], CartStamp::Revision(revision))
-        });
-        // The list has no references, so its hold is confirmed.
-        second.is_purchase = false;
-        for request in [Request::Cart(first), Request::Cart(second), payment_of(second)] {
+        // The list has no references. So staff sell its hold, unless the buyer gets a new one.
+        let sales = [Request::Confirm(ReservationIdItem::new(first.id)), blank_payment(first.id)];
+        let sale = *self.random.pick(&sales);
+        for request in [Request::Hold(first), Request::Hold(edit(first, &[one(CAP)])), sale] {
             let at_us = self.at_us + self.random.below(6 * SECOND_US);
             jobs.push(ClientJob::with_steps(1, at_us, vec![(0, request)]));
         }

@@ -6,7 +6,6 @@
 use sluice_model::access_operation::AccessOperation;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_model::line_request::LineRequest;
-use sluice_protocol::basket::OrderLink;
 use sluice_protocol::limits::NOTE_MAX;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{ProductId, Texts, TraceParent};
@@ -16,58 +15,51 @@ pub(super) const BESTSELLER: ProductId = ProductId(201);
 pub(super) const SEASONAL: ProductId = ProductId(202);
 pub(super) const PADDED_ONE: ProductId = ProductId(203);
 
-pub(super) const BESTSELLER_NAME: &str = "SNK-AIR-42/\"%\n";
+/// The name for which a number stands. Empty for all other products.
+pub(super) fn name_of(product: ProductId) -> &'static str {
+    match product {
+        BESTSELLER => "SNK-AIR-42/\"%\n",
+        SEASONAL => "=1+1 \u{1f45f}",
+        PADDED_ONE => "01",
+        _ => "",
+    }
+}
 
 /// The texts of a request. Three in four ids and users have one. A twin has another text for the
 /// same id, as if their hashes collided. Each second frame has traces, so those of a repeat differ.
 pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
-    let product = match request.product().map(ProductId) {
-        _ if matches!(request, Request::SetCount(_) | Request::Retire(_)) => "",
-        Some(BESTSELLER) => BESTSELLER_NAME,
-        Some(SEASONAL) => "=1+1 \u{1f45f}",
-        Some(PADDED_ONE) => "01",
-        _ => "",
+    let product = match request {
+        // The items of a hold have their own names.
+        Request::Hold(_) | Request::SetCount(_) | Request::Retire(_) => "",
+        _ => request.product().map_or("", |product| name_of(ProductId(product))),
     };
     let user = match request {
         Request::Access(AccessOperation::AddBan(item)) => Some(item.user()),
         Request::Access(AccessOperation::Forget(item)) => Some(item.user()),
         Request::Line(LineRequest::Join(item)) => Some(item.user()),
         Request::Return(item, _) => item.user(),
-        Request::MoveHold(item) => Some(item.user()),
         Request::Replace(request) => request.shared.recipient(),
         Request::ListReservations(item) => item.user(),
-        _ => request.buyer_item().map(|item| item.user()),
+        _ => request.hold().map(|hold| hold.user),
     };
     let user = user.filter(|user| user.0 % 4 != 0).map(|user| format!("{user}@example.org"));
     let prefix = if is_twin { "Order" } else { "order" };
     let name = |id: u128| (!(id / 2).is_multiple_of(4)).then(|| format!("{prefix}-{id:x}"));
-    let (id, mut order) = (request.id().and_then(name), Vec::new());
-    let returned = match request {
-        Request::Return(item, _) => Some(item),
-        Request::Replace(request) => Some(&request.shared.line),
-        _ => None,
-    };
-    if let Some(item) = returned
-        && let Some(name) = name(item.order().0)
-    {
-        OrderLink::new(item.order(), 0, 0, 0, false).write(name.as_bytes(), &mut order);
-    }
-    let note = request.buyer_item().map(|item| item.id().0 as usize).filter(|id| id % 5 == 0);
+    let id = request.id().filter(|_| !matches!(request, Request::GiveUpAttempt(_))).and_then(name);
+    let note = request.hold().map(|hold| hold.id.0 as usize).filter(|id| id % 5 == 0);
     let note = note.map(|id| vec![id as u8; id % (NOTE_MAX + 1)]);
-    let is_traced = request.buyer_item().is_some()
-        || matches!(
-            request,
-            Request::Confirm(_)
-                | Request::ConfirmVersion(_)
-                | Request::Cancel(_)
-                | Request::Settle(_)
-                | Request::AnnouncePayment(_)
-                | Request::Extend(_)
-                | Request::Return(..)
-                | Request::MoveHold(_)
-                | Request::Replace(_)
-                | Request::Line(LineRequest::Join(_))
-        );
+    let is_traced = matches!(
+        request,
+        Request::Hold(_)
+            | Request::Confirm(_)
+            | Request::Cancel(_)
+            | Request::Settle(_)
+            | Request::AnnouncePayment(_)
+            | Request::Extend(_)
+            | Request::Return(..)
+            | Request::Replace(_)
+            | Request::Line(LineRequest::Join(_))
+    );
     let trace = (is_traced && frame % 2 == 1).then_some(TraceParent::from_wire([frame as u8; 25]));
     let [user, id] = [user, id].map(Option::unwrap_or_default);
     let (product, user, id) = (product.as_bytes(), user.as_bytes(), id.as_bytes());
@@ -78,7 +70,7 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
         user,
         id,
         note: &note.unwrap_or_default(),
-        order: &order,
+        order: &[],
         keys: &keys_of(request),
         trace: trace.as_ref(),
     }
@@ -91,17 +83,18 @@ pub(super) fn buyer_key(kind: &str, number: u128) -> BuyerKey {
     BuyerKey::new(&secret, kind, &(number % 3).to_string()).expect("the key is valid")
 }
 
-/// Half of the baskets have an address. Half of the carts and payments, and most confirms of a
-/// version, have a card.
+/// Half of the carts have a card or an address. Half of the payments have a card, and so have most
+/// sales by staff.
 fn keys_of(request: &Request) -> Vec<BuyerKey> {
-    let id = request.id().unwrap_or(0) >> 3;
     match request {
-        Request::Basket(_) if id % 2 == 1 => vec![buyer_key("address", id / 2)],
-        Request::Cart(it) if it.cart % 2 == 1 => vec![buyer_key("card", (it.cart / 2).into())],
+        Request::Hold(it) if it.cart % 2 == 1 => {
+            let kind = if it.cart % 4 == 1 { "card" } else { "address" };
+            vec![buyer_key(kind, (it.cart / 4).into())]
+        }
         Request::Settle(it) if it.reference.sequence() % 2 == 1 => {
             vec![buyer_key("card", it.reference.sequence().into())]
         }
-        Request::ConfirmVersion(_) if !id.is_multiple_of(5) => vec![buyer_key("card", id)],
+        Request::Confirm(it) if !it.id().0.is_multiple_of(5) => vec![buyer_key("card", it.id().0)],
         _ => Vec::new(),
     }
 }

@@ -15,17 +15,6 @@ impl World {
         self.check_true_time(host_index);
         self.check_leadership(host_index);
         self.check_gate(host_index);
-        self.report_leader_clock(host_index);
-    }
-
-    /// Reports the ledger clock of a process whose gate is open.
-    pub(super) fn report_leader_clock(&mut self, host_index: usize) {
-        let now = self.hosts[host_index].clock.now(self.now_us());
-        let Some(process) = &self.hosts[host_index].process else { return };
-        let Some(gate) = process.published.gate() else { return };
-        let clock_ms = process.published.ledger_clock_ms(now);
-        let ledger_ms = process.replica.ledger().now_ms();
-        self.checkers.on_leader_clock(gate.term(), clock_ms.max(ledger_ms));
     }
 
     /// Reports each newly applied entry, or a newly installed snapshot.
@@ -109,10 +98,6 @@ impl World {
             }
         }
         self.checkers.on_voters_offset(process.published.voters_offset_ms());
-        if leads {
-            let after = process.replica.refusals_handed_over_after();
-            self.checkers.on_hand_over_state(checker_id, status.term, after);
-        }
         if leads && process.terms_led.last() != Some(&status.term) {
             process.terms_led.push(status.term);
             self.coverage.hit(Path::LeaderElected);

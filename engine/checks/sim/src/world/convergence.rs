@@ -43,24 +43,22 @@ impl World {
         }
         self.wait_until(until_us, Self::why_not_finished);
         self.check_idle();
-        self.lift_restrictions(until_us);
-        self.check_free_units_can_be_reserved(until_us);
+        self.end_ticket_drops(until_us);
+        self.check_free_units_can_be_held(until_us);
         self.check_idle();
     }
 
-    /// Opens all sales for all users, so that no rule can hide a unit that cannot be sold.
-    fn lift_restrictions(&mut self, until_us: u64) {
-        let leader_process = self.leader().and_then(|leader| self.hosts[leader].process.as_ref());
-        let Some(leader_process) = leader_process else { return };
-        for job in self.workload.lift_restrictions(leader_process.replica.ledger()) {
+    /// Ends the drops of the ordinary products, so that no rule hides a unit that cannot be sold.
+    fn end_ticket_drops(&mut self, until_us: u64) {
+        for job in self.workload.end_ticket_drops() {
             self.schedule.after(1, WorldEvent::Job(job));
         }
         self.wait_until(until_us, Self::why_not_finished);
     }
 
     /// Checks that the gate has tokens for the free units. For each product, a new user sends one
-    /// reservation for all free units, or for the per-user limit if this is lower.
-    fn check_free_units_can_be_reserved(&mut self, until_us: u64) {
+    /// hold for all free units, or for the per-user limit if this is lower.
+    fn check_free_units_can_be_held(&mut self, until_us: u64) {
         if self.failure.is_some() || self.plan.fills_up || !self.plan.disks_are_reliable {
             return;
         }
@@ -89,7 +87,7 @@ impl World {
         if self.workload.probe_retries > 0 {
             let what = format!(
                 "no request was in flight and {free:?} (product, units) were free, but not \
-                 all could be reserved at once"
+                 all could be held at once"
             );
             self.fail("gate", what);
         }

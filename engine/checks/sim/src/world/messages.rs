@@ -218,7 +218,7 @@ impl World {
         let hosts: Vec<usize> = (0..self.hosts.len()).filter(running).collect();
         let host = *self.random.pick(&hosts);
         for request in &frame.request.requests {
-            if let RecordedRequest::Cart(cart) = request {
+            if let RecordedRequest::Hold(cart) = request {
                 self.sent_carts.entry(frame.request.correlation).or_default().push(*cart);
             }
         }

@@ -51,7 +51,7 @@ use std::sync::atomic::AtomicU64;
 
 use sluice_checker::checkers::{CheckCounts, CheckerSetup, Checkers, Violation};
 use sluice_core::replica::disk::Membership;
-use sluice_model::cart_request::CartRequest;
+use sluice_model::cart_request::RecordedHold;
 use sluice_protocol::ids::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDirIdentity;
 
@@ -136,7 +136,7 @@ pub struct World {
     net: SimNet,
     workload: SimWorkload,
     /// The requests of each frame with carts, by its correlation.
-    sent_carts: BTreeMap<u64, Vec<CartRequest>>,
+    sent_carts: BTreeMap<u64, Vec<RecordedHold>>,
     steps: Vec<FaultStep>,
     active_faults: Vec<ActiveFault>,
     operator: Operator,
@@ -173,7 +173,6 @@ impl World {
             members: members.clone(),
             settings: plan.settings,
             gap_end: plan.gap_end,
-            refusal_limits: plan.refusal_limits,
             disks_are_reliable: plan.disks_are_reliable,
             searches_order: plan.mode == RunMode::Small,
             drift_ppm_max: nemesis::DRIFT_PPM_MAX,
@@ -305,7 +304,6 @@ impl World {
         check_counts.checkout_cases.iter().for_each(|case| self.coverage.count_case(*case));
         check_counts.payment_cases.iter().for_each(|case| self.coverage.count_payment(*case));
         self.coverage.count_requests(&check_counts.logged_requests);
-        check_counts.copy_cases.iter().for_each(|case| self.coverage.hit((*case).into()));
         RunOutcome {
             failure: self.failure,
             hash: self.trace.hash(),

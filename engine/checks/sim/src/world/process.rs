@@ -10,7 +10,6 @@ use std::sync::Arc;
 use sluice_core::frontend::{EventFileRead, FrameReply, Frontend, FrontendLimits, ReplyTarget};
 use sluice_core::hash_key::HashKey;
 use sluice_core::published::PublishedState;
-use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{EntryKind, LogEntry, Membership};
 use sluice_core::replica::peer::PeerIdentity;
 use sluice_core::replica::{
@@ -116,7 +115,6 @@ pub(crate) struct ProcessConfig {
     pub(crate) stripes: usize,
     pub(crate) snapshot_every_bytes: u64,
     pub(crate) outage_rules: OutageRules,
-    pub(crate) refusal_limits: RefusalLimits,
     pub(crate) now_us: u64,
 }
 
@@ -126,15 +124,8 @@ impl SimProcess {
         process_config: &ProcessConfig,
         recovered_stores: RecoveredStores,
     ) -> Result<Self, StartError> {
-        let ProcessConfig {
-            identity,
-            seed,
-            stripes,
-            snapshot_every_bytes,
-            outage_rules,
-            refusal_limits,
-            now_us,
-        } = *process_config;
+        let ProcessConfig { identity, seed, stripes, snapshot_every_bytes, outage_rules, now_us } =
+            *process_config;
         let RecoveredStores { log, snapshots, events, recovered, log_first } = recovered_stores;
         let synced = (recovered.hard_state, log_first + recovered.entries.len() as u64 - 1);
         let stores = SimStores::new(log, synced, snapshots, events);
@@ -145,8 +136,7 @@ impl SimProcess {
             HashKey::new(seed.into()),
             recent_events,
         );
-        let published = published.with_lookup_index(!seed.is_multiple_of(4));
-        let published = Arc::new(published.with_refusal_limits(refusal_limits));
+        let published = Arc::new(published.with_lookup_index(!seed.is_multiple_of(4)));
         let frontends = (0..stripes)
             .map(|thread| Frontend::new(thread as u16, Arc::clone(&published), LIMITS))
             .collect();

@@ -131,8 +131,6 @@ impl World {
     pub(super) fn run_replica(&mut self, host_index: usize) {
         let now_us = self.now_us();
         let now = self.hosts[host_index].clock.now(now_us);
-        // The frontends may have decided requests with a clock or a gate that this run replaces.
-        self.report_leader_clock(host_index);
         if self.catch_panic(host_index, |process| process.run(now)).is_none() {
             return;
         }

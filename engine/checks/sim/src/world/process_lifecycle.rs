@@ -64,7 +64,6 @@ impl World {
             stripes: self.plan.stripes,
             snapshot_every_bytes: self.plan.snapshot_every_bytes,
             outage_rules: self.plan.outage_rules,
-            refusal_limits: self.plan.refusal_limits,
             now_us,
         };
         let has_lost_data = host.disk.has_lost_synced_data;

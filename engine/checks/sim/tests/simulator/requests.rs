@@ -6,13 +6,8 @@ use sluice_sim::plan::{RunMode, RunPlan, RunScope};
 
 const SPAN_US: Option<u64> = Some(20_000_000);
 
-const CALM: RunScope = RunScope {
-    steps: Some(Vec::new()),
-    jobs: None,
-    no_operator: true,
-    no_digests: true,
-    no_drops: false,
-};
+const CALM: RunScope =
+    RunScope { steps: Some(Vec::new()), jobs: None, no_operator: true, no_digests: true };
 
 /// Seeds whose runs have as many kinds of jobs as a run can have. A run has tickets or a line, and
 /// the rarest requests are those of a line.
@@ -24,10 +19,10 @@ fn seeds_with_many_kinds_of_jobs() -> impl Iterator<Item = u64> {
     with_tickets.next().into_iter().chain(with_line).chain(with_tickets).map(|plan| plan.seed)
 }
 
-/// Seeds whose runs have drops: in turn one with a waiting room, and one with a restored cluster.
+/// Seeds whose runs have slots: in turn one with a waiting room, and one with a restored cluster.
 fn seeds_with_drops() -> impl Iterator<Item = u64> {
     let plans = (1..).map(|seed| RunPlan::new(seed, RunMode::Liveness, SPAN_US, CALM));
-    let plans = plans.filter(|plan| plan.has_drops);
+    let plans = plans.filter(|plan| plan.has_slots);
     let with_room = plans.clone().filter(|plan| plan.line_users > 0);
     let restored = plans.filter(|plan| plan.gap_end.is_some());
     with_room.zip(restored).flat_map(|(first, second)| [first.seed, second.seed])
@@ -69,12 +64,4 @@ fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
         }
     }
     panic!("give {missing:?} a job in src/workload, and a rule in the model");
-}
-
-/// In this run, a basket gets `NotOpen` without the log, while the ban of its user is ending.
-#[test]
-fn the_model_accepts_another_true_refusal_for_a_banned_user() {
-    let outcome = run(568, RunMode::Liveness, SPAN_US, &RunScope { no_drops: true, ..CALM }, false);
-    println!("{:?}", outcome.failure);
-    assert_eq!(outcome.failure, None);
 }

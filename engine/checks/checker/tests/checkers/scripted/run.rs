@@ -8,18 +8,22 @@ use sluice_checker::checkers::{CheckerSetup, Checkers, Violation};
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::{
-    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand,
-    StockChangeCommand, TicketVerdict,
+    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, StockChangeCommand, TicketVerdict,
 };
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::replica::disk::{EntryKind, HardState, LogEntry, LogStep};
 use sluice_model::access_operation::AccessOperation;
+use sluice_model::cart_request::RecordedHold;
+use sluice_model::checkout_request::RunItem;
 use sluice_model::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
+use sluice_protocol::deal::Binding;
+use sluice_protocol::payment::{Reference, SettleItem};
 use sluice_protocol::request::{
-    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, StockChangeItem,
 };
 use sluice_protocol::response::{LedgerPosition, ProductReply, ReservationReply};
-use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, ProductId, ReservationId, Status, Texts, UserId};
 
 use super::ScriptedLog;
 
@@ -42,6 +46,7 @@ pub(crate) struct ScriptedRun {
     pub(crate) others: BTreeMap<u64, Ledger>,
     pub(crate) now_us: u64,
     pub(crate) client: u32,
+    requests: Vec<RecordedRequest>,
 }
 
 pub(crate) type CheckResult = Result<(), Violation>;
@@ -86,6 +91,7 @@ impl ScriptedRun {
                 .collect(),
             now_us: 1_000_000,
             client: 1,
+            requests: Vec::new(),
         }
     }
 
@@ -146,11 +152,13 @@ impl ScriptedRun {
     pub(crate) fn send(&mut self, request: RecordedRequest) -> CallId {
         self.now_us += 10;
         let sent_us = self.now_us;
-        self.checkers.on_request(RecordedCall::new(self.client, 1, request, sent_us))
+        self.requests.push(request);
+        self.checkers.on_request(RecordedCall { client: self.client, ..call_of(request, sent_us) })
     }
 
     pub(crate) fn receive(&mut self, call: CallId, answer: Answer) -> CheckResult {
-        self.receive_reply(call, RecordedReply::Answer(answer))
+        let reply = reply_to(&self.requests[call.0 as usize], answer);
+        self.receive_reply(call, reply)
     }
 
     pub(crate) fn receive_reply(&mut self, call: CallId, reply: RecordedReply) -> CheckResult {
@@ -161,7 +169,7 @@ impl ScriptedRun {
     /// Sends a request, commits it in its own entry, and receives the answer.
     pub(crate) fn execute(&mut self, request: RecordedRequest) -> Answer {
         let call = self.send(request);
-        let answer = self.commit(vec![command_batch(&request)])[0];
+        let answer = self.commit(batches_of(&request))[0];
         self.receive(call, answer).expect("a correct answer must be accepted");
         answer
     }
@@ -174,20 +182,17 @@ impl ScriptedRun {
         )))
     }
 
-    pub(crate) fn reserve(&mut self, id: u128, product: u64, user: u64, quantity: u32) -> Answer {
-        self.execute(reserve(id, product, user, quantity))
+    pub(crate) fn hold(&mut self, cart: u64, product: u64, user: u64, quantity: u32) -> Answer {
+        self.execute(hold(cart, product, user, quantity))
     }
 
-    pub(crate) fn confirm(&mut self, id: u128) -> Answer {
-        self.execute(RecordedRequest::Confirm(ReservationIdItem::new(ReservationId(id))))
+    /// Pays for the hold that has got this answer.
+    pub(crate) fn pay(&mut self, cart: u64, held: Answer) -> Answer {
+        self.execute(settle(held.reference_in(order(cart)).expect("the cart is held")))
     }
 
-    pub(crate) fn cancel(&mut self, id: u128) -> Answer {
-        self.execute(RecordedRequest::Cancel(ReservationIdItem::new(ReservationId(id))))
-    }
-
-    pub(crate) fn resolve(&mut self, id: u128) -> Answer {
-        self.execute(RecordedRequest::Resolve(ReservationIdItem::new(ReservationId(id))))
+    pub(crate) fn cancel(&mut self, cart: u64) -> Answer {
+        self.execute(cancel(cart))
     }
 
     pub(crate) fn restock(&mut self, id: u128, product: u64, quantity: u32) -> Answer {
@@ -207,18 +212,21 @@ impl ScriptedRun {
         }
     }
 
-    pub(crate) fn read_reservation(&self, id: u128) -> ReservationReply {
-        self.log.ledger.reservation_reply(ReservationId(id))
+    pub(crate) fn read_order(&self, cart: u64) -> ReservationReply {
+        self.log.ledger.reservation_reply(order(cart))
     }
 
     /// Returns the refusal for a product without enough free units, as the server gives it without
     /// the log.
     pub(crate) fn shortage(&self, product: u64) -> Answer {
-        self.log
+        let answer = self
+            .log
             .ledger
             .product_state(ProductId(product))
             .expect("the product must exist")
-            .shortage_answer(self.at())
+            .shortage_answer(self.at());
+        let is_short = answer.status() == Some(Status::Insufficient);
+        answer.with_binding(is_short.then_some(Binding::Stock)).for_failed_line()
     }
 
     /// The tokens that a correct gate has for each product while no request is in flight.
@@ -257,55 +265,96 @@ pub(crate) fn entry_of(index: u64, term: u64, batches: Vec<CommandBatch>) -> Log
     LogEntry { index, term, kind: EntryKind::Normal, data: Bytes::from(payload.encode()) }
 }
 
-pub(crate) fn reserve(id: u128, product: u64, user: u64, quantity: u32) -> RecordedRequest {
-    RecordedRequest::Reserve(ReserveItem::new(
-        ReservationId(id),
-        ProductId(product),
-        UserId(user),
-        quantity,
-    ))
+/// The id of the first order of a cart.
+pub(crate) fn order(cart: u64) -> ReservationId {
+    RecordedHold::order_key(cart, 1).id()
 }
 
-/// A reserve request with attempt 1, which only the log may decide.
-pub(crate) fn retry(id: u128, product: u64, user: u64, quantity: u32) -> RecordedRequest {
-    let mut item = ReserveItem::new(ReservationId(id), ProductId(product), UserId(user), quantity);
-    item.attempt = 1;
-    RecordedRequest::Reserve(item)
+pub(crate) fn cart(cart: u64, product: u64, user: u64, quantity: u32) -> RecordedHold {
+    let item = RunItem { product: ProductId(product), name: "", quantity };
+    RecordedHold::new(cart, UserId(user), &[item])
 }
 
-pub(crate) fn query(id: u128) -> RecordedRequest {
-    RecordedRequest::QueryReservation(ReservationIdItem::new(ReservationId(id)))
+pub(crate) fn hold(number: u64, product: u64, user: u64, quantity: u32) -> RecordedRequest {
+    RecordedRequest::Hold(cart(number, product, user, quantity))
+}
+
+/// A hold with attempt 1, which only the log may refuse.
+pub(crate) fn retry(number: u64, product: u64, user: u64, quantity: u32) -> RecordedRequest {
+    RecordedRequest::Hold(RecordedHold { attempt: 1, ..cart(number, product, user, quantity) })
+}
+
+pub(crate) fn settle(reference: Reference) -> RecordedRequest {
+    RecordedRequest::Settle(SettleItem::new(reference, false))
+}
+
+pub(crate) fn cancel(cart: u64) -> RecordedRequest {
+    RecordedRequest::Cancel(ReservationIdItem::new(order(cart)))
+}
+
+pub(crate) fn query(cart: u64) -> RecordedRequest {
+    RecordedRequest::QueryReservation(ReservationIdItem::new(order(cart)))
 }
 
 pub(crate) fn query_product(product: u64) -> RecordedRequest {
     RecordedRequest::QueryProduct(ProductIdItem::new(ProductId(product)))
 }
 
-/// Returns the log command for a reserve request whose ticket has got this verdict.
-pub(crate) fn reserve_batch(item: &ReserveItem, ticket: TicketVerdict) -> CommandBatch {
-    let (id, product, user) = (item.id().0, item.product().0, item.user().0);
-    CommandBatch::Reserve(vec![ReserveCommand {
-        id,
-        product,
-        user,
-        quantity: item.quantity(),
-        ticket,
-        hold_ms: None,
-    }])
+/// A call without a reply. A hold has the name of its order, and each reference has one payment.
+pub(crate) fn call_of(request: RecordedRequest, sent_us: u64) -> RecordedCall {
+    let texts = match request {
+        RecordedRequest::Hold(hold) => {
+            let order = RecordedHold::order_key(hold.cart, 1);
+            TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE }.into()
+        }
+        RecordedRequest::Settle(item) => {
+            let payment = format!("pay-{}", item.reference.sequence());
+            TextFields { note: payment.as_bytes(), ..TextFields::NONE }.into()
+        }
+        _ => Texts::default(),
+    };
+    RecordedCall { texts, ..RecordedCall::new(1, 1, request, sent_us) }
 }
 
-/// Returns the log command for a request. Each ticket counts as valid.
-pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
+/// The reply to a request with one item.
+pub(crate) fn reply_to(request: &RecordedRequest, answer: Answer) -> RecordedReply {
+    match request.run() {
+        Some(_) => RecordedReply::Run(vec![answer]),
+        None => RecordedReply::Answer(answer),
+    }
+}
+
+/// The batches that the log has for a request with one item. Each ticket counts as valid.
+pub(crate) fn batches_of(request: &RecordedRequest) -> Vec<CommandBatch> {
+    let with_ticket = request.hold().filter(|hold| hold.ticket.is_some());
+    let verdict = with_ticket.map_or(TicketVerdict::Absent, |it| TicketVerdict::Valid(it.tier()));
+    batches_with_verdict(request, verdict)
+}
+
+pub(crate) fn batches_with_verdict(
+    request: &RecordedRequest,
+    verdict: TicketVerdict,
+) -> Vec<CommandBatch> {
+    let (texts, mut batches) = (call_of(*request, 0).texts, Vec::new());
+    if !texts.fields().is_empty() {
+        let mut bytes = Vec::new();
+        texts.fields().encode(&mut bytes);
+        batches.push(CommandBatch::Texts(bytes));
+    }
+    batches.push(command_batch(request, verdict));
+    batches
+}
+
+fn command_batch(request: &RecordedRequest, verdict: TicketVerdict) -> CommandBatch {
     let change = |item: &StockChangeItem| StockChangeCommand {
         id: item.id().0,
         product: item.product().0,
         quantity: item.quantity(),
     };
     match request {
-        RecordedRequest::Reserve(item) => reserve_batch(item, TicketVerdict::Absent),
-        RecordedRequest::TicketReserve(item) => {
-            reserve_batch(&item.reserve, TicketVerdict::Valid(request.tier()))
-        }
+        RecordedRequest::Hold(hold) => CommandBatch::Cart(hold.commands(verdict)),
+        RecordedRequest::Settle(item) => CommandBatch::Settle(vec![*item]),
+        RecordedRequest::SetDraws(item) => CommandBatch::SetDraws(vec![*item]),
         RecordedRequest::Access(operation) => match *operation {
             AccessOperation::Sale(command) => CommandBatch::Sales(vec![command]),
             AccessOperation::PutTier(item) => CommandBatch::PutTier(vec![item]),
@@ -321,7 +370,6 @@ pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
         RecordedRequest::Cancel(item) => {
             CommandBatch::Cancel(vec![CancelCommand { id: item.id().0, reason: item.reason() }])
         }
-        RecordedRequest::Resolve(item) => CommandBatch::Resolve(vec![item.id().0]),
         RecordedRequest::PutProduct(item) => {
             CommandBatch::PutProduct(vec![PutProductCommand::from(item)])
         }

@@ -52,7 +52,7 @@ pub(in crate::model) struct ModelDrops {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::model) struct ModelDrop {
     pub(super) id: u64,
-    pub(super) revision: u64,
+    pub(in crate::model) revision: u64,
     pub(in crate::model) terms: DropTerms,
     pub(in crate::model) offers: BTreeMap<u64, OfferTerms>,
     pub(super) memo: Vec<u8>,

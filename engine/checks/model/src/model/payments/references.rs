@@ -227,8 +227,9 @@ impl ModelApplier<'_> {
         // If the lost cluster had this sale, it has refunded each other payment.
         let sale = cart.last_if(Confirmed).map(|lines| lines[0].1);
         let mut losses = self.state.restore.gap_ends_from(issued);
-        if issued > self.state.sequence || losses.any(|end| sale.is_none_or(|it| it.sequence > end))
-        {
+        // Each reference of an unnumbered state has the sequence 1.
+        let last = if self.state.assigns_numbers { self.state.sequence } else { 1 };
+        if issued > last || losses.any(|end| sale.is_none_or(|it| it.sequence > end)) {
             return Some(UnknownCause::Lost);
         }
 
