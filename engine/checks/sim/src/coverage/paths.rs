@@ -161,23 +161,23 @@ paths! {
     SaleProductsListed = "sale: products listed", true;
     /// A request found the bucket of its user empty.
     UserLimited = "rate: user limited", true;
-    /// A request found the bucket of its sale empty.
+    /// A request found the bucket of its drop empty.
     SaleLimited = "rate: sale limited", true;
     /// A user with an empty bucket got the outcome of an earlier request.
     OutcomeDespiteLimit = "rate: outcome for a limited user", true;
     /// A request with a ticket got units.
     TicketAccepted = "ticket: accepted", true;
-    /// A ticket was accepted after its sale had got a newer key.
+    /// A ticket was accepted after its drop had got a newer key.
     OldKeyAccepted = "ticket: accepted with an older key", true;
     /// A request with an expired ticket got the outcome of an earlier request.
     OutcomeDespiteExpiry = "ticket: outcome after its expiry", true;
     /// A log entry refused a ticket.
     BadTicketLogged = "ticket: refused by the log", true;
-    /// A request had no ticket, although its sale required one.
+    /// A request had no ticket, although its drop required one.
     TicketMissing = "ticket: missing", true;
     /// A ticket was malformed.
     TicketMalformed = "ticket: malformed", true;
-    /// A ticket named another sale.
+    /// A ticket named another drop.
     TicketWrongSale = "ticket: wrong sale", true;
     /// A ticket named another user.
     TicketWrongUser = "ticket: wrong user", true;
@@ -187,7 +187,7 @@ paths! {
     TicketTooEarly = "ticket: too early", true;
     /// A ticket came after its latest use.
     TicketExpired = "ticket: expired", true;
-    /// The sale did not have the key of a ticket.
+    /// The drop did not have the key of a ticket.
     TicketUnknownKey = "ticket: unknown key", true;
     /// A ticket was forged.
     TicketBadSignature = "ticket: bad signature", true;

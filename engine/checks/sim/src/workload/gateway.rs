@@ -1,4 +1,4 @@
-//! The simulated shop's drops with tickets, and its gateway, which issues tickets and rotates its keys.
+//! The simulated shop's drops with tickets, and its gateway, which issues tickets and rotates keys.
 //!
 //! Everything here is computed from the plan and the virtual time. So the gateway does not know
 //! whether the cluster has received a key, just as a real gateway may not.
@@ -11,7 +11,7 @@ use crate::clock::START_MS;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
-/// The number of keys that each sale uses during a run, one after the other.
+/// The number of keys that each drop uses during a run, one after the other.
 pub(super) const KEYS: u32 = 4;
 
 /// The tiers for which products have terms. Tickets also name the next one.
@@ -37,7 +37,7 @@ pub(super) fn key_begins_us(plan: &RunPlan, key_id: u32) -> u64 {
     u64::from(key_id - 1) * plan.span_us.div_ceil(KEYS.into())
 }
 
-/// The secret of a key. Sales have different secrets for the same id.
+/// The secret of a key. Drops have different secrets for the same id.
 pub(super) fn secret(sale: SaleName, key_id: u32) -> KeySecret {
     KeySecret(sale.bytes().map(|byte| byte ^ key_id as u8))
 }

@@ -85,7 +85,7 @@ impl CartPayers {
         }
     }
 
-    /// Half of the buyers pay in their oldest tab. A cart without a reference gets at most a notice.
+    /// Half of the buyers pay in their oldest tab. Without a reference, at most a notice is sent.
     fn draw_payment(&mut self, blank: Reference) -> Vec<Request> {
         let random = &mut self.random;
         let Some(known) = self.references.get(&blank.cart()) else {

@@ -63,7 +63,7 @@ impl TrueTimeChecker {
                 return Err(format!("{what} {} ms too early", earliest_ms - true_ms));
             }
         }
-        // This also finds holds that end too late, and sales that open or close too late.
+        // This also finds holds that end too late, and drops that open or close too late.
         match entry.time_ms.abs_diff(true_ms) {
             difference_ms if difference_ms <= error_ms => Ok(()),
             difference_ms => Err(format!("ledger time is wrong by {difference_ms} ms")),
