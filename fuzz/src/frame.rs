@@ -120,7 +120,8 @@ fn reencode(kind: FrameType, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
         FrameType::Welcome => Welcome::decode(body).map(|it| encoded(|out| it.encode(out))),
         FrameType::Fault => ProtocolFault::decode(body).map(|it| encoded(|out| it.encode(out))),
         FrameType::Request(operation) => reencode_request(operation, body),
-        FrameType::Reply(operation) => {
+        _ => {
+            let FrameType::Reply(operation) = kind else { panic!("{kind:?} is retired") };
             read_reply(operation, body);
             Ok(body.to_vec())
         }

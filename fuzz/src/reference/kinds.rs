@@ -49,6 +49,7 @@ pub const KINDS: &[KindRow] = &[
     row(0x0f, 8, (1, 512), REQUEST_BODY_MAX, &[]),
     row(0x11, 24, (1, 1024), REQUEST_BODY_MAX, &[(20, 24)]),
     row(0x12, 24, (1, 1024), REQUEST_BODY_MAX, &[(20, 24)]),
+    row(0x13, 24, (1, 1024), REQUEST_BODY_MAX, &[(20, 24)]),
     row(0x14, 24, (1, 1024), REQUEST_BODY_MAX, &[(20, 24)]),
     row(0x15, 8, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x18, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
@@ -155,6 +156,7 @@ pub const KINDS: &[KindRow] = &[
     row(0x8f, 216, (1, 512), REPLY_BODY_MAX, &[]),
     row(0x91, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x92, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x93, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x94, 112, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x95, 128, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x98, 48, (1, 1024), REPLY_BODY_MAX, &[]),
@@ -256,7 +258,7 @@ pub fn kind(number: u8) -> Option<KindRow> {
 
 /// Whether this is a request that only older programs send, or its reply.
 pub fn is_retired(kind: u8) -> bool {
-    matches!(kind & 0x7f, 0x10 | 0x13 | 0x16 | 0x17 | 0x1a..=0x1d | 0x45 | 0x4a | 0x4f | 0x68..=0x6a | 0x79)
+    matches!(kind & 0x7f, 0x10 | 0x16 | 0x17 | 0x1a..=0x1d | 0x45 | 0x4a | 0x4f | 0x68..=0x6a | 0x79)
 }
 
 /// Returns the position of each byte with flags in an item, and the mask of its valid flags.

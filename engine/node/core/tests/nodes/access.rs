@@ -6,7 +6,8 @@ mod single_use;
 
 use sluice_core::session::RequestItems;
 use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
-use sluice_protocol::drops::{DropChange, OfferTier};
+use sluice_protocol::drops::{DropChange, NEVER, OfferTier};
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::sale::{SaleKeyItem, SaleName};
 use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, TicketKey};
 use sluice_protocol::{Answer, ReservationId, ReservationState, Status, UserId};
@@ -70,10 +71,10 @@ fn phones() -> DropChange {
 }
 
 impl TestNode {
-    /// A node with a drop that knows key 1. Product 1 has this stock.
+    /// A node with a drop that knows key 1. Product 1 has this stock, and sells only in drops.
     fn with_drop(stock: u64, change: &DropChange) -> Self {
         let mut node = Self::new();
-        node.put(1, stock, TERMS);
+        node.put(1, stock, ProductTerms { opens_ms: NEVER, ..TERMS });
         node.put_drop(DROP, change);
         assert_eq!(status(node.request(RequestItems::AddSaleKey(&key(1)))[0]), Status::Done);
         node
@@ -271,7 +272,8 @@ fn a_crowd_takes_no_set_aside_units_and_its_refusals_are_not_logged() {
     assert_eq!(node.take_proposed_commands(), 10);
     let member = sign(1, &TicketClaims { tier: 2, ..claims(7) });
     assert_eq!(status(node.buy(first(200, 7, member))), Status::Reserved);
-    node.run_for_ms(1500);
+    // The units go to everybody with the first entry after their time.
+    node.run_for_ms(2000);
     assert_eq!(held(node.hold_all(&crowd(300..500, 1))), 89);
     assert_eq!((node.free(1), node.tokens(1)), (0, 0));
 }

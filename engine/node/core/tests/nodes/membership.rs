@@ -10,7 +10,6 @@ use sluice_core::replica::{ABSENCE_MS_MAX, StopReason};
 use sluice_core::time::Moment;
 use sluice_protocol::Status;
 
-use crate::support::carts::cart;
 use crate::support::cluster::TestCluster;
 use crate::support::{START_MS, TestDisk, TestNode};
 
@@ -83,9 +82,10 @@ fn a_node_with_entries_that_its_cluster_has_lost_stops_and_can_restart() {
         cluster.start(*node, node + 100, disk);
     }
     let leader = cluster.leader();
-    cluster.put(2, 1_000);
+    // The cancel of an unknown order has an entry, but no event.
     for id in 100..200 {
-        cluster.hold_all(leader, &[cart(id, 2, id, 1)]);
+        cluster.node(leader).send_cancel(id);
+        cluster.run_until_idle();
     }
     cluster.start(up_to_date, up_to_date + 100, new_disk);
     cluster.pass_ticks(30);

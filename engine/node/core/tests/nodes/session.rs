@@ -67,7 +67,10 @@ fn events(session: &mut ServerSession, bytes: &[u8]) -> Vec<String> {
             }
             Ok(SessionEvent::Ping) => seen.push("ping".into()),
             Ok(SessionEvent::Hello { name, .. }) => seen.push(format!("hello {name}")),
-            Ok(SessionEvent::Request { correlation, items, .. }) => {
+            Ok(event) => {
+                let SessionEvent::Request { correlation, items, .. } = event else {
+                    panic!("no frame here causes {event:?}")
+                };
                 seen.push(format!("{:?} #{correlation} of {}", items.operation(), items.len()));
             }
             Err(fault) => {
@@ -164,7 +167,7 @@ fn protocol_violations_end_with_one_fault_frame() {
     let reply = frame(Reply(Ping), VERSION, 0, 0, b"");
     let cases: &[(&[&[u8]], FaultCode)] = &[
         (&[b"GET / HTTP/1.1\r\nHost: x\r\n\r\n........"], FaultCode::BadMagic),
-        (&[&holds(1, 1)], FaultCode::HelloExpected),
+        (&[&frame(Request(Ping), VERSION, 0, 0, b"")], FaultCode::HelloExpected),
         (&[&hello(), &hello()], FaultCode::HelloRepeated),
         (&[&hello_with(VERSION + 1, VERSION + 2)], FaultCode::NoCommonVersion),
         (&[&hello_with(0, 0)], FaultCode::NoCommonVersion),

@@ -187,15 +187,15 @@ fn needs_no_entry(ledger: &Ledger, item: SentItem, answer: Answer) -> bool {
     let Some(state) = ledger.product_state(ProductId(product)) else {
         return status(answer) == Status::UnknownProduct;
     };
-    // A cart can use the units that it holds.
-    let (free, held) = (state.free + own_units, state.held - own_units);
-    let user_units = ledger.user_units(ProductId(product), UserId(user)) - own_units;
+    // The units of its own hold are free for a cart, and also count as held.
+    let (free, held) = (state.free + own_units, state.held);
+    let user_units = ledger.user_units(ProductId(product), UserId(user));
     let limit = u64::from(state.per_user_limit);
     let is_refusal_true = match status(answer) {
         Status::Insufficient => free < units && (answer.free(), answer.held()) == (free, held),
         Status::SoldOut => state.sealed && (free, held) == (0, 0),
         Status::LimitReached => {
-            (1..user_units + units).contains(&limit)
+            (1..user_units - own_units + units).contains(&limit)
                 && (answer.limit(), answer.user_units()) == (limit, user_units)
         }
         _ => false,
