@@ -125,7 +125,7 @@ clippy() {
         --config "target.$(rustc --print host-tuple).rdkafka.rustc-link-lib=[]" -- -D warnings
 }
 
-# Counts the instructions of a reservation, and of a held and a refused purchase.
+# Counts the instructions of a hold, and of a held and a refused purchase.
 instructions() { cargo test --workspace --bench instructions; }
 
 # Runs one history of a shop on a new node, on an aged one, and on a cluster that is restored.

@@ -1,5 +1,5 @@
-//! Counts the instructions of a reservation, and of a held and a refused purchase in a drop. It
-//! fails if they have grown by more than 10 %. The count does not depend on the load of the
+//! Counts the instructions of a hold outside drops, and of a held and a refused purchase in a drop.
+//! It fails if they have grown by more than 10 %. The count does not depend on the load of the
 //! machine, so `.ci/run` can check it.
 //!
 //! A request passes through session, frontend, gate, Raft, ledger and events, and its reply is
@@ -36,7 +36,7 @@ use sluice_protocol::{
     Answer, ClusterId, FrameKind, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX, ProductId,
     Status, UserKey,
 };
-use sluice_testkit::raw_client::{TERMS, frame, hello, reserve_frame, reserve_item};
+use sluice_testkit::raw_client::{TERMS, frame};
 use zerocopy::IntoBytes;
 
 struct CountedJob {
@@ -53,15 +53,15 @@ struct CountedJob {
 /// more, update them, and give the reason in its commit.
 const JOBS: [CountedJob; 4] = [
     CountedJob {
-        name: "a reservation in frames of 1",
-        run: |count| sell(1, count),
-        requests: RESERVATIONS,
+        name: "a hold in frames of 1",
+        run: |count| hold_carts(1, count),
+        requests: HOLDS,
         baseline: 32_655,
     },
     CountedJob {
-        name: "a reservation in frames of 1024",
-        run: |count| sell(1024, count),
-        requests: RESERVATIONS,
+        name: "a hold in frames of 512",
+        run: |count| hold_carts(512, count),
+        requests: HOLDS,
         baseline: 4_493,
     },
     CountedJob {
@@ -81,7 +81,7 @@ const JOBS: [CountedJob; 4] = [
 /// How much the instructions may grow, in percent.
 const GROWTH_PERCENT_MAX: u64 = 10;
 
-const RESERVATIONS: u64 = 4096;
+const HOLDS: u64 = 4096;
 const PURCHASES: u64 = 1024;
 const PURCHASES_PER_FRAME: u64 = 32;
 const SKU: &str = "SNK-AIR-42";
@@ -182,19 +182,34 @@ impl MemoryNode {
     }
 }
 
-/// Makes this many reservations, each for another user.
-fn sell(frame_len: u64, reservations: u64) {
-    let mut node = MemoryNode::start(&hello());
+/// Holds this many carts of a product with a limit, each for another user.
+fn hold_carts(frame_len: u64, holds: u64) {
+    let mut hello = Vec::new();
+    Hello { version_min: 1, version_max: PROTOCOL_VERSION_MAX, name: "shop", credentials: &[] }
+        .encode(&mut hello);
+    let mut node = MemoryNode::start(&frame(FrameKind::Hello, 0, 0, &hello));
     let terms = ProductTerms { per_user_limit: 1, ..TERMS };
     let product = PutProductItem::new(ProductId(1), Some(1 << 30), terms);
-    node.receive(&frame(FrameKind::PutProduct, 1, 1, product.as_bytes()));
+    node.receive(&newest_frame(Operation::PutProduct, 1, product.as_bytes()));
     // Both runs encode the same frames, so that the instructions for the encoding cancel out.
-    let items: Vec<_> =
-        (1..=2 * RESERVATIONS).map(|number| reserve_item(number.into(), 1, number, 1)).collect();
-    let frames: Vec<_> =
-        items.chunks(frame_len as usize).map(|items| reserve_frame(1, items)).collect();
-    frames[..(reservations / frame_len) as usize].iter().for_each(|frame| node.receive(frame));
-    assert_eq!(node.replica.totals().held, reservations, "each request has got its unit");
+    let users: Vec<_> = (1..=2 * HOLDS).collect();
+    let frames: Vec<_> = users.chunks(frame_len as usize).map(hold_frame).collect();
+    frames[..(holds / frame_len) as usize].iter().for_each(|frame| node.receive(frame));
+    assert_eq!(node.replica.totals().held, holds, "each cart has got its unit");
+}
+
+/// The name of each cart is its only text.
+fn hold_frame(users: &[u64]) -> Vec<u8> {
+    let mut items = Vec::new();
+    let mut texts = Vec::new();
+    for &user in users {
+        let order = cart_order_id(&user.to_string(), 1);
+        let line = ReserveItem::new(order.id(), ProductId(1), user.into(), 1);
+        items.extend_from_slice(CartItem::new(line, 1, CartStamp::None, 0).as_bytes());
+        let id = order.text().unwrap_or_default().as_bytes();
+        TextFields { id, ..TextFields::NONE }.encode(&mut texts);
+    }
+    newest_frame(Operation::HoldPurchase, users.len() as u16, &[items, texts].concat())
 }
 
 /// Sends this many purchases as `Shop` does, to a drop with this quota and a limit.

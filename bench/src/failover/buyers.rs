@@ -153,7 +153,7 @@ fn run_buyers(
     let runtime = runtime.map_err(BenchError::io("starting a runtime"))?;
     LocalSet::new().block_on(&runtime, async {
         let builder = Client::builder().name("sluice-bench").connections(CONNECTIONS);
-        let client = builder.deadline(DEADLINE).resolve_budget(DEADLINE).connect(url).await?;
+        let client = builder.deadline(DEADLINE).connect(url).await?;
         let audit_log = Rc::new(RefCell::new(AuditLog::default()));
         let product = put_on_sale(&client, &audit_log).await?;
         let context = Rc::new(BuyerContext {
@@ -229,7 +229,7 @@ async fn make_calls(context: &Rc<BuyerContext>, rate: f64) -> u64 {
     unsent
 }
 
-/// Holds a cart with one unit for this user. If the outcome is unknown, resolves it.
+/// Holds a cart with one unit for this user. If the outcome is unknown, gives it up.
 async fn hold_cart(context: Rc<BuyerContext>, user: u64) {
     let request = context.client.new_cart(context.product, user, 1);
     let requested_at = Instant::now();
@@ -239,14 +239,14 @@ async fn hold_cart(context: Rc<BuyerContext>, user: u64) {
         }
         Some(OutcomeClaim::NoEffect) => context.nothing_done.set(context.nothing_done.get() + 1),
         Some(_) => {}
-        None => resolve_call(&context.client, request).await,
+        None => give_up(&context.client, request).await,
     }
     context.in_flight.set(context.in_flight.get() - 1);
 }
 
-/// Resolves an id until the server reports its outcome.
-async fn resolve_call(client: &RecordingClient, request: RequestIndex) {
-    while client.resolve(request).await.is_none() {}
+/// Empties a cart until the server answers.
+async fn give_up(client: &RecordingClient, request: RequestIndex) {
+    while client.empty_cart(request).await.is_none() {}
 }
 
 impl BuyerSignals {

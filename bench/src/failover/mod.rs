@@ -149,7 +149,7 @@ fn kill_leader(cluster: &mut SluiceCluster, buyers: &Buyers) -> Result<FailoverR
     let kill_started_at = Instant::now();
     cluster.kill(killed)?;
     let killed_at = Instant::now();
-    let probe_thread = probe.reserve_until_granted(kill_started_at + FAILOVER_TIMEOUT);
+    let probe_thread = probe.hold_until_granted(kill_started_at + FAILOVER_TIMEOUT);
     let buyer_granted_at = buyers
         .wait_for_reservation(killed_at, FAILOVER_TIMEOUT)
         .ok_or(BenchError::NoReservationGranted(FAILOVER_TIMEOUT))?;

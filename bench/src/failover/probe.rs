@@ -1,7 +1,7 @@
-//! Measures when the surviving nodes grant reservations again, independently of the client crate.
+//! Measures when the surviving nodes grant holds again, independently of the client crate.
 //!
 //! A probe opens one connection to each surviving node before the leader is killed. After the kill,
-//! it sends one reservation after another on each connection until one is granted. Deliberately not
+//! it sends one hold after another on each connection until one is granted. Deliberately not
 //! here: the client crate, with its reconnects and retries.
 
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use crate::workload::WorkloadKind;
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// Open connections to the surviving nodes. Call [`open`](Self::open) before the kill, and
-/// [`reserve_until_granted`](Self::reserve_until_granted) after it.
+/// [`hold_until_granted`](Self::hold_until_granted) after it.
 #[derive(Debug)]
 pub struct Probe {
     connections: Vec<(LoadConnection, SluiceAdapter)>,
@@ -38,9 +38,9 @@ impl Probe {
         Ok(Self { connections })
     }
 
-    /// Requests reservations on a separate thread until one is granted, and returns the time at
-    /// which it was granted. Returns `None` if no reservation is granted before `deadline`.
-    pub fn reserve_until_granted(
+    /// Requests holds on a separate thread until one is granted, and returns the time at
+    /// which it was granted. Returns `None` if no hold is granted before `deadline`.
+    pub fn hold_until_granted(
         mut self,
         deadline: Instant,
     ) -> JoinHandle<Result<Option<Instant>, BenchError>> {

@@ -2,7 +2,7 @@
 //! does not fail because of them.
 
 use super::plan::Dimension::{
-    self, Buyers, Draws, Holds, LineTiers, Lines, Orders, RetiredProducts, SaleProducts, Tiers,
+    self, Buyers, Draws, DropProducts, Holds, LineTiers, Orders, RetiredProducts, Rooms, Tiers,
     Wishes,
 };
 use super::shop::TIME_ENTRY;
@@ -18,22 +18,24 @@ const EXPECTED: &[ExpectedGrowth] = &[
     ExpectedGrowth {
         rows: &[
             "put_sale",
-            "open_sale",
             "close_sale",
             "add_sale_key",
             "remove_sale_key",
-            "set_sale_limit",
+            "commit_drop, another end",
+            "commit_drop, another limit",
+            "commit_drop, one more offer",
+            "commit_drop, one offer less",
             "set_key_limit",
         ],
-        dimensions: &[SaleProducts, RetiredProducts, Draws, Tiers],
-        reason: "it changes each product of the sale",
+        dimensions: &[DropProducts, RetiredProducts, Draws, Tiers],
+        reason: "it changes each product of the drop",
     },
     ExpectedGrowth {
         rows: &[TIME_ENTRY, "put_line"],
-        dimensions: &[SaleProducts, Draws, Tiers, LineTiers, Wishes],
-        reason: "the step of a line reads its products, tiers and wishes",
+        dimensions: &[DropProducts, Draws, Tiers, LineTiers, Wishes],
+        reason: "the step of a room reads its products, tiers and wishes",
     },
-    ExpectedGrowth { rows: &[TIME_ENTRY], dimensions: &[Lines], reason: "each line takes a step" },
+    ExpectedGrowth { rows: &[TIME_ENTRY], dimensions: &[Rooms], reason: "each room takes a step" },
     ExpectedGrowth {
         rows: &[
             "claim_ticket, not called",
@@ -43,27 +45,22 @@ const EXPECTED: &[ExpectedGrowth] = &[
             "claim_items, sold out",
             "claim_items, called",
             "claim_items, admitted",
-            "confirm, late",
+            "settle, late in a room",
             "leave_line",
             "move_place",
             "query_line",
         ],
         dimensions: &[LineTiers],
-        reason: "it reads each tier of the line",
+        reason: "it reads each tier of the room",
     },
     ExpectedGrowth {
         rows: &["list_reservations", "forget_user"],
-        dimensions: &[SaleProducts, Draws, Tiers, Buyers, Holds, Orders],
+        dimensions: &[DropProducts, Draws, Tiers, Buyers, Holds, Orders],
         reason: "it reads a filter for each 1,024 records",
     },
     ExpectedGrowth {
-        rows: &["add_sale_product, with a buyer", "remove_sale_product, with a buyer"],
-        dimensions: &[SaleProducts, Draws, Tiers, Buyers, Holds],
-        reason: "the next entries search the units of all users",
-    },
-    ExpectedGrowth {
-        rows: &["add_ban, cancelling holds"],
-        dimensions: &[SaleProducts, Draws, Tiers, Buyers, Holds, Orders],
+        rows: &["add_ban"],
+        dimensions: &[DropProducts, Draws, Tiers, Buyers, Holds, Orders],
         reason: "the next entries search all records",
     },
 ];

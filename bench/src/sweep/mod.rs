@@ -7,6 +7,7 @@
 //!
 //! - `plan`: the dimensions and the orders
 //! - `node`: a node in this process; `shop`: sends and times its requests; `set_up`: fills it
+//! - `carts`, `drop_changes`: the requests that both the set-up and the scripts need
 //! - `scripts`: the requests
 //! - `expected`: the costs that grow by design
 //! - `aged`: the longest entry in one large ledger
@@ -15,6 +16,8 @@
 //! Deliberately not here: the network and the disk, whose costs would hide those of the ledger.
 
 mod aged;
+mod carts;
+mod drop_changes;
 mod expected;
 mod node;
 mod plan;

@@ -7,22 +7,22 @@ use sluice_protocol::limits::{GROUPS_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
 /// The large ledger has this many times as much as the small one, as far as the limits allow.
 const GROWTH: u64 = 100;
 
-/// The sales, groups, tiers and products in a sale that the scripts need for themselves.
+/// The drops, groups, tiers and products in a drop that the scripts need for themselves.
 const OWN_NEED: usize = 8;
 
 /// What the large ledger has more of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Dimension {
-    /// Products outside all sales
+    /// Products outside all drops
     Products,
-    /// Products in one sale, each with one buyer
-    SaleProducts,
-    /// Retired products in one sale
+    /// Products in one drop, each with one buyer
+    DropProducts,
+    /// Retired products in one drop
     RetiredProducts,
-    /// Products in one sale that draw on others
+    /// Products in one drop that draw on others
     Draws,
-    /// Products in one sale that have tiers
+    /// Products in one drop that have tiers
     Tiers,
     /// Users who have bought one product
     Buyers,
@@ -32,15 +32,15 @@ pub(super) enum Dimension {
     Orders,
     /// Banned users
     Bans,
-    /// Sales with a limit
-    Sales,
-    /// Sales with a line
-    Lines,
+    /// Drops with a limit
+    Drops,
+    /// Drops with a waiting room
+    Rooms,
     /// Consumer groups
     Groups,
-    /// Early places in one line
+    /// Early places in one waiting room
     Places,
-    /// Tiers of the users in one line
+    /// Tiers of the users in one waiting room
     LineTiers,
     /// Called users who wait for a product that is sold out
     Wishes,
@@ -50,14 +50,14 @@ impl Dimension {
     /// The sizes of the small and of the large ledger, for the flag `--size`.
     pub(super) fn sizes(self, size: u64) -> [u64; 2] {
         let (factor, most) = match self {
-            Self::SaleProducts | Self::RetiredProducts | Self::Draws | Self::Tiers => {
+            Self::DropProducts | Self::RetiredProducts | Self::Draws | Self::Tiers => {
                 (1, SALE_PRODUCTS_MAX - OWN_NEED)
             }
             Self::Products | Self::Wishes => (1, usize::MAX),
             Self::Buyers | Self::Holds | Self::Orders | Self::Bans | Self::Places => {
                 (10, usize::MAX)
             }
-            Self::Sales | Self::Lines => (1, SALES_MAX - OWN_NEED),
+            Self::Drops | Self::Rooms => (1, SALES_MAX - OWN_NEED),
             Self::Groups => (1, GROUPS_MAX - OWN_NEED),
             Self::LineTiers => (1, usize::from(u8::MAX) - OWN_NEED),
         };
@@ -70,13 +70,13 @@ impl Dimension {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum SetUpOrder {
-    /// The sales get their limits and lines, then their products, then buyers
+    /// The drops get their limits and rooms, then their products, then buyers
     LimitFirst,
-    /// The limits and lines follow the buyers
+    /// The limits and rooms follow the buyers
     LimitLast,
-    /// The products join their sales after the buyers have come
-    SaleLast,
-    /// The products have their buyers in another sale, and then move
+    /// The products join their drops after the buyers have come
+    DropLast,
+    /// The products have their buyers in another drop, and then move
     Moved,
     /// Like limit-last, and then the node starts from a snapshot
     Restarted,
@@ -101,7 +101,7 @@ impl SetUpOrder {
         match self {
             Self::LimitFirst => &[SetRules, AddProducts, Buy],
             Self::LimitLast => &[AddProducts, Buy, SetRules],
-            Self::SaleLast => &[SetRules, Buy, AddProducts],
+            Self::DropLast => &[SetRules, Buy, AddProducts],
             Self::Moved => {
                 &[SetRules, AddProductsElsewhere, Buy, RemoveProductsElsewhere, AddProducts]
             }

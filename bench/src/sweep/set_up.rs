@@ -2,38 +2,39 @@
 
 use sluice_core::session::RequestItems as R;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
-use sluice_protocol::basket::{DrawsItem, SaleLimitItem};
+use sluice_protocol::basket::DrawsItem;
+use sluice_protocol::drops::{
+    DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, OfferTier, RoomTerms,
+};
 use sluice_protocol::group::{GroupSettings, PutGroupItem};
 use sluice_protocol::limits::{HOLD_MS_MAX, LINE_ITEMS_MAX, LINE_PERIOD_MS_MIN};
-use sluice_protocol::line::{
-    ClaimItem, JoinLineItem, LineChange, Place, PutLineItem, SignedReply, WantedUnits, WishItem,
-};
+use sluice_protocol::line::{ClaimItem, JoinLineItem, Place, SignedReply, WantedUnits, WishItem};
 use sluice_protocol::replacement::AcceptReplacementsItem;
-use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem};
-use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SaleName, SaleProductItem};
+use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem};
+use sluice_protocol::sale::{SaleKeyItem, SaleName};
 use sluice_protocol::ticket::KeySecret;
-use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, Status, UserId};
 
+use super::drop_changes::lasting_offer;
 use super::node::SweepNode;
 use super::plan::{Dimension, SetUpOrder, SetUpStep};
 use super::shop::{
-    DROP_LIMIT, GONE, GONE_IN_LINE, HOT, IN_LINE, IN_NO_SALE, KEY_ID, SECOND, SweepResult,
-    SweepShop, drop_sale, group_name, line_sale, sale_name,
+    DROP_LIMIT, GONE, GONE_IN_LINE, HOT, IN_LINE, IN_NO_DROP, KEY_ID, SECOND, SweepResult,
+    SweepShop, drop_name, group_name, open_drop, room_drop,
 };
 
 /// More units than any set-up and all rounds sell.
 pub(super) const PLENTY: u32 = 100_000_000;
 
 /// A ban without an end.
-pub(super) const BAN: BanTerms = BanTerms { until_ms: 0, reason: 1, cancels_holds: false };
+pub(super) const BAN: BanTerms = BanTerms { until_ms: 0, reason: 1, cancels_holds: true };
 
 /// A shop that is being filled.
 struct ShopSetUp {
     shop: SweepShop,
     dimension: Dimension,
     size: u64,
-    /// The products that the dimension adds to the sale without a line, and to the one with a line.
+    /// The products that the dimension adds to the open drop, and to the one with a room.
     added: [Vec<ProductId>; 2],
 }
 
@@ -44,12 +45,12 @@ pub(super) fn set_up(
     size: u64,
     order: SetUpOrder,
 ) -> SweepResult<SweepShop> {
-    use Dimension::{Draws, RetiredProducts, SaleProducts, Tiers};
-    let in_sale =
-        if let SaleProducts | RetiredProducts | Draws | Tiers = dimension { size } else { 0 };
-    let added = [1, 1_000_001].map(|first| (first..first + in_sale).map(ProductId).collect());
+    use Dimension::{Draws, DropProducts, RetiredProducts, Tiers};
+    let in_drop =
+        if let DropProducts | RetiredProducts | Draws | Tiers = dimension { size } else { 0 };
+    let added = [1, 1_000_001].map(|first| (first..first + in_drop).map(ProductId).collect());
     let mut set_up = ShopSetUp { shop: SweepShop::new(node), dimension, size, added };
-    set_up.create_sales_and_products()?;
+    set_up.create_drops_and_products()?;
     set_up.grow_before_buyers()?;
     for step in order.steps() {
         set_up.take_step(*step)?;
@@ -66,11 +67,6 @@ pub(super) fn put_item(product: ProductId, stock: u32) -> PutProductItem {
     PutProductItem::new(product, Some(stock.into()), terms)
 }
 
-/// Changes the line of a sale, or creates it.
-pub(super) fn line_item(sale: SaleName, change: LineChange) -> PutLineItem {
-    PutLineItem::new(sale, change, KeySecret([1; 32]), KeySecret([2; 32]))
-}
-
 /// The claim of a place for one unit of a product.
 pub(super) fn wish_item(place: Place, product: ProductId) -> WishItem {
     let wanted = WantedUnits::new(&[(product, 1)]).expect("a wish can have one item");
@@ -78,27 +74,24 @@ pub(super) fn wish_item(place: Place, product: ProductId) -> WishItem {
 }
 
 pub(super) fn claim_item(place: Place) -> ClaimItem {
-    ClaimItem::new(line_sale(), place.claims().user, 1, place)
+    ClaimItem::new(room_drop(), place.claims().user, 1, place)
 }
 
 impl ShopSetUp {
-    fn create_sales_and_products(&mut self) -> SweepResult {
-        let open = SaleChange { opens_ms: Some(0), ..SaleChange::default() };
-        for sale in [drop_sale(), other_sale()] {
-            self.send(R::PutSale(&PutSaleItem::new(sale, open)))?;
+    fn create_drops_and_products(&mut self) -> SweepResult {
+        for (name, opens_ms) in [(open_drop(), 0), (other_drop(), 0), (room_drop(), NEVER)] {
+            let terms = DropTerms::new(DropCalendar::once(opens_ms, NEVER));
+            self.shop.create_drop(name, &terms.into())?;
         }
-        self.send(R::PutSale(&PutSaleItem::new(line_sale(), SaleChange::default())))?;
-        self.send(R::AddSaleKey(&SaleKeyItem::new(drop_sale(), KEY_ID, KeySecret([3; 32]))))?;
-        let short_hold = ProductTerms { hold_ms: 100, ..ProductTerms::default() };
-        let mut puts = vec![PutProductItem::new(IN_LINE, Some(PLENTY.into()), short_hold)];
-        puts.extend([HOT, SECOND, IN_NO_SALE].map(|product| put_item(product, PLENTY)));
+        self.send(R::AddSaleKey(&SaleKeyItem::new(open_drop(), KEY_ID, KeySecret([3; 32]))))?;
+        let mut puts = Vec::from([HOT, SECOND, IN_LINE, IN_NO_DROP].map(|id| put_item(id, PLENTY)));
         puts.extend([GONE, GONE_IN_LINE].map(|product| put_item(product, 0)));
         puts.extend(self.added.iter().flatten().map(|product| put_item(*product, 10)));
         self.shop.send_all(&puts, |items| R::PutProduct(items), Status::Done)
     }
 
     fn grow_before_buyers(&mut self) -> SweepResult {
-        let (numbers, added) = (1..=self.size, self.added.concat());
+        let numbers = 1..=self.size;
         match self.dimension {
             Dimension::Products => {
                 let puts: Vec<_> = numbers.map(|id| put_item(ProductId(id), 10)).collect();
@@ -110,23 +103,16 @@ impl ShopSetUp {
                     self.send(R::SetDraws(&item.expect("a product can have one source")))?;
                 }
             }
-            Dimension::Tiers => {
-                let terms = TierTerms { early_ms: 1000, ..TierTerms::default() };
-                let tiers_of = |id| [1, 2].map(|tier| PutTierItem::new(id, tier, terms));
-                let tiers: Vec<_> = added.into_iter().flat_map(tiers_of).collect();
-                self.shop.send_all(&tiers, |items| R::PutTier(items), Status::Done)?;
-            }
             Dimension::Bans => {
                 let bans: Vec<_> = numbers.map(|user| AddBanItem::new(UserId(user), BAN)).collect();
                 self.shop.send_all(&bans, |items| R::AddBan(items), Status::Done)?;
             }
-            Dimension::Sales | Dimension::Lines => {
-                for sale in numbers.map(|number| sale_name(&format!("sale-{number}"))) {
-                    self.send(R::PutSale(&PutSaleItem::new(sale, SaleChange::default())))?;
-                    self.send(R::SetSaleLimit(&SaleLimitItem::new(sale, 1)))?;
-                    if self.dimension == Dimension::Lines {
-                        self.send(R::PutLine(&line_item(sale, LineChange::default())))?;
-                    }
+            Dimension::Drops | Dimension::Rooms => {
+                let room = (self.dimension == Dimension::Rooms).then(RoomTerms::default);
+                let later = DropTerms::new(DropCalendar::once(NEVER, NEVER));
+                let change = DropChange::from(DropTerms { limit: 1, room, ..later });
+                for number in numbers {
+                    self.shop.create_drop(drop_name(&format!("drop-{number}")), &change)?;
                 }
             }
             Dimension::Groups => {
@@ -148,22 +134,16 @@ impl ShopSetUp {
         let [in_drop, in_line] = &self.added;
         let in_drop = [in_drop.as_slice(), &[HOT, SECOND, GONE]].concat();
         let in_line = [in_line.as_slice(), &[IN_LINE, GONE_IN_LINE]].concat();
-        let items = |sale, products: &[ProductId]| {
-            Vec::from_iter(products.iter().map(|product| SaleProductItem::new(sale, *product)))
-        };
         match step {
             SetUpStep::SetRules => self.set_rules(),
             SetUpStep::AddProducts => {
-                let items = [items(drop_sale(), &in_drop), items(line_sale(), &in_line)].concat();
-                self.shop.send_all(&items, |items| R::AddSaleProduct(items), Status::Done)
+                self.offer(open_drop(), &in_drop)?;
+                self.offer(room_drop(), &in_line)
             }
-            SetUpStep::AddProductsElsewhere => {
-                let items = items(other_sale(), &in_drop);
-                self.shop.send_all(&items, |items| R::AddSaleProduct(items), Status::Done)
-            }
+            SetUpStep::AddProductsElsewhere => self.offer(other_drop(), &in_drop),
             SetUpStep::RemoveProductsElsewhere => {
-                let items = items(other_sale(), &in_drop);
-                self.shop.send_all(&items, |items| R::RemoveSaleProduct(items), Status::Done)
+                let offers = in_drop.iter().map(|product| ((*product).into(), None)).collect();
+                self.shop.change_drop(other_drop(), |change| change.offers = offers)
             }
             SetUpStep::Buy => self.buy(),
             SetUpStep::Restart => {
@@ -173,39 +153,54 @@ impl ShopSetUp {
         }
     }
 
-    fn set_rules(&mut self) -> SweepResult {
-        for (sale, limit) in [(drop_sale(), DROP_LIMIT), (other_sale(), 1), (line_sale(), 1)] {
-            self.send(R::SetSaleLimit(&SaleLimitItem::new(sale, limit)))?;
+    fn offer(&mut self, name: SaleName, products: &[ProductId]) -> SweepResult {
+        let mut offer = lasting_offer();
+        if self.dimension == Dimension::Tiers {
+            let early = OfferTier { early_ms: 1000, ..OfferTier::default() };
+            offer.tiers = [(1, early), (2, early)].into();
         }
-        let change = LineChange {
-            rate_per_minute: Some(1_000_000),
-            wave_ms: Some(LINE_PERIOD_MS_MIN),
-            // The line remembers a silent user for this time.
-            ticket_ms: Some(3_600_000),
-            announcement: None,
+        let terms_of = |product| match product {
+            IN_LINE => OfferTerms { hold_ms: 100, ..lasting_offer() },
+            _ => offer.clone(),
         };
-        self.send(R::PutLine(&line_item(line_sale(), change)))
+        let offers = products.iter().map(|&id| (id.into(), Some(terms_of(id)))).collect();
+        self.shop.change_drop(name, |change| change.offers = offers)
+    }
+
+    fn set_rules(&mut self) -> SweepResult {
+        let room = RoomTerms {
+            rate_per_minute: 1_000_000,
+            wave_ms: LINE_PERIOD_MS_MIN,
+            // The room remembers a silent user for this time.
+            ticket_ms: 3_600_000,
+            ..RoomTerms::default()
+        };
+        self.shop.change_drop(open_drop(), |change| change.terms.limit = DROP_LIMIT)?;
+        self.shop.change_drop(other_drop(), |change| change.terms.limit = 1)?;
+        self.shop.change_drop(room_drop(), |change| {
+            change.terms.limit = 1;
+            change.terms.room = Some(room);
+        })
     }
 
     fn buy(&mut self) -> SweepResult {
         let (shop, numbers) = (&mut self.shop, 1..=self.size);
-        let orders: Vec<_> = match self.dimension {
-            Dimension::SaleProducts | Dimension::Draws | Dimension::Tiers => {
-                self.added[0].iter().map(|product| shop.new_order(*product)).collect()
+        let carts: Vec<_> = match self.dimension {
+            Dimension::DropProducts | Dimension::Draws | Dimension::Tiers => {
+                self.added[0].iter().map(|product| shop.new_cart(*product)).collect()
             }
-            Dimension::Buyers | Dimension::Holds => numbers.map(|_| shop.new_order(HOT)).collect(),
-            Dimension::Orders => numbers.map(|_| shop.order(IN_NO_SALE, UserId(1))).collect(),
+            Dimension::Buyers | Dimension::Holds => numbers.map(|_| shop.new_cart(HOT)).collect(),
+            Dimension::Orders => numbers.map(|_| shop.cart_of(UserId(1), IN_NO_DROP)).collect(),
             _ => Vec::new(),
         };
-        shop.send_all(&orders, |items| R::Reserve(items), Status::Reserved)?;
+        let references = shop.hold_all(&carts)?;
         if self.dimension == Dimension::Holds {
             return Ok(());
         }
-        let ids: Vec<_> = orders.iter().map(|order| ReservationIdItem::new(order.id())).collect();
-        shop.send_all(&ids, |items| R::Confirm(items), Status::Confirmed)
+        shop.settle_all(&references)
     }
 
-    /// Adds what needs complete sales, and starts the line.
+    /// Adds what needs complete drops, and starts the one with a room.
     fn open_line(&mut self) -> SweepResult {
         match self.dimension {
             Dimension::RetiredProducts => {
@@ -216,7 +211,8 @@ impl ShopSetUp {
             Dimension::LineTiers => _ = self.join(|number| number as u8)?,
             _ => {}
         }
-        self.send(R::OpenSale(&line_sale()))?;
+        let now_ms = self.shop.node.ledger().now_ms();
+        self.shop.change_drop(room_drop(), |change| change.terms.calendar.opens_ms = now_ms)?;
         self.shop.wait_for_line(|line| line.ordering_key.is_some())?;
         if self.dimension != Dimension::Wishes {
             return Ok(());
@@ -230,7 +226,7 @@ impl ShopSetUp {
 
     /// Lets the users 1, 2, … join the line, each with the tier for its number.
     fn join(&mut self, tier_of: fn(u64) -> u8) -> SweepResult<Vec<Place>> {
-        let join = |number| JoinLineItem::new(line_sale(), UserId(number), tier_of(number));
+        let join = |number| JoinLineItem::new(room_drop(), UserId(number), tier_of(number));
         let (joins, mut places) = (Vec::from_iter((1..=self.size).map(join)), Vec::new());
         for frame in joins.chunks(LINE_ITEMS_MAX) {
             let replies =
@@ -245,7 +241,7 @@ impl ShopSetUp {
     }
 }
 
-/// The sale in which products have their buyers before they move.
-fn other_sale() -> SaleName {
-    sale_name("other")
+/// The drop in which products have their buyers before they move.
+fn other_drop() -> SaleName {
+    drop_name("other")
 }

@@ -1,4 +1,4 @@
-//! A node with the sales and products that the scripts use. It checks each answer, so that no
+//! A node with the drops and products that the scripts use. It checks each answer, so that no
 //! refusal is measured in the place of a success, and keeps the shortest time of each request.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,6 @@ use sluice_core::session::RequestItems as R;
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::group::GroupName;
 use sluice_protocol::line::{ClaimItem, JoinLineItem, LineView, Place, SignedReply};
-use sluice_protocol::request::{ReservationIdItem, ReserveItem};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
@@ -18,18 +17,18 @@ use super::node::SweepNode;
 use crate::error::BenchError;
 
 /// The products of the scripts. They follow all others, so that a search from the start is long.
-/// The first three are in the sale [`drop_sale`], and the next two in [`line_sale`].
+/// The first three are in [`open_drop`], and the next two in [`room_drop`].
 pub(super) const HOT: ProductId = ProductId(10_000_001);
 pub(super) const SECOND: ProductId = ProductId(10_000_002);
 pub(super) const GONE: ProductId = ProductId(10_000_003);
 pub(super) const IN_LINE: ProductId = ProductId(10_000_004);
 pub(super) const GONE_IN_LINE: ProductId = ProductId(10_000_005);
-pub(super) const IN_NO_SALE: ProductId = ProductId(10_000_006);
+pub(super) const IN_NO_DROP: ProductId = ProductId(10_000_006);
 
-/// The limit for each user of [`drop_sale`].
+/// The limit for each user of [`open_drop`].
 pub(super) const DROP_LIMIT: u32 = 2;
 
-/// The id of the ticket key of [`drop_sale`].
+/// The id of the ticket key of [`open_drop`].
 pub(super) const KEY_ID: u32 = 1;
 
 /// The row of the entry that a node writes when time passes.
@@ -61,7 +60,7 @@ impl SweepShop {
         }
     }
 
-    /// A number that no user, reservation or product has.
+    /// A number that no user, cart or product has.
     pub(super) fn new_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
@@ -75,27 +74,25 @@ impl SweepShop {
         UserId(self.new_number())
     }
 
-    /// A request for one unit, with a new id.
-    pub(super) fn order(&mut self, product: ProductId, user: UserId) -> ReserveItem {
-        ReserveItem::new(self.new_id(), product, user, 1)
-    }
-
-    /// The same for a new user.
-    pub(super) fn new_order(&mut self, product: ProductId) -> ReserveItem {
-        let user = self.new_user();
-        self.order(product, user)
-    }
-
     /// Sends a request without measuring it. Each answer must have this status. Like a client, it
     /// repeats the request after `Busy`, which a large ledger answers to a new limit.
     pub(super) fn send(&mut self, request: R<'_>, status: Status) -> SweepResult<ReplyItems> {
-        let mut reply = self.node.call(request, TextList::new().into());
+        self.send_with_texts(request, &TextList::new(), status)
+    }
+
+    pub(super) fn send_with_texts(
+        &mut self,
+        request: R<'_>,
+        texts: &TextList,
+        status: Status,
+    ) -> SweepResult<ReplyItems> {
+        let mut reply = self.node.call(request, texts.clone().into());
         for _ in 0..WAIT_SECONDS_MAX {
             if !reply.as_ref().is_some_and(is_busy) {
                 break;
             }
             self.node.pass_ms(1000);
-            reply = self.node.call(request, TextList::new().into());
+            reply = self.node.call(request, texts.clone().into());
         }
         check(request.operation().name(), reply, status)
     }
@@ -116,8 +113,8 @@ impl SweepShop {
         self.time("", request, Status::Done)
     }
 
-    /// Like [`Self::time_done`], for a request that follows a change of a sale. The change of a
-    /// large sale fills the processor's caches, so the request is sent twice.
+    /// Like [`Self::time_done`], for a request that follows a change of a drop. The change of a
+    /// large drop fills the processor's caches, so the request is sent twice.
     pub(super) fn time_warm(&mut self, request: R<'_>) -> SweepResult<ReplyItems> {
         self.time_done(request)?;
         self.time_done(request)
@@ -140,7 +137,17 @@ impl SweepShop {
         (request, texts): (R<'_>, TextFields<'_>),
         status: Status,
     ) -> SweepResult<ReplyItems> {
-        let (name, texts) = (request.operation().name(), TextList::from_iter([texts]).into());
+        self.time_with_list(case, (request, TextList::from_iter([texts])), status)
+    }
+
+    /// Like [`Self::time`], with the texts of each item.
+    pub(super) fn time_with_list(
+        &mut self,
+        case: &str,
+        (request, texts): (R<'_>, TextList),
+        status: Status,
+    ) -> SweepResult<ReplyItems> {
+        let (name, texts) = (request.operation().name(), texts.into());
         let row = if case.is_empty() { name.to_owned() } else { format!("{name}, {case}") };
         let began = Instant::now();
         let reply = self.node.call(request, texts);
@@ -155,9 +162,9 @@ impl SweepShop {
         self.record(TIME_ENTRY, began.elapsed());
     }
 
-    /// Lets a user join the line of [`line_sale`].
+    /// Lets a user join the line of [`room_drop`].
     pub(super) fn join_line(&mut self, user: UserId) -> SweepResult<Place> {
-        let reply = self.time_done(R::JoinLine(&[JoinLineItem::new(line_sale(), user, 0)]))?;
+        let reply = self.time_done(R::JoinLine(&[JoinLineItem::new(room_drop(), user, 0)]))?;
         self.time_done(R::ListVisits(&UserIdItem::new(user)))?;
         Ok(reply.to_rows::<SignedReply>()[0].place())
     }
@@ -171,7 +178,7 @@ impl SweepShop {
     pub(super) fn wait_for_line(&mut self, is_ready: impl Fn(&LineView) -> bool) -> SweepResult {
         for _ in 0..WAIT_SECONDS_MAX {
             self.pass_second();
-            if self.node.ledger().line(line_sale()).is_some_and(|line| is_ready(&line)) {
+            if self.node.ledger().line(room_drop()).is_some_and(|line| is_ready(&line)) {
                 return self.warm_caches();
             }
         }
@@ -181,15 +188,15 @@ impl SweepShop {
     /// The step of a large line fills the processor's caches, which would count against the next
     /// request. So a user who is not measured buys elsewhere, joins and leaves first.
     fn warm_caches(&mut self) -> SweepResult {
-        let order = self.new_order(IN_NO_SALE);
-        self.send(R::Reserve(&[order]), Status::Reserved)?;
-        self.send(R::Confirm(&[ReservationIdItem::new(order.id())]), Status::Confirmed)?;
-        let user = order.user();
+        let cart = self.new_cart(IN_NO_DROP);
+        let reference = self.hold(&cart)?;
+        self.settle_all(&[reference])?;
+        let user = cart.user;
         let reply =
-            self.send(R::JoinLine(&[JoinLineItem::new(line_sale(), user, 0)]), Status::Done)?;
-        let claim = ClaimItem::new(line_sale(), user, 1, reply.to_rows::<SignedReply>()[0].place());
+            self.send(R::JoinLine(&[JoinLineItem::new(room_drop(), user, 0)]), Status::Done)?;
+        let claim = ClaimItem::new(room_drop(), user, 1, reply.to_rows::<SignedReply>()[0].place());
         self.send(R::LeaveLine(&[claim]), Status::Done)?;
-        self.send(R::QueryLine(&line_sale()), Status::Done).map(drop)
+        self.send(R::QueryLine(&room_drop()), Status::Done).map(drop)
     }
 
     fn record(&mut self, row: &str, time: Duration) {
@@ -202,17 +209,17 @@ impl SweepShop {
     }
 }
 
-/// An open sale with a limit for each user and a ticket key.
-pub(super) fn drop_sale() -> SaleName {
-    sale_name("drop")
+/// An open drop with a limit for each user and a ticket key.
+pub(super) fn open_drop() -> SaleName {
+    drop_name("drop")
 }
 
-/// A sale with a line, in which each user may have one unit.
-pub(super) fn line_sale() -> SaleName {
-    sale_name("line")
+/// A drop with a waiting room, in which each user may have one unit.
+pub(super) fn room_drop() -> SaleName {
+    drop_name("line")
 }
 
-pub(super) fn sale_name(text: &str) -> SaleName {
+pub(super) fn drop_name(text: &str) -> SaleName {
     SaleName::new(text).expect("the name is valid")
 }
 

@@ -36,7 +36,7 @@ mod thorough {
 
     #[test]
     fn each_request_has_a_row_or_a_reason_after_each_order_of_set_up() {
-        let report = report("--dimension sale-products");
+        let report = report("--dimension drop-products");
         assert_eq!(values(&report, "order").len(), 5);
         let measured = values(&report, "request");
         for name in Operation::ALL.iter().map(|operation| operation.name()) {
@@ -51,7 +51,9 @@ mod thorough {
     fn an_aged_ledger_gets_the_largest_commands_and_the_scripts() {
         let report =
             read_report(&Vec::from_iter("sweep --aged --orders 99 --products 9 --json".split(' ')));
-        assert!(values(&report, "request").is_superset(&["fold the orders", "hold_cart"].into()));
+        assert!(
+            values(&report, "request").is_superset(&["fold the orders", "hold_purchase"].into())
+        );
     }
 
     #[test]
@@ -61,18 +63,18 @@ mod thorough {
 
     #[test]
     fn a_ratio_above_the_limit_is_flagged_unless_it_is_expected() {
-        let output = sweep("--dimension sale-products --order limit-last --ratio-max 0");
+        let output = sweep("--dimension drop-products --order limit-last --ratio-max 0");
         assert_eq!(output.status.code(), Some(1));
         let text = String::from_utf8(output.stdout).unwrap();
         let (expected, flagged) = text.split_once("FLAGGED").unwrap();
-        assert!(flagged.contains("\nreserve ") && !flagged.contains("close_sale"), "{text}");
-        assert!(expected.contains("it changes each product of the sale"), "{text}");
+        assert!(flagged.contains("\nhold_purchase ") && !flagged.contains("close_sale"), "{text}");
+        assert!(expected.contains("it changes each product of the drop"), "{text}");
     }
 
     #[test]
     fn a_limit_that_must_wait_for_its_buyers_is_repeated() {
         let output =
-            sweep_of_usual_size("--dimension sale-products --order limit-last --ratio-max inf");
+            sweep_of_usual_size("--dimension drop-products --order limit-last --ratio-max inf");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
 

@@ -34,7 +34,7 @@ pub(super) struct AgedArgs {
     #[arg(long, value_name = "COUNT", default_value_t = 1_000_000, requires = "is_chosen")]
     #[arg(value_parser = value_parser!(u64).range(1..=100_000_000))]
     orders: u64,
-    /// With --aged, give each sale and each drop this many products
+    /// With --aged, give each drop this many products
     #[arg(long, value_name = "COUNT", default_value_t = 16_384, requires = "is_chosen")]
     #[arg(value_parser = value_parser!(u64).range(1..=SALE_PRODUCTS_MAX as u64))]
     products: u64,

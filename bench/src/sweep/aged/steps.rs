@@ -4,34 +4,41 @@ use std::ops::Range;
 use std::time::Duration;
 
 use sluice_core::ledger::command::{
-    BasketCommand, CommandBatch as Batch, PutProductCommand, ReserveCommand, SaleCommand,
-    TicketVerdict,
+    BasketCommand, CartCommand, CartTerms, CommandBatch as Batch, ReserveCommand, TicketVerdict,
 };
 use sluice_protocol::Status::{Confirmed, Done, Reserved};
-use sluice_protocol::basket::SaleLimitItem;
+use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::drops::{
     CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, NEVER, OfferTerms,
     PARTS_PER_FRAME_MAX, Packed, ProductChange, RoomTerms, SlotSeries, SteerAction, SteerSaleItem,
     StockChange,
 };
 use sluice_protocol::key_limit::Renewal;
-use sluice_protocol::limits::{ITEMS_MAX, SALE_PRODUCTS_PER_FRAME_MAX};
-use sluice_protocol::request::{ProductTerms, PutProductItem};
-use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
+use sluice_protocol::limits::ITEMS_MAX;
+use sluice_protocol::payment::{Reference, SettleItem};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::KeySecret;
-use sluice_protocol::{ProductId, ProductKey};
+use sluice_protocol::{ProductKey, ReservationKey};
 
 use super::timed_ledger::{StepResult, TimedLedger};
 
 pub(super) const HOUR_MS: u64 = 3_600_000;
 const STOCK: u64 = 1_000_000_000;
 
-/// The ids and the users begin above those of the scripts.
+/// The carts and the users begin above those of the scripts.
 const FIRST_ORDER: u64 = 1 << 40;
 
 /// The bundles of a large cart, and the parts that each of them has.
 const BUNDLES: Range<u64> = 5_000_000..5_000_099;
 const PARTS: u64 = 8;
+
+/// One unit in the cart with this number, whose user has the same number.
+struct PlannedItem {
+    cart: u64,
+    product: u64,
+    is_first: bool,
+}
 
 pub(super) fn run_steps(shop: &mut TimedLedger, orders: u64, products: u64) -> StepResult {
     sell_and_limit(shop, orders, products)?;
@@ -43,35 +50,29 @@ pub(super) fn run_steps(shop: &mut TimedLedger, orders: u64, products: u64) -> S
 }
 
 fn sell_and_limit(shop: &mut TimedLedger, orders: u64, products: u64) -> StepResult {
-    let name = name_of("aged");
-    let ids = (1..=products).map(ProductId);
-    shop.begin("fill a sale with products");
+    shop.begin("fill a drop with products");
     shop.send(Batch::RecordCatalogue, [0], 1, Done)?;
-    let put = |id| PutProductItem::new(id, Some(STOCK), ProductTerms::default());
-    let puts = ids.clone().map(|id| PutProductCommand::from(&put(id)));
-    shop.send(Batch::PutProduct, puts, ITEMS_MAX, Done)?;
-    let open = SaleChange { opens_ms: Some(0), ..SaleChange::default() };
-    shop.send(Batch::Sales, [SaleCommand::Put(PutSaleItem::new(name, open))], 1, Done)?;
-    let members = ids.map(|id| SaleCommand::AddProduct(SaleProductItem::new(name, id)));
-    shop.send(Batch::Sales, members, SALE_PRODUCTS_PER_FRAME_MAX, Done)?;
+    let filled = new_products(DropCalendar::once(0, NEVER), (1..=products).map(ProductKey::from));
+    create_drop(shop, "aged", &filled)?;
 
-    shop.begin("reserve and confirm the orders");
+    shop.begin("hold and settle the orders");
     let sold = FIRST_ORDER..FIRST_ORDER + orders;
-    let order = |number| reserve(number, 1 + number % products);
-    shop.send(Batch::Reserve, sold.clone().map(order), ITEMS_MAX, Reserved)?;
-    shop.send(Batch::Confirm, sold.clone().map(u128::from), 3 * ITEMS_MAX, Confirmed)?;
+    let item = |cart| PlannedItem { cart, product: 1 + cart % products, is_first: true };
+    for first in sold.clone().step_by(ITEMS_MAX) {
+        let carts = (first..sold.end).take(ITEMS_MAX);
+        let held = hold(shop, carts.map(item), 1, ITEMS_MAX)?;
+        settle(shop, held, ITEMS_MAX)?;
+    }
     shop.begin("fold the orders");
     shop.wait(25 * HOUR_MS);
 
-    let limit = |units| SaleCommand::SetLimit(SaleLimitItem::new(name, units));
-    shop.begin("give the sale a limit, and sell on");
-    shop.send(Batch::Sales, [limit(2)], 1, Done)?;
-    shop.send(Batch::Reserve, (sold.end..sold.end + 1024).map(order), ITEMS_MAX, Reserved)?;
+    let limited = |limit| DropChange::from(DropTerms { limit, ..filled.terms.clone() });
+    shop.begin("give the drop a limit, and sell on");
+    change_drop(shop, "aged", 1, &limited(2))?;
+    hold(shop, (sold.end..sold.end + 1024).map(item), 1, ITEMS_MAX)?;
     shop.wait(1);
-    shop.begin("change the limit 20 times at once");
-    shop.send(Batch::Sales, (3..23).map(limit), 20, Done)?;
     shop.begin("remove the limit");
-    shop.send(Batch::Sales, [limit(0)], 1, Done)?;
+    change_drop(shop, "aged", 2, &limited(0))?;
     shop.wait(HOUR_MS);
     shop.begin("forget 20 users at once");
     shop.send(Batch::ForgetUser, sold.take(20), 20, Done)
@@ -86,14 +87,18 @@ fn end_large_carts(shop: &mut TimedLedger) -> StepResult {
         product.contains = Some(parts_of(bundle).map(|part| (part.into(), 1)).collect());
     }
     create_drop(shop, "bundles", &change)?;
-    let item_count = BUNDLES.count() as u8;
     let carts = 2 * FIRST_ORDER..2 * FIRST_ORDER + 110;
-    let items = carts.clone().flat_map(|cart| {
-        BUNDLES.map(move |bundle| BasketCommand { item_count, ..reserve(cart, bundle).into() })
+    let items = carts.flat_map(|cart| {
+        BUNDLES.map(move |product| PlannedItem {
+            cart,
+            product,
+            is_first: product == BUNDLES.start,
+        })
     });
-    shop.send(Batch::Basket, items, 10 * BUNDLES.count(), Reserved)?;
-    shop.begin("confirm 100 of them at once");
-    shop.send(Batch::Confirm, carts.take(100).map(u128::from), 100, Confirmed)?;
+    let mut held = hold(shop, items, BUNDLES.count() as u8, 10 * BUNDLES.count())?;
+    shop.begin("settle 100 of them at once");
+    held.truncate(100);
+    settle(shop, held, 100)?;
     shop.begin("call off the other ten");
     call_off(shop, ["bundles".to_owned()])
 }
@@ -146,10 +151,56 @@ fn new_products(calendar: DropCalendar, keys: impl Iterator<Item = ProductKey>) 
 }
 
 fn create_drop(shop: &mut TimedLedger, name: &str, change: &DropChange) -> StepResult {
+    change_drop(shop, name, 0, change)
+}
+
+fn change_drop(
+    shop: &mut TimedLedger,
+    name: &str,
+    revision: u64,
+    change: &DropChange,
+) -> StepResult {
     let bytes = change.to_packed();
-    shop.send(Batch::StageDrop, DropPartItem::split(1, &bytes), PARTS_PER_FRAME_MAX, Done)?;
-    let commit = CommitDropItem::new(name_of(name), 0, 1, bytes.len(), KeySecret([1; 32]));
+    let number = revision + 1;
+    shop.send(Batch::StageDrop, DropPartItem::split(number, &bytes), PARTS_PER_FRAME_MAX, Done)?;
+    let secret = KeySecret([1; 32]);
+    let commit = CommitDropItem::new(name_of(name), revision, number, bytes.len(), secret);
     shop.send(Batch::CommitDrop, [commit], 1, Done)
+}
+
+/// Holds carts that have `item_count` items each, and returns their references.
+fn hold(
+    shop: &mut TimedLedger,
+    items: impl Iterator<Item = PlannedItem>,
+    item_count: u8,
+    entry_len: usize,
+) -> StepResult<Vec<Reference>> {
+    let batches_of = |entry: &[PlannedItem]| {
+        let mut texts = Vec::new();
+        for item in entry {
+            let order = item.order();
+            let id = order.text().filter(|_| item.is_first).unwrap_or_default().as_bytes();
+            TextFields { id, ..TextFields::NONE }.encode(&mut texts);
+        }
+        let commands = entry.iter().map(|item| item.command(item_count));
+        vec![Batch::Texts(texts), Batch::Cart(commands.collect())]
+    };
+    let answered = shop.exchange(batches_of, items, entry_len, Reserved)?;
+    let firsts = answered.into_iter().filter(|(item, _)| item.is_first);
+    let references = firsts.map(|(item, answer)| answer.reference_in(item.order().id()));
+    Ok(references.map(|reference| reference.expect("the cart is held")).collect())
+}
+
+fn settle(shop: &mut TimedLedger, held: Vec<Reference>, entry_len: usize) -> StepResult {
+    let batches_of = |entry: &[Reference]| {
+        let mut texts = Vec::new();
+        for payment in entry.iter().map(ToString::to_string) {
+            TextFields { note: payment.as_bytes(), ..TextFields::NONE }.encode(&mut texts);
+        }
+        let items = entry.iter().map(|reference| SettleItem::new(*reference, false));
+        vec![Batch::Texts(texts), Batch::Settle(items.collect())]
+    };
+    shop.exchange(batches_of, held, entry_len, Confirmed).map(drop)
 }
 
 fn call_off(shop: &mut TimedLedger, names: impl IntoIterator<Item = String>) -> StepResult {
@@ -165,11 +216,25 @@ fn skus(prefix: &str, count: u64) -> impl Iterator<Item = ProductKey> {
     (0..count).map(move |number| format!("{prefix}-{number}").parse().expect("the SKU is valid"))
 }
 
-fn reserve(number: u64, product: u64) -> ReserveCommand {
-    let ticket = TicketVerdict::Absent;
-    ReserveCommand { id: number.into(), product, user: number, quantity: 1, ticket, hold_ms: None }
-}
-
 fn name_of(text: &str) -> SaleName {
     SaleName::new(text).expect("the name is valid")
+}
+
+impl PlannedItem {
+    fn order(&self) -> ReservationKey {
+        cart_order_id(&self.cart.to_string(), 1)
+    }
+
+    fn command(&self, item_count: u8) -> CartCommand {
+        let units = ReserveCommand {
+            id: self.order().id().0,
+            product: self.product,
+            user: self.cart,
+            quantity: 1,
+            ticket: TicketVerdict::Absent,
+            hold_ms: None,
+        };
+        let terms = CartTerms::new(CartStamp::None, self.cart).as_purchase();
+        CartCommand { item: BasketCommand { item_count, ..units.into() }, terms }
+    }
 }

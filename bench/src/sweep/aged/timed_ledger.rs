@@ -14,7 +14,7 @@ use sluice_protocol::{Answer, ProductId, Status};
 pub(super) const TERM: u64 = 1;
 
 /// The error names an answer that a step must not get.
-pub(super) type StepResult = Result<(), String>;
+pub(super) type StepResult<T = ()> = Result<T, String>;
 
 pub(super) struct TimedLedger {
     pub(super) ledger: Ledger,
@@ -57,24 +57,38 @@ impl TimedLedger {
         entry_len: usize,
         status: Status,
     ) -> StepResult {
+        self.exchange(|entry| vec![batch(entry.to_vec())], items, entry_len, status).map(drop)
+    }
+
+    /// Like [`Self::send`], for items that need texts too. Returns each item with its answer.
+    pub(super) fn exchange<T>(
+        &mut self,
+        batches_of: impl Fn(&[T]) -> Vec<CommandBatch>,
+        items: impl IntoIterator<Item = T>,
+        entry_len: usize,
+        status: Status,
+    ) -> StepResult<Vec<(T, Answer)>> {
         let mut items = items.into_iter();
         let mut entry: Vec<T> = items.by_ref().take(entry_len).collect();
+        let mut answered = Vec::new();
         while !entry.is_empty() {
-            let answers = self.apply(vec![batch(entry.clone())]);
-            let is_busy = |answer: &Answer| answer.status() == Some(Status::Busy);
-            if let Some(it) = answers.iter().find(|it| it.status() != Some(status) && !is_busy(it))
-            {
-                return Err(format!("a command should get {status:?}, but got {it:?}"));
+            let answers = self.apply(batches_of(&entry));
+            for (item, answer) in std::mem::take(&mut entry).into_iter().zip(answers) {
+                match answer.status() {
+                    Some(Status::Busy) => entry.push(item),
+                    found if found == Some(status) => answered.push((item, answer)),
+                    _ => {
+                        return Err(format!("a command should get {status:?}, but got {answer:?}"));
+                    }
+                }
             }
-            let mut answers = answers.iter();
-            entry.retain(|_| answers.next().is_some_and(is_busy));
             if entry.is_empty() {
                 entry.extend(items.by_ref().take(entry_len));
             } else {
                 self.wait(1);
             }
         }
-        Ok(())
+        Ok(answered)
     }
 
     /// Lets time pass. Like a leader, it then writes entries until no work is left.

@@ -69,8 +69,8 @@ fn group_at_end(shop: &SweepShop, name: GroupName) -> PutGroupItem {
 }
 
 fn create_event(shop: &mut SweepShop) -> SweepResult {
-    let order = shop.new_order(HOT);
-    shop.send(R::Reserve(&[order]), Status::Reserved).map(drop)
+    let cart = shop.new_cart(HOT);
+    shop.hold(&cart).map(drop)
 }
 
 fn first_event(reply: &ReplyItems) -> SweepResult<EventRecord> {
