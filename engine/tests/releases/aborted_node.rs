@@ -1,5 +1,5 @@
-//! The data of a node that release 93e47def could not start again. `recorder/record_abort.sh` has
-//! its history.
+//! The data of a node that release 93e47def could not start again. `data/README.md` has its
+//! history.
 
 use crate::recorded_nodes::RecordedNodes;
 

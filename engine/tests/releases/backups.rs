@@ -1,6 +1,6 @@
 //! Restores the recorded backups, and recovers from the data directories of all releases.
 //!
-//! `recorder/record_backup.sh` and `recorder/record.sh` show what the backups contain.
+//! `data/README.md` says what the backups contain.
 
 use std::fs;
 

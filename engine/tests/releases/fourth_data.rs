@@ -1,12 +1,7 @@
 //! Opens the data directories of the releases from the fourth on, applies their drop files, and
 //! shows the cookies of their doors to a door of this build.
 //!
-//! | release | format of the ledger | what it adds, in `recorder/` |
-//! |---|---|---|
-//! | eeea3107 | 3 | `customers.sh` |
-//! | 93e47def | 4 | `rounds.sh`, `drops.sh`, and the prepared folder |
-//! | 126ceb9d | 5 | `purchases.sh`, `waiting.sh`, and a folder with a history |
-//! | 0cc466a9 | 6 | `exceptions.sh`, and a node that has replayed the log of a backup |
+//! Their ledgers have the formats 3 to 6. `data/README.md` says what each release adds.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write, read_to_string};

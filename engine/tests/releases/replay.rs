@@ -1,7 +1,7 @@
 //! Opens a recorded data directory, and repeats the commands that its release has answered on it.
 //! Each answer must have the recorded exit code and fields.
 //!
-//! `recorder/scenario.sh` lists the data. `recorder/record.sh` says why the answers do not depend
+//! `data/README.md` lists the data. `recorder/record.sh` says why the answers do not depend
 //! on the date. Where a release had no such command, the answers from there on are those of
 //! 0cc466a9 on the same data. Deliberately not here: tables and streams (`destinations`).
 

@@ -1,7 +1,7 @@
 //! Opens the data directories of the third release (856d6e24). Their ledger has format 2.
 //!
-//! `recorder/orders.sh` lists their orders. `stopped` has them in its snapshot, and `killed` in its
-//! log. In each directory, the release has folded these paid orders:
+//! `stopped` has their orders in its snapshot, and `killed` in its log. In each directory, the
+//! release has folded these paid orders:
 //!
 //! | order | user | items | limit for each user |
 //! |---|---|---|---|

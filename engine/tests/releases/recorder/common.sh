@@ -1,13 +1,17 @@
 # shellcheck shell=bash
 # Functions that run a released binary and record what it writes. They use the caller's
-# arguments: the binary, and the folder to which `finish` moves the recorded files.
+# arguments: the binary, the recording of the last release, and the folder to which `finish` moves the
+# recorded files. The name of this folder is the `tag` of the release.
 #
 # All servers listen on loopback, keep their files in a temporary directory, and end with the script.
 
-[ $# -eq 2 ] || { echo "usage: $0 BINARY FOLDER" >&2; exit 2; }
-[ ! -e "$2/sink.sql" ] || { echo "$2 already has a recording, which must never change" >&2; exit 2; }
+[ $# -eq 3 ] || { echo "usage: $0 BINARY LAST_FOLDER NEW_FOLDER" >&2; exit 2; }
+[ ! -e "$3/sink.sql" ] || { echo "$3 already has a recording, which must never change" >&2; exit 2; }
 [ "$(jq -n 9007199254740993)" = 9007199254740993 ] || { echo "this jq rounds large numbers: use 1.7 or later" >&2; exit 2; }
-binary=$(realpath "$1") folder=$(realpath -m "$2")
+# shellcheck disable=SC2034 # `unpack` reads `last`.
+binary=$(realpath "$1") last=$(realpath "$2") folder=$(realpath -m "$3")
+# shellcheck disable=SC2034 # The scenario reads it.
+tag=$(basename "$folder")
 scratch=$(mktemp -d)
 chmod 755 "$scratch"
 out=$scratch/out
@@ -92,12 +96,6 @@ ready() {
 # pack NAME: archives the current directory, without the names of its owners.
 pack() { tar --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 -c -- * | gzip -9n >"$out/$1.tar.gz"; }
 
-# number N: a reservation id without a time.
-number() { printf '%032x' "$1"; }
-
-# timed N: a reservation id with the time of the binary's clock.
-timed() { printf '%012x70008%015x' "$(env "${clock[@]}" date +%s%3N)" "$1"; }
-
 start_postgres() {
     local dir user=() port=$((RANDOM % 10000 + 10000))
     dir=$(mktemp -d -p "$scratch")
@@ -117,24 +115,24 @@ sql() { psql -qAt -v ON_ERROR_STOP=1 -c "$1" "$database"; }
 
 is_consumed() { shows '.lag == 0' group show "$1"; }
 
-# record_sink COMMAND GROUP: records sink.sql. The sink has refused the only event of user 666, and
+# Records sink.sql. The sink has refused the only event of user 666, and
 # it has stored two later events that the group has not acknowledged. Product 1 must be on sale.
 record_sink() {
-    local sink=(env "${clock[@]}" "$binary" "$1" --group "$2" --json) refused
+    local sink=(env "${clock[@]}" "$binary" postgres-sink --json) refused
     start_postgres
     start sink "${sink[@]}" --postgres "$database"
-    wait_until is_consumed "$2"
+    wait_until is_consumed postgres-sink
     stop sink TERM
     # The second start of a sink finds a group that has made progress.
     sql 'ALTER TABLE sluice_orders ADD CONSTRAINT refuse CHECK (user_id <> 666)'
     start sink "${sink[@]}" --postgres "$database"
-    expect reserved reserve 1 --user 666
+    expect reserved cart hold refused 1 --user 666
     refused=$(field sequence)
-    expect reserved reserve 1 --user 667
-    change confirm "$(field id)"
-    wait_until is_consumed "$2"
+    expect reserved cart hold stored 1 --user 667
+    expect sold payment settle "$(field reference)" pay-stored
+    wait_until is_consumed postgres-sink
     stop sink TERM
-    change group seek "$2" --to "$refused" --yes
+    change group seek postgres-sink --to "$refused" --yes
     sql 'ALTER TABLE sluice_orders DROP CONSTRAINT refuse'
     # Lines with a backslash are commands of psql.
     pg_dump --no-owner --no-privileges --rows-per-insert 100 "$database" | grep -v '^\(--\|\\\|SET \|$\)' >"$out/sink.sql"
@@ -155,17 +153,17 @@ record_mysql_sink() {
     stop mariadb TERM
 }
 
-# record_relay FLAG: records nats.tar.gz, and kills the relay while it has its lease. FLAG is the
-# relay's flag for the address of NATS. Three more events follow, which no consumer has stored.
+# Records nats.tar.gz, and kills the relay while it has its lease. Three more events follow, which no
+# consumer has stored.
 record_relay() {
     local user
     mkdir "$scratch/nats"
     start nats env PATH="$PATH:/usr/sbin" nats-server -a 127.0.0.1 -p -1 -js -sd "$scratch/nats" --ports_file_dir "$scratch"
     wait_until compgen -G "$scratch/*.ports"
-    start relay env "${clock[@]}" "$binary" relay "$1" "$(jq -r '.nats[0]' "$scratch"/*.ports)" --group relay --json
+    start relay env "${clock[@]}" "$binary" relay --nats "$(jq -r '.nats[0]' "$scratch"/*.ports)" --group relay --json
     wait_until is_consumed relay
     stop relay KILL
     stop nats INT
     (cd "$scratch/nats" && pack nats)
-    for user in 668 669 670; do expect reserved reserve 1 --user "$user"; done
+    for user in 668 669 670; do expect reserved cart hold "unstored-$user" 1 --user "$user"; done
 }

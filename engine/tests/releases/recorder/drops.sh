@@ -8,13 +8,15 @@ write_drops() {
     cp "${here:?}"/drops/* .
     iconv -f utf-8 -t windows-1252 "$here"/drops/stock.csv >stock.csv
     change apply running.toml
-    env "${clock[@]:?}" "${binary:?}" drop export running --time-zone Asia/Tokyo >exported.toml
+    env "${clock[@]:?}" "${binary:?}" drop export running >exported.toml
     for name in deal raffle; do
         change apply "$name.toml" --yes
         env "${clock[@]}" "$binary" drop export "$name" >"$name-exported.toml"
     done
     "$binary" door texts | jq 'map_values("de: " + .)' >de.json
-    start_door --rules rules.toml
+    start door env "${clock[@]}" "$binary" door --json --work 1 --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1 \
+        --rules rules.toml
+    door=$(ready door url)
     enter admitted
     enter waiting
     curl -sSf -D - -b admitted.jar -H 'X-Forwarded-Uri: /checkout' -H 'X-Forwarded-Method: GET' \
@@ -23,27 +25,16 @@ write_drops() {
     rm ./*.jar
 }
 
-# start_door FLAG…
-start_door() {
-    start door env "${clock[@]}" "$binary" door --json --work 1 --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1 "$@"
-    door=$(ready door url)
-}
-
 # call_door VISITOR CALL BODY FILTER: whether the answer passes a filter of jq. Sets `answer`.
 call_door() {
     answer=$(curl -sS -b "$1.jar" -c "$1.jar" --json "$3" "$door/_sluice/$2")
     jq -e "$4" <<<"$answer" >/dev/null
 }
 
-# join_at_door VISITOR
-join_at_door() {
-    wait_until call_door "$1" me '{}' .puzzle
-    call_door "$1" join "$(jq '{puzzle, answer: 0}' <<<"$answer")" .state
-}
-
 # enter STATE: a visitor joins, and reaches this state. STATE.cookies gets its header `Cookie`.
 enter() {
-    join_at_door "$1"
+    wait_until call_door "$1" me '{}' .puzzle
+    call_door "$1" join "$(jq '{puzzle, answer: 0}' <<<"$answer")" .state
     wait_until call_door "$1" me '{}' ".state == \"$1\""
     awk 'NF == 7 { printf "%s=%s; ", $6, $7 }' "$1.jar" >"$1.cookies"
 }
@@ -59,9 +50,7 @@ report_drop() {
     local only='del(.commitment, .line_id, .line_id_str, .product_number, .ready)'
     step - drop show "$1"
     step - drop results "$1"
-    step - sale show "$1"
-    step - sale key-limits "$1"
-    step - line show "$1"
+    step - room show "$1"
     for product in "${@:2}"; do step - product show "$product"; done
 }
 
@@ -80,7 +69,7 @@ report_drops() {
     report_drop all-keys SHOE SOCKS
     apply applied changed.toml --change-stock=SHOE --prune
     report_drop all-keys SHOE
-    only='{products: [.products[] | {product}]}' step - sale product list all-keys
+    only='{products: [.products[] | {product}]}' step - drop results all-keys
     apply not_possible next.toml
     only='{ok}' step - drop end all-keys --yes
     apply applied next.toml

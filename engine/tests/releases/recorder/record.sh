@@ -2,7 +2,11 @@
 # Records the data directories, backups, drop files, the prepared folder, the sinks' tables and the
 # NATS stream of a release:
 #
-#     engine/tests/releases/recorder/record.sh BINARY engine/tests/releases/data/COMMIT
+#     cd engine/tests/releases
+#     recorder/record.sh BINARY data/LAST_COMMIT data/COMMIT
+#
+# Each node starts from the recorded data of the last release, which has all older kinds of data, and
+# scenario.sh adds those of today. data/README.md describes the result.
 #
 # It needs the programs of `.ci/run only machine`, mariadb-client, and jq 1.7 or later, which keeps
 # large numbers exact. The binary needs the feature `mysql`. It never replaces a recording.
@@ -18,32 +22,18 @@ here=$(dirname "$(realpath "$0")")
 source "$here/common.sh"
 # shellcheck source-path=SCRIPTDIR source=scenario.sh
 source "$here/scenario.sh"
-# shellcheck source-path=SCRIPTDIR source=orders.sh
-source "$here/orders.sh"
-# shellcheck source-path=SCRIPTDIR source=customers.sh
-source "$here/customers.sh"
 # shellcheck source-path=SCRIPTDIR source=drops.sh
 source "$here/drops.sh"
-# shellcheck source-path=SCRIPTDIR source=rounds.sh
-source "$here/rounds.sh"
-# shellcheck source-path=SCRIPTDIR source=purchases.sh
-source "$here/purchases.sh"
-# shellcheck source-path=SCRIPTDIR source=waiting.sh
-source "$here/waiting.sh"
-# shellcheck source-path=SCRIPTDIR source=exceptions.sh
-source "$here/exceptions.sh"
 
 export SLUICE_TOKEN_FILE=admin.token SLUICE_SERVER SLUICE_OPS SLUICE_CLUSTER
 
-# The node with id N has the data directory nN, and in a cluster the address $network.N.
-network=127.$((RANDOM % 200 + 20)).$((RANDOM % 200 + 20))
-
-# node_flags NODE: sets `flags`.
+# node_flags NODE: sets `flags`. The node with id N has the data directory nN, and in a cluster the
+# address $network.N.
 node_flags() {
     flags=(--data "$1" --accounts accounts.toml --log-backend "$backend" --listen 127.0.0.1:0
         --ops-listen 127.0.0.1:0 --disk-free-min 0 --records-expected 1000 --stream-retention 365d
         --outage-grace 0s --clock-sync-wait 0s --time-jump-max 36500d --backup-key-file backup.key)
-    [ "$kind" != cluster ] || flags+=(--peer-listen "$network.${1#n}:14401")
+    [ -z "$network" ] || flags+=(--peer-listen "$network.${1#n}:14401")
 }
 
 start_node() {
@@ -70,40 +60,14 @@ stop_nodes() {
     for node in n?; do [ -z "${pids[$node]:-}" ] || stop "$node" "$1"; done
 }
 
-# add_node ID: lets a node join the cluster as a learner.
-add_node() {
-    change node invite
-    node_flags "n$1"
-    SLUICE_JOIN_TOKEN=$(field token) change join "${flags[@]}"
-    start_node "n$1"
-    use_nodes
-}
-
-create() {
-    change account add admin --role operate --file accounts.toml
-    field token >admin.token
-    change account add shop --role buy,issue --file accounts.toml
-    field token >shop.token
-    change account add desk --role returns,stock,sign,backup --file accounts.toml
-    change account add mail --role consume,observe --group mail --file accounts.toml
-    printf 'b1%.0s' {1..32} >backup.key
-    chmod 600 backup.key
-    node_flags n1
-    if [ "$kind" = cluster ]; then change init "${flags[@]}"; else mkdir n1; fi
-    start_nodes
-    [ "$kind" = cluster ] || return 0
-    add_node 2
-    change node promote 2
-    add_node 3
-    change node promote 3
-}
-
-sell_after_backup() {
-    write_after_backup
-    write_catalogue_after_backup
-    write_rounds_after_backup
-    write_purchases_after_backup
-    write_waiting_after_backup
+# unpack KIND SOURCE [FILE…]: enters a new directory with these files of an archive of the last release.
+unpack() {
+    kind=$1 backend=segments network=
+    mkdir "$scratch/$kind"
+    cd "$scratch/$kind"
+    tar --no-same-owner -xzf "$last/$2.tar.gz" "${@:3}"
+    [ "$2" != sled ] || backend=sled
+    [ "$2" != cluster ] || network=$(grep -oP '^node=1 \d+ \K127(\.\d+){2}' n1/PEERS)
 }
 
 # Records the folder of `backup --follow`, and the answers that a catch-up from it must lead to.
@@ -112,15 +76,14 @@ follow_later_sales() {
     mkdir -p "$backups"
     start follower env "${clock[@]}" "$binary" backup "$backups" --follow --json
     wait_until compgen -G "$backups/*.jsonl"
-    sell_after_backup
+    write_after_backup
     wait_until grep -r "\"sequence\":$(last_event)\b" "$backups"
     stop follower TERM
     (cd "$backups"/.. && pack followed)
     kind=followed only='{products: [.products[] | {product, free, held, sold}]}' step - product list
-    kind=followed only='{user}' step - ban show zed
-    kind=followed only='{held, sold, returned}' step - drop results daily
+    kind=followed only='{user}' step - ban show "zed-$tag"
+    kind=followed only='{held, sold, returned}' step - drop results "store-$tag"
     kind=followed report_carts
-    kind=followed only='{carts, first_carts}' step - drop waiting list --product BAG
 }
 
 # Loses the node after a backup and some more sales. A new one catches up from the order table.
@@ -129,7 +92,7 @@ lose_and_restore() {
     start sink env "${clock[@]}" "$binary" postgres-sink --postgres "$database" --json
     wait_until is_consumed postgres-sink
     change backup "$out/whole.backup" --all-events
-    kind=whole report_backup
+    kind=whole report_stock
     # A restored cluster that has not caught up shows carts only after it has resumed.
     kind=resumed report_carts
     follow_later_sales
@@ -152,15 +115,14 @@ lose_and_replay() {
     start sink env "${clock[@]}" "$binary" postgres-sink --postgres "$database" --json
     start follower env "${clock[@]}" "$binary" backup "$backups" --follow --log --all-events --json
     wait_until compgen -G "$backups/*.log"
-    sell_after_backup
+    write_after_backup
     wait_until is_consumed postgres-sink
     stop sink TERM
     wait_until shows '.ledger.backup_lag_entries == 0' status
     stop follower TERM
     (cd "$backups"/.. && pack logged)
-    kind=logged report_backup
+    kind=logged report_stock
     kind=logged-resumed report_carts
-    kind=logged-resumed report_exceptions
     sell_in_last_instant >"$scratch/payments.csv"
     stop_nodes KILL
     rm -r n1
@@ -180,14 +142,21 @@ resume() {
 
 last_event() { sluice tail --from beginning --no-follow | jq -s '.[-1].sequence'; }
 
+# Replaces the node with the highest id by the next one, which is then `newest`.
 replace_node() {
-    change node transfer 1
-    add_node 4
-    change node replace 3 --by 4
-    wait_until shows '.ok' digest --ops "$(ready n4 ops)" --at "$(last_event)"
-    wait_until compgen -G 'n4/events/*.events'
-    stop n3 KILL
-    rm -r n3
+    local nodes=(n?) old
+    old=${nodes[-1]#n} newest=$((old + 1))
+    wait_until sluice node transfer 1
+    change node invite
+    node_flags "n$newest"
+    SLUICE_JOIN_TOKEN=$(field token) change join "${flags[@]}"
+    start_node "n$newest"
+    use_nodes
+    change node replace "$old" --by "$newest"
+    wait_until shows '.ok' digest --ops "$(ready "n$newest" ops)" --at "$(last_event)"
+    wait_until compgen -G "n$newest/events/*.events"
+    stop "n$old" KILL
+    rm -r "n$old"
     use_nodes
 }
 
@@ -217,21 +186,14 @@ restart() {
     jq -cn --arg restart "$1" '{$restart}' >>"$out/$kind.jsonl"
 }
 
-# record KIND BACKEND YEAR SIGNAL: the log after the last snapshot has all commands of `write_state`
-# if the signal is KILL.
+# record KIND SOURCE YEAR SIGNAL: a snapshot has the older data. The log after it has all commands of
+# `write_state` if the signal is KILL.
 record() {
-    kind=$1 backend=$2
-    mkdir "$scratch/$kind"
-    cd "$scratch/$kind"
-    set_clock "$3-01-01"
-    create
-    write_history
-    write_old_orders
-    write_old_customers
-    write_old_round "$3"
-    write_old_purchases "$3"
+    unpack "$1" "$2"
+    set_clock "$3-01-03 00:10"
+    start_nodes
+    change "${read_offers[@]}"
     stop_nodes TERM
-    set_clock "$3-01-03"
     # A backup stores the name of its host.
     # shellcheck disable=SC2016 # The inner shell expands its arguments.
     [[ $kind != @(restored|replayed) ]] || clock+=(unshare --map-root-user --uts sh -c 'hostname localhost && exec "$@"' sh)
@@ -241,15 +203,14 @@ record() {
         stopped)
             record_mysql_sink
             change group create postgres-sink --max-attempts 1
-            record_sink postgres-sink postgres-sink
-            record_relay --nats ;;
+            record_sink
+            record_relay ;;
         cluster)
             replace_node
             stop n2 TERM ;;
         restored) lose_and_restore ;;
         replayed) lose_and_replay ;;
     esac
-    last_sequence=$(last_event)
     stop_nodes "$4"
     pack "$kind"
     clock=()
@@ -258,26 +219,27 @@ record() {
         aged)
             wait_until shows 'all(.products[]; .held == 0)' product list
             wait=true step - product list
-            only='del(.id)' step reserved reserve 1 --user 50 ;;
+            only='{outcome}' step reserved cart hold new 1 --user 50 ;;
         cluster)
-            wait_until sluice node transfer 4
-            only='{ok}' wait=true step - node transfer 4
-            wait_until shows '.leader == 4' node list
+            wait_until sluice node transfer "$newest"
+            only='{ok}' wait=true step - node transfer "$newest"
+            wait_until shows ".leader == $newest" node list
             only='{cluster, members: [.members[] | {node, role}]}' wait=true step - node list
             report ;;
         restored) report_restored ;;
-        replayed) report_replayed ;;
+        replayed)
+            report_restored
+            step_settle sold unseen ;;
         *) report ;;
     esac
     stop_nodes KILL
 }
 
 record_drops() {
-    kind=drops backend=segments
-    mkdir "$scratch/$kind"
-    cd "$scratch/$kind"
+    unpack drops killed accounts.toml admin.token backup.key
     set_clock 2200-01-03
-    create
+    mkdir n1
+    start_nodes
     write_drops
     stop_nodes TERM
     pack "$kind"
@@ -295,7 +257,7 @@ record_prepared_folder() {
     # The folder stores its own path and the name of the user.
     # shellcheck disable=SC2016 # The inner shell expands its arguments.
     clock+=(USER=operator unshare --map-root-user --mount sh -c 'mount --bind . /srv && cd /srv && exec "$@"' sh)
-    change prepare production --host db1,db2,db3 --upstream http://shop:8000 --sale air --protect /checkout \
+    change prepare production --host db1,db2,db3 --upstream http://shop:8000 --drop air --protect /checkout \
         --postgres 'postgres://shop@orders/shop?sslrootcert=system'
     echo 'backup = ["vault"]' >>production/shared/hosts.toml
     echo 'ARGUMENTS=relay --nats nats://broker:4222' >production/shared/connector/nats.env
@@ -305,11 +267,11 @@ record_prepared_folder() {
 
 record_prepared_folder
 record_drops
-record aged segments 2023 TERM
-record stopped segments 2200 TERM
-record killed segments 2200 KILL
+record aged aged 2023 TERM
+record stopped killed 2200 TERM
+record killed killed 2200 KILL
 record sled sled 2200 KILL
-record cluster segments 2200 KILL
-record restored segments 2200 KILL
-record replayed segments 2200 KILL
+record cluster cluster 2200 KILL
+record restored killed 2200 KILL
+record replayed killed 2200 KILL
 finish
