@@ -2,8 +2,7 @@
 
 It needs only the standard library.
 
-    python_client.py HOST:PORT           Run eight small sales: a plain one, one with tickets, and
-                                         six in later versions. Print each answer as JSON
+    python_client.py HOST:PORT           Run some small sales. Print each answer as JSON
     python_client.py --page PROTOCOL.md  Compare this client's requests with the examples in the
                                          document, and parse the example replies
 
@@ -23,13 +22,14 @@ import time
 import uuid
 import zlib
 
+VERSION = 7
 HEADER = struct.Struct("<4sIBBHIQI")  # without the checksum, which follows
 CHECKSUM = struct.Struct("<I")
 HEADER_LEN = HEADER.size + CHECKSUM.size
 HELLO = struct.Struct("<BBBxHxx")
 WELCOME = struct.Struct("<BBHII4x16sQQQ")
 FAULT = struct.Struct("<HH4x")
-RESERVE = struct.Struct("<16sQQIB3x")
+CART_LINE = struct.Struct("<16sQQIB3xQIBB10x")
 BY_ID = struct.Struct("<16sI4x")
 BY_PRODUCT = struct.Struct("<Q")
 PUT = struct.Struct("<QQQQIII4x")
@@ -54,51 +54,59 @@ PUT_SALE = struct.Struct("<32sQQ3I3II4x")
 SALE_PRODUCT = struct.Struct("<32sQ")
 SALE_KEY = struct.Struct("<32sI4x32s")
 SALE_PAGE = struct.Struct("<32sQI4x")
-PUT_TIER = struct.Struct("<QQQQIB3x")
 BAN = struct.Struct("<QQII")
 BY_USER = struct.Struct("<Q")
 TICKET_CLAIMS = struct.Struct("<BB2xI32sQQQ16s")
 PUT_LINE = struct.Struct("<32sIIIIQQQ32s32s32s")
 JOIN_LINE = struct.Struct("<32sQB7x")
 CLAIM = struct.Struct("<32sQI4x112s")
-RESERVE_FOR = struct.Struct("<40sI4x112s")
 EXTEND = struct.Struct("<16sQ")
 PUT_WITH_AGE = struct.Struct("<48sI4x")
 COUNT = struct.Struct("<16sQQI4x")
 LOOKUP = struct.Struct("<QQIIBB6x")
-BASKET = struct.Struct("<40sIHBB")
-CART = struct.Struct("<40sQIBB10x")
 SET_STOCK = struct.Struct("<16sQQ")
-VERSION = struct.Struct("<16sH6x")
+DROP_PART = struct.Struct("<QII496s")
+COMMIT_DROP = struct.Struct("<32sQQII32s64s")
 RETURN = struct.Struct("<16s16sQQIBB2x")
 DRAWS = struct.Struct("<Q8Q8I")
 WANTED = struct.Struct("<8Q8I")
-SALE_LIMIT = struct.Struct("<32sI4x")
 ORDER_LINK = struct.Struct("<16sHHHH")
 HAS_ORDER = 0x8000
 HAS_TRACE = 0x4000
+HAS_ROUND = 0x1000
 HAS_PAYMENT = 0x0800
 REFERENCE = struct.Struct("<16sQHH")
 TEXT_LENGTHS = struct.Struct("<BBBH")
 PLACE_CLAIMS = struct.Struct("<BBB13x32sQQQQ")
 
 REPLY_BODY_MAX = 131072
+NEVER, NO_QUOTA = 2**64 - 1, 2**40
 KINDS = {
-    "hello": 0x01, "ping": 0x02, "reserve": 0x10, "confirm": 0x11, "cancel": 0x12, "resolve": 0x13,
+    "hello": 0x01, "ping": 0x02, "confirm": 0x11, "cancel": 0x12, "give-up-attempt": 0x13,
     "query-reservation": 0x14, "query-product": 0x15, "put-product": 0x20, "restock": 0x21, "write-off": 0x22,
     "seal": 0x23, "list-products": 0x24, "put-group": 0x30, "remove-group": 0x31, "list-groups": 0x32,
     "list-members": 0x33, "seek-group": 0x34, "query-stream": 0x35, "join": 0x36, "leave": 0x37, "fetch": 0x38,
     "ack": 0x39, "nak": 0x3A, "list-dead-letters": 0x3B, "redrive": 0x3C, "drop-dead-letter": 0x3D,
-    "query-queue-position": 0x3E, "retire": 0x25, "raise-limits": 0x26, "reserve-with-ticket": 0x16,
+    "query-queue-position": 0x3E, "retire": 0x25, "raise-limits": 0x26,
     "put-sale": 0x40, "open-sale": 0x41, "close-sale": 0x42, "remove-sale": 0x43, "list-sales": 0x44,
-    "add-sale-product": 0x45, "remove-sale-product": 0x46, "list-sale-products": 0x47, "add-sale-key": 0x48,
-    "remove-sale-key": 0x49, "put-tier": 0x4A, "list-tiers": 0x4B, "add-ban": 0x4C, "remove-ban": 0x4D,
+    "remove-sale-product": 0x46, "list-sale-products": 0x47, "add-sale-key": 0x48,
+    "remove-sale-key": 0x49, "list-tiers": 0x4B, "add-ban": 0x4C, "remove-ban": 0x4D,
     "list-bans": 0x4E, "put-line": 0x50, "remove-line": 0x51, "put-beacon-value": 0x52, "query-line": 0x53,
-    "join-line": 0x54, "claim-ticket": 0x55, "reserve-for": 0x17, "extend": 0x18, "put-product-with-hold-age": 0x27,
-    "list-reservations": 0x19, "set-count": 0x28, "reserve-basket": 0x1A, "confirm-version": 0x1C, "return": 0x2A,
-    "set-draws": 0x2B, "list-draws": 0x2C, "set-sale-limit": 0x4F, "claim-items": 0x56, "leave-line": 0x57,
-    "reserve-basket-with-ticket": 0x1B, "hold-cart": 0x68, "confirm-cart": 0x6A, "set-stock": 0x6B,
-    "hold-purchase": 0x08, "announce-payment": 0x0A, "settle": 0x0B, "query-cart": 0x0C, "return-purchase": 0x0D,
+    "join-line": 0x54, "claim-ticket": 0x55, "extend": 0x18, "put-product-with-hold-age": 0x27,
+    "list-reservations": 0x19, "set-count": 0x28, "return": 0x2A,
+    "set-draws": 0x2B, "list-draws": 0x2C, "claim-items": 0x56, "leave-line": 0x57,
+    "set-stock": 0x6B,
+    "hold": 0x08, "hold-with-ticket": 0x09, "stage-drop": 0x6C, "commit-drop": 0x6D,
+    "announce-payment": 0x0A, "settle": 0x0B, "query-cart": 0x0C, "return-purchase": 0x0D,
+}
+# The length of each row that texts can follow, by the kind of its request.
+ROW_LENS = {
+    KINDS[name]: length
+    for length, names in {
+        48: "hold hold-with-ticket settle", 80: "fetch", 112: "query-reservation query-cart list-reservations",
+        128: "query-product list-products list-draws",
+    }.items()
+    for name in names.split()
 }
 REPLY, FAULT_KIND = 0x80, 0xFF
 STATUSES = {
@@ -130,16 +138,16 @@ def id_text(raw):
     return f"{int.from_bytes(raw, 'little'):032x}"
 
 
-def frame(kind, items, correlation, version=1, count=None, budget_ms=0):
-    body = b"".join(items)
+def frame(kind, items, correlation, texts=(), version=VERSION, count=None, budget_ms=0):
+    body = b"".join([*items, *texts])
     count = len(items) if count is None else count
     head = HEADER.pack(b"SLC1", len(body), kind, version, count, budget_ms, correlation, 0)
     return head + CHECKSUM.pack(zlib.crc32(head + body)) + body
 
 
-def hello_frame(name, version_max=1):
+def hello_frame(name):
     name = name.encode()
-    return frame(KINDS["hello"], [HELLO.pack(1, version_max, len(name), 0) + name], 0, version=0, count=0)
+    return frame(KINDS["hello"], [HELLO.pack(VERSION, VERSION, len(name), 0) + name], 0, version=0, count=0)
 
 
 def read_frame(receive):
@@ -204,20 +212,48 @@ def read_delivery(body):
     return {**read_answer(body[: ANSWER.size]), **head, "events": events}
 
 
-def read_items(count, body):
-    size = len(body) // count if count else 0
-    return [read_answer(body[at * size : (at + 1) * size]) for at in range(count)]
+def read_texts(row, rest):
+    """Adds the first entry of a list of texts to its row, and returns the other entries."""
+    lengths, rest, row["texts"] = TEXT_LENGTHS.unpack_from(rest), rest[TEXT_LENGTHS.size :], []
+    for length in lengths:
+        row["texts"].append(rest[: length % HAS_PAYMENT].decode())
+        rest = rest[length % HAS_PAYMENT :]
+    if lengths[3] & HAS_ORDER:
+        link, rest = rest[1 : 1 + rest[0]], rest[1 + rest[0] :]
+        row["order"] = [link[ORDER_LINK.size :].decode(), *ORDER_LINK.unpack_from(link)[1:]]
+    if lengths[3] & HAS_ROUND:
+        row["drop"], rest = rest[10 : 1 + rest[0]].decode(), rest[1 + rest[0] :]
+    if lengths[3] & HAS_PAYMENT:
+        row["payment"], rest = rest[2 + REFERENCE.size : 1 + rest[0]].decode(), rest[1 + rest[0] :]
+    if lengths[3] & HAS_TRACE:
+        row["traceparent"], rest = f"00-{rest[:16].hex()}-{rest[16:24].hex()}-{rest[24]:02x}", rest[25:]
+    return rest
+
+
+def read_reply(kind, count, body):
+    """Returns the rows of a reply, each with its texts. That to a fetch has one row with the events."""
+    size = ROW_LENS.get(kind - REPLY, len(body) // max(count, 1))
+    body, rest = body[: count * size], body[count * size :]
+    if kind == KINDS["fetch"] | REPLY:
+        rows = [read_delivery(body)]
+        with_texts = rows + rows[0]["events"]
+    else:
+        with_texts = rows = [read_answer(body[at * size : (at + 1) * size]) for at in range(count)]
+    for row in with_texts if rest else []:
+        rest = read_texts(row, rest)
+    return rows
 
 
 class Connection:
     """One TCP connection. The constructor performs the handshake."""
 
-    def __init__(self, host, port, version_max=1):
-        self.socket = socket.create_connection((host, port), timeout=30)
+    def __init__(self, address):
+        host, port = address.rsplit(":", 1)
+        self.socket = socket.create_connection((host, int(port)), timeout=30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.correlation = 0
         self.early = {}
-        self.socket.sendall(hello_frame("python", version_max))
+        self.socket.sendall(hello_frame("python"))
         kind, _count, _correlation, body = read_frame(self.receive)
         if kind != KINDS["hello"] | REPLY:
             raise Closed({"no welcome": kind})
@@ -233,20 +269,45 @@ class Connection:
             wanted -= len(part)
         return b"".join(parts)
 
-    def send(self, name, *items):
+    def send(self, name, *items, texts=()):
         self.correlation += 1
-        self.socket.sendall(frame(KINDS[name], items, self.correlation, self.welcome["version"], budget_ms=5000))
+        self.socket.sendall(frame(KINDS[name], items, self.correlation, texts, budget_ms=5000))
         return self.correlation
 
     def await_reply(self, correlation):
         """Waits for one reply. Replies can arrive in any order, so it stores the others."""
         while correlation not in self.early:
             kind, count, arrived, body = read_frame(self.receive)
-            self.early[arrived] = [read_delivery(body)] if kind == KINDS["fetch"] | REPLY else read_items(count, body)
+            self.early[arrived] = read_reply(kind, count, body)
         return self.early.pop(correlation)
 
-    def ask(self, name, *items):
-        return self.await_reply(self.send(name, *items))
+    def ask(self, name, *items, texts=()):
+        return self.await_reply(self.send(name, *items, texts=texts))
+
+    def step(self, step, name, *items, texts=()):
+        """Prints each row of the reply, and returns the first."""
+        rows = self.ask(name, *items, texts=texts)
+        for row in rows:
+            print_step(step, **row)
+        return rows[0]
+
+    def hold(self, step, cart, user, *items, ticket=b"", revision=0, attempt=0, hold_ms=0):
+        """Each item is a product and its units. Returns the first answer."""
+        lines = [
+            CART_LINE.pack(cart_id(cart), product, user, units, attempt, revision, hold_ms, len(items), 0) + ticket
+            for product, units in items
+        ]
+        texts = [text_entry(id_=cart + b"#1")] + [text_entry()] * (len(items) - 1)
+        return self.step(step, "hold-with-ticket" if ticket else "hold", *lines, texts=texts)
+
+    def settle(self, step, cart, held, payment):
+        return self.step(step, "settle", payment_item(cart, held), texts=[text_entry(note=payment)])
+
+    def create_drop(self, name, change):
+        number = secrets.randbits(63)
+        self.ask("stage-drop", DROP_PART.pack(number, 0, len(change), change))
+        commit = COMMIT_DROP.pack(name, number, 0, len(change), 0, secrets.token_bytes(32), b"")
+        self.step("create drop", "commit-drop", commit)
 
 
 def print_step(step, **fields):
@@ -268,109 +329,6 @@ def issue_ticket(secret, key_id, sale_name, user, earliest_ms, latest_ms, tier=0
 
 def ticket_bytes(text):
     return base64.urlsafe_b64decode(text + "==")
-
-
-def sale_with_tickets(address):
-    """Prepares a sale that requires tickets, and reserves with good and bad ones."""
-    host, port = address.rsplit(":", 1)
-    server = Connection(host, int(port))
-    product, anna, ben = uuid.uuid4().int >> 65, 7, 8
-    name, key_id, secret = uuid.uuid4().hex.encode(), 1, secrets.token_bytes(32)
-
-    def ask(step, kind, item):
-        print_step(step, **server.ask(kind, item)[0])
-
-    def reserve(id_, user, attempt=0):
-        return RESERVE.pack(id_bytes(id_), product, user, 1, attempt)
-
-    def ticket(secret, user):
-        now_ms = server.welcome["time_ms"]
-        return ticket_bytes(issue_ticket(secret, key_id, name, user, now_ms - 5_000, now_ms + 600_000))
-
-    one_request_a_day, no_limit, requires_ticket = (1, 86_400_000, 1), (0, 0, 0), 1
-    ask("put for tickets", "put-product", PUT.pack(product, 3, 0, 0, 0, 900_000, 0))
-    ask("put sale", "put-sale", PUT_SALE.pack(name, 0, 0, *one_request_a_day, *no_limit, requires_ticket))
-    ask("add key", "add-sale-key", SALE_KEY.pack(name, key_id, secret))
-    ask("add product", "add-sale-product", SALE_PRODUCT.pack(name, product))
-    annas, annas_ticket = new_id(), ticket(secret, anna)
-    ask("no ticket", "reserve", reserve(new_id(), anna))
-    ask("forged ticket", "reserve-with-ticket", reserve(new_id(), anna) + ticket(b"guessed", anna))
-    ask("copied ticket", "reserve-with-ticket", reserve(new_id(), ben) + annas_ticket)
-    ask("valid ticket", "reserve-with-ticket", reserve(annas, anna) + annas_ticket)
-    ask("too many", "reserve-with-ticket", reserve(new_id(), anna) + annas_ticket)
-    ask("retry at the limit", "reserve-with-ticket", reserve(annas, anna, 1) + annas_ticket)
-    ask("ban", "add-ban", BAN.pack(anna, 0, 5, 0))
-    ask("banned", "reserve-with-ticket", reserve(new_id(), anna) + annas_ticket)
-    ask("retry when banned", "reserve-with-ticket", reserve(annas, anna, 2) + annas_ticket)
-    ask("remove ban", "remove-ban", BY_USER.pack(anna))
-
-
-def sale(address):
-    """Sends each kind of sales request, tests the rules for ids, then sends a damaged frame."""
-    host, port = address.rsplit(":", 1)
-    server = Connection(host, int(port))
-    print_step("welcome", **server.welcome)
-    product, anna, ben, cleo = uuid.uuid4().int >> 65, 7, 8, 9
-    a, b, c, d, e, delivery, damage = (id_bytes(new_id()) for _ in range(7))
-
-    def ask(step, name, *items):
-        for answer in server.ask(name, *items):
-            print_step(step, **answer)
-
-    def reserve(id_, user, quantity, attempt):
-        return RESERVE.pack(id_, product, user, quantity, attempt)
-
-    def put(stock):
-        return PUT.pack(product, stock, 0, 0, 3, 900_000, 0)
-
-    ask("put", "put-product", put(3))
-    ask("put again", "put-product", put(3))
-    ask("put other stock", "put-product", put(4))
-    ask("reserve a", "reserve", reserve(a, anna, 1, 0))
-    ask("reserve a again", "reserve", reserve(a, anna, 1, 1))
-    ask("reserve a for another", "reserve", reserve(a, ben, 1, 1))
-    ask("reserve b", "reserve", reserve(b, ben, 2, 0))
-    ask("reserve c", "reserve", reserve(c, cleo, 1, 0))
-    ask("reserve nothing", "reserve", reserve(e, cleo, 0, 0))
-    ask("confirm a", "confirm", BY_ID.pack(a, 0))
-    ask("confirm a again", "confirm", BY_ID.pack(a, 0))
-    ask("cancel b", "cancel", BY_ID.pack(b, 17))
-    ask("cancel a", "cancel", BY_ID.pack(a, 0))
-    ask("resolve d", "resolve", BY_ID.pack(d, 0))
-    ask("reserve d", "reserve", reserve(d, cleo, 1, 1))
-    ask("query a and b", "query-reservation", BY_ID.pack(a, 0), BY_ID.pack(b, 0))
-    ask("query product", "query-product", BY_PRODUCT.pack(product))
-    ask("restock", "restock", STOCK.pack(delivery, product, 5, 0))
-    ask("restock again", "restock", STOCK.pack(delivery, product, 5, 1))
-    ask("write off", "write-off", STOCK.pack(damage, product, 7, 0))
-    ask("seal", "seal", BY_PRODUCT.pack(product))
-    ask("reserve e", "reserve", reserve(e, cleo, 1, 1))
-    ask("list", "list-products", LIST.pack(product, 1))
-    query, ping = server.send("query-product", BY_PRODUCT.pack(product)), server.send("ping")
-    print_step("ping", items=len(server.await_reply(ping)))
-    print_step("query before ping", **server.await_reply(query)[0])
-    damaged = bytearray(frame(KINDS["ping"], [], 99))
-    damaged[-1] ^= 1
-    server.socket.sendall(damaged)
-    try:
-        read_frame(server.receive)
-    except Closed as closed:
-        print_step("damaged frame", **closed.args[0])
-
-
-def sale_in_version_2(address: str) -> None:
-    """Extends a hold, and reads its event in both versions."""
-    host, port = address.rsplit(":", 1)
-    server, product, id_ = Connection(host, int(port), 2), uuid.uuid4().int >> 65, id_bytes(new_id())
-    put = PUT_WITH_AGE.pack(PUT.pack(product, 1, 0, 0, 0, 900_000, 0), 7_200_000)
-    print_step("put with age", **server.ask("put-product-with-hold-age", put)[0])
-    [hold] = server.ask("reserve-for", RESERVE_FOR.pack(RESERVE.pack(id_, product, 7, 1, 0), 3_600_000, b""))
-    print_step("reserve for", **hold)
-    for step, later_ms in [("extend too far", 3_600_001), ("extend", 3_600_000), ("extend again", 3_600_000)]:
-        print_step(step, **server.ask("extend", EXTEND.pack(id_, hold["b"] + later_ms))[0])
-    for reader in [Connection(host, int(port)), server]:
-        [delivery] = reader.ask("fetch", FETCH.pack(0, 0, hold["a"], 0, 1, 4000, 0))
-        print_step("extension", **delivery["events"][0])
 
 
 def id_of_text(text: bytes) -> bytes:
@@ -404,76 +362,138 @@ def with_trace(entry: bytes, traceparent: str) -> bytes:
     return TEXT_LENGTHS.pack(*names, note | HAS_TRACE) + entry[TEXT_LENGTHS.size :] + trace
 
 
-def ask_with_texts(server: Connection, name: str, items: list[bytes], entries: list[bytes], row_len: int) -> list[dict]:
-    """Returns the rows of the reply, each with its texts."""
-    server.socket.sendall(frame(KINDS[name], items + entries, 1, version=server.welcome["version"], count=len(items), budget_ms=5000))
-    _kind, count, _correlation, reply = read_frame(server.receive)
-    body, rest = reply[: count * row_len], reply[count * row_len :]
-    rows = [{}, *read_delivery(body)["events"]] if name == "fetch" else read_items(count, body)
-    for row in rows if rest else []:
-        lengths, rest, row["texts"] = TEXT_LENGTHS.unpack_from(rest), rest[TEXT_LENGTHS.size :], []
-        for length in lengths:
-            row["texts"].append(rest[: length % HAS_PAYMENT].decode())
-            rest = rest[length % HAS_PAYMENT :]
-        if lengths[3] & HAS_ORDER:
-            link, rest = rest[1 : 1 + rest[0]], rest[1 + rest[0] :]
-            row["order"] = [link[ORDER_LINK.size :].decode(), *ORDER_LINK.unpack_from(link)[1:]]
-        if lengths[3] & HAS_PAYMENT:
-            row["payment"], rest = rest[2 + REFERENCE.size : 1 + rest[0]].decode(), rest[1 + rest[0] :]
-        if lengths[3] & HAS_TRACE:
-            row["traceparent"], rest = f"00-{rest[:16].hex()}-{rest[16:24].hex()}-{rest[24]:02x}", rest[25:]
-    return rows
+def cart_id(cart: bytes) -> bytes:
+    return id_of_text(cart + b"#1")
 
 
-def checkout(address: str) -> None:
+def payment_item(cart: bytes, held: dict) -> bytes:
+    """The reference in the answer to a hold, without flags."""
+    return REFERENCE.pack(cart_id(cart), held["a"], *divmod(held["aux"], 65536)) + bytes(4)
+
+
+def packed(*numbers: int) -> bytes:
+    """Flags, and the lengths of lists and texts, are numbers too."""
+    out = bytearray()
+    for number in numbers:
+        while number >= 0x80:
+            out.append(number & 0x7F | 0x80)
+            number >>= 7
+        out.append(number)
+    return bytes(out)
+
+
+def drop_change(products, limit=0, needs_ticket=False, user_rate=(0, 0, 0), room=None) -> bytes:
+    """A drop that has begun, never ends, and offers all units of these products."""
+    calendar = packed(0, NEVER, 0, 0)
+    terms = calendar + packed(0, limit, 0, 0, needs_ticket, *user_rate, 0, 0, 0)
+    terms += (packed(1, *room, 0, 0, 0) if room else packed(0)) + packed(86_400_000)
+    names = [str(product).encode() for product in products]
+    offers = (packed(len(name)) + name + packed(1, NO_QUOTA, 0, 0, 900_000, True, 0, 0, 0) for name in names)
+    return terms + packed(len(names)) + b"".join(offers) + packed(0, 0, 0, 0)
+
+
+def put_item(product, stock, limit=0):
+    return PUT.pack(product, stock, 0, 0, limit, 900_000, 0)
+
+
+def sale(server: Connection) -> None:
+    """Sells a product on its own terms, and changes its stock."""
+    product, anna, ben, cleo = 1, 7, 8, 9
+    delivery, damage = id_bytes(new_id()), id_bytes(new_id())
+    for step, stock in [("put", 3), ("put again", 3), ("put other stock", 4)]:
+        server.step(step, "put-product", put_item(product, stock, 3))
+    held = server.hold("hold a", b"a", anna, (product, 1))
+    server.hold("hold a again", b"a", anna, (product, 1), attempt=1)
+    server.hold("hold b", b"b", ben, (product, 2))
+    server.hold("hold c", b"c", cleo, (product, 1))
+    server.hold("hold nothing", b"c", cleo, (product, 0))
+    server.settle("settle a", b"a", held, b"pi_a")
+    server.settle("settle a again", b"a", held, b"pi_a")
+    server.step("cancel b", "cancel", BY_ID.pack(cart_id(b"b"), 17))
+    server.step("cancel a", "cancel", BY_ID.pack(cart_id(b"a"), 0))
+    server.step("give up", "give-up-attempt", BY_ID.pack(attempt_id(0xB2), 0))
+    server.step("query a and b", "query-reservation", *(BY_ID.pack(cart_id(cart), 0) for cart in (b"a", b"b")))
+    server.step("query product", "query-product", BY_PRODUCT.pack(product))
+    server.step("restock", "restock", STOCK.pack(delivery, product, 5, 0))
+    server.step("restock again", "restock", STOCK.pack(delivery, product, 5, 1))
+    server.step("write off", "write-off", STOCK.pack(damage, product, 7, 0))
+    server.step("seal", "seal", BY_PRODUCT.pack(product))
+    server.hold("hold e", b"e", cleo, (product, 1))
+    server.step("list", "list-products", LIST.pack(product, 1))
+    query, ping = server.send("query-product", BY_PRODUCT.pack(product)), server.send("ping")
+    print_step("ping", items=len(server.await_reply(ping)))
+    print_step("query before ping", **server.await_reply(query)[0])
+
+
+def attempt_id(attempt: int) -> bytes:
+    return id_bytes(0x617474656D700000 << 64 | attempt)
+
+
+def drop_with_tickets(server: Connection) -> None:
+    """Creates a drop that requires tickets, and holds with good and bad ones."""
+    product, anna, ben = 2, 7, 8
+    name, key_id, secret = b"tickets", 1, secrets.token_bytes(32)
+
+    def ticket(secret, user):
+        now_ms = server.welcome["time_ms"]
+        return ticket_bytes(issue_ticket(secret, key_id, name, user, now_ms - 5_000, now_ms + 600_000))
+
+    one_request_a_day, item, annas = (1, 86_400_000, 1), (product, 1), ticket(secret, anna)
+    server.ask("put-product", put_item(product, 3))
+    server.create_drop(name, drop_change([product], needs_ticket=True, user_rate=one_request_a_day))
+    server.step("add key", "add-sale-key", SALE_KEY.pack(name, key_id, secret))
+    server.hold("no ticket", b"T-1", anna, item)
+    server.hold("forged ticket", b"T-1", anna, item, ticket=ticket(b"guessed", anna))
+    server.hold("copied ticket", b"T-2", ben, item, ticket=annas)
+    server.hold("valid ticket", b"T-1", anna, item, ticket=annas)
+    server.hold("too many", b"T-3", anna, item, ticket=annas)
+    server.step("ban", "add-ban", BAN.pack(anna, 0, 5, 0))
+    server.hold("banned", b"T-4", anna, item, ticket=annas)
+    server.step("remove ban", "remove-ban", BY_USER.pack(anna))
+
+
+def extension(server: Connection) -> None:
+    """Extends a hold, and reads its event."""
+    product = 3
+    server.step("put with age", "put-product-with-hold-age", PUT_WITH_AGE.pack(put_item(product, 1), 7_200_000))
+    held = server.hold("hold for an hour", b"E-1", 7, (product, 1), hold_ms=3_600_000)
+    for step, later_ms in [("extend too far", 3_600_001), ("extend", 3_600_000), ("extend again", 3_600_000)]:
+        server.step(step, "extend", EXTEND.pack(cart_id(b"E-1"), held["b"] + later_ms))
+    print_event(server, "extension", held["a"] + 1)
+
+
+def print_event(server: Connection, step: str, sequence: int) -> None:
+    [delivery] = server.ask("fetch", FETCH.pack(0, 0, sequence - 1, 0, 1, 4000, 0))
+    print_step(step, **delivery["events"][0])
+
+
+def checkout(server: Connection) -> None:
     """Sells shoes with laces, changes the size, and takes the shoes back. The large size draws on boxes."""
-    host, port = address.rsplit(":", 1)
-    server, name = Connection(host, int(port), 2), uuid.uuid4().hex.encode()
-    small, large, laces, boxes = products = [uuid.uuid4().int >> 65 for _ in range(4)]
-    server.ask("put-product", *(PUT.pack(product, 2, 0, 0, 0, 900_000, 0) for product in products))
-    server.ask("put-sale", PUT_SALE.pack(name, *[0] * 9))
-    server.ask("add-sale-product", SALE_PRODUCT.pack(name, small), SALE_PRODUCT.pack(name, large))
-
-    def ask(step: str, kind: str, items: list[bytes], first_entry: bytes = b"", row_len: int = 48) -> dict:
-        entries = [first_entry] + [text_entry()] * (len(items) - 1) if first_entry else []
-        rows = ask_with_texts(server, kind, items, entries, row_len)
-        for row in rows:
-            print_step(step, **row)
-        return rows[0]
-
-    def basket(step: str, number: bytes, version: int, *lines: tuple[int, int]) -> None:
-        reserves = [RESERVE.pack(id_of_text(number), product, 7, units, 0) for product, units in lines]
-        items = [BASKET.pack(reserve, 0, version, len(lines), 0) for reserve in reserves]
-        ask(step, "reserve-basket", items, text_entry(id_=number))
-
-    ask("limit", "set-sale-limit", [SALE_LIMIT.pack(name, 1)])
-    ask("draw", "set-draws", [DRAWS.pack(large, boxes, *[0] * 7, 2, *[0] * 7)])
-    ask("list draws", "list-draws", [BY_PRODUCT.pack(large)], row_len=128)
-    basket("too many laces", b"A-1", 1, (small, 1), (laces, 3))
-    basket("basket", b"A-2", 1, (small, 1), (laces, 2))
-    basket("second pair", b"A-3", 1, (large, 1))
-    basket("change", b"A-2", 2, (large, 1), (laces, 2))
-    order = id_of_text(b"A-2")
-    ask("drawn line", "query-reservation", [BY_ID.pack(line_id(order, 2, 3), 0)], row_len=112)
-    ask("confirm old version", "confirm-version", [VERSION.pack(order, 1)])
-    ask("confirm version", "confirm-version", [VERSION.pack(order, 2)])
+    small, large, laces, boxes = products = [4, 5, 6, 7]
+    server.ask("put-product", *(put_item(product, 2) for product in products))
+    server.step("draw", "set-draws", DRAWS.pack(large, boxes, *[0] * 7, 2, *[0] * 7))
+    server.step("list draws", "list-draws", BY_PRODUCT.pack(large))
+    server.create_drop(b"shoes", drop_change([small, large], limit=1))
+    server.hold("too many laces", b"A-2", 7, (small, 1), (laces, 3))
+    server.hold("two items", b"A-2", 7, (small, 1), (laces, 2))
+    server.hold("second pair", b"A-3", 7, (large, 1))
+    held = server.hold("change", b"A-2", 7, (large, 1), (laces, 2))
+    order = cart_id(b"A-2")
+    server.step("drawn line", "query-reservation", BY_ID.pack(line_id(order, 2, 3), 0))
+    server.settle("settle the change", b"A-2", held, b"pi_shoes")
     item = RETURN.pack(id_of_text(b"R-1"), order, large, 0, 1, 1, 2)
-    entry = text_entry(id_=b"R-1", order=ORDER_LINK.pack(order, 0, 0, 0, 0) + b"A-2")
-    done = ask("return", "return", [item], with_trace(entry, "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
-    ask("return again", "return", [item], entry)
-    _head, event = ask_with_texts(server, "fetch", [FETCH.pack(0, 0, done["a"] - 1, 0, 1, 4000, 0)], [], 80)
-    print_step("returned", **event)
+    entry = text_entry(id_=b"R-1", order=ORDER_LINK.pack(order, 0, 0, 0, 0) + b"A-2#1")
+    traced = with_trace(entry, "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
+    done = server.step("return", "return", item, texts=[traced])
+    server.step("return again", "return", item, texts=[entry])
+    print_event(server, "returned", done["a"])
 
 
-def waiting_room(address: str) -> None:
-    """Two users want the only pair. The first gives the ticket back, and the second buys at once."""
-    host, port = address.rsplit(":", 1)
-    server, name, product = Connection(host, int(port), 2), uuid.uuid4().hex.encode(), uuid.uuid4().int >> 65
-    server.ask("put-product", PUT.pack(product, 1, 0, 0, 0, 900_000, 0))
-    server.ask("put-sale", PUT_SALE.pack(name, *[0] * 9))
-    server.ask("add-sale-product", SALE_PRODUCT.pack(name, product))
-    keys = secrets.token_bytes(32), secrets.token_bytes(32)
-    server.ask("put-line", PUT_LINE.pack(name, 6000, 500, 600_000, 0, 0, 0, 0, b"", *keys))
+def waiting_room(server: Connection) -> None:
+    """Two users want the only pair. The first gives the ticket back, and the second holds the pair."""
+    name, product = b"room", 8
+    server.ask("put-product", put_item(product, 1))
+    server.create_drop(name, drop_change([product], room=(6000, 500, 600_000)))
 
     def get_admitted(user: int) -> tuple[bytes, bytes]:
         [joined] = server.ask("join-line", JOIN_LINE.pack(name, user, 0))
@@ -486,89 +506,61 @@ def waiting_room(address: str) -> None:
         print_step("wish", **answer)
         return claim, bytes.fromhex(answer["signed"])
 
-    print_step("leave", **server.ask("leave-line", get_admitted(7)[0])[0])
-    item = BASKET.pack(RESERVE.pack(id_bytes(new_id()), product, 8, 1, 0), 0, 1, 1, 1) + get_admitted(8)[1]
-    print_step("buy at once", **server.ask("reserve-basket-with-ticket", item)[0])
+    server.step("leave", "leave-line", get_admitted(7)[0])
+    server.hold("admitted", b"W-1", 8, (product, 1), ticket=get_admitted(8)[1])
 
 
-def sale_with_texts(address: str) -> None:
-    """Sells a SKU under an order number, counts the rest, and looks the user up."""
-    host, port = address.rsplit(":", 1)
-    server = Connection(host, int(port), 2)
-
-    def ask(name: str, item: bytes, row_len: int, *texts: bytes) -> list[dict]:
-        return ask_with_texts(server, name, [item], [text_entry(*texts)], row_len)
-
-    user = int.from_bytes(hashlib.sha256(b"ada").digest()[:8], "big")
-    reserve = RESERVE.pack(id_of_text(b"2026-000123"), 0, user, 2, 0)
-    print_step("put name", **ask("put-product", PUT.pack(0, 5, 0, 0, 0, 900_000, 0), 48, b"SKU", b"", b"", b"")[0])
-    print_step("reserve name", **ask("reserve", reserve, 48, b"SKU", b"ada", b"2026-000123", b"gift")[0])
-    _head, hold = ask("list-reservations", LOOKUP.pack(user, 0, 0, 10, 0, 1), 112, b"", b"ada", b"", b"")
-    print_step("look up", **hold)
-    print_step("count", **server.ask("set-count", COUNT.pack(id_bytes(new_id()), hold["record"]["product"], 0, 1))[0])
-    print_step("query name", **ask("query-product", BY_PRODUCT.pack(0), 128, b"SKU", b"", b"", b"")[0])
+def sale_with_texts(server: Connection) -> None:
+    """Holds a SKU for a named user, looks this user up, and counts the rest."""
+    user, sku = int.from_bytes(hashlib.sha256(b"ada").digest()[:8], "big"), [text_entry(b"SKU")]
+    server.step("put name", "put-product", put_item(0, 5), texts=sku)
+    line = CART_LINE.pack(cart_id(b"2026-000123"), 0, user, 2, 0, 0, 0, 1, 0)
+    server.step("hold name", "hold", line, texts=[text_entry(b"SKU", b"ada", b"2026-000123#1", b"gift")])
+    _head, held = server.ask("list-reservations", LOOKUP.pack(user, 0, 0, 10, 0, 1), texts=[text_entry(user=b"ada")])
+    print_step("look up", **held)
+    server.step("count", "set-count", COUNT.pack(id_bytes(new_id()), held["record"]["product"], 0, 1))
+    server.step("query name", "query-product", BY_PRODUCT.pack(0), texts=sku)
 
 
-def cart(address: str) -> None:
-    """Sets a stock, and holds, changes and confirms a cart."""
-    host, port = address.rsplit(":", 1)
-    server = Connection(host, int(port), 4)
-    product = 904
-
-    def send(step: str, kind: str, revision: int, quantity: int) -> None:
-        item = CART.pack(RESERVE.pack(id_of_text(b"C#1"), product, 7, quantity, 0), revision, 0, 1, 0)
-        print_step(step, **ask_with_texts(server, kind, [item], [text_entry(id_=b"C#1")], 48)[0])
-
-    server.ask("put-product", PUT.pack(product, 0, 0, 0, 0, 900_000, 0))
-    print_step("set stock", **server.ask("set-stock", SET_STOCK.pack(id_bytes(new_id()), product, 2))[0])
-    send("hold cart", "hold-cart", 1, 1)
-    send("change cart", "hold-cart", 5, 2)
-    send("late copy", "hold-cart", 1, 1)
-    send("confirm cart", "confirm-cart", 0, 2)
+def purchase(server: Connection) -> None:
+    """Sets a stock, holds and changes a cart, settles two payments for it, and takes it back."""
+    product, cart = 904, b"P"
+    server.ask("put-product", put_item(product, 0))
+    server.step("set stock", "set-stock", SET_STOCK.pack(id_bytes(new_id()), product, 2))
+    server.hold("hold cart", cart, 7, (product, 1), revision=1)
+    held = server.hold("change cart", cart, 7, (product, 2), revision=5)
+    server.hold("late copy", cart, 7, (product, 1), revision=1)
+    item = payment_item(cart, held)
+    server.step("notice", "announce-payment", item)
+    server.settle("settle", cart, held, b"pi_1")
+    server.settle("second payment", cart, held, b"pi_2")
+    server.step("read cart", "query-cart", cart_id(cart))
+    server.step("return purchase", "return-purchase", RETURN.pack(id_bytes(new_id()), bytes(16), 0, 0, 0, 1, 0) + item)
 
 
-def purchase(address: str) -> None:
-    """Holds a cart, settles two payments for it, reads it in both versions, and takes it back."""
-    host, port = address.rsplit(":", 1)
-    server, older = (Connection(host, int(port), version) for version in (5, 4))
-    product, cart_id = 905, id_of_text(b"P#1")
-
-    def send(step: str, kind: str, item: bytes, *entries: bytes) -> dict:
-        row = ask_with_texts(server, kind, [item], list(entries), 112 if kind == "query-cart" else 48)[0]
-        print_step(step, **row)
-        return row
-
-    server.ask("put-product", PUT.pack(product, 1, 0, 0, 0, 900_000, 0))
-    line = CART.pack(RESERVE.pack(cart_id, product, 7, 1, 0), 0, 0, 1, 0)
-    held = send("hold purchase", "hold-purchase", line, text_entry(id_=b"P#1"))
-    item = REFERENCE.pack(cart_id, held["a"], *divmod(held["aux"], 65536)) + bytes(4)
-    send("notice", "announce-payment", item)
-    assert send("settle", "settle", item, text_entry(note=b"pi_1"))["texts"][2] == "P#1"
-    send("second payment", "settle", item, text_entry(note=b"pi_2"))
-    assert send("read cart", "query-cart", cart_id)["payment"] == "pi_1"
-    row = ask_with_texts(older, "query-reservation", [cart_id + bytes(8)], [], 112)[0]
-    assert row["texts"][2] == "P#1" and "payment" not in row, row
-    send("return purchase", "return-purchase", RETURN.pack(id_bytes(new_id()), bytes(16), 0, 0, 0, 1, 0) + item)
+def send_damaged_frame(server: Connection) -> None:
+    damaged = bytearray(frame(KINDS["ping"], [], 99))
+    damaged[-1] ^= 1
+    server.socket.sendall(damaged)
+    try:
+        read_frame(server.receive)
+    except Closed as closed:
+        print_step("damaged frame", **closed.args[0])
 
 
 def requests_of_page():
     """Builds the requests of the example session in PROTOCOL.md."""
-    annas, bens, cleos, delivery, damage = (
+    annas, cleos, delivery, damage = (
         id_bytes(uuid.UUID(f"01990000-0000-7000-8000-0000000000{end}").int)
-        for end in ("a1", "b2", "c3", "d4", "e5")
+        for end in ("a1", "c3", "d4", "e5")
     )
-    reserves = [
-        RESERVE.pack(annas, 42, 7, 1, 0), RESERVE.pack(bens, 42, 8, 3, 0), RESERVE.pack(cleos, 42, 9, 2, 0),
-    ]
     return {
         "hello": hello_frame("shop"),
         "ping": frame(KINDS["ping"], [], 1),
         "put-product": frame(KINDS["put-product"], [PUT.pack(42, 3, 0, 0, 3, 900_000, 0)], 2),
-        "reserve": frame(KINDS["reserve"], reserves, 3, budget_ms=2000),
-        "reserve-again": frame(KINDS["reserve"], [RESERVE.pack(annas, 42, 7, 1, 1)], 4),
         "confirm": frame(KINDS["confirm"], [BY_ID.pack(annas, 0)], 5),
         "cancel": frame(KINDS["cancel"], [BY_ID.pack(cleos, 17)], 6),
-        "resolve": frame(KINDS["resolve"], [BY_ID.pack(bens, 0)], 7),
+        "give-up-attempt": frame(KINDS["give-up-attempt"], [BY_ID.pack(attempt_id(0xB2), 0)], 7),
         "query-reservation": frame(KINDS["query-reservation"], [BY_ID.pack(annas, 0)], 8),
         "query-product": frame(KINDS["query-product"], [BY_PRODUCT.pack(42)], 9),
         "restock": frame(KINDS["restock"], [STOCK.pack(delivery, 42, 5, 0)], 10),
@@ -580,6 +572,7 @@ def requests_of_page():
         "raise-limits": frame(KINDS["raise-limits"], [struct.pack("<QQ", 20_000_000, 0)], 32),
         **access_requests_of_page(),
         **line_requests_of_page(),
+        **purchase_requests_of_page(),
     }
 
 
@@ -613,47 +606,37 @@ def consumers_requests_of_page(cleos):
 
 
 def access_requests_of_page():
-    """Builds the requests for the sale with tickets in the example session, in order."""
+    """Builds the requests for the stored sale in the example session, each with its correlation number."""
     name, secret, noon = b"launch", bytes(range(32)), 1_794_398_400_000
-    first_id = noon << 80 | 7 << 76 | 2 << 62
-
-    def ticket(user, **claims):
-        return ticket_bytes(issue_ticket(secret, 3, name, user, noon, noon + 600_000, **claims))
-
-    def reserve(id_end, user, quantity, ticket):
-        return RESERVE.pack(id_bytes(first_id + id_end), 43, user, quantity, 0) + ticket
-
-    annas, bens, cleos = ticket(7, tier=2, reservation=first_id + 0xA1), ticket(8), ticket(9)
-    rejected = [
-        reserve(0xB2, 8, 1, bens), reserve(0xC3, 9, 1, annas), reserve(0xC4, 9, 1, cleos), reserve(0xC5, 9, 1, cleos),
-    ]
     steps = {
-        "put-second-product": [PUT.pack(43, 10, 0, 0, 1, 900_000, 0)],
-        "put-sale": [PUT_SALE.pack(name, noon + 3_600_000, 0, 2, 60_000, 1, 5_000, 1_000, 500, 0b101)],
-        "add-sale-key": [SALE_KEY.pack(name, 3, secret)],
-        "add-sale-product": [SALE_PRODUCT.pack(name, 43)],
-        "put-tier": [PUT_TIER.pack(43, 600_000, 4, noon + 5_400_000, 3, 2)],
-        "add-ban": [BAN.pack(8, noon + 86_400_000, 5, 1)],
-        "open-sale": [NAME.pack(name)],
-        "reserve-with-ticket": [reserve(0xA1, 7, 2, annas)],
-        "reserve-rejected": rejected,
-        "list-tiers": [BY_PRODUCT.pack(43)],
-        "list-bans": [LIST.pack(0, 100)],
-        "close-sale": [NAME.pack(name)],
-        "list-sales": [SALE_PAGE.pack(b"", 0, 100)],
-        "list-sale-products": [SALE_PAGE.pack(name, 0, 100)],
-        "remove-ban": [BY_USER.pack(8)],
-        "remove-sale-key": [SALE_KEY.pack(name, 3, b"")],
-        "remove-sale": [NAME.pack(name)],
-        "remove-sale-product": [SALE_PRODUCT.pack(name, 43)],
-        "remove-sale-again": [NAME.pack(name)],
+        "put-second-product": (33, PUT.pack(43, 10, 0, 0, 1, 900_000, 0)),
+        "put-sale": (34, PUT_SALE.pack(name, noon + 3_600_000, 0, 2, 60_000, 1, 5_000, 1_000, 500, 0b101)),
+        "add-sale-key": (35, SALE_KEY.pack(name, 3, secret)),
+        "add-ban": (38, BAN.pack(8, noon + 86_400_000, 5, 1)),
+        "open-sale": (39, NAME.pack(name)),
+        "list-tiers": (42, BY_PRODUCT.pack(43)),
+        "list-bans": (43, LIST.pack(0, 100)),
+        "close-sale": (44, NAME.pack(name)),
+        "list-sales": (45, SALE_PAGE.pack(b"", 0, 100)),
+        "list-sale-products": (46, SALE_PAGE.pack(name, 0, 100)),
+        "remove-ban": (47, BY_USER.pack(8)),
+        "remove-sale-key": (48, SALE_KEY.pack(name, 3, b"")),
+        "remove-sale": (49, NAME.pack(name)),
+        "remove-sale-product": (50, SALE_PRODUCT.pack(name, 43)),
+        "remove-sale-again": (51, NAME.pack(name)),
     }
-    kinds = {
-        "put-second-product": "put-product", "reserve-rejected": "reserve-with-ticket",
-        "remove-sale-again": "remove-sale",
-    }
+    kinds = {"put-second-product": "put-product", "remove-sale-again": "remove-sale"}
+    return {step: frame(KINDS[kinds.get(step, step)], [item], number) for step, (number, item) in steps.items()}
+
+
+def purchase_requests_of_page():
+    """Builds the hold, its repeat and its settle in the example session."""
+    first, again = (CART_LINE.pack(cart_id(b"cart-7"), 44, 7, 1, attempt, 1, 0, 1, 0) for attempt in (0, 1))
+    name, item = [text_entry(id_=b"cart-7#1")], payment_item(b"cart-7", {"a": 40, "aux": 0x10001})
     return {
-        step: frame(KINDS[kinds.get(step, step)], items, 33 + at) for at, (step, items) in enumerate(steps.items())
+        "hold": frame(KINDS["hold"], [first], 90, name, budget_ms=2000),
+        "hold-again": frame(KINDS["hold"], [again], 91, name),
+        "settle": frame(KINDS["settle"], [item], 92, [text_entry(note=b"pay_1")]),
     }
 
 
@@ -695,10 +678,7 @@ def compare_with_page(path):
 
         try:
             kind, count, _correlation, body = read_frame(receive)
-            if kind == KINDS["fetch"] | REPLY:
-                print_step(name, items=[read_delivery(body)])
-                continue
-            print_step(name, items=[read_welcome(body)] if name == "welcome" else read_items(count, body))
+            print_step(name, items=[read_welcome(body)] if name == "welcome" else read_reply(kind, count, body))
         except Closed as closed:
             print_step(name, items=[closed.args[0]])
 
@@ -707,13 +687,10 @@ if __name__ == "__main__":
     if len(sys.argv) == 3 and sys.argv[1] == "--page":
         compare_with_page(sys.argv[2])
     elif len(sys.argv) == 2:
-        sale(sys.argv[1])
-        sale_with_tickets(sys.argv[1])
-        sale_in_version_2(sys.argv[1])
-        sale_with_texts(sys.argv[1])
-        checkout(sys.argv[1])
-        waiting_room(sys.argv[1])
-        cart(sys.argv[1])
-        purchase(sys.argv[1])
+        connection = Connection(sys.argv[1])
+        print_step("welcome", **connection.welcome)
+        for part in (sale, drop_with_tickets, extension, sale_with_texts, checkout, waiting_room, purchase):
+            part(connection)
+        send_damaged_frame(connection)
     else:
         sys.exit(__doc__)

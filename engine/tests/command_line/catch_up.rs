@@ -163,7 +163,7 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
     assert_eq!(drill.catch_up()["findings"], raised);
     drill.ok("product restock PHONE 5; resume --accept-risk --accept-catalogue");
     assert_eq!(products.map(|product| drill.units(product)), before);
-    assert_eq!(drill.ok("confirm B-1; confirm A-1 --order-version 2")["repeated"], true);
+    assert_eq!(drill.ok("pay B-1; pay A-1")["repeated"], true);
     drill.start_sink();
     drill.assert_equal();
 }

@@ -183,13 +183,13 @@ fn a_pause_keeps_the_start_of_the_public() {
 
 #[test]
 fn a_sale_that_an_earlier_console_has_paused_resumes() {
-    let shop = TestShop::start();
+    let mut shop = TestShop::start();
     shop.run("sluice product put SHOE --stock 5");
-    let older = shop.older();
-    older.open_sale("s", &["SHOE"]);
-    older.reserve("A-1", "ann", "SHOE");
-    let erased = SaleChange { opens_ms: Some(NOT_SCHEDULED), ..SaleChange::default() };
-    assert!(older.call(async |client| client.put_sale("s", erased).await.unwrap()).is_done());
+    shop.older(|log| {
+        log.open_sale("s", &["SHOE"]);
+        log.reserve("A-1", "ann", "SHOE");
+        log.put_sale("s", SaleChange { opens_ms: Some(NOT_SCHEDULED), ..SaleChange::default() });
+    });
     assert_eq!(summary(&shop, "s")["state"], "paused");
     steer(&shop, "s", "resume");
     shop.run("sluice cart hold c1 SHOE --user bob");

@@ -61,11 +61,11 @@ fn support_finds_a_folded_order_after_a_restart_and_takes_it_back_in_three_ways(
 
 #[test]
 fn two_purchases_with_one_id_are_two_orders() {
-    let shop = aged_shop(&[]);
+    let mut shop = aged_shop(&[]);
     shop.run("sluice product put SHOE --stock 9");
-    shop.older().buy("Web-1", "ann@example.com", "SHOE=3");
+    shop.older(|log| log.buy("Web-1", "ann@example.com", "SHOE=3"));
     wait_for_folding(&shop, "Web-1");
-    shop.older().reserve("Web-1", "ann@example.com", "BYGONE");
+    shop.older(|log| log.reserve("Web-1", "ann@example.com", "BYGONE"));
     let orders = &page_of_ann(&shop)["orders"];
     assert_eq!([&orders[0]["state"], &orders[1]["state"]], ["held", "confirmed"], "{orders}");
 }

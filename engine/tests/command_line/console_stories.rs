@@ -76,11 +76,11 @@ fn exchanges_and_transfers_are_named_and_linked_when_folded_and_after_a_restart(
     };
     check(&shop);
     wait_for_folding(&shop, &long);
-    let shop = shop.restart();
+    let mut shop = shop.restart();
     check(&shop);
 
     shop.run("sluice forget ann");
-    shop.older().buy("X", "dee", "CAP");
+    shop.older(|log| log.buy("X", "dee", "CAP"));
     assert!(!story(&shop, "bob").to_string().contains("ann "));
     assert_order(&shop, "X", &["Paid"], &[], &["Paid for 1 × CAP"]);
 }

@@ -149,19 +149,18 @@ fn a_file_that_is_imported_again_warns_before_sold_units_come_back() {
 
 #[test]
 fn the_limit_of_a_stored_sale_is_shown_with_its_products() {
-    let shop = TestShop::start();
+    let mut shop = TestShop::start();
     shop.run(
         "for p in A B; do sluice product put $p --stock 5; done; sluice product put KIT --unlimited
         sluice product draw KIT A",
     );
-    shop.older().open_sale("drop", &["A"]);
+    shop.older(|log| log.open_sale("drop", &["A"]));
     assert!(
         !shop
             .run("sluice product show A; sluice product list; sluice product export")
             .contains("sale")
     );
-    let limited = shop.older().call(async |client| client.set_sale_limit("drop", 1).await);
-    assert!(limited.unwrap().is_done());
+    shop.older(|log| log.set_sale_limit("drop", 1));
     for (command, words) in [
         ("product show A", "per user limit as sale"),
         ("product show A", "sale limit 1 unit"),

@@ -184,7 +184,7 @@ fn a_dry_run_of_a_file_predicts_the_real_run_in_random_ledgers() {
 
 #[test]
 fn a_dry_run_lists_all_changes_first() {
-    let shop = TestShop::start();
+    let mut shop = TestShop::start();
     let rows = |units: &dyn Fn(u32) -> u32| {
         String::from_iter((1..=150).map(|nth| format!("P-{nth},{}\n", units(nth))))
     };
@@ -210,8 +210,7 @@ fn a_dry_run_lists_all_changes_first() {
     );
     // Only an earlier release has given a product tiers of its own.
     let tier = TierTerms { set_aside: 2, set_aside_until_ms: 1 << 42, ..TierTerms::default() };
-    let put = shop.older().call(async |client| client.put_tier("P-140", 1, tier).await);
-    assert!(put.unwrap().is_done());
+    shop.older(|log| log.put_tier("P-140", 1, tier));
     assert!(shop.run(&format!("{IMPORT} --dry-run")).contains("row 141: tiers lose set-aside"));
 }
 

@@ -58,11 +58,12 @@ fn the_whole_catalogue_comes_back(store: &OrderStore) {
     let mut drill = start_with_backup(store);
     sell_new_products(&drill);
     drill.ok("product put TEE --stock 9; product put MUG --stock 9");
-    for (sale, products, limit) in [("drop", &["TEE", "MUG"][..], 1), ("empty", &[], 3)] {
-        drill.older().open_sale(sale, products);
-        let limited = drill.older().call(async |client| client.set_sale_limit(sale, limit).await);
-        assert!(limited.unwrap().is_done());
-    }
+    drill.older(|log| {
+        for (sale, products, limit) in [("drop", &["TEE", "MUG"][..], 1), ("empty", &[], 3)] {
+            log.open_sale(sale, products);
+            log.set_sale_limit(sale, limit);
+        }
+    });
     drill.ok("buy tee TEE --user ann");
     drill.ok("ban add mallory@example.com; ban remove eve");
     drill.ok("product put PHONE --keep-stock --per-user-limit 2; product restock PHONE 4 --id in");
@@ -78,7 +79,7 @@ fn the_whole_catalogue_comes_back(store: &OrderStore) {
     let outcome = |line: &str| drill.node.outcome(line).1;
     assert_eq!(outcome("cart hold c1 MUG --user ann"), "limit_reached");
     assert_eq!(outcome("cart hold c2 MUG --user mallory@example.com"), "banned");
-    let empty = drill.older().call(async |client| client.sale("empty").await.unwrap().unwrap());
+    let empty = drill.call(async |client| client.sale("empty").await.unwrap().unwrap());
     assert_eq!(empty.per_user_limit, 3);
     assert_eq!(outcome("product restock PHONE 1"), "sealed");
     assert_eq!(drill.ok("product restock PHONE 4 --id in")["repeated"], true);
@@ -134,9 +135,11 @@ fn secrets_and_long_lists_are_named(store: &OrderStore) {
     let users: Vec<_> = (0..500).map(|nth| format!("bot-{nth}")).collect();
     std::fs::write(&bans, format!("user\n{}", users.join("\n"))).unwrap();
     let add_key = format!("drop key add drop 1 --key-file {key}");
-    drill.older().open_sale("drop", &["CAP"]);
-    drill.older().open_sale("queue", &["CONSOLE"]);
-    drill.older().call(async |client| {
+    drill.older(|log| {
+        log.open_sale("drop", &["CAP"]);
+        log.open_sale("queue", &["CONSOLE"]);
+    });
+    drill.call(async |client| {
         let with_tickets = SaleChange { requires_ticket: Some(true), ..SaleChange::default() };
         assert!(client.put_sale("drop", with_tickets).await.unwrap().is_done());
         assert!(client.put_line("queue", LineChange::default()).await.unwrap().is_done());

@@ -99,8 +99,7 @@ fn carts_and_both_purchases_of_an_id_come_back(store: &OrderStore) {
         drill.ok(&format!("group accept-exchanges {}", text(&group["group"])));
     }
     drill.ok("product put CAP --stock 20; product put MUG --stock 20");
-    let older = drill.older();
-    older.buy("old", "ann", "CAP=3 PHONE");
+    drill.older(|log| log.buy("old", "ann", "CAP=3 PHONE"));
     wait_for_folding(&drill, "old");
     drill.ok("cart hold moved CAP --user guest --note secret; cart hold stale CAP --user cy");
     drill.back_up();
@@ -108,16 +107,20 @@ fn carts_and_both_purchases_of_an_id_come_back(store: &OrderStore) {
     let replacements = "return old PHONE --id back; exchange old CAP --for MUG --id swapped; \
         transfer old CAP --to-user eve --id given";
     drill.ok(replacements);
-    older.buy("twice", "bob", "CAP MUG");
-    older.basket("changed", "bob", "MUG");
-    older.change("changed", 2, "bob", "PHONE");
-    older.confirm("changed");
+    drill.older(|log| {
+        log.buy("twice", "bob", "CAP MUG");
+        log.basket("changed", "bob", "MUG");
+        log.change("changed", 2, "bob", "PHONE");
+        log.confirm("changed");
+    });
     wait_for_folding(&drill, "changed");
-    older.buy("twice", "bob", "CAP=2 MUG");
-    older.basket("changed", "cy", "CAP");
+    drill.older(|log| {
+        log.buy("twice", "bob", "CAP=2 MUG");
+        log.basket("changed", "cy", "CAP");
+    });
     drill.ok("cart hold stale --user cy; cart hold stale MUG --user cy");
     // No record has the tombstone before this hold.
-    older.basket("gap#2", "dee", "CAP");
+    drill.older(|log| log.basket("gap#2", "dee", "CAP"));
     drill.ok("cancel gap#1");
     drill.ok("cart hold moved CAP --user fay; forget fay; pay moved");
     let stock = |drill: &DisasterDrill<'_>| ["CAP", "MUG", "PHONE"].map(|it| drill.units(it));

@@ -18,7 +18,7 @@ fn returned_events(shop: &TestShop) -> Vec<Value> {
 
 #[test]
 fn a_folded_order_comes_back_once_also_after_a_restart_and_its_name_is_reused() {
-    let shop = forgetful_shop();
+    let mut shop = forgetful_shop();
     shop.run(
         "sluice product put TEE --stock 9; sluice product put OLD --stock 1
         sluice cart hold C TEE --user cy; sluice cancel C#1
@@ -27,9 +27,9 @@ fn a_folded_order_comes_back_once_also_after_a_restart_and_its_name_is_reused() 
         buy E OLD --user eve
         buy A TEE=2 --user ada@example.com",
     );
-    shop.older().buy("B-1", "bob", "TEE");
+    shop.older(|log| log.buy("B-1", "bob", "TEE"));
     wait_for_folding(&shop, "B-1");
-    let shop = shop.restart();
+    let mut shop = shop.restart();
     let done = shop.expect("sluice return A#1 --id R-1", 0, "done");
     assert_eq!((&done["returned"], &done["unverified"]), (&2.into(), &Value::Null));
     shop.expect("sluice return A#1 TEE --user ada@example.com", 1, "not_sold");
@@ -37,7 +37,7 @@ fn a_folded_order_comes_back_once_also_after_a_restart_and_its_name_is_reused() 
     shop.expect("sluice return C#1 TEE --user cy", 1, "unknown_reservation");
     shop.expect("sluice return D#1 OLD --user dee", 1, "retired");
 
-    shop.older().reserve("B-1", "bob", "TEE=2");
+    shop.older(|log| log.reserve("B-1", "bob", "TEE=2"));
     shop.run("sluice cancel B-1");
     let shop = shop.kill_and_restart();
     shop.expect("sluice return B-1 TEE --user bob", 0, "done");
@@ -80,14 +80,11 @@ fn a_return_after_the_period_is_marked_and_a_product_can_forbid_it() {
 
 #[test]
 fn a_repeated_confirm_says_that_its_order_was_returned() {
-    let shop = TestShop::start();
+    let mut shop = TestShop::start();
     shop.run("sluice product put TEE --stock 1");
-    shop.older().reserve("old", "ada", "TEE");
+    shop.older(|log| log.reserve("old", "ada", "TEE"));
     shop.run("sluice confirm old; sluice return old; sluice cart hold B TEE --user bob");
-    for command in ["confirm old", "confirm old --order-version 1"] {
-        let json: Value =
-            serde_json::from_str(&shop.run(&format!("sluice {command} --json"))).unwrap();
-        assert_eq!((&json["returned"], &json["returnable"]), (&1.into(), &0.into()), "{command}");
-        assert!(shop.run(&format!("sluice {command}")).contains("returned since"), "{command}");
-    }
+    let json: Value = serde_json::from_str(&shop.run("sluice confirm old --json")).unwrap();
+    assert_eq!((&json["returned"], &json["returnable"]), (&1.into(), &0.into()));
+    assert!(shop.run("sluice confirm old").contains("returned since"));
 }

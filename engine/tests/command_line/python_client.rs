@@ -31,7 +31,7 @@ fn step<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
 fn the_client_builds_the_requests_of_the_document() {
     let lines = run(&["--page", PAGE]);
     let built: Vec<_> = lines.iter().filter(|line| line.get("equal").is_some()).collect();
-    assert_eq!(built.len(), 59, "number of requests in the document's session");
+    assert_eq!(built.len(), 56, "number of requests in the document's session");
     for line in built {
         assert_eq!(line["equal"], true, "{line}");
     }
@@ -42,15 +42,10 @@ fn the_client_builds_the_requests_of_the_document() {
 fn the_client_parses_the_replies_of_the_document() {
     let lines = run(&["--page", PAGE]);
     let item = |name: &str, at: usize| step(&lines, name)[0]["items"][at].clone();
-    let deadline = item("reserve-reply", 0)["b"].clone();
-    assert_eq!(item("reserve-reply", 0)["status"], "Reserved");
-    assert_eq!(item("reserve-reply", 1)["status"], "Insufficient");
-    assert_eq!(
-        item("reserve-reply", 1)["c"],
-        deadline,
-        "the reply says when Anna's unit may become free"
-    );
-    assert_eq!(item("reserve-again-reply", 0)["state"], "Held");
+    assert_eq!(item("hold-reply", 0)["status"], "Reserved");
+    assert_eq!(item("hold-again-reply", 0)["state"], "Held");
+    assert_eq!(item("hold-again-reply", 0)["b"], item("hold-reply", 0)["b"], "the same deadline");
+    assert_eq!(item("settle-reply", 0)["texts"][2], "cart-7#1");
     assert_eq!(
         item("query-reservation-reply", 0)["record"]["id"],
         "019900000000700080000000000000a1"
@@ -66,23 +61,21 @@ fn the_client_parses_the_replies_of_the_document() {
 }
 
 /// The expected answer to each step of the client's sales: step, status, state. The letters `a` to
-/// `e` in the steps are names of reservations.
+/// `e` in the steps are names of carts.
 const SALE: &[(&str, &str, &str)] = &[
     ("put", "Done", "None"),
     ("put again", "Done", "None"),
     ("put other stock", "StockDiffers", "None"),
-    ("reserve a", "Reserved", "Held"),
-    ("reserve a again", "Already", "Held"),
-    ("reserve a for another", "IdConflict", "None"),
-    ("reserve b", "Reserved", "Held"),
-    ("reserve c", "Insufficient", "None"),
-    ("reserve nothing", "Invalid", "None"),
-    ("confirm a", "Confirmed", "Confirmed"),
-    ("confirm a again", "Already", "Confirmed"),
+    ("hold a", "Reserved", "Held"),
+    ("hold a again", "Already", "Held"),
+    ("hold b", "Reserved", "Held"),
+    ("hold c", "Insufficient", "None"),
+    ("hold nothing", "Invalid", "None"),
+    ("settle a", "Confirmed", "Confirmed"),
+    ("settle a again", "Already", "Confirmed"),
     ("cancel b", "Cancelled", "Cancelled"),
     ("cancel a", "AlreadyConfirmed", "Confirmed"),
-    ("resolve d", "Tombstone", "Tombstone"),
-    ("reserve d", "Tombstone", "Tombstone"),
+    ("give up", "Tombstone", "Tombstone"),
     ("query a and b", "Done", "Confirmed"),
     ("query a and b", "Done", "Cancelled"),
     ("query product", "Done", "None"),
@@ -90,58 +83,52 @@ const SALE: &[(&str, &str, &str)] = &[
     ("restock again", "Already", "Applied"),
     ("write off", "Done", "None"),
     ("seal", "Done", "None"),
-    ("reserve e", "SoldOut", "None"),
+    ("hold e", "SoldOut", "None"),
     ("list", "Done", "None"),
     ("query before ping", "Done", "None"),
-    ("put for tickets", "Done", "None"),
-    ("put sale", "Done", "None"),
+    ("create drop", "Done", "None"),
     ("add key", "Done", "None"),
-    ("add product", "Done", "None"),
     ("no ticket", "BadTicket", "None"),
     ("forged ticket", "BadTicket", "None"),
     ("copied ticket", "BadTicket", "None"),
     ("valid ticket", "Reserved", "Held"),
     ("too many", "Limited", "None"),
-    ("retry at the limit", "Already", "Held"),
     ("ban", "Done", "None"),
     ("banned", "Banned", "None"),
-    ("retry when banned", "Already", "Cancelled"),
     ("remove ban", "Done", "None"),
     ("put with age", "Done", "None"),
-    ("reserve for", "Reserved", "Held"),
+    ("hold for an hour", "Reserved", "Held"),
     ("extend too far", "Invalid", "Held"),
     ("extend", "Reserved", "Held"),
     ("extend again", "Already", "Held"),
     ("put name", "Done", "None"),
-    ("reserve name", "Reserved", "Held"),
+    ("hold name", "Reserved", "Held"),
     ("look up", "Done", "Held"),
     ("count", "Done", "None"),
     ("query name", "Done", "None"),
-    ("limit", "Done", "None"),
     ("draw", "Done", "None"),
     ("list draws", "Done", "None"),
+    ("create drop", "Done", "None"),
     ("too many laces", "Insufficient", "None"),
     ("too many laces", "Insufficient", "None"),
-    ("basket", "Reserved", "Held"),
-    ("basket", "Reserved", "Held"),
+    ("two items", "Reserved", "Held"),
+    ("two items", "Reserved", "Held"),
     ("second pair", "LimitReached", "None"),
     ("change", "Reserved", "Held"),
     ("change", "Reserved", "Held"),
     ("drawn line", "Done", "Held"),
-    ("confirm old version", "IdConflict", "Held"),
-    ("confirm version", "Confirmed", "Confirmed"),
+    ("settle the change", "Confirmed", "Confirmed"),
     ("return", "Done", "None"),
     ("return again", "Already", "Applied"),
+    ("create drop", "Done", "None"),
     ("wish", "Done", "None"),
     ("leave", "Done", "None"),
     ("wish", "Done", "None"),
-    ("buy at once", "Confirmed", "Confirmed"),
+    ("admitted", "Reserved", "Held"),
     ("set stock", "Done", "Applied"),
     ("hold cart", "Reserved", "Held"),
     ("change cart", "Reserved", "Held"),
     ("late copy", "IdConflict", "None"),
-    ("confirm cart", "Confirmed", "Confirmed"),
-    ("hold purchase", "Reserved", "Held"),
     ("notice", "Reserved", "Held"),
     ("settle", "Confirmed", "Confirmed"),
     ("second payment", "Cancelled", "Cancelled"),
@@ -168,37 +155,34 @@ fn the_client_sells_with_a_real_server() {
 
     assert_eq!(answers(&lines), SALE);
 
-    assert_eq!(step(&lines, "look up")[0]["texts"], json!(["SKU", "ada", "2026-000123", "gift"]));
+    assert_eq!(step(&lines, "look up")[0]["texts"], json!(["SKU", "ada", "2026-000123#1", "gift"]));
     assert_eq!(step(&lines, "query name")[0]["b"], 1, "the shortfall");
 
     let [shoes, laces] = step(&lines, "too many laces")[..] else { panic!("{lines:?}") };
     assert_eq!([&shoes["flags"], &laces["flags"], &laces["a"]], [0, 2, 2]);
     assert_eq!(step(&lines, "list draws")[0]["aux"], 2, "the drawn units");
-    assert_eq!(step(&lines, "drawn line")[0]["order"], json!(["A-2", 2, 3, 3, 1]));
-    assert_eq!(step(&lines, "confirm old version")[0]["aux"], 2, "the current version");
+    assert_eq!(step(&lines, "drawn line")[0]["order"], json!(["A-2#1", 2, 3, 3, 1]));
+    assert_eq!(step(&lines, "change")[0]["aux"], 0x1_0002, "the second version of order 1");
+    assert_eq!(step(&lines, "change")[0]["drop"], "shoes");
+    assert_eq!(step(&lines, "settle")[0]["texts"][2], "P#1");
+    assert_eq!(step(&lines, "read cart")[0]["payment"], "pi_1");
     let returned = step(&lines, "returned")[0];
     assert_eq!([&returned["kind"], &returned["user"], &returned["detail"]], [13, 7, 0x1_0002]);
-    assert_eq!(returned["order"], json!(["A-2", 2, 1, 2, 0]));
+    assert_eq!(returned["order"], json!(["A-2#1", 2, 1, 2, 0]));
     assert_eq!(returned["traceparent"], "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
 
-    // Version 1 gets `TermsChanged` (7) in the place of `Extended` (11).
-    let [stand_in, event] = step(&lines, "extension")[..] else { panic!("{lines:?}") };
-    assert_eq!([&stand_in["kind"], &stand_in["detail"], &event["kind"]], [7, 0, 11]);
-    assert_eq!([&stand_in["sequence"], &stand_in["intact"]], [&event["sequence"], &true.into()]);
+    let event = step(&lines, "extension")[0];
+    assert_eq!([&event["kind"], &event["intact"]], [&json!(11), &json!(true)]);
     assert_eq!(event["detail"], step(&lines, "extend")[0]["b"]);
 
     // The fields `a`, `b` and `c` below are the numbers of an answer. Their meaning depends on the
     // status, see `docs/internals/protocol.md`.
-    let reserved = step(&lines, "reserve a")[0];
-    assert_eq!(
-        step(&lines, "reserve a again")[0]["b"],
-        reserved["b"],
-        "a retry gets the same deadline"
-    );
+    let held = step(&lines, "hold a")[0];
+    assert_eq!(step(&lines, "hold a again")[0]["b"], held["b"], "a retry gets the same deadline");
     assert_eq!(step(&lines, "put again")[0]["a"], 0, "nothing changed");
     assert_eq!(step(&lines, "put other stock")[0]["a"], 3, "stock at creation");
-    let short = step(&lines, "reserve c")[0];
-    assert_eq!((&short["a"], &short["b"], &short["c"]), (&0.into(), &3.into(), &reserved["b"]));
+    let short = step(&lines, "hold c")[0];
+    assert_eq!((&short["a"], &short["b"], &short["c"]), (&0.into(), &3.into(), &held["b"]));
 
     let product = &step(&lines, "query product")[0]["record"];
     let counts = ["stock", "free", "held", "sold"].map(|field| product[field].as_u64());

@@ -46,15 +46,18 @@ fn missing_changed_and_invented_returns_are_found_and_repaired(store: &OrderStor
     let damages: [(&str, &[&str]); 5] = [
         (
             "DELETE FROM sluice_returns WHERE id_text = 'R-1'",
-            &["missing return R-1", "order A-1: 1 of product SHOE-43 from user ann"],
+            &["missing return R-1", "order A-1#1: 1 of product SHOE-43 from user ann"],
         ),
         (
-            "UPDATE sluice_returns SET quantity = 2, written_off = true, order_text = 'B-1'",
-            &["quantity: 1 / 2; written_off: false / true; order_text: A-1 / B-1", "5 different"],
+            "UPDATE sluice_returns SET quantity = 2, written_off = true, order_text = 'B-1#1'",
+            &[
+                "quantity: 1 / 2; written_off: false / true; order_text: A-1#1 / B-1#1",
+                "5 different",
+            ],
         ),
         (
             "UPDATE sluice_orders SET basket_item_count = 3 WHERE basket_drawn",
-            &["item 4 of 4 drawn / ", "item 4 of 3 drawn, in order A-1"],
+            &["item 4 of 4 drawn / ", "item 4 of 3 drawn, in order A-1#1"],
         ),
         (
             "UPDATE sluice_orders SET basket_text = CASE basket_item WHEN 1 THEN 'x' END",
@@ -78,7 +81,7 @@ fn missing_changed_and_invented_returns_are_found_and_repaired(store: &OrderStor
     let (exit, printed) = compare(&["--json"]);
     let [finding, summary] = [0, 1].map(|nth| printed[nth].parse::<Value>().unwrap());
     let fields = ["return_finding", "id", "order", "product", "user"].map(|name| &finding[name]);
-    assert_eq!(fields, ["extra", "R-1", "A-1", "SHOE-43", "ann"]);
+    assert_eq!(fields, ["extra", "R-1", "A-1#1", "SHOE-43", "ann"]);
     assert_eq!(json!([exit, summary["ok"], summary["returns"]["extra"]]), json!([1, false, 1]));
 }
 
@@ -92,7 +95,7 @@ fn returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_
         let client = Client::connect(&server.url()).await.unwrap();
         sample_checkout::sell(&client).await;
         sample_checkout::write_one_off(&client).await;
-        let is_folded = async || client.order("A-1").await.unwrap().unwrap().is_folded;
+        let is_folded = async || client.order("A-1#1").await.unwrap().unwrap().is_folded;
         until("the order to be folded", is_folded).await;
         sample_checkout::return_the_rest(&client).await;
         assert_prints(compare(&[]), 0, &["sums and hashes: 4", "returned items: 5 equal"]);
@@ -149,9 +152,9 @@ fn tail_names_the_order_of_each_item() {
     let mut tail = sluice_command();
     tail.args("tail --from beginning --no-follow --kind cancelled,returned --server".split(' '));
     let parts = [
-        "id A-1  reason changed",
+        "id A-1#1  reason changed",
         "id R-1  written off  keeps the limit",
-        "order A-1  version 2  item 4 of 4  drawn",
+        "order A-1#1  version 2  item 4 of 4  drawn",
     ];
     assert_prints(lines(&tail.arg(server.url()).output().unwrap()), 0, &parts);
 }

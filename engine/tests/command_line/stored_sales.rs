@@ -5,9 +5,9 @@ use sluice_client::{LineChange, SaleChange};
 use crate::shop::TestShop;
 
 fn shop_with_sale() -> TestShop {
-    let shop = TestShop::start();
+    let mut shop = TestShop::start();
     shop.run("sluice product put TEE --stock 5");
-    shop.older().open_sale("old", &["TEE"]);
+    shop.older(|log| log.open_sale("old", &["TEE"]));
     shop
 }
 
@@ -49,14 +49,13 @@ fn the_commands_for_drops_say_that_it_is_a_sale() {
 
 #[test]
 fn a_drop_replaces_only_a_sale_without_buyers() {
-    let shop = shop_with_sale();
+    let mut shop = shop_with_sale();
     shop.buy("A TEE --user ada");
     shop.write("old.toml", "drop = 'old'\nproducts.TEE = {}");
     let refused = shop.expect("sluice apply old.toml", 2, "not_possible");
     assert!(refused["obstacles"].to_string().contains("sale with buyers"), "{refused}");
 
-    let put = shop.older().call(async |client| client.put_sale("new", SaleChange::default()).await);
-    assert!(put.unwrap().is_done());
+    shop.older(|log| log.put_sale("new", SaleChange::default()));
     let applied = shop.open_drop("new", "products.CAP.stock = 1");
     assert!(applied["warnings"].to_string().contains("replaces the sale"), "{applied}");
     shop.buy("B CAP --user ada");
@@ -65,7 +64,7 @@ fn a_drop_replaces_only_a_sale_without_buyers() {
 #[test]
 fn the_waiting_room_of_a_stored_sale_is_removed_and_comes_back() {
     let shop = shop_with_sale();
-    let put = shop.older().call(async |client| client.put_line("old", LineChange::default()).await);
+    let put = shop.call(async |client| client.put_line("old", LineChange::default()).await);
     assert!(put.unwrap().is_done());
     shop.expect("sluice room remove old --yes", 0, "removed");
     shop.expect("sluice room show old", 1, "unknown_line");
@@ -85,11 +84,12 @@ fn the_file_of_a_sale_is_refused_with_the_upgrade_step() {
 }
 
 #[test]
-fn staff_sell_a_stored_hold_in_the_version_that_was_paid() {
-    let shop = shop_with_sale();
-    shop.older().basket("A-1", "ada", "TEE");
-    shop.older().change("A-1", 2, "ada", "TEE=2");
-    shop.expect("sluice confirm A-1 --order-version 1", 1, "changed");
-    assert!(shop.run("sluice confirm A-1 --order-version 2").starts_with("sold\n"));
+fn staff_sell_a_stored_hold_in_its_last_version() {
+    let mut shop = shop_with_sale();
+    shop.older(|log| {
+        log.basket("A-1", "ada", "TEE");
+        log.change("A-1", 2, "ada", "TEE=2");
+    });
+    assert!(shop.run("sluice confirm A-1").starts_with("sold\n"));
     assert_eq!(shop.expect("sluice product show TEE", 0, "product")["sold"], 2);
 }

@@ -48,7 +48,6 @@ macro_rules! connector_suite {
 
 mod comparison;
 mod connector;
-mod customer_order;
 mod questions;
 mod scenarios;
 mod shop;

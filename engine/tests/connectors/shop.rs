@@ -1,17 +1,18 @@
-//! A Sluice cluster, and customers who buy, change their orders, pay, cancel and return. Every
-//! seventh has an order without a reference, as a ledger of an earlier release stores them.
+//! A Sluice cluster, and customers who buy, change their orders, pay, cancel and return.
 
 use std::collections::HashSet;
 use std::process::Command;
 use std::sync::LazyLock;
 
 use serde_json::{Value, json};
+use sluice_client::shop::{ReleaseResult, Settlement};
 use sluice_client::{
     BuyerKey, Client, ExtendOutcome, GroupSettings, ProductTerms, ReplaceOutcome, Replacement,
-    Return, Start, TraceParent,
+    Return, Shop, Start, TraceParent,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
+use sluice_testkit::buying::{cart, hold};
 use sluice_testkit::command::{json_lines, succeed};
 use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::{TIMEOUT, http_request, memory_dir, wait_until};
@@ -20,7 +21,6 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
 use crate::connector::{GROUP, binary};
-use crate::customer_order::CustomerOrder;
 
 /// After this time, the group removes a connector that is dead or paused.
 pub(crate) const SESSION_MS: u32 = 1_000;
@@ -32,7 +32,7 @@ const USERS: [&str; 5] =
     ["ann@example.com", "Ann@example.com", "o'brien\\shop", "张伟", "8202450611648205453"];
 
 /// Its holds expire at once.
-pub(crate) const ABANDONED_SKU: &str = "CAP-RED";
+const ABANDONED_SKU: &str = "CAP-RED";
 
 /// The quota of each product in the drop, and the limit of each user. No visit reaches them.
 const QUOTA: u64 = 500_000;
@@ -164,7 +164,7 @@ impl BusyShop {
         let names = events.iter().flat_map(|event| [&event["id"], &event["order"]]);
         let names: HashSet<&str> = names.filter_map(Value::as_str).collect();
         for number in 0..self.customers {
-            let order = CustomerOrder::id_of(number);
+            let order = format!("{}#1", cart_name(number));
             assert!(names.contains(order.as_str()), "order {order} has no event");
         }
         for event in events.iter().filter(|event| event["kind"] == "reserved") {
@@ -178,6 +178,10 @@ fn hold_times() -> impl Iterator<Item = (&'static str, u32)> {
     SKUS.into_iter().map(|sku| (sku, 3_600_000)).chain([(ABANDONED_SKU, 100)])
 }
 
+fn cart_name(customer: u64) -> String {
+    format!("2026-{customer:06}")
+}
+
 async fn visit(client: &Client, number: u64) {
     let trace: TraceParent = format!("00-{:032x}-00f067aa0ba902b7-01", number + 1).parse().unwrap();
     let client = if number.is_multiple_of(3) { client.traced(trace) } else { client.clone() };
@@ -189,24 +193,31 @@ async fn visit(client: &Client, number: u64) {
         2 => (vec![(sku(0), 1)], "Don't ring \"twice\"\n🎁"),
         _ => (vec![(sku(0), 2), (sku(1), 1)], ""),
     };
-    let mut held = CustomerOrder::hold(&client, number, user, &items, note).await;
-    let order = &*CustomerOrder::id_of(number);
+    let name = cart_name(number);
+    let cart_of = |user: &str, items: &[_]| cart(&name, user).items(items.to_vec()).with_note(note);
+    let shop = Shop::new(client.clone());
+    let mut held = hold(&client, &cart_of(user, &items)).await;
+    let order = &*held.order.to_string();
     match habit {
         0 | 1 => return,
-        3 => return held.release().await,
-        4 => held.change(&[(sku(1), 1), (sku(2), 3)]).await,
+        3 => {
+            let released = shop.release(cart(&name, user)).await.unwrap();
+            return assert!(matches!(released, ReleaseResult::Released { .. }), "{released:?}");
+        }
+        4 => held = hold(&client, &cart_of(user, &[(sku(1), 1), (sku(2), 3)])).await,
         5 => {
-            let deadline_ms = client.order(order).await.unwrap().unwrap().deadline_ms + 1_000;
+            let deadline_ms = held.deadline_ms + 1_000;
             let extended = client.extend_order(order, deadline_ms).await.unwrap();
             assert!(matches!(extended, ExtendOutcome::Held { .. }), "{extended:?}");
-            held.move_to(&format!("account-{number}")).await;
+            held = hold(&client, &cart_of(&format!("account-{number}"), &items)).await;
         }
         _ => {}
     }
     // The first key comes after a sink has created its table.
     let card = BuyerKey::new(b"the secret of the shop", "card", user).unwrap();
     let keys = Vec::from_iter((number > HABITS && habit % 2 == 0).then_some(card));
-    held.pay(&keys).await;
+    let settled = shop.settle_with_keys(held.reference, &format!("pay-{name}"), &keys).await;
+    assert!(matches!(settled, Ok(Settlement::Sold { .. })), "{settled:?}");
     if habit >= 6 {
         let parcel = Return::new(order).with_id(format!("RMA-{number}").as_str()).item(sku(0), 1);
         let outcome = client.return_units(&parcel.user(user).write_off(habit == 7)).await.unwrap();

@@ -252,16 +252,17 @@ fn a_visitor_whose_seat_the_cluster_does_not_know_is_counted_again() {
 
 #[test]
 fn a_room_that_consists_of_stored_sales_admits_and_changes() {
-    let site = GuardedShop::without_drop();
+    let mut site = GuardedShop::without_drop();
     site.ok("product put drop.seats --stock 1 --hold 1h; product put drop.turns --unlimited;
         product put drop.extra --unlimited");
-    let older = site.older();
-    older.call(async |client| {
+    site.call(async |client| {
         let turns = client.product_id("drop.turns").await.unwrap().unwrap();
         assert!(client.set_draws(turns, &[("drop.seats".into(), 1)]).await.unwrap().is_done());
     });
-    older.open_sale("drop.door", &["drop.seats"]);
-    older.open_sale("drop", &["drop.turns"]);
+    site.older(|log| {
+        log.open_sale("drop.door", &["drop.seats"]);
+        log.open_sale("drop", &["drop.turns"]);
+    });
     site.add_stored_room();
 
     let door = site.door(&[]);
@@ -274,7 +275,7 @@ fn a_room_that_consists_of_stored_sales_admits_and_changes() {
     site.ok("door capacity drop --visitors 9 --rate 2/h");
     let room = site.ok("room show drop");
     assert_eq!([&room["line_id"], &room["rate_per_minute"]], [&room_before, &json!(1)]);
-    let entrance = older.call(async |client| client.sale("drop.door").await.unwrap().unwrap());
+    let entrance = site.call(async |client| client.sale("drop.door").await.unwrap().unwrap());
     assert_eq!(entrance.settings.sale_rate.requests, 2);
     site.ok("door capacity drop --visitors 2 --rate 100/s");
     bo.wait_for("admitted");

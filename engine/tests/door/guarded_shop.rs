@@ -64,9 +64,9 @@ impl GuardedShop {
 
     /// Like [`Self::selling`], but `drop` is a sale that an earlier release has stored.
     pub fn selling_stored_sale(stock: u32) -> Self {
-        let site = Self::without_drop();
+        let mut site = Self::without_drop();
         site.ok(&format!("product put SHOE --stock {stock} --per-user-limit 1 --hold 1h"));
-        site.older().open_sale("drop", &["SHOE"]);
+        site.older(|log| log.open_sale("drop", &["SHOE"]));
         site.add_stored_room();
         site
     }
@@ -75,7 +75,7 @@ impl GuardedShop {
     pub fn add_stored_room(&self) {
         let room =
             LineChange { wave_ms: Some(500), ticket_ms: Some(3_600_000), ..LineChange::default() };
-        assert!(self.older().call(async |it| it.put_line("drop", room).await.unwrap()).is_done());
+        assert!(self.call(async |it| it.put_line("drop", room).await.unwrap()).is_done());
     }
 
     /// A door that believes the addresses of visitors, and protects `/checkout`.

@@ -2,17 +2,9 @@
 
 use serde_json::{Value, json};
 use sluice_door::SolvedPuzzle;
-use sluice_protocol::handshake::Hello;
-use sluice_protocol::header::{HEADER_LEN, write_header};
-use sluice_protocol::line::{JoinLineItem, SignedReply};
-use sluice_protocol::response::parse_items;
-use sluice_protocol::sale::SaleName;
-use sluice_protocol::{FrameKind, Status, UserId};
 use sluice_testkit::door::DoorProcess;
 use sluice_testkit::door::visitor::Visitor;
-use sluice_testkit::raw_client::{RawClient, frame};
 use sluice_testkit::wait_until;
-use zerocopy::IntoBytes;
 
 use crate::drop_times::{PRESALE, SLOTS};
 use crate::guarded_shop::GuardedShop;
@@ -204,26 +196,4 @@ fn each_list_opens_before_its_own_draw_and_a_postponement_takes_no_place() {
     site.open_in(48);
     door.visitor(OFFICE).wait_for("not_open");
     guest.wait_for("waiting");
-}
-
-#[test]
-fn a_plain_join_is_refused_only_in_the_version_of_the_first_doors() {
-    let join = |site: &GuardedShop, version| {
-        let mut raw =
-            RawClient::connect(site.node.url.rsplit('/').next().unwrap().parse().unwrap());
-        let mut hello = Vec::new();
-        Hello { version_min: 1, version_max: version, name: "", credentials: b"" }
-            .encode(&mut hello);
-        raw.send(&frame(FrameKind::Hello, 0, 0, &hello));
-        raw.receive();
-        let item = JoinLineItem::new(SaleName::new("drop").unwrap(), UserId(7), 0);
-        let mut bytes = [&[0; HEADER_LEN], item.as_bytes()].concat();
-        write_header(&mut bytes, FrameKind::JoinLine, version, 1, 60_000, 1);
-        raw.send(&bytes);
-        parse_items::<SignedReply>(&raw.receive().1).unwrap()[0].answer.status().unwrap()
-    };
-    let site = GuardedShop::before_the_drop("");
-    assert_eq!(join(&site, 3), Status::Done);
-    let site = site.with_drop(TWO_LOTS);
-    assert_eq!([2, 3, 4].map(|it| join(&site, it)), [Status::Done, Status::Invalid, Status::Done]);
 }

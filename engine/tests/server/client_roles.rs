@@ -11,15 +11,16 @@ use sluice_access::role::Role;
 use sluice_access::token::AccessToken;
 use sluice_client::{
     Client, ConsumeError, Consumer, Error, GroupName, GroupSettings, LineChange, Place, ReadFrom,
-    Reserve, Start, new_reservation_id,
+    Start, new_reservation_id,
 };
 use sluice_protocol::consumer_request::{AckItem, FetchItem, MemberItem, NakItem};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::handshake::{Hello, ProtocolFault};
 use sluice_protocol::operation::Operation;
-use sluice_protocol::{FaultCode, FrameKind, Status};
+use sluice_protocol::{FaultCode, FrameKind, FrameType, PROTOCOL_VERSION_MAX, Status};
 use sluice_server::http_client::OpsCredentials;
-use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, reserve_frame, reserve_item};
+use sluice_testkit::buying::{hold, new_cart};
+use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, hold_frame, hold_item};
 use sluice_testkit::{TestServer, until};
 use tokio::time::timeout;
 use zerocopy::{FromZeros, IntoBytes};
@@ -89,9 +90,10 @@ impl ServerWithAccounts {
     fn raw_client(&self, name: &str) -> RawClient {
         let (mut raw, mut body) = (RawClient::connect(self.server.address()), Vec::new());
         let credentials = self.tokens[name].reveal().as_bytes();
-        Hello { version_min: 1, version_max: 1, name, credentials }.encode(&mut body);
-        raw.send(&frame(FrameKind::Hello, 0, 0, &body));
-        assert_eq!(raw.receive().0.kind, FrameKind::Welcome);
+        Hello { version_min: 1, version_max: PROTOCOL_VERSION_MAX, name, credentials }
+            .encode(&mut body);
+        raw.send(&frame(FrameType::Hello, 0, 0, &body));
+        assert_eq!(raw.receive().0.kind, FrameType::Welcome);
         raw
     }
 
@@ -110,21 +112,24 @@ fn documented_roles() -> BTreeMap<&'static str, &'static str> {
 }
 
 /// A frame with one item. It names the group `orders` if it can, and all its other bytes are zero.
-fn minimal_frame(kind: FrameKind, group_id: u32) -> Vec<u8> {
-    use FrameKind as K;
+fn minimal_frame(kind: Operation, group_id: u32) -> Vec<u8> {
+    use Operation as K;
+    let name = GroupName::new("orders").unwrap().bytes().to_vec();
     let start = match kind {
         K::PutGroup | K::RemoveGroup | K::ListGroups | K::ListMembers | K::SeekGroup | K::Join => {
-            GroupName::new("orders").unwrap().bytes().to_vec()
+            name
         }
+        K::CreatePool | K::TakeEvents | K::AckEvents | K::ChangePool | K::QueryPool => name,
+        K::ListPending | K::BindGroup | K::QueryBinding | K::AcceptReplacements => name,
         K::Leave | K::Fetch | K::Ack | K::Nak => group_id.to_le_bytes().to_vec(),
         K::ListDeadLetters | K::Redrive | K::DropDeadLetter | K::QueryQueuePosition => {
             group_id.to_le_bytes().to_vec()
         }
         _ => Vec::new(),
     };
-    let mut item = vec![0; kind.item_len().unwrap()];
+    let mut item = vec![0; FrameType::Request(kind).item_len().unwrap()];
     item[..start.len()].copy_from_slice(&start);
-    frame(kind, 1, 7, &item)
+    frame(FrameType::Request(kind), 1, 7, &item)
 }
 
 #[track_caller]
@@ -151,14 +156,14 @@ async fn each_role_may_send_exactly_the_documented_requests() {
     for (name, role, _) in ACCOUNTS {
         let mut raw = server.raw_client(name);
         let role = if role == Role::Backup { Role::Observe } else { role };
-        for kind in FrameKind::ITEM_REQUESTS {
+        for &kind in Operation::ALL.iter().filter(|it| **it != Operation::Ping) {
             let has_role = documented[format!("{kind:?}").as_str()].contains(role.name());
-            let names_other_group = name == "mails" && kind != FrameKind::QueryStream
-                || name == "orders" && kind == FrameKind::QueryLine;
+            let names_other_group = name == "mails" && kind != Operation::QueryStream
+                || name == "orders" && kind == Operation::QueryLine;
             let is_allowed = role == Role::Operate || has_role && !names_other_group;
             raw.send(&minimal_frame(kind, group_id));
             let (header, body) = raw.receive();
-            assert_eq!(header.kind, kind.reply_kind(), "{name}");
+            assert_eq!(header.kind, FrameType::Reply(kind), "{name}");
             let is_forbidden = body.first() == Some(&(Status::Forbidden as u8));
             assert_eq!(is_forbidden, !is_allowed, "{name} sent {kind:?}");
         }
@@ -220,15 +225,15 @@ async fn each_item_of_an_ack_or_a_nak_must_name_an_allowed_group() {
     let mut raw = server.raw_client("orders");
     let mut statuses = |kind, groups: [u32; 2]| {
         let item = |group| match (kind, MemberItem::new(group, 1)) {
-            (FrameKind::Ack, member) => AckItem::new(member, 1, 1, 0).as_bytes().to_vec(),
+            (Operation::Ack, member) => AckItem::new(member, 1, 1, 0).as_bytes().to_vec(),
             (_, member) => {
                 NakItem::new(member, 1, EventRecord::new_zeroed(), 0).as_bytes().to_vec()
             }
         };
-        raw.send(&frame(kind, 2, 1, &groups.map(item).concat()));
+        raw.send(&frame(FrameType::Request(kind), 2, 1, &groups.map(item).concat()));
         raw.receive_answers().1.iter().map(|answer| answer.status().unwrap()).collect::<Vec<_>>()
     };
-    for kind in [FrameKind::Ack, FrameKind::Nak] {
+    for kind in [Operation::Ack, Operation::Nak] {
         assert!(!statuses(kind, [own, own]).contains(&Status::Forbidden));
         assert_eq!(statuses(kind, [own, other]), [Status::Forbidden; 2]);
         assert_eq!(statuses(kind, [other + 1, other]), [Status::Forbidden; 2]);
@@ -243,14 +248,12 @@ async fn the_client_reports_a_forbidden_call_of_any_shape_as_forbidden() {
     server.create_group("orders").await;
     let group = server.client("admin").await.group("orders").await.unwrap().unwrap();
     let (client, id) = (server.client("lobby").await, new_reservation_id());
-    let error = client.reserve(1, 1, 1).await.unwrap_err();
+    let error = client.hold_cart(&new_cart(1, 1, 1)).await.unwrap_err();
+    assert!(matches!(error, Error::Forbidden { .. }), "{error}");
     assert!(error.to_string().contains("the role buy") && !error.is_retryable(), "{error}");
     assert_forbidden(client.confirm(id).await, K::Confirm);
     assert_forbidden(client.restock(1, 1).await, K::Restock);
     assert_forbidden(client.put_product(1, 1, TERMS).await, K::PutProduct);
-    for result in client.reserve_many(&[Reserve::new(1, 1, 1), Reserve::new(1, 2, 1)]).await {
-        assert_forbidden(result, K::Reserve);
-    }
     assert_forbidden(client.cancel_many(&[id], 0).await.remove(0), K::Cancel);
     assert_forbidden(client.remove_bans(&[1.into()]).await.remove(0), K::RemoveBan);
     assert_forbidden(client.reservation(id).await, K::QueryReservation);
@@ -290,12 +293,11 @@ async fn a_consumer_needs_only_the_role_consume_and_gets_only_its_groups() {
         assert_forbidden(result, FrameKind::PutGroup);
     }
     let mut consumer = client.consume("orders").start(Start::End).open().await.unwrap();
-    let order = Reserve::new(1, 7, 1);
-    assert!(shop.reserve_with(order).await.unwrap().is_reserved());
+    let held = hold(&shop, &new_cart(1, 7, 1)).await;
     let message = timeout(TIMEOUT, consumer.next()).await.unwrap().unwrap().unwrap();
     message.delivery().unwrap().ack().unwrap();
     consumer.flush().await.unwrap();
-    let reservation = shop.reservation(order.reservation_id()).await.unwrap().unwrap();
+    let reservation = shop.reservation(held.id).await.unwrap().unwrap();
     let position = shop.queue_position("orders", &reservation).await.unwrap().unwrap();
     assert_eq!(position.cursor, reservation.sequence);
     assert_forbidden(shop.groups().await, FrameKind::ListGroups);
@@ -347,17 +349,17 @@ async fn a_token_is_rotated_and_revoked_without_a_restart() {
     server.change("shop", |account| account.tokens.push(new.hash()));
     until("the new token", async || server.connect(new.reveal()).await.is_ok()).await;
     let rotated = server.connect(new.reveal()).await.unwrap();
-    assert_eq!(old.reserve(reserve_item(1, 1, 1, 1)), Status::Reserved);
+    assert_eq!(old.hold(hold_item(1, 1, 1, 1)), Status::Reserved);
 
     server.change("shop", |account| account.tokens = vec![new.hash()]);
     let old_token = server.tokens["shop"].reveal();
     until("the revocation", async || server.connect(old_token).await.is_err()).await;
-    old.send(&reserve_frame(2, &[reserve_item(2, 1, 1, 1)]));
+    old.send(&hold_frame(2, &[hold_item(2, 1, 1, 1)]));
     let (header, body) = old.receive();
-    assert_eq!(header.kind, FrameKind::Fault);
+    assert_eq!(header.kind, FrameType::Fault);
     assert_eq!(ProtocolFault::decode(&body).unwrap().code, FaultCode::CredentialsRefused as u16);
     assert_eq!(old.stream.read(&mut [0]).unwrap(), 0);
-    assert!(rotated.reserve(1, 2, 1).await.unwrap().is_reserved());
+    hold(&rotated, &new_cart(1, 2, 1)).await;
     assert_eq!(admin.product(1).await.unwrap().unwrap().held, 2, "the last frame takes nothing");
 }
 
@@ -373,8 +375,9 @@ async fn a_waiting_fetch_gets_no_events_after_its_account_has_lost_the_permissio
         let (admin, archive) = (server.client("admin").await, server.client("archive").await);
         let [mut kept, mut demoted] = ["admin", "archive"].map(|name| server.raw_client(name));
         let fetch = FetchItem::new(MemberItem::new(0, 0), 0).with_wait_ms(30_000);
-        let fetch = frame(FrameKind::Fetch, 1, 1, fetch.as_bytes());
-        demoted.send(&[fetch.clone(), frame(FrameKind::Ping, 0, 2, &[])].concat());
+        let fetch = frame(FrameType::Request(Operation::Fetch), 1, 1, fetch.as_bytes());
+        demoted
+            .send(&[fetch.clone(), frame(FrameType::Request(Operation::Ping), 0, 2, &[])].concat());
         assert_eq!(demoted.receive().0.correlation, 2, "the fetch waits");
         server.change("archive", demote);
         until("the change", async || archive.groups().await.is_err()).await;

@@ -8,12 +8,14 @@ use std::net::TcpStream;
 
 use rustls::{ClientConnection, StreamOwned};
 use sluice_access::test_certificates::TestCertificates;
-use sluice_client::{Client, ClientTls, Error, Reserve};
+use sluice_client::{Client, ClientTls, Error};
 use sluice_protocol::handshake::ProtocolFault;
-use sluice_protocol::header::{FrameHeader, HEADER_LEN};
+use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::limits::ITEMS_MAX;
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
-use sluice_protocol::{FaultCode, FrameKind, ProductId};
+use sluice_protocol::{FaultCode, FrameType, PROTOCOL_VERSION_MAX, ProductId};
+use sluice_testkit::buying::{hold_all, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, hello};
 use sluice_testkit::{TestServer, test_both_drivers, until};
@@ -67,7 +69,7 @@ impl ServerWithTls {
         let mut connection = ClientConnection::new(self.tls.config(), name).unwrap();
         connection.writer().write_all(&hello()).unwrap();
         let mut raw = RawTlsClient(StreamOwned::new(connection, socket.into()));
-        assert_eq!(raw.receive().0.kind, FrameKind::Welcome);
+        assert_eq!(raw.receive().0.kind, FrameType::Welcome);
         raw
     }
 
@@ -85,10 +87,10 @@ impl RawTlsClient {
     }
 
     /// Receives one frame, and checks its checksum.
-    fn receive(&mut self) -> (FrameHeader, Vec<u8>) {
+    fn receive(&mut self) -> (Header, Vec<u8>) {
         let mut frame = vec![0; HEADER_LEN];
         self.0.read_exact(&mut frame).unwrap();
-        let header = FrameHeader::parse(&frame).unwrap().unwrap();
+        let header = Header::parse(&frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
         frame.resize(header.frame_len(), 0);
         self.0.read_exact(&mut frame[HEADER_LEN..]).unwrap();
         header.check_body(&frame).unwrap();
@@ -96,8 +98,8 @@ impl RawTlsClient {
     }
 
     fn ping(&mut self) {
-        self.send(&frame(FrameKind::Ping, 0, 1, &[])).unwrap();
-        assert_eq!(self.receive().0.kind, FrameKind::Pong);
+        self.send(&frame(FrameType::Request(Operation::Ping), 0, 1, &[])).unwrap();
+        assert_eq!(self.receive().0.kind, FrameType::Reply(Operation::Ping));
     }
 
     /// rustls reports an error if the socket ends without `close_notify`.
@@ -109,7 +111,7 @@ impl RawTlsClient {
 /// A frame of 8 KiB whose reply has 128 KiB.
 fn large_query(correlation: u64) -> Vec<u8> {
     let items = vec![ProductIdItem::new(ProductId(1)); ITEMS_MAX];
-    frame(FrameKind::QueryProduct, ITEMS_MAX, correlation, items.as_bytes())
+    frame(FrameType::Request(Operation::QueryProduct), ITEMS_MAX, correlation, items.as_bytes())
 }
 
 /// Reads until the server closes or resets the connection.
@@ -123,10 +125,10 @@ fn full_frames_pass_in_both_directions(io: &str) {
     let server = ServerWithTls::start(io, &[]);
     run(async {
         let client = server.connect(&server.tls).await.unwrap();
-        let _ = client.put_product(1, 8_000, TERMS).await.unwrap();
-        let orders: Vec<_> = (1..=10_000_u64).map(|user| Reserve::new(1, user, 1)).collect();
-        let outcomes = client.reserve_many(&orders).await.into_iter().map(Result::unwrap);
-        assert_eq!(outcomes.filter(|outcome| outcome.is_reserved()).count(), 8_000);
+        let _ = client.put_product(1, 10_000, TERMS).await.unwrap();
+        let carts: Vec<_> = (1..=10_000_u64).map(|user| new_cart(1, user, 1)).collect();
+        hold_all(&client, &carts).await;
+        assert_eq!(client.product(1).await.unwrap().unwrap().held, 10_000);
     });
 }
 

@@ -3,9 +3,11 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use sluice_client::{Client, LineChange, ProductId, ProductPut, Reserve, SaleChange};
+use sluice_client::{Client, ProductPut};
+use sluice_protocol::drops::{NEVER, RoomTerms};
 use sluice_server::config::Config;
 use sluice_server::node::Node;
+use sluice_testkit::buying::{TestDrop, hold, hold_all, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::{local_config, memory_dir};
 
@@ -18,13 +20,13 @@ fn old_events_stay_from_the_first_early_join_until_the_draw_is_old_too() {
     let data = folder.path().join("data");
     let join = with_node(&data, LONG, LONG, async |client| {
         _ = client.put_product_with(ProductPut::unlimited(1)).await.unwrap();
-        _ = client.put_sale("drop", SaleChange::default()).await.unwrap();
-        _ = client.put_product_with(ProductPut::unlimited(2)).await.unwrap();
-        _ = client.add_sale_products("drop", &[ProductId(2)]).await.remove(0).unwrap();
-        _ = client.put_line("drop", LineChange::default()).await.unwrap();
+        let room = Some(RoomTerms::default());
+        let with_room = || TestDrop::new("drop").terms(|terms| terms.room = room);
+        let undated = with_room().terms(|terms| terms.calendar.opens_ms = NEVER);
+        undated.product("SHOE", 9).apply(client).await;
         fill_a_file(client).await;
         _ = client.join_line("drop", 7, 0).await.unwrap();
-        _ = client.open_sale("drop").await.unwrap();
+        with_room().apply(client).await;
         fill_a_file(client).await;
         client.line("drop").await.unwrap().unwrap().state.first_sequence
     });
@@ -56,11 +58,11 @@ fn with_node<T>(
 }
 
 async fn fill_a_file(client: &Client) {
-    let requests: Vec<_> = (0..1000).map(|user| Reserve::new(1, user, 1)).collect();
-    assert!(client.reserve_many(&requests).await.iter().all(Result::is_ok));
+    let carts: Vec<_> = (0..1000).map(|user| new_cart(1, user, 1)).collect();
+    hold_all(client, &carts).await;
 }
 
-/// Waits until this event is deleted, and returns the first one that is left. Its reserves wake the
+/// Waits until this event is deleted, and returns the first one that is left. Its holds wake the
 /// thread that deletes events, and are too few to reach the limit of size.
 async fn first_after(client: &Client, sequence: u64) -> u64 {
     let deadline = Instant::now() + Duration::from_secs(180);
@@ -70,7 +72,7 @@ async fn first_after(client: &Client, sequence: u64) -> u64 {
             return first;
         }
         assert!(Instant::now() < deadline, "event {sequence} is never deleted");
-        client.reserve_many(&[Reserve::new(1, 1, 1)]).await;
+        hold(client, &new_cart(1, 1, 1)).await;
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }

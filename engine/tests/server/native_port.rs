@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sluice_client::{
-    BanTerms, Client, ConfirmOutcome, Count, Error, EventKind, EventType, ExtendOutcome, Lookup,
-    NamedReserve, ProductPut, ProductTerms, ReservationKey, ReservationState, Reserve,
-    ReserveOutcome, SaleChange, Start, StockChange, StockChangeOutcome, TailBatch, TicketIssuer,
+    BanTerms, Cart, CartOutcome, Client, ConfirmOutcome, Count, Error, EventKind, EventType,
+    ExtendOutcome, Lookup, ProductPut, ProductTerms, ReplaceOutcome, Replacement, ReservationKey,
+    ReservationState, Start, StockChange, StockChangeOutcome, TailBatch, TicketIssuer,
     new_key_secret, new_reservation_id,
 };
+use sluice_protocol::drops::OfferTerms;
+use sluice_testkit::buying::{TestDrop, buy, cart, hold, hold_all, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, TestServer};
 
@@ -27,8 +29,8 @@ fn with_product(stock: u64, test: impl AsyncFnOnce(Client)) {
     });
 }
 
-async fn hold(client: &Client, id: &str, quantity: u32) -> ReserveOutcome {
-    client.reserve_order(&NamedReserve::new(SKU, "ada", quantity).with_id(id)).await.unwrap()
+async fn try_hold(client: &Client, cart: Cart) -> Result<CartOutcome, Error> {
+    Ok(client.hold_cart(&cart).await?.outcome)
 }
 
 /// Stock, free, held, sold and shortfall.
@@ -41,7 +43,7 @@ async fn counters(client: &Client) -> [u64; 5] {
 async fn next_moment(client: &Client) -> u64 {
     let now_ms = async || {
         client
-            .resolve_order("clock")
+            .cancel_order("clock", 0)
             .await
             .map(|it| sluice_protocol::outcome::Outcome::report(&it).at.unwrap().time_ms)
             .unwrap()
@@ -54,9 +56,7 @@ async fn next_moment(client: &Client) -> u64 {
 #[test]
 fn each_event_of_an_order_has_its_texts_and_its_note() {
     with_product(5, async |client| {
-        let order = NamedReserve::new(SKU, "ada", 1).with_id("2026-000123").with_note(*b"\xff\0");
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
-        assert!(client.confirm_order("2026-000123").await.unwrap().is_confirmed());
+        buy(&client, &cart("2026-000123", "ada").item(SKU, 1).with_note(*b"\xff\0")).await;
         let mut tail = client.tail(Start::Beginning).await.unwrap();
         let read = tail.next_true_events(Duration::ZERO).await.unwrap();
         let texts: Vec<_> = read
@@ -64,7 +64,7 @@ fn each_event_of_an_order_has_its_texts_and_its_note() {
             .map(|(event, it)| (event.kind, it.product(), it.user(), it.id(), it.note()))
             .collect();
         let of_order =
-            |kind| (kind, Some(SKU), Some("ada"), Some("2026-000123"), Some(&b"\xff\0"[..]));
+            |kind| (kind, Some(SKU), Some("ada"), Some("2026-000123#1"), Some(&b"\xff\0"[..]));
         let of_product = |kind| (kind, Some(SKU), None, None, None);
         use EventType::{Confirmed, Reserved, Restocked, TermsChanged};
         assert_eq!(
@@ -82,17 +82,18 @@ fn each_event_of_an_order_has_its_texts_and_its_note() {
 #[test]
 fn a_text_shares_no_outcome_with_its_hash() {
     with_product(5, async |client| {
-        let product = client.product_id(SKU).await.unwrap().unwrap();
-        let taken = Reserve::new(product, 7, 1).with_id(ReservationKey::from("A-1").id());
-        assert!(client.reserve_with(taken).await.unwrap().is_reserved());
-        let same = NamedReserve::new(SKU, 7, 1).with_id("A-1");
-        assert!(matches!(client.reserve_order(&same).await, Ok(ReserveOutcome::IdConflict { .. })));
+        let by_staff = || Replacement::staff_order(7, [(SKU, 1)], "gift");
+        let by_hash = by_staff().with_id(ReservationKey::from("A-1").id());
+        assert!(client.replace_order(&by_hash).await.unwrap().is_done());
+        let by_text = client.replace_order(&by_staff().with_id("A-1")).await.unwrap().outcome;
+        assert!(matches!(by_text, ReplaceOutcome::IdConflict { .. }), "{by_text:?}");
         assert!(matches!(client.confirm_order("A-1").await, Ok(ConfirmOutcome::IdConflict { .. })));
         assert_eq!(client.order("A-1").await.unwrap(), None);
 
-        // A released consumer knows only the hash, and can still end the hold.
-        assert!(hold(&client, "A-2", 1).await.is_reserved());
-        assert!(client.confirm(ReservationKey::from("A-2").id()).await.unwrap().is_confirmed());
+        // A consumer that knows only the hash can still end the hold.
+        hold(&client, &cart("A-2", "ada").item(SKU, 1)).await;
+        assert!(client.cancel(ReservationKey::from("A-2#1").id(), 1).await.unwrap().is_released());
+        assert_eq!(counters(&client).await, [5, 4, 0, 1, 0]);
     });
 }
 
@@ -105,15 +106,15 @@ fn a_search_for_products_takes_names_exactly() {
             );
         }
         assert!(matches!(
-            client.reserve("01234", 1, 1).await,
-            Ok(ReserveOutcome::UnknownProduct { .. })
+            try_hold(&client, new_cart("01234", 1, 1)).await,
+            Ok(CartOutcome::UnknownProduct { .. })
         ));
         assert!(client.put_product("01234", 2, ProductTerms::default()).await.unwrap().is_done());
         let keys = ["01234", "1234", "nothing", SKU, "snk-air-42-blk"].map(Into::into);
         let found = client.find_products(&keys).await.unwrap();
         let stocks: Vec<_> = found.iter().map(|product| product.map(|it| it.stock)).collect();
         assert_eq!(stocks, [Some(2), Some(7), None, Some(5), Some(1)]);
-        let too_long = client.reserve(SKU, "x".repeat(129), 1).await;
+        let too_long = try_hold(&client, new_cart(SKU, "x".repeat(129), 1)).await;
         assert!(matches!(too_long, Err(Error::InvalidSetting { setting: "user", .. })));
     });
 }
@@ -121,10 +122,7 @@ fn a_search_for_products_takes_names_exactly() {
 #[test]
 fn an_old_count_sells_no_unit_twice() {
     with_product(10, async |client| {
-        let sell = async |id, units| {
-            assert!(hold(&client, id, units).await.is_reserved());
-            assert!(client.confirm_order(id).await.unwrap().is_confirmed());
-        };
+        let sell = async |name, units| buy(&client, &cart(name, "ada").item(SKU, units)).await;
         sell("before", 1).await;
         let moment_ms = next_moment(&client).await;
         sell("after", 2).await;
@@ -144,20 +142,18 @@ fn an_old_count_sells_no_unit_twice() {
 
 /// The longest texts need many frames, entries and pages. Numbers share the frames.
 #[test]
-fn a_batch_of_long_texts_is_sold_and_listed() {
+fn a_batch_of_long_texts_is_held_and_listed() {
     with_product(1 << 20, async |client| {
         let product = client.product_id(SKU).await.unwrap().unwrap();
-        let order = |n: u64| match n % 3 {
-            0 => Reserve::new(product, n, 1).into(),
-            _ => NamedReserve::new(SKU, format!("{:é>63}", n % 2), 1)
-                .with_id(format!("{n:_>128}"))
+        let cart_of = |n: u64| match n % 3 {
+            0 => new_cart(product, n, 1),
+            _ => cart(&format!("{n:_>122}"), format!("{:é>63}", n % 2))
+                .item(SKU, 1)
                 .with_note([b'n'; 256]),
         };
-        let mut orders: Vec<NamedReserve> = (1..=1500).map(order).collect();
-        orders.insert(7, NamedReserve::new(SKU, "ada", 1).with_note([0; 257]));
-        let mut results = client.reserve_orders(&orders).await;
-        assert!(matches!(results.remove(7), Err(Error::InvalidSetting { setting: "note", .. })));
-        assert!(results.iter().all(|result| result.as_ref().unwrap().is_reserved()));
+        let too_long = try_hold(&client, new_cart(SKU, "ada", 1).with_note([0; 257])).await;
+        assert!(matches!(too_long, Err(Error::InvalidSetting { setting: "note", .. })));
+        let held = hold_all(&client, &Vec::from_iter((1..=1500).map(cart_of))).await;
 
         let (mut ids, mut cursor) = (BTreeSet::new(), Some(0));
         while let Some(next) = cursor {
@@ -166,8 +162,7 @@ fn a_batch_of_long_texts_is_sold_and_listed() {
             assert!(page.reservations.iter().all(|it| ids.insert(it.id_key().to_string())));
             cursor = page.next;
         }
-        let _ = orders.remove(7);
-        assert_eq!(ids, orders.iter().map(|order| order.key().to_string()).collect());
+        assert_eq!(ids, held.iter().map(|it| it.order.to_string()).collect());
         let of_user = Lookup::of_user(format!("{:é>63}", 1)).limit(1023);
         assert_eq!(client.look_up(&of_user).await.unwrap().unwrap().reservations.len(), 500);
         assert_eq!(client.look_up(&Lookup::of_product("nothing")).await.unwrap(), None);
@@ -186,10 +181,10 @@ fn bans_keep_their_names_when_others_are_removed() {
             ["7", "mallory"]
         );
         assert!(matches!(
-            client.reserve(SKU, "mallory", 1).await,
-            Ok(ReserveOutcome::Banned { .. })
+            try_hold(&client, new_cart(SKU, "mallory", 1)).await,
+            Ok(CartOutcome::Banned { .. })
         ));
-        assert!(client.reserve(SKU, "eve", 1).await.unwrap().is_reserved());
+        hold(&client, &new_cart(SKU, "eve", 1)).await;
     });
 }
 
@@ -201,19 +196,19 @@ async fn a_buyer_with_a_ticket_names_a_hold_time_and_consumers_learn_the_new_dea
     let put = ProductPut::new(7, 5).hold_age_max(2 * hour);
     assert!(client.put_product_with(put).await.unwrap().is_done());
     let secret = new_key_secret();
-    let sale = SaleChange { opens_ms: Some(1), requires_ticket: Some(true), ..Default::default() };
-    let _ = client.put_sale("drop", sale).await.unwrap();
+    let offered = TestDrop::new("drop").offer("7", OfferTerms::new(5));
+    offered.terms(|terms| terms.needs_ticket = true).apply(&client).await;
     let _ = client.add_sale_key("drop", 1, &secret).await.unwrap();
-    let _ = client.add_sale_products("drop", &[7.into()]).await;
     let now_ms = new_reservation_id().created_ms().unwrap();
     let issuer = TicketIssuer::new("drop", 1, &secret).unwrap();
     let ticket = issuer.issue_single_use(5, 0, now_ms - 60_000..=now_ms + HOUR_MS);
 
-    let request = || Reserve::new(7, 5, 1).hold_for(hour);
-    let refusal = client.reserve_with(request()).await.unwrap();
-    assert!(matches!(refusal, ReserveOutcome::BadTicket { .. }), "{refusal:?}");
-    let outcome = client.reserve_with(request().with_ticket(ticket)).await.unwrap();
-    let ReserveOutcome::Reserved { id, sequence, deadline_ms, at, .. } = outcome else {
+    let request = new_cart(7, 5, 1).hold_for(hour);
+    let id = request.first_id();
+    let refusal = try_hold(&client, request.clone()).await.unwrap();
+    assert!(matches!(refusal, CartOutcome::BadTicket { .. }), "{refusal:?}");
+    let outcome = try_hold(&client, request.with_ticket(ticket)).await.unwrap();
+    let CartOutcome::Reserved { sequence, deadline_ms, at, .. } = outcome else {
         panic!("{outcome:?}")
     };
     assert_eq!(deadline_ms, at.time_ms + HOUR_MS);

@@ -149,7 +149,7 @@ fn fill_metrics(metrics: &Metrics) {
     let at = LedgerPosition { index: 9, time_ms: 1 };
     let answers = [Answer::reserved(at, 1, 2), Answer::reserved(at, 2, 2), Answer::sold_out(at)];
     metrics.identity.set(NodeIdentity { cluster: ClusterId(7), node: NodeId(1) }).unwrap();
-    metrics.count_answers(Operation::Reserve, &answers);
+    metrics.count_answers(Operation::HoldPurchase, &answers);
     let rejections = [
         Answer::bad_ticket(at, TicketFault::BadSignature),
         Answer::bad_ticket(at, TicketFault::BadSignature),
@@ -159,7 +159,7 @@ fn fill_metrics(metrics: &Metrics) {
         Answer::limited(RateScope::Sale, 5),
         Answer::limited(RateScope::User, 5),
     ];
-    metrics.count_answers(Operation::ReserveWithTicket, &rejections);
+    metrics.count_answers(Operation::HoldPurchaseWithTicket, &rejections);
     metrics.answers.add(Operation::Confirm, Status::Confirmed, 5);
     metrics.faults.get_or_create(&FaultLabel(FaultCode::IdleTimeout)).inc();
     metrics.gate_not_admitted.get_or_create(&GateOutcome::SentToLedger).inc_by(4);
@@ -195,13 +195,13 @@ fn the_metrics_contain_the_counted_values() {
     let (status, text) = ops.get("/metrics");
     assert_eq!(status, 200);
     for line in [
-        "sluice_answers_total{kind=\"reserve\",status=\"reserved\"} 2",
-        "sluice_answers_total{kind=\"reserve\",status=\"sold_out\"} 1",
-        "sluice_answers_total{kind=\"reserve\",status=\"busy\"} 0",
+        "sluice_answers_total{kind=\"hold_purchase\",status=\"reserved\"} 2",
+        "sluice_answers_total{kind=\"hold_purchase\",status=\"sold_out\"} 1",
+        "sluice_answers_total{kind=\"hold_purchase\",status=\"busy\"} 0",
         "sluice_answers_total{kind=\"confirm\",status=\"confirmed\"} 5",
-        "sluice_answers_total{kind=\"reserve_with_ticket\",status=\"bad_ticket\"} 3",
-        "sluice_answers_total{kind=\"reserve_with_ticket\",status=\"limited\"} 3",
-        "sluice_answers_total{kind=\"reserve_with_ticket\",status=\"reserved\"} 0",
+        "sluice_answers_total{kind=\"hold_purchase_with_ticket\",status=\"bad_ticket\"} 3",
+        "sluice_answers_total{kind=\"hold_purchase_with_ticket\",status=\"limited\"} 3",
+        "sluice_answers_total{kind=\"hold_purchase_with_ticket\",status=\"reserved\"} 0",
         "sluice_rejections_total{reason=\"ticket_bad_signature\"} 2",
         "sluice_rejections_total{reason=\"ticket_wrong_user\"} 1",
         "sluice_rejections_total{reason=\"ticket_missing\"} 0",

@@ -9,6 +9,7 @@ use sluice_server::http_client::{self, OpsCredentials};
 use sluice_server::metrics::report_types::{ReportError, SOURCES_MAX, STAGES_MAX};
 use sluice_server::metrics::reports::ReportsCell;
 use sluice_server::metrics::stats::Stats;
+use sluice_testkit::buying::{hold, new_cart};
 use sluice_testkit::{TestServer, until};
 
 use crate::ops_access::{open_with_accounts, token};
@@ -156,7 +157,7 @@ async fn the_statistics_count_the_holds_of_limited_and_unlimited_products() {
         let terms =
             ProductTerms { opens_ms, closes_ms, per_user_limit, hold_ms: 3_600_000, unlimited };
         assert!(client.put_product(product, stock, terms).await.unwrap().is_done());
-        let _ = client.reserve(product, 1_u64, 3).await.unwrap();
+        hold(&client, &new_cart(product, 1_u64, 3)).await;
     }
     let get = |path| http_client::get(&server.ops_address().to_string(), path, TIMEOUT).unwrap().1;
     let stats = || serde_json::from_str::<Stats>(&get("/stats")).unwrap();

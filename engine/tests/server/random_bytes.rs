@@ -14,11 +14,14 @@ use proptest::sample::Index;
 use proptest::test_runner::{Config, TestRunner};
 use sluice_core::session::{ServerInfo, ServerSession, SessionEvent};
 use sluice_protocol::handshake::ProtocolFault;
-use sluice_protocol::header::{FrameHeader, HEADER_LEN};
+use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::limits::FRAMES_IN_FLIGHT_MAX;
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
-use sluice_protocol::{ClusterId, FrameKind, NodeId, ProductId};
-use sluice_testkit::raw_client::{RawClient, TERMS, frame, hello, reserve_frame, reserve_item};
+use sluice_protocol::{ClusterId, FrameType, NodeId, PROTOCOL_VERSION_MAX, ProductId};
+use sluice_testkit::raw_client::{
+    HOLDS_MAX, RawClient, TERMS, frame, hello, hold_frame, hold_item,
+};
 use sluice_testkit::test_both_drivers;
 use zerocopy::IntoBytes;
 
@@ -28,7 +31,7 @@ use crate::hostile_clients::start_server;
 #[derive(Clone, Debug)]
 struct ClientScript {
     /// The kind of each frame, and the number of its items.
-    frames: Vec<(FrameKind, usize)>,
+    frames: Vec<(Operation, usize)>,
     /// A byte that is changed, and the bits that change.
     damage: Option<(Index, u8)>,
     /// The positions at which a new write starts.
@@ -43,10 +46,9 @@ struct ReceivedReplies {
 }
 
 fn scripts() -> impl Strategy<Value = ClientScript> {
-    let kinds = [FrameKind::Reserve, FrameKind::QueryProduct, FrameKind::Ping].map(Just);
-    let [reserve, query, ping] = kinds;
-    let frame =
-        (prop_oneof![reserve, query, ping], prop_oneof![3 => 1..4_usize, 1 => 1..=1024_usize]);
+    let kinds = [Operation::HoldPurchase, Operation::QueryProduct, Operation::Ping].map(Just);
+    let [hold, query, ping] = kinds;
+    let frame = (prop_oneof![hold, query, ping], prop_oneof![3 => 1..4_usize, 1 => 1..=1024_usize]);
     let damage = proptest::option::of((any::<Index>(), 1..=u8::MAX));
     (vec(frame, 0..16), damage, vec(any::<Index>(), 0..24))
         .prop_map(|(frames, damage, cuts)| ClientScript { frames, damage, cuts })
@@ -56,14 +58,15 @@ impl ClientScript {
     fn bytes(&self) -> Vec<u8> {
         let mut bytes = hello();
         for (number, &(kind, items)) in (1..).zip(&self.frames) {
-            let reserve = |item| reserve_item(u128::from(number << 16 | item), 1, item, 1);
+            let hold = |item| hold_item(u128::from(number << 16 | item), 1, item, 1);
             let query = ProductIdItem::new(ProductId(1));
+            let request = FrameType::Request(kind);
             bytes.extend(match kind {
-                FrameKind::Reserve => {
-                    reserve_frame(number, &(0..items as u64).map(reserve).collect::<Vec<_>>())
+                Operation::HoldPurchase => {
+                    hold_frame(number, &Vec::from_iter((0..items as u64).take(HOLDS_MAX).map(hold)))
                 }
-                FrameKind::Ping => frame(kind, 0, number, &[]),
-                _ => frame(kind, items, number, vec![query; items].as_bytes()),
+                Operation::Ping => frame(request, 0, number, &[]),
+                _ => frame(request, items, number, vec![query; items].as_bytes()),
             });
         }
         if let Some((position, bits)) = self.damage {
@@ -97,15 +100,15 @@ impl ClientScript {
 /// Parses the complete frames. A reset of the connection can cut the last one.
 fn parse_replies(mut bytes: &[u8]) -> ReceivedReplies {
     let mut replies = ReceivedReplies::default();
-    while let Some(header) = FrameHeader::parse(bytes).unwrap()
+    while let Some(header) = Header::parse(bytes, PROTOCOL_VERSION_MAX).unwrap()
         && let Some((frame, rest)) = bytes.split_at_checked(header.frame_len())
     {
         assert_eq!(replies.fault, None, "a fault is the last frame");
         match header.kind {
-            FrameKind::Fault => {
+            FrameType::Fault => {
                 replies.fault = Some(ProtocolFault::decode(&frame[HEADER_LEN..]).unwrap().code);
             }
-            kind => replies.frames.push((kind as u8, header.correlation)),
+            kind => replies.frames.push((kind.byte(), header.correlation)),
         }
         bytes = rest;
     }
@@ -123,8 +126,7 @@ fn expected_replies(bytes: &[u8]) -> ReceivedReplies {
         match session.next_event() {
             Ok(SessionEvent::Hello { .. }) => session.send_welcome(NodeId(1), "", 0),
             Ok(SessionEvent::Request { items, correlation, .. }) => {
-                let kind = FrameKind::from_byte(items.operation() as u8).unwrap();
-                frames.push((kind.reply_kind() as u8, correlation));
+                frames.push((FrameType::Reply(items.operation()).byte(), correlation));
             }
             Ok(SessionEvent::Ping) => {}
             _ => break,

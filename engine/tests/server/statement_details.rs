@@ -8,11 +8,12 @@ use serde_json::json;
 use sluice_client::statement::encoding::read_detailed_statement;
 use sluice_client::statement::{StatementDetails, StatementReturn};
 use sluice_client::{
-    Client, Count, Event, EventType, NamedReserve, ProductId, ProductPut, ProductTerms,
+    Client, Count, Event, EventType, PaymentState, ProductId, ProductPut, ProductTerms,
     ReservationId, RetireOutcome, Start, Texts, TraceParent,
 };
 use sluice_server::node::Node;
 use sluice_server::statement::digest::product_parameter;
+use sluice_testkit::buying::{cart, hold, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::sample_checkout;
 
@@ -40,12 +41,10 @@ async fn count(client: &Client, count: Count) {
 async fn hold_and_count(client: &Client) {
     assert!(client.put_product(SKU, 10, ProductTerms::default()).await.unwrap().is_done());
     assert!(client.put_product(7_u64, 5, ProductTerms::default()).await.unwrap().is_done());
-    assert!(client.reserve(7_u64, 1_u64, 1).await.unwrap().is_reserved());
+    hold(client, &new_cart(7_u64, 1_u64, 1)).await;
     for number in 0..5 {
-        let order =
-            NamedReserve::new(SKU, format!("{number:x>128}"), 1).with_id(format!("2026/{number}"));
-        let order = order.with_note(vec![0xff; 64 * number]);
-        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
+        let order = cart(&format!("2026/{number}"), format!("{number:x>128}")).item(SKU, 1);
+        hold(client, &order.with_note(vec![0xff; 64 * number])).await;
     }
     // This moment is not that of its event.
     let now_ms = all_events(client).await.last().unwrap().time_ms;
@@ -60,17 +59,17 @@ async fn hold_and_count(client: &Client) {
     assert!(client.put_product_with(put).await.unwrap().is_done());
 }
 
-/// Pays the shortfall with a cancel, a restock and a confirm that fails. Then causes another.
+/// Pays the shortfall with a cancel, a restock and a payment that is refunded. Then causes another.
 async fn pay_and_count(client: &Client) {
-    assert!(client.cancel_order("2026/0", 1).await.unwrap().is_released());
+    assert!(client.cancel_order("2026/0#1", 1).await.unwrap().is_released());
     assert!(client.restock(SKU, 1).await.unwrap().is_done());
-    for (id, is_confirmed) in [(1, true), (2, true), (3, true), (4, false)] {
-        let outcome = client.confirm_order(format!("2026/{id}")).await.unwrap();
-        assert_eq!(outcome.is_confirmed(), is_confirmed, "{id}");
+    for (number, is_sold) in [(1, true), (2, true), (3, true), (4, false)] {
+        let held = client.cart_order(&format!("2026/{number}")).await.unwrap().unwrap();
+        let settled = client.settle_payment(held.reference().unwrap(), "pay", &[], false).await;
+        assert_eq!(settled.unwrap().state == Some(PaymentState::Sold), is_sold, "{number}");
     }
     count(client, Count::new(SKU, 4).with_id("tuesday")).await;
-    let order = NamedReserve::new(SKU, 5_u64, 3).with_note("gift");
-    assert!(client.reserve_order(&order).await.unwrap().is_reserved());
+    hold(client, &new_cart(SKU, 5_u64, 3).with_note("gift")).await;
     count(client, Count::new(SKU, 1)).await;
     assert!(client.write_off(7_u64, 1).await.unwrap().is_done());
 }

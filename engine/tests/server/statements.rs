@@ -10,12 +10,13 @@ use serde_json::Value;
 use sluice_client::statement::encoding::{self, StatementHeader};
 use sluice_client::statement::{ProductTotals, StatementEntry, StatementTotals};
 use sluice_client::{
-    Client, ConfirmOutcome, Event, EventKind, EventType, EventView, ProductId, ProductTerms,
-    ReservationId, ReservationState, Start, TailBatch, TermsChange, new_reservation_id,
+    Client, Event, EventKind, EventType, EventView, ProductId, ProductTerms, ReservationState,
+    Start, TailBatch, TermsChange,
 };
 use sluice_server::config::Config;
 use sluice_server::http_client;
 use sluice_server::node::Node;
+use sluice_testkit::buying::{hold, hold_all, new_cart, pay};
 use sluice_testkit::harness::run;
 use sluice_testkit::local_config;
 
@@ -82,21 +83,13 @@ async fn sell(client: &Client) {
     }
     assert!(client.restock(1_u64, 7).await.unwrap().is_done());
     assert!(client.write_off(2_u64, 3).await.unwrap().is_done());
-    // Frames with several reservations create several events with the same log index.
-    let ids: Vec<_> = (0..24).map(|_| new_reservation_id()).collect();
-    let orders = ids.iter().enumerate().map(|(at, id)| {
-        let (product, user) = (1 + at as u64 % 3, at as u64 % 5);
-        client.reserve_with(
-            sluice_client::Reserve::new(product, user, 1 + at as u32 % 3).with_id(*id),
-        )
-    });
-    for outcome in join(orders.collect()).await {
-        assert!(outcome.unwrap().is_reserved());
-    }
-    for (at, id) in ids.iter().enumerate() {
+    // Frames with several carts create several events with the same log index.
+    let cart = |at: u32| new_cart(u64::from(1 + at % 3), u64::from(at % 5), 1 + at % 3);
+    let carts: Vec<_> = (0..24).map(cart).collect();
+    for (at, held) in hold_all(client, &carts).await.iter().enumerate() {
         match at % 4 {
-            0 => assert!(client.confirm(*id).await.unwrap().is_confirmed()),
-            1 => assert!(client.cancel(*id, at as u32).await.unwrap().is_released()),
+            0 => _ = pay(client, held).await,
+            1 => assert!(client.cancel(held.id, at as u32).await.unwrap().is_released()),
             _ => {}
         }
     }
@@ -105,21 +98,17 @@ async fn sell(client: &Client) {
     assert!(client.seal(2_u64).await.unwrap().is_sealed());
 }
 
-/// Creates a hold that expires and is confirmed afterwards. Its units are taken from the free
-/// stock.
-async fn confirm_after_expiry(client: &Client, product: u64) -> ReservationId {
+/// Creates a hold that expires and is paid afterwards. Its units are taken from the free stock.
+async fn pay_after_expiry(client: &Client, product: u64) {
     let short = ProductTerms { hold_ms: 1, ..TERMS };
     assert!(client.put_product(product, 10, short).await.unwrap().is_done());
-    let id = new_reservation_id();
-    let order = sluice_client::Reserve::new(product, 1_u64, 2).with_id(id);
-    assert!(client.reserve_with(order).await.unwrap().is_reserved());
+    let held = hold(client, &new_cart(product, 1_u64, 2)).await;
     until_some(async || {
-        let read = client.reservation(id).await.unwrap()?;
+        let read = client.reservation(held.id).await.unwrap()?;
         (read.state == ReservationState::Expired && read.sequence > 0).then_some(())
     })
     .await;
-    assert!(matches!(client.confirm(id).await.unwrap(), ConfirmOutcome::Confirmed { .. }));
-    id
+    pay(client, &held).await;
 }
 
 async fn until_some<T>(mut poll: impl AsyncFnMut() -> Option<T>) -> T {
@@ -131,26 +120,6 @@ async fn until_some<T>(mut poll: impl AsyncFnMut() -> Option<T>) -> T {
         assert!(start_time.elapsed() < TIMEOUT, "the condition did not become true in time");
         tokio::task::yield_now().await;
     }
-}
-
-async fn join<T>(calls: Vec<impl Future<Output = T>>) -> Vec<T> {
-    // All calls are polled before one is awaited, so that they share a frame.
-    let mut calls: Vec<_> = calls.into_iter().map(Box::pin).collect();
-    let mut done: Vec<Option<T>> = calls.iter().map(|_| None).collect();
-    std::future::poll_fn(|context| {
-        for (call, done) in calls.iter_mut().zip(&mut done).filter(|(_, done)| done.is_none()) {
-            if let std::task::Poll::Ready(value) = call.as_mut().poll(context) {
-                *done = Some(value);
-            }
-        }
-        if done.iter().all(Option::is_some) {
-            std::task::Poll::Ready(())
-        } else {
-            std::task::Poll::Pending
-        }
-    })
-    .await;
-    done.into_iter().flatten().collect()
 }
 
 pub async fn all_events(client: &Client) -> Vec<EventView> {
@@ -282,7 +251,7 @@ fn the_statement_as_of_any_sequence_equals_the_sum_of_the_events_before_it() {
     let first = run(async {
         let client = Client::connect(&format!("sluice://{}", node.address())).await.unwrap();
         sell(&client).await;
-        confirm_after_expiry(&client, 4).await;
+        pay_after_expiry(&client, 4).await;
         all_events(&client).await
     });
     assert!(
@@ -297,10 +266,9 @@ fn the_statement_as_of_any_sequence_equals_the_sum_of_the_events_before_it() {
     node = start(dir.path(), &[]);
     let all = run(async {
         let client = Client::connect(&format!("sluice://{}", node.address())).await.unwrap();
-        confirm_after_expiry(&client, 5).await;
+        pay_after_expiry(&client, 5).await;
         for _ in 0..10 {
-            let outcome = client.reserve(1_u64, 9_u64, 1).await.unwrap();
-            assert!(outcome.is_reserved());
+            hold(&client, &new_cart(1_u64, 9_u64, 1)).await;
         }
         all_events(&client).await
     });
@@ -329,7 +297,7 @@ fn a_sequence_whose_events_are_deleted_is_refused_with_the_lowest_available_one(
     let more = run(async {
         let client = connect(&node).await;
         for _ in 0..5 {
-            assert!(client.reserve(1_u64, 9_u64, 1).await.unwrap().is_reserved());
+            hold(&client, &new_cart(1_u64, 9_u64, 1)).await;
         }
         client.stream_bounds().await.unwrap().last
     });
@@ -373,7 +341,7 @@ fn a_future_sequence_is_awaited_until_the_timeout() {
         let client = Client::connect(&format!("sluice://{}", node.address())).await.unwrap();
         assert!(client.put_product(1_u64, 5, TERMS).await.unwrap().is_done());
         for user in 1..=2_u64 {
-            assert!(client.reserve(1_u64, user, 2).await.unwrap().is_reserved());
+            hold(&client, &new_cart(1_u64, user, 2)).await;
         }
     });
     let (status, body) = waiting.join().unwrap();

@@ -104,7 +104,7 @@ fn a_drop_of_which_a_piece_is_lost_is_named_and_its_file_finds_its_orders() {
 fn a_list_of_orders_counts_in_the_round_and_older_backup_programs_get_no_rounds() {
     let mut shop = new_shop();
     shop.ok("apply friday.toml --yes; drop start friday --yes");
-    shop.older().buy("B", "bob", "SHOE");
+    shop.older(|log| log.buy("B", "bob", "SHOE"));
     shop.ok("product put LACES --stock 1; cart hold C LACES --user eve");
     let backups = [2, 3, 4].map(|format| {
         let path = format!("/backup?events=all&format={format}");

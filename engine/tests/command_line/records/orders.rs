@@ -40,12 +40,13 @@ fn holds_baskets_draws_and_changes_get_the_state_in_the_file() {
     let mut shop = LostShop::start();
     shop.ok("product put PAD --stock 20; product put KIT --unlimited; product draw KIT PAD=2");
     shop.ok("product put CASE --stock 9");
-    let older = shop.older();
-    older.buy("sold", "1", "CASE");
-    older.buy("refunded", "1", "CASE");
-    older.basket("paid", "2", "KIT CASE");
-    older.reserve("dropped", "3", "CASE");
-    older.reserve("changed", "4", "CASE");
+    shop.older(|log| {
+        log.buy("sold", "1", "CASE");
+        log.buy("refunded", "1", "CASE");
+        log.basket("paid", "2", "KIT CASE");
+        log.reserve("dropped", "3", "CASE");
+        log.reserve("changed", "4", "CASE");
+    });
     shop.ok("backup backup");
     shop.lose_and_restore("backup", &[]);
 
@@ -60,7 +61,7 @@ fn holds_baskets_draws_and_changes_get_the_state_in_the_file() {
     assert_eq!(["PAD", "CASE"].map(|it| shop.units(it)), [json!([14, 0, 6]), json!([2, 1, 6])]);
     shop.sell_again("--accept-catalogue");
     assert_eq!(shop.ok("confirm new")["repeated"], true);
-    assert_eq!(shop.ok("confirm changed --order-version 2")["repeated"], true);
+    assert_eq!(shop.ok("confirm changed")["repeated"], true);
     assert_eq!(shop.run("confirm dropped").1["outcome"], "cancelled");
     shop.ok("confirm open; return new --id R-1");
     assert_eq!(["PAD", "CASE"].map(|it| shop.units(it)), [json!([18, 0, 2]), json!([3, 0, 6])]);

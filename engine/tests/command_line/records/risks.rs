@@ -9,9 +9,10 @@ fn a_resume_without_a_record_says_in_numbers_what_can_go_wrong() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 10 --per-user-limit 1; product put CASE --stock 5");
     shop.ok("product put GIFT --unlimited");
-    shop.older().open_sale("drop", &["CASE"]);
-    let limited = shop.older().call(async |client| client.set_sale_limit("drop", 2).await);
-    assert!(limited.unwrap().is_done());
+    shop.older(|log| {
+        log.open_sale("drop", &["CASE"]);
+        log.set_sale_limit("drop", 2);
+    });
     shop.ok("cart hold c1 CASE=2 --user ann; backup backup");
     shop.lose_and_restore("backup", &[]);
 

@@ -69,9 +69,9 @@ fn in_statement(site: &SinkShop<'_>, query: &str) -> (usize, usize) {
 }
 
 fn older_tables_get_the_payments_and_a_catch_up_reads_them(store: &OrderStore) {
-    let lost = SinkShop::start(store, &[]);
+    let mut lost = SinkShop::start(store, &[]);
     let mut sink = lost.start_sink();
-    lost.use_all_tables();
+    lost.use_all_tables_for_older_orders();
     lost.assert_equal();
     lost.back_up("");
     sink.stop();
@@ -113,14 +113,14 @@ fn older_tables_get_the_payments_and_a_catch_up_reads_them(store: &OrderStore) {
 }
 
 fn returns_that_end_with_their_orders_stay_equal(store: &OrderStore) {
-    let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
+    let mut site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     // No order is folded until the sink has got it.
     site.for_groups("group create GROUP");
-    site.use_all_tables();
+    site.use_all_tables_for_older_orders();
     site.ok(
         "product put CAP --stock 9; product put PIN --stock 9; product returns CAP --period 0s",
     );
-    site.older().buy("lasting", "1", "CAP");
+    site.older(|log| log.buy("lasting", "1", "CAP"));
     site.ok("return lasting");
     assert_eq!(settle(&site, &hold(&site, "B PIN", 1), "pay-1"), "sold");
     let paid = hold(&site, "A CAP", 1);
@@ -136,7 +136,7 @@ fn returns_that_end_with_their_orders_stay_equal(store: &OrderStore) {
 }
 
 fn a_repair_gives_a_late_sink_only_the_returns_that_have_ended(store: &OrderStore) {
-    let site = SinkShop::start(store, &["--outcome-retention", "1s"]);
+    let mut site = SinkShop::start(store, &["--outcome-retention", "1s"]);
     site.ok("product put CAP --stock 9; product returns CAP --period 0s");
     for cart in ["a", "b"] {
         // The order and its return stay as long as this group.
@@ -146,7 +146,7 @@ fn a_repair_gives_a_late_sink_only_the_returns_that_have_ended(store: &OrderStor
     }
     site.for_groups("group create GROUP --from end");
     let _sink = site.start_sink();
-    site.use_all_tables();
+    site.use_all_tables_for_older_orders();
     site.ok("group remove a --yes");
     wait_for(|| in_statement(&site, "version=4").0 == 2);
     assert_eq!(site.reconcile("--repair").1["repaired"]["written"], 1);
@@ -169,16 +169,16 @@ fn a_group_without_refunds_is_reported_and_repaired(store: &OrderStore) {
 }
 
 fn the_columns_of_a_shop_are_not_overwritten(store: &OrderStore) {
-    let site = SinkShop::start(store, &[]);
+    let mut site = SinkShop::start(store, &[]);
     let mut sink = site.start_sink();
-    site.use_all_tables();
+    site.use_all_tables_for_older_orders();
     site.assert_equal();
     sink.stop();
     let own = format!("ALTER TABLE {} ADD reference text, ADD payment text", site.table(""));
     store.sql(&format!("{}; {own}", older_tables_sql(&site)));
 
     let sink = site.start_sink();
-    site.older().reserve("plain", "0", "WARM-UP");
+    site.older(|log| log.reserve("plain", "0", "WARM-UP"));
     site.assert_equal();
     hold(&site, "A WARM-UP", 0);
     message_with(&sink, store.dialect("column reference is text", "Duplicate column"));

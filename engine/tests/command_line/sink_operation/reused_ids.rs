@@ -33,24 +33,25 @@ fn assert_items(site: &SinkShop<'_>) {
 }
 
 fn both_purchases_stay_with_their_returns(store: &OrderStore) {
-    let lost = SinkShop::start(store, &["--outcome-retention", "1s"]);
+    let mut lost = SinkShop::start(store, &["--outcome-retention", "1s"]);
     let mut sink = lost.start_sink();
     lost.use_all_tables();
     lost.ok("product put CAP --stock 99; product put PIN --stock 99");
     lost.back_up("");
-    let older = lost.older();
-    older.buy("A-1", "ada", "CAP=3 PIN");
+    lost.older(|log| log.buy("A-1", "ada", "CAP=3 PIN"));
     lost.ok("return A-1 CAP --id R-1");
-    older.basket("B-1", "bob", "CAP");
-    older.change("B-1", 2, "bob", "CAP=2");
-    older.confirm("B-1");
-    older.buy(UUID, "cy", "CAP");
+    lost.older(|log| {
+        log.basket("B-1", "bob", "CAP");
+        log.change("B-1", 2, "bob", "CAP=2");
+        log.confirm("B-1");
+        log.buy(UUID, "cy", "CAP");
+    });
     lost.wait_for_folding(UUID);
-    older.buy("A-1", "ada", "CAP");
+    lost.older(|log| log.buy("A-1", "ada", "CAP"));
     lost.ok("return A-1 CAP=2 --id R-2; return A-1 --id R-3");
-    older.buy("B-1", "bob", "PIN=5");
+    lost.older(|log| log.buy("B-1", "bob", "PIN=5"));
     lost.ok("forget bob");
-    older.buy(UUID, "cy", "PIN");
+    lost.older(|log| log.buy(UUID, "cy", "PIN"));
     lost.ok(&format!("return {UUID} CAP --id R-4"));
     lost.assert_equal();
     assert_items(&lost);

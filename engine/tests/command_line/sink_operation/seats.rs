@@ -1,6 +1,5 @@
 //! The visitors of a room that counts them are no orders.
 
-use sluice_client::NamedReserve;
 use sluice_protocol::door::SEAT_NOTE;
 
 use super::sink_shop::SinkShop;
@@ -11,7 +10,7 @@ with_each_store! {
 }
 
 fn a_seat_gets_no_row_and_is_not_missed(store: &OrderStore) {
-    let site = SinkShop::start(store, &[]);
+    let mut site = SinkShop::start(store, &[]);
     let _sink = site.start_sink();
     site.ok("product put hall.seats --stock 9; cart hold c1 hall.seats --user ada");
     site.assert_equal();
@@ -25,9 +24,7 @@ fn a_seat_gets_no_row_and_is_not_missed(store: &OrderStore) {
         cart hold B hall.seats --user bob --note {SEAT_NOTE}"
     ));
     // The door of an earlier release has taken its seats without a cart.
-    let seat = NamedReserve::new("hall.seats", "eve", 1).with_note(SEAT_NOTE);
-    let taken = site.older().call(async |client| client.reserve_order(&seat).await);
-    assert!(taken.unwrap().is_reserved());
+    site.older(|log| log.reserve_with_note("seat", "eve", "hall.seats", SEAT_NOTE));
     site.assert_equal();
     let users = format!("SELECT user_text FROM {}", site.table(""));
     assert_eq!(site.rows(&users), ["ada", "bob"]);

@@ -15,6 +15,8 @@ use crate::order_store::OrderStore;
 
 pub(super) const GROUP: &str = "shop.orders";
 
+const WARM_UP: &str = "product put WARM-UP --stock 9; product count WARM-UP 9";
+
 pub(super) struct SinkShop<'a> {
     site: Site,
     pub(super) store: &'a OrderStore,
@@ -162,12 +164,24 @@ impl<'a> SinkShop<'a> {
         self.for_tables_in(last, |table, _| format!("DROP TABLE {table}"));
     }
 
-    /// Creates the tables that PostgreSQL gets only with their first row. The orders have no
-    /// reference, so they also fit into the tables of an earlier release.
+    /// Creates the tables that PostgreSQL gets only with their first row.
     pub(super) fn use_all_tables(&self) {
-        self.ok("product put WARM-UP --stock 9; product count WARM-UP 9");
+        self.ok(WARM_UP);
         for user in 0..self.urls.len() {
-            self.older().buy(&format!("w{user}"), &user.to_string(), "WARM-UP");
+            self.ok(&format!("buy w{user} WARM-UP --user {user}; return w{user}#1"));
+        }
+    }
+
+    /// The same with stored orders that have no reference, as those of an earlier release.
+    pub(super) fn use_all_tables_for_older_orders(&mut self) {
+        self.ok(WARM_UP);
+        let users = 0..self.urls.len();
+        self.older(|log| {
+            for user in users.clone() {
+                log.buy(&format!("w{user}"), &user.to_string(), "WARM-UP");
+            }
+        });
+        for user in users {
             self.ok(&format!("return w{user}"));
         }
     }

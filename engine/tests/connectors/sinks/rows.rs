@@ -8,7 +8,7 @@ use sluice_mysql::{MysqlConnection, MysqlError, MysqlHandler, MysqlOrders, Mysql
 use sluice_postgres::PostgresSink;
 use sluice_postgres::orders::OrdersTable;
 use sluice_protocol::limits::CART_NAME_MAX;
-use sluice_testkit::PostgresServer;
+use sluice_testkit::{PostgresServer, buying};
 
 use super::fixture::{MysqlFixture, caught_up};
 use crate::shop::{HABITS, block_on};
@@ -196,9 +196,8 @@ fn a_trace_does_not_change_a_postgres_table_without_its_column() {
         OrdersTable::default(),
     );
     assert!(block_on(client.put_product(7, 9, ProductTerms::default())).unwrap().is_done());
-    // Only an older order has no text, for which the sink would add columns.
     let sell = || {
-        assert!(block_on(client.reserve(7, 1, 1)).unwrap().is_reserved());
+        block_on(buying::hold(&client, &buying::new_cart(7, 1, 1)));
         let sink = PostgresSink::new(
             client.consume("old"),
             postgres.url().parse().unwrap(),
@@ -208,7 +207,7 @@ fn a_trace_does_not_change_a_postgres_table_without_its_column() {
     };
     postgres.sql(&format!("{})", table.create_sql().split(",\n  product_text").next().unwrap()));
     sell();
-    assert!(!postgres.sql("SELECT to_json(o) FROM sluice_orders o").contains("_text"));
+    assert!(!postgres.sql("SELECT to_json(o) FROM sluice_orders o").contains("traceparent"));
     postgres.sql("ALTER TABLE sluice_orders ADD traceparent text");
     sell();
     let traces =

@@ -2,21 +2,22 @@
 
 use std::time::Instant;
 
-use sluice_client::{Client, Reserve};
+use sluice_client::Client;
 use sluice_server::config::Config;
 use sluice_server::node::Node;
+use sluice_testkit::buying::{hold_all, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::http_client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
 use sluice_testkit::local_config;
 
-/// Reserves units until retention has deleted events.
+/// Holds carts until retention has deleted events.
 async fn outgrow_retention(url: &str) {
     let client = Client::builder().deadline(READ_TIMEOUT).connect(url).await.unwrap();
     let deadline = Instant::now() + 2 * READ_TIMEOUT;
     while client.stream_bounds().await.unwrap().first < 10 {
         assert!(Instant::now() < deadline, "retention deletes no events");
-        let requests: Vec<_> = (0..500).map(|user| Reserve::new(1, user, 1)).collect();
-        assert!(client.reserve_many(&requests).await.iter().all(Result::is_ok));
+        let carts: Vec<_> = (0..500).map(|user| new_cart(1, user, 1)).collect();
+        hold_all(&client, &carts).await;
     }
 }
 

@@ -5,8 +5,7 @@ use std::io::{Read, Write};
 use serde_json::json;
 use sluice_client::{
     BanOutcome, BanTerms, Beacon, BeaconSource, Client, Error, LineAnnouncement, LineChange,
-    LineOutcome, ProductTerms, PutProductOutcome, SaleChange, SaleOutcome, TierOutcome, TierTerms,
-    UserId,
+    LineOutcome, ProductTerms, PutProductOutcome, SaleChange, SaleOutcome, UserId,
 };
 use sluice_testkit::http_client::connect;
 use sluice_testkit::resp_client::RespClient;
@@ -163,8 +162,6 @@ async fn a_time_in_another_unit_is_invalid_on_the_native_port() {
             let change = SaleChange { opens_ms, closes_ms, ..SaleChange::default() };
             assert_invalid!(SaleOutcome, client.put_sale("drop", change).await);
         }
-        let tier = TierTerms { set_aside: 1, set_aside_until_ms: ms, ..TierTerms::default() };
-        assert_invalid!(TierOutcome, client.put_tier(1, 1, tier).await);
         let beacon = Beacon { source: BeaconSource::new("dice").unwrap(), round: 1, time_ms: ms };
         for (early_until_ms, beacon) in [(ms, None), (0, Some(beacon))] {
             let announcement = Some(LineAnnouncement { early_until_ms, beacon });

@@ -2,9 +2,10 @@
 //! and HTTP ports.
 
 use serde_json::{Value, json};
-use sluice_client::{Client, LineChange, ProductPut, SaleChange, TermsChange};
+use sluice_client::{Client, ProductPut, TermsChange};
+use sluice_protocol::drops::RoomTerms;
+use sluice_testkit::buying::{TestDrop, call};
 use sluice_testkit::http_client::HttpClient;
-use sluice_testkit::older::OlderProgram;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
@@ -78,10 +79,8 @@ fn a_refusal_names_its_real_cause() {
     http.done("PUT /v1/groups/orders");
     assert_eq!(http.expect("POST /v1/products/7/retire", 409, "in_use")["group"], "orders");
 
-    OlderProgram::new(&server.url()).call(async |client| {
-        assert!(client.put_sale("empty", SaleChange::default()).await.unwrap().is_done());
-        assert!(client.put_line("empty", LineChange::default()).await.unwrap().is_done());
-    });
+    let empty = TestDrop::new("empty").terms(|terms| terms.room = Some(RoomTerms::default()));
+    call(&server.url(), async |client| empty.apply(client).await);
     let mut redis = RespClient::connect(server.redis_address()).unwrap();
     let join = answered(&mut redis, "SLUICE.JOIN empty 1");
     assert!(join.field("detail").status().contains("no product"), "{join:?}");

@@ -5,7 +5,6 @@ use std::time::Duration;
 use serde_json::json;
 use sluice_client::{KeyLimit, Renewal};
 use sluice_protocol::drops::*;
-use sluice_testkit::older::OlderProgram;
 use sluice_testkit::ports::call::*;
 use sluice_testkit::ports::{Port, repeat_until};
 use sluice_testkit::resp_client::RespClient;
@@ -180,14 +179,15 @@ fn a_page_does_not_see_a_trial() {
 
 #[test]
 fn mistakes_are_named() {
-    let shop = Shop::open(PortKind::Http, &[]);
+    let mut shop = Shop::open(PortKind::Http, &[]);
     let in_seconds = DropTerms::new(DropCalendar::once(now_ms() / 1000 + 3600, NEVER));
     assert_eq!(create(&shop, DROP, in_seconds), Err(DropFault::BadCalendar));
     assert_eq!(create(&shop, "..", open_terms()), Err(DropFault::BadName));
     let http = &shop.operator;
     http.expect("GET /v1/drops/drop", 404, "unknown_sale");
     http.expect("POST /v1/drops/drop/pause", 404, "unknown_sale");
-    OlderProgram::new(&shop.server.url()).open_sale(DROP, &[]);
+    shop.server.older(|log| log.open_sale(DROP, &[]));
+    let http = &shop.operator;
     http.expect("POST /v1/drops/drop/call-off", 409, "wrong_phase");
     let long = format!("POST /v1/drops/drop/pause {}", json!({ "message": "ü".repeat(101) }));
     assert_eq!(http.expect(&long, 400, "invalid")["field"], "message");

@@ -1,7 +1,7 @@
 //! A cart is one purchase, and one request settles each of its payments.
 
 use serde_json::json;
-use sluice_testkit::older::OlderProgram;
+use sluice_testkit::buying;
 use sluice_testkit::ports::Port;
 use sluice_testkit::ports::call::*;
 
@@ -85,7 +85,8 @@ fn a_payment_buys_its_own_goods_or_gets_a_cause(shop: &mut Shop) {
     shop.fails(&settle(&cancelled, "3").with("anew", true), "refund cause=cancelled");
 
     let confirmed = shop.hold("D", "ada", &[("SHOE", 1)]);
-    OlderProgram::new(&shop.server.url()).confirm("D#1");
+    let by_staff = buying::call(&shop.server.url(), async |it| it.confirm_order("D#1").await);
+    assert!(by_staff.unwrap().is_confirmed());
     shop.fails(&settle(&confirmed, "4"), "unknown cause=sold_without_id message");
 }
 

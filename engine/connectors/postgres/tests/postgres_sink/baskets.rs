@@ -17,12 +17,12 @@ const ITEMS: &str = "SELECT (order_text, version, coalesce(product_text, product
     drawn, state, complete, returned) FROM sluice_items ORDER BY order_text, item";
 
 const ALL_ITEMS: [&str; 6] = [
-    "(A-1,2,SHOE-43,2,f,sold,t,2)",
-    "(A-1,2,SET,1,f,sold,t,1)",
-    "(A-1,2,33,1,f,sold,t,1)",
-    "(A-1,2,9,2,t,sold,t,2)",
-    "(B-1,1,SHOE-42,1,f,held,t,0)",
-    "(B-1,1,9,1,f,held,t,0)",
+    "(A-1#1,2,SHOE-43,2,f,sold,t,2)",
+    "(A-1#1,2,SET,1,f,sold,t,1)",
+    "(A-1#1,2,33,1,f,sold,t,1)",
+    "(A-1#1,2,9,2,t,sold,t,2)",
+    "(B-1#1,1,SHOE-42,1,f,held,t,0)",
+    "(B-1#1,1,9,1,f,held,t,0)",
 ];
 
 #[tokio::test(flavor = "multi_thread")]
@@ -48,10 +48,14 @@ async fn two_members_write_orders_with_their_items_and_each_return_once() {
     assert_eq!(column(&db, ITEMS).await, ALL_ITEMS);
     let returns = "SELECT (max(id_text), order_text, user_text, count(*), item_count, sum(quantity), written_off, keeps_limit) \
         FROM sluice_returns GROUP BY sequence - item, order_text, user_text, item_count, written_off, keeps_limit ORDER BY 1";
-    assert_eq!(column(&db, returns).await, ["(R-1,A-1,ann,1,1,1,t,t)", "(R-2,A-1,ann,4,4,5,f,f)"]);
-    for (condition, index) in
-        [("order_text = 'A-1'", "basket_text_idx"), ("order_id = md5('')::uuid", "basket_uuid_idx")]
-    {
+    assert_eq!(
+        column(&db, returns).await,
+        ["(R-1,A-1#1,ann,1,1,1,t,t)", "(R-2,A-1#1,ann,4,4,5,f,f)"]
+    );
+    for (condition, index) in [
+        ("order_text = 'A-1#1'", "basket_text_idx"),
+        ("order_id = md5('')::uuid", "basket_uuid_idx"),
+    ] {
         let explain = format!(
             "SET enable_seqscan = off; EXPLAIN SELECT * FROM sluice_items WHERE {condition}"
         );
@@ -78,7 +82,7 @@ async fn in_any_order_of_events_a_complete_order_is_one_that_the_server_has_had(
     db.batch_execute(&table.upgrade_sql()).await.unwrap();
     let complete = "SELECT concat_ws(' ', order_text, version, state, count(*)) FROM sluice_items \
         WHERE complete GROUP BY order_text, version, state";
-    let real = ["A-1 1 held 1", "A-1 2 held 4", "A-1 2 sold 4", "B-1 1 held 2"];
+    let real = ["A-1#1 1 held 1", "A-1#1 2 held 4", "A-1#1 2 sold 4", "B-1#1 1 held 2"];
     for seed in 0..8 {
         db.batch_execute("DELETE FROM sluice_orders; DELETE FROM sluice_returns").await.unwrap();
         for (event, texts) in &events {

@@ -1,7 +1,7 @@
 //! End-to-end tests with a real server and a real PostgreSQL: each reservation is one order, in the
 //! right state.
 
-use sluice_client::{EventKind, GroupSettings, ProductTerms, Reserve, ReserveOutcome, Start};
+use sluice_client::{EventKind, GroupSettings, ProductTerms, Replacement, ReservationId, Start};
 use sluice_postgres::PostgresSink;
 use sluice_postgres::orders::{OrderState, OrdersTable};
 use sluice_testkit::until;
@@ -136,10 +136,11 @@ async fn the_largest_ids_are_stored_and_readable_in_sql() {
     let product = u64::MAX - 1;
     let outcome = shop.client.put_product(product, 0, terms).await.unwrap();
     assert!(outcome.is_done(), "{outcome:?}");
-    // Only an older order can have a number as its id.
-    let order = Reserve::new(product, u64::MAX - 1, 1_000).with_id((u128::MAX - 1).into());
-    let outcome = shop.client.reserve_with(order).await.unwrap();
-    let ReserveOutcome::Reserved { id, .. } = outcome else { panic!("{outcome:?}") };
+    // The order of a cart has a text as its id.
+    let id = ReservationId(u128::MAX - 1);
+    let order = Replacement::staff_order(u64::MAX - 1, [(product, 1_000)], "gift").with_id(id);
+    let outcome = shop.client.replace_order(&order).await.unwrap();
+    assert!(outcome.is_done(), "{outcome:?}");
     shop.reserved.push(id);
     let running_sink = start(shop.sink());
     shop.assert_orders_match().await;

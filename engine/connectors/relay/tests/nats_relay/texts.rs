@@ -90,12 +90,12 @@ mod thorough {
                 }
             }
             let expected = json!([
-                ["sluice.reserved.9", "A-1", 4],
-                ["sluice.reserved.9", "B-1", 2],
-                ["sluice.extended.9", "A-1", 4],
-                ["sluice.confirmed.9", "A-1", 4],
-                ["sluice.returned.SHOE-43", "A-1", 1],
-                ["sluice.returned.9", "A-1", 4],
+                ["sluice.reserved.9", "A-1#1", 4],
+                ["sluice.reserved.9", "B-1#1", 2],
+                ["sluice.extended.9", "A-1#1", 4],
+                ["sluice.confirmed.9", "A-1#1", 4],
+                ["sluice.returned.SHOE-43", "A-1#1", 1],
+                ["sluice.returned.9", "A-1#1", 4],
             ]);
             assert_eq!((json!(whole), open.len()), (expected, 0), "{group}");
         }
