@@ -215,7 +215,7 @@ impl DemoBuyers {
     async fn pay(self: Rc<Self>, client: RecordingClient, cart: RequestIndex) {
         loop {
             if let Some(claim) = client.settle_cart(cart).await {
-                let is_paid = matches!(claim, OutcomeClaim::Confirmed { .. });
+                let is_paid = matches!(claim, OutcomeClaim::Sold { .. });
                 self.funnel.borrow_mut().paid += u64::from(is_paid);
                 return;
             }

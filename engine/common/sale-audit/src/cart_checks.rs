@@ -90,7 +90,7 @@ fn check_succession(
     // The client repeats a request whose answer was lost, so one call can make several holds.
     let was_asked_for = match earlier.state {
         ReservationState::Cancelled => calls.was_refilled,
-        _ => calls.holds > 1 || !earlier.was_answered,
+        _ => calls.holds > 1 || calls.was_refilled || !earlier.was_answered,
     };
     (!was_asked_for).then_some("its cart has a hold that no call has asked for")
 }

@@ -5,7 +5,10 @@
 
 use sluice_client::{Cart, LedgerPosition, ProductId, Reference, ReservationKey, UserKey};
 
-use super::{AuditLog, AuditedAnswer, InitialTerms, OutcomeClaim, RequestIndex, RequestPurpose};
+use super::{
+    AuditLog, AuditedAnswer, AuditedRequest, InitialTerms, OutcomeClaim, RequestIndex,
+    RequestPurpose,
+};
 
 /// The name of the buyer with this number.
 pub fn buyer_name(buyer: u64) -> UserKey {
@@ -15,6 +18,8 @@ pub fn buyer_name(buyer: u64) -> UserKey {
 /// What a request has besides, if it is an order of a cart.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CartLink {
+    /// The number in the name of the cart.
+    name: u64,
     pub(super) buyer: u64,
     pub(super) first: RequestIndex,
     pub(super) next: Option<RequestIndex>,
@@ -29,7 +34,8 @@ pub(super) struct CartLink {
 pub(super) struct CartCalls {
     pub(super) holds: u16,
     pub(super) emptyings: u16,
-    /// Whether a call to hold it has followed one to empty it.
+    pub(super) was_payment_sent: bool,
+    /// Whether a call to hold it or a payment has followed a call to empty it.
     pub(super) was_refilled: bool,
 }
 
@@ -46,16 +52,53 @@ impl AuditLog {
         self.requests.iter().map(|request| request.cart.map(|link| link.buyer))
     }
 
-    pub(super) fn add_cart(
+    /// Adds the cart `cart-NAME` of the user that [`buyer_name`] returns. Nothing is sent yet.
+    pub fn add_cart(
         &mut self,
+        name: u64,
         product: ProductId,
         buyer: u64,
         quantity: u32,
     ) -> RequestIndex {
-        let first = RequestIndex(self.requests.len() as u32);
+        let first = self.next_index();
         let calls = CartCalls::default();
-        let link = CartLink { buyer, first, next: None, number: 1, calls };
+        let link = CartLink { name, buyer, first, next: None, number: 1, calls };
         self.add_order(product, quantity, link)
+    }
+
+    /// Records that the cart will be held, and returns the request.
+    pub fn begin_hold(&mut self, cart: RequestIndex) -> Cart {
+        let calls = self.calls_mut(cart);
+        calls.holds = calls.holds.saturating_add(1);
+        calls.was_refilled = calls.emptyings > 0;
+        let request = self.request(cart);
+        let sku = self.skus.get(&request.product).cloned();
+        self.without_items(cart).item(sku.unwrap_or(request.product.into()), request.quantity)
+    }
+
+    /// Records that the cart will be emptied, and returns the request.
+    pub fn begin_emptying(&mut self, cart: RequestIndex) -> Cart {
+        let calls = self.calls_mut(cart);
+        calls.emptyings = calls.emptyings.saturating_add(1);
+        self.without_items(cart)
+    }
+
+    /// Records that a payment for the cart will be settled.
+    pub fn begin_payment(&mut self, cart: RequestIndex) {
+        let calls = self.calls_mut(cart);
+        calls.was_payment_sent = true;
+        calls.was_refilled = calls.emptyings > 0;
+    }
+
+    /// Records an answer which says that the cart has no hold.
+    pub fn record_no_hold(&mut self, cart: RequestIndex, claim: OutcomeClaim, at: LedgerPosition) {
+        let request = self.link(cart).first;
+        self.answers.push(AuditedAnswer { request, is_about_cart: true, claim, at });
+    }
+
+    /// Whether an answer has named a hold of this cart, for which its buyer can pay.
+    pub fn has_reference(&self, cart: RequestIndex) -> bool {
+        self.last_reference(cart).is_some()
     }
 
     /// The order of the cart with this number. It is added if the log lacks it, with all before it.
@@ -69,7 +112,6 @@ impl AuditLog {
                 self.add_order(request.product, request.quantity, link)
             });
             self.link_mut(order).next = Some(next);
-            self.requests[next.0 as usize].was_cancel_sent = request.was_cancel_sent;
             order = next;
         }
         order
@@ -80,76 +122,50 @@ impl AuditLog {
         std::iter::successors(Some(self.link(cart).first), |order| self.link(*order).next)
     }
 
-    pub(super) fn last_known_hold(&self, cart: RequestIndex) -> Option<(RequestIndex, Reference)> {
-        self.orders(cart).filter_map(|order| Some((order, *self.references.get(&order)?))).last()
-    }
-
-    /// Records that the cart will be held, and returns the request.
-    pub(super) fn begin_hold(&mut self, cart: RequestIndex) -> Cart {
-        let calls = &mut self.link_mut(self.link(cart).first).calls;
-        calls.holds = calls.holds.saturating_add(1);
-        calls.was_refilled = calls.emptyings > 0;
-        let request = self.request(cart);
-        let sku = self.skus.get(&request.product).cloned();
-        self.without_items(cart).item(sku.unwrap_or(request.product.into()), request.quantity)
-    }
-
-    /// Records that the cart will be emptied, and returns the request.
-    pub(super) fn begin_emptying(&mut self, cart: RequestIndex) -> Cart {
-        let calls = &mut self.link_mut(self.link(cart).first).calls;
-        calls.emptyings = calls.emptyings.saturating_add(1);
-        for order in self.orders(cart).collect::<Vec<_>>() {
-            self.requests[order.0 as usize].was_cancel_sent = true;
-        }
-        self.without_items(cart)
-    }
-
-    /// Records an answer which says that the cart has no hold.
-    pub(super) fn record_no_hold(
-        &mut self,
-        cart: RequestIndex,
-        claim: OutcomeClaim,
-        at: LedgerPosition,
-    ) {
-        let request = self.link(cart).first;
-        self.answers.push(AuditedAnswer { request, is_about_cart: true, claim, at });
+    pub(super) fn last_reference(&self, cart: RequestIndex) -> Option<Reference> {
+        self.orders(cart).filter_map(|order| self.references.get(&order).copied()).last()
     }
 
     pub(super) fn calls(&self, cart: RequestIndex) -> CartCalls {
         self.link(self.link(cart).first).calls
     }
 
+    pub(super) fn calls_mut(&mut self, cart: RequestIndex) -> &mut CartCalls {
+        &mut self.link_mut(self.link(cart).first).calls
+    }
+
     pub(super) fn link(&self, order: RequestIndex) -> CartLink {
         self.request(order).cart.expect("the request is an order of a cart")
     }
 
-    pub(super) fn link_mut(&mut self, order: RequestIndex) -> &mut CartLink {
+    fn link_mut(&mut self, order: RequestIndex) -> &mut CartLink {
         self.requests[order.0 as usize].cart.as_mut().expect("the request is an order of a cart")
     }
 
     fn add_order(&mut self, product: ProductId, quantity: u32, link: CartLink) -> RequestIndex {
-        let id = order_key(product, &link).id();
-        let user = buyer_name(link.buyer).id();
-        let order = self.add_request(id, product, user, quantity, RequestPurpose::Reserve);
-        self.requests[order.0 as usize].cart = Some(link);
-        order
+        let id = ReservationKey::from(format!("{}#{}", cart_name(&link), link.number)).id();
+        self.add(AuditedRequest {
+            id,
+            product,
+            user: buyer_name(link.buyer).id(),
+            quantity,
+            purpose: RequestPurpose::Hold,
+            was_given_up: false,
+            cart: Some(link),
+        })
     }
 
     fn without_items(&self, cart: RequestIndex) -> Cart {
         let link = self.link(cart);
         let calls = self.calls(cart);
         // Each call has a higher revision, and so stops the delayed requests of earlier ones.
-        Cart::new(cart_name(self.request(cart).product, &link), buyer_name(link.buyer))
+        Cart::new(cart_name(&link), buyer_name(link.buyer))
             .one_purchase(true)
             .revision(u64::from(calls.holds) + u64::from(calls.emptyings))
     }
 }
 
-/// A product is in only one audit log. So two logs never use the same name.
-fn cart_name(product: ProductId, link: &CartLink) -> String {
-    format!("cart-{}-{}", product.0, link.first.0)
-}
-
-fn order_key(product: ProductId, link: &CartLink) -> ReservationKey {
-    format!("{}#{}", cart_name(product, link), link.number).into()
+/// The checkers know a cart by the number in its name.
+fn cart_name(link: &CartLink) -> String {
+    format!("cart-{}", link.name)
 }

@@ -8,6 +8,7 @@
 use sluice_client::{ReservationState, Status};
 
 use super::answers::hold_of;
+use super::carts::CartCalls;
 use super::final_state::{FinalReservation, FinalState};
 use super::findings::Findings;
 use super::outcome_claim::OutcomeClaim;
@@ -42,7 +43,10 @@ impl AuditLog {
             remaining_answers = later_answers;
             let reservation = reservation.as_deref();
             let terms = self.products.get(&request.product);
-            if let Some(description) = first_contradiction(request, answers, reservation, terms) {
+            let calls = request.cart.map(|_| self.calls(index)).unwrap_or_default();
+            let contradiction = check_answers(answers, reservation, terms)
+                .or_else(|| check_state_against_request(request, calls, answers, reservation?));
+            if let Some(description) = contradiction {
                 findings.add(request.id, description, || {
                     format!("{request:?}\n    answers {answers:?}\n    state {reservation:?}")
                 });
@@ -61,10 +65,8 @@ fn split_by_subject(answers: &[AuditedAnswer]) -> (&[AuditedAnswer], &[AuditedAn
     answers.split_at(answers.partition_point(|answer| !answer.is_about_cart))
 }
 
-/// Describes the first contradiction in the answers about one id and its final state, if there is
-/// one.
-fn first_contradiction(
-    request: &AuditedRequest,
+/// Describes the first contradiction in the answers about one id, if there is one.
+fn check_answers(
     answers: &[AuditedAnswer],
     reservation: Option<&FinalReservation>,
     terms: Option<&InitialTerms>,
@@ -78,10 +80,7 @@ fn first_contradiction(
     {
         return Some(description);
     }
-    if let Some(description) = answers.iter().find_map(|answer| check_answer_alone(answer, terms)) {
-        return Some(description);
-    }
-    reservation.and_then(|reservation| check_state_against_request(request, answers, reservation))
+    answers.iter().find_map(|answer| check_answer_alone(answer, terms))
 }
 
 /// Describes the first contradiction between two answers about one id, if there is one.
@@ -102,12 +101,11 @@ fn check_answers_agree(answers: &[AuditedAnswer]) -> Option<&'static str> {
         OutcomeClaim::Held { first: false, .. } if answer.at.time_ms >= deadline_ms => {
             Some("its answer says held, but its deadline had passed")
         }
-        OutcomeClaim::Expired { .. } if answer.at.time_ms < deadline_ms => {
-            Some("its answer says expired, but its deadline had not passed")
+        OutcomeClaim::Released { first: true, .. } if answer.at.time_ms >= deadline_ms => {
+            Some("its answer says released, but its deadline had passed")
         }
-        OutcomeClaim::Confirmed { sequence: other, .. }
-        | OutcomeClaim::Cancelled { sequence: other, .. }
-        | OutcomeClaim::Expired { sequence: other, .. }
+        OutcomeClaim::Sold { sequence: other, .. }
+        | OutcomeClaim::Released { sequence: other, .. }
             if other <= sequence =>
         {
             Some("its hold ended before it began")
@@ -142,23 +140,16 @@ fn check_answer_against_state(
             ),
             "its answer says held, but it never took units",
         ),
-        OutcomeClaim::Confirmed { sequence, .. } => (
+        OutcomeClaim::Sold { sequence, .. } => (
             reservation.state == ReservationState::Confirmed && is_same_event(sequence),
-            "its answer says confirmed, but its final state or sequence differs",
+            "its answer says sold, but its final state or sequence differs",
         ),
-        OutcomeClaim::Cancelled { sequence, .. } => (
+        OutcomeClaim::Released { sequence, .. } => (
             reservation.state == ReservationState::Cancelled && is_same_event(sequence),
-            "its answer says cancelled, but its final state or sequence differs",
-        ),
-        OutcomeClaim::Expired { sequence, is_final } => (
-            reservation.state == ReservationState::Expired && is_same_event(sequence)
-                || (reservation.state == ReservationState::Confirmed
-                    && !is_final
-                    && sequence < reservation.sequence),
-            "its answer says expired, but its final state or sequence differs",
+            "its answer says released, but its final state or sequence differs",
         ),
         OutcomeClaim::Refunded => (
-            reservation.state == ReservationState::Expired
+            matches!(reservation.state, ReservationState::Expired | ReservationState::Cancelled)
                 && reservation.ended_ms <= answer.at.time_ms,
             "its payment was refunded, but it was held or sold",
         ),
@@ -204,11 +195,12 @@ fn check_answer_alone(
 /// Checks the final state of an id against its request.
 fn check_state_against_request(
     request: &AuditedRequest,
+    calls: CartCalls,
     answers: &[AuditedAnswer],
     reservation: &FinalReservation,
 ) -> Option<&'static str> {
     if reservation.state == ReservationState::Tombstone {
-        return (!request.was_tombstone_sent)
+        return (!request.was_given_up)
             .then_some("it has a tombstone, but no request can have written it");
     }
     if (reservation.product, reservation.user, reservation.quantity)
@@ -219,10 +211,10 @@ fn check_state_against_request(
     let deadline_ms = hold_of(answers).map(|(_, deadline_ms)| deadline_ms);
     let (is_consistent, description) = match reservation.state {
         ReservationState::Confirmed => {
-            (request.was_confirm_sent, "it is confirmed, but no confirmation was sent")
+            (calls.was_payment_sent, "it is sold, but no payment was sent")
         }
         ReservationState::Cancelled => {
-            (request.was_cancel_sent, "it is cancelled, but no cancellation was sent")
+            (calls.emptyings > 0, "it is cancelled, but its cart was never emptied")
         }
         ReservationState::Expired => (
             deadline_ms.is_none_or(|deadline_ms| deadline_ms == reservation.ended_ms),
@@ -234,9 +226,11 @@ fn check_state_against_request(
             "it is held after its deadline, or with another deadline",
         ),
         ReservationState::Applied => {
-            (request.purpose != RequestPurpose::Reserve, "a reservation changed the stock")
+            (request.purpose != RequestPurpose::Hold, "a hold changed the stock")
         }
-        ReservationState::Refused => (true, ""),
+        ReservationState::Refused => {
+            (request.purpose != RequestPurpose::Hold, "the refusal of a cart is stored")
+        }
         ReservationState::None | ReservationState::Tombstone => {
             (false, "the engine reports a state that no id can have")
         }

@@ -19,11 +19,11 @@ const IDS_PER_READ: usize = 4096;
 /// The final state of one id, as the engine reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FinalReservation {
-    /// The state of the reservation or stock change.
+    /// The state of the order or stock change.
     pub state: ReservationState,
     /// The product.
     pub product: ProductId,
-    /// The user that the units were reserved for.
+    /// The user that the units were held for.
     pub user: UserId,
     /// The number of units.
     pub quantity: u32,

@@ -5,14 +5,13 @@
 //! describes it with [`SaleEvents`]. The audit shares no state with the engine, so a bug in the
 //! engine cannot corrupt the audit's own records.
 //!
-//! An [`AuditLog`] does this for reservations, changes of the stock, and carts with one item. It
+//! An [`AuditLog`] does this for carts with one item, their payments, and changes of the stock. It
 //! records the requests and the answers while a sale runs and servers crash. After the sale,
 //! [`read_final_state`] reads the engine. [`AuditLog::check`] then applies the rules, and also
 //! checks that each id has one outcome, and that no answered effect is lost.
 //!
-//! A client that is audited must follow one rule. After a definite refusal, or an error that says
-//! "nothing was done", it must use a new id for its next attempt. After a call without an answer,
-//! it may use the same id again. A cart may always be sent again.
+//! A client that is audited must follow two rules. It repeats no change of the stock that was
+//! refused. While a payment has no answer, it sends nothing else for its cart.
 //!
 //! - `rules`: the rules about units; [`Findings`]: what the checks have found
 //! - [`AuditLog`]: the recorded requests and answers; [`outcome_claim`]: what an answer claims
@@ -67,33 +66,29 @@ pub struct InitialTerms {
 /// What a request does to the units of its product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestPurpose {
-    /// Take units.
-    Reserve,
+    /// Take units for a cart.
+    Hold,
     /// Add units.
     Restock,
     /// Remove units.
     WriteOff,
 }
 
-/// One id and the request that was sent under it.
+/// One id: an order of a cart, or a change of the stock.
 #[derive(Clone, Copy, Debug)]
 pub struct AuditedRequest {
     /// The id.
     pub id: ReservationId,
     /// The product.
     pub product: ProductId,
-    /// The user that the units are reserved for. 0 for a change of the stock.
+    /// The user that the units are held for. 0 for a change of the stock.
     pub user: UserId,
     /// The number of units.
     pub quantity: u32,
     /// What the request does.
     pub purpose: RequestPurpose,
-    /// Whether a confirmation was sent. Without one, the id must not be confirmed.
-    was_confirm_sent: bool,
-    /// Whether a cancellation was sent. Without one, the id must not be cancelled.
-    was_cancel_sent: bool,
-    /// Whether a request was sent that writes a tombstone if the id has no outcome yet.
-    was_tombstone_sent: bool,
+    /// Whether a change of the stock was given up. Only then may its id have a tombstone.
+    was_given_up: bool,
     cart: Option<CartLink>,
 }
 
@@ -143,33 +138,17 @@ impl AuditLog {
         self.products.insert(product, terms);
     }
 
-    /// Records a new id. Call this before the request is sent.
-    ///
-    /// # Panics
-    /// If the log has 2³² ids or more.
-    pub fn add_request(
+    /// Records a restock or a write-off. Call this before the request is sent.
+    pub fn add_stock_change(
         &mut self,
         id: ReservationId,
         product: ProductId,
-        user: UserId,
         quantity: u32,
         purpose: RequestPurpose,
     ) -> RequestIndex {
-        let index = RequestIndex(
-            u32::try_from(self.requests.len()).expect("an audit log has fewer than 2³² ids"),
-        );
-        self.requests.push(AuditedRequest {
-            id,
-            product,
-            user,
-            quantity,
-            purpose,
-            was_confirm_sent: false,
-            was_cancel_sent: false,
-            was_tombstone_sent: false,
-            cart: None,
-        });
-        index
+        let user = UserId(0);
+        let was_given_up = false;
+        self.add(AuditedRequest { id, product, user, quantity, purpose, was_given_up, cart: None })
     }
 
     /// The recorded request.
@@ -182,26 +161,6 @@ impl AuditLog {
         self.answers.push(AuditedAnswer { request: index, is_about_cart: false, claim, at });
     }
 
-    /// Records that a confirmation will be sent.
-    pub fn record_confirm_sent(&mut self, index: RequestIndex) {
-        self.requests[index.0 as usize].was_confirm_sent = true;
-    }
-
-    /// Records that a cancellation will be sent. A cancellation writes a tombstone if the id has no
-    /// outcome.
-    pub fn record_cancel_sent(&mut self, index: RequestIndex) {
-        let request = &mut self.requests[index.0 as usize];
-        request.was_cancel_sent = true;
-        request.was_tombstone_sent = true;
-    }
-
-    /// Records that a resolve may have been sent, which writes a tombstone if the id has no
-    /// outcome. The caller sends a resolve itself, or the client crate sends it after the reply to
-    /// a call was lost.
-    pub fn record_tombstone_sent(&mut self, index: RequestIndex) {
-        self.requests[index.0 as usize].was_tombstone_sent = true;
-    }
-
     /// The number of ids so far.
     pub fn id_count(&self) -> usize {
         self.requests.len()
@@ -212,28 +171,30 @@ impl AuditLog {
         self.products.keys().copied().collect()
     }
 
-    /// Returns the requests that have no answer so far. The caller must have aborted their calls.
-    /// The client crate may have sent a resolve for them, so this records a possible tombstone for
-    /// each.
-    pub fn take_unanswered(&mut self) -> Vec<RequestIndex> {
-        let mut is_unanswered = vec![true; self.requests.len()];
-        self.answers.iter().for_each(|answer| is_unanswered[answer.request.0 as usize] = false);
-        let unanswered: Vec<RequestIndex> = (0..self.requests.len())
-            .filter(|position| is_unanswered[*position])
-            .map(|position| RequestIndex(position as u32))
-            .collect();
-        unanswered.iter().for_each(|index| self.record_tombstone_sent(*index));
-        unanswered
-    }
-
-    /// Whether the last answer about an id says that the id took no units.
-    pub fn was_refused(&self, index: RequestIndex) -> bool {
-        let last = self.answers.iter().rev().find(|answer| answer.request == index);
-        last.is_some_and(|answer| !answer.claim.claims_effect())
+    /// The carts and the changes of the stock that have no answer so far.
+    pub fn unanswered(&self) -> Vec<RequestIndex> {
+        let is_own_request = |it: &AuditedRequest| it.cart.is_none_or(|link| link.number == 1);
+        let mut is_unanswered: Vec<bool> = self.requests.iter().map(is_own_request).collect();
+        for AuditedAnswer { request, .. } in &self.answers {
+            let first = self.request(*request).cart.map_or(*request, |link| link.first);
+            is_unanswered[first.0 as usize] = false;
+        }
+        let indexes = (0..self.next_index().0).map(RequestIndex);
+        indexes.filter(|index| is_unanswered[index.0 as usize]).collect()
     }
 
     /// The number of answers so far.
     pub fn answer_count(&self) -> usize {
         self.answers.len()
+    }
+
+    fn next_index(&self) -> RequestIndex {
+        RequestIndex(self.requests.len().try_into().expect("an audit log has fewer than 2³² ids"))
+    }
+
+    fn add(&mut self, request: AuditedRequest) -> RequestIndex {
+        let index = self.next_index();
+        self.requests.push(request);
+        index
     }
 }

@@ -8,26 +8,22 @@
 
 use sluice_client::payments::SettleOutcome;
 use sluice_client::{
-    CancelOutcome, CartOutcome, ConfirmOutcome, HoldOutcome, LedgerPosition, RefundCause,
-    ReserveOutcome, Resolution, Status, StockChangeOutcome, TicketFault,
+    CartOutcome, LedgerPosition, RefundCause, Status, StockChangeOutcome, TicketFault,
 };
 
 /// What an answer claims about an id.
 ///
 /// `first` is true if the answered request caused the outcome, and false if an earlier request did.
-/// `is_final` is true if an expired hold can no longer be confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the client's outcome types document `sequence` and `deadline_ms`")]
 pub enum OutcomeClaim {
     /// The id holds units.
     Held { sequence: u64, deadline_ms: u64, first: bool },
     /// The units are sold.
-    Confirmed { sequence: u64, first: bool },
-    /// The units were returned by a cancellation.
-    Cancelled { sequence: u64, first: bool },
-    /// The units were returned at the deadline.
-    Expired { sequence: u64, is_final: bool },
-    /// The hold had expired, and its payment has bought nothing.
+    Sold { sequence: u64, first: bool },
+    /// The cart was emptied, and its units are free again.
+    Released { sequence: u64, first: bool },
+    /// The hold had ended, and its payment has bought nothing.
     Refunded,
     /// The id changed the stock.
     Applied { sequence: u64, first: bool },
@@ -37,9 +33,9 @@ pub enum OutcomeClaim {
     Refused { status: Status, figures: Option<(u64, u64)> },
     /// The id took nothing, because its request had no valid ticket.
     BadTicket(TicketFault),
-    /// The id has a tombstone: it took nothing and never will.
+    /// The change of the stock was given up: it has had no effect, and never will.
     Tombstoned,
-    /// The cart had no hold to cancel, and no earlier request can give it one.
+    /// The cart had no hold to release, and no earlier request can give it one.
     Emptied,
     /// The call failed, but the client guarantees that the request had no effect.
     NoEffect,
@@ -66,14 +62,6 @@ impl OutcomeClaim {
     fn refused(status: Status) -> Self {
         Self::Refused { status, figures: None }
     }
-
-    fn from_hold_outcome(outcome: HoldOutcome, sequence: u64, is_final: bool) -> Self {
-        match outcome {
-            HoldOutcome::Confirmed => Self::Confirmed { sequence, first: false },
-            HoldOutcome::Cancelled => Self::Cancelled { sequence, first: false },
-            HoldOutcome::Expired => Self::Expired { sequence, is_final },
-        }
-    }
 }
 
 /// The status for answers that a well-formed request never gets. Such an answer is recorded as a
@@ -84,51 +72,6 @@ pub(super) fn unexpected() -> (OutcomeClaim, LedgerPosition) {
     (OutcomeClaim::refused(UNEXPECTED_STATUS), LedgerPosition::default())
 }
 
-impl From<&ReserveOutcome> for OutcomeClaim {
-    fn from(outcome: &ReserveOutcome) -> Self {
-        match *outcome {
-            ReserveOutcome::Reserved { sequence, deadline_ms, repeated, .. } => {
-                Self::Held { sequence, deadline_ms, first: !repeated }
-            }
-            ReserveOutcome::HoldEnded { outcome, sequence, .. } => {
-                Self::from_hold_outcome(outcome, sequence, false)
-            }
-            ReserveOutcome::RefusedEarlier { status, .. } => Self::refused(status),
-            ReserveOutcome::Insufficient { free, held, .. } => {
-                Self::Refused { status: Status::Insufficient, figures: Some((free, held)) }
-            }
-            ReserveOutcome::SoldOut { .. } => {
-                Self::Refused { status: Status::SoldOut, figures: Some((0, 0)) }
-            }
-            ReserveOutcome::LimitReached { limit, user_units, .. } => {
-                Self::Refused { status: Status::LimitReached, figures: Some((limit, user_units)) }
-            }
-            ReserveOutcome::NotOpen { .. } => Self::refused(Status::NotOpen),
-            ReserveOutcome::Closed { .. } => Self::refused(Status::Closed),
-            ReserveOutcome::UnknownProduct { .. } => Self::refused(Status::UnknownProduct),
-            ReserveOutcome::IdConflict { .. } => Self::refused(Status::IdConflict),
-            ReserveOutcome::Banned { .. } => Self::refused(Status::Banned),
-            ReserveOutcome::BadTicket { fault, .. } => Self::BadTicket(fault),
-            ReserveOutcome::Limited { .. } => Self::refused(Status::Limited),
-            ReserveOutcome::Tombstone { .. } => Self::Tombstoned,
-            ReserveOutcome::Queueing { .. }
-            | ReserveOutcome::KeyMissing { .. }
-            | ReserveOutcome::SecretChanged { .. }
-            | ReserveOutcome::Confirmed { .. }
-            | ReserveOutcome::Changed { .. }
-            | ReserveOutcome::AlreadyConfirmed { .. }
-            | ReserveOutcome::UnknownReservation { .. }
-            | ReserveOutcome::Invalid(_) => Self::refused(UNEXPECTED_STATUS),
-            _ => Self::refused(UNEXPECTED_STATUS),
-        }
-    }
-}
-
-/// Returns the claim of an answer to a reservation, and the ledger position of the answer.
-pub(super) fn from_reserve(outcome: &ReserveOutcome) -> (OutcomeClaim, LedgerPosition) {
-    (OutcomeClaim::from(outcome), outcome.at())
-}
-
 /// Returns the claim of an answer to a cart with items, and the ledger position of the answer.
 pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition) {
     let refused_with = |status, figures| OutcomeClaim::Refused { status, figures: Some(figures) };
@@ -137,7 +80,7 @@ pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition)
             (OutcomeClaim::Held { sequence, deadline_ms, first: !repeated }, at)
         }
         CartOutcome::AlreadyConfirmed { sequence, at } => {
-            (OutcomeClaim::Confirmed { sequence, first: false }, at)
+            (OutcomeClaim::Sold { sequence, first: false }, at)
         }
         CartOutcome::Insufficient { free, held, at, .. } => {
             (refused_with(Status::Insufficient, (free, held)), at)
@@ -176,10 +119,10 @@ pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosit
     match *outcome {
         CartOutcome::Emptied { repeated: true, at, .. } => (OutcomeClaim::Emptied, at),
         CartOutcome::Emptied { sequence, at, .. } => {
-            (OutcomeClaim::Cancelled { sequence, first: true }, at)
+            (OutcomeClaim::Released { sequence, first: true }, at)
         }
         CartOutcome::AlreadyConfirmed { sequence, at } => {
-            (OutcomeClaim::Confirmed { sequence, first: false }, at)
+            (OutcomeClaim::Sold { sequence, first: false }, at)
         }
         CartOutcome::Reserved { .. }
         | CartOutcome::Confirmed { .. }
@@ -207,39 +150,11 @@ pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosit
     }
 }
 
-/// Returns the claim of an answer to a confirm, and the ledger position of the answer.
-pub(super) fn from_confirm(outcome: &ConfirmOutcome) -> (OutcomeClaim, LedgerPosition) {
-    match *outcome {
-        ConfirmOutcome::Confirmed { sequence, repeated, at } => {
-            (OutcomeClaim::Confirmed { sequence, first: !repeated }, at)
-        }
-        ConfirmOutcome::Expired { sequence, at } => {
-            (OutcomeClaim::Expired { sequence, is_final: true }, at)
-        }
-        ConfirmOutcome::Cancelled { sequence, at } => {
-            (OutcomeClaim::Cancelled { sequence, first: false }, at)
-        }
-        ConfirmOutcome::RefusedEarlier { status, at } => (OutcomeClaim::refused(status), at),
-        ConfirmOutcome::Tombstone { at } => (OutcomeClaim::Tombstoned, at),
-        ConfirmOutcome::UnknownReservation { at } => {
-            (OutcomeClaim::refused(Status::UnknownReservation), at)
-        }
-        ConfirmOutcome::IdConflict { .. }
-        | ConfirmOutcome::Changed { .. }
-        | ConfirmOutcome::LimitReached { .. }
-        | ConfirmOutcome::Banned { .. }
-        | ConfirmOutcome::KeyMissing { .. }
-        | ConfirmOutcome::SecretChanged { .. }
-        | ConfirmOutcome::Invalid(_) => unexpected(),
-        _ => unexpected(),
-    }
-}
-
-/// Returns the claim of an answer to the only payment of a cart, and its ledger position.
+/// Returns the claim of an answer to the only payment for a hold, and its ledger position.
 pub(super) fn from_settle(outcome: &SettleOutcome) -> (OutcomeClaim, LedgerPosition) {
     match *outcome {
         SettleOutcome::Sold { sequence, repeated, at } => {
-            (OutcomeClaim::Confirmed { sequence, first: !repeated }, at)
+            (OutcomeClaim::Sold { sequence, first: !repeated }, at)
         }
         SettleOutcome::Refund {
             refund_cause: RefundCause::SoldOut | RefundCause::LimitReached,
@@ -251,44 +166,6 @@ pub(super) fn from_settle(outcome: &SettleOutcome) -> (OutcomeClaim, LedgerPosit
         | SettleOutcome::KeyMissing { .. }
         | SettleOutcome::SecretChanged { .. }
         | SettleOutcome::Invalid(_) => unexpected(),
-        _ => unexpected(),
-    }
-}
-
-/// Returns the claim of an answer to a cancel, and the ledger position of the answer.
-pub(super) fn from_cancel(outcome: &CancelOutcome) -> (OutcomeClaim, LedgerPosition) {
-    match *outcome {
-        CancelOutcome::Cancelled { sequence, repeated, at } => {
-            (OutcomeClaim::Cancelled { sequence, first: !repeated }, at)
-        }
-        CancelOutcome::Expired { sequence, at } => {
-            (OutcomeClaim::Expired { sequence, is_final: true }, at)
-        }
-        CancelOutcome::AlreadyConfirmed { sequence, at } => {
-            (OutcomeClaim::Confirmed { sequence, first: false }, at)
-        }
-        CancelOutcome::Tombstone { at } => (OutcomeClaim::Tombstoned, at),
-        CancelOutcome::RefusedEarlier { status, at } => (OutcomeClaim::refused(status), at),
-        CancelOutcome::IdConflict { .. } | CancelOutcome::Invalid(_) => unexpected(),
-        _ => unexpected(),
-    }
-}
-
-/// Returns the claim of an answer to a resolve, and the ledger position of the answer.
-pub(super) fn from_resolution(outcome: &Resolution) -> (OutcomeClaim, LedgerPosition) {
-    match *outcome {
-        Resolution::Held { sequence, deadline_ms, at } => {
-            (OutcomeClaim::Held { sequence, deadline_ms, first: false }, at)
-        }
-        Resolution::Ended { outcome, sequence, at } => {
-            (OutcomeClaim::from_hold_outcome(outcome, sequence, false), at)
-        }
-        Resolution::Refused { status, at } => (OutcomeClaim::refused(status), at),
-        Resolution::Applied { sequence, at } => {
-            (OutcomeClaim::Applied { sequence, first: false }, at)
-        }
-        Resolution::Tombstone { at } => (OutcomeClaim::Tombstoned, at),
-        Resolution::IdConflict { .. } | Resolution::Invalid(_) => unexpected(),
         _ => unexpected(),
     }
 }

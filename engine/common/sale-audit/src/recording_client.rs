@@ -1,7 +1,8 @@
 //! A client that records each of its calls in an audit log.
 //!
 //! Each method returns what the answer says about the id. `None` means that the outcome is unknown.
-//! The caller can then learn the outcome with [`RecordingClient::resolve`].
+//! The caller can then [repeat](RecordingClient::retry) the request, or
+//! [give it up](RecordingClient::give_up).
 //!
 //! Deliberately not here: retries. The caller decides on them.
 
@@ -10,8 +11,8 @@ use std::pin::Pin;
 use std::rc::Rc;
 
 use sluice_client::{
-    Cart, CartOutcome, CartResult, Client, Error, LedgerPosition, ProductId, ReservationId,
-    ReservationKey, Reserve, Status, StockChange, Ticket, UserId, new_reservation_id,
+    CancelOutcome, Cart, CartOutcome, CartResult, Client, Error, LedgerPosition, ProductId,
+    ReservationKey, StockChange, Ticket, new_reservation_id,
 };
 
 use super::outcome_claim::{self, OutcomeClaim};
@@ -44,7 +45,10 @@ impl RecordingClient {
     /// Names a new cart with one item, for the user that [`buyer_name`](super::buyer_name) returns.
     /// Nothing is sent.
     pub fn new_cart(&self, product: ProductId, buyer: u64, quantity: u32) -> RequestIndex {
-        self.log.borrow_mut().add_cart(product, buyer, quantity)
+        let mut log = self.log.borrow_mut();
+        // A product is in only one audit log. So two logs never use the same name.
+        let name = product.0.rotate_left(u32::BITS) ^ log.id_count() as u64;
+        log.add_cart(name, product, buyer, quantity)
     }
 
     /// Holds a cart, for the first time or again. The caller may drop the future.
@@ -64,137 +68,88 @@ impl RecordingClient {
         })
     }
 
-    /// Sends a cart without its item. This cancels its hold, and stops its delayed requests.
+    /// Sends a cart without its item. This releases its hold, and stops its delayed requests.
     pub async fn empty_cart(&self, cart: RequestIndex) -> Option<OutcomeClaim> {
         let request = self.log.borrow_mut().begin_emptying(cart);
         self.send_cart(cart, &request).await
     }
 
-    /// Settles the only payment of a cart, for the last hold that an answer has named.
+    /// Settles the only payment for the last hold that an answer has named. This may have ended.
     ///
     /// # Panics
     /// If no answer has named a hold.
     pub async fn settle_cart(&self, cart: RequestIndex) -> Option<OutcomeClaim> {
-        let (mut order, reference) =
-            self.log().last_known_hold(cart).expect("an answer has named a hold");
-        self.log.borrow_mut().record_confirm_sent(order);
-        let result = self.client.settle_payment(reference, "payment", &[], false).await.ok()?;
-        // The payment can buy a later hold, whose answer was lost.
-        if let Some(number) = result.order.as_ref().and_then(number_in) {
-            let mut log = self.log.borrow_mut();
-            order = log.order_of(cart, number);
-            log.record_confirm_sent(order);
-        }
-        self.record_follow_up(order, &Ok(outcome_claim::from_settle(&result.outcome)))
+        let reference = self.log().last_reference(cart).expect("an answer has named a hold");
+        self.log.borrow_mut().begin_payment(cart);
+        let payment = format!("payment-{}", reference.number());
+        let result = self.client.settle_payment(reference, &payment, &[], false).await.ok()?;
+        // The payment can buy a later order: a hold whose answer was lost, or a new one.
+        let number = result.order.as_ref().and_then(number_in).unwrap_or(reference.number());
+        let (claim, at) = outcome_claim::from_settle(&result.outcome);
+        let mut log = self.log.borrow_mut();
+        let order = log.order_of(cart, number);
+        log.record_answer(order, claim, at);
+        Some(claim)
     }
 
-    /// Creates and records a new id for a reservation. Nothing is sent.
-    pub fn new_reservation(&self, product: ProductId, user: UserId, quantity: u32) -> RequestIndex {
-        self.log.borrow_mut().add_request(
-            new_reservation_id(),
-            product,
-            user,
-            quantity,
-            RequestPurpose::Reserve,
-        )
+    /// Records a restock or a write-off with a new id. Nothing is sent.
+    pub fn new_stock_change(
+        &self,
+        product: ProductId,
+        quantity: u32,
+        purpose: RequestPurpose,
+    ) -> RequestIndex {
+        self.log.borrow_mut().add_stock_change(new_reservation_id(), product, quantity, purpose)
     }
 
-    /// Sends a reservation for the first time. If the caller drops the future, it must send the id
-    /// again or resolve it. The audit log allows both.
-    pub async fn reserve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
-        let request = self.reserve_request(index).with_new_id(self.reservation_id(index));
-        let result = self.client.reserve_with(request).await;
-        self.record_first(index, &result.map(|outcome| outcome_claim::from_reserve(&outcome)))
-    }
-
-    /// Sends many reservations for the first time, in one batch.
-    pub async fn reserve_many(&self, indexes: &[RequestIndex]) -> Vec<Option<OutcomeClaim>> {
-        let first_attempt = |index: &RequestIndex| {
-            self.reserve_request(*index).with_new_id(self.reservation_id(*index))
+    /// Sends a change of the stock for the first time.
+    pub async fn change_stock(&self, index: RequestIndex) -> Option<OutcomeClaim> {
+        let (claim, at) = match self.send_stock_change(index).await {
+            Ok(answer) => answer,
+            Err(Error::Unresolved { .. }) => return None,
+            Err(_) => (OutcomeClaim::NoEffect, LedgerPosition::default()),
         };
-        let requests: Vec<Reserve> = indexes.iter().map(first_attempt).collect();
-        let results = self.client.reserve_many(&requests).await;
-        let record = |(index, result): (&RequestIndex, Result<_, Error>)| {
-            self.record_first(*index, &result.map(|outcome| outcome_claim::from_reserve(&outcome)))
-        };
-        indexes.iter().zip(results).map(record).collect()
+        self.log.borrow_mut().record_answer(index, claim, at);
+        Some(claim)
     }
 
-    /// Confirms a reservation.
-    pub async fn confirm(&self, index: RequestIndex) -> Option<OutcomeClaim> {
-        self.log.borrow_mut().record_confirm_sent(index);
-        let id = self.reservation_id(index);
-        let result = self.client.confirm(id).await;
-        self.record_follow_up(index, &result.map(|outcome| outcome_claim::from_confirm(&outcome)))
-    }
-
-    /// Confirms many reservations in one batch.
-    pub async fn confirm_many(&self, indexes: &[RequestIndex]) -> Vec<Option<OutcomeClaim>> {
-        indexes.iter().for_each(|index| self.log.borrow_mut().record_confirm_sent(*index));
-        let ids: Vec<_> = indexes.iter().map(|index| self.reservation_id(*index)).collect();
-        let results = self.client.confirm_many(&ids).await;
-        let record = |(index, result): (&RequestIndex, Result<_, Error>)| {
-            self.record_follow_up(
-                *index,
-                &result.map(|outcome| outcome_claim::from_confirm(&outcome)),
-            )
-        };
-        indexes.iter().zip(results).map(record).collect()
-    }
-
-    /// Cancels a reservation.
-    pub async fn cancel(&self, index: RequestIndex, reason: u32) -> Option<OutcomeClaim> {
-        self.log.borrow_mut().record_cancel_sent(index);
-        let id = self.reservation_id(index);
-        let result = self.client.cancel(id, reason).await;
-        self.record_follow_up(index, &result.map(|outcome| outcome_claim::from_cancel(&outcome)))
-    }
-
-    /// Requests the outcome of an id. If it has none, the engine writes a tombstone. A cart is
-    /// emptied instead.
-    pub async fn resolve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
+    /// Holds a cart again, or repeats a change of the stock with its id.
+    pub async fn retry(&self, index: RequestIndex) -> Option<OutcomeClaim> {
         if self.log().request(index).cart.is_some() {
+            return self.hold_cart(index, None).await;
+        }
+        // An error says nothing about what an earlier call has done.
+        let (claim, at) = self.send_stock_change(index).await.ok()?;
+        self.log.borrow_mut().record_answer(index, claim, at);
+        Some(claim)
+    }
+
+    /// Empties a cart. Blocks the id of a change of the stock, or else learns its outcome.
+    pub async fn give_up(&self, index: RequestIndex) -> Option<OutcomeClaim> {
+        let request = self.log().request(index);
+        if request.cart.is_some() {
             return self.empty_cart(index).await;
         }
-        self.log.borrow_mut().record_tombstone_sent(index);
-        let id = self.reservation_id(index);
-        let result = self.client.resolve(id).await;
-        self.record_follow_up(
-            index,
-            &result.map(|outcome| outcome_claim::from_resolution(&outcome)),
-        )
+        self.log.borrow_mut().requests[index.0 as usize].was_given_up = true;
+        let CancelOutcome::Tombstone { at } = self.client.cancel(request.id, 0).await.ok()? else {
+            return self.retry(index).await;
+        };
+        self.log.borrow_mut().record_answer(index, OutcomeClaim::Tombstoned, at);
+        Some(OutcomeClaim::Tombstoned)
     }
 
-    /// Adds units under a new id.
-    pub async fn restock(&self, product: ProductId, quantity: u32) -> Option<OutcomeClaim> {
-        let (index, change) = self.new_stock_change(product, quantity, RequestPurpose::Restock);
-        let result = self.client.restock_with(change).await;
-        self.record_first(index, &result.map(|outcome| outcome_claim::from_stock_change(&outcome)))
-    }
-
-    /// Removes free units under a new id.
-    pub async fn write_off(&self, product: ProductId, quantity: u32) -> Option<OutcomeClaim> {
-        let (index, change) = self.new_stock_change(product, quantity, RequestPurpose::WriteOff);
-        let result = self.client.write_off_with(change).await;
-        self.record_first(index, &result.map(|outcome| outcome_claim::from_stock_change(&outcome)))
-    }
-
-    /// Sends the cart, reservation or stock change again, under the same id.
-    pub async fn retry(&self, index: RequestIndex) -> Option<OutcomeClaim> {
+    async fn send_stock_change(
+        &self,
+        index: RequestIndex,
+    ) -> Result<(OutcomeClaim, LedgerPosition), Error> {
         let request = self.log().request(index);
         let change = StockChange::new(request.product, request.quantity).with_id(request.id);
-        let result = match request.purpose {
-            _ if request.cart.is_some() => return self.hold_cart(index, None).await,
-            RequestPurpose::Reserve => {
-                let reserve = self.reserve_request(index).with_id(request.id);
-                let result = self.client.reserve_with(reserve).await;
-                return self
-                    .record_retry(index, &result.map(|it| outcome_claim::from_reserve(&it)));
-            }
-            RequestPurpose::Restock => self.client.restock_with(change).await,
-            RequestPurpose::WriteOff => self.client.write_off_with(change).await,
+        let outcome = match request.purpose {
+            RequestPurpose::Restock => self.client.restock_with(change).await?,
+            RequestPurpose::WriteOff => self.client.write_off_with(change).await?,
+            RequestPurpose::Hold => unreachable!("a cart is no change of the stock"),
         };
-        self.record_retry(index, &result.map(|outcome| outcome_claim::from_stock_change(&outcome)))
+        Ok(outcome_claim::from_stock_change(&outcome))
     }
 
     async fn send_cart(&self, cart: RequestIndex, request: &Cart) -> Option<OutcomeClaim> {
@@ -249,81 +204,6 @@ impl RecordingClient {
         }
         log.record_answer(order, claim, at);
         claim
-    }
-
-    fn new_stock_change(
-        &self,
-        product: ProductId,
-        quantity: u32,
-        purpose: RequestPurpose,
-    ) -> (RequestIndex, StockChange) {
-        let id = new_reservation_id();
-        let index = self.log.borrow_mut().add_request(id, product, UserId(0), quantity, purpose);
-        (index, StockChange::new(product, quantity).with_new_id(id))
-    }
-
-    /// Copies the id, because a borrow of the audit log must not be held across an await.
-    fn reservation_id(&self, index: RequestIndex) -> ReservationId {
-        self.log().request(index).id
-    }
-
-    fn reserve_request(&self, index: RequestIndex) -> Reserve {
-        let request = self.log().request(index);
-        Reserve::new(request.product, request.user, request.quantity)
-    }
-
-    /// Records the result of the first call under an id. The errors `Aborted` and `Unresolved` mean
-    /// that the client crate got no outcome and then sent a resolve, which may have written a
-    /// tombstone.
-    fn record_first(
-        &self,
-        index: RequestIndex,
-        result: &Result<(OutcomeClaim, LedgerPosition), Error>,
-    ) -> Option<OutcomeClaim> {
-        let mut log = self.log.borrow_mut();
-        let (claim, at) = match result {
-            Ok(answer) => *answer,
-            Err(Error::Aborted { .. }) => {
-                log.record_tombstone_sent(index);
-                (OutcomeClaim::Tombstoned, LedgerPosition::default())
-            }
-            Err(Error::Unresolved { .. }) => {
-                log.record_tombstone_sent(index);
-                return None;
-            }
-            Err(_) => (OutcomeClaim::NoEffect, LedgerPosition::default()),
-        };
-        log.record_answer(index, claim, at);
-        Some(claim)
-    }
-
-    /// Records the result of a repeated call under an id. If this call fails without an effect, an
-    /// earlier call may still have taken units. So such an error is not recorded. The same holds
-    /// for the answer `Limited`.
-    fn record_retry(
-        &self,
-        index: RequestIndex,
-        result: &Result<(OutcomeClaim, LedgerPosition), Error>,
-    ) -> Option<OutcomeClaim> {
-        match result {
-            Ok((OutcomeClaim::Refused { status: Status::Limited, .. }, _)) => None,
-            Err(Error::Aborted { .. } | Error::Unresolved { .. }) | Ok(_) => {
-                self.record_first(index, result)
-            }
-            Err(_) => None,
-        }
-    }
-
-    /// Records the result of a call about an existing id, such as a confirmation. After an error
-    /// the call may have changed the id or not, so an error leaves no record.
-    fn record_follow_up(
-        &self,
-        index: RequestIndex,
-        result: &Result<(OutcomeClaim, LedgerPosition), Error>,
-    ) -> Option<OutcomeClaim> {
-        let (claim, at) = *result.as_ref().ok()?;
-        self.log.borrow_mut().record_answer(index, claim, at);
-        Some(claim)
     }
 }
 

@@ -1,8 +1,8 @@
 //! Gives the events and the refusals of an [`AuditLog`] to the rules of a sale.
 //!
 //! Each event of a sale belongs to an id that the log knows, so the answers and the final states
-//! give the whole history. Only two kinds of events are unknown: the start of a hold whose answer
-//! was lost, and the expiry of a hold that was paid late.
+//! give the whole history. Only two kinds of events are unknown: the start of a hold that no answer
+//! has named, and the expiry of a hold that was paid late.
 
 use sluice_client::{ReservationState, Status};
 
@@ -26,7 +26,9 @@ impl AuditLog {
         for (position, request) in self.requests.iter().enumerate() {
             let index = RequestIndex(position as u32);
             if let Some(reservation) = final_state.of(index) {
-                add_events(request, answers_of(&self.answers, index), reservation, &mut events);
+                let answers = answers_of(&self.answers, index);
+                let earliest = self.end_of_previous_order(index, final_state);
+                add_events(request, answers, reservation, earliest, &mut events);
             }
         }
         let audit = events.replay();
@@ -37,6 +39,15 @@ impl AuditLog {
                 audit.check_refusal(&refusal, answer, findings);
             }
         }
+    }
+
+    /// The sequence before which an order cannot have begun, because a cart has one hold at a time.
+    fn end_of_previous_order(&self, order: RequestIndex, final_state: &FinalState) -> u64 {
+        if self.request(order).cart.is_none() {
+            return SaleEvents::START;
+        }
+        let previous = self.orders(order).take_while(|earlier| *earlier != order).last();
+        previous.and_then(|it| final_state.of(it)).map_or(SaleEvents::START, |it| it.sequence)
     }
 
     fn refusal_in(&self, answer: &AuditedAnswer) -> Option<ClaimedRefusal> {
@@ -61,6 +72,7 @@ fn add_events(
     request: &AuditedRequest,
     answers: &[AuditedAnswer],
     reservation: &FinalReservation,
+    earliest_sequence: u64,
     events: &mut SaleEvents,
 ) {
     use ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
@@ -68,8 +80,8 @@ fn add_events(
     let last_change = match (request.purpose, reservation.state) {
         (RequestPurpose::Restock, Applied) => UnitLevels::stocked(units),
         (RequestPurpose::WriteOff, Applied) => UnitLevels::stocked(-units),
-        (RequestPurpose::Reserve, Held | Confirmed | Cancelled | Expired) => {
-            let held = add_hold(request, answers, reservation, events);
+        (RequestPurpose::Hold, Held | Confirmed | Cancelled | Expired) => {
+            let held = add_hold(request, answers, reservation, earliest_sequence, events);
             if reservation.state == Held || reservation.is_overdue() {
                 return;
             }
@@ -78,8 +90,8 @@ fn add_events(
         _ => return,
     };
     let index = answers.iter().find_map(|answer| match answer.claim {
-        OutcomeClaim::Confirmed { first: true, .. }
-        | OutcomeClaim::Cancelled { first: true, .. }
+        OutcomeClaim::Sold { first: true, .. }
+        | OutcomeClaim::Released { first: true, .. }
         | OutcomeClaim::Applied { first: true, .. } => Some(answer.at.index),
         _ => None,
     });
@@ -92,6 +104,7 @@ fn add_hold(
     request: &AuditedRequest,
     answers: &[AuditedAnswer],
     reservation: &FinalReservation,
+    earliest_sequence: u64,
     events: &mut SaleEvents,
 ) -> UnitLevels {
     let units = i64::from(request.quantity);
@@ -99,7 +112,7 @@ fn add_hold(
     let final_hold = is_held.then_some((reservation.sequence, reservation.deadline_ms));
     let Some((sequence, deadline_ms)) = hold_of(answers).or(final_hold) else {
         let held = UnitLevels::uncertain(units);
-        events.add_change(SaleEvents::START, request.product, request.user, held);
+        events.add_change(earliest_sequence, request.product, request.user, held);
         return held;
     };
     // Between the expiry of a hold and its late payment, other users may have had its units.

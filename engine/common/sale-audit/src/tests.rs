@@ -33,6 +33,10 @@ fn held(sequence: u64, index: u64) -> (OutcomeClaim, LedgerPosition) {
     (OutcomeClaim::Held { sequence, deadline_ms: index * 100 + HOLD_MS, first: true }, at(index))
 }
 
+fn sold(sequence: u64, index: u64) -> (OutcomeClaim, LedgerPosition) {
+    (OutcomeClaim::Sold { sequence, first: true }, at(index))
+}
+
 /// A refusal. For `Insufficient` and `SoldOut` the figures are the free and the held units, for
 /// `LimitReached` they are the limit and the units of the user.
 fn refused(status: Status, figures: (u64, u64), index: u64) -> (OutcomeClaim, LedgerPosition) {
@@ -40,76 +44,69 @@ fn refused(status: Status, figures: (u64, u64), index: u64) -> (OutcomeClaim, Le
 }
 
 impl SaleFixture {
-    /// A sale of three units, of which each user may have one. One unit is sold. One is cancelled
-    /// and then sold to another user. One expires and is confirmed late. The other requests are
-    /// refused, get a tombstone, or get no answer.
+    /// A sale of three units, of which each user may have one. One unit is sold. One is released
+    /// and then sold to another user. One expires and is paid late. The other requests are refused,
+    /// are given up, or get no answer.
     ///
     /// The test cases refer to requests and answers by their positions in the audit log:
     ///
     /// | request | answers | outcome                                   |
     /// |---------|---------|-------------------------------------------|
-    /// | 0       | 0, 1    | held, then confirmed                      |
-    /// | 1       | 2, 3    | held, then cancelled                      |
-    /// | 2       | 4, 5, 6 | held, expired, then confirmed late        |
-    /// | 3       | 7, 8    | held, then confirmed                      |
-    /// | 4       | 9       | `Insufficient`                            |
-    /// | 5       | 10      | `LimitReached`                            |
-    /// | 6       | 11      | tombstone                                 |
-    /// | 7       | 12      | the call failed without an effect         |
+    /// | 0       | 0, 1    | held, then sold                           |
+    /// | 1       | 2, 3    | held, then released                       |
+    /// | 2       | 4, 5    | held, expired, then paid late             |
+    /// | 3       | 6, 7    | held, then sold                           |
+    /// | 4       | 8       | `Insufficient`                            |
+    /// | 5       | 9       | `LimitReached`                            |
+    /// | 6       | 10      | a restock that is given up                |
+    /// | 7       | 11      | the call failed without an effect         |
     /// | 8       | none    | the answer was lost, and the hold expired |
-    /// | 9       | 13      | `SoldOut`                                 |
+    /// | 9       | 12      | `SoldOut`                                 |
     fn consistent() -> Self {
         let mut sale = Self { log: AuditLog::default(), final_state: FinalState::default() };
         sale.log.add_product(PRODUCT, INITIAL_TERMS);
-        let paid = sale.add_request(
-            1,
-            &[held(3, 10), (OutcomeClaim::Confirmed { sequence: 6, first: true }, at(14))],
-        );
-        sale.log.record_confirm_sent(paid);
+        let paid = sale.add_cart(1, &[held(3, 10), sold(6, 14)]);
+        sale.log.begin_payment(paid);
         sale.set_final(paid, ReservationState::Confirmed, 6, 1_400);
-        let cancelled = sale.add_request(
-            2,
-            &[held(4, 10), (OutcomeClaim::Cancelled { sequence: 7, first: true }, at(15))],
-        );
-        sale.log.record_cancel_sent(cancelled);
-        sale.set_final(cancelled, ReservationState::Cancelled, 7, 1_500);
-        let late = sale.add_request(
-            3,
-            &[held(5, 11), (OutcomeClaim::Expired { sequence: 10, is_final: false }, at(25))],
-        );
-        sale.log.record_confirm_sent(late);
-        sale.log.record_answer(late, OutcomeClaim::Confirmed { sequence: 11, first: true }, at(30));
+        let release = (OutcomeClaim::Released { sequence: 7, first: true }, at(15));
+        let released = sale.add_cart(2, &[held(4, 10), release]);
+        let _ = sale.log.begin_emptying(released);
+        sale.set_final(released, ReservationState::Cancelled, 7, 1_500);
+        let late = sale.add_cart(3, &[held(5, 11), sold(11, 30)]);
+        sale.log.begin_payment(late);
         sale.set_final(late, ReservationState::Confirmed, 11, 3_000);
-        let resold = sale.add_request(
-            4,
-            &[held(8, 16), (OutcomeClaim::Confirmed { sequence: 9, first: true }, at(20))],
-        );
-        sale.log.record_confirm_sent(resold);
+        let resold = sale.add_cart(4, &[held(8, 16), sold(9, 20)]);
+        sale.log.begin_payment(resold);
         sale.set_final(resold, ReservationState::Confirmed, 9, 2_000);
-        sale.add_request(5, &[refused(Status::Insufficient, (0, 2), 14)]);
-        sale.add_request(1, &[refused(Status::LimitReached, (1, 1), 14)]);
-        let tombstoned = sale.add_request(6, &[(OutcomeClaim::Tombstoned, at(40))]);
-        sale.log.record_tombstone_sent(tombstoned);
-        sale.set_final(tombstoned, ReservationState::Tombstone, 0, 4_000);
-        sale.add_request(7, &[(OutcomeClaim::NoEffect, LedgerPosition::default())]);
-        let expired = sale.add_request(8, &[]);
+        sale.add_cart(5, &[refused(Status::Insufficient, (0, 2), 14)]);
+        sale.add_cart(1, &[refused(Status::LimitReached, (1, 1), 14)]);
+        let restock =
+            sale.log.add_stock_change(ReservationId(100), PRODUCT, 1, RequestPurpose::Restock);
+        sale.log.requests[6].was_given_up = true;
+        sale.log.record_answer(restock, OutcomeClaim::Tombstoned, at(40));
+        sale.final_state.reservations.push(None);
+        sale.set_final(restock, ReservationState::Tombstone, 0, 4_000);
+        sale.add_cart(7, &[(OutcomeClaim::NoEffect, LedgerPosition::default())]);
+        let expired = sale.add_cart(8, &[]);
         sale.set_final(expired, ReservationState::Expired, 12, 2_900);
-        sale.add_request(9, &[refused(Status::SoldOut, (0, 0), 50)]);
+        sale.add_cart(9, &[refused(Status::SoldOut, (0, 0), 50)]);
         *sale.counters() = BookedUnits { stock: 3, free: 0, held: 0, sold: 3 };
         sale
     }
 
-    /// Adds a reservation of one unit with these answers. It has no final state yet.
-    fn add_request(
-        &mut self,
-        user: u64,
-        answers: &[(OutcomeClaim, LedgerPosition)],
-    ) -> RequestIndex {
-        let id = ReservationId(100 + self.final_state.reservations.len() as u128);
-        let index = self.log.add_request(id, PRODUCT, UserId(user), 1, RequestPurpose::Reserve);
-        answers.iter().for_each(|(claim, at)| self.log.record_answer(index, *claim, *at));
+    /// Adds a cart with one unit that was sent once, with these answers. It has no final state yet.
+    fn add_cart(&mut self, buyer: u64, answers: &[(OutcomeClaim, LedgerPosition)]) -> RequestIndex {
+        let cart = self.log.add_cart(self.log.id_count() as u64, PRODUCT, buyer, 1);
+        let _ = self.log.begin_hold(cart);
+        for (claim, at) in answers {
+            if claim.claims_effect() {
+                self.log.record_answer(cart, *claim, *at);
+            } else {
+                self.log.record_no_hold(cart, *claim, *at);
+            }
+        }
         self.final_state.reservations.push(None);
-        index
+        cart
     }
 
     /// Sets the final state of a reservation.
@@ -167,7 +164,7 @@ fn a_consistent_sale_has_no_contradictions() {
     let mut sale = SaleFixture::consistent();
     let findings = sale.log.check(&sale.final_state);
     assert_eq!(findings.contradiction_count, 0, "{:?}", findings.contradictions);
-    assert_eq!((findings.ids, findings.answers, findings.refusals), (10, 14, 3));
+    assert_eq!((findings.ids, findings.answers, findings.refusals), (10, 13, 3));
     assert_eq!((findings.oversold, findings.sold), (0, 3));
 }
 
@@ -182,39 +179,47 @@ const FALSE_ANSWER_CASES: &[FalseAnswerCase] = &[
         sale.log.answers.remove(3);
         sale.final_reservation(1).state = ReservationState::Refused;
     }),
-    ("its answer says confirmed, but its final state or sequence differs", |sale| {
+    ("its answer says sold, but its final state or sequence differs", |sale| {
         sale.final_reservation(0).state = ReservationState::Expired;
     }),
-    ("its answer says confirmed, but its final state or sequence differs", |sale| {
+    ("its answer says sold, but its final state or sequence differs", |sale| {
         sale.final_reservation(0).sequence = 20;
     }),
-    ("its answer says cancelled, but its final state or sequence differs", |sale| {
+    ("its answer says released, but its final state or sequence differs", |sale| {
         sale.final_reservation(1).state = ReservationState::Confirmed;
     }),
-    ("its answer says expired, but its final state or sequence differs", |sale| {
-        *sale.claim(5) = OutcomeClaim::Expired { sequence: 10, is_final: true };
+    ("its answer says stock changed, but its final state or sequence differs", |sale| {
+        *sale.claim(10) = OutcomeClaim::Applied { sequence: 13, first: true };
     }),
     ("its answer says tombstone, but it has none", |sale| {
-        sale.set_final(RequestIndex(6), ReservationState::Expired, 13, 1_000);
+        sale.set_final(RequestIndex(6), ReservationState::Applied, 13, 1_000);
     }),
     ("its answer says tombstone, but it does not exist", |sale| {
         sale.final_state.reservations[6] = None;
     }),
     ("its answer says no effect, but it took units", |sale| {
+        *sale.claim(10) = OutcomeClaim::NoEffect;
+        sale.set_final(RequestIndex(6), ReservationState::Applied, 13, 1_000);
+    }),
+    ("its cart was refused, but it took units", |sale| {
         sale.set_final(RequestIndex(4), ReservationState::Held, 13, 0);
     }),
-    ("its answer says no effect, but it took units", |sale| {
+    ("its cart was refused, but it took units", |sale| {
         sale.set_final(RequestIndex(7), ReservationState::Held, 13, 0);
     }),
-    ("its answer says no effect, but it took units", |sale| {
-        sale.log.record_answer(
-            RequestIndex(8),
-            OutcomeClaim::BadTicket(TicketFault::Missing),
-            at(60),
-        );
+    ("its cart was refused, but it took units", |sale| {
+        let refusal = OutcomeClaim::BadTicket(TicketFault::Missing);
+        sale.log.record_no_hold(RequestIndex(8), refusal, at(25));
+    }),
+    ("the refusal of a cart is stored", |sale| {
+        sale.set_final(RequestIndex(4), ReservationState::Refused, 0, 1_400);
+    }),
+    ("a hold changed the stock", |sale| {
+        sale.final_reservation(8).state = ReservationState::Applied;
     }),
     ("one answer says that it took units, another that it took none", |sale| {
-        sale.log.record_answer(RequestIndex(0), OutcomeClaim::Tombstoned, at(60));
+        let applied = OutcomeClaim::Applied { sequence: 13, first: false };
+        sale.log.record_answer(RequestIndex(6), applied, at(60));
     }),
     ("two answers give its hold different sequences", |sale| {
         let again = OutcomeClaim::Held { sequence: 13, deadline_ms: 2_000, first: false };
@@ -228,38 +233,38 @@ const FALSE_ANSWER_CASES: &[FalseAnswerCase] = &[
         let again = OutcomeClaim::Held { sequence: 3, deadline_ms: 2_000, first: false };
         sale.log.record_answer(RequestIndex(0), again, at(20));
     }),
-    ("its answer says expired, but its deadline had not passed", |sale| {
-        sale.log.answers[5].at = at(12);
+    ("its answer says released, but its deadline had passed", |sale| {
+        sale.log.answers[3].at = at(20);
     }),
     ("its hold ended before it began", |sale| {
-        *sale.claim(1) = OutcomeClaim::Confirmed { sequence: 2, first: true };
+        *sale.claim(1) = OutcomeClaim::Sold { sequence: 2, first: true };
         sale.final_reservation(0).sequence = 2;
     }),
     ("its deadline is not the time of the answer + the hold time", |sale| {
         *sale.claim(0) = OutcomeClaim::Held { sequence: 3, deadline_ms: 1_999, first: true };
     }),
     ("it was refused although enough units were free", |sale| {
-        *sale.claim(9) =
+        *sale.claim(8) =
             OutcomeClaim::Refused { status: Status::Insufficient, figures: Some((1, 1)) };
     }),
     ("it was refused for a limit that it did not reach", |sale| {
-        *sale.claim(10) =
+        *sale.claim(9) =
             OutcomeClaim::Refused { status: Status::LimitReached, figures: Some((2, 2)) };
     }),
     ("it was refused for a reason that its request does not have", |sale| {
-        *sale.claim(9) = OutcomeClaim::Refused { status: Status::UnknownProduct, figures: None };
+        *sale.claim(8) = OutcomeClaim::Refused { status: Status::UnknownProduct, figures: None };
     }),
     ("the engine has it with another product, user or quantity", |sale| {
         sale.final_reservation(0).user = UserId(77);
     }),
-    ("it is confirmed, but no confirmation was sent", |sale| {
-        sale.log.requests[0].was_confirm_sent = false;
+    ("it is sold, but no payment was sent", |sale| {
+        sale.log.calls_mut(RequestIndex(0)).was_payment_sent = false;
     }),
-    ("it is cancelled, but no cancellation was sent", |sale| {
-        sale.log.requests[1].was_cancel_sent = false;
+    ("it is cancelled, but its cart was never emptied", |sale| {
+        sale.log.calls_mut(RequestIndex(1)).emptyings = 0;
     }),
     ("it has a tombstone, but no request can have written it", |sale| {
-        sale.log.requests[6].was_tombstone_sent = false;
+        sale.log.requests[6].was_given_up = false;
     }),
     ("it expired at another time than its deadline", |sale| {
         sale.log.record_answer(
@@ -273,26 +278,26 @@ const FALSE_ANSWER_CASES: &[FalseAnswerCase] = &[
         sale.final_reservation(8).deadline_ms = END.time_ms;
     }),
     ("two events have the same sequence", |sale| sale.final_reservation(8).sequence = 11),
-    ("a later sequence has an earlier log index", |sale| sale.log.answers[8].at = at(13)),
+    ("a later sequence has an earlier log index", |sale| sale.log.answers[7].at = at(13)),
     ("at one moment, more units were taken than in stock", |sale| {
-        let one_more = sale.add_request(20, &[held(5_000, 70)]);
+        let one_more = sale.add_cart(20, &[held(5_000, 70)]);
         sale.set_final(one_more, ReservationState::Held, 5_000, 0);
         sale.final_reservation(10).deadline_ms = 70 * 100 + HOLD_MS + END.time_ms;
     }),
     ("at one moment, a user had more units than the limit", |sale| {
-        sale.log.requests[3].user = UserId(1);
-        sale.final_reservation(3).user = UserId(1);
+        sale.log.requests[3].user = sale.log.requests[0].user;
+        sale.final_reservation(3).user = sale.log.requests[0].user;
     }),
     ("it was refused with figures that were never true at that index", |sale| {
         // All three units were still held at that index.
-        sale.log.answers[9].at = at(11);
+        sale.log.answers[8].at = at(11);
     }),
     ("it was refused with figures that were never true at that index", |sale| {
-        *sale.claim(9) =
+        *sale.claim(8) =
             OutcomeClaim::Refused { status: Status::Insufficient, figures: Some((0, 1)) };
     }),
     ("it was refused at the limit with a unit count that its user never had", |sale| {
-        sale.log.answers[10].at = at(5);
+        sale.log.answers[9].at = at(5);
     }),
     ("at one moment, more units came back than were taken", |sale| {
         sale.final_reservation(1).sequence = 2;
@@ -330,29 +335,29 @@ fn every_false_answer_is_detected() {
 fn oversold_units_are_counted() {
     let mut sale = SaleFixture::consistent();
     for user in [30, 31] {
-        let one_more = sale.add_request(user, &[held(5_000 + user, 70)]);
+        let one_more = sale.add_cart(user, &[held(5_000 + user, 70)]);
         sale.set_final(one_more, ReservationState::Held, 5_000 + user, 0);
     }
     assert_eq!(sale.log.check(&sale.final_state).oversold, 2);
 }
 
 impl SaleFixture {
-    /// A sale with carts. Each id of a cart has its own position in the audit log:
+    /// Carts with several calls. Each id of a cart has its own position in the audit log:
     ///
     /// | requests | answers | outcome                                                    |
     /// |----------|---------|------------------------------------------------------------|
     /// | 0, 1     | 0, 1, 2 | held, expired, refused, then held again and left to expire |
     /// | 2        | 3       | refused                                                    |
     /// | 3        | 4       | the answer was lost, and the cart was emptied              |
-    fn with_carts() -> Self {
+    fn with_repeated_calls() -> Self {
         let mut sale = Self { log: AuditLog::default(), final_state: FinalState::default() };
         let not_open = OutcomeClaim::Refused { status: Status::NotOpen, figures: None };
         let log = &mut sale.log;
         log.add_sku(PRODUCT, "SHOE", INITIAL_TERMS);
-        let first = log.add_cart(PRODUCT, 1, 1);
+        let first = log.add_cart(1, PRODUCT, 1, 1);
         let second = log.order_of(first, 2);
-        let refused = log.add_cart(PRODUCT, 2, 1);
-        let emptied = log.add_cart(PRODUCT, 3, 1);
+        let refused = log.add_cart(2, PRODUCT, 2, 1);
+        let emptied = log.add_cart(3, PRODUCT, 3, 1);
         for cart in [first, first, first, refused, emptied] {
             let _ = log.begin_hold(cart);
         }
@@ -394,7 +399,7 @@ const FALSE_CART_CASES: &[FalseAnswerCase] = &[
         sale.final_reservation(0).state = ReservationState::Confirmed;
     }),
     ("its cart has a hold that no call has asked for", |sale| {
-        sale.log.link_mut(RequestIndex(0)).calls.holds = 1;
+        sale.log.calls_mut(RequestIndex(0)).holds = 1;
         sale.log.answers.remove(1);
     }),
     ("its cart has a hold that no call has asked for", |sale| {
@@ -414,9 +419,9 @@ const FALSE_CART_CASES: &[FalseAnswerCase] = &[
 
 #[test]
 fn every_false_answer_about_a_cart_is_detected() {
-    assert_eq!(SaleFixture::with_carts().contradictions(), Vec::<&str>::new());
+    assert_eq!(SaleFixture::with_repeated_calls().contradictions(), Vec::<&str>::new());
     for (case, (expected, falsify)) in FALSE_CART_CASES.iter().enumerate() {
-        let mut sale = SaleFixture::with_carts();
+        let mut sale = SaleFixture::with_repeated_calls();
         falsify(&mut sale);
         let reported = sale.contradictions();
         assert!(reported.contains(expected), "case {case}, {expected:?}: {reported:?}");
