@@ -3,6 +3,7 @@
 //!
 //! - [`TestServer`]: a Sluice server inside the test process
 //! - [`site`]: a folder with a node, in which a test runs commands and further processes
+//! - [`buying`]: holds and pays carts, and makes drops, with the Rust client
 //! - [`older`]: makes the data that programs of earlier releases have stored
 //! - `door`, with the feature of this name: a door as a process, its visitors, and a shop
 //! - [`harness`]: nodes as processes, with a sale, its callers and its audit
@@ -25,7 +26,7 @@
 //! - [`fake`]: a simulated server, for the tests of the client
 //! - [`sample_log`]: entries and stores, for the tests of the log
 //! - [`saved_forms`]: a text in each form that editors save
-//! - [`sample_checkout`]: sells baskets, and takes returns
+//! - [`sample_checkout`]: sells carts, and takes returns
 //! - [`sample_events`], [`event_reader`]: write event files, and read them independently
 //! - [`test_both_drivers!`]: runs tests with [`basic_driver`] and with io_uring
 //! - [`copy_dir()`]: copies a data directory
@@ -40,6 +41,7 @@
 
 mod acceptor;
 mod background_task;
+pub mod buying;
 pub mod cluster_security;
 pub mod command;
 pub mod command_process;

@@ -1,13 +1,16 @@
-//! A short checkout with each kind of event that baskets and returns cause. Each function panics if
+//! A short checkout with each kind of event that carts and returns cause. Each function panics if
 //! the server refuses a step.
 
-use sluice_client::{Basket, Client, ExtendOutcome, ProductTerms, Return};
+use sluice_client::{Client, ExtendOutcome, ProductTerms, Return};
+
+use crate::buying::{cart, hold};
 
 /// Creates the products that are missing, and leaves 7 reservations:
 ///
-/// - The order `A-1` of `ann` starts as one `SHOE-42`. Version 2 has two `SHOE-43`, a `SET` and a
-///   unit of the unlimited product 33. The `SET` draws two of product 9. It is extended and paid.
-/// - The order `B-1` of user 5 holds a `SHOE-42` and a unit of product 9.
+/// - The order `A-1#1` of `ann` starts as one `SHOE-42`. Version 2 has two `SHOE-43`, a `SET` and a
+///   unit of the unlimited product 33. The `SET` draws two of product 9. It is extended, and paid
+///   with `pay-A-1`.
+/// - The order `B-1#1` of user 5 holds a `SHOE-42` and a unit of product 9.
 pub async fn sell(client: &Client) {
     const ANSWERS: &str = "the server answers";
     for product in ["SHOE-42", "SHOE-43", "SET", "9", "33"] {
@@ -20,31 +23,27 @@ pub async fn sell(client: &Client) {
         assert!(put.expect(ANSWERS).is_done());
     }
     assert!(client.set_draws("SET", &[("9".into(), 2)]).await.expect(ANSWERS).is_done());
-    let of_ann = || Basket::new("ann").with_id("A-1");
-    for basket in [
-        of_ann().item("SHOE-42", 1).with_note("gift"),
-        of_ann().version(2).items([("SHOE-43", 2), ("SET", 1), ("33", 1)]),
-        Basket::new("5").with_id("B-1").items([("SHOE-42", 1), ("9", 1)]),
-    ] {
-        let outcome = client.reserve_basket(&basket).await.expect(ANSWERS);
-        assert!(outcome.is_reserved(), "{outcome:?}");
-    }
-    let order = client.order("A-1").await.expect(ANSWERS).expect("the order is held");
-    let extended = client.extend_order("A-1", order.deadline_ms + 1_000).await;
+    let of_ann = || cart("A-1", "ann").with_note("gift");
+    hold(client, &of_ann().item("SHOE-42", 1)).await;
+    let held = hold(client, &of_ann().items([("SHOE-43", 2), ("SET", 1), ("33", 1)])).await;
+    hold(client, &cart("B-1", "5").items([("SHOE-42", 1), ("9", 1)])).await;
+    let extended = client.extend_order(&held.order, held.deadline_ms + 1_000).await;
     assert!(matches!(extended, Ok(ExtendOutcome::Held { .. })), "{extended:?}");
-    assert!(client.confirm_order("A-1").await.expect(ANSWERS).is_confirmed());
+    let paid = client.settle_payment(held.reference, "pay-A-1", &[], false).await.expect(ANSWERS);
+    assert_eq!(paid.order, Some(held.order), "{paid:?}");
 }
 
-/// The return `R-1` writes one `SHOE-43` of `A-1` off, and keeps the limit.
+/// The return `R-1` writes one `SHOE-43` of `A-1#1` off, and keeps the limit.
 pub async fn write_one_off(client: &Client) {
-    let request = Return::new("A-1").with_id("R-1").item("SHOE-43", 1);
+    let request = Return::new("A-1#1").with_id("R-1").item("SHOE-43", 1);
     take_back(client, request.write_off(true).keep_limit(true)).await;
 }
 
-/// The return `R-2` has 4 items, and puts the rest of `A-1` back on sale, also if it is folded.
+/// The return `R-2` has 4 items, and puts the rest of `A-1#1` back on sale, also if it is
+/// folded.
 pub async fn return_the_rest(client: &Client) {
     let items = [("SHOE-43", 1), ("SET", 1), ("33", 1)];
-    take_back(client, Return::new("A-1").with_id("R-2").items(items)).await;
+    take_back(client, Return::new("A-1#1").with_id("R-2").items(items)).await;
 }
 
 /// All three steps.

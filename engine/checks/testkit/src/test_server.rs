@@ -13,11 +13,14 @@ use std::path::Path;
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_server::node::Node;
 
+use crate::older::{self, OlderLog};
+
 /// A running server. Dropping it stops the server and removes its data.
 #[derive(Debug)]
 pub struct TestServer {
     node: Option<Node>,
-    _data: tempfile::TempDir,
+    args: ConfigArgs,
+    dir: tempfile::TempDir,
 }
 
 impl TestServer {
@@ -34,12 +37,30 @@ impl TestServer {
     /// # Panics
     /// If the server cannot be started or the settings are invalid.
     pub fn start_with_config(change: impl FnOnce(ConfigArgs) -> ConfigArgs) -> Self {
-        let data = tempfile::tempdir().expect("a temporary directory can be created");
-        let args = local_config(&data.path().join("data"));
-        let config = Config::load(&change(args)).expect("the settings of the test are valid");
-        let node =
-            Node::start(&config).expect("a server starts on an empty directory and free ports");
-        Self { node: Some(node), _data: data }
+        let dir = tempfile::tempdir().expect("a temporary directory can be created");
+        let args = change(local_config(&dir.path().join("data")));
+        Self { node: Some(start_node(&args)), args, dir }
+    }
+
+    /// Stops the server, lets `write` append older data to its log, and starts it again with the
+    /// same ports and settings.
+    pub fn older(&mut self, write: impl FnOnce(&mut OlderLog)) {
+        let node = self.node.take().expect("the node exists until the server is dropped");
+        let mut args = self.args.clone();
+        for (key, address) in [
+            ("node.listen", Some(node.address())),
+            ("ops.listen", Some(node.ops_address())),
+            ("adapters.redis_listen", node.redis_address()),
+            ("adapters.http_listen", node.http_address()),
+        ] {
+            if let Some(address) = address {
+                args = args.with(key, address);
+            }
+        }
+        node.stop();
+        older::append(&self.dir.path().join("data"), write);
+        self.node = Some(start_node(&args));
+        assert!(self.node().health().wait_until_up());
     }
 
     /// The address for clients.
@@ -88,4 +109,9 @@ pub fn local_config(data: &Path) -> ConfigArgs {
         .with("node.listen", "127.0.0.1:0")
         .with("ops.listen", "127.0.0.1:0")
         .with("log.disk_free_min", "0")
+}
+
+fn start_node(args: &ConfigArgs) -> Node {
+    let config = Config::load(args).expect("the settings of the test are valid");
+    Node::start(&config).expect("a server starts on its own directory and ports")
 }

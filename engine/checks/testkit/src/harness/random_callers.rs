@@ -6,8 +6,9 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_audit::{OutcomeClaim, RecordingClient, RequestIndex};
-use sluice_client::{Client, ProductId, UserId};
+use futures_util::future::join_all;
+use sluice_audit::{OutcomeClaim, RecordingClient, RequestIndex, RequestPurpose};
+use sluice_client::{Client, ProductId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::timeout;
@@ -18,10 +19,10 @@ use super::{SaleLog, TIMEOUT};
 /// Number of concurrent callers.
 const CALLERS: u64 = 48;
 
-/// So many of them are customers of the drop. The others send single reservations.
+/// So many of them are customers of the drop. The others buy outside of it, with one item.
 const CUSTOMERS: u64 = 42;
 
-/// Maximum number of reservations in one call.
+/// Maximum number of carts that a caller holds at once.
 const BATCH_MAX: u64 = 32;
 
 /// Number of users. It is small, so that users reach their limits.
@@ -29,9 +30,6 @@ const USERS: u64 = 50;
 
 /// Maximum time until a caller aborts a call, in microseconds.
 const ABORT_US_MAX: u64 = 3_000;
-
-/// The reason code in cancel requests. Its value does not matter.
-const REASON: u32 = 4;
 
 /// Random numbers that the tasks of one thread share. The same seed gives the same numbers.
 #[derive(Debug)]
@@ -58,7 +56,7 @@ pub struct RandomCallers {
     client: RecordingClient,
     products: Vec<ProductId>,
     log: SaleLog,
-    /// Ids that were used. Callers use them again.
+    /// Carts whose last call was answered. A caller takes one out while it uses it again.
     used: RefCell<Vec<RequestIndex>>,
     stopping: Cell<bool>,
     /// `reached` is notified when this number of answers is reached.
@@ -102,7 +100,7 @@ impl RandomCallers {
     }
 
     /// Waits until the callers have received `more` answers. It also waits until carts were held,
-    /// changed, paid, emptied, abandoned and refused, and each older kind of step has succeeded.
+    /// changed, paid, emptied, abandoned and refused, and holds were extended and units returned.
     /// So a fault after it has these to lose.
     pub async fn wait_for_answers(&self, more: usize) {
         let earlier = self.log.checkouts.borrow().counts;
@@ -133,18 +131,15 @@ impl RandomCallers {
     async fn send_random_request(&self) {
         match self.rng.below(100) {
             0..5 => self.read_product().await,
-            5..45 => self.reserve_one().await,
-            45..60 => self.reserve_batch().await,
-            60..70 => self.abort_reserve().await,
-            70..80 => self.repeat_request().await,
-            80..90 => self.end_earlier_hold().await,
-            90..94 => self.cancel_before_reserve().await,
-            94..98 => {
-                self.client.restock(self.random_product(), self.random_quantity()).await;
-            }
-            _ => {
-                self.client.write_off(self.random_product(), self.random_quantity()).await;
-            }
+            5..45 => self.buy(self.new_cart()).await,
+            45..60 => self.buy_many().await,
+            60..70 => self.abort_hold().await,
+            70..80 => self.hold_earlier_cart().await,
+            80..90 => self.end_earlier_cart().await,
+            90..92 => self.empty_before_hold().await,
+            92..94 => self.give_up_restock().await,
+            94..98 => self.change_stock(RequestPurpose::Restock).await,
+            _ => self.change_stock(RequestPurpose::WriteOff).await,
         }
     }
 
@@ -154,97 +149,99 @@ impl RandomCallers {
         let _ = self.client.client().product(self.random_product()).await;
     }
 
-    async fn reserve_one(&self) {
-        let request = self.new_request();
-        if let Some(outcome) = self.client.reserve(request).await {
-            self.used.borrow_mut().push(request);
-            if outcome.is_held() {
-                self.confirm_or_cancel(request).await;
-            }
+    async fn buy(&self, cart: RequestIndex) {
+        match self.client.hold_cart(cart, None).await {
+            Some(claim) if claim.is_held() => self.pay_or_empty(cart).await,
+            answer => self.keep(cart, answer),
         }
     }
 
-    async fn reserve_batch(&self) {
-        let requests: Vec<RequestIndex> =
-            (0..1 + self.rng.below(BATCH_MAX)).map(|_| self.new_request()).collect();
-        let outcomes = self.client.reserve_many(&requests).await;
-        let held = |(request, outcome): (&RequestIndex, Option<OutcomeClaim>)| {
-            outcome.is_some_and(OutcomeClaim::is_held).then_some(*request)
-        };
-        let mut held: Vec<RequestIndex> = requests.iter().zip(outcomes).filter_map(held).collect();
-        self.used.borrow_mut().extend_from_slice(&held);
-        held.truncate(held.len() / 2);
-        if self.rng.below(2) == 0 {
-            self.client.confirm_many(&held).await;
-        } else {
-            for request in held {
-                self.client.cancel(request, REASON).await;
-            }
-        }
+    /// The requests share their frames.
+    async fn buy_many(&self) {
+        join_all((0..=self.rng.below(BATCH_MAX)).map(|_| self.buy(self.new_cart()))).await;
     }
 
-    /// Aborts a reserve call before its answer arrives. Afterwards the caller resolves the id,
-    /// repeats the request, or does nothing.
-    async fn abort_reserve(&self) {
-        let request = self.new_request();
+    /// Aborts a hold before its answer arrives. Afterwards the caller empties the cart, holds it
+    /// again, or does nothing.
+    async fn abort_hold(&self) {
+        let cart = self.new_cart();
         let wait = Duration::from_micros(self.rng.below(ABORT_US_MAX));
-        if timeout(wait, self.client.reserve(request)).await.is_ok() {
+        if timeout(wait, self.client.hold_cart(cart, None)).await.is_ok() {
             return;
         }
         match self.rng.below(3) {
-            0 => drop(self.client.resolve(request).await),
-            1 => drop(self.client.retry(request).await),
+            0 => drop(self.client.empty_cart(cart).await),
+            1 => self.buy(cart).await,
             _ => {}
         }
     }
 
-    /// Repeats an earlier request. The answer must be the same.
-    async fn repeat_request(&self) {
-        let Some(request) = self.random_used_request() else { return };
-        // A client must not send a reservation again after it was refused, and the audit relies on
-        // this rule. So a refused id is only resolved.
-        let was_refused = self.client.log().was_refused(request);
-        if self.rng.below(2) == 0 || was_refused {
-            self.client.resolve(request).await;
-        } else {
-            self.client.retry(request).await;
+    /// The cart may be held or paid, its hold may have ended, or it may have been refused.
+    async fn hold_earlier_cart(&self) {
+        if let Some(cart) = self.take_used_cart() {
+            self.keep(cart, self.client.hold_cart(cart, None).await);
         }
     }
 
-    async fn end_earlier_hold(&self) {
-        if let Some(request) = self.random_used_request() {
-            self.confirm_or_cancel(request).await;
+    /// Many of these payments are late, or are repeated.
+    async fn end_earlier_cart(&self) {
+        if let Some(cart) = self.take_used_cart() {
+            self.pay_or_empty(cart).await;
         }
     }
 
-    /// Cancels an id before it is used. A later reservation with this id must fail.
-    async fn cancel_before_reserve(&self) {
-        let request = self.new_request();
-        self.client.cancel(request, REASON).await;
-        self.client.retry(request).await;
+    async fn empty_before_hold(&self) {
+        let cart = self.new_cart();
+        self.client.empty_cart(cart).await;
+        self.buy(cart).await;
     }
 
-    async fn confirm_or_cancel(&self, request: RequestIndex) {
+    /// Gives an id up before it is used. The restock with this id must then have no effect.
+    async fn give_up_restock(&self) {
+        let restock = self.new_stock_change(RequestPurpose::Restock);
+        self.client.give_up(restock).await;
+        self.client.retry(restock).await;
+    }
+
+    /// A change that has had an effect is sometimes repeated. The answer must be the same.
+    async fn change_stock(&self, purpose: RequestPurpose) {
+        let change = self.new_stock_change(purpose);
+        let answer = self.client.change_stock(change).await;
+        if answer.is_none_or(OutcomeClaim::claims_effect) && self.rng.below(4) == 0 {
+            self.client.retry(change).await;
+        }
+    }
+
+    async fn pay_or_empty(&self, cart: RequestIndex) {
+        let has_reference = self.client.log().has_reference(cart);
         match self.rng.below(10) {
-            0..4 => drop(self.client.confirm(request).await),
-            4..6 => drop(self.client.cancel(request, REASON).await),
-            _ => {}
+            0..4 if has_reference => self.keep(cart, self.client.settle_cart(cart).await),
+            4..6 => self.keep(cart, self.client.empty_cart(cart).await),
+            _ => self.used.borrow_mut().push(cart),
         }
     }
 
-    fn new_request(&self) -> RequestIndex {
-        let user = UserId(1 + self.rng.below(USERS));
-        self.client.new_reservation(self.random_product(), user, self.random_quantity())
+    fn keep(&self, cart: RequestIndex, answer: Option<OutcomeClaim>) {
+        self.used.borrow_mut().extend(answer.and(Some(cart)));
+    }
+
+    fn take_used_cart(&self) -> Option<RequestIndex> {
+        let mut used = self.used.borrow_mut();
+        let count = used.len() as u64;
+        (count > 0).then(|| used.swap_remove(self.rng.below(count) as usize))
+    }
+
+    fn new_cart(&self) -> RequestIndex {
+        let buyer = 1 + self.rng.below(USERS);
+        self.client.new_cart(self.random_product(), buyer, self.random_quantity())
+    }
+
+    fn new_stock_change(&self, purpose: RequestPurpose) -> RequestIndex {
+        self.client.new_stock_change(self.random_product(), self.random_quantity(), purpose)
     }
 
     fn random_product(&self) -> ProductId {
         self.products[self.rng.below(self.products.len() as u64) as usize]
-    }
-
-    fn random_used_request(&self) -> Option<RequestIndex> {
-        let used = self.used.borrow();
-        let nth = self.rng.below(used.len().max(1) as u64) as usize;
-        used.get(nth).copied()
     }
 
     fn random_quantity(&self) -> u32 {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use sluice_audit::{
     AuditLog, FinalState, Findings, InitialTerms, RecordingClient, read_final_state,
 };
-use sluice_client::{Builder, Client, Product, ProductId, ProductTerms, ReadFrom, Reserve};
+use sluice_client::{Builder, Client, Product, ProductId, ProductTerms, ReadFrom};
 use sluice_launcher::cluster::log_tail;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -22,6 +22,7 @@ use super::checkout::history::CheckedCarts;
 use super::checkout::log::CheckoutLog;
 use super::checkout::offers::create_drop;
 use super::{RandomCallers, SeededRng, TIMEOUT};
+use crate::buying;
 
 /// Interval between two reads of the stock in `stock_after_short_holds`.
 const POLL: Duration = Duration::from_millis(20);
@@ -30,20 +31,20 @@ const POLL: Duration = Duration::from_millis(20);
 const SHORT_HOLD_MS: u64 = 10_000;
 
 /// The step of a checkout counts as this many answers. It has several lines with texts, and costs
-/// the servers and the audit about as much as so many single reservations in a batch.
+/// the servers and the audit about as much as so many carts with one item in a batch.
 const STEP_WEIGHT: usize = 4;
 
 /// The requests and answers of one sale.
 #[derive(Clone)]
 pub struct SaleLog {
-    /// Single reservations and changes of the stock.
+    /// The carts outside of the drop, and the changes of the stock.
     pub reservations: Rc<RefCell<AuditLog>>,
-    /// The carts and the other orders in the drop.
+    /// The carts in the drop.
     pub checkouts: Rc<RefCell<CheckoutLog>>,
 }
 
 impl SaleLog {
-    /// The products of the single reservations.
+    /// The products outside of the drop.
     pub fn products(&self) -> Vec<ProductId> {
         self.reservations.borrow().products()
     }
@@ -63,7 +64,7 @@ impl SaleLog {
         Customer::new(name, seed, client, Rc::clone(&self.checkouts))
     }
 
-    /// A client that records single reservations in this log.
+    /// A client that records its calls for these products in this log.
     pub fn recording(&self, client: Client) -> RecordingClient {
         RecordingClient::new(client, Rc::clone(&self.reservations))
     }
@@ -105,7 +106,7 @@ impl SaleHarness {
     }
 
     async fn client_reading(&self, from: ReadFrom) -> Client {
-        let builder = self.client_settings.clone().deadline(TIMEOUT).resolve_budget(TIMEOUT);
+        let builder = self.client_settings.clone().deadline(TIMEOUT);
         builder
             .connections(2)
             .read_from(from)
@@ -182,8 +183,8 @@ impl SaleHarness {
         RunningSale { audit_log, callers, tasks }
     }
 
-    /// Starts a sale without customers. So no event has a text, and all have the same size.
-    pub async fn start_sale_without_texts(&self, initial_terms: &[InitialTerms]) -> RunningSale {
+    /// Starts a sale without a drop. So all callers buy the products with these terms.
+    pub async fn start_sale_without_drop(&self, initial_terms: &[InitialTerms]) -> RunningSale {
         let client = self.client_reading(ReadFrom::Any).await;
         let audit_log = self.open_sale(&client, initial_terms).await;
         let callers = RandomCallers::new(self.rng.next(), client, &audit_log);
@@ -198,10 +199,8 @@ impl SaleHarness {
         let terms = InitialTerms { stock: 10_000_000, per_user_limit: 0, hold_ms: 600_000 };
         let product = self.open_sale(&client, &[terms]).await.products()[0];
         while !is_done() {
-            let orders: Vec<_> = (1..=500).map(|user| Reserve::new(product, user, 1)).collect();
-            for outcome in client.reserve_many(&orders).await {
-                assert!(outcome.is_ok(), "{outcome:?}\n{}", self.log_output());
-            }
+            let carts: Vec<_> = (1..=500).map(|user| buying::new_cart(product, user, 1)).collect();
+            buying::hold_all(&client, &carts).await;
         }
     }
 
@@ -280,15 +279,15 @@ impl SaleHarness {
         self.checked_carts.borrow_mut().push(checked);
     }
 
-    /// Aborts all callers, as if their process had been killed. Then another client resolves half
+    /// Aborts all callers, as if their process had been killed. Then another client gives up half
     /// of the unanswered calls, repeats a quarter, and ignores the rest.
     pub async fn abort_callers(&self, load: RunningSale) -> SaleLog {
         let audit_log = load.abort().await;
         let client = audit_log.recording(self.client().await);
-        let unanswered = audit_log.reservations.borrow_mut().take_unanswered();
+        let unanswered = audit_log.reservations.borrow().unanswered();
         for (nth, request) in unanswered.into_iter().enumerate() {
             match nth % 4 {
-                0 | 1 => drop(client.resolve(request).await),
+                0 | 1 => drop(client.give_up(request).await),
                 2 => drop(client.retry(request).await),
                 _ => {}
             }

@@ -7,8 +7,8 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_audit::{InitialTerms, OutcomeClaim, RecordingClient, RequestIndex};
-use sluice_client::{Client, ProductId, UserId};
+use sluice_audit::{InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, RequestPurpose};
+use sluice_client::{Client, ProductId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 
@@ -19,7 +19,7 @@ use super::{SaleHarness, SaleLog, SeededRng};
 /// Number of concurrent callers.
 const CALLERS: u64 = 24;
 
-/// So many of them are customers of a drop. The others send single reservations.
+/// So many of them are customers of a drop. The others buy outside of it, with one item.
 const CUSTOMERS: u64 = 18;
 
 /// Deadline of a call. A new leader must be elected and found within this time.
@@ -55,17 +55,10 @@ pub struct RunningCallers {
 
 impl RunningCallers {
     pub async fn start(sale: &SaleHarness) -> Self {
-        Self::start_with_customers(sale, CUSTOMERS).await
-    }
-
-    /// Without customers, the callers send only requests that each release knows.
-    pub async fn start_with_customers(sale: &SaleHarness, customers: u64) -> Self {
         let builder = Client::builder().deadline(DEADLINE).connections(2);
         let client = builder.connect(&sale.url).await.unwrap();
         let audit_log = sale.open_sale(&client, &PRODUCTS).await;
-        if customers > 0 {
-            sale.open_drop(&client, &audit_log).await;
-        }
+        sale.open_drop(&client, &audit_log).await;
         let shared = Rc::new(SteadyCallers {
             rng: SeededRng::new(sale.rng.next()),
             client: audit_log.recording(client.clone()),
@@ -75,7 +68,7 @@ impl RunningCallers {
             answered: Notify::new(),
         });
         let call_repeatedly = |number| {
-            let mut customer = (number < customers)
+            let mut customer = (number < CUSTOMERS)
                 .then(|| audit_log.customer(number, sale.rng.next(), client.clone()));
             let shared = Rc::clone(&shared);
             spawn_local(async move {
@@ -98,7 +91,7 @@ impl RunningCallers {
         let target = log.answer_count() + more;
         let has_each_kind =
             || log.checkouts.borrow().counts.has_each_kind_since(StepCounts::default());
-        while log.answer_count() < target || (log.has_drop() && !has_each_kind()) {
+        while log.answer_count() < target || !has_each_kind() {
             self.shared.answered.notified().await;
         }
     }
@@ -129,12 +122,12 @@ impl SteadyCallers {
 
     async fn call(&self) {
         let product = self.products[self.rng.below(self.products.len() as u64) as usize];
-        let user = UserId(1 + self.rng.below(USERS));
-        let request = self.client.new_reservation(product, user, 1 + self.rng.below(3) as u32);
-        let outcome = self.client.reserve(request).await;
-        self.check_outcome("reserve", outcome);
+        let buyer = 1 + self.rng.below(USERS);
+        let cart = self.client.new_cart(product, buyer, 1 + self.rng.below(3) as u32);
+        let outcome = self.client.hold_cart(cart, None).await;
+        self.check_outcome("hold", outcome);
         if outcome.is_some_and(OutcomeClaim::is_held) {
-            self.confirm_or_cancel(request).await;
+            self.pay_or_empty(cart).await;
         }
         if self.rng.below(8) == 0 {
             let read = self.client.client().product(product).await;
@@ -143,14 +136,15 @@ impl SteadyCallers {
             }
         }
         if self.rng.below(16) == 0 {
-            self.check_outcome("restock", self.client.restock(product, 1).await);
+            let restock = self.client.new_stock_change(product, 1, RequestPurpose::Restock);
+            self.check_outcome("restock", self.client.change_stock(restock).await);
         }
     }
 
-    async fn confirm_or_cancel(&self, request: RequestIndex) {
+    async fn pay_or_empty(&self, cart: RequestIndex) {
         match self.rng.below(3) {
-            0 => self.check_outcome("confirm", self.client.confirm(request).await),
-            1 => self.check_outcome("cancel", self.client.cancel(request, 1).await),
+            0 => self.check_outcome("settle", self.client.settle_cart(cart).await),
+            1 => self.check_outcome("release", self.client.empty_cart(cart).await),
             _ => {}
         }
     }

@@ -23,6 +23,7 @@ pub use self::operator::OperatorSite;
 pub use self::purchases::TestHold;
 use crate::command::{sluice_command, succeed};
 use crate::command_process::CommandProcess;
+use crate::older::{self, OlderLog};
 use crate::process::{ServingProcess, TestProcess, add_serve, append_to, with_free_ports};
 
 /// A folder, and a node to which its commands go. The data of the node is in `data`, and its log in
@@ -31,6 +32,10 @@ pub struct Site {
     /// To replace it, call [`serve`](Self::serve).
     pub node: ServingProcess,
     folder: SiteFolder,
+    /// The name of the node's data directory.
+    data: String,
+    /// Those of the last start.
+    flags: Vec<String>,
 }
 
 impl Site {
@@ -42,13 +47,39 @@ impl Site {
     /// Like [`start`](Self::start), in a folder that may have files.
     pub fn start_in(dir: TempDir, flags: &[&str]) -> Self {
         let mut folder = SiteFolder::new(dir);
-        Self { node: start_node(&mut folder, "data", flags), folder }
+        let node = start_node(&mut folder, "data", flags);
+        Self { node, folder, data: "data".to_owned(), flags: owned(flags) }
     }
 
     /// Kills the node, unless it has ended, and starts one on the data directory with this name.
     pub fn serve(&mut self, data: &str, flags: &[&str]) {
         self.node.child.end();
         self.node = start_node(&mut self.folder, data, flags);
+        data.clone_into(&mut self.data);
+        self.flags = owned(flags);
+    }
+
+    /// Kills the node, lets `write` append older data to its log, and starts it again with the same
+    /// ports and flags.
+    pub fn older(&mut self, write: impl FnOnce(&mut OlderLog)) {
+        self.node.child.end();
+        older::append(&self.path(&self.data), write);
+        let mut flags = self.flags.clone();
+        let ServingProcess { url, ops, redis, http, .. } = &self.node;
+        for (flag, url) in [
+            ("--listen", url),
+            ("--ops-listen", ops),
+            ("--redis-listen", redis),
+            ("--http-listen", http),
+        ] {
+            let Some((_, address)) = url.split_once("://") else { continue };
+            match flags.iter().position(|given| given == flag) {
+                Some(position) => address.clone_into(&mut flags[position + 1]),
+                None => flags.extend(owned(&[flag, address])),
+            }
+        }
+        let flags: Vec<_> = flags.iter().map(String::as_str).collect();
+        self.node = start_node(&mut self.folder, &self.data, &flags);
     }
 
     /// Kills the node, lets `step` change its data directory, and starts it again.
@@ -104,6 +135,10 @@ impl Deref for Site {
     fn deref(&self) -> &SiteFolder {
         &self.folder
     }
+}
+
+fn owned(flags: &[&str]) -> Vec<String> {
+    flags.iter().map(|flag| (*flag).to_owned()).collect()
 }
 
 fn start_node(folder: &mut SiteFolder, data: &str, flags: &[&str]) -> ServingProcess {

@@ -13,6 +13,7 @@ use crate::TIMEOUT;
 use crate::command::run_step;
 use crate::command::{expect_exit, json_lines, json_of};
 use crate::launch::server_launch;
+use crate::older::{self, OlderLog};
 
 /// A folder with the keys `backup.key`, `other.key` and `drop.key`. The test owns its nodes, and
 /// selects the one to which the commands go.
@@ -47,6 +48,22 @@ impl OperatorSite {
         let node = ServerProcess::start_on_free_port(&launch, TIMEOUT).await;
         let node =
             node.unwrap_or_else(|error| panic!("{error}\n{:?}", fs::read_to_string(&launch.log)));
+        self.select(&node);
+        node
+    }
+
+    /// Kills a node, lets `write` append older data to its log, and starts it again. The next
+    /// commands go to it.
+    pub async fn older(
+        &mut self,
+        node: ServerProcess,
+        write: impl FnOnce(&mut OlderLog),
+    ) -> ServerProcess {
+        let launch = node.launch().clone();
+        node.kill().unwrap();
+        older::append(&launch.data, write);
+        let mut node = ServerProcess::start(&launch).unwrap();
+        node.wait_until_ready(TIMEOUT).await.unwrap();
         self.select(&node);
         node
     }

@@ -6,10 +6,11 @@
 //! - `buy CART ITEM… [FLAG]…` holds the cart with these flags, and pays it.
 
 use serde_json::Value;
+use sluice_client::Client;
 
 use super::SiteFolder;
+use crate::buying;
 use crate::command::{CommandResult, json_of, run_step};
-use crate::older::OlderProgram;
 
 /// The two steps as functions of a shell.
 pub(super) const SHELL_STEPS: &str = r#"
@@ -68,10 +69,10 @@ impl SiteFolder {
         self.apply(&format!("drop = '{name}'\nopens = '2026-01-01T00:00Z'\n{lines}"))
     }
 
-    /// Makes older data in the node to which the commands go.
-    pub fn older(&self) -> OlderProgram {
+    /// Like [`buying::call`], with the node to which the commands go.
+    pub fn call<T: Send>(&self, calls: impl AsyncFnOnce(&Client) -> T + Send) -> T {
         let server = self.variables.iter().rfind(|(name, _)| *name == "SLUICE_SERVER");
-        OlderProgram::new(&server.expect("the site has a node").1)
+        buying::call(&server.expect("the site has a node").1, calls)
     }
 
     #[track_caller]

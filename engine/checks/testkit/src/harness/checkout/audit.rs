@@ -1,8 +1,8 @@
 //! Compares a log of checkouts with the state of a server.
 //!
-//! Each order must be whole, in its drop, and in a state that its answers allow. A return that is
-//! sent again and the late copy of a cart must change nothing. The results of the drop must agree
-//! with its products. The rules about units are those of each sale (`history`).
+//! Each order must be whole, in its drop, and in a state that its answers allow. A payment or a
+//! return that is sent again and the late copy of a cart must change nothing. The results of the
+//! drop must agree with its products. The rules about units are those of each sale (`history`).
 
 use std::cell::RefCell;
 
@@ -12,13 +12,13 @@ use sluice_client::{CartOutcome, Client, DropSales, Product, ReservationState, W
 use super::history::{CheckedCarts, check_history};
 use super::log::{CheckoutLog, SentStep, StepAnswer, StepEvent, StepResult};
 use super::offers::{CheckoutOffer, OFFERS};
-use super::order::{OrderState, OrderStep, next_order};
+use super::order::{EditStamp, OrderState, OrderStep, next_order};
 use super::request::{send_step, to_cart};
 
 /// The orders that are read at once.
 const READS_MAX: usize = 500;
 
-/// The returns that are sent again, and also the carts.
+/// So many payments, returns and carts are each sent again.
 const REPEATS_MAX: usize = 24;
 
 /// An order that a server has, and that the log allows.
@@ -53,7 +53,8 @@ pub async fn audit(client: &Client, log: &CheckoutLog) -> Result<CheckedCarts, S
         .keys()
         .partition(|it| matches!(log.orders[*it][0].step, OrderStep::Abandon { .. }));
     let mut orders = read_each(&others, async |name| read_order(client, log, name).await).await?;
-    repeat_returns(client, log).await?;
+    repeat_steps(client, log, |step| matches!(step, OrderStep::Pay { .. })).await?;
+    repeat_steps(client, log, |step| matches!(step, OrderStep::Return { .. })).await?;
     send_late_copies(client, log).await?;
     // Abandoned carts expire meanwhile. Each that does so changes the results.
     let (results, products) = loop {
@@ -174,9 +175,12 @@ async fn read_abandoned(
     Ok(holds)
 }
 
-async fn repeat_returns(client: &Client, log: &CheckoutLog) -> Result<(), String> {
-    let done = log.steps_with(StepResult::Done);
-    let returns = done.filter(|(_, step)| matches!(step, OrderStep::Return { .. }));
+async fn repeat_steps(
+    client: &Client,
+    log: &CheckoutLog,
+    is_selected: fn(&OrderStep) -> bool,
+) -> Result<(), String> {
+    let steps = log.steps_with(StepResult::Done).filter(|(_, step)| is_selected(step));
     let repeats = RefCell::default();
     let repeat = async |(order, step): (&String, &OrderStep)| {
         let answer = send_step(client, &repeats, order, step).await;
@@ -185,17 +189,22 @@ async fn repeat_returns(client: &Client, log: &CheckoutLog) -> Result<(), String
             other => Err(format!("wrong: {step:?} was done, but a repeat gets {other:?}")),
         }
     };
-    join_all(returns.take(REPEATS_MAX).map(repeat)).await.into_iter().collect()
+    join_all(steps.take(REPEATS_MAX).map(repeat)).await.into_iter().collect()
 }
 
 /// Sends the first request again for carts that have accepted a newer one.
 async fn send_late_copies(client: &Client, log: &CheckoutLog) -> Result<(), String> {
-    use CartOutcome::{AlreadyConfirmed, Changed, Confirmed};
+    use CartOutcome::{AlreadyConfirmed, Changed, Confirmed, OtherTag, Reserved};
     let is_edit = |sent: &SentStep| sent.step.names_cart() && sent.result == StepResult::Done;
     let edited = log.orders.iter().filter(|(_, steps)| steps[1..].iter().any(is_edit));
     let send = async |(order, steps): (&String, &Vec<SentStep>)| {
-        let result = client.hold_cart(&to_cart(order, &steps[0].step)).await;
-        match result.map(|result| result.outcome) {
+        let mut copy = to_cart(order, &steps[0].step);
+        // Each call without a revision begins with this tag, and nobody repeats a late copy.
+        copy.set_tag(0);
+        let is_tagged =
+            matches!(steps[0].step, OrderStep::Cart { stamp: EditStamp::Tagged(_), .. });
+        match client.hold_cart(&copy).await.map(|result| result.outcome) {
+            Ok(OtherTag { .. } | Reserved { repeated: true, .. }) if is_tagged => Ok(()),
             Ok(Changed { .. } | Confirmed { .. } | AlreadyConfirmed { .. }) => Ok(()),
             other => Err(format!("wrong: a late copy for {order} gets {other:?} after {steps:?}")),
         }

@@ -3,15 +3,13 @@
 use std::cell::RefCell;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::rc::Rc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use fastrand::Rng;
-use sluice_client::{Client, Error};
-use sluice_protocol::cart::CartStamp;
+use sluice_client::{Client, Error, Reference};
 
 use super::log::{CheckoutLog, StepAnswer};
 use super::offers::OFFERS;
-use super::order::{OrderContents, OrderStep, next_order};
+use super::order::{EditStamp, OrderContents, OrderStep, next_order};
 use super::request::send_step;
 
 /// After so many orders a customer takes another name. Otherwise the limit would refuse all.
@@ -24,13 +22,13 @@ pub struct Customer {
     name: String,
     orders: u64,
     /// That of her last request for a cart.
-    stamp: CartStamp,
+    stamp: EditStamp,
 }
 
 /// What a customer knows about her hold.
 struct CustomerHold {
     order: String,
-    version: u16,
+    reference: Reference,
     deadline_ms: u64,
     contents: OrderContents,
 }
@@ -38,7 +36,14 @@ struct CustomerHold {
 impl Customer {
     /// No other customer of the server may have this name, because her ids are made from it.
     pub fn new(name: String, seed: u64, client: Client, log: Rc<RefCell<CheckoutLog>>) -> Self {
-        Self { client, log, rng: Rng::with_seed(seed), name, orders: 0, stamp: CartStamp::None }
+        Self {
+            client,
+            log,
+            rng: Rng::with_seed(seed),
+            name,
+            orders: 0,
+            stamp: EditStamp::Revision(0),
+        }
     }
 
     /// Places a new order. She can leave after each step, so a server has orders in each state.
@@ -49,13 +54,10 @@ impl Customer {
         self.orders += 1;
         let order = format!("{}-{}", self.name, self.orders);
         let contents = self.random_contents(self.guest());
-        if self.is_one_in(6) {
-            return self.buy_basket(&order, contents).await;
-        }
         // The checkers know a cart by the number in its name.
         let number = BuildHasherDefault::<DefaultHasher>::new().hash_one(order);
         let order = format!("cart-{number}#1");
-        self.stamp = if self.is_one_in(3) { CartStamp::Revision(0) } else { CartStamp::SentUs(0) };
+        self.stamp = if self.rng.bool() { EditStamp::Revision(0) } else { EditStamp::Tagged(0) };
         if self.is_one_in(6) {
             let stamp = self.next_stamp();
             return self.send(&order, OrderStep::Abandon { stamp, contents }).await;
@@ -69,10 +71,18 @@ impl Customer {
             if self.is_one_in(6) {
                 hold = self.hold_cart(&order, contents.clone()).await?.unwrap_or(hold);
             }
+            if self.is_one_in(5) {
+                let deadline_ms = hold.deadline_ms + 1_000;
+                self.send(&order, OrderStep::Extend { deadline_ms }).await?;
+            }
             if self.rng.bool() {
                 let user = if self.is_one_in(3) { self.account() } else { self.guest() };
                 let changed = self.random_contents(user);
                 hold = self.hold_cart(&order, changed).await?.unwrap_or(hold);
+            }
+            // A delayed copy with the cart's revision would hold it anew after a cancel.
+            if matches!(self.stamp, EditStamp::Tagged(_)) && self.is_one_in(12) {
+                return self.send(&order, OrderStep::Cancel).await;
             }
             if !self.is_one_in(3) {
                 return self.pay(hold).await;
@@ -87,40 +97,20 @@ impl Customer {
         Ok(())
     }
 
-    /// The same with the older requests.
-    async fn buy_basket(&mut self, order: &str, contents: OrderContents) -> Result<(), Error> {
-        let step = OrderStep::Basket { version: 1, contents: contents.clone() };
-        let Some(mut hold) = self.hold(order, step, contents).await? else { return Ok(()) };
-        if self.is_leaving() {
-            return Ok(());
-        }
-        self.send(order, OrderStep::Extend { deadline_ms: hold.deadline_ms + 1_000 }).await?;
-        if self.rng.bool() {
-            let step = OrderStep::Move { user: self.account() };
-            let moved = OrderContents { user: self.account(), ..hold.contents.clone() };
-            hold = self.hold(order, step, moved).await?.unwrap_or(hold);
-        }
-        let changed = self.random_contents(hold.contents.user.clone());
-        let step = OrderStep::Basket { version: hold.version + 1, contents: changed.clone() };
-        hold = self.hold(order, step, changed).await?.unwrap_or(hold);
-        if self.is_leaving() {
-            return self.send(order, OrderStep::Cancel).await;
-        }
-        self.pay(hold).await
-    }
-
     /// Pays for the version that the last answer has named, and may return some units.
     async fn pay(&mut self, hold: CustomerHold) -> Result<(), Error> {
-        let CustomerHold { order, version, contents: OrderContents { mut items, .. }, .. } = hold;
+        let CustomerHold { order, reference, contents, .. } = hold;
+        let mut items = contents.items;
         if self.is_leaving() {
             return Ok(());
         }
-        self.send(&order, OrderStep::Confirm { version }).await?;
+        self.send(&order, OrderStep::Pay { reference }).await?;
         while !items.is_empty() && self.is_one_in(3) {
             let id = format!("{order}-return-{}", items.len());
             let returned = items.split_off(self.rng.usize(..items.len()));
             let products = returned.into_iter().map(|(product, _)| product).collect();
-            let step = OrderStep::Return { id, products, writes_off: self.rng.bool() };
+            let reference = self.rng.bool().then_some(reference);
+            let step = OrderStep::Return { id, reference, products, writes_off: self.rng.bool() };
             self.send(&order, step).await?;
         }
         Ok(())
@@ -157,36 +147,22 @@ impl Customer {
         OrderContents { user, note, items }
     }
 
-    /// The client would add the time itself, but the audit must be able to repeat a request.
-    fn next_stamp(&mut self) -> CartStamp {
-        let now_us = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros() as u64;
-        self.stamp = match self.stamp {
-            CartStamp::Revision(revision) => CartStamp::Revision(revision + 1),
-            CartStamp::SentUs(last_us) => CartStamp::SentUs(now_us.max(last_us + 1)),
-            _ => unreachable!("each cart begins with a kind of stamp"),
-        };
+    fn next_stamp(&mut self) -> EditStamp {
+        let (EditStamp::Revision(number) | EditStamp::Tagged(number)) = &mut self.stamp;
+        *number += 1;
         self.stamp
     }
 
+    /// Gives the cart these contents. `None` if it is refused.
     async fn hold_cart(
         &mut self,
         order: &str,
         contents: OrderContents,
     ) -> Result<Option<CustomerHold>, Error> {
         let step = OrderStep::Cart { stamp: self.next_stamp(), contents: contents.clone() };
-        self.hold(order, step, contents).await
-    }
-
-    /// Sends a step that gives a hold these contents. `None` if it is refused.
-    async fn hold(
-        &self,
-        order: &str,
-        step: OrderStep,
-        contents: OrderContents,
-    ) -> Result<Option<CustomerHold>, Error> {
         Ok(match send_step(&self.client, &self.log, order, &step).await? {
-            Some(StepAnswer::Held { order, version, deadline_ms, .. }) => {
-                Some(CustomerHold { order, version, deadline_ms, contents })
+            Some(StepAnswer::Held { order, reference, deadline_ms, .. }) => {
+                Some(CustomerHold { order, reference, deadline_ms, contents })
             }
             _ => None,
         })

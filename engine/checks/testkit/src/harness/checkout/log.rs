@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use sluice_client::Reference;
+
 use super::order::{OrderState, OrderStep, next_order};
 
 /// What is known about a step that was sent.
@@ -19,7 +21,7 @@ pub enum StepAnswer {
     Held {
         event: StepEvent,
         order: String,
-        version: u16,
+        reference: Reference,
         deadline_ms: u64,
     },
     /// The step has extended or ended the hold, or has taken units back.
@@ -35,8 +37,6 @@ pub enum StepAnswer {
         index: u64,
         user_units: u64,
     },
-    /// The server only remembers that the id has taken nothing.
-    RefusedEarlier,
 }
 
 /// Where a step has taken effect.
@@ -77,8 +77,6 @@ pub struct StepCounts {
     emptied_carts: u64,
     abandoned_carts: u64,
     refused_carts: u64,
-    baskets: u64,
-    changed_baskets: u64,
     extensions: u64,
     returns: u64,
 }
@@ -87,7 +85,7 @@ impl StepAnswer {
     pub fn event(&self) -> Option<StepEvent> {
         match self {
             Self::Held { event, .. } | Self::Done(event) => Some(*event),
-            Self::TooFewUnits { .. } | Self::LimitReached { .. } | Self::RefusedEarlier => None,
+            Self::TooFewUnits { .. } | Self::LimitReached { .. } => None,
         }
     }
 }
@@ -101,15 +99,13 @@ impl StepCounts {
             && self.emptied_carts > earlier.emptied_carts
             && self.abandoned_carts > earlier.abandoned_carts
             && self.refused_carts > earlier.refused_carts
-            && self.baskets > earlier.baskets
-            && self.changed_baskets > earlier.changed_baskets
             && self.extensions > earlier.extensions
             && self.returns > earlier.returns
     }
 
     /// `first` is the first step of the same order.
     fn add(&mut self, first: &OrderStep, step: &OrderStep, result: StepResult) {
-        use OrderStep::{Abandon, Basket, Cart, Confirm, Empty, Extend, Return};
+        use OrderStep::{Abandon, Cart, Empty, Extend, Pay, Return};
         self.all += 1;
         match (first, step) {
             _ if result == StepResult::Refused => {
@@ -119,11 +115,9 @@ impl StepCounts {
             (Cart { contents: old, .. }, Cart { contents, .. }) if contents != old => {
                 self.changed_carts += 1;
             }
-            (Cart { .. }, Confirm { .. }) => self.paid_carts += 1,
+            (_, Pay { .. }) => self.paid_carts += 1,
             (_, Empty { .. }) => self.emptied_carts += 1,
             (_, Abandon { .. }) => self.abandoned_carts += 1,
-            (_, Basket { version: 1, .. }) => self.baskets += 1,
-            (_, Basket { .. }) => self.changed_baskets += 1,
             (_, Extend { .. }) => self.extensions += 1,
             (_, Return { .. }) => self.returns += 1,
             _ => {}
@@ -136,14 +130,12 @@ impl CheckoutLog {
         Self { drop: drop.to_owned(), ..Self::default() }
     }
 
-    /// Returns whether the step is new. A step that is sent again stays one step.
-    pub fn record_sent(&mut self, order: &str, step: &OrderStep) -> bool {
+    /// A step that is sent again stays one step.
+    pub fn record_sent(&mut self, order: &str, step: &OrderStep) {
         let steps = self.orders.entry(self.order_of(order, step)).or_default();
-        let is_new = steps.iter().all(|sent| sent.step != *step);
-        if is_new {
+        if steps.iter().all(|sent| sent.step != *step) {
             steps.push(SentStep { step: step.clone(), result: StepResult::Unknown, answer: None });
         }
-        is_new
     }
 
     pub fn record_result(
@@ -197,11 +189,12 @@ impl CheckoutLog {
     }
 
     /// On the wire, a cart always has the id of its first order. After an order was emptied, new
-    /// steps belong to the next one.
+    /// steps belong to the next one, unless they repeat this with another tag.
     fn order_of(&self, order: &str, step: &OrderStep) -> String {
         match self.orders.get(order).map(Vec::as_slice) {
             Some(steps @ [.., SentStep { step: OrderStep::Empty { .. }, .. }])
-                if steps.iter().all(|sent| sent.step != *step) =>
+                if !matches!(step, OrderStep::Empty { .. })
+                    && steps.iter().all(|sent| sent.step != *step) =>
             {
                 self.order_of(&next_order(order), step)
             }

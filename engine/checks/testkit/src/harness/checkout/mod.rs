@@ -1,5 +1,5 @@
-//! Checkouts in a drop with a quota and a limit, while servers fail. Most customers hold, change,
-//! pay, empty or abandon a cart. The others buy the same products with the older requests.
+//! Checkouts in a drop with a quota and a limit, while servers fail. The customers hold, change,
+//! pay, empty or abandon a cart. Staff extend or cancel some holds, and some units come back.
 //!
 //! The products are not those of the other callers, so their units add up on their own.
 //!

@@ -1,10 +1,10 @@
 //! The steps of an order, and the states to which they lead. It follows
 //! `docs/reference/checkout.md`, as far as the customers of the tests go.
 
-use sluice_client::{NamedReservation, ReservationState, WholeOrder};
-use sluice_protocol::cart::{CartStamp, split_cart_order_id};
+use sluice_client::{NamedReservation, Reference, ReservationState, WholeOrder};
+use sluice_protocol::cart::split_cart_order_id;
 
-/// What a cart or a basket should have. Each product occurs once.
+/// What a cart should have. Each product occurs once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderContents {
     pub user: String,
@@ -12,48 +12,51 @@ pub struct OrderContents {
     pub items: Vec<(String, u32)>,
 }
 
-/// One request about an order. The order of a cart has an id such as `cart-7#1`.
+/// How the server tells a request for a cart from the late copy of an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EditStamp {
+    Revision(u64),
+    /// The client uses the tag of the cart. The number only tells two steps apart.
+    Tagged(u64),
+}
+
+/// One request about an order, which has an id such as `cart-7#1`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OrderStep {
     /// Holds a cart, or changes its items or its user.
     Cart {
-        stamp: CartStamp,
+        stamp: EditStamp,
         contents: OrderContents,
     },
     /// Holds a new cart for a short time. No further step follows, so it expires.
     Abandon {
-        stamp: CartStamp,
+        stamp: EditStamp,
         contents: OrderContents,
     },
     Empty {
-        stamp: CartStamp,
+        stamp: EditStamp,
         user: String,
-    },
-    /// A basket or a single reservation, or with a version above 1 a change.
-    Basket {
-        version: u16,
-        contents: OrderContents,
     },
     Extend {
         deadline_ms: u64,
     },
-    /// Gives the hold to this user.
-    Move {
-        user: String,
+    /// Settles the payment `pay-ORDER`.
+    Pay {
+        reference: Reference,
     },
-    Confirm {
-        version: u16,
-    },
+    /// Staff cancel the hold.
     Cancel,
     /// Takes one unit of each of these products back.
     Return {
         id: String,
+        /// The shop names what was paid. Staff name the order.
+        reference: Option<Reference>,
         products: Vec<String>,
         writes_off: bool,
     },
 }
 
-/// An order that has reserved units.
+/// An order that has taken units.
 #[derive(Clone, Debug)]
 pub struct OrderState {
     pub user: String,
@@ -97,24 +100,16 @@ impl OrderStep {
                     new.user == old.user && new.note == old.note && new.lines == old.lines;
                 Some(if is_same { old } else { new })
             }
-            Self::Cart { contents, .. }
-            | Self::Abandon { contents, .. }
-            | Self::Basket { version: 1, contents } => Some(OrderState::held(contents, 1, None)),
-            Self::Basket { version, contents } => {
-                let deadline_ms = in_state(ReservationState::Held)?.deadline_ms;
-                Some(OrderState::held(contents, *version, deadline_ms))
+            Self::Cart { contents, .. } | Self::Abandon { contents, .. } => {
+                Some(OrderState::held(contents, 1, None))
             }
             Self::Extend { deadline_ms } => {
                 let order = in_state(ReservationState::Held)?;
                 Some(OrderState { deadline_ms: Some(*deadline_ms), ..order })
             }
-            Self::Move { user } => {
-                let order = in_state(ReservationState::Held)?;
-                // It skips the version of a refused change, so the customers move a hold first.
-                Some(OrderState { user: user.clone(), version: order.version + 1, ..order })
-            }
-            Self::Confirm { version } => {
-                let order = in_state(ReservationState::Held).filter(|it| it.version == *version)?;
+            Self::Pay { reference } => {
+                let order = in_state(ReservationState::Held);
+                let order = order.filter(|it| it.version == reference.version())?;
                 Some(OrderState { state: ReservationState::Confirmed, ..order })
             }
             Self::Cancel | Self::Empty { .. } => {

@@ -4,15 +4,17 @@ use std::cell::RefCell;
 use std::fmt::Debug;
 use std::time::Duration;
 
+use sluice_client::payments::SettleOutcome;
 use sluice_client::{
-    Basket, CancelOutcome, Cart, CartOutcome, Client, ConfirmOutcome, Error, ExtendOutcome,
-    LedgerPosition, MoveOutcome, NamedReserve, ReserveOutcome, Return, ReturnOutcome,
+    CancelOutcome, Cart, CartOutcome, Client, Error, ExtendOutcome, LedgerPosition, Return,
+    ReturnOutcome,
 };
-use sluice_protocol::cart::{CartStamp, split_cart_order_id};
+use sluice_protocol::cart::split_cart_order_id;
 
 use super::log::{CheckoutLog, StepAnswer, StepEvent, StepResult};
 use super::offers::{ABANDONED_HOLD_MS, HOLD_MS, LIMIT};
-use super::order::{OrderContents, OrderStep};
+use super::order::{EditStamp, OrderContents, OrderStep};
+use crate::buying;
 
 /// The reason code in cancel requests. Its value does not matter.
 const REASON: u32 = 5;
@@ -28,8 +30,8 @@ pub async fn send_step(
     order: &str,
     step: &OrderStep,
 ) -> Result<Option<StepAnswer>, Error> {
-    let is_new = log.borrow_mut().record_sent(order, step);
-    let answer = request(client, order, step, is_new).await?;
+    log.borrow_mut().record_sent(order, step);
+    let answer = request(client, order, step).await?;
     let mut log = log.borrow_mut();
     match &answer {
         Ok(answer) => {
@@ -45,30 +47,26 @@ pub async fn send_step(
 pub fn to_cart(order: &str, step: &OrderStep) -> Cart {
     let (name, _) = split_cart_order_id(order.as_bytes()).expect("it is the order of a cart");
     let filled = |OrderContents { user, note, items }: &OrderContents| {
-        Cart::new(name, user.as_str()).with_note(note.clone()).items(items.clone())
+        buying::cart(name, user.as_str()).with_note(note.clone()).items(items.clone())
     };
     let (cart, stamp) = match step {
         OrderStep::Cart { stamp, contents } => (filled(contents), stamp),
         OrderStep::Abandon { stamp, contents } => {
             (filled(contents).hold_for(Duration::from_millis(ABANDONED_HOLD_MS.into())), stamp)
         }
-        OrderStep::Empty { stamp, user } => (Cart::new(name, user.as_str()), stamp),
+        OrderStep::Empty { stamp, user } => (buying::cart(name, user.as_str()), stamp),
         other => panic!("{other:?} names no cart"),
     };
     match *stamp {
-        CartStamp::Revision(revision) => cart.revision(revision),
-        CartStamp::SentUs(time_us) => cart.sent_us(time_us),
-        other => panic!("a step with {other:?} cannot be sent again"),
+        EditStamp::Revision(revision) => cart.revision(revision),
+        EditStamp::Tagged(_) => cart,
     }
 }
 
-async fn request(client: &Client, order: &str, step: &OrderStep, is_new: bool) -> StepReply {
+async fn request(client: &Client, order: &str, step: &OrderStep) -> StepReply {
     match step {
         OrderStep::Cart { .. } | OrderStep::Abandon { .. } | OrderStep::Empty { .. } => {
             hold_cart(client, order, step).await
-        }
-        OrderStep::Basket { version, contents } => {
-            reserve(client, order, *version, contents, is_new).await
         }
         OrderStep::Extend { deadline_ms } => {
             match client.extend_order(order, *deadline_ms).await? {
@@ -77,35 +75,29 @@ async fn request(client: &Client, order: &str, step: &OrderStep, is_new: bool) -
                 other => wrong(&other),
             }
         }
-        OrderStep::Move { user } => {
-            let guest = user.split('@').next().unwrap_or_default();
-            match client.move_hold(order, guest, user).await? {
-                MoveOutcome::Moved { sequence, deadline_ms, version, repeated, at, .. } => {
-                    held(event(sequence, repeated, at), order, version, deadline_ms)
+        OrderStep::Pay { reference } => {
+            let payment = format!("pay-{order}");
+            let result = client.settle_payment(*reference, &payment, &[], false).await?;
+            match result.outcome {
+                SettleOutcome::Sold { sequence, repeated, at }
+                    if result.order == Some(order.into()) =>
+                {
+                    done(sequence, repeated, at)
                 }
-                MoveOutcome::LimitReached { limit, user_units, at, .. } => {
-                    limit_reached(limit, user_units, at)
-                }
-                other => wrong(&other),
+                _ => wrong(&result),
             }
         }
-        OrderStep::Confirm { version } => match client.confirm_version(order, *version).await? {
-            ConfirmOutcome::Confirmed { sequence, repeated, at, .. } => {
-                done(sequence, repeated, at)
-            }
-            other => wrong(&other),
-        },
         OrderStep::Cancel => match client.cancel_order(order, REASON).await? {
             CancelOutcome::Cancelled { sequence, repeated, at, .. } => done(sequence, repeated, at),
             other => wrong(&other),
         },
-        OrderStep::Return { id, products, writes_off } => {
+        OrderStep::Return { id, reference, products, writes_off } => {
             let items = products.iter().map(|product| (product.as_str(), 1));
-            let request = Return::new(order).with_id(id.as_str()).items(items);
+            let request = reference.map_or_else(|| Return::new(order), Return::of_purchase);
+            let request = request.with_id(id.as_str()).items(items);
             match client.return_units(&request.write_off(*writes_off)).await?.outcome {
                 ReturnOutcome::Done { sequence, at, .. } => done(sequence, false, at),
                 ReturnOutcome::Repeated { sequence, at, .. } => done(sequence, true, at),
-                ReturnOutcome::Tombstone { .. } => Ok(Ok(StepAnswer::RefusedEarlier)),
                 other => wrong(&other),
             }
         }
@@ -128,10 +120,13 @@ async fn hold_cart(client: &Client, order: &str, step: &OrderStep) -> StepReply 
                 return wrong(&result);
             }
             // A short hold can expire before the client repeats its request, which then holds anew.
-            match result.order.as_ref().and_then(|id| id.text()) {
-                Some(id) if id == order || is_abandoned => {
-                    held(event(sequence, repeated, at), id, result.version, deadline_ms)
-                }
+            match result.order.as_ref().and_then(|id| id.text()).zip(result.reference) {
+                Some((id, reference)) if id == order || is_abandoned => Ok(Ok(StepAnswer::Held {
+                    event: event(sequence, repeated, at),
+                    order: id.to_owned(),
+                    reference,
+                    deadline_ms,
+                })),
                 _ => wrong(&result),
             }
         }
@@ -146,47 +141,8 @@ async fn hold_cart(client: &Client, order: &str, step: &OrderStep) -> StepReply 
     }
 }
 
-async fn reserve(
-    client: &Client,
-    order: &str,
-    version: u16,
-    OrderContents { user, note, items }: &OrderContents,
-    is_new: bool,
-) -> StepReply {
-    let (outcome, failed_product) = if let (1, [(product, quantity)]) = (version, &items[..]) {
-        let single = NamedReserve::new(product.as_str(), user.as_str(), *quantity);
-        let single = if is_new { single.with_new_id(order) } else { single.with_id(order) };
-        (client.reserve_order(&single.with_note(note.clone())).await?, Some(product.clone()))
-    } else {
-        let basket = Basket::new(user.as_str()).version(version).with_note(note.clone());
-        let basket = if is_new { basket.with_new_id(order) } else { basket.with_id(order) };
-        let result = client.reserve_basket(&basket.items(items.clone())).await?;
-        (result.outcome, result.failed_items.first().map(|item| item.product.to_string()))
-    };
-    match outcome {
-        ReserveOutcome::Reserved { sequence, deadline_ms, repeated, at, .. } => {
-            held(event(sequence, repeated, at), order, version, deadline_ms)
-        }
-        ReserveOutcome::Insufficient { free, at, .. } => {
-            let product = failed_product.expect("a refusal names its item");
-            Ok(Ok(StepAnswer::TooFewUnits { index: at.index, product, free }))
-        }
-        ReserveOutcome::LimitReached { limit, user_units, at, .. } => {
-            limit_reached(limit, user_units, at)
-        }
-        ReserveOutcome::RefusedEarlier { .. } | ReserveOutcome::Tombstone { .. } => {
-            Ok(Ok(StepAnswer::RefusedEarlier))
-        }
-        other => wrong(&other),
-    }
-}
-
 fn event(sequence: u64, is_repeated: bool, at: LedgerPosition) -> StepEvent {
     StepEvent { sequence, index: (!is_repeated).then_some(at.index) }
-}
-
-fn held(event: StepEvent, order: &str, version: u16, deadline_ms: u64) -> StepReply {
-    Ok(Ok(StepAnswer::Held { event, order: order.to_owned(), version, deadline_ms }))
 }
 
 fn done(sequence: u64, is_repeated: bool, at: LedgerPosition) -> StepReply {
