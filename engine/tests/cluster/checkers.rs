@@ -15,8 +15,10 @@ use sluice_core::ledger::Ledger;
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_model::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
+use sluice_protocol::payment::RefundCause;
 use sluice_protocol::{Answer, ReservationState, Status};
-use sluice_testkit::harness::{run, seed};
+use sluice_testkit::harness::{ClusterHarness, run, seed};
+use sluice_testkit::raw_client::{RawClient, RawHold};
 
 use crate::evidence::{check_all_used, start_checked, stop_for_evidence};
 
@@ -49,8 +51,9 @@ const TAMPERINGS: &[Tampering] = &[
     ("an acknowledged entry is lost", "finality", drop_an_entry),
     ("a line of a cart gets another answer", "linearizability", refuse_a_line_of_a_cart),
     ("an entry is duplicated", "finality", duplicate_an_entry),
-    ("a confirmed reservation is reported as cancelled", "outcome", report_confirmed_as_cancelled),
-    ("refused ids are reported as held", "existence", report_refused_as_held),
+    ("holds that are released later are reported as sold", "outcome", report_held_as_sold),
+    ("a sale is reported as a refund", "payments", report_sale_as_refund),
+    ("refused carts are reported as held", "existence", report_refused_as_held),
     ("the answers contain later deadlines", "time", extend_deadlines),
     (
         "more units of the scarce product are sold than exist",
@@ -66,10 +69,11 @@ const TAMPERINGS: &[Tampering] = &[
 fn each_manipulation_of_a_history_is_found_by_its_checker() {
     run(async {
         let mut harness = start_checked(seed(), &FLAGS).await;
-        // Several checkers and known bugs need a crowd that sends single reservations.
-        let load = harness.start_sale_without_texts(&PRODUCTS).await;
+        // Several checkers and known bugs need a crowd for the few units of one product.
+        let load = harness.start_sale_without_drop(&PRODUCTS).await;
         harness.wait("answers", load.callers.wait_for_answers(ANSWERS)).await;
         let audit_log = harness.wait("all requests to be answered", load.finish()).await;
+        send_a_retry(&harness).await;
         // Only the checkers may detect errors here, so the usual audit is skipped.
         harness.read_final_state(&audit_log).await;
         let load = harness.start_sale(&PRODUCTS).await;
@@ -89,6 +93,14 @@ fn each_manipulation_of_a_history_is_found_by_its_checker() {
             eprintln!("{what}: {found}");
         }
     });
+}
+
+/// Only the log may refuse a retry. Without faults, the client sends none.
+async fn send_a_retry(harness: &ClusterHarness) {
+    let url = harness.node_url(harness.leader().await);
+    let mut raw = RawClient::with_handshake(url.trim_start_matches("sluice://").parse().unwrap());
+    let too_large = RawHold::new("cart-1", SCARCE, 1, 10_000);
+    assert_eq!(raw.hold(too_large.into_retry()), Status::Insufficient);
 }
 
 /// Returns the calls of a history in the order in which they were sent.
@@ -117,7 +129,8 @@ fn change_some(
     let (calls, limit) = (calls(evidence), remaining);
     for event in &mut evidence.events {
         if remaining > 0
-            && let ClientEvent::Answered(id, _, RecordedReply::Answer(answer)) = event
+            && let ClientEvent::Answered(id, _, reply) = event
+            && let Some(answer) = only_answer_mut(reply)
             && let Some(other) = change(&calls[id.0 as usize].request, answer)
         {
             *answer = other;
@@ -127,15 +140,31 @@ fn change_some(
     remaining < limit
 }
 
+/// `None` for a read, and for a cart with several items.
+fn only_answer_mut(reply: &mut RecordedReply) -> Option<&mut Answer> {
+    match reply {
+        RecordedReply::Answer(answer) => Some(answer),
+        RecordedReply::Run(answers) if answers.len() == 1 => answers.first_mut(),
+        _ => None,
+    }
+}
+
+fn has_status(reply: &RecordedReply, status: Status) -> bool {
+    reply.answer().is_some_and(|answer| answer.status() == Some(status))
+}
+
+/// Makes it an answer about the first order of a cart.
+fn of_first_order(answer: Answer) -> Answer {
+    answer.of_cart(1, 1, 1)
+}
+
 fn report_one_more_free_unit(evidence: &mut RunEvidence) {
     change_one(evidence, |_, answer| {
-        let more = Answer::insufficient(
-            answer.as_of(),
-            answer.free() + 1,
-            answer.held(),
-            answer.earliest_return_ms(),
-        );
-        (answer.status() == Some(Status::Insufficient)).then_some(more)
+        if answer.status() != Some(Status::Insufficient) {
+            return None;
+        }
+        let [free, held, earliest_return_ms] = answer.numbers();
+        Some(Answer::insufficient(answer.as_of(), free + 1, held, earliest_return_ms))
     });
 }
 
@@ -144,9 +173,7 @@ fn report_one_more_free_unit(evidence: &mut RunEvidence) {
 fn delay_a_refusal(evidence: &mut RunEvidence) {
     let calls = calls(evidence);
     let refusal = evidence.events.iter().find_map(|event| match event {
-        ClientEvent::Answered(id, _, RecordedReply::Answer(answer))
-            if answer.status() == Some(Status::Insufficient) =>
-        {
+        ClientEvent::Answered(id, _, reply) if has_status(reply, Status::Insufficient) => {
             calls[id.0 as usize].request.may_bypass_log().then_some(*id)
         }
         _ => None,
@@ -174,21 +201,22 @@ fn delay_a_refusal(evidence: &mut RunEvidence) {
     evidence.events.push(ClientEvent::Answered(last, at_us, reply));
 }
 
-fn report_confirmed_as_cancelled(evidence: &mut RunEvidence) {
-    // The test has read the final state only of single reservations.
-    change_one(evidence, |request, answer| {
-        let is_confirmed = matches!(request, RecordedRequest::Confirm(_))
-            && answer.status() == Some(Status::Confirmed);
-        is_confirmed.then(|| Answer::cancelled(answer.as_of(), answer.sequence()))
+fn report_held_as_sold(evidence: &mut RunEvidence) {
+    report_as_bought(evidence, LONG_HOLDS, Status::Reserved);
+}
+
+fn report_sale_as_refund(evidence: &mut RunEvidence) {
+    change_one(evidence, |_, answer| {
+        let refund = Answer::refund(answer.as_of(), answer.sequence(), RefundCause::SoldOut, false);
+        (answer.status() == Some(Status::Confirmed)).then_some(refund)
     });
 }
 
 fn report_refused_as_held(evidence: &mut RunEvidence) {
-    // Only refusals that were answered without the log are changed. For other refusals, the ledger
-    // has stored an outcome.
     let changed = change_some(evidence, usize::MAX, |request, answer| {
-        let is_refused = answer.status() == Some(Status::Insufficient) && request.may_bypass_log();
-        is_refused.then(|| Answer::reserved(answer.as_of(), 1, answer.as_of().time_ms + 200))
+        let is_refused = answer.status() == Some(Status::Insufficient) && request.hold().is_some();
+        let held = Answer::reserved(answer.as_of(), 1, answer.as_of().time_ms + 200);
+        is_refused.then(|| of_first_order(held))
     });
     assert!(changed, "no request was refused");
 }
@@ -198,8 +226,9 @@ fn extend_deadlines(evidence: &mut RunEvidence) {
     let changed = change_some(evidence, usize::MAX, |request, answer| {
         let is_held =
             answer.status() == Some(Status::Reserved) && request.product() == Some(LONG_HOLDS);
-        is_held
-            .then(|| Answer::reserved(answer.as_of(), answer.sequence(), answer.deadline_ms() + 1))
+        let order = answer.cart().filter(|_| is_held)?;
+        let later = Answer::reserved(answer.as_of(), answer.sequence(), answer.deadline_ms() + 1);
+        Some(later.of_cart(order.number, order.version, order.revision))
     });
     assert!(changed, "no units were held");
 }
@@ -207,7 +236,8 @@ fn extend_deadlines(evidence: &mut RunEvidence) {
 fn report_as_bought(evidence: &mut RunEvidence, product: u64, status: Status) {
     let changed = change_some(evidence, usize::MAX, |request, answer| {
         let is_selected = request.product() == Some(product) && answer.status() == Some(status);
-        is_selected.then(|| Answer::already(answer.as_of(), ReservationState::Confirmed, 1, 0))
+        let sold = Answer::already(answer.as_of(), ReservationState::Confirmed, 1, 0);
+        is_selected.then(|| of_first_order(sold))
     });
     assert!(changed, "no answer has the status {status:?}");
 }
@@ -249,19 +279,17 @@ fn replace_logs(evidence: &mut RunEvidence, log: &[LogEntry]) {
     }
 }
 
-/// Returns the log index of a reservation of the product with long holds.
+/// Returns the log index of a hold of the product with long holds.
 fn index_of_a_hold(evidence: &RunEvidence) -> u64 {
     let calls = calls(evidence);
     let held = evidence.events.iter().find_map(|event| match event {
-        ClientEvent::Answered(id, _, RecordedReply::Answer(answer))
-            if answer.status() == Some(Status::Reserved) =>
-        {
+        ClientEvent::Answered(id, _, reply) if has_status(reply, Status::Reserved) => {
             let is_selected = calls[id.0 as usize].request.product() == Some(LONG_HOLDS);
-            is_selected.then(|| answer.as_of().index)
+            reply.answer().filter(|_| is_selected).map(|answer| answer.as_of().index)
         }
         _ => None,
     });
-    held.expect("at least one reservation is held")
+    held.expect("at least one cart is held")
 }
 
 /// Returns the same entry without commands.
@@ -279,7 +307,7 @@ fn refuse_a_line_of_a_cart(evidence: &mut RunEvidence) {
     let calls = calls(evidence);
     let second_line = evidence.events.iter_mut().find_map(|event| match event {
         ClientEvent::Answered(id, _, RecordedReply::Run(answers))
-            if matches!(calls[id.0 as usize].request, RecordedRequest::Cart(_)) =>
+            if calls[id.0 as usize].request.hold().is_some() =>
         {
             answers.get_mut(1).filter(|answer| answer.status() == Some(Status::Reserved))
         }

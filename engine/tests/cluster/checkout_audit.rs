@@ -2,13 +2,13 @@
 
 use std::cell::RefCell;
 
-use sluice_client::Client;
-use sluice_protocol::cart::CartStamp::Revision;
+use sluice_client::{Client, Reference};
 use sluice_protocol::drops::{DropChange, DropTerms, OfferTerms};
 use sluice_testkit::TestServer;
 use sluice_testkit::harness::checkout::audit::audit;
 use sluice_testkit::harness::checkout::log::{CheckoutLog, StepAnswer, StepResult};
 use sluice_testkit::harness::checkout::offers::{CheckoutOffer, HOLD_MS, LIMIT, create_drop};
+use sluice_testkit::harness::checkout::order::EditStamp::{Revision, Tagged};
 use sluice_testkit::harness::checkout::order::{OrderContents, OrderStep};
 use sluice_testkit::harness::checkout::request::send_step;
 use sluice_testkit::harness::run;
@@ -89,26 +89,38 @@ fn empty(revision: u64, user: &str) -> OrderStep {
     OrderStep::Empty { stamp: Revision(revision), user: user.to_owned() }
 }
 
+fn reference_in(answer: &StepAnswer) -> Reference {
+    let StepAnswer::Held { reference, .. } = answer else { panic!("{answer:?}") };
+    *reference
+}
+
+fn return_of(id: &str, reference: Option<Reference>, products: &[&str]) -> OrderStep {
+    let products = products.iter().map(|product| (*product).to_owned()).collect();
+    OrderStep::Return { id: id.to_owned(), reference, products, writes_off: true }
+}
+
 #[test]
 fn each_lost_step_of_an_order_fails_the_audit() {
     AuditedShop::run(async |shop| {
         shop.lose_then_send("a#1", cart(1, "ann", &[(SHOE, 1)])).await;
         shop.lose_then_send("a#1", empty(2, "ann")).await;
         shop.lose_then_send("a#2", cart(3, "ann", &[(SHOE, 1)])).await;
-        shop.lose_then_send("a#2", cart(4, "ann", &[(SHOE, 2), (LACES, 1)])).await;
-        shop.lose_then_send("a#2", OrderStep::Confirm { version: 2 }).await;
-        let (id, products) = ("R-1".to_owned(), vec![SHOE.to_owned()]);
-        shop.lose_then_send("a#2", OrderStep::Return { id, products, writes_off: true }).await;
+        let held = shop.lose_then_send("a#2", cart(4, "ann", &[(SHOE, 2), (LACES, 1)])).await;
+        let reference = reference_in(&held);
+        shop.lose_then_send("a#2", OrderStep::Pay { reference }).await;
+        shop.lose_then_send("a#2", return_of("R-1", None, &[SHOE])).await;
+        shop.lose_then_send("a#2", return_of("R-2", Some(reference), &[LACES])).await;
 
         let shoes = |units| contents("bob", &[(SHOE, units)]);
         let abandon = OrderStep::Abandon { stamp: Revision(1), contents: shoes(1) };
         shop.lose_then_send("b#1", abandon).await;
-        let basket = OrderStep::Basket { version: 1, contents: shoes(1) };
-        let StepAnswer::Held { deadline_ms, .. } = shop.lose_then_send("B-1", basket).await else {
-            panic!("the basket is refused")
-        };
-        shop.lose_then_send("B-1", OrderStep::Extend { deadline_ms: deadline_ms + 1 }).await;
-        shop.lose_then_send("B-1", OrderStep::Basket { version: 2, contents: shoes(2) }).await;
+        let tagged = |number, contents| OrderStep::Cart { stamp: Tagged(number), contents };
+        let held = shop.lose_then_send("c#1", tagged(1, shoes(1))).await;
+        let StepAnswer::Held { deadline_ms, .. } = held else { panic!("{held:?}") };
+        shop.lose_then_send("c#1", OrderStep::Extend { deadline_ms: deadline_ms + 1 }).await;
+        shop.lose_then_send("c#1", tagged(2, shoes(2))).await;
+        shop.lose_then_send("c#1", tagged(3, contents("cem", &[(SHOE, 2)]))).await;
+        shop.lose_then_send("c#1", OrderStep::Cancel).await;
         assert_eq!(shop.check().await, Ok(()));
 
         assert!(shop.client.restock(LACES, 1).await.unwrap().is_done());
@@ -166,25 +178,26 @@ fn a_false_refusal_fails_the_audit() {
 #[test]
 fn steps_whose_first_answers_were_lost_pass_the_audit() {
     AuditedShop::run(async |shop| {
-        let basket = |version, units| OrderStep::Basket {
-            version,
-            contents: contents("bob", &[(SHOE, units), (LACES, 1)]),
-        };
-        let products = vec![SHOE.to_owned(), LACES.to_owned()];
-        for (order, step) in [
-            ("a#1", cart(1, "ann", &[(SHOE, 1)])),
-            ("a#1", empty(2, "ann")),
-            ("a#2", cart(3, "ann", &[(SHOE, 1)])),
-            ("a#2", cart(4, "ann", &[(SHOE, LIMIT - 1), (LACES, 1)])),
-            ("a#2", OrderStep::Confirm { version: 2 }),
-            ("a#2", OrderStep::Return { id: "R-1".to_owned(), products, writes_off: true }),
-            ("B-1", basket(1, 1)),
-            ("B-1", basket(2, 2)),
-            ("B-1", OrderStep::Confirm { version: 2 }),
-        ] {
+        let send_twice = async |order: &str, step: OrderStep| {
             send_step(&shop.client, &RefCell::default(), order, &step).await.unwrap();
-            assert_eq!(shop.send(order, step).await.event().unwrap().index, None);
+            let answer = shop.send(order, step).await;
+            assert_eq!(answer.event().unwrap().index, None);
             assert_eq!(shop.check().await, Ok(()));
+            answer
+        };
+        for (name, stamp) in [("a", Revision as fn(u64) -> _), ("b", Tagged)] {
+            let [first, second] = [1, 2].map(|number| format!("{name}#{number}"));
+            let hold = |number, items| OrderStep::Cart {
+                stamp: stamp(number),
+                contents: contents(name, items),
+            };
+            send_twice(&first, hold(1, &[(SHOE, 1)])).await;
+            send_twice(&first, OrderStep::Empty { stamp: stamp(2), user: name.to_owned() }).await;
+            send_twice(&second, hold(3, &[(SHOE, 1)])).await;
+            let held = send_twice(&second, hold(4, &[(SHOE, LIMIT - 1), (LACES, 1)])).await;
+            let reference = reference_in(&held);
+            send_twice(&second, OrderStep::Pay { reference }).await;
+            send_twice(&second, return_of(name, Some(reference), &[SHOE, LACES])).await;
         }
     });
 }

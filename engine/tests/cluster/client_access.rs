@@ -11,10 +11,11 @@ use sluice_access::role::Role;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::token::AccessToken;
 use sluice_client::connector::{Connector, TcpConnector, Transport};
-use sluice_client::{Builder, Client, ClientTls, KeySecret, SaleChange, ServerAddress};
-use sluice_protocol::FrameKind;
+use sluice_client::{Builder, Client, ClientTls, KeySecret, ServerAddress};
 use sluice_protocol::handshake::Hello;
 use sluice_protocol::header::{FrameHeader, HEADER_LEN, write_header};
+use sluice_protocol::{FrameKind, PROTOCOL_VERSION_MAX};
+use sluice_testkit::buying::{TestDrop, hold, new_cart};
 use sluice_testkit::command::{expect_exit, sluice_command};
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 use sluice_testkit::raw_client::TERMS;
@@ -67,10 +68,10 @@ fn changes_are_logged_with_the_account_and_without_secrets() {
         let secret = "ab".repeat(32);
         let _ = client.put_product(42, 100, TERMS).await.unwrap();
         let _ = client.restock(43, 5).await.unwrap();
-        let _ = client.put_sale("drop", SaleChange::default()).await.unwrap();
+        TestDrop::new("drop").product("SHOE", 1).apply(&client).await;
         let _ =
             client.add_sale_key("drop", 9, &secret.parse::<KeySecret>().unwrap()).await.unwrap();
-        assert!(client.reserve(42, 1, 1).await.unwrap().is_reserved());
+        hold(&client, &new_cart(42, 1, 1)).await;
         let put = "product put 7 --stock 1";
         assert_eq!(error_of_command(&harness.url, &shop, put), "forbidden");
         assert_eq!(error_of_command(&harness.url, "", put), "token_refused");
@@ -87,7 +88,7 @@ fn changes_are_logged_with_the_account_and_without_secrets() {
             let is_match = |line: &str| line.contains(&start) && line.contains(detail);
             assert!(log.lines().any(is_match), "{request}: {detail}\n{log}");
         }
-        for text in [&secret, "171, 171", &alice, "account=shop", "request=Reserve"] {
+        for text in [&secret, "171, 171", &alice, "account=shop", "request=Hold"] {
             assert!(!log.contains(text), "{text}\n{log}");
         }
     });
@@ -125,7 +126,9 @@ async fn try_connect(
 /// Connects all clients at once, and keeps them connected until the last one has its welcome.
 async fn connect_crowd(tls: ClientTls, address: ServerAddress, token: String) {
     let (mut hello, credentials) = (vec![0; HEADER_LEN], token.as_bytes());
-    Hello { version_min: 1, version_max: 1, name: "crowd", credentials }.encode(&mut hello);
+    let version = PROTOCOL_VERSION_MAX;
+    Hello { version_min: version, version_max: version, name: "crowd", credentials }
+        .encode(&mut hello);
     write_header(&mut hello, FrameKind::Hello, 0, 0, 0, 0);
     let (connector, mut clients) = (Arc::new(TcpConnector { tls: Some(tls) }), JoinSet::new());
     for _ in 0..CROWD {
@@ -177,7 +180,7 @@ mod thorough {
             let mut purchases = 0_u64;
             while !crowd.is_finished() {
                 purchases += 1;
-                assert!(buyer.reserve(1, purchases, 1).await.unwrap().is_reserved());
+                hold(&buyer, &new_cart(1, purchases, 1)).await;
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
             crowd.await.unwrap();

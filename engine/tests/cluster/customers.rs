@@ -4,10 +4,11 @@
 use std::cell::Cell;
 
 use futures_util::future::join_all;
+use sluice_client::payments::SettleOutcome;
 use sluice_client::{
-    Basket, BuyerKey, Client, ConfirmOutcome, Error, KeyLimit, LineChange, ProductId, ProductTerms,
-    Replacement, SaleChange,
+    BuyerKey, Client, Error, KeyLimit, ProductId, RefundCause, Replacement, ReservationKey,
 };
+use sluice_testkit::buying::{HeldCart, TestDrop, cart, hold};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::{http_request, until};
 
@@ -25,12 +26,13 @@ fn a_card_buys_exactly_its_limit_while_leaders_are_killed() {
         let flags = ["--snapshot-every-bytes", "1GiB"];
         let mut harness = start_checked(seed(), &flags).await;
         let client = harness.client().await;
-        open_sale(&client).await.unwrap();
+        open_drop(&client).await;
 
         let (rounds, is_over) = (Cell::new(0), Cell::new(false));
         let scalp = async {
             while !is_over.get() {
-                let cards = (0..CARDS).map(|card| format!("{}-{card}", rounds.get()));
+                let cards =
+                    (0..CARDS).map(|card| rounds.get() * u64::from(CARDS) + u64::from(card));
                 let results = join_all(cards.map(|card| use_card(&client, card))).await;
                 results.into_iter().for_each(Result::unwrap);
                 rounds.set(rounds.get() + 1);
@@ -64,24 +66,25 @@ fn each_node_tells_a_transfer_a_refused_card_and_a_join_after_the_leader_has_die
     run(async {
         let mut harness = ClusterHarness::start(seed(), &[]).await;
         let client = harness.client().await;
-        open_sale(&client).await.unwrap();
-        let key = [BuyerKey::new(b"the secret of the shop", "card", "one").unwrap()];
+        open_drop(&client).await;
         for user in ["ann", "bob"] {
-            let basket = Basket::new(user).with_new_id(user).item(SIZES[0], LIMIT);
-            assert!(client.reserve_basket(&basket).await.unwrap().is_reserved());
-            let outcome = client.confirm_with_keys(user, None, &key).await.unwrap().outcome;
-            assert_eq!(matches!(outcome, ConfirmOutcome::LimitReached { .. }), user == "bob");
+            let held = hold(&client, &cart(user, user).item(SIZES[0], LIMIT)).await;
+            assert_eq!(pay(&client, &held, 1).await.unwrap().is_none(), user == "bob");
         }
-        let transfer = Replacement::transfer("ann", "bob");
+        let transfer = Replacement::transfer("ann#1", "bob");
         assert!(client.replace_order(&transfer).await.unwrap().outcome.is_done());
-        assert!(client.put_line("drop", LineChange::default()).await.unwrap().is_done());
-        let _ = client.join_line("drop", "bob", 0).await.unwrap();
+        crate::sales::apply(
+            &harness.url,
+            None,
+            "drop = 'hats'\nproducts.8.stock = 9\n[waiting_room]",
+        );
+        let _ = client.join_line("hats", "bob", 0).await.unwrap();
         let leader = harness.leader().await;
         harness.kill(leader);
 
         let told = [
             ("ann", "Transferred 2 × 42 to bob"),
-            ("bob", "ann paid in the order ann"),
+            ("bob", "ann paid in the order ann#1"),
             ("bob", "the limit for each card"),
             ("bob", "Joined the waiting room"),
         ];
@@ -97,41 +100,39 @@ fn each_node_tells_a_transfer_a_refused_card_and_a_join_after_the_leader_has_die
     });
 }
 
-async fn open_sale(client: &Client) -> Result<(), Error> {
-    for size in SIZES {
-        let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
-        assert!(client.put_product(size, 1_000_000, terms).await?.is_done());
-    }
-    assert!(client.put_sale("drop", SaleChange::default()).await?.is_done());
-    client.add_sale_products("drop", &SIZES).await;
+async fn open_drop(client: &Client) {
     let limit = KeyLimit::new("card".parse().unwrap(), LIMIT).required(true);
-    assert!(client.set_key_limit("drop", limit, None).await?.is_done());
-    assert!(client.open_sale("drop").await?.is_done());
-    Ok(())
+    let drop = TestDrop::new("drop").product(SIZES[0], 1_000_000).product(SIZES[1], 1_000_000);
+    drop.terms(|terms| terms.key_limits.push(limit)).apply(client).await;
+}
+
+/// Returns the sold order, or `None` if the card has reached its limit.
+async fn pay(client: &Client, held: &HeldCart, card: u64) -> Result<Option<ReservationKey>, Error> {
+    let key = [BuyerKey::new(b"the secret of the shop", "card", &card.to_string()).unwrap()];
+    let result = client.settle_payment(held.reference, "paid", &key, false).await?;
+    match result.outcome {
+        SettleOutcome::Sold { .. } => Ok(result.order),
+        SettleOutcome::Refund { refund_cause: RefundCause::LimitReached, .. } => Ok(None),
+        other => panic!("{held:?}: {other:?}"),
+    }
 }
 
 /// All accounts of one card pay at once.
-async fn use_card(client: &Client, card: String) -> Result<(), Error> {
-    let key = [BuyerKey::new(b"the secret of the shop", "card", &card).unwrap()];
-    let buy = async |nth: u32| -> Result<Option<String>, Error> {
-        let (order, account) = (format!("order-{card}-{nth}"), format!("account-{card}-{nth}"));
-        let basket = Basket::new("guest").with_new_id(order.as_str()).item(SIZES[0], 1);
-        assert!(client.reserve_basket(&basket).await?.is_reserved());
-        assert!(client.move_hold(order.as_str(), "guest", account).await?.is_moved());
-        match client.confirm_with_keys(order.as_str(), None, &key).await?.outcome {
-            ConfirmOutcome::Confirmed { .. } => Ok(Some(order)),
-            ConfirmOutcome::LimitReached { .. } => Ok(None),
-            other => panic!("{order}: {other:?}"),
-        }
+async fn use_card(client: &Client, card: u64) -> Result<(), Error> {
+    let buy = async |nth: u32| {
+        let name = format!("cart-{}", card * u64::from(ACCOUNTS_PER_CARD) + u64::from(nth));
+        hold(client, &cart(&name, "guest").item(SIZES[0], 1)).await;
+        let of_account = cart(&name, format!("account-{card}-{nth}")).item(SIZES[0], 1);
+        pay(client, &hold(client, &of_account).await, card).await
     };
     let results: Result<Vec<_>, _> =
         join_all((0..ACCOUNTS_PER_CARD).map(buy)).await.into_iter().collect();
-    let paid: Vec<String> = results?.into_iter().flatten().collect();
+    let paid: Vec<_> = results?.into_iter().flatten().collect();
     let [first, second] = &paid[..] else { panic!("the card has paid for {paid:?}") };
 
     let friend = format!("friend-{card}");
-    let exchange = Replacement::exchange(first.as_str(), [(SIZES[1], 1)]);
-    for request in [exchange, Replacement::transfer(second.as_str(), friend.as_str())] {
+    let exchange = Replacement::exchange(first, [(SIZES[1], 1)]);
+    for request in [exchange, Replacement::transfer(second, friend.as_str())] {
         let outcome = client.replace_order(&request).await?.outcome;
         assert!(outcome.is_done(), "{outcome:?}");
     }

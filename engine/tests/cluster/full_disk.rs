@@ -11,8 +11,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use sluice_audit::InitialTerms;
-use sluice_client::{Client, UserId};
+use sluice_client::Client;
 use sluice_launcher::ServerProcess;
+use sluice_testkit::buying::new_cart;
 use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{ClusterHarness, RunningSale, TIMEOUT, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
@@ -204,8 +205,9 @@ fn a_leader_with_a_nearly_full_disk_is_replaced_and_admits_no_reservation() {
             format!("sluice://{}", scenario.harness.cluster.node(scenario.node).launch().listen);
         let client = builder.connect(&url).await.unwrap();
         let product = scenario.load.audit_log.products()[1];
-        let outcome = client.with_deadline(SHORT_DEADLINE).reserve(product, UserId(1), 1).await;
-        assert!(outcome.is_err(), "the reservation must not be admitted: {outcome:?}");
+        let outcome =
+            client.with_deadline(SHORT_DEADLINE).hold_cart(&new_cart(product, 1, 1)).await;
+        assert!(outcome.is_err(), "the hold must not be admitted: {outcome:?}");
         assert!(client.product(product).await.unwrap().is_some());
         scenario.disk.set_free_space(ENOUGH_KIB);
         scenario.wait_for_log("enough disk space is free again", log_offset).await;

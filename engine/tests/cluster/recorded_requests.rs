@@ -11,18 +11,19 @@ use std::time::Duration;
 use sluice_checker::recorded_run::ClientEvent;
 use sluice_checker::recorded_run::frames::calls_in;
 use sluice_client::{
-    BanTerms, Basket, Client, Count, Error, GroupSettings, KeySecret, LineChange, Lookup,
-    NamedReserve, ProductId, ProductPut, ProductTerms, Return, SaleChange, Start, TierTerms,
-    UserId,
+    BanTerms, Client, Count, Error, GroupSettings, KeySecret, LineChange, Lookup, ProductId,
+    ProductPut, ProductTerms, Return, SaleChange, Start, UserId,
 };
 use sluice_model::log_command::CommandKind;
-use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::CartItem;
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
+use sluice_protocol::drops::{NO_QUOTA, OfferTerms};
 use sluice_protocol::operation::{Effect, Operation, RequestItems};
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_testkit::TestServer;
+use sluice_testkit::buying::{TestDrop, cart, hold, new_cart, pay};
 use sluice_testkit::harness::{run, seed};
 
 use crate::evidence::{check_and_report, start_checked, stop_for_evidence};
@@ -33,7 +34,7 @@ const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1GiB"];
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-const IN_SALE: ProductId = ProductId(7);
+const IN_DROP: ProductId = ProductId(7);
 
 #[test]
 fn the_checkers_judge_the_requests_of_a_whole_shop() {
@@ -42,7 +43,7 @@ fn the_checkers_judge_the_requests_of_a_whole_shop() {
         let client = harness.client().await;
         keep_stock(&client).await.unwrap();
         check_out(&client).await.unwrap();
-        run_a_sale(&client).await.unwrap();
+        run_a_drop(&client).await.unwrap();
         change_a_group(&client).await.unwrap();
         harness.wait_until_caught_up().await;
         let mut evidence = stop_for_evidence(&mut harness).await;
@@ -56,7 +57,7 @@ fn the_checkers_judge_the_requests_of_a_whole_shop() {
         });
         let recorded: BTreeSet<CommandKind> = recorded.collect();
         for kind in [
-            CommandKind::Basket,
+            CommandKind::Cart,
             CommandKind::Return,
             CommandKind::Extend,
             CommandKind::SetDraws,
@@ -76,18 +77,12 @@ fn the_checkers_judge_the_requests_of_a_whole_shop() {
 #[test]
 fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
     let without_ledger = [Operation::Ping, Operation::ReportHealth];
+    let mut unrecorded = Vec::new();
     for &operation in Operation::ALL.iter().filter(|it| !without_ledger.contains(it)) {
         let mut item = vec![0; operation.declaration().item_len];
         let mut texts = TextList::new();
         match operation {
-            Operation::ReserveBasket | Operation::ReserveBasketWithTicket => {
-                item[offset_of!(BasketItem, lines)] = 1;
-            }
-            Operation::HoldCart
-            | Operation::HoldCartWithTicket
-            | Operation::ConfirmCart
-            | Operation::HoldPurchase
-            | Operation::HoldPurchaseWithTicket => {
+            Operation::HoldPurchase | Operation::HoldPurchaseWithTicket => {
                 item[offset_of!(CartItem, lines)] = 1;
                 texts.set(0, TextFields { id: b"cart-1#1", ..TextFields::NONE });
             }
@@ -102,12 +97,13 @@ fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
         let items = RequestItems::parse(operation, &item).unwrap();
         let Some(calls) = calls_in(items, &texts) else {
             let is_write = matches!(operation.declaration().effect, Effect::Write(_));
-            assert!(!is_write, "{operation:?} is not recorded");
+            unrecorded.extend(is_write.then_some(operation));
             continue;
         };
         let recorded: Vec<Operation> = calls.iter().map(|call| call.request.encode().0).collect();
         assert_eq!(recorded, [operation]);
     }
+    assert_eq!(unrecorded, []);
 }
 
 #[test]
@@ -134,7 +130,7 @@ async fn keep_stock(client: &Client) -> Result<(), Error> {
     for product in ["SHOE", "LACES", "SET", "OLD"] {
         assert!(client.put_product(product, 10, terms).await?.is_done());
     }
-    assert!(client.put_product(IN_SALE, 10, terms).await?.is_done());
+    assert!(client.put_product(IN_DROP, 10, terms).await?.is_done());
     assert!(
         client.put_product_with(ProductPut::existing("SHOE").hold_age_max(HOUR)).await?.is_done()
     );
@@ -153,43 +149,46 @@ async fn keep_stock(client: &Client) -> Result<(), Error> {
 }
 
 async fn check_out(client: &Client) -> Result<(), Error> {
-    let single = NamedReserve::new("SHOE", "bob", 1).with_id("B-1").hold_for(HOUR);
-    assert!(client.reserve_order(&single).await?.is_reserved());
-    assert!(client.cancel_order("B-1", 1).await?.is_released());
-    let _ = client.resolve_order("B-2").await?;
+    let of_bob = hold(client, &new_cart("SHOE", "bob", 1).hold_for(HOUR)).await;
+    assert!(client.cancel_order(&of_bob.order, 1).await?.is_released());
+    let _ = client.cancel_order("B-2", 0).await?;
+    let of_staff = hold(client, &new_cart("SHOE", "cem", 1)).await;
+    assert!(client.confirm_order(&of_staff.order).await?.is_confirmed());
 
-    let cart = || Basket::new("ann").with_new_id("A-1").item("SHOE", 1);
-    let baskets = [cart().with_note("gift"), Basket::new("eve").item("SHOE", 1).item("SET", 99)];
-    let results = client.reserve_baskets(&baskets).await;
-    assert!(results[0].clone()?.is_reserved() && !results[1].clone()?.is_reserved());
-    assert!(client.reserve_basket(&cart().item("SET", 1).version(2)).await?.is_reserved());
-    let order = client.whole_order("A-1").await?.unwrap();
-    let _ = client.extend_order("A-1", order.deadline_ms + 1).await?;
-    assert!(client.confirm_version("A-1", 2).await?.is_confirmed());
-    assert!(client.return_units(&Return::new("A-1").item("SHOE", 1)).await?.is_done());
-    assert!(client.return_units(&Return::new("A-1").with_id("R-2")).await?.is_done());
+    let of_ann = || cart("cart-1", "ann").item("SHOE", 1);
+    let carts = [of_ann().with_note("gift"), new_cart("SHOE", "eve", 1).item("SET", 99)];
+    let (first, second) = tokio::join!(client.hold_cart(&carts[0]), client.hold_cart(&carts[1]));
+    assert!(first?.is_reserved() && !second?.is_reserved());
+    let held = hold(client, &of_ann().item("SET", 1)).await;
+    let order = client.whole_order(&held.order).await?.unwrap();
+    let _ = client.extend_order(&held.order, order.deadline_ms + 1).await?;
+    let _ = client.announce_payment(held.reference, false).await?;
+    pay(client, &held).await;
+    assert!(client.return_units(&Return::new(&held.order).item("SHOE", 1)).await?.is_done());
+    assert!(client.return_units(&Return::of_purchase(held.reference)).await?.is_done());
     assert!(client.look_up(&Lookup::of_user("ann")).await?.is_some());
     Ok(())
 }
 
-async fn run_a_sale(client: &Client) -> Result<(), Error> {
-    assert!(client.put_sale("drop", SaleChange::default()).await?.is_done());
-    assert!(client.set_sale_limit("drop", 2).await?.is_done());
-    client.add_sale_products("drop", &[IN_SALE]).await;
+async fn run_a_drop(client: &Client) -> Result<(), Error> {
+    let drop = TestDrop::new("drop").offer(IN_DROP, OfferTerms::new(NO_QUOTA));
+    drop.terms(|terms| terms.limit = 2).apply(client).await;
     assert!(client.add_sale_key("drop", 1, &KeySecret([7; 32])).await?.is_done());
-    let _ = client.put_tier(IN_SALE, 1, TierTerms::default()).await?;
-    assert!(client.tiers(IN_SALE).await?.is_some());
+    assert!(client.tiers(IN_DROP).await?.is_some());
     assert_eq!(client.sales().await?.len(), 1);
     assert!(client.sale_products("drop").await?.is_some());
-
-    assert!(client.put_line("drop", LineChange::default()).await?.is_done());
     let _ = client.join_line("drop", "ann", 0).await?;
-    assert!(client.open_sale("drop").await?.is_done());
-    assert!(client.line("drop").await?.is_some());
-    assert!(client.close_sale("drop").await?.is_done());
-    let _ = client.remove_line("drop").await?;
+    let _ = client.line("drop").await?;
+    let _ = client.pause_sale("drop", "").await?;
     let _ = client.remove_sale_key("drop", 1).await?;
-    client.remove_sale_products("drop", &[IN_SALE]).await;
+
+    // These requests are for stored sales. The checkers also judge what a drop answers to them.
+    let _ = client.put_sale("drop", SaleChange::default()).await?;
+    let _ = client.put_line("drop", LineChange::default()).await?;
+    let _ = client.open_sale("drop").await?;
+    let _ = client.close_sale("drop").await?;
+    let _ = client.remove_line("drop").await?;
+    client.remove_sale_products("drop", &[IN_DROP]).await;
     let _ = client.remove_sale("drop").await?;
 
     client.add_bans(&[(UserId(5), BanTerms::default())]).await;

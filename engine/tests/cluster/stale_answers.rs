@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use sluice_checker::recorded_run::ClientEvent;
 use sluice_client::{
-    Client, ProductId, ProductTerms, ReadFrom, ReservationId, ReserveOutcome, UserId,
+    CartOutcome, Client, ProductId, ProductTerms, ReadFrom, ReservationId, UserId,
 };
-use sluice_model::history::{RecordedCall, RecordedRequest};
+use sluice_model::history::RecordedCall;
+use sluice_testkit::buying::{hold, new_cart};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use tokio::task::spawn_local;
 
@@ -41,7 +42,7 @@ const READS: usize = 6;
 const FIRST_USER: UserId = UserId(2);
 const SECOND_USER: UserId = UserId(3);
 
-/// A cluster whose nodes are connected through proxies, with a product whose only unit is reserved.
+/// A cluster whose nodes are connected through proxies, with a product whose only unit is held.
 struct ProxiedCluster {
     harness: ClusterHarness,
     proxies: PeerProxies,
@@ -55,19 +56,13 @@ impl ProxiedCluster {
         let harness = proxies.cluster(seed()).await;
         let client = harness.client().await;
         assert!(client.put_product(PRODUCT, 1, TERMS).await.unwrap().is_done());
-        let Ok(ReserveOutcome::Reserved { id, .. }) = client.reserve(PRODUCT, UserId(1), 1).await
-        else {
-            panic!("the product has a free unit\n{}", harness.log_output());
-        };
-        Self { harness, proxies, client, held: id }
+        let held = hold(&client, &new_cart(PRODUCT, 1, 1)).await.id;
+        Self { harness, proxies, client, held }
     }
 
     /// A client that knows only one node.
     async fn client_of(&self, node: u64) -> Client {
-        let builder = Client::builder()
-            .deadline(SHORT_DEADLINE)
-            .resolve_budget(SHORT_DEADLINE)
-            .connections(1);
+        let builder = Client::builder().deadline(SHORT_DEADLINE).connections(1);
         builder.connect(&self.harness.node_url(node)).await.unwrap()
     }
 
@@ -97,8 +92,9 @@ fn a_paused_leader_that_was_replaced_gives_no_stale_refusal() {
         let scenario = ProxiedCluster::start().await;
         let leader = scenario.harness.leader().await;
         let old_client = scenario.client_of(leader).await;
-        let outcome = old_client.reserve(PRODUCT, FIRST_USER, 1).await;
-        assert!(matches!(outcome, Ok(ReserveOutcome::Insufficient { .. })), "{outcome:?}");
+        let outcome =
+            old_client.hold_cart(&new_cart(PRODUCT, FIRST_USER, 1)).await.map(|it| it.outcome);
+        assert!(matches!(outcome, Ok(CartOutcome::Insufficient { .. })), "{outcome:?}");
         let paused = scenario.harness.cluster.node(leader).process().unwrap();
         paused.pause().unwrap();
         // After the paused leader wakes up, it cannot learn that another node leads.
@@ -111,8 +107,10 @@ fn a_paused_leader_that_was_replaced_gives_no_stale_refusal() {
         scenario.harness.wait("another leader", other).await;
         let cancelled = scenario.harness.client().await.cancel(scenario.held, 1).await;
         cancelled.unwrap_or_else(|error| panic!("{error}\n{}", scenario.harness.log_output()));
-        let request = spawn_local(async move { old_client.reserve(PRODUCT, SECOND_USER, 1).await });
-        let filter = |call: &RecordedCall| matches!(call.request, RecordedRequest::Reserve(item) if item.user() == SECOND_USER);
+        let cart = new_cart(PRODUCT, SECOND_USER, 1);
+        let request = spawn_local(async move { old_client.hold_cart(&cart).await });
+        let filter =
+            |call: &RecordedCall| call.request.hold().is_some_and(|it| it.user == SECOND_USER);
         let sent = || scenario.sent_calls(filter).pop();
         scenario.harness.wait_until("the request to be sent", sent).await;
         paused.resume().unwrap();
@@ -165,12 +163,12 @@ fn nothing_is_answered_before_a_disk_has_stored_it() {
         // Each node must have stored the snapshot with which it has joined. With a mutant, it would
         // otherwise refuse to start, and no checker would run.
         harness.wait_until_caught_up().await;
-        assert!(client.reserve(PRODUCT, FIRST_USER, 1).await.is_ok());
+        hold(&client, &new_cart(PRODUCT, FIRST_USER, 1)).await;
         harness.wait_until_caught_up().await;
-        let impatient = Client::builder().deadline(SHORT_DEADLINE).resolve_budget(SHORT_DEADLINE);
+        let impatient = Client::builder().deadline(SHORT_DEADLINE);
         let impatient = impatient.connections(1).connect(&harness.url).await.unwrap();
         File::create(&file).unwrap();
-        let _ = impatient.reserve(PRODUCT, SECOND_USER, 1).await;
+        let _ = impatient.hold_cart(&new_cart(PRODUCT, SECOND_USER, 1)).await;
         let ids: Vec<u64> = harness.cluster.ids().collect();
         for id in &ids {
             harness.kill(*id);

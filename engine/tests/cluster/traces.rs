@@ -4,7 +4,8 @@
 use std::io::{BufReader, Read, Write, read_to_string};
 
 use serde_json::{Value, json};
-use sluice_client::{Client, NamedReserve, Reserve, TraceParent, new_reservation_id};
+use sluice_client::{Client, TraceParent, new_reservation_id};
+use sluice_testkit::buying::{hold, hold_all, new_cart, pay};
 use sluice_testkit::command::run_sluice_text;
 use sluice_testkit::door::shop::{header_in, read_head};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
@@ -144,16 +145,17 @@ impl ExpectedTraces {
     }
 
     async fn shop_in_batches(&mut self, client: &Client) {
-        let orders = [1, 2].map(|user| Reserve::new(7, user, 1));
-        let ids = orders.map(|order| order.reservation_id());
-        client.traced(self.next("reserved reserved")).reserve_many(&orders).await;
-        client.traced(self.next("confirmed")).confirm_many(&ids[..1]).await;
-        client.cancel_many(&ids[1..], 0).await;
+        let carts = [1, 2].map(|user| new_cart(7, user, 1));
+        let held = hold_all(&client.traced(self.next("reserved reserved")), &carts).await;
+        pay(&client.traced(self.next("confirmed")), &held[0]).await;
+        client.cancel_many(&[held[1].id], 0).await;
         self.events.push(json!(["cancelled", null]));
-        let own = NamedReserve::new(7, 1, 1).traced(self.next("reserved"));
-        let traced = client.traced(self.next("reserved"));
-        traced.reserve_orders(&[own, NamedReserve::new(7, 1, 1)]).await;
-        assert!(traced.order(ids[0]).await.unwrap().unwrap().texts.is_empty());
+        // Requests with different traces share a frame.
+        let [first, second] = [(); 2].map(|()| client.traced(self.next("reserved")));
+        let carts = [1, 2].map(|user| new_cart(7, user, 1));
+        tokio::join!(hold(&first, &carts[0]), hold(&second, &carts[1]));
+        let stored = first.order(held[0].id).await.unwrap().unwrap();
+        assert!(stored.texts.fields().trace.is_none());
     }
 }
 

@@ -135,18 +135,11 @@ const BANK: &[(&str, BugCheck)] = &[
         "returns_never_pause",
         Test("nodes", "returning_units::a_crowd_is_answered_while_holds_expire_all_the_time"),
     ),
-    ("ticket_refusal_remembered", Simulator),
-    ("fresh_refusal_evicted", Simulator),
-    ("hand_over_ignored", Simulator),
-    (
-        "ids_age_by_ledger_time",
-        Test("nodes", "unmarked::a_new_id_buys_while_ledger_time_is_an_hour_ahead"),
-    ),
     (
         "retry_answered_without_log",
-        Test("nodes", "requests::a_retry_is_decided_in_the_log_and_its_refusal_is_final"),
+        Test("nodes", "requests::a_retry_is_decided_in_the_log_after_its_first_attempt"),
     ),
-    ("retry_answered_without_log", Checker("cluster", SALE, "outcome")),
+    ("retry_answered_without_log", Checker("cluster", SALE, "linearizability")),
     (
         "refusal_without_read_index",
         Checker(
@@ -156,7 +149,6 @@ const BANK: &[(&str, BugCheck)] = &[
         ),
     ),
     ("refusal_without_read_index", Simulator),
-    ("unmarked_refusal_forgotten", Simulator),
     ("signature_unchecked", Simulator),
     ("sale_rate_ignored", Simulator),
     ("line_keeps_old_start", Simulator),
@@ -257,7 +249,7 @@ const BANK: &[(&str, BugCheck)] = &[
     ("first_event_skipped", Simulator),
     (
         "report_before_write",
-        Test("failpoints", "crashes::no_reservation_is_granted_while_the_log_cannot_be_synced"),
+        Test("failpoints", "crashes::no_cart_is_held_while_the_log_cannot_be_synced"),
     ),
     (
         "report_before_write",

@@ -13,8 +13,9 @@ use std::env;
 use std::fs::File;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use sluice_audit::{InitialTerms, OutcomeClaim};
-use sluice_client::{Client, ProductId, UserId};
+use sluice_client::{Client, ProductId};
 use sluice_storage::failpoint::{ErrorEffect, PLAN_VARIABLE, POINTS, PointInfo, PointPhase};
 use sluice_storage::wal::Backend;
 use sluice_testkit::harness::{
@@ -323,23 +324,21 @@ fn a_stall_longer_than_every_deadline_makes_no_answer_wrong() {
     });
 }
 
-/// Reserves one unit for each of ten users, with a short deadline. Returns the outcomes.
-async fn reserve_ten(
+/// Holds one unit for each of ten users, with a short deadline. Returns the outcomes.
+async fn hold_ten(
     harness: &ServerHarness,
     audit_log: &SaleLog,
     product: ProductId,
 ) -> Vec<Option<OutcomeClaim>> {
     let deadline = Duration::from_millis(300);
-    let builder = Client::builder().deadline(deadline).resolve_budget(deadline);
+    let builder = Client::builder().deadline(deadline);
     let client = audit_log.recording(builder.connect(&harness.url).await.unwrap());
-    let requests: Vec<_> =
-        (1..=10).map(|user| client.new_reservation(product, UserId(user), 1)).collect();
-    client.reserve_many(&requests).await
+    join_all((1..=10).map(|user| client.hold_cart(client.new_cart(product, user, 1), None))).await
 }
 
-/// As long as the real log thread cannot sync, the server must not grant any reservation.
+/// As long as the real log thread cannot sync, the server must not answer that a cart is held.
 #[test]
-fn no_reservation_is_granted_while_the_log_cannot_be_synced() {
+fn no_cart_is_held_while_the_log_cannot_be_synced() {
     // A net thread that writes the log cannot answer while it is blocked, not even too early. Only
     // the second setting makes sure that another thread writes.
     block_the_log("--write-on-net-thread=true");
@@ -353,7 +352,7 @@ fn block_the_log(flag: &str) {
         let audit_log = harness.open_sale(&client, &PRODUCTS).await;
         let product = *audit_log.products().last().unwrap();
         assert!(
-            reserve_ten(&harness, &audit_log, product)
+            hold_ten(&harness, &audit_log, product)
                 .await
                 .iter()
                 .all(|outcome| outcome.is_some_and(OutcomeClaim::is_held))
@@ -365,14 +364,14 @@ fn block_the_log(flag: &str) {
             harness.restart_with(&[(PLAN_VARIABLE, &format!("{point}=block:{}", file.display()))]);
             assert!(client.product(product).await.unwrap().is_some());
             File::create(&file).unwrap();
-            let outcomes = reserve_ten(&harness, &audit_log, product).await;
+            let outcomes = hold_ten(&harness, &audit_log, product).await;
             assert!(
                 !outcomes.iter().any(|outcome| outcome.is_some_and(OutcomeClaim::is_held)),
                 "{point}: {outcomes:?}"
             );
             std::fs::remove_file(&file).unwrap();
             assert!(
-                reserve_ten(&harness, &audit_log, product)
+                hold_ten(&harness, &audit_log, product)
                     .await
                     .iter()
                     .all(|outcome| outcome.is_some_and(OutcomeClaim::is_held))

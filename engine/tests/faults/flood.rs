@@ -35,7 +35,7 @@ const BUFFERS: u64 = 32 << 20;
 /// Limit for the memory of an idle connection, in bytes.
 const IDLE_BYTES_MAX: u64 = 6 * 1024;
 
-/// Limit for the memory of a reservation, including snapshots that are being written, in bytes.
+/// Limit for the memory of a hold, including snapshots that are being written, in bytes.
 const RECORD_BYTES_MAX: u64 = 300;
 
 /// Limit for everything else that grows under load, such as requests in flight and free memory of

@@ -1,29 +1,30 @@
-//! A backup of a million reservations during a sale. The test prints how long buyers have waited.
+//! A backup of a million holds during a sale. The test prints how long buyers have waited.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use sluice_client::{Client, ProductId, Reserve, ReserveOutcome, UserId};
+use sluice_client::Client;
 use sluice_testkit::TIMEOUT;
+use sluice_testkit::buying::{HeldCart, hold, hold_all, new_cart, pay};
 use sluice_testkit::harness::run;
 
 use super::{OperatorSite, number};
 
-const RESERVATIONS: u64 = 1_000_000;
+const HOLDS: u64 = 1_000_000;
 
-/// Reserves and confirms, one request at a time. Returns the number of reserves, and the longest
-/// wait. The confirms are spread over the ledger, so it must copy many chunks of a frozen image.
+/// Holds and pays, one request at a time. Returns the number of holds, and the longest wait.
+/// The payments are spread over the ledger, so it must copy many chunks of a frozen image.
 async fn sell(
     client: &Client,
-    held: &mut Vec<sluice_client::ReservationId>,
+    held: &mut Vec<HeldCart>,
     mut goes_on: impl FnMut() -> bool,
 ) -> (u64, Duration) {
     let (mut count, mut longest) = (0, Duration::ZERO);
     while goes_on() {
-        let (id, started) = (held.swap_remove(fastrand::usize(..held.len())), Instant::now());
-        let order = Reserve::new(ProductId(1), UserId(1), 1);
-        let (reserved, confirmed) = tokio::join!(client.reserve_with(order), client.confirm(id));
-        assert!(matches!(reserved, Ok(ReserveOutcome::Reserved { .. })) && confirmed.is_ok());
+        let earlier = held.swap_remove(fastrand::usize(..held.len()));
+        let cart = new_cart(1, 1, 1);
+        let started = Instant::now();
+        tokio::join!(hold(client, &cart), pay(client, &earlier));
         (count, longest) = (count + 1, longest.max(started.elapsed()));
     }
     (count, longest)
@@ -31,25 +32,18 @@ async fn sell(
 
 #[test]
 #[ignore = "takes a minute"]
-fn a_million_reservations_are_backed_up_during_a_sale() {
+fn a_million_holds_are_backed_up_during_a_sale() {
     run(async {
         let mut site = OperatorSite::new();
         let node = site.serve("old", "").await;
         site.ok("group create orders; product put 1 --stock 9000000 --per-user-limit 0");
         let client = Client::builder().deadline(TIMEOUT / 2).connect(&node.url()).await.unwrap();
         let mut held = Vec::new();
-        for first in (1..=RESERVATIONS).step_by(10_000) {
-            let orders: Vec<_> = (first..first + 10_000)
-                .map(|user| Reserve::new(ProductId(1), UserId(user), 1))
-                .collect();
-            for outcome in client.reserve_many(&orders).await {
-                let Ok(ReserveOutcome::Reserved { id, .. }) = outcome else {
-                    panic!("{outcome:?}")
-                };
-                held.push(id);
-            }
+        for first in (1..=HOLDS).step_by(10_000) {
+            let carts: Vec<_> = (first..first + 10_000).map(|user| new_cart(1, user, 1)).collect();
+            held.extend(hold_all(&client, &carts).await);
         }
-        let mut total = RESERVATIONS;
+        let mut total = HOLDS;
         for target in ["-", "-", "a", "b", "b"] {
             let started = Instant::now();
             let (before, usual) =

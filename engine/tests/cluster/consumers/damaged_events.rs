@@ -43,7 +43,7 @@ fn damage(data: &Path) {
 fn a_leader_replaces_damaged_events_with_those_of_other_nodes() {
     run(async {
         let mut harness = ClusterHarness::start(seed(), &[]).await;
-        let load = harness.start_sale_without_texts(&PRODUCTS).await;
+        let load = harness.start_sale_without_drop(&PRODUCTS).await;
         harness.wait("answers", load.callers.wait_for_answers(ANSWERS)).await;
         let audit_log = harness.wait("all requests to be answered", load.finish()).await;
         let client = harness.client().await;
@@ -70,7 +70,7 @@ fn a_leader_replaces_damaged_events_with_those_of_other_nodes() {
 fn a_single_node_reports_damaged_events_as_lost() {
     run(async {
         let mut harness = ServerHarness::start(seed(), &[]).await;
-        let load = harness.start_sale_without_texts(&PRODUCTS).await;
+        let load = harness.start_sale_without_drop(&PRODUCTS).await;
         harness.wait("answers", load.callers.wait_for_answers(ANSWERS)).await;
         let audit_log = harness.wait("all requests to be answered", load.finish()).await;
         let (_, last) = harness.stock_after_short_holds(&harness.client().await, &audit_log).await;

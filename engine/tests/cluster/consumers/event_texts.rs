@@ -4,7 +4,8 @@
 use std::fs;
 use std::time::Duration;
 
-use sluice_client::{Client, NamedReserve, ProductTerms, Start};
+use sluice_client::{Client, ProductTerms, Start};
+use sluice_testkit::buying::{cart, hold_all};
 use sluice_testkit::event_reader::{events_dir, read_without_gaps, segments};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 
@@ -18,10 +19,10 @@ type OrderTexts = (String, String, String, Vec<u8>);
 
 fn texts_of(number: usize) -> OrderTexts {
     let note = vec![number as u8; 256 - number % 7];
-    (SKU.into(), format!("-{number:x>127}"), format!("2026-{number:06}"), note)
+    (SKU.into(), format!("-{number:x>127}"), format!("2026-{number:06}#1"), note)
 }
 
-/// The texts of all reservations in the stream, sorted by their ids.
+/// The texts of all holds in the stream, sorted by their ids.
 async fn read_texts(client: &Client) -> Vec<OrderTexts> {
     let last = client.stream_bounds().await.unwrap().last;
     let (mut tail, mut found) = (client.tail(Start::After(0)).await.unwrap(), Vec::new());
@@ -48,13 +49,11 @@ fn texts_survive_a_restart_and_come_from_other_nodes_when_they_are_lost() {
         let _ = client.put_product(SKU, ORDERS as u64, ProductTerms::default()).await.unwrap();
         let expected: Vec<_> = (0..ORDERS).map(texts_of).collect();
         let order = |(product, user, id, note): &OrderTexts| {
-            NamedReserve::new(&**product, &**user, 1).with_id(&**id).with_note(&**note)
+            cart(id.trim_end_matches("#1"), user).item(product, 1).with_note(&**note)
         };
         for part in expected.chunks(1_000) {
             let orders: Vec<_> = part.iter().map(order).collect();
-            for outcome in client.reserve_orders(&orders).await {
-                assert!(outcome.unwrap().is_reserved());
-            }
+            hold_all(&client, &orders).await;
         }
         harness.wait_until_caught_up().await;
         let node = 1 + harness.leader().await % 3;

@@ -10,9 +10,8 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
 use sluice_audit::InitialTerms;
-use sluice_client::{
-    Client, ConsumerMessage, GroupSettings, ProductId, Reserve, ReserveOutcome, UserId,
-};
+use sluice_client::{CartOutcome, Client, ConsumerMessage, GroupSettings, ProductId};
+use sluice_testkit::buying::new_cart;
 use sluice_testkit::harness::consumer::{RecordingConsumer, last_sequence};
 use sluice_testkit::harness::{ServerHarness, TIMEOUT, run, seed};
 use tokio::sync::oneshot;
@@ -32,7 +31,7 @@ const PRODUCTS: usize = 24;
 /// Session timeout of a crashed member. It is short, so that the other members continue soon.
 const SESSION_MS: u32 = 1_000;
 
-/// Lag in events at which the server answers `Queueing` to new reservations.
+/// Lag in events at which the server answers `Queueing` to new holds.
 const LAG_MAX: u64 = 200;
 
 /// A delivery: the member, the event, and whether the member could acknowledge it.
@@ -221,16 +220,13 @@ fn buyers_get_queueing_until_a_group_with_a_lag_limit_has_caught_up() {
 
         let mut bought = 0;
         let queued = loop {
-            let order = Reserve::new(1, UserId(bought + 1), 1);
-            match client.reserve_with(order).await.unwrap() {
-                ReserveOutcome::Reserved { .. } => bought += 1,
-                ReserveOutcome::Queueing { id } => break id,
+            let cart = new_cart(1, bought + 1, 1);
+            match client.hold_cart(&cart).await.unwrap().outcome {
+                CartOutcome::Reserved { .. } => bought += 1,
+                CartOutcome::Queueing { .. } => break cart,
                 other => panic!("{other:?}"),
             }
-            assert!(
-                bought <= LAG_MAX + 1,
-                "reservations are still admitted although the group lags"
-            );
+            assert!(bought <= LAG_MAX + 1, "holds are still admitted although the group lags");
         };
         let group = client.group("orders").await.unwrap().unwrap();
         let lag = last_sequence(&client).await - group.cursor;
@@ -242,16 +238,15 @@ fn buyers_get_queueing_until_a_group_with_a_lag_limit_has_caught_up() {
             .await;
         let retry = async {
             loop {
-                let order = Reserve::new(1, UserId(bought + 1), 1).with_id(queued);
-                match client.reserve_with(order).await.unwrap() {
-                    ReserveOutcome::Reserved { .. } => return,
-                    ReserveOutcome::Queueing { .. } => {}
+                match client.hold_cart(&queued).await.unwrap().outcome {
+                    CartOutcome::Reserved { .. } => return,
+                    CartOutcome::Queueing { .. } => {}
                     other => panic!("{other:?}"),
                 }
             }
         };
-        harness.wait("the queued buyer to get a reservation", retry).await;
+        harness.wait("the queued buyer to get a hold", retry).await;
         consumer.stop().await;
-        eprintln!("{bought} reservations before the first buyer had to queue");
+        eprintln!("{bought} holds before the first buyer had to queue");
     });
 }

@@ -13,9 +13,10 @@ pub mod proxies;
 use std::time::Duration;
 
 use sluice_audit::InitialTerms;
-use sluice_client::{Client, ProductId, ProductTerms, ReservationId, ReserveOutcome, UserId};
+use sluice_client::{CartOutcome, Client, ProductId, ProductTerms, ReservationId};
 use sluice_launcher::ServerProcess;
 use sluice_launcher::cluster::NodeEndpoints;
+use sluice_testkit::buying::{hold, new_cart};
 use sluice_testkit::harness::{ClusterHarness, RunningSale, seed};
 use tokio::task::spawn_local;
 
@@ -156,7 +157,7 @@ impl<N: PeerNetwork> NetworkFaultScenario<N> {
         let next = self.wait_for_successor(leader).await;
         client_of_node(&self.harness, next).await.cancel(held, 1).await.unwrap();
         // If the node cannot be reached, the request waits.
-        let request = spawn_local(old_client.reserve_freed_unit());
+        let request = spawn_local(old_client.hold_freed_unit());
         self.wait_for_answers("answers of the new leader").await;
         repair(self, leader);
         self.harness.wait("an answer of the old leader", request).await.unwrap();
@@ -228,17 +229,14 @@ impl<N: PeerNetwork> NetworkFaultScenario<N> {
 
 /// A client that knows only one node.
 pub async fn client_of_node(harness: &ClusterHarness, node: u64) -> Client {
-    let builder = Client::builder()
-        .deadline(SINGLE_NODE_DEADLINE)
-        .resolve_budget(SINGLE_NODE_DEADLINE)
-        .connections(1);
+    let builder = Client::builder().deadline(SINGLE_NODE_DEADLINE).connections(1);
     builder
         .connect(&harness.node_url(node))
         .await
         .unwrap_or_else(|error| panic!("{error}\n{}", harness.log_output()))
 }
 
-/// A client that knows only one node, and a product whose only unit is reserved.
+/// A client that knows only one node, and a product whose only unit is held.
 struct SingleNodeClient {
     client: Client,
     product: ProductId,
@@ -247,8 +245,8 @@ struct SingleNodeClient {
 impl SingleNodeClient {
     const PRODUCT: ProductId = ProductId(77);
 
-    /// Creates the product, reserves its only unit, and checks that `node` refuses another
-    /// reservation. Returns a client of `node`, and the id of the hold.
+    /// Creates the product, holds its only unit, and checks that `node` refuses another
+    /// cart. Returns a client of `node`, and the id of the hold.
     async fn connect(harness: &ClusterHarness, node: u64) -> (Self, ReservationId) {
         let client_of_all = harness.client().await;
         let terms = ProductTerms {
@@ -259,22 +257,19 @@ impl SingleNodeClient {
             unlimited: false,
         };
         assert!(client_of_all.put_product(Self::PRODUCT, 1, terms).await.unwrap().is_done());
-        let Ok(ReserveOutcome::Reserved { id, .. }) =
-            client_of_all.reserve(Self::PRODUCT, UserId(1), 1).await
-        else {
-            panic!("the product has no free unit\n{}", harness.log_output());
-        };
+        let held = hold(&client_of_all, &new_cart(Self::PRODUCT, 1, 1)).await;
         let client = client_of_node(harness, node).await;
-        let outcome = client.reserve(Self::PRODUCT, UserId(2), 1).await;
-        assert!(matches!(outcome, Ok(ReserveOutcome::Insufficient { .. })), "{outcome:?}");
-        (Self { client, product: Self::PRODUCT }, id)
+        let outcome = client.hold_cart(&new_cart(Self::PRODUCT, 2, 1)).await.map(|it| it.outcome);
+        assert!(matches!(outcome, Ok(CartOutcome::Insufficient { .. })), "{outcome:?}");
+        (Self { client, product: Self::PRODUCT }, held.id)
     }
 
     /// Requests a unit that became free before this request was sent. A refusal would be stale.
-    async fn reserve_freed_unit(self) {
-        let outcome = self.client.reserve(self.product, UserId(3), 1).await;
+    async fn hold_freed_unit(self) {
+        let outcome =
+            self.client.hold_cart(&new_cart(self.product, 3, 1)).await.map(|it| it.outcome);
         // An error is allowed: the node may say that it does not lead, or that the outcome is
         // unknown.
-        assert!(matches!(outcome, Ok(ReserveOutcome::Reserved { .. }) | Err(_)), "{outcome:?}");
+        assert!(matches!(outcome, Ok(CartOutcome::Reserved { .. }) | Err(_)), "{outcome:?}");
     }
 }

@@ -3,7 +3,7 @@
 use std::net::TcpStream;
 
 use sluice_access::role::Role;
-use sluice_protocol::FrameKind;
+use sluice_protocol::FrameType;
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::raw_client::{RawClient, hello};
 use sluice_testkit::until;
@@ -54,7 +54,7 @@ mod thorough {
                 let mut client = RawClient::connect(address);
                 client.send(&hello());
                 let (header, body) = client.receive();
-                assert_eq!(header.kind, FrameKind::Fault);
+                assert_eq!(header.kind, FrameType::Fault);
                 assert!(String::from_utf8_lossy(&body).contains("maximum number of connections"));
             }
             let refused = || operator.metric(node, "sluice_connections_refused_total") as u64;

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use sluice_client::UserId;
+use sluice_testkit::buying::new_cart;
 use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{ClusterHarness, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
@@ -30,7 +30,7 @@ async fn expect_stop(harness: &ClusterHarness, effect: &str) {
     let client = harness.client().await.with_deadline(Duration::from_millis(500));
     sluice_testkit::until("the answer Busy", async || {
         let leader = process(cluster, harness.leader().await);
-        client.reserve(1, UserId(9), 1).await.unwrap_err().is_disk_full()
+        client.hold_cart(&new_cart(1, 9, 1)).await.unwrap_err().is_disk_full()
             && operator.metric(leader, "sluice_stopped_by_disks") > 0.0
     })
     .await;

@@ -12,53 +12,77 @@ use sluice_client::{Cart, Client, Reference, Shop};
 use sluice_launcher::ServerProcess;
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms};
 use sluice_protocol::request::ReservationIdItem;
-use sluice_protocol::{FrameKind, Status};
+use sluice_protocol::{Answer, FrameKind, ReservationId, ReservationState, Status};
 use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
-use sluice_testkit::raw_client::{RawClient, TERMS, frame, reserve_frame, reserve_item};
+use sluice_testkit::raw_client::{RawClient, TERMS, frame, hold_frame, hold_item, settle_frame};
 use sluice_testkit::until;
 use zerocopy::IntoBytes;
 
 use super::{OnCall, process, set_flag};
 
-const FRAME_ITEMS: u64 = 1_000;
+const FRAME_ITEMS: u64 = 500;
 
-/// Sends a frame with these ids until the leader has decided it. Returns its first status.
-async fn send(nodes: &[&ServerProcess], kind: FrameKind, ids: Range<u64>) -> Status {
-    let bytes = if kind == FrameKind::Reserve {
-        reserve_frame(1, &ids.map(|id| reserve_item(id.into(), 1, id, 1)).collect::<Vec<_>>())
-    } else {
-        let items: Vec<_> = ids.map(|id| ReservationIdItem::new(u128::from(id).into())).collect();
-        frame(kind, items.len(), 1, items.as_bytes())
-    };
-    let mut status = Status::Busy;
+/// Sends a frame until the leader has decided it.
+async fn send(nodes: &[&ServerProcess], bytes: &[u8]) -> Vec<Answer> {
+    use Status::{Busy, NotLeader, OutcomeUnknown};
+    let is_open = |it: &Answer| matches!(it.status(), Some(Busy | NotLeader | OutcomeUnknown));
+    let mut answers = Vec::new();
     until("a decision", async || {
         nodes.iter().any(|node| {
             let mut client = RawClient::with_handshake(node.launch().listen);
-            client.send(&bytes);
-            status = client.receive_answers().1[0].status().unwrap();
-            !matches!(status, Status::Busy | Status::NotLeader | Status::OutcomeUnknown)
+            client.send(bytes);
+            answers = client.receive_answers().1;
+            !answers.iter().any(is_open)
         })
     })
     .await;
-    status
+    answers
 }
 
-/// Sends new ids until the answer is `Full`. Returns the ids that were accepted.
-async fn fill(nodes: &[&ServerProcess], kind: FrameKind, first: u64, mib: u64) -> Range<u64> {
-    let mut next = first;
-    while send(nodes, kind, next..next + FRAME_ITEMS).await != Status::Full {
-        next += FRAME_ITEMS;
+/// Each cart has the user with its number. Returns the references of those that do not get `Full`.
+async fn hold(nodes: &[&ServerProcess], carts: Range<u64>) -> Vec<Reference> {
+    let holds: Vec<_> = carts.map(|cart| hold_item(cart.into(), 1, cart, 1)).collect();
+    let answers = send(nodes, &hold_frame(1, &holds)).await;
+    let accepted = holds.iter().zip(answers).filter(|(_, it)| it.status() != Some(Status::Full));
+    accepted.map(|(hold, answer)| hold.reference_in(&answer).expect("it is held")).collect()
+}
+
+/// Holds new carts until the answer is `Full`.
+async fn fill(nodes: &[&ServerProcess], first: u64, mib: u64) -> Vec<Reference> {
+    let mut held = Vec::new();
+    for next in (first..).step_by(FRAME_ITEMS as usize) {
         assert!(64 * (next - first) < mib << 20, "the records alone exceed the limit");
+        let more = hold(nodes, next..next + FRAME_ITEMS).await;
+        if more.is_empty() {
+            break;
+        }
+        held.extend(more);
     }
-    first..next
+    held
 }
 
-async fn confirm(nodes: &[&ServerProcess], ids: Range<u64>) {
-    for id in ids.step_by(FRAME_ITEMS as usize) {
-        let status = send(nodes, FrameKind::Confirm, id..id + FRAME_ITEMS).await;
-        assert!(matches!(status, Status::Confirmed | Status::Already), "{status:?}");
+async fn pay(nodes: &[&ServerProcess], references: &[Reference]) {
+    for some in references.chunks(FRAME_ITEMS as usize) {
+        for answer in send(nodes, &settle_frame(1, some)).await {
+            assert_eq!(answer.state(), ReservationState::Confirmed, "{answer:?}");
+        }
+    }
+}
+
+/// Returns the first status.
+async fn cancel(nodes: &[&ServerProcess], ids: impl Iterator<Item = ReservationId>) -> Status {
+    let items: Vec<_> = ids.map(ReservationIdItem::new).collect();
+    let bytes = frame(FrameKind::Cancel, items.len(), 1, items.as_bytes());
+    send(nodes, &bytes).await[0].status().unwrap()
+}
+
+/// Cancels unknown ids until the answer is `Full`.
+async fn fill_with_tombstones(nodes: &[&ServerProcess], mib: u64) {
+    let mut unused = (1..(mib << 20) / 64).map(|number| ReservationId(number.into())).peekable();
+    while cancel(nodes, unused.by_ref().take(FRAME_ITEMS as usize)).await != Status::Full {
+        assert!(unused.peek().is_some(), "the records alone exceed the limit");
     }
 }
 
@@ -90,19 +114,19 @@ async fn fill_a_cluster(mib: u64, further_snapshots: usize) {
         let result = operator.command(&format!("{line} --server {} --deadline 30s", harness.url));
         assert_eq!(result.0, 0, "{result:?}");
     }
-    let held = fill(&running(&harness), FrameKind::Reserve, 1, mib).await;
-    println!("{mib} MiB hold {} reservations", held.end - 1);
-    assert!(held.end > 500 * mib);
+    let held = fill(&running(&harness), 1, mib).await;
+    println!("{mib} MiB hold {} carts", held.len());
+    assert!(held.len() as u64 > 500 * mib);
     for text in ["a majority lacks memory", "Node 3 has used all of what its memory limit"] {
         operator.expect_warning(&harness.cluster, text).await;
     }
     assert!(operator.metric(process(&harness.cluster, 1), "sluice_memory_fill_ratio") < 1.0);
 
-    // Node 3 misses the confirms. It then needs a snapshot while it has a full ledger.
+    // Node 3 misses the payments. It then needs a snapshot while it has a full ledger.
     assert_peak_within(process(&harness.cluster, 3), mib, "full");
     harness.kill(3);
-    confirm(&running(&harness), held.clone()).await;
-    assert_peak_within(process(&harness.cluster, 2), mib, "confirmed");
+    pay(&running(&harness), &held).await;
+    assert_peak_within(process(&harness.cluster, 2), mib, "paid");
     harness.stop(1).await;
     harness.kill(2);
     harness.start_without_waiting(1);
@@ -111,8 +135,8 @@ async fn fill_a_cluster(mib: u64, further_snapshots: usize) {
     harness.restart(2).await;
     harness.restart(3).await;
     let third = process(&harness.cluster, 3);
-    let sold = || operator.metric(third, "sluice_ledger_sold_units") as u64;
-    until("all confirms", async || sold() == held.end - 1).await;
+    let sold = || operator.metric(third, "sluice_ledger_sold_units") as usize;
+    until("all payments", async || sold() == held.len()).await;
     assert!(operator.metric(third, "sluice_snapshots_received_total") > 0.0);
     assert_peak_within(third, mib, "started, and received a snapshot");
     for _ in 0..further_snapshots {
@@ -122,9 +146,8 @@ async fn fill_a_cluster(mib: u64, further_snapshots: usize) {
 
     // A majority with more memory sells again, whichever node leads at first.
     raise_limit(&mut harness, 2, 2 * mib).await;
-    let (nodes, id) = (running(&harness), held.end + FRAME_ITEMS);
-    until("a sale", async || send(&nodes, FrameKind::Reserve, id..id + 1).await != Status::Full)
-        .await;
+    let nodes = running(&harness);
+    until("a sale", async || !hold(&nodes, 1 << 40..(1 << 40) + 1).await.is_empty()).await;
 }
 
 /// Pauses node 3 until the other nodes no longer have the entries that it lacks.
@@ -201,19 +224,19 @@ mod thorough {
             let mut harness = ServerHarness::start(seed(), &[]).await;
             RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
             let node = harness.server.as_ref().unwrap();
-            let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
+            let held = fill(&[node], 1, 64).await;
             assert!(OnCall::default().metric(node, "sluice_stopped_by_memory") > 0.0);
             // Tombstones must end too, and the cancels of holds must not.
-            fill(&[node], FrameKind::Cancel, 1 << 40, 64).await;
-            let status = send(&[node], FrameKind::Cancel, 1..2).await;
+            fill_with_tombstones(&[node], 64).await;
+            let status = cancel(&[node], [held[0].cart()].into_iter()).await;
             assert!(matches!(status, Status::Cancelled | Status::Already), "{status:?}");
             assert_peak_within(node, 64, "full");
             harness.kill();
             harness.restart();
             harness.wait_until_ready().await;
             let node = harness.server.as_ref().unwrap();
-            confirm(&[node], 1 + FRAME_ITEMS..held.end).await;
-            assert_peak_within(node, 64, "started and confirmed");
+            pay(&[node], &held[1..]).await;
+            assert_peak_within(node, 64, "started and paid");
         });
     }
 
@@ -224,23 +247,17 @@ mod thorough {
             let harness = ServerHarness::start(seed(), &flags).await;
             RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
             let node = harness.server.as_ref().unwrap();
-            let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
-            confirm(&[node], held.clone()).await;
+            let held = fill(&[node], 1, 64).await;
+            pay(&[node], &held).await;
             let ratio = || OnCall::default().metric(node, "sluice_memory_fill_ratio");
             until("the end of the warning", async || ratio() < 0.8).await;
             let metric = |name| OnCall::default().metric(node, name);
             until("purchase records", async || metric("sluice_ledger_purchase_records") > 0.0)
                 .await;
-            assert!(!fill(&[node], FrameKind::Reserve, held.end, 64).await.is_empty());
+            assert!(!fill(&[node], 1 << 29, 64).await.is_empty());
             // Old orders give their memory to new holds.
             until("space for holds", async || {
-                fill(
-                    &[node],
-                    FrameKind::Reserve,
-                    (1 << 30) + metric("sluice_ledger_records") as u64,
-                    64,
-                )
-                .await;
+                fill(&[node], (1 << 30) + metric("sluice_ledger_records") as u64, 64).await;
                 metric("sluice_ledger_purchase_records") == 0.0
             })
             .await;

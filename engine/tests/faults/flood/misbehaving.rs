@@ -6,9 +6,10 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use sluice_protocol::handshake::ProtocolFault;
 use sluice_protocol::header::{FrameHeader, HEADER_LEN};
 use sluice_protocol::limits::{ITEMS_MAX, REQUEST_BODY_MAX};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
-use sluice_protocol::{FaultCode, FrameKind, ProductId};
-use sluice_testkit::raw_client::{RawClient, frame, hello, reserve_frame, reserve_item};
+use sluice_protocol::{FaultCode, FrameKind, FrameType, PROTOCOL_VERSION_MAX, ProductId};
+use sluice_testkit::raw_client::{HOLDS_MAX, RawClient, frame, hello, hold_frame, hold_item};
 use zerocopy::IntoBytes;
 
 use super::PRODUCT;
@@ -28,7 +29,7 @@ pub(crate) fn connect_many(address: SocketAddr, count: usize) -> Vec<RawClient> 
             raw
         }));
         for raw in &mut all[from..] {
-            assert_eq!(raw.receive().0.kind, FrameKind::Welcome);
+            assert_eq!(raw.receive().0.kind, FrameType::Welcome);
         }
     }
     all
@@ -49,28 +50,29 @@ pub(crate) fn connect_half_closed(address: SocketAddr, count: usize) -> Vec<RawC
 /// Opens `count` connections, sends part of a frame on each, and closes them.
 pub(crate) fn open_and_abandon(address: SocketAddr, count: usize) {
     for raw in &mut connect_many(address, count) {
-        let frame = reserve_frame(1, &[reserve_item(1, PRODUCT, 1, 1)]);
+        let frame = hold_frame(1, &[hold_item(1, PRODUCT, 1, 1)]);
         raw.send(&frame[..frame.len() / 2]);
     }
 }
 
 /// Sends one more byte of a frame on each connection, and drops the connections that the server has
-/// closed. The frame has the maximum number of items, so it takes many rounds.
+/// closed. The frame is large, so it takes many rounds.
 pub(crate) fn send_next_byte(all: &mut Vec<RawClient>, byte: usize) {
-    let items: Vec<_> =
-        (0..ITEMS_MAX as u128).map(|id| reserve_item(id + 1, PRODUCT, 1, 1)).collect();
-    let frame = reserve_frame(1, &items);
+    let frame = large_frame();
     all.retain_mut(|raw| raw.stream.write_all(&frame[byte..=byte]).is_ok());
 }
 
-/// Sends a frame of maximum size on each connection, except for its last byte.
+/// Sends a large frame on each connection, except for its last byte.
 pub(crate) fn send_all_but_last_byte(all: &mut [RawClient]) {
-    let items: Vec<_> =
-        (0..ITEMS_MAX as u128).map(|id| reserve_item(id + 1, PRODUCT, 1, 1)).collect();
-    let frame = reserve_frame(1, &items);
+    let frame = large_frame();
     for raw in all {
         write_available(&mut raw.stream, &frame[..frame.len() - 1]);
     }
+}
+
+fn large_frame() -> Vec<u8> {
+    let holds: Vec<_> = (0..HOLDS_MAX as u128).map(|cart| hold_item(cart, PRODUCT, 1, 1)).collect();
+    hold_frame(1, &holds)
 }
 
 /// A client that repeats the request with the longest reply as often as its socket accepts it, and
@@ -123,7 +125,7 @@ fn write_available(stream: &mut TcpStream, bytes: &[u8]) -> usize {
 /// Frames that violate the protocol in every possible way, each with the expected fault. The
 /// boolean says whether the client completes a valid handshake before it sends the frame.
 pub(crate) fn malformed_frames() -> Vec<(bool, Vec<u8>, FaultCode)> {
-    let good = reserve_frame(1, &[reserve_item(1, PRODUCT, 1, 1)]);
+    let good = hold_frame(1, &[hold_item(1, PRODUCT, 1, 1)]);
     let changed = |at: usize, bytes: &[u8]| {
         let mut frame = good.clone();
         frame[at..at + bytes.len()].copy_from_slice(bytes);
@@ -149,8 +151,8 @@ pub(crate) fn malformed_frames() -> Vec<(bool, Vec<u8>, FaultCode)> {
         (true, changed(4, &too_long), FaultCode::BodyTooLong),
         (true, changed(4, &u32::MAX.to_le_bytes()), FaultCode::BodyTooLong),
         (true, changed(8, &[0x77]), FaultCode::BadKind),
-        (true, changed(8, &[FrameKind::ReserveReply as u8]), FaultCode::BadKind),
-        (true, sealed(changed(9, &[7])), FaultCode::BadVersion),
+        (true, changed(8, &[FrameType::Reply(Operation::HoldPurchase).byte()]), FaultCode::BadKind),
+        (true, sealed(changed(9, &[PROTOCOL_VERSION_MAX - 1])), FaultCode::BadVersion),
         (true, sealed(changed(10, &0_u16.to_le_bytes())), FaultCode::BadCount),
         (true, sealed(changed(10, &u16::MAX.to_le_bytes())), FaultCode::BadCount),
         (true, sealed(changed(10, &2_u16.to_le_bytes())), FaultCode::BadLength),
@@ -160,7 +162,7 @@ pub(crate) fn malformed_frames() -> Vec<(bool, Vec<u8>, FaultCode)> {
         (true, changed(HEADER_LEN, &[0xff]), FaultCode::BadChecksum),
         (true, sealed(changed(HEADER_LEN + 37, &[1])), FaultCode::ReservedNotZero),
         (true, hello(), FaultCode::HelloRepeated),
-        (false, good.clone(), FaultCode::HelloExpected),
+        (false, frame(FrameKind::Ping, 0, 1, &[]), FaultCode::HelloExpected),
         (
             false,
             b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03 a client that speaks TLS".to_vec(),
@@ -185,7 +187,7 @@ pub(crate) fn send_malformed_frames(address: SocketAddr, count: usize) -> Vec<Fa
         };
         raw.send(bytes);
         let (header, body) = raw.receive();
-        assert_eq!(header.kind, FrameKind::Fault, "{code:?}");
+        assert_eq!(header.kind, FrameType::Fault, "{code:?}");
         assert_eq!(ProtocolFault::decode(&body).unwrap().code, *code as u16, "{code:?}");
         assert_eq!(raw.stream.read(&mut [0; 1]).unwrap_or(0), 0, "a fault is the last frame");
         codes.push(*code);

@@ -116,8 +116,9 @@ impl ServerObserver {
             5,
             ProductIdItem::new(ProductId(PRODUCT)).as_bytes(),
         ));
-        let (_, body) = raw.receive();
-        let view = ProductView::from(parse_items::<ProductReply>(&body).unwrap()[0].record);
+        let (header, body) = raw.receive();
+        let (rows, _) = header.split_body(&body).unwrap();
+        let view = ProductView::from(parse_items::<ProductReply>(rows).unwrap()[0].record);
         assert_eq!(BoughtUnits { held: view.held, sold: view.sold }, bought);
         assert_eq!(view.stock, view.free + view.held + view.sold);
         assert_eq!(self.metrics().get("sluice_ledger_conservation_error_units"), 0);

@@ -7,10 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{JoinHandle, sleep, spawn};
 use std::time::{Duration, Instant};
 
-use sluice_protocol::request::{ReservationIdItem, ReserveItem};
-use sluice_protocol::{FrameKind, Status};
-use sluice_testkit::raw_client::{RawClient, TIMEOUT, frame, reserve_frame, reserve_item};
-use zerocopy::IntoBytes;
+use sluice_protocol::Status;
+use sluice_testkit::raw_client::{RawClient, TIMEOUT, hold_frame, hold_item, settle_frame};
 
 use super::PRODUCT;
 
@@ -19,8 +17,8 @@ const SINGLE_CLIENTS: u64 = 4;
 /// Clients that send frames of [`BATCH`] requests, with two frames in flight.
 const BATCH_CLIENTS: u64 = 2;
 const BATCH: u64 = 64;
-/// One in `CONFIRM_EVERY` reservations is confirmed.
-const CONFIRM_EVERY: u64 = 8;
+/// One in `PAY_EVERY` holds is paid.
+const PAY_EVERY: u64 = 8;
 
 /// Interval between two checks of the shared counter.
 const POLL: Duration = Duration::from_millis(1);
@@ -98,24 +96,17 @@ fn run_single_client(
         if stop.load(Ordering::Relaxed) {
             break;
         }
-        let id = u128::from(user) << 64 | u128::from(nth);
-        assert_eq!(
-            raw.reserve(reserve_item(id, PRODUCT, user, 1)),
-            Status::Reserved,
-            "{user}: request {nth}"
-        );
+        let hold = [hold_item(u128::from(user) << 64 | u128::from(nth), PRODUCT, user, 1)];
+        raw.send(&hold_frame(6, &hold));
+        let answer = raw.receive_answers().1[0];
+        assert_eq!(answer.status(), Some(Status::Reserved), "{user}: request {nth}");
         bought.held += 1;
-        if nth.is_multiple_of(CONFIRM_EVERY) {
-            raw.send(&frame(
-                FrameKind::Confirm,
-                1,
-                7,
-                ReservationIdItem::new(id.into()).as_bytes(),
-            ));
+        if nth.is_multiple_of(PAY_EVERY) {
+            raw.send(&settle_frame(7, &[hold[0].reference_in(&answer).unwrap()]));
             assert_eq!(
                 raw.receive_answers().1[0].status(),
                 Some(Status::Confirmed),
-                "{user}: confirmation {nth}"
+                "{user}: payment {nth}"
             );
             bought = BoughtUnits { held: bought.held - 1, sold: bought.sold + 1 };
         }
@@ -133,9 +124,8 @@ fn run_batch_client(
     let mut bought = BoughtUnits::default();
     let batch = |nth: u64| {
         let id = |line| u128::from(user) << 64 | u128::from(nth * BATCH + line);
-        let items: Vec<ReserveItem> =
-            (0..BATCH).map(|line| reserve_item(id(line), PRODUCT, user, 1)).collect();
-        reserve_frame(nth, &items)
+        let items: Vec<_> = (0..BATCH).map(|line| hold_item(id(line), PRODUCT, user, 1)).collect();
+        hold_frame(nth, &items)
     };
     raw.send(&batch(1));
     for nth in 2.. {

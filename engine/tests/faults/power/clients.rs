@@ -9,9 +9,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fastrand::Rng;
+use sluice_audit::buyer_name;
 use sluice_client::{
-    Client, ProductTerms, ReservationId, ReservationState, Reserve, StockChange, TermsChange,
+    Client, ProductTerms, ReservationId, ReservationState, StockChange, TermsChange,
 };
+use sluice_testkit::buying::cart;
 use sluice_testkit::harness::checkout::customer::Customer;
 use sluice_testkit::harness::checkout::log::{CheckoutLog, StepCounts};
 use sluice_testkit::harness::checkout::offers::create_drop;
@@ -29,7 +31,7 @@ pub const DROP: &str = "shop";
 
 const CUSTOMERS: u64 = 5;
 
-/// The clients with single reservations, in addition to the customers.
+/// The clients that buy outside of the drop, in addition to the customers.
 const CLIENTS: u64 = 2;
 
 /// The order of a customer has about this many times the requests of another order.
@@ -39,7 +41,7 @@ const CHECKOUT_WEIGHT: usize = 2;
 #[derive(Clone, Debug)]
 pub struct ClientScript {
     pub seed: u64,
-    /// Reservation ids start after this number.
+    /// The ids of stock changes start after this number. The names of carts are made from them.
     pub ids_from: u128,
     /// Number of orders of each client.
     pub orders: usize,
@@ -92,7 +94,6 @@ pub async fn run(url: &str, load: &ClientScript, received: &ReceivedOutcomes) {
     let client = Client::builder()
         .connections(2)
         .deadline(Duration::from_secs(20))
-        .resolve_budget(Duration::from_millis(1))
         .connect(url)
         .await
         .unwrap();
@@ -157,8 +158,8 @@ async fn check_out(mut customer: Customer, orders: usize, log: Rc<RefCell<Checko
 }
 
 impl ScriptedClient {
-    /// Reserves units, and then confirms the reservation, cancels it, or leaves it held. One call
-    /// in eight changes the stock instead. Returns `None` if the server has ended.
+    /// Holds a cart, and then pays it, empties it, or leaves it held. One call in eight
+    /// changes the stock instead. Returns `None` if the server has ended.
     async fn order(&mut self) -> Option<()> {
         self.next_id += 1;
         let id = ReservationId(self.next_id);
@@ -167,25 +168,25 @@ impl ScriptedClient {
         if self.rng.usize(..8) == 0 {
             return self.change_stock(id, product, quantity).await;
         }
-        let order = Reserve::new(product, self.rng.u64(..1000), quantity).with_new_id(id);
-        if !self.client.reserve_with(order).await.ok()?.is_reserved() {
+        let name = format!("cart-{}", (id.0 >> 64) as u64 ^ id.0 as u64);
+        let empty = cart(&name, buyer_name(self.rng.u64(..1000)));
+        let filled = empty.clone().item(product, quantity).revision(1);
+        let Some(reference) = self.client.hold_cart(&filled).await.ok()?.reference else {
             return Some(());
-        }
+        };
         let state = match self.rng.usize(..3) {
             0 => ReservationState::Held,
-            1 => self
-                .client
-                .confirm(id)
-                .await
-                .ok()?
-                .is_confirmed()
-                .then_some(ReservationState::Confirmed)?,
+            1 => {
+                let paid = self.client.settle_payment(reference, "paid", &[], false).await.ok()?;
+                assert!(paid.order.is_some(), "{paid:?}");
+                ReservationState::Confirmed
+            }
             _ => {
-                let _ = self.client.cancel(id, 17).await.ok()?;
+                let _ = self.client.hold_cart(&empty.revision(2)).await.ok()?;
                 ReservationState::Cancelled
             }
         };
-        self.received.push(id, state);
+        self.received.push(filled.first_id(), state);
         Some(())
     }
 

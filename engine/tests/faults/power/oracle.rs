@@ -12,9 +12,10 @@ use sluice_audit::{
     AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, RequestPurpose,
     read_final_state,
 };
-use sluice_client::{Client, Error, Product, Reserve};
+use sluice_client::{CartOutcome, Client, Error, Product};
 use sluice_protocol::request::{PutProductItem, StockChangeItem};
-use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status};
+use sluice_testkit::buying::new_cart;
 use sluice_testkit::harness::checkout::audit::audit;
 use sluice_testkit::harness::checkout::log::{CheckoutLog, StepResult};
 
@@ -106,10 +107,10 @@ impl Oracle {
             }
         }
         self.check_ids(client, &log).await?;
-        self.check_retries(&RecordingClient::new(client.clone(), log)).await?;
+        self.check_retries(client, log).await?;
         if let Some(product) = on_sale {
-            let reserve = Reserve::new(product, u64::MAX, 1).with_new_id(ReservationId(u128::MAX));
-            let outcome = client.reserve_with(reserve).await.map_err(no_answer)?;
+            let outcome =
+                client.hold_cart(&new_cart(product, u64::MAX, 1)).await.map_err(no_answer)?;
             if !outcome.is_reserved() {
                 return Err(format!("the server does not continue to sell: {outcome:?}"));
             }
@@ -136,18 +137,29 @@ impl Oracle {
     }
 
     /// Sends the requests with the highest ids again, if they are known to have had an effect.
-    async fn check_retries(&self, client: &RecordingClient) -> Result<(), String> {
+    async fn check_retries(
+        &self,
+        client: &Client,
+        log: Rc<RefCell<AuditLog>>,
+    ) -> Result<(), String> {
         use ReservationState::{Applied, Cancelled, Confirmed, Held};
+        let recording = RecordingClient::new(client.clone(), Rc::clone(&log));
         let has_effect =
             |it: &&ExpectedId| matches!(it.shown, Some(Held | Confirmed | Cancelled | Applied));
         for ExpectedId { request, shown } in
             self.ids.values().rev().filter(has_effect).take(RETRIES)
         {
-            let claim = client.retry(*request).await;
+            if *shown == Some(Cancelled) {
+                let late_copy = log.borrow_mut().begin_hold(*request).revision(1);
+                match client.hold_cart(&late_copy).await.map_err(no_answer)?.outcome {
+                    CartOutcome::Changed { .. } => continue,
+                    other => return Err(format!("wrong: a late copy gets {other:?}")),
+                }
+            }
+            let claim = recording.retry(*request).await;
             let repeated = match claim {
                 Some(OutcomeClaim::Held { first: false, .. }) => Some(Held),
-                Some(OutcomeClaim::Confirmed { first: false, .. }) => Some(Confirmed),
-                Some(OutcomeClaim::Cancelled { first: false, .. }) => Some(Cancelled),
+                Some(OutcomeClaim::Sold { first: false, .. }) => Some(Confirmed),
                 Some(OutcomeClaim::Applied { first: false, .. }) => Some(Applied),
                 _ => None,
             };
@@ -160,23 +172,19 @@ impl Oracle {
 
     fn record_request(&mut self, request: &RequestItem) {
         match request {
-            RequestItem::Reserve(item) => {
-                let purpose = RequestPurpose::Reserve;
-                self.record_id(item.id(), item.product(), item.user(), item.quantity(), purpose);
+            &RequestItem::Hold { id, name, buyer, product, quantity } => {
+                let cart = self.record_id(id, |log| log.add_cart(name, product, buyer, quantity));
+                let _ = self.reservations.begin_hold(cart);
             }
             RequestItem::Restock(item) => self.record_stock_change(item, RequestPurpose::Restock),
             RequestItem::WriteOff(item) => self.record_stock_change(item, RequestPurpose::WriteOff),
-            RequestItem::Confirm(item) => {
-                let request = self.allow_change(item.id(), ReservationState::Held);
-                self.reservations.record_confirm_sent(request);
+            RequestItem::Pay(id) => {
+                let cart = self.allow_end_of_hold(*id);
+                self.reservations.begin_payment(cart);
             }
-            RequestItem::Cancel(item) => {
-                let request = self.allow_change(item.id(), ReservationState::Held);
-                self.reservations.record_cancel_sent(request);
-            }
-            RequestItem::Resolve(item) => {
-                let request = self.allow_change(item.id(), ReservationState::None);
-                self.reservations.record_tombstone_sent(request);
+            RequestItem::Empty(id) => {
+                let cart = self.allow_end_of_hold(*id);
+                let _ = self.reservations.begin_emptying(cart);
             }
             RequestItem::Put(item) => {
                 let expected = self.products.entry(item.product()).or_default();
@@ -192,28 +200,24 @@ impl Oracle {
     }
 
     fn record_stock_change(&mut self, item: &StockChangeItem, purpose: RequestPurpose) {
-        self.record_id(item.id(), item.product(), UserId(0), item.quantity(), purpose);
+        self.record_id(item.id(), |log| {
+            log.add_stock_change(item.id(), item.product(), item.quantity(), purpose)
+        });
     }
 
     /// A request that is sent again stays one request.
     fn record_id(
         &mut self,
         id: ReservationId,
-        product: ProductId,
-        user: UserId,
-        quantity: u32,
-        purpose: RequestPurpose,
-    ) {
-        self.ids.entry(id).or_insert_with(|| {
-            let request = self.reservations.add_request(id, product, user, quantity, purpose);
-            ExpectedId { request, shown: None }
-        });
+        add: impl FnOnce(&mut AuditLog) -> RequestIndex,
+    ) -> RequestIndex {
+        let new = || ExpectedId { request: add(&mut self.reservations), shown: None };
+        self.ids.entry(id).or_insert_with(new).request
     }
 
-    /// Records a request that changes an id if this has the state `from`.
-    fn allow_change(&mut self, id: ReservationId, from: ReservationState) -> RequestIndex {
+    fn allow_end_of_hold(&mut self, id: ReservationId) -> RequestIndex {
         let expected = self.ids.get_mut(&id).expect("each id begins with its first request");
-        expected.shown.take_if(|shown| *shown == from);
+        expected.shown.take_if(|shown| *shown == ReservationState::Held);
         expected.request
     }
 
@@ -222,12 +226,11 @@ impl Oracle {
         let id = match request {
             RequestItem::Put(item) => return self.record_put_answer(item, answer),
             _ if SAY_NOTHING.contains(&status) => return,
-            RequestItem::Reserve(item) => item.id(),
             RequestItem::Restock(item) | RequestItem::WriteOff(item) => item.id(),
-            RequestItem::Confirm(item)
-            | RequestItem::Cancel(item)
-            | RequestItem::Resolve(item)
-            | RequestItem::Query(item) => item.id(),
+            RequestItem::Hold { id, .. }
+            | RequestItem::Empty(id)
+            | RequestItem::Pay(id)
+            | RequestItem::Query(id) => *id,
             RequestItem::Checkout(order, step) => {
                 let is_done = status != Status::UnknownReservation
                     && state_in(status, answer).is_some_and(|it| !it.took_nothing());
@@ -244,12 +247,14 @@ impl Oracle {
             "{id}: the answer {answer:?} contradicts {expected:?}"
         );
         expected.shown = shown;
-        if !is_read {
-            self.reservations.record_answer(
-                expected.request,
-                claim_in(status, answer),
-                answer.as_of(),
-            );
+        if is_read {
+            return;
+        }
+        let claim = claim_in(status, answer);
+        if matches!(request, RequestItem::Hold { .. }) && !claim.claims_effect() {
+            self.reservations.record_no_hold(expected.request, claim, answer.as_of());
+        } else {
+            self.reservations.record_answer(expected.request, claim, answer.as_of());
         }
     }
 
@@ -285,7 +290,6 @@ fn state_in(status: Status, answer: &Answer) -> Option<ReservationState> {
         Status::Confirmed => Some(ReservationState::Confirmed),
         Status::Cancelled => Some(ReservationState::Cancelled),
         Status::Done => Some(ReservationState::Applied),
-        Status::Tombstone => Some(ReservationState::Tombstone),
         Status::UnknownReservation => Some(ReservationState::None),
         Status::Already => Some(answer.state()),
         _ => None,
@@ -300,10 +304,9 @@ fn claim_in(status: Status, answer: &Answer) -> OutcomeClaim {
         Some(ReservationState::Held) => {
             OutcomeClaim::Held { sequence, deadline_ms: answer.deadline_ms(), first: false }
         }
-        Some(ReservationState::Confirmed) => OutcomeClaim::Confirmed { sequence, first },
-        Some(ReservationState::Cancelled) => OutcomeClaim::Cancelled { sequence, first },
+        Some(ReservationState::Confirmed) => OutcomeClaim::Sold { sequence, first },
+        Some(ReservationState::Cancelled) => OutcomeClaim::Released { sequence, first },
         Some(ReservationState::Applied) => OutcomeClaim::Applied { sequence, first },
-        Some(ReservationState::Tombstone) => OutcomeClaim::Tombstoned,
         _ => {
             let figures = (status == Status::Insufficient).then(|| (answer.free(), answer.held()));
             OutcomeClaim::Refused { status, figures }

@@ -6,24 +6,32 @@
 
 use std::collections::HashMap;
 
-use sluice_checker::recorded_run::frames::{FrameCall, calls_in, replies_in};
-use sluice_model::cart_request::CartRequest;
-use sluice_model::checkout_request::RunItems;
-use sluice_model::history::RecordedRequest;
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::cart::{CartItem, CartStamp, split_cart_order_id};
 use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::operation::{Operation, RequestItems};
-use sluice_protocol::request::{PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem};
-use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX};
-use sluice_testkit::harness::checkout::order::{OrderContents, OrderStep};
+use sluice_protocol::payment::Reference;
+use sluice_protocol::request::{PutProductItem, StockChangeItem};
+use sluice_protocol::text::TextList;
+use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX, ProductId, ReservationId};
+use sluice_testkit::harness::checkout::order::{EditStamp, OrderContents, OrderStep};
+use zerocopy::FromBytes;
 
-/// One item of a request, or a whole cart, basket or return.
+/// One item of a request, or a whole cart or return. A cart outside of the drop has the id of its
+/// first order.
 #[derive(Clone, Debug)]
 pub enum RequestItem {
-    Reserve(ReserveItem),
-    Confirm(ReservationIdItem),
-    Cancel(ReservationIdItem),
-    Resolve(ReservationIdItem),
-    Query(ReservationIdItem),
+    /// `name` and `buyer` are the numbers in the names of the cart and of its user.
+    Hold {
+        id: ReservationId,
+        name: u64,
+        buyer: u64,
+        product: ProductId,
+        quantity: u32,
+    },
+    Empty(ReservationId),
+    Pay(ReservationId),
+    Query(ReservationId),
     Put(PutProductItem),
     Restock(StockChangeItem),
     WriteOff(StockChangeItem),
@@ -50,8 +58,8 @@ impl CompletedFrame {
 struct RecordedConnection {
     incoming: Vec<u8>,
     outgoing: Vec<u8>,
-    /// The calls of each unanswered request, by correlation id.
-    open: HashMap<u64, Vec<FrameCall>>,
+    /// The items of each unanswered request, with their positions, by correlation id.
+    open: HashMap<u64, Vec<(usize, RequestItem)>>,
 }
 
 /// Collects the bytes of each connection and splits them into frames.
@@ -87,10 +95,16 @@ impl TrafficReader {
                 _ => continue,
             };
             let (items, texts) = header.split_body(&body).unwrap();
-            let calls = calls_in(RequestItems::parse(operation, items).unwrap(), &texts);
-            let calls = calls.unwrap_or_else(|| panic!("the clients do not send {operation:?}"));
-            frames.push(CompletedFrame::Request(calls.iter().map(to_item).collect()));
-            connection.open.insert(header.correlation, calls);
+            let items = RequestItems::parse(operation, items).unwrap();
+            let mut found = Vec::new();
+            let mut position = 0;
+            while position < usize::from(header.count) {
+                let (item, lines) = item_at(items, &texts, position);
+                found.push((position, item));
+                position += lines;
+            }
+            frames.push(CompletedFrame::Request(found.iter().map(|(_, it)| it.clone()).collect()));
+            connection.open.insert(header.correlation, found);
         }
         frames
     }
@@ -104,13 +118,14 @@ impl TrafficReader {
                 FrameType::Reply(operation) if is_recorded(operation) => operation,
                 _ => continue,
             };
-            let calls = connection.open.remove(&header.correlation);
-            let calls = calls.unwrap_or_else(|| panic!("reply without a request: {operation:?}"));
-            let requests: Vec<_> = calls.iter().map(|call| call.request).collect();
-            let (rows, _) = header.split_body(&body).unwrap();
-            let replies = replies_in(operation, &requests, rows);
-            let answers = replies.iter().map(|reply| reply.answer().expect("no page is empty"));
-            frames.push(CompletedFrame::Reply(calls.iter().map(to_item).zip(answers).collect()));
+            let items = connection.open.remove(&header.correlation);
+            let items = items.unwrap_or_else(|| panic!("reply without a request: {operation:?}"));
+            // Each row begins with its answer.
+            let with_answer = |(position, item): (usize, RequestItem)| {
+                let row = &body[position * operation.declaration().row_len..];
+                (item, Answer::read_from_prefix(row).unwrap().0)
+            };
+            frames.push(CompletedFrame::Reply(items.into_iter().map(with_answer).collect()));
         }
         frames
     }
@@ -134,72 +149,87 @@ fn take_frame(bytes: &mut Vec<u8>) -> Option<(Header, Vec<u8>)> {
     Some((header, body))
 }
 
-/// Only the customers of a checkout send texts.
-fn to_item(call: &FrameCall) -> RequestItem {
-    if !call.texts.is_empty() {
-        return to_checkout_item(call);
-    }
-    match call.request {
-        RecordedRequest::Reserve(item) => RequestItem::Reserve(item),
-        RecordedRequest::Confirm(item) => RequestItem::Confirm(item),
-        RecordedRequest::Cancel(item) => RequestItem::Cancel(item),
-        RecordedRequest::Resolve(item) => RequestItem::Resolve(item),
-        RecordedRequest::QueryReservation(item) => RequestItem::Query(item),
-        RecordedRequest::PutProduct(item) => RequestItem::Put(item),
-        RecordedRequest::Restock(item) => RequestItem::Restock(item),
-        RecordedRequest::WriteOff(item) => RequestItem::WriteOff(item),
-        RecordedRequest::QueryProduct(_) | RecordedRequest::Access(_) => RequestItem::Other,
-        other => panic!("the clients do not send {other:?} without texts"),
-    }
+/// The request that begins at this position of a frame, and the number of its lines.
+fn item_at(items: RequestItems<'_>, texts: &TextList, at: usize) -> (RequestItem, usize) {
+    let id = || text(texts.get(at).id);
+    let item = match items {
+        RequestItems::HoldPurchase(items) => {
+            let lines = &items[at..][..items[at].lines.into()];
+            return (cart_in(lines, texts, at), lines.len());
+        }
+        RequestItems::Return(items) => return return_in(&items[at], None, texts, at),
+        RequestItems::ReturnPurchase(items) => {
+            return return_in(&items[at].line, Some(items[at].reference), texts, at);
+        }
+        RequestItems::Settle(items) => {
+            let reference = items[at].reference;
+            match text(texts.get(at).note).strip_prefix("pay-") {
+                Some(order) => RequestItem::Checkout(order.into(), OrderStep::Pay { reference }),
+                None => RequestItem::Pay(reference.cart()),
+            }
+        }
+        RequestItems::Extend(items) => {
+            RequestItem::Checkout(id(), OrderStep::Extend { deadline_ms: items[at].deadline_ms() })
+        }
+        RequestItems::Cancel(_) => RequestItem::Checkout(id(), OrderStep::Cancel),
+        RequestItems::QueryReservation(items) => RequestItem::Query(items[at].id()),
+        RequestItems::PutProduct(items) => RequestItem::Put(items[at]),
+        RequestItems::Restock(items) => RequestItem::Restock(items[at]),
+        RequestItems::WriteOff(items) => RequestItem::WriteOff(items[at]),
+        _ => RequestItem::Other,
+    };
+    (item, 1)
 }
 
-fn to_checkout_item(FrameCall { request, texts }: &FrameCall) -> RequestItem {
-    let id = || texts.id().expect("the id has a name").to_owned();
-    let user = || texts.user().expect("the user has a name").to_owned();
-    let contents = |items| {
-        let note = texts.note().expect("the order has a note").to_vec();
-        OrderContents { user: user(), note: String::from_utf8(note).unwrap(), items }
-    };
-    let of_run =
-        |run: RunItems| contents(run.iter().map(|it| (it.name.to_owned(), it.quantity)).collect());
-    let (order, step) = match *request {
-        RecordedRequest::Cart(CartRequest { basket, stamp, .. }) => {
-            let step = if basket.items.iter().all(|item| item.quantity == 0) {
-                OrderStep::Empty { stamp, user: user() }
-            } else if basket.shared.hold_ms() == 0 {
-                OrderStep::Cart { stamp, contents: of_run(basket.items) }
-            } else {
-                OrderStep::Abandon { stamp, contents: of_run(basket.items) }
-            };
-            (id(), step)
+/// The users outside of the drop have the names of the audit.
+fn cart_in(lines: &[CartItem], texts: &TextList, at: usize) -> RequestItem {
+    let first = lines[0];
+    let order = text(texts.get(at).id);
+    let user = text(texts.get(at).user);
+    let id = first.reserve.id();
+    let quantity = first.reserve.quantity();
+    if let Some(buyer) = user.strip_prefix("buyer-") {
+        if quantity == 0 {
+            return RequestItem::Empty(id);
         }
-        RecordedRequest::Basket(basket) => {
-            let version = basket.shared.version();
-            (id(), OrderStep::Basket { version, contents: of_run(basket.items) })
-        }
-        RecordedRequest::Reserve(item) => {
-            let product = texts.product().expect("the product has a name").to_owned();
-            let contents = contents(vec![(product, item.quantity())]);
-            (id(), OrderStep::Basket { version: 1, contents })
-        }
-        RecordedRequest::Extend(item) => {
-            (id(), OrderStep::Extend { deadline_ms: item.deadline_ms() })
-        }
-        RecordedRequest::ConfirmVersion(item) => {
-            (id(), OrderStep::Confirm { version: item.version() })
-        }
-        RecordedRequest::MoveHold(_) => (id(), OrderStep::Move { user: user() }),
-        RecordedRequest::Cancel(_) => (id(), OrderStep::Cancel),
-        RecordedRequest::Return(shared, items) => {
-            let (_, order) = texts.fields().link().expect("the order has a name");
-            let products = items.iter().map(|item| item.name.to_owned()).collect();
-            let step = OrderStep::Return { id: id(), products, writes_off: shared.writes_off() };
-            (String::from_utf8(order.to_vec()).unwrap(), step)
-        }
-        RecordedRequest::QueryProduct(_) | RecordedRequest::Resolve(_) => {
-            return RequestItem::Other;
-        }
+        let (cart, _) = split_cart_order_id(order.as_bytes()).unwrap();
+        let name = cart.trim_start_matches("cart-").parse().unwrap();
+        let product = first.reserve.product();
+        return RequestItem::Hold { id, name, buyer: buyer.parse().unwrap(), product, quantity };
+    }
+    let stamp = match first.stamp() {
+        CartStamp::Revision(revision) => EditStamp::Revision(revision),
+        CartStamp::Tagged { attempt, tag } => EditStamp::Tagged(CartStamp::pack(attempt, tag)),
         other => panic!("the customers do not send {other:?}"),
     };
+    if quantity == 0 {
+        return RequestItem::Checkout(order, OrderStep::Empty { stamp, user });
+    }
+    let item =
+        |(line, nth): (&CartItem, _)| (text(texts.get(nth).product), line.reserve.quantity());
+    let items = lines.iter().zip(at..).map(item).collect();
+    let contents = OrderContents { user, note: text(texts.get(at).note), items };
+    let step = match first.hold_ms() {
+        0 => OrderStep::Cart { stamp, contents },
+        _ => OrderStep::Abandon { stamp, contents },
+    };
     RequestItem::Checkout(order, step)
+}
+
+fn return_in(
+    first: &ReturnItem,
+    reference: Option<Reference>,
+    texts: &TextList,
+    at: usize,
+) -> (RequestItem, usize) {
+    let lines = usize::from(first.lines);
+    let id = text(texts.get(at).id);
+    let order = id.rsplit_once("-return-").expect("its id begins with the order").0.to_owned();
+    let products = (at..at + lines).map(|nth| text(texts.get(nth).product)).collect();
+    let step = OrderStep::Return { id, reference, products, writes_off: first.writes_off() };
+    (RequestItem::Checkout(order, step), lines)
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8(bytes.to_vec()).unwrap()
 }

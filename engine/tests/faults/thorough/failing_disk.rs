@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use sluice_client::{
-    Cart, Client, ConfirmOutcome, ProductTerms, ReservationId, Reserve, ReserveOutcome,
-};
+use sluice_client::payments::SettleOutcome;
+use sluice_client::{Client, ProductTerms, Reference, ReservationId};
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
 use sluice_server::http_client;
 use sluice_storage::wal::Backend;
+use sluice_testkit::buying::{hold, new_cart};
 use sluice_testkit::children;
 use sluice_testkit::command::{sluice_binary, sluice_command};
 use sluice_testkit::harness::run;
@@ -35,33 +35,30 @@ const TERMS: ProductTerms = ProductTerms {
 
 const DROP: &str = "drop";
 
-/// So many carts and single reservations of one user are sent at once.
-const CARTS: u32 = 400;
-const RESERVES: u32 = 100;
+/// So many carts of one user are sent at once.
+const CARTS: u32 = 500;
 
 /// The time for a step that must succeed, also on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Acknowledged reservations, and those without an answer.
+/// Acknowledged holds, and those without an answer.
 #[derive(Default)]
-struct ReserveCalls {
-    reserved: Vec<ReservationId>,
+struct HoldCalls {
+    held: Vec<Reference>,
     unanswered: Vec<ReservationId>,
 }
 
-/// Number of reservations to confirm after the disk has become too full for new ones.
-const LATE_CONFIRMS: usize = 300;
+/// Number of holds to pay after the disk has become too full for new ones.
+const LATE_PAYMENTS: usize = 300;
 
 /// Creates the product and its drop. Returns a client that soon gives up without an answer.
 async fn prepare_sale(url: &str) -> Client {
-    // An outcome is unknown only after the server has failed. It cannot be resolved then, so the
-    // client hardly tries.
-    let builder = Client::builder().resolve_budget(Duration::from_millis(1));
-    let client = builder.deadline(PATIENCE).connect_deadline(PATIENCE).connect(url).await.unwrap();
+    let builder = Client::builder().deadline(PATIENCE).connect_deadline(PATIENCE);
+    let client = builder.connect(url).await.unwrap();
     assert!(client.put_product(PRODUCT, STOCK, TERMS).await.unwrap().is_done());
     let now_ms = client.product(PRODUCT).await.unwrap().unwrap().at.time_ms;
     let calendar = DropCalendar::once(now_ms, NEVER);
-    let terms = DropTerms { limit: CARTS + RESERVES, ..DropTerms::new(calendar) };
+    let terms = DropTerms { limit: CARTS, ..DropTerms::new(calendar) };
     let offer = OfferTerms { hold_ms: TERMS.hold_ms, ..OfferTerms::new(STOCK / 2) };
     let change = DropChange { offers: vec![(PRODUCT.into(), Some(offer))], ..terms.into() };
     client.drop_calls(DROP).unwrap().change(0, &change).await.unwrap().unwrap();
@@ -69,34 +66,25 @@ async fn prepare_sale(url: &str) -> Client {
 }
 
 /// Lets a new user hold all that the limit allows. Returns whether each call was answered.
-async fn hold_many(client: &Client, calls: &mut ReserveCalls) -> bool {
+async fn hold_many(client: &Client, calls: &mut HoldCalls) -> bool {
     let unanswered = calls.unanswered.len();
-    let user = (calls.reserved.len() + unanswered) as u64;
-    let hold_cart = async |number| {
-        let cart = Cart::new(format!("cart-{user}-{number}"), user).item(PRODUCT, 1);
-        (cart.first_id(), client.hold_cart(&cart).await.map(|result| result.is_reserved()))
-    };
-    let reserve = async |_| {
-        let order = Reserve::new(PRODUCT, user, 1);
-        (order.reservation_id(), client.reserve_with(order).await.map(|it| it.is_reserved()))
-    };
-    let (carts, reserves) =
-        tokio::join!(join_all((0..CARTS).map(hold_cart)), join_all((0..RESERVES).map(reserve)));
-    for (id, is_reserved) in carts.into_iter().chain(reserves) {
-        match is_reserved {
-            Ok(true) => calls.reserved.push(id),
-            Ok(false) => panic!("the drop has enough units, but refuses {id}"),
-            Err(_) => calls.unanswered.push(id),
+    let user = (calls.held.len() + unanswered) as u64;
+    let carts: Vec<_> = (0..CARTS).map(|_| new_cart(PRODUCT, user, 1)).collect();
+    let results = join_all(carts.iter().map(|cart| client.hold_cart(cart))).await;
+    for (cart, result) in carts.iter().zip(results) {
+        match result {
+            Ok(result) => calls.held.push(result.reference.expect("the drop has enough units")),
+            Err(_) => calls.unanswered.push(cart.first_id()),
         }
     }
     calls.unanswered.len() == unanswered
 }
 
-/// Reserves units until a call gets no answer and `has_failed` returns true. On a busy machine, a
+/// Holds carts until a call gets no answer and `has_failed` returns true. On a busy machine, a
 /// call can miss its deadline although the server still works.
-async fn sell_until_it_fails(url: &str, mut has_failed: impl FnMut() -> bool) -> ReserveCalls {
+async fn sell_until_it_fails(url: &str, mut has_failed: impl FnMut() -> bool) -> HoldCalls {
     let (client, started) = (prepare_sale(url).await, Instant::now());
-    let mut calls = ReserveCalls::default();
+    let mut calls = HoldCalls::default();
     loop {
         if !hold_many(&client, &mut calls).await && has_failed() {
             return calls;
@@ -106,18 +94,19 @@ async fn sell_until_it_fails(url: &str, mut has_failed: impl FnMut() -> bool) ->
 }
 
 /// Restarts the server on a working disk, and compares its state with the answers.
-async fn check(data: &Path, calls: &ReserveCalls) {
+async fn check(data: &Path, calls: &HoldCalls) {
     let server = ServingProcess::start(data);
     let client = Client::connect(&server.url).await.unwrap();
     compare(&client, calls).await;
 }
 
-/// Checks that all acknowledged reservations exist. All other held units must belong to requests
+/// Checks that all acknowledged holds exist. All other held units must belong to requests
 /// without an answer.
-async fn compare(client: &Client, calls: &ReserveCalls) {
-    let lost = calls.reserved.len() - count_existing(client, &calls.reserved).await;
-    assert_eq!(lost, 0, "of {} acknowledged reservations are lost", calls.reserved.len());
-    let expected = (calls.reserved.len() + count_existing(client, &calls.unanswered).await) as u64;
+async fn compare(client: &Client, calls: &HoldCalls) {
+    let held: Vec<_> = calls.held.iter().map(|reference| reference.cart()).collect();
+    let lost = held.len() - count_existing(client, &held).await;
+    assert_eq!(lost, 0, "of {} acknowledged holds are lost", calls.held.len());
+    let expected = (calls.held.len() + count_existing(client, &calls.unanswered).await) as u64;
     let product = client.product(PRODUCT).await.unwrap().unwrap();
     assert_eq!(product.held + product.sold, expected, "units are held without a request");
     assert_eq!(product.free + product.held + product.sold, product.stock);
@@ -125,7 +114,7 @@ async fn compare(client: &Client, calls: &ReserveCalls) {
     assert_eq!((results.held, results.sold), (product.held, product.sold));
 }
 
-/// Returns how many of these reservations exist.
+/// Returns how many of these orders exist.
 async fn count_existing(client: &Client, ids: &[ReservationId]) -> usize {
     let mut found = 0;
     for ids in ids.chunks(1000) {
@@ -143,7 +132,7 @@ fn expect_failure(child: TestProcess, data: &Path, expected_log: &[&str]) {
     let mut server = ServingProcess::wait_until_ready(child);
     let has_ended = || server.child.try_wait().unwrap().is_some();
     let calls = run(sell_until_it_fails(&server.url, has_ended));
-    assert!(!calls.reserved.is_empty(), "the disk failed too early");
+    assert!(!calls.held.is_empty(), "the disk failed too early");
     let code = server.child.wait().unwrap().code();
     let stderr = server.child.kill_and_read_stderr();
     assert_eq!(code, Some(70), "{stderr}");
@@ -231,7 +220,7 @@ fn a_write_of_sled_that_fails_slowly_ends_the_process() {
     }
 }
 
-async fn sell(client: &Client, users: usize, calls: &mut ReserveCalls) {
+async fn sell(client: &Client, users: usize, calls: &mut HoldCalls) {
     for _ in 0..users {
         assert!(hold_many(client, calls).await, "a call has got no answer");
     }
@@ -269,7 +258,7 @@ fn the_server_continues_if_a_snapshot_cannot_be_saved() {
             strace_with_fault(&trace, &files, "fsync,fdatasync,pwrite64,rename,openat", fault);
         let flags = ["--snapshot-every-bytes", "1MiB"];
         let server = ServingProcess::start_through(command, &data, &flags);
-        let mut calls = ReserveCalls::default();
+        let mut calls = HoldCalls::default();
         run(async {
             let client = prepare_sale(&server.url).await.with_deadline(PATIENCE);
             sell(&client, 60, &mut calls).await;
@@ -377,29 +366,27 @@ fn reservations_stop_before_the_disk_is_full_and_continue_when_space_is_free() {
         let is_not_ready =
             || !http_client::get(ops, "/readyz", PATIENCE).is_ok_and(|(code, _)| code == 200);
         let mut calls = sell_until_it_fails(&server.url, is_not_ready).await;
-        assert!(!calls.reserved.is_empty(), "the disk was full too early");
+        assert!(!calls.held.is_empty(), "the disk was full too early");
         if let Some(status) = server.child.try_wait().unwrap() {
             panic!("the server has stopped with {status}: {}", server.child.kill_and_read_stderr());
         }
-        // Reservations are not admitted, but everything can be read.
+        // Holds are not admitted, but everything can be read.
         let client =
             Client::builder().deadline(Duration::from_secs(60)).connect(&server.url).await.unwrap();
         compare(&client, &calls).await;
-        let refused = client.with_deadline(Duration::from_millis(300)).reserve(PRODUCT, 1, 1).await;
-        assert!(refused.is_err(), "the reservation must not be admitted: {refused:?}");
-        // The confirms run one after the other, so that each uses another page of the log. The
+        let cart = new_cart(PRODUCT, 1, 1);
+        let refused = client.with_deadline(Duration::from_millis(300)).hold_cart(&cart).await;
+        assert!(refused.is_err(), "the hold must not be admitted: {refused:?}");
+        // The payments run one after the other, so that each uses another page of the log. The
         // remaining disk space must be enough for them.
-        for id in &calls.reserved[..LATE_CONFIRMS] {
-            let paid = client.confirm(*id).await;
-            assert!(matches!(paid, Ok(ConfirmOutcome::Confirmed { .. })), "{paid:?}");
+        for reference in &calls.held[..LATE_PAYMENTS] {
+            let paid = client.settle_payment(*reference, "paid", &[], false).await.unwrap();
+            assert!(matches!(paid.outcome, SettleOutcome::Sold { .. }), "{paid:?}");
         }
         let ballast =
             format!("/proc/{}/root{}/ballast", server.child.id(), directory.path().display());
         std::fs::remove_file(ballast).unwrap();
-        match client.reserve(PRODUCT, 1, 1).await.unwrap() {
-            ReserveOutcome::Reserved { id, .. } => calls.reserved.push(id),
-            other => panic!("disk space is free again, but the answer is {other:?}"),
-        }
+        calls.held.push(hold(&client, &cart).await.reference);
         compare(&client, &calls).await;
     });
     assert_eq!(server.stop(Signal::TERM), 0);
@@ -410,7 +397,7 @@ fn reservations_stop_before_the_disk_is_full_and_continue_when_space_is_free() {
 fn a_full_disk_ends_the_process_without_a_loss() {
     let directory = tempfile::tempdir().unwrap();
     let script = "{ \"$@\"; echo \"ended with $?\"; rm \"$DIR/ballast\"; exec \"$@\"; }";
-    // With `--disk-free-min 0`, the server accepts reservations until the log has filled the disk.
+    // With `--disk-free-min 0`, the server accepts holds until the log has filled the disk.
     let mut child = start_on_small_disk(directory.path(), script, &["--disk-free-min", "0"]);
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
     let mut server = ServingProcess::from_ready_line(&lines.next().unwrap(), child);
@@ -418,7 +405,7 @@ fn a_full_disk_ends_the_process_without_a_loss() {
     let ballast = format!("/proc/{}/root{}/ballast", server.child.id(), directory.path().display());
     let has_ended = || !Path::new(&ballast).exists();
     let calls = run(sell_until_it_fails(&server.url, has_ended));
-    assert!(!calls.reserved.is_empty(), "the disk was full too early");
+    assert!(!calls.held.is_empty(), "the disk was full too early");
     assert_eq!(lines.next().unwrap(), "ended with 70");
     // The script has started the server again with `exec`: same process id, but other ports.
     let ready_line: Value = serde_json::from_str(&lines.next().unwrap()).unwrap();

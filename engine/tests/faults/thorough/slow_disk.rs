@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use sluice_protocol::Status;
-use sluice_protocol::request::ReserveItem;
 use sluice_server::http_client;
 use sluice_testkit::command::sluice_binary;
 use sluice_testkit::process::ServingProcess;
-use sluice_testkit::raw_client::{RawClient, reserve_frame, reserve_item};
+use sluice_testkit::raw_client::{RawClient, RawHold, hold_frame, hold_item};
 
 const PRODUCT: u64 = 7;
 
@@ -48,15 +47,10 @@ fn start_with_disk_delays(
     (server, raw)
 }
 
-/// Creates reservations with attempt 1. The log decides each retry, so its answer must wait for the
+/// Creates holds with attempt 1. The log decides each retry, so its answer must wait for the
 /// disk.
-fn retries(ids: std::ops::Range<u128>) -> Vec<ReserveItem> {
-    let retry = |id| {
-        let mut item = reserve_item(id, PRODUCT, 1, 1);
-        item.attempt = 1;
-        item
-    };
-    ids.map(retry).collect()
+fn retries(carts: std::ops::Range<u128>) -> Vec<RawHold> {
+    carts.map(|cart| hold_item(cart, PRODUCT, 1, 1).into_retry()).collect()
 }
 
 #[test]
@@ -66,7 +60,7 @@ fn a_request_that_a_slow_disk_delays_gets_outcome_unknown_in_time() {
     let (_served, mut raw) =
         start_with_slow_disk(directory.path(), &["--request-budget-default", "200ms"]);
     // This is the first request. Until it arrives, the idle net thread sleeps without a timer.
-    assert_eq!(raw.reserve(retries(1..2)[0]), Status::OutcomeUnknown);
+    assert_eq!(raw.hold(retries(1..2).remove(0)), Status::OutcomeUnknown);
 }
 
 #[test]
@@ -77,7 +71,7 @@ fn a_disk_that_hangs_causes_outcome_unknown_if_only_the_log_thread_writes() {
     // hangs, this thread cannot answer in time. Here the disk is fast until its 40th sync.
     let flags = ["--request-budget-default", "500ms", "--write-on-net-thread=false"];
     let (_served, mut raw) = start_with_disk_delays(directory.path(), &flags, "when=40+");
-    let mut statuses = retries(1..100).into_iter().map(|retry| raw.reserve(retry));
+    let mut statuses = retries(1..100).into_iter().map(|retry| raw.hold(retry));
     assert!(statuses.any(|status| status == Status::OutcomeUnknown));
 }
 
@@ -87,9 +81,10 @@ fn a_pipelining_client_stays_within_its_limit_while_the_disk_is_slow() {
     let directory = tempfile::tempdir().unwrap();
     let flags = ["--connection-items-max", "1024", "--request-budget-default", "10s"];
     let (server, mut raw) = start_with_slow_disk(directory.path(), &flags);
+    // With such short names, a frame has room for 700 carts.
     for name in 0..4_u64 {
         let first = u128::from(name) * 700 + 1;
-        raw.send(&reserve_frame(name, &retries(first..first + 700)));
+        raw.send(&hold_frame(name, &retries(first..first + 700)));
     }
     assert_eq!(raw.receive_answers().0, 0);
     // Two such frames exceed the limit of a connection. The server may read the second one only

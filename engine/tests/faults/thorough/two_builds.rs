@@ -9,6 +9,7 @@ use sluice_core::formats::Formats;
 use sluice_launcher::cluster::LocalCluster;
 use sluice_server::http_client;
 use sluice_server::peers::operator::OperatorRequest;
+use sluice_testkit::buying::{hold, new_cart};
 use sluice_testkit::command::sluice_binary;
 use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::{TIMEOUT, until};
@@ -44,7 +45,7 @@ async fn the_leader_writes_only_what_all_members_read() {
     let mut cluster = LocalCluster::start(&launch).await.unwrap();
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
     assert!(client.put_product(1, 9, ProductTerms::default()).await.unwrap().is_done());
-    let sell = async || assert!(client.reserve(1, 1, 1).await.unwrap().is_reserved());
+    let sell = async || hold(&client, &new_cart(1, 1, 1)).await;
 
     // Older nodes follow a newer leader. An older build can still read this leader's files.
     replace_binary(&mut cluster, 1, newer).await;

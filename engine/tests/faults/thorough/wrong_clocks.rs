@@ -4,11 +4,13 @@ use std::path::Path;
 use std::process::Command;
 
 use sluice_client::{
-    Client, ConfirmOutcome, Error, ProductId, ProductTerms, ReservationId, Reserve, ReserveOutcome,
-    SaleChange, TicketIssuer, UserId, last_server_time_ms, new_key_secret, new_reservation_id,
+    CartOutcome, Client, Error, ProductTerms, ReservationId, StockChange, TicketIssuer,
+    last_server_time_ms, new_key_secret, new_reservation_id,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_protocol::drops::{DropCalendar, NEVER, NO_QUOTA, OfferTerms};
 use sluice_server::peers::operator::OperatorRequest;
+use sluice_testkit::buying::{HeldCart, TestDrop, hold, new_cart, pay};
 use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, http_request, until};
@@ -17,18 +19,20 @@ const HOUR_MS: u64 = 3_600_000;
 
 /// Starts a cluster with two products. The only unit of product 1 is held for five minutes, and the
 /// sale of product 2 opens in nine minutes. A clock that is ten minutes ahead is past both times.
-async fn start_sale(dir: &Path, nodes: usize) -> (LocalCluster, Client, ReservationId) {
+async fn start_sale(dir: &Path, nodes: usize) -> (LocalCluster, Client, HeldCart) {
     let launch = cluster_launch(dir, nodes, &["--disk-free-min", "0"]);
     let cluster = LocalCluster::start(&launch).await.unwrap();
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
     let terms = ProductTerms { hold_ms: 300_000, ..ProductTerms::default() };
     assert!(client.put_product(1, 1, terms).await.unwrap().is_done());
-    let ReserveOutcome::Reserved { id, at, .. } = client.reserve(1, 1, 1).await.unwrap() else {
-        panic!("the unit is free")
-    };
-    let terms = ProductTerms { opens_ms: at.time_ms + 540_000, ..terms };
+    let held = hold(&client, &new_cart(1, 1, 1)).await;
+    let terms = ProductTerms { opens_ms: held.deadline_ms + 240_000, ..terms };
     assert!(client.put_product(2, 1, terms).await.unwrap().is_done());
-    (cluster, client, id)
+    (cluster, client, held)
+}
+
+async fn try_to_hold(client: &Client, product: u64) -> CartOutcome {
+    client.hold_cart(&new_cart(product, 2, 1)).await.unwrap().outcome
 }
 
 /// The environment of a process whose system clock has this offset.
@@ -42,7 +46,7 @@ fn clock_variables(offset: &str) -> Vec<(String, String)> {
 
 /// Starts a single node whose clock has this offset. It has 100 units of product 1.
 async fn start_with_clock(dir: &Path, offset: &str) -> (LocalCluster, Client) {
-    let flags = ["--disk-free-min", "0", "--clock-sync-wait", "0s", "--id-age-max", "10m"];
+    let flags = ["--disk-free-min", "0", "--clock-sync-wait", "0s", "--outcome-retention", "2s"];
     let flags = [&flags[..], &["--adapter-deadline", "50s"]].concat();
     let launch =
         ClusterLaunch { variables: clock_variables(offset), ..cluster_launch(dir, 1, &flags) };
@@ -106,8 +110,8 @@ async fn a_leader_whose_clock_is_ten_minutes_ahead_ends_no_hold_and_opens_no_sal
     })
     .await;
     until("another node to lead", async || {
-        assert!(matches!(client.reserve(1, 2, 1).await, Ok(ReserveOutcome::Insufficient { .. })));
-        assert!(matches!(client.reserve(2, 2, 1).await, Ok(ReserveOutcome::NotOpen { .. })));
+        assert!(matches!(try_to_hold(&client, 1).await, CartOutcome::Insufficient { .. }));
+        assert!(matches!(try_to_hold(&client, 2).await, CartOutcome::NotOpen { .. }));
         cluster.current_leader().await.is_some_and(|leader| leader != 3)
     })
     .await;
@@ -117,15 +121,15 @@ async fn a_leader_whose_clock_is_ten_minutes_ahead_ends_no_hold_and_opens_no_sal
 #[ignore = "needs faketime"]
 async fn a_clock_jump_of_eight_days_needs_a_flag_and_ends_no_hold() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut cluster, client, id) = start_sale(dir.path(), 1).await;
+    let (mut cluster, client, held) = start_sale(dir.path(), 1).await;
     restart_with_clock(&mut cluster, 1, "+200h");
     until("the advice", async || has_logged(&cluster, 1, "--time-jump-max 10d")).await;
     let flags = ["--time-jump-max", "10d", "--outage-grace", "10m", "--clock-sync-wait", "1s"];
     cluster.node_mut(1).launch_mut().flags.extend(flags.map(str::to_owned));
     restart_with_clock(&mut cluster, 1, "+200h");
-    assert!(matches!(client.reserve(2, 2, 1).await, Ok(ReserveOutcome::Reserved { .. })));
-    assert!(matches!(client.reserve(1, 2, 1).await, Ok(ReserveOutcome::Insufficient { .. })));
-    assert!(matches!(client.confirm(id).await, Ok(ConfirmOutcome::Confirmed { .. })));
+    assert!(matches!(try_to_hold(&client, 2).await, CartOutcome::Reserved { .. }));
+    assert!(matches!(try_to_hold(&client, 1).await, CartOutcome::Insufficient { .. }));
+    pay(&client, &held).await;
     assert!(has_logged(&cluster, 1, "ledger time jumps forward after an outage"));
 }
 
@@ -134,10 +138,10 @@ async fn a_clock_jump_of_eight_days_needs_a_flag_and_ends_no_hold() {
 async fn new_carts_and_tickets_buy_after_a_start_with_a_clock_that_was_an_hour_ahead() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, client) = start_with_clock(dir.path(), "+1h").await;
-    let (open, secret) = (SaleChange { opens_ms: Some(0), ..Default::default() }, new_key_secret());
-    let _ = client.put_sale("drop", open).await.unwrap();
-    let _ = client.add_sale_key("drop", 1, &secret).await.unwrap();
-    let _ = client.add_sale_products("drop", &[ProductId(1)]).await.remove(0).unwrap();
+    let drop = TestDrop::new("drop").offer(1, OfferTerms::new(NO_QUOTA));
+    drop.terms(|terms| terms.calendar = DropCalendar::once(0, NEVER)).apply(&client).await;
+    let secret = new_key_secret();
+    assert!(client.add_sale_key("drop", 1, &secret).await.unwrap().is_done());
     let issuer = TicketIssuer::new("drop", 1, &secret).unwrap();
     cluster.node_mut(1).launch_mut().variables.clear();
     for _restart in 0..2 {
@@ -173,18 +177,26 @@ async fn a_client_with_a_wrong_clock_buys_on_each_port() {
     // The name of a cart has no age, even if it looks like an id with a time.
     assert_eq!(hold_by_redis(&cluster, "").status(), "reserved");
     assert_eq!(hold_by_http(&cluster)["status"], "reserved");
+    hold(&client, &new_cart(1, 7, 1)).await;
 
-    let pass_on = |id| client.reserve_with(Reserve::unmarked(id, ProductId(1), UserId(7), 1));
-    assert!(matches!(pass_on(new_reservation_id()).await, Err(Error::TooOld { .. })));
+    // The id of a restock has an age. It is too old once the ledger has freed a younger id.
+    let restock = |id| client.restock_with(StockChange::new(1, 1).with_id(id));
+    assert!(
+        restock(ReservationId::with_time(own_ms + HOUR_MS - 60_000, 1)).await.unwrap().is_done()
+    );
+    until("the refusal", async || {
+        matches!(restock(new_reservation_id()).await, Err(Error::TooOld { .. }))
+    })
+    .await;
     // The alert for wrong clocks of clients reads this series.
-    let series = r#"sluice_answers_total{kind="reserve",status="too_old"} 1"#;
+    let series = r#"sluice_answers_total{kind="restock",status="too_old"} 1"#;
     until("the count", async || send_http(&cluster, "ops", "GET /metrics", &[]).contains(series))
         .await;
     assert!(last_server_time_ms() > Some(own_ms + HOUR_MS / 2));
-    assert!(pass_on(new_reservation_id()).await.unwrap().is_reserved());
+    assert!(restock(new_reservation_id()).await.unwrap().is_done());
 
     // For this server, the clock of the client is far ahead.
     let dir = tempfile::tempdir().unwrap();
     let (_cluster, client) = start_with_clock(dir.path(), "-48h").await;
-    assert!(client.reserve(1, 7, 1).await.unwrap().is_reserved());
+    hold(&client, &new_cart(1, 7, 1)).await;
 }
