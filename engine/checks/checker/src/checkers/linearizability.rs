@@ -82,6 +82,7 @@ impl LinearizabilityChecker {
             for item in reply.answers().into_iter().enumerate() {
                 check_ticket_fault(hold, item, lowest_index, timeline)?;
             }
+            check_ticket_counts(call, hold, &reply.answers(), lowest_index, timeline)?;
         }
         Ok(source)
     }
@@ -144,4 +145,31 @@ fn check_ticket_fault(
         "{answer:?} names a fault that the ticket has at no index from {lowest_index} on: \
          {hold:?}"
     )
+}
+
+/// Checks that a refusal without the log has not ignored a ticket which was valid for an item at
+/// each index from `lowest_index` to that of the answer. Its tier may get units that others do not.
+fn check_ticket_counts(
+    call: &RecordedCall,
+    hold: &RecordedHold,
+    answers: &[Answer],
+    lowest_index: u64,
+    timeline: &Timeline,
+) -> Result<(), Violation> {
+    if hold.ticket.is_none() {
+        return Ok(());
+    }
+    let at = answers[0].as_of();
+    let first = lowest_index.min(at.index);
+    let times_ms = timeline.at(first).time_ms..=at.time_ms;
+    let is_valid = |nth: &usize| {
+        let faults = TicketFault::ALL.iter().map(|fault| TicketVerdict::Invalid(*fault as u8));
+        !faults.chain([TicketVerdict::Absent]).any(|verdict| {
+            timeline.is_verdict_possible(verdict, (hold, *nth), first..=at.index, &times_ms)
+        })
+    };
+    let items = (0..hold.items.iter().count()).filter(is_valid).map(|nth| 1 << nth).sum();
+    timeline.check_unlogged_hold(hold, &call.item_texts(), answers, items).or_else(|difference| {
+        violation!("linearizability", "{answers:?} ignores the ticket of {hold:?}: {difference}")
+    })
 }

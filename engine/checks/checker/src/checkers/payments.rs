@@ -92,6 +92,13 @@ impl PaymentBooks {
         if first.kind != EventType::Confirmed {
             return Ok(());
         }
+        // An exchange or a transfer has the payment of the order that it replaces.
+        if first.part_of().is_some() {
+            return match self.opens_ms.contains_key(&reference.cart()) {
+                true => Ok(()),
+                false => violation!("payments", "{first:?} replaces the unpaid {reference:?}"),
+            };
+        }
         let Some((_, issued_ms)) = self.issued.get(&reference).filter(|it| it.0 == goods) else {
             return violation!("payments", "{reference:?} buys other goods: {goods:?}");
         };

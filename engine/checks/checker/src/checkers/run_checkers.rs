@@ -116,7 +116,10 @@ impl RunCheckers {
                     self.outcome.on_change(order);
                     self.time.on_change(order);
                 }
-                // A refund gives the hold a new reference.
+                // Another stamp or a refund gives the hold a new reference.
+                RecordedRequest::Hold(hold) if hold.stamp != first.stamp => {
+                    self.outcome.on_change(order);
+                }
                 RecordedRequest::Settle(_) => self.outcome.on_change(order),
                 _ => {}
             }

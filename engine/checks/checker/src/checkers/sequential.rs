@@ -108,7 +108,7 @@ fn execute(state: &ModelState, call: &SequentialCall) -> Option<ModelState> {
 /// Without the log, the first attempt of a hold can get any refusal that is true. Returns the state
 /// after it, or `None` if the call has no such refusal.
 fn refuse_without_log(state: &ModelState, call: &SequentialCall) -> Option<ModelState> {
-    let hold = call.request.hold().filter(|hold| !hold.is_retry())?;
+    let hold = call.request.hold()?;
     let received = without_log_position(&call.reply.as_ref()?.1.answer()?);
     let mut next = state.clone();
     let refusals = ModelApplier::at_time(&mut next, &mut EntryChanges::default(), call.time_ms)

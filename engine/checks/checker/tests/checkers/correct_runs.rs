@@ -154,8 +154,11 @@ impl RandomClients {
                 let page = page.map(|view| ledger.product_reply(view));
                 Some(RecordedReply::Products(page.collect()))
             }
+            // A cart that has had units may outlive its first order, and is left to the log.
             RecordedRequest::Hold(hold)
-                if !hold.is_retry() && ledger.reservation(hold.id).is_none() =>
+                if !hold.is_retry()
+                    && ledger.reservation(hold.id).is_none()
+                    && self.references.iter().all(|it| it.cart() != hold.id) =>
             {
                 let item = hold.only_item()?;
                 let Some(state) = ledger.product_state(item.product) else {

@@ -70,7 +70,7 @@ impl Timeline {
             Some(run[0].0) == command && run.iter().map(|(_, answer)| answer).eq(answers)
         });
         let from_state = match call.request.hold() {
-            Some(hold) => self.check_unlogged_hold(hold, &call.item_texts(), answers),
+            Some(hold) => self.check_unlogged_hold(hold, &call.item_texts(), answers, 0),
             None => Err("only the log decides this request".to_owned()),
         };
         match (is_logged, from_state) {
@@ -81,12 +81,17 @@ impl Timeline {
         }
     }
 
-    /// Without the log, a cart can only get an answer that changes nothing, or a true refusal.
-    fn check_unlogged_hold(
+    /// Without the log, a cart can only get an answer that changes nothing, or a true refusal. The
+    /// bits of `ticket_items` are the items for which the ticket must count.
+    ///
+    /// # Errors
+    /// The difference from the correct answers.
+    pub fn check_unlogged_hold(
         &self,
         hold: &RecordedHold,
         texts: &[Texts],
         answers: &[Answer],
+        ticket_items: u32,
     ) -> Result<(), String> {
         let at = answers[0].as_of();
         let shop: &dyn ShopState = &PastState(self, at);
@@ -99,9 +104,11 @@ impl Timeline {
         match shop.cart_action(&request, &cart, FORMAT) {
             CartAction::Answer(answer) => self.check_all_equal(answers, answer),
             CartAction::Hold => match shop.basket_of_cart(&request, &cart) {
-                Ok(items) => self.check_unlogged_refusal(hold, &items, answers, |items| {
-                    OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
-                }),
+                Ok(items) => {
+                    self.check_unlogged_refusal(hold, &items, answers, ticket_items, |items| {
+                        OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
+                    })
+                }
                 Err(invalid) => self.check_all_equal(answers, invalid),
             },
             CartAction::Wait => {
@@ -117,6 +124,7 @@ impl Timeline {
         hold: &RecordedHold,
         items: &[BasketCommand],
         answers: &[Answer],
+        ticket_items: u32,
         plan: impl Fn(&mut [BasketCommand]) -> Result<OrderPlan, Answer>,
     ) -> Result<(), String> {
         let shop: &dyn ShopState = &PastState(self, answers[0].as_of());
@@ -145,7 +153,9 @@ impl Timeline {
         }
         // A ticket that no item needs is ignored.
         let mut reasons = Vec::new();
-        for choice in (1..1 << items.len()).chain([0]) {
+        for choice in
+            (1..1 << items.len()).chain([0]).filter(|it| it & ticket_items == ticket_items)
+        {
             match check(choice) {
                 Ok(()) => return Ok(()),
                 Err(reason) => {

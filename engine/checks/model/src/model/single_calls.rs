@@ -55,7 +55,7 @@ impl ModelApplier<'_> {
         self.shop().order_row(id, current.as_ref())
     }
 
-    /// `None` if the cart gets an answer before its items are checked.
+    /// `None` if only the log can answer.
     fn refusals_with(
         &self,
         hold: &RecordedHold,
@@ -65,7 +65,12 @@ impl ModelApplier<'_> {
         let (shop, commands) = (self.shop(), hold.commands(verdict));
         let request = SentCart::new(&commands, commands.iter().map(|it| it.item).collect(), texts);
         let cart = shop.find_cart(&request).ok()?;
-        let CartAction::Hold = shop.cart_action(&request, &cart, FORMAT) else { return None };
+        match shop.cart_action(&request, &cart, FORMAT) {
+            // Only the log knows whether the attempt has been given up.
+            CartAction::Answer(answer) => return Some(vec![answer]),
+            CartAction::Hold if !hold.is_retry() => {}
+            _ => return None,
+        }
         let mut items = shop.basket_of_cart(&request, &cart).ok()?;
         let plan = OrderPlan::of_cart(shop, &request, &cart, &mut items, FORMAT).ok()?;
         let mut refusals = Vec::from_iter(plan.refusals(shop, &items).map(|all| all[0]));
