@@ -106,7 +106,7 @@ fn check_frame(header: &Header, reference_header: &reference::ReferenceHeader, f
         kind if kind.is_request() && row.item_len != 0 => reference::check_items(row, body).err(),
         _ => result.as_ref().err().map(fault_code),
     };
-    assert_eq!(result.as_ref().err().map(fault_code), expected);
+    assert_eq!(result.as_ref().err().map(fault_code), expected, "{:?}: {body:?}", header.kind);
     if let Ok(reencoded) = result {
         assert_eq!(reencoded, body, "a decoded body encodes to the same bytes");
     }
@@ -191,7 +191,9 @@ fn read_reply(operation: Operation, body: &[u8]) {
     use Operation as K;
     match operation {
         K::Ping => {}
-        K::QueryReservation => read_rows(body, read_reservation),
+        K::QueryReservation | K::QueryCart | K::ListReservations => {
+            read_rows(body, read_reservation)
+        }
         K::QueryProduct | K::ListProducts | K::ListSaleProducts => read_rows(body, read_product),
         K::ListSales => read_rows(body, access::read_sale),
         K::ListTiers => read_rows(body, access::read_tier),
@@ -201,10 +203,6 @@ fn read_reply(operation: Operation, body: &[u8]) {
         K::ListGroups => read_rows(body, consumers::read_group),
         K::ListMembers => read_rows(body, consumers::read_member),
         K::ListDeadLetters => read_rows(body, consumers::read_dead_letter),
-        K::Fetch => {
-            consumers::read_delivery(body);
-            Ok(body.to_vec())
-        }
         K::Fetch | K::TakeEvents => consumers::read_delivery(body),
         // Each other row begins with an answer.
         _ => body.chunks(operation.declaration().row_len).for_each(|row| {

@@ -18,7 +18,7 @@ pub(super) enum Dimension {
     Products,
     /// Products in one drop, each with one buyer
     DropProducts,
-    /// Retired products in one drop
+    /// Retired products that one drop has offered
     RetiredProducts,
     /// Products in one drop that draw on others
     Draws,

@@ -141,10 +141,7 @@ impl ShopSetUp {
                 self.offer(room_drop(), &in_line)
             }
             SetUpStep::AddProductsElsewhere => self.offer(other_drop(), &in_drop),
-            SetUpStep::RemoveProductsElsewhere => {
-                let offers = in_drop.iter().map(|product| ((*product).into(), None)).collect();
-                self.shop.change_drop(other_drop(), |change| change.offers = offers)
-            }
+            SetUpStep::RemoveProductsElsewhere => self.withdraw(other_drop(), &in_drop),
             SetUpStep::Buy => self.buy(),
             SetUpStep::Restart => {
                 self.shop.node = self.shop.node.restarted();
@@ -164,6 +161,11 @@ impl ShopSetUp {
             _ => offer.clone(),
         };
         let offers = products.iter().map(|&id| (id.into(), Some(terms_of(id)))).collect();
+        self.shop.change_drop(name, |change| change.offers = offers)
+    }
+
+    fn withdraw(&mut self, name: SaleName, products: &[ProductId]) -> SweepResult {
+        let offers = products.iter().map(|&id| (id.into(), None)).collect();
         self.shop.change_drop(name, |change| change.offers = offers)
     }
 
@@ -204,6 +206,9 @@ impl ShopSetUp {
     fn open_line(&mut self) -> SweepResult {
         match self.dimension {
             Dimension::RetiredProducts => {
+                let [in_open_drop, in_room_drop] = self.added.clone();
+                self.withdraw(open_drop(), &in_open_drop)?;
+                self.withdraw(room_drop(), &in_room_drop)?;
                 let ids: Vec<_> = self.added.concat().into_iter().map(ProductIdItem::new).collect();
                 self.shop.send_all(&ids, |items| R::Retire(items), Status::Done)?;
             }

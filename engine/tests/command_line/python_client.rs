@@ -159,7 +159,9 @@ fn the_client_sells_with_a_real_server() {
     assert_eq!(step(&lines, "query name")[0]["b"], 1, "the shortfall");
 
     let [shoes, laces] = step(&lines, "too many laces")[..] else { panic!("{lines:?}") };
-    assert_eq!([&shoes["flags"], &laces["flags"], &laces["a"]], [0, 2, 2]);
+    let has_failed = |line: &Value| line["flags"].as_u64().unwrap() & 2 != 0;
+    assert_eq!([has_failed(shoes), has_failed(laces)], [false, true]);
+    assert_eq!(laces["a"], 2, "the free units");
     assert_eq!(step(&lines, "list draws")[0]["aux"], 2, "the drawn units");
     assert_eq!(step(&lines, "drawn line")[0]["order"], json!(["A-2#1", 2, 3, 3, 1]));
     assert_eq!(step(&lines, "change")[0]["aux"], 0x1_0002, "the second version of order 1");

@@ -110,7 +110,7 @@ pub const KINDS: &[KindRow] = &[
     row(0x58, 80, (1, 256), REQUEST_BODY_MAX, &[(77, 80)]),
     row(0x59, 32, (1, 1024), REQUEST_BODY_MAX, &[(28, 32)]),
     row(0x5a, 120, (1, 256), REQUEST_BODY_MAX, &[]),
-    row(0x5b, 5176, (1, 1), REQUEST_BODY_MAX, &[(52, 56)]),
+    row(0x5b, 5176, (1, 1), REQUEST_BODY_MAX, &[]),
     row(0x5c, 168, (1, 256), REQUEST_BODY_MAX, &[(52, 56)]),
     row(0x5d, 176, (1, 256), REQUEST_BODY_MAX, &[(52, 56), (169, 176)]),
     row(0x5e, 56, (1, 256), REQUEST_BODY_MAX, &[(41, 48)]),
@@ -274,16 +274,19 @@ pub fn item_flags(kind: u8) -> &'static [(usize, u8)] {
         0x20 | 0x27 | 0x29 => &[(41, 0), (42, 0), (43, 0)], // PutProduct
         0x2a => &[(53, 7)],                            // Return
         0x2e => &[(63, 15)],                           // TakeOver
-        0x2f => &[(12, 15), (13, 0), (14, 0), (15, 0)], // Resume
+        0x2f => &[(12, 31), (13, 0), (14, 0), (15, 0)], // Resume
         // PutGroup, also with the ten bits of its field `keep`
         0x30 | 0x60 => &[(44, 1), (45, 0), (46, 0), (47, 0), (69, 3), (70, 0), (71, 0)],
         0x3a => &[(32, 1), (33, 0), (34, 0), (35, 0)], // Nak
         0x40 => &[(72, 63), (73, 0), (74, 0), (75, 0)], // PutSale
         0x4c => &[(20, 1), (21, 0), (22, 0), (23, 0)], // AddBan
         0x50 => &[(44, 15), (45, 0), (46, 0), (47, 0)], // PutLine
+        0x5b => &[(52, 1), (53, 0), (54, 0), (55, 0)], // ExchangeBulletins
         0x61 => &[(60, 1), (80, 15), (81, 0), (82, 0), (83, 0)], // TakeEvents
         0x65 => &[(60, 1), (61, 0), (62, 0), (63, 0)], // ListPending
+        0x66 => &[(28, 1), (29, 0), (30, 0), (31, 0)], // Deliver
         0x6d => &[(52, 1), (53, 0), (54, 0), (55, 0)], // CommitDrop
+        0x70 => &[(16, 7)],                            // SetReturnTerms
         0x72 => &[(40, 1), (41, 0), (42, 0), (43, 0)], // BindGroup
         0x77 => &[(21, 1)],                            // QueryPurchase
         0x7a => &[(32, 1)],                            // AcceptReplacements

@@ -111,7 +111,7 @@ fn purchase_script() -> Vec<u8> {
         entry(1, settle(0, 2)),
     ];
     // The settings, no older steps, and the steps.
-    [&[100, 255], &list(&[])[..], &list(&steps)].concat()
+    [&[100, 200], &list(&[])[..], &list(&steps)].concat()
 }
 
 /// Tries one input with these entries as they are, and one from which the target builds them.
