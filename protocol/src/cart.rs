@@ -48,8 +48,8 @@ pub enum CartStamp {
     Revision(u64),
     /// The time of the call in microseconds since 1970, for a shop that counts no revisions.
     SentUs(u64),
-    /// A random number for this attempt of a purchase. After a resolve of its [`attempt_id`], the
-    /// request no longer applies. It needs version 6 of the protocol.
+    /// A random number for this attempt of a purchase. Once its [`attempt_id`] is given up, the
+    /// request no longer applies.
     Attempt(u64),
     /// An attempt that changes the cart only while this has the `tag`. A new cart has the tag 0,
     /// and each accepted request gives it another. It needs version 7 of the protocol.
@@ -77,9 +77,17 @@ impl CartStamp {
     }
 }
 
-/// The id that a client resolves to give an attempt up. Its high half is the text "attemp".
+/// The high half of the id of an attempt: the text "attemp".
+const ATTEMPT_ID_MARK: u128 = 0x6174_7465_6d70_0000;
+
+/// The id with which a client gives an attempt up.
 pub fn attempt_id(attempt: u64) -> ReservationId {
-    ReservationId(0x6174_7465_6d70_0000 << u64::BITS | u128::from(attempt))
+    ReservationId(ATTEMPT_ID_MARK << u64::BITS | u128::from(attempt))
+}
+
+/// Whether this is the result of [`attempt_id`].
+pub fn is_attempt_id(id: ReservationId) -> bool {
+    id.0 >> u64::BITS == ATTEMPT_ID_MARK
 }
 
 layouts! {

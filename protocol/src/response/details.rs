@@ -325,6 +325,13 @@ impl Answer {
         Self::busy(UPGRADE_RETRY_MS).with_numbers(BUSY_NEEDS_UPGRADE, 0, 0)
     }
 
+    /// Sluice no longer has this request, and has done nothing. It is a `Forbidden` with a = 1,
+    /// because only this status ends a call of 0.1.3 at once, and keeps the doubt about its earlier
+    /// attempts.
+    pub fn retired_request() -> Self {
+        Self::status_only(LedgerPosition::default(), Status::Forbidden).with_numbers(1, 0, 0)
+    }
+
     /// Whether this is the answer of [`Answer::busy_until_upgrade`].
     pub fn needs_upgrade(&self) -> bool {
         self.status() == Some(Status::Busy) && self.a.get() == BUSY_NEEDS_UPGRADE

@@ -5,8 +5,7 @@
 //!
 //! 1. [`session`] decodes requests, and encodes their replies.
 //! 2. [`frontend`] admits, defers or refuses each request. It uses the [`gate`], which has tokens
-//!    for the free units of each product, and the state that the replica has [`published`]. The
-//!    [`refusal_memory`] makes all copies of a request agree.
+//!    for the free units of each product, and the state that the replica has [`published`].
 //! 3. [`request`] is the message that carries admitted requests to the replica, and their answers
 //!    back.
 //! 4. [`replica`] writes the admitted requests into log entries, and replicates the entries with
@@ -31,7 +30,6 @@
 pub mod frontend;
 pub mod gate;
 pub mod published;
-pub mod refusal_memory;
 pub mod replica;
 pub mod request;
 pub mod session;

@@ -2,8 +2,7 @@
 //! index with its ledger time, the ReadIndex numbers, the bans, and the ledger's tables of keys.
 //!
 //! Only the replica thread writes this state, except for the requests for a ReadIndex, the
-//! buckets of rate limits, the refusals, the locks of sales and the bulletins of doors, which net
-//! threads write.
+//! buckets of rate limits, the recent refusals and the bulletins of doors, which net threads write.
 //!
 //! After each apply, the replica writes in this order:
 //! the returned tokens of the gate, the changed bans and product states, then
@@ -22,7 +21,6 @@ mod recent_entries;
 mod recent_refusals;
 mod recent_visits;
 mod refused_buyers;
-mod sale_locks;
 mod unknown_rooms;
 mod user_slots;
 
@@ -46,7 +44,6 @@ use crate::gate::{
 use crate::hash_key::HashKey;
 use crate::ledger::key_reader::{KeyReader, LedgerKeys};
 use crate::ledger::{Ledger, LedgerSale, PaddedUsers, UnknownPayments};
-use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
 use bulletin_board::BulletinBoard;
@@ -59,7 +56,6 @@ use recent_refusals::RecentRefusals;
 use recent_visits::RecentVisits;
 use refused_buyers::BuyerSketches;
 pub(crate) use refused_buyers::RefusalCounter;
-use sale_locks::SaleLocks;
 use unknown_rooms::UnknownRooms;
 
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
@@ -73,6 +69,8 @@ pub struct PublishedState {
     node: NodeId,
     gate: ArcSwapOption<Gate>,
     leader: AtomicU64,
+    /// The ledger clock when the gate was last opened.
+    leader_since_ms: AtomicU64,
     write_level: AtomicU8,
     is_paused: AtomicBool,
     is_fenced: AtomicBool,
@@ -104,7 +102,6 @@ pub struct PublishedState {
     /// `None` unless the ledger is older than names. It is current while the gate is open.
     pub(crate) padded_users: ArcSwapOption<PaddedUsers>,
     pub(crate) bans: BannedUsers,
-    pub(crate) refusals: RefusalMemory,
     /// All sales. The HTTP port signs tickets with their keys.
     pub(crate) sales: papaya::HashMap<SaleName, Arc<LedgerSale>, HashKey>,
     /// The lines of these sales.
@@ -114,7 +111,6 @@ pub struct PublishedState {
     pub(crate) recent_refusals: RecentRefusals,
     pub(crate) recent_visits: RecentVisits,
     pub(crate) refused_buyers: BuyerSketches,
-    pub(crate) sale_locks: SaleLocks,
     user_buckets: UserBuckets,
     keys: ArcSwapOption<LedgerKeys>,
     /// The ledger may have forgotten ids that were created before this time.
@@ -141,6 +137,7 @@ impl PublishedState {
             node,
             gate: ArcSwapOption::empty(),
             leader: AtomicU64::new(0),
+            leader_since_ms: AtomicU64::new(0),
             id_horizon_ms: AtomicU64::new(0),
             has_lookup_index: true,
             clock_offset_ms: AtomicU64::new(0),
@@ -163,7 +160,6 @@ impl PublishedState {
             products: papaya::HashMap::with_hasher(hash_key),
             padded_users: ArcSwapOption::empty(),
             bans: BannedUsers::new(hash_key),
-            refusals: RefusalMemory::new(RefusalLimits::default(), hash_key),
             sales: papaya::HashMap::with_hasher(hash_key),
             lines: papaya::HashMap::with_hasher(hash_key),
             bulletins: BulletinBoard::default(),
@@ -171,7 +167,6 @@ impl PublishedState {
             recent_refusals: RecentRefusals::default(),
             recent_visits: RecentVisits::default(),
             refused_buyers: BuyerSketches::default(),
-            sale_locks: SaleLocks::default(),
             user_buckets: UserBuckets::with_capacity(capacity),
             keys: ArcSwapOption::empty(),
             hash_key,
@@ -186,11 +181,6 @@ impl PublishedState {
     /// Switches the index for lookups on, as it is by default, or off.
     pub fn with_lookup_index(self, has_lookup_index: bool) -> Self {
         Self { has_lookup_index, ..self }
-    }
-
-    /// Sets how the leader remembers the refusals of unmarked requests.
-    pub fn with_refusal_limits(self, limits: RefusalLimits) -> Self {
-        Self { refusals: RefusalMemory::new(limits, self.hash_key), ..self }
     }
 
     /// Lets the leader keep about this many refusals for support. By default it keeps none.
@@ -228,6 +218,14 @@ impl PublishedState {
     /// Publishes the node id of the leader. 0 = unknown.
     pub fn set_leader(&self, leader: u64) {
         self.leader.store(leader, Ordering::Relaxed);
+    }
+
+    pub(crate) fn leader_since_ms(&self) -> u64 {
+        self.leader_since_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_leader_since(&self, clock_ms: u64) {
+        self.leader_since_ms.store(clock_ms, Ordering::Relaxed);
     }
 
     /// The answer to requests while the gate is shut. It says that nothing was done. If another
@@ -346,13 +344,7 @@ impl PublishedState {
     pub(crate) fn set_voters_offset(&self, offset_ms: i64) {
         if self.voters_offset_ms() != offset_ms {
             self.voters_offset_ms.store(offset_ms, Ordering::Relaxed);
-            self.refusals.set_lead(offset_ms.min(0).unsigned_abs());
         }
-    }
-
-    /// Whether a sale exists, as of the applied index of this node.
-    pub fn has_sale(&self, name: SaleName) -> bool {
-        self.sales.pin().contains_key(&name)
     }
 
     /// Each sale and drop that has not closed as of the applied index, and whether it is paused.

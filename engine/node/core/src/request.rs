@@ -17,10 +17,9 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, Unaligned};
 
-use crate::gate::{Gate, LentTokens};
+use crate::gate::LentTokens;
 use crate::ledger::command::CommandBatch;
 use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
-use crate::refusal_memory::CopyKey;
 
 /// The size of an entry that has no batch but `PauseLines`, rounded up.
 pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 48;
@@ -78,9 +77,9 @@ impl From<TextList> for FrameTexts {
 pub enum ReplicaOperation {
     /// Commands to propose to the log.
     Commands(CommandBatch),
-    /// New reservations that may exceed the user's limit, or whose id may already exist. The
-    /// replica checks them against the current ledger. It refuses those that the ledger does not
-    /// allow, and proposes the others to the log.
+    /// Holds that the published state cannot decide, or the change of a sale. The replica checks
+    /// them against the current ledger. It answers those that need no log entry, and proposes the
+    /// others.
     CheckThenPropose(CommandBatch),
     /// Reads reservations.
     ReadReservations(Vec<ReservationId>),
@@ -202,9 +201,9 @@ impl ReplyItems {
         }
     }
 
-    /// Appends the texts of the rows, if any row has one. It leaves out what the version lacks.
+    /// Appends the texts of the rows, if any row has one.
     #[inline]
-    pub fn encode_texts(&self, version: u8, out: &mut Vec<u8>) {
+    pub fn encode_texts(&self, out: &mut Vec<u8>) {
         let (texts, rows, has_header) = match self {
             Self::Rows { texts, .. } if !texts.is_empty() => (texts, self.len(), false),
             Self::Delivery(_, events, texts) if !texts.is_empty() => (texts, events.len(), true),
@@ -213,7 +212,7 @@ impl ReplyItems {
         if has_header {
             TextFields::NONE.encode(out);
         }
-        texts.in_version(version).encode(rows, out);
+        texts.encode(rows, out);
     }
 
     /// The rows as a client decodes them. Tests and the simulator have no session that does it.
@@ -304,21 +303,10 @@ pub struct ReplicaRequest {
     pub texts: FrameTexts,
     /// For each command, the index of its item in the frame.
     pub item_indexes: Vec<u16>,
-    /// For each command, whether it holds tokens from `gate`. Empty if no command does.
-    pub has_tokens: Vec<bool>,
-    /// The gate that the tokens were taken from. They can only be returned there.
-    pub gate: Option<Arc<Gate>>,
-    /// The tokens of its baskets.
+    /// The tokens of its holds.
     pub lent_tokens: LentTokens,
     /// Its tickets were verified against the state at this ledger time, or a later one.
     pub verified_ms: u64,
-    /// The items that may not take units, for example because of a rate limit: the item index and
-    /// the answer of each, in the order of `item_indexes`. An item gets this answer unless its id
-    /// has an outcome.
-    pub fallback_answers: Vec<(u16, Answer)>,
-    /// The unmarked requests that the refusal memory counts as in flight: the item index and the
-    /// key of each, in the order of `item_indexes`.
-    pub copy_keys: Vec<(u16, CopyKey)>,
     /// Items that the replica refused after a check of the ledger, and their answers. They are no
     /// longer in `item_indexes`. The other items are proposed to the log. All of them return
     /// together, because the frontend expects each request back exactly once.
@@ -393,18 +381,6 @@ impl ReplicaRequest {
     /// Returns all tokens to the gate that they came from. If that gate belongs to an earlier term,
     /// the current gate does not change.
     pub fn return_tokens(&mut self, stripe: usize) {
-        self.lent_tokens.put_back_from(0, stripe);
-        let Some(gate) = self.gate.take() else { return };
-        if let ReplicaOperation::Commands(CommandBatch::Reserve(items))
-        | ReplicaOperation::CheckThenPropose(CommandBatch::Reserve(items)) = &self.operation
-        {
-            for (item, _) in items.iter().zip(&self.has_tokens).filter(|(_, has_token)| **has_token)
-            {
-                if let Some(product_gate) = gate.product_gate(ProductId(item.product)) {
-                    product_gate.tokens.put_back(stripe, u64::from(item.quantity));
-                }
-            }
-        }
-        self.has_tokens.clear();
+        self.lent_tokens.put_back(stripe);
     }
 }

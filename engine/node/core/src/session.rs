@@ -20,9 +20,8 @@
 //! uses.
 //!
 //! The session uses the highest version of the protocol that both sides support. Only the session
-//! knows this version: the rest of the node always handles the newest one.
+//! knows this version. It also answers the requests that Sluice no longer has.
 
-mod older_clients;
 mod outbound;
 
 use bytes::BytesMut;
@@ -64,13 +63,13 @@ pub struct RequestCost {
 
 impl RequestCost {
     /// `count` is the number of items in the request, or the number of rows in its reply.
-    fn of(operation: Operation, count: usize, version: u8) -> Self {
+    fn of(operation: Operation, count: usize) -> Self {
         let declared = operation.declaration();
         let (items, rows_max) = match declared.reply {
             ReplyLength::Each => (count, count),
             ReplyLength::Page(_) | ReplyLength::Delivery => (1, declared.row_count_range().1),
         };
-        let has_texts = version >= 2 && declared.row_texts != TextKinds::NONE;
+        let has_texts = declared.row_texts != TextKinds::NONE;
         let texts_len = if has_texts { items * TEXTS_LEN_MAX } else { 0 };
         Self { items, reply_bytes: HEADER_LEN + rows_max * declared.row_len + texts_len }
     }
@@ -167,7 +166,7 @@ fn fault_text(code: FaultCode) -> &'static str {
 pub struct ServerSession {
     server_info: ServerInfo,
     handshake_done: bool,
-    /// The version of the protocol. It is 1 until the hello has arrived.
+    /// The version of the protocol. It is the oldest one until the hello has arrived.
     version: u8,
     inbound: BytesMut,
     /// Whether `inbound` is the buffer that all sessions share. [`ServerSession::return_buffer`]
@@ -244,7 +243,7 @@ impl ServerSession {
         let is_valid = (low.max(1)..=high).contains(&items);
         let is_accepting = self.handshake_done && !self.closed && !self.is_at_frame_limit();
         (is_valid && is_accepting && self.inbound.len() >= header.frame_len())
-            .then(|| RequestCost::of(operation, items, self.version))
+            .then(|| RequestCost::of(operation, items))
     }
 
     /// Decodes the next received frame. The result is a session event, which has nothing to do with
@@ -278,7 +277,7 @@ impl ServerSession {
             }
             Ok(ParsedFrame::Request(items, texts)) => {
                 self.in_flight += 1;
-                let cost = RequestCost::of(items.operation(), header.count.into(), self.version);
+                let cost = RequestCost::of(items.operation(), header.count.into());
                 self.in_flight_cost.items += cost.items;
                 self.in_flight_cost.reply_bytes += cost.reply_bytes;
                 return Ok(SessionEvent::Request {
@@ -324,7 +323,7 @@ impl ServerSession {
         let count = reply.len();
         self.in_flight =
             self.in_flight.checked_sub(1).expect("there are more replies than requests");
-        let cost = RequestCost::of(operation, count, self.version);
+        let cost = RequestCost::of(operation, count);
         self.in_flight_cost.items = self
             .in_flight_cost
             .items
@@ -335,18 +334,9 @@ impl ServerSession {
             return;
         }
         let kind = FrameType::Reply(operation);
-        let version = self.version;
-        self.outbound.push_frame(kind, version, count as u16, correlation, |out| {
-            let start = out.len();
+        self.outbound.push_frame(kind, self.version, count as u16, correlation, |out| {
             reply.encode(operation.declaration().row_len, out);
-            if version < 4 {
-                older_clients::remove_renewals(operation, &mut out[start..]);
-            }
-            if version == 1 {
-                older_clients::replace_later_events(operation, &mut out[start..]);
-            } else {
-                reply.encode_texts(version, out);
-            }
+            reply.encode_texts(out);
         });
     }
 
@@ -386,11 +376,6 @@ impl ServerSession {
             input,
             replies: self.outbound.memory_bytes() + self.in_flight_cost.reply_bytes,
         }
-    }
-
-    /// Whether the client has the version of the first doors, whose joins look like a shop's.
-    pub fn can_be_first_door(&self) -> bool {
-        self.version == 3
     }
 
     /// Whether the connection has the maximum number of unanswered frames.

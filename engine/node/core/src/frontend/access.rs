@@ -5,59 +5,100 @@
 //! ticket cannot use up the tokens of the user that it names.
 //!
 //! Deliberately not here: the refusal for a ban or a bad ticket (`ledger::admission`), and when a
-//! rejection may be sent (`reserve_decision`).
+//! rejection may be sent (`hold_decision`).
 
+use sluice_protocol::Answer;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::RateScope;
 use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::{Ticket, TicketFault};
-use sluice_protocol::{Answer, ReservationId};
 
 use crate::fault::mutant;
-use crate::gate::{BucketEmpty, PublishedSale, UserBucket};
-use crate::ledger::command::{ReserveCommand, TicketVerdict};
+use crate::gate::{BucketEmpty, ProductRules, PublishedSale, UserBucket};
+use crate::ledger::command::TicketVerdict;
+use crate::ledger::key_reader::KeyReader;
 use crate::ledger::outcome::Refusal;
 use crate::published::PublishedState;
-use crate::refusal_memory::CopyKey;
+use crate::time::Moment;
 
 /// The start of a ticket that a binding has returned. Such a ticket cannot move again.
 pub(super) const BOUND_EARLIEST_MS: u64 = 1;
 
-/// One reserve request, with the results of its checks so far. A deferred request is decided again
-/// later. Then it must not take a second token, and its signature is not computed again.
+/// What the decisions about the holds of one frame have in common.
+pub(super) struct DecisionContext<'a> {
+    pub(super) published: &'a PublishedState,
+    pub(super) keys: &'a KeyReader,
+    /// The buyer keys of the present hold.
+    pub(super) buyer_keys: &'a [BuyerKey],
+    /// The stripe of the gate's tokens that belongs to this thread.
+    pub(super) stripe: usize,
+    /// The applied position. The caller must have loaded it before the decision.
+    pub(super) applied: LedgerPosition,
+    /// Whether the ReadIndex has completed. Only then may the hold be refused.
+    pub(super) is_confirmed: bool,
+    pub(super) now: Moment,
+}
+
+impl DecisionContext<'_> {
+    /// The ledger clock. It is at least the ledger time of `applied`.
+    #[inline]
+    pub(super) fn clock_ms(&self) -> u64 {
+        self.published.ledger_clock_ms(self.now).max(self.applied.time_ms)
+    }
+
+    #[inline]
+    pub(super) fn access_check<'a>(
+        &'a self,
+        rules: Option<&'a ProductRules>,
+        ticket: Option<&'a Ticket>,
+    ) -> AccessCheck<'a> {
+        AccessCheck {
+            published: self.published,
+            sale: rules.and_then(|rules| rules.sale.as_deref()),
+            ticket,
+            buyer_keys: self.buyer_keys,
+            applied: self.applied,
+            clock_ms: self.clock_ms(),
+            mono_ms: self.now.mono_ms,
+        }
+    }
+
+    #[inline]
+    pub(super) fn may_know_id(&self, id: u128) -> bool {
+        self.published.may_know_id(self.keys, id.into())
+    }
+
+    /// The user whom a ticket names, if the cart of another user may borrow it.
+    #[inline]
+    pub(super) fn lender_of(&self, ticket: &Ticket, user: u64) -> Option<u64> {
+        let claims = ticket.claims();
+        let is_lent = claims.earliest_ms != BOUND_EARLIEST_MS
+            && !self.published.is_same_user(claims.user, user.into());
+        is_lent.then_some(claims.user.0)
+    }
+}
+
+/// The results of the checks of one hold in one sale. A deferred hold is decided again later. Then
+/// it must not take a second token, and its signature is not computed again.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ReserveAttempt {
-    pub(super) command: ReserveCommand,
-    pub(super) is_retry: bool,
-    pub(super) is_unmarked: bool,
-    /// Whether the ticket of a line may name another user, as in a cart.
+pub(super) struct SaleAccess {
+    pub(super) user: u64,
+    pub(super) verdict: TicketVerdict,
+    /// Whether the ticket of a line may name another user.
     pub(super) borrows_ticket: bool,
-    /// Whether the ledger judges the id in a single-use ticket, because the order has another.
-    pub(super) is_cart: bool,
-    /// Whether a name stands for the product. Each decision looks its number up again.
-    pub(super) has_name: bool,
-    /// The product for the refusal memory. It must not change when a name gets a number.
-    pub(super) copy_product: u64,
-    /// The key in the refusal memory, if the request is unmarked and has no single-use ticket.
-    pub(super) copy_key: Option<CopyKey>,
     /// The fingerprint of the key with which the signature was checked, and whether it matched.
     pub(super) signature: Option<(u64, bool)>,
     pub(super) has_user_token: bool,
     pub(super) has_sale_token: bool,
 }
 
-impl ReserveAttempt {
+impl SaleAccess {
     #[inline]
-    pub(super) fn new(command: ReserveCommand, is_retry: bool) -> Self {
+    pub(super) fn new(user: u64) -> Self {
         Self {
-            command,
-            is_retry,
-            is_unmarked: false,
+            user,
+            verdict: TicketVerdict::Absent,
             borrows_ticket: false,
-            is_cart: false,
-            has_name: false,
-            copy_product: command.product,
-            copy_key: None,
             signature: None,
             has_user_token: false,
             has_sale_token: false,
@@ -68,8 +109,8 @@ impl ReserveAttempt {
 /// Why a request may not proceed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum AccessRejection {
-    /// The product is unknown, the user is banned, or the ticket is bad.
-    Refusal(Answer),
+    /// The user is banned.
+    Banned(Answer),
     /// A rate limit is reached.
     Limited(Answer),
     /// The ledger clock has passed the ticket's latest use, but ledger time has not. A refusal must
@@ -95,28 +136,26 @@ pub(super) struct AccessCheck<'a> {
     pub(super) buyer_keys: &'a [BuyerKey],
     /// The applied position that was loaded before all other state.
     pub(super) applied: LedgerPosition,
-    /// The position at which the state of the product and of its sale is valid.
-    pub(super) at: LedgerPosition,
-    /// The ledger clock. It is at least the ledger time of `at`.
+    /// The ledger clock. It is at least the ledger time of `applied`.
     pub(super) clock_ms: u64,
     pub(super) mono_ms: u64,
 }
 
 impl AccessCheck<'_> {
     /// Reads the credentials, and stops at the first one for which the request will be refused. If
-    /// there is none, it takes a token of the user, and the command contains the verdict.
+    /// there is none, it takes a token of the user, and `attempt` contains the verdict.
     #[inline]
     pub(super) fn read_credentials(
         &self,
-        attempt: &mut ReserveAttempt,
+        attempt: &mut SaleAccess,
     ) -> Result<UserCredentials, AccessRejection> {
         if self.sale.is_none() && self.ticket.is_none() {
-            return Ok(UserCredentials { ban: self.ban(attempt), ticket: TicketVerdict::Absent });
+            return Ok(UserCredentials { ban: self.ban(attempt.user), ticket: TicketVerdict::Absent });
         }
         if let Err(fault) = self.check_claims(attempt) {
             return Ok(UserCredentials { ban: None, ticket: TicketVerdict::Invalid(fault as u8) });
         }
-        if let Some(banned) = self.ban(attempt) {
+        if let Some(banned) = self.ban(attempt.user) {
             return Ok(UserCredentials { ban: Some(banned), ticket: TicketVerdict::Absent });
         }
         let bucket = self.user_bucket(attempt).filter(|_| !attempt.has_user_token);
@@ -126,7 +165,7 @@ impl AccessCheck<'_> {
             bucket.check().map_err(limited)?;
         }
         self.record_verdict(attempt);
-        let credentials = UserCredentials { ban: None, ticket: attempt.command.ticket };
+        let credentials = UserCredentials { ban: None, ticket: attempt.verdict };
         match credentials.ticket.fault(false) {
             Some(TicketFault::Expired) => return Err(AccessRejection::JustExpired),
             Some(_) => return Ok(credentials),
@@ -141,9 +180,9 @@ impl AccessCheck<'_> {
 
     /// The answer `Banned`, if the user or a key certainly has a ban.
     #[inline]
-    pub(super) fn ban(&self, attempt: &ReserveAttempt) -> Option<Refusal> {
+    pub(super) fn ban(&self, user: u64) -> Option<Refusal> {
         let ban_of = |user| self.published.bans.refusal(user, self.applied, self.clock_ms);
-        if let Some(banned) = ban_of(attempt.command.user.into()) {
+        if let Some(banned) = ban_of(user.into()) {
             return Some(banned);
         }
         self.buyer_keys.iter().find_map(|key| Some(ban_of(key.number())?.of_key(key.kind, 0)))
@@ -152,7 +191,7 @@ impl AccessCheck<'_> {
     /// Takes a token of the user for a request that may need no ticket.
     pub(super) fn take_user_token(
         &self,
-        attempt: &mut ReserveAttempt,
+        attempt: &mut SaleAccess,
     ) -> Result<(), AccessRejection> {
         if let Some(bucket) = self.user_bucket(attempt)
             && !attempt.has_user_token
@@ -169,24 +208,24 @@ impl AccessCheck<'_> {
     #[inline]
     pub(super) fn take_sale_token(
         &self,
-        attempt: &mut ReserveAttempt,
+        attempt: &mut SaleAccess,
     ) -> Result<(), AccessRejection> {
         if let Some(sale) =
             self.sale.filter(|sale| sale.bucket.is_some() && !attempt.has_sale_token)
         {
-            let taken = self.published.take_sale_token(sale, attempt.command.user, self.mono_ms);
+            let taken = self.published.take_sale_token(sale, attempt.user, self.mono_ms);
             taken.map_err(AccessRejection::Limited)?;
             attempt.has_sale_token = true;
         }
         Ok(())
     }
 
-    /// Checks the ticket completely, and stores the verdict in the command. Call it before any
+    /// Checks the ticket completely, and stores the verdict. Call it before any
     /// command goes to the replica. Otherwise the ledger treats the ticket as absent.
     #[inline]
-    pub(super) fn record_verdict(&self, attempt: &mut ReserveAttempt) {
+    pub(super) fn record_verdict(&self, attempt: &mut SaleAccess) {
         if let Some(ticket) = self.ticket {
-            attempt.command.ticket = match self.verify(ticket, attempt) {
+            attempt.verdict = match self.verify(ticket, attempt) {
                 Ok(()) if ticket.claims().reservation.is_some() => {
                     TicketVerdict::SingleUse(ticket.claims().tier)
                 }
@@ -196,7 +235,7 @@ impl AccessCheck<'_> {
         }
     }
 
-    fn verify(&self, ticket: &Ticket, attempt: &mut ReserveAttempt) -> Result<(), TicketFault> {
+    fn verify(&self, ticket: &Ticket, attempt: &mut SaleAccess) -> Result<(), TicketFault> {
         self.check_claims(attempt)?;
         let key = self.sale.and_then(|sale| sale.key(ticket.key_id()));
         let (key, fingerprint) = key.ok_or(TicketFault::UnknownKey)?;
@@ -216,8 +255,7 @@ impl AccessCheck<'_> {
 
     /// The checks of a ticket that need no key.
     #[inline]
-    fn check_claims(&self, attempt: &ReserveAttempt) -> Result<(), TicketFault> {
-        let command = &attempt.command;
+    fn check_claims(&self, attempt: &SaleAccess) -> Result<(), TicketFault> {
         let Some(ticket) = self.ticket else {
             let is_required = self.sale.is_some_and(|sale| sale.settings.requires_ticket);
             return if is_required { Err(TicketFault::Missing) } else { Ok(()) };
@@ -230,17 +268,13 @@ impl AccessCheck<'_> {
             return Err(TicketFault::WrongSale);
         }
         let is_lent = attempt.borrows_ticket && self.sale.is_some_and(|it| it.tickets.is_some());
-        if !is_lent && !self.published.is_same_user(claims.user, command.user.into()) {
+        if !is_lent && !self.published.is_same_user(claims.user, attempt.user.into()) {
             return Err(TicketFault::WrongUser);
-        }
-        if claims.reservation.is_some_and(|id| id != ReservationId(command.id) && !attempt.is_cart)
-        {
-            return Err(TicketFault::WrongReservation);
         }
         if self.clock_ms < claims.earliest_ms && !self.is_in_time_for_voters(ticket) {
             return Err(TicketFault::TooEarly);
         }
-        if self.has_expired(ticket, self.at.time_ms) {
+        if self.has_expired(ticket, self.applied.time_ms) {
             return Err(TicketFault::Expired);
         }
         Ok(())
@@ -248,8 +282,8 @@ impl AccessCheck<'_> {
 
     /// The bucket of the user, if the sale has a limit for users.
     #[inline]
-    fn user_bucket(&self, attempt: &ReserveAttempt) -> Option<UserBucket<'_>> {
-        self.published.user_bucket(self.sale?, attempt.command.user, self.mono_ms)
+    fn user_bucket(&self, attempt: &SaleAccess) -> Option<UserBucket<'_>> {
+        self.published.user_bucket(self.sale?, attempt.user, self.mono_ms)
     }
 
     fn has_expired(&self, ticket: &Ticket, time_ms: u64) -> bool {

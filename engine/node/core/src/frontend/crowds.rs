@@ -11,20 +11,17 @@
 
 use sluice_protocol::Answer;
 use sluice_protocol::cart::CartItem;
-use sluice_protocol::limits::ATTEMPT_UNMARKED;
-use sluice_protocol::operation::Operation;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
 
 use super::Frontend;
-use super::access::ReserveAttempt;
-use super::basket_requests::{ItemRun, RunItem, to_reserve};
-use super::deferred::{DeferredRequest, FrameArrival};
+use super::access::{DecisionContext, SaleAccess};
+use super::deferred::{DeferredRequest, DeferredWait, FrameArrival, WaitingHolds};
+use super::hold_attempt::{HoldAttempt, is_retry, to_command};
 use super::published_view::{may_have_units, reaches_limits};
-use super::reserve_decision::DecisionContext;
 use super::room_passage::{RoomPassage, TicketedUnits};
-use super::routing::RoutedRequests;
+use super::routing::RoutedHolds;
 use super::seen_products::SeenProduct;
 use crate::ledger::command::CartCommand;
 use crate::ledger::demand::ProductDemand;
@@ -56,7 +53,7 @@ pub(super) struct CrowdCart {
 #[derive(Debug)]
 struct CrowdTicket {
     ticket: Ticket,
-    /// As in a [`ReserveAttempt`].
+    /// As in a [`SaleAccess`].
     signature: Option<(u64, bool)>,
 }
 
@@ -87,7 +84,7 @@ impl WantedGoods {
     #[inline]
     fn of(item: &CartItem, has_ticket: bool, texts: TextFields<'_>) -> Option<Self> {
         let quantity = item.reserve.quantity();
-        let is_plain = matches!(item.reserve.attempt, 0 | ATTEMPT_UNMARKED)
+        let is_plain = !is_retry(item)
             && quantity > 0
             && !item.waits()
             && texts.keys.is_empty()
@@ -149,13 +146,12 @@ impl CrowdCart {
     }
 
     #[inline]
-    fn attempt(&self, context: &DecisionContext<'_>) -> ReserveAttempt {
-        let mut attempt = ReserveAttempt::new(to_reserve(&self.item.reserve), false);
+    fn attempt(&self, context: &DecisionContext<'_>) -> SaleAccess {
+        let mut attempt = SaleAccess::new(self.item.reserve.user().0);
         if let Some(CrowdTicket { ticket, signature }) = self.ticket.as_deref() {
-            attempt.is_cart = true;
             attempt.signature = *signature;
             attempt.borrows_ticket =
-                context.published.lender_of(ticket, attempt.command.user).is_some();
+                context.lender_of(ticket, attempt.user).is_some();
         }
         attempt
     }
@@ -174,11 +170,11 @@ impl SharedRefusal {
         if !self.product.has_room_for(ticket) {
             return None;
         }
-        let access = context.access_check(self.product.rules(), Some(ticket), context.applied);
+        let access = context.access_check(self.product.rules(), Some(ticket));
         access.record_verdict(&mut attempt);
         *signature = attempt.signature;
         let units = TicketedUnits::of_one(self.demand.product, self.demand.ordered);
-        Some(access.room_passage(&attempt, attempt.command.ticket, units))
+        Some(access.room_passage(&attempt, attempt.verdict, units))
     }
 
     /// The checks that the decision about this cart alone would make besides. The last one takes a
@@ -188,29 +184,31 @@ impl SharedRefusal {
         let mut attempt = cart.attempt(context);
         let rules = self.product.rules();
         let may_be_at_limit = reaches_limits(&self.demand)
-            && may_have_units(context.keys, (&self.demand, rules), attempt.command.user, &[]);
+            && may_have_units(context.keys, (&self.demand, rules), attempt.user, &[]);
         // The id table is read after the state of the product, as for each refusal.
-        if may_be_at_limit || context.may_know_id(attempt.command.id) {
+        if may_be_at_limit || context.may_know_id(cart.item.reserve.id().0) {
             return false;
         }
-        let access = context.access_check(rules, cart.ticket(), context.applied);
+        let access = context.access_check(rules, cart.ticket());
         access.read_credentials(&mut attempt).is_ok_and(|it| it.ban.is_none())
     }
 }
 
 impl Frontend {
-    /// Keeps the refusal of the purchase that was decided last, if other carts would get it too.
+    /// Keeps the refusal of the hold that was decided last, if other carts would get it too.
     /// `answer` is `None` while it lacks its ReadIndex.
     pub(super) fn share_refusal(
         &mut self,
-        (item, ticket): (&CartItem, Option<&Ticket>),
+        hold: &HoldAttempt,
         texts: TextFields<'_>,
         at: LedgerPosition,
         answer: Option<Answer>,
     ) {
+        let Some(item) = &hold.only_item else { return };
+        let ticket = hold.tickets.first();
         let Some(goods) = WantedGoods::of(item, ticket.is_some(), texts) else { return };
-        let Some((product, demand)) = self.basket_scratch.impersonal_refusal() else { return };
-        let passage = self.basket_scratch.passages.first().map(|(_, passage)| *passage);
+        let Some((product, demand)) = self.hold_scratch.impersonal_refusal() else { return };
+        let passage = self.hold_scratch.passages.first().map(|(_, passage)| *passage);
         if ticket.is_some_and(|it| passage.is_none() || !product.has_room_for(it)) {
             return;
         }
@@ -268,44 +266,35 @@ impl Frontend {
     }
 
     #[inline]
-    pub(super) fn defer_crowd(&mut self, arrival: FrameArrival) {
-        let Some(first) = arrival.crowd.first() else { return };
-        let attempt = ReserveAttempt::new(to_reserve(&first.item.reserve), false);
-        let request = arrival.request(first.item_index, attempt);
-        self.counts.deferred += arrival.crowd.len() as u64;
-        self.defer(DeferredRequest { crowd: arrival.crowd, ..request });
+    pub(super) fn defer_crowd(&mut self, mut arrival: FrameArrival) {
+        let crowd = std::mem::take(&mut arrival.crowd);
+        if !crowd.is_empty() {
+            self.counts.deferred += crowd.len() as u64;
+            self.defer(arrival.request(WaitingHolds::Crowd(crowd)));
+        }
     }
 
-    /// Decides each cart of a crowd whose ReadIndex is confirmed. Some may be deferred alone.
+    /// Decides each cart of a crowd whose ReadIndex is confirmed. Some may be deferred alone, with
+    /// the `wait` of the crowd.
     pub(super) fn decide_crowd(
         &mut self,
-        crowd: &mut DeferredRequest,
-        routed: &mut RoutedRequests,
+        mut crowd: Vec<CrowdCart>,
+        wait: DeferredWait,
+        routed: &mut RoutedHolds,
         now: Moment,
     ) {
-        let texts = self.pending_frames[crowd.frame as usize].texts.clone();
-        for cart in &mut std::mem::take(&mut crowd.crowd) {
-            let item_index = cart.item_index;
-            if self.refuse_alike(crowd.frame, cart, texts.get(item_index), now) {
+        let texts = self.pending_frames[wait.frame as usize].texts.clone();
+        for cart in &mut crowd {
+            let first = cart.item_index;
+            if self.refuse_alike(wait.frame, cart, texts.get(first), now) {
                 continue;
             }
-            let commands = &[cart.item.to_command(Operation::HoldPurchase)];
-            let ticket = cart.ticket();
-            let run =
-                ItemRun { first: &cart.item, commands, ticket, texts: &texts, start: item_index };
-            let mut basket = self.basket_scratch.empty_attempt();
-            basket.purchase = Some(cart.item);
-            basket.tickets.extend(ticket);
-            let mut alone = DeferredRequest {
-                item_index,
-                attempt: CartItem::begin_attempt(run, &mut basket, &self.published),
-                basket: Some(basket),
-                ticket: ticket.copied().map(Box::new),
-                crowd: Vec::new(),
-                ..*crowd
-            };
-            if !self.try_basket(&mut alone, routed, true, now) {
-                self.defer(alone);
+            let mut hold = self.hold_scratch.empty_attempt();
+            hold.begin(&cart.item, &[to_command(&cart.item)], (&texts, first), &self.published);
+            hold.tickets.extend(cart.ticket());
+            hold.only_item = Some(cart.item);
+            if let Some(hold) = self.try_hold((wait.frame, first), hold, routed, true, now) {
+                self.defer(DeferredRequest { holds: WaitingHolds::Alone { first, hold }, wait });
             }
         }
     }

@@ -2,13 +2,11 @@
 
 use sluice_protocol::Answer;
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::ticket::Ticket;
 
-use super::access::ReserveAttempt;
-use super::basket_attempt::BasketAttempt;
+use super::hold_attempt::HoldAttempt;
 use super::crowds::CrowdCart;
 use super::pending_frames::{PendingFrame, ReplyTarget};
-use super::routing::RoutedRequests;
+use super::routing::RoutedHolds;
 use super::{BUSY_RETRY_MS, Frontend};
 use crate::fault::mutant;
 use crate::time::Moment;
@@ -21,7 +19,7 @@ const LONG_WAIT: (u64, u64) = (4, 20);
 /// deferred. That is many commits.
 const PUT_OFF_AFTER_MS: u64 = 25;
 
-/// When a frame of baskets has arrived, and which ReadIndex its refusals need.
+/// When a frame of holds has arrived, and which ReadIndex its refusals need.
 pub(super) struct FrameArrival {
     pub(super) frame: u32,
     pub(super) read_index: u64,
@@ -37,50 +35,62 @@ pub(super) struct FrameArrival {
 
 impl FrameArrival {
     #[inline]
-    pub(super) fn request(&self, item_index: u16, attempt: ReserveAttempt) -> DeferredRequest {
-        DeferredRequest {
+    pub(super) fn request(&self, holds: WaitingHolds) -> DeferredRequest {
+        let wait = DeferredWait {
             frame: self.frame,
-            item_index,
-            attempt,
-            ticket: None,
-            basket: None,
-            crowd: Vec::new(),
             read_index: self.read_index,
             term: self.term,
             arrival: (self.applied.index, self.now.mono_ms),
-        }
+        };
+        DeferredRequest { holds, wait }
     }
 }
 
-/// A reserve, a basket or a crowd that will be decided again later.
+/// A hold or a crowd that will be decided again later.
 #[derive(Debug)]
 pub(super) struct DeferredRequest {
-    pub(super) frame: u32,
-    pub(super) item_index: u16,
-    pub(super) attempt: ReserveAttempt,
-    pub(super) ticket: Option<Box<Ticket>>,
-    pub(super) basket: Option<Box<BasketAttempt>>,
-    pub(super) crowd: Vec<CrowdCart>,
-    /// The number of the ReadIndex that must be confirmed before this request can be refused. The
-    /// number is valid only in the Raft term `term`.
-    pub(super) read_index: u64,
-    pub(super) term: u64,
-    /// The applied index and the monotonic clock when the request arrived.
-    pub(super) arrival: (u64, u64),
+    pub(super) holds: WaitingHolds,
+    pub(super) wait: DeferredWait,
 }
 
-impl DeferredRequest {
+#[derive(Debug)]
+pub(super) enum WaitingHolds {
+    /// One hold, and the position of its first item in the frame.
+    Alone { first: u16, hold: Box<HoldAttempt> },
+    Crowd(Vec<CrowdCart>),
+}
+
+/// In which frame a request waits, for what, and since when.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DeferredWait {
+    pub(super) frame: u32,
+    /// The number of the ReadIndex that must be confirmed before this request can be refused. The
+    /// number is valid only in the Raft term `term`.
+    read_index: u64,
+    term: u64,
+    /// The applied index and the monotonic clock when the request arrived.
+    arrival: (u64, u64),
+}
+
+impl WaitingHolds {
     fn items(&self) -> usize {
-        self.basket.as_ref().map_or(self.crowd.len().max(1), |basket| basket.items.len())
+        match self {
+            Self::Alone { hold, .. } => hold.commands.len(),
+            Self::Crowd(crowd) => crowd.len(),
+        }
     }
 
     fn answer(&self, frame: &mut PendingFrame, answer: Answer) {
-        if self.crowd.is_empty() {
-            frame.set_answers(self.item_index, self.items(), answer);
+        match self {
+            Self::Alone { first, hold } => frame.set_answers(*first, hold.commands.len(), answer),
+            Self::Crowd(crowd) => {
+                crowd.iter().for_each(|cart| frame.set_answer(cart.item_index, answer));
+            }
         }
-        self.crowd.iter().for_each(|cart| frame.set_answer(cart.item_index, answer));
     }
+}
 
+impl DeferredWait {
     /// Whether it keeps the answers of other callers from leaving.
     fn delays_others(&self, frame: &PendingFrame, now: Moment) -> bool {
         now.mono_ms >= self.arrival.1 + PUT_OFF_AFTER_MS
@@ -105,47 +115,47 @@ impl Frontend {
         let applied = self.published.applied();
         self.refresh_gate();
         self.shared_refusals.begin_pass(applied);
-        let mut routed = RoutedRequests::new(None, applied);
+        let mut routed = RoutedHolds::new(None, applied);
         for _ in 0..self.deferred.len() {
-            let mut deferred =
+            let DeferredRequest { holds, mut wait } =
                 self.deferred.pop_front().expect("the deferred requests were counted before");
-            if routed.frame != Some(deferred.frame) {
-                self.dispatch(&mut routed, deferred.frame);
+            if routed.frame != Some(wait.frame) {
+                self.dispatch(&mut routed, wait.frame);
             }
-            self.deferred_items -= deferred.items();
-            let frame = &mut self.pending_frames[deferred.frame as usize];
+            self.deferred_items -= holds.items();
+            let frame = &mut self.pending_frames[wait.frame as usize];
             let Some(gate) = &self.gate else {
-                deferred.answer(frame, self.published.gate_shut_answer());
+                holds.answer(frame, self.published.gate_shut_answer());
                 continue;
             };
-            if deferred.term != gate.term() {
-                deferred.term = gate.term();
-                deferred.read_index = self.published.read_indexes.request();
+            if wait.term != gate.term() {
+                wait.term = gate.term();
+                wait.read_index = self.published.read_indexes.request();
             }
             if frame.deadline_ms <= now.mono_ms {
-                deferred.answer(frame, Answer::busy(BUSY_RETRY_MS));
+                holds.answer(frame, Answer::busy(BUSY_RETRY_MS));
                 continue;
             }
-            let is_confirmed = deferred.read_index <= confirmed;
-            let is_decided = match deferred.basket {
-                Some(_) => self.try_basket(&mut deferred, &mut routed, is_confirmed, now),
-                None if deferred.crowd.is_empty() => {
-                    self.try_reserve(&mut deferred, &mut routed, applied, is_confirmed, now)
+            let is_confirmed = wait.read_index <= confirmed;
+            let holds = match holds {
+                WaitingHolds::Alone { first, hold } => {
+                    let place = (wait.frame, first);
+                    match self.try_hold(place, hold, &mut routed, is_confirmed, now) {
+                        Some(hold) => WaitingHolds::Alone { first, hold },
+                        None => continue,
+                    }
                 }
-                None if is_confirmed => {
-                    self.decide_crowd(&mut deferred, &mut routed, now);
-                    true
+                WaitingHolds::Crowd(crowd) if is_confirmed => {
+                    self.decide_crowd(crowd, wait, &mut routed, now);
+                    continue;
                 }
-                None => false,
+                crowd @ WaitingHolds::Crowd(_) => crowd,
             };
-            if is_decided {
-                continue;
-            }
-            let frame = &mut self.pending_frames[deferred.frame as usize];
-            if is_confirmed && deferred.delays_others(frame, now) {
-                deferred.answer(frame, Answer::busy(Answer::PUT_OFF_RETRY_MS));
+            let frame = &mut self.pending_frames[wait.frame as usize];
+            if is_confirmed && wait.delays_others(frame, now) {
+                holds.answer(frame, Answer::busy(Answer::PUT_OFF_RETRY_MS));
             } else {
-                self.defer(deferred);
+                self.defer(DeferredRequest { holds, wait });
             }
         }
         if let Some(frame) = routed.frame {
@@ -157,7 +167,7 @@ impl Frontend {
     /// A pause of the returning units would not help a request for an outdated product.
     fn report_long_wait(&mut self, now: Moment) {
         let has_long_wait = self.deferred.front().is_some_and(|first| {
-            let (index, mono_ms) = first.arrival;
+            let (index, mono_ms) = first.wait.arrival;
             self.published.complete().index >= index + LONG_WAIT.0
                 && now.mono_ms >= mono_ms + LONG_WAIT.1
         });
@@ -168,8 +178,8 @@ impl Frontend {
     }
 
     pub(super) fn defer(&mut self, request: DeferredRequest) {
-        self.published.read_indexes.request_number(request.read_index);
-        self.deferred_items += request.items();
+        self.published.read_indexes.request_number(request.wait.read_index);
+        self.deferred_items += request.holds.items();
         self.deferred.push_back(request);
     }
 }

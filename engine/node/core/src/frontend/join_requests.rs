@@ -21,7 +21,7 @@ impl Frontend {
     ///
     /// # Errors
     /// The answer, if the drop has settings that such a door cannot enforce.
-    pub fn check_older_door(&self, item: &JoinLineItem) -> Result<(), Answer> {
+    fn check_older_door(&self, item: &JoinLineItem) -> Result<(), Answer> {
         if self.published.line(item.name).is_some_and(|line| line.joins.refuses_older_doors()) {
             return Err(InvalidCause::OlderDoor.answer(self.published.applied(), 0));
         }

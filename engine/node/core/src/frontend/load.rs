@@ -7,7 +7,7 @@ pub struct FrontendLimits {
     pub requests_in_flight_max: usize,
     /// Items in these requests, all together. Beyond this limit the answer is `Busy`.
     pub items_in_flight_max: usize,
-    /// Reserve requests that may be deferred at the same time. Beyond this limit the answer is
+    /// Items of holds that may be deferred at the same time. Beyond this limit the answer is
     /// `Busy`.
     pub deferred_max: usize,
     /// Time limit of a frame that does not specify one, in milliseconds.
@@ -19,18 +19,18 @@ pub struct FrontendLimits {
 /// Counters of one frontend since its creation.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FrontendCounts {
-    /// Reserve requests that were sent to the replica to be proposed.
+    /// Items of holds that were sent to the replica to be proposed.
     pub admitted: u64,
-    /// Reserve requests that this frontend refused from committed state.
+    /// Items of holds that this frontend refused from committed state.
     pub refused: u64,
     /// Those of them that have got the refusal of another cart.
     pub refused_alike: u64,
-    /// Reserve requests that were deferred at least once.
+    /// Items of holds that were deferred at least once.
     pub deferred: u64,
-    /// Reserve requests that the replica had to check in the ledger, because the user may have
-    /// reached the limit or the id may be known.
+    /// Items of holds that the replica had to check in the ledger, because the user may have
+    /// reached the limit or the cart may be known.
     pub sent_to_ledger: u64,
-    /// Reserve requests that are deferred now.
+    /// Items of holds that are deferred now.
     pub deferred_now: u64,
     /// Items that are at the replica now.
     pub items_in_flight: u64,

@@ -2,12 +2,12 @@
 //! possible from published state. It sends the other requests to the replica, keeps those that it
 //! must defer, and puts the answers of each frame together.
 //!
-//! - `reserve_requests`: takes reserve requests; `deferred`: those that cannot be decided yet
-//! - `reserve_decision`: decides one reserve request
-//! - `access`: checks its ticket, the ban of its user, and the rate limits
+//! - `hold_requests`: takes frames of holds; `deferred`: the holds that cannot be decided yet
+//! - `hold_attempt`: one hold until it is decided; `hold_decision`: decides it
+//! - `hold_tickets`, `room_passage`: its tickets, and what their rooms say
+//! - `access`: checks a ticket, the ban of its user, and the rate limits
 //! - `published_view`: what the rule of admission sees of the published state
-//! - `basket_requests`, `basket_decision`, `basket_attempt`: the same for baskets and changes
-//! - `seen_products`: what they read; `crowds`: the purchases that share one refusal
+//! - `seen_products`: what a decision reads; `crowds`: the holds that share one refusal
 //! - `join_requests`: decides which joins reach the log
 //! - `line_requests`: places, and claims of tickets; `door_requests`: bulletins of doors
 //! - `event_fetches`: fetches that wait for events
@@ -19,7 +19,7 @@
 //! - [`mod@fair_queue`]: connections that wait for capacity, and their order
 //! - [`buffer_budget`]: memory that connections use for buffers
 //! - `load`: the limits and the counters of a frontend
-//! - `routing`: groups the requests of a frame by their decision
+//! - `routing`: sends the decided holds of a frame to the replica
 //!
 //! The caller has these duties:
 //!
@@ -39,17 +39,16 @@
 //! queues, threads.
 
 mod access;
-mod basket_attempt;
-mod basket_decision;
-mod basket_requests;
-mod basket_tickets;
 pub mod buffer_budget;
-mod cart_requests;
 mod crowds;
 mod deferred;
 mod door_requests;
 mod event_fetches;
 pub mod fair_queue;
+mod hold_attempt;
+mod hold_decision;
+mod hold_requests;
+mod hold_tickets;
 mod join_requests;
 mod line_requests;
 mod load;
@@ -59,8 +58,6 @@ mod padded_users;
 mod pending_frames;
 mod pool_requests;
 mod published_view;
-mod reserve_decision;
-mod reserve_requests;
 mod room_passage;
 mod routing;
 mod seen_products;
@@ -75,9 +72,8 @@ use sluice_protocol::consumer_response::GroupReply;
 use sluice_protocol::operation::{Effect, Operation};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextList;
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::{Answer, Status};
 
-use self::basket_decision::BasketScratch;
 use self::crowds::SharedRefusals;
 use self::deferred::DeferredRequest;
 use self::event_fetches::EventFetches;
@@ -85,11 +81,12 @@ pub use self::event_fetches::{
     EVENTS_PER_FILE_READ_MAX, EventFileRead, EventFileReadFailure, EventFileReadResult,
     FILE_READS_MAX,
 };
+use self::hold_decision::HoldScratch;
 pub use self::load::{FrontendCounts, FrontendLimits};
 use self::operations::leads_to_sales;
 pub use self::pending_frames::{FrameReply, ReplyTarget};
 use self::pending_frames::{NewFrame, PendingFrame};
-use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
+use crate::gate::{Gate, LentTokens};
 use crate::ledger::key_reader::KeyReader;
 use crate::ledger::settings::FULL_RETRY_MS;
 use crate::published::{MemoryLevel, PublishedState, RefusalCounter};
@@ -119,7 +116,7 @@ pub struct Frontend {
     pending_frames: Slab<PendingFrame>,
     deferred: VecDeque<DeferredRequest>,
     deferred_items: usize,
-    basket_scratch: BasketScratch,
+    hold_scratch: HoldScratch,
     shared_refusals: SharedRefusals,
     /// Whether the replica knows that the first deferred request has waited long.
     has_long_wait: bool,
@@ -133,11 +130,6 @@ pub struct Frontend {
     counts: FrontendCounts,
     refusal_counter: RefusalCounter,
     deal_refusal_counter: RefusalCounter,
-    /// The product gate that was used last. Consecutive requests for a popular product find it
-    /// without a hash lookup.
-    last_product_gate: Option<(ProductId, Arc<ProductGate>)>,
-    /// The sale and the tiers of that product, as they were last read.
-    last_rules: Option<Arc<ProductRules>>,
     /// The gate of the current Raft term. `None` while the gate is shut: this node does not lead,
     /// or it leads but cannot admit requests.
     gate: Option<Arc<Gate>>,
@@ -157,7 +149,7 @@ impl Frontend {
             pending_frames: Slab::new(),
             deferred: VecDeque::new(),
             deferred_items: 0,
-            basket_scratch: BasketScratch::default(),
+            hold_scratch: HoldScratch::default(),
             shared_refusals: SharedRefusals::default(),
             has_long_wait: false,
             refusal_counter: RefusalCounter::new(false),
@@ -168,8 +160,6 @@ impl Frontend {
             in_flight: 0,
             items_in_flight: 0,
             counts: FrontendCounts::default(),
-            last_product_gate: None,
-            last_rules: None,
             gate: None,
             serial: 0,
         }
@@ -272,7 +262,6 @@ impl Frontend {
             .items_in_flight
             .checked_sub(request.initial_len())
             .expect("the replica returned more items than were sent");
-        request.copy_keys.iter().for_each(|(_, key)| self.published.refusals.end_flight(*key));
         let key = request.origin.frame as usize;
         if self.pending_frames.get(key).is_none_or(|frame| frame.serial != request.origin.serial) {
             // The frame has expired, and its client has already got an answer.
@@ -414,7 +403,7 @@ impl Frontend {
     /// Sends a whole frame to the replica.
     fn send_to_replica(&mut self, frame: NewFrame, operation: ReplicaOperation) {
         let item_indexes = match &operation {
-            ReplicaOperation::Commands(batch) => (0..batch.len() as u16).collect(),
+            ReplicaOperation::Commands(batch) | ReplicaOperation::CheckThenPropose(batch) => (0..batch.len() as u16).collect(),
             _ => Vec::new(),
         };
         self.send_items_to_replica(frame, operation, item_indexes, Vec::new());
@@ -442,11 +431,7 @@ impl Frontend {
             operation,
             texts: frame.texts.clone(),
             item_indexes,
-            has_tokens: Vec::new(),
             lent_tokens: LentTokens::default(),
-            gate: None,
-            fallback_answers: Vec::new(),
-            copy_keys: Vec::new(),
             answered_early,
             rounds: TextList::new(),
             reply_items: ReplyItems::default(),
@@ -490,8 +475,7 @@ impl Frontend {
             _ => false,
         };
         if !is_same {
-            self.last_product_gate = None;
-            self.basket_scratch = BasketScratch::default();
+            self.hold_scratch = HoldScratch::default();
             self.shared_refusals = SharedRefusals::default();
             self.keys = gate.as_ref().and_then(|_| self.published.key_reader());
             self.gate = gate;

@@ -1,8 +1,8 @@
-//! What the frontend does with each kind of request. It decides reserves, joins, claims and reads
+//! What the frontend does with each kind of request. It decides holds, joins, claims and reads
 //! of the stream item by item. Each other frame becomes one operation of the replica.
 
-use sluice_protocol::basket::ReturnItem;
-use sluice_protocol::basket::{BasketItem, TicketBasketItem, VersionItem};
+use sluice_protocol::basket::{ReturnItem, split_run};
+use sluice_protocol::cart::is_attempt_id;
 use sluice_protocol::consumer_request::MemberItem;
 use sluice_protocol::drops::{DropFault, DropRefusal, DropSubject};
 use sluice_protocol::hold::{ExtendItem, HoldAgePutItem};
@@ -11,7 +11,6 @@ use sluice_protocol::operation::Operation;
 use sluice_protocol::payment::PurchaseReturnItem;
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::request::{ReservationIdItem, StockChangeItem};
-use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{Answer, Status};
 
 use super::Frontend;
@@ -35,28 +34,18 @@ impl Frontend {
                 return self.reply_answers(target, vec![done]);
             }
 
-            // Reservations and orders.
-            R::Reserve(items) => return self.submit_reserves(frame, items, now),
-            R::ReserveWithTicket(items) => return self.submit_reserves(frame, items, now),
-            R::ReserveFor(items) => return self.submit_reserves(frame, items, now),
-            R::ReserveBasket(all) => return self.submit_baskets(frame, all, |it| (it, None), now),
-            R::ReserveBasketWithTicket(all) => return self.submit_baskets(frame, all, parts, now),
-            R::HoldCart(all) | R::HoldPurchase(all) => {
-                return self.submit_baskets(frame, all, |it| (it, None), now);
+            // Holds and orders.
+            R::HoldPurchase(items) => return self.submit_holds(frame, items, |it| (it, None), now),
+            R::HoldPurchaseWithTicket(items) => {
+                return self.submit_holds(frame, items, |it| (&it.line, Some(&it.ticket)), now);
             }
-            R::HoldCartWithTicket(all) | R::HoldPurchaseWithTicket(all) => {
-                return self.submit_baskets(frame, all, |it| (&it.line, Some(&it.ticket)), now);
-            }
-            R::ConfirmCart(items) => return self.confirm_carts(frame, items),
+            R::Resolve(items) => return self.give_up_attempts(frame, items),
             R::Confirm(items) => Commands(Batch::Confirm(each(items, |item| item.id().0))),
-            R::ConfirmVersion(items) => Commands(Batch::ConfirmVersion(each(items, version))),
             R::Cancel(items) => Commands(Batch::Cancel(each(items, cancel))),
-            R::Resolve(items) => Commands(Batch::Resolve(each(items, |item| item.id().0))),
             R::Extend(items) => Commands(Batch::Extend(each(items, extension))),
             R::Return(items) => {
                 return self.submit_runs(frame, items, ReturnItem::shared, Batch::Return);
             }
-            R::MoveHold(items) => Commands(Batch::MoveHold(items.to_vec())),
             R::ReplaceOrder(items) => {
                 return self.submit_runs(frame, items, ReplaceItem::shared, Batch::ReplaceOrder);
             }
@@ -103,19 +92,16 @@ impl Frontend {
             }
 
             // Who may buy.
-            R::PutSale(item) => sales(vec![SaleCommand::Put(*item)]),
+            R::PutSale(item) => ReplicaOperation::CheckThenPropose(Batch::Sales(vec![SaleCommand::Put(*item)])),
             R::OpenSale(name) => sales(vec![SaleCommand::Open(*name)]),
             R::CloseSale(name) => sales(vec![SaleCommand::Close(*name)]),
             R::RemoveSale(name) => sales(vec![SaleCommand::Remove(*name)]),
-            R::SetSaleLimit(item) => sales(vec![SaleCommand::SetLimit(*item)]),
-            R::AddSaleProduct(items) => sales(each(items, |item| SaleCommand::AddProduct(*item))),
             R::RemoveSaleProduct(items) => {
                 sales(each(items, |item| SaleCommand::RemoveProduct(*item)))
             }
             R::AddSaleKey(item) => sales(vec![SaleCommand::AddKey(*item)]),
             R::RemoveSaleKey(item) => sales(vec![SaleCommand::RemoveKey(*item)]),
             R::SignTicket(items) => return self.sign_tickets(target, items),
-            R::PutTier(items) => Commands(Batch::PutTier(items.to_vec())),
             R::AddBan(items) => Commands(Batch::AddBan(items.to_vec())),
             R::RemoveBan(items) => Commands(Batch::RemoveBan(each(items, |item| item.user().0))),
             R::ImportBuyers(items) => Commands(Batch::ImportBuyers(items.to_vec())),
@@ -205,7 +191,6 @@ impl Frontend {
             R::QueryPurchase(items) => return self.judge_purchases(frame, items),
             R::ListRefusals(item) => return self.list_refusals(target, item),
             R::ListVisits(item) => ReplicaOperation::ListVisits(item.user()),
-            R::LockSale(item) => return self.lock_sale(target, item, now),
 
             // The ledger as a whole.
             R::RaiseLimits(item) => Commands(Batch::RaiseLimits(vec![item.into()])),
@@ -214,8 +199,48 @@ impl Frontend {
             R::Resume(item) => Commands(Batch::Resume(vec![*item])),
             R::QueryRestore(ids) => ReplicaOperation::ReadRestore(each(ids, |id| id.product())),
             R::CheckOldNodes(_) => ReplicaOperation::CheckOldNodes,
+            _ => return self.forbid(target, request.len()), // TEMP
         };
         self.send_to_replica(frame, operation);
+    }
+
+    /// Sends the whole returns, exchanges or transfers of a frame to the replica. An incomplete one
+    /// would otherwise take the items of the next frame.
+    fn submit_runs<T: Clone, Shared: PartialEq>(
+        &mut self,
+        frame: NewFrame,
+        items: &[T],
+        shared: fn(&T) -> (u8, Shared),
+        to_batch: fn(Vec<T>) -> Batch,
+    ) {
+        let at = self.published.applied();
+        let mut rest = items;
+        let invalid = loop {
+            match split_run(rest, at, shared) {
+                Ok((_, later)) => rest = later,
+                Err(answer) => break answer,
+            }
+        };
+        let whole = (items.len() - rest.len()) as u16;
+        if whole == 0 {
+            return self.reply_all(frame.target, items.len(), invalid);
+        }
+        let commands = Commands(to_batch(items[..whole.into()].to_vec()));
+        let answered = (whole..items.len() as u16).map(|item_index| (item_index, invalid));
+        self.send_items_to_replica(frame, commands, (0..whole).collect(), answered.collect());
+    }
+
+    /// A client of 0.1.3 also sends other ids in such a frame, to ask for their outcomes.
+    fn give_up_attempts(&mut self, frame: NewFrame, items: &[ReservationIdItem]) {
+        let id_of = |nth: &u16| items[usize::from(*nth)].id();
+        let (attempts, others): (Vec<_>, Vec<_>) =
+            (0..items.len() as u16).partition(|nth| is_attempt_id(id_of(nth)));
+        if attempts.is_empty() {
+            return self.reply_all(frame.target, items.len(), Answer::retired_request());
+        }
+        let commands = Commands(Batch::Resolve(each(&attempts, |nth| id_of(nth).0)));
+        let answered = each(&others, |nth| (*nth, Answer::retired_request()));
+        self.send_items_to_replica(frame, commands, attempts, answered);
     }
 
     /// The commands of a member also show that it is alive.
@@ -258,14 +283,6 @@ fn cancel(item: &ReservationIdItem) -> CancelCommand {
 
 fn extension(item: &ExtendItem) -> (u128, u64) {
     (item.id().0, item.deadline_ms())
-}
-
-fn version(item: &VersionItem) -> (u128, u16) {
-    (item.id().0, item.version())
-}
-
-fn parts(item: &TicketBasketItem) -> (&BasketItem, Option<&Ticket>) {
-    (&item.line, Some(&item.ticket))
 }
 
 fn put_with_hold_age(item: &HoldAgePutItem) -> (PutProductCommand, u32) {

@@ -53,7 +53,7 @@ fn with_numbers(
     let declared = request.operation().declaration();
     let mut body = request.bytes().to_vec();
     let mut new_texts = TextList::new();
-    // All items of a basket or a return have the hash, but only the first needs the text.
+    // All items of a hold or a return have the hash, but only the first needs the text.
     let mut last = None;
     for (nth, item) in body.chunks_exact_mut(declared.item_len).enumerate() {
         let field: &mut [u8; 8] = item[offset..].first_chunk_mut().expect("a user has 8 bytes");

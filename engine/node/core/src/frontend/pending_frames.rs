@@ -66,7 +66,6 @@ pub(super) struct PendingFrame {
     pub(super) texts: FrameTexts,
     /// The buyer of each item, if the node keeps its refusal for support.
     pub(super) buyers: Vec<ItemBuyer>,
-    pub(super) has_baskets: bool,
     /// The indexes of the items that ask for the deal.
     pub(super) deals: Vec<u16>,
     /// The rounds of the items that purchases hold.
@@ -87,7 +86,6 @@ impl PendingFrame {
             serial,
             texts,
             buyers: Vec::new(),
-            has_baskets: false,
             deals: Vec::new(),
             rounds: TextList::new(),
             answers,

@@ -4,7 +4,7 @@
 use sluice_ledger::HolderStanding::{Ticket, Turn};
 use sluice_protocol::ticket::TicketFault;
 
-use super::access::{AccessCheck, ReserveAttempt};
+use super::access::{AccessCheck, SaleAccess};
 use crate::ledger::command::TicketVerdict;
 use crate::ledger::demand::ProductDemand;
 use crate::ledger::outcome::Refusal;
@@ -68,7 +68,7 @@ impl RoomPassage {
 impl AccessCheck<'_> {
     pub(super) fn room_passage(
         &self,
-        attempt: &ReserveAttempt,
+        attempt: &SaleAccess,
         verdict: TicketVerdict,
         wanted: TicketedUnits,
     ) -> RoomPassage {
@@ -78,7 +78,7 @@ impl AccessCheck<'_> {
         let is_judged = is_signed || verdict.fault(false) == Some(TicketFault::Expired);
         let Some(tickets) = sale.tickets.as_deref().filter(|_| is_judged) else { return passage };
         let summary = tickets.summary();
-        let own = || tickets.standing(attempt.command.user);
+        let own = || tickets.standing(attempt.user);
         let standing =
             match attempt.borrows_ticket.then(|| tickets.standing(ticket.claims().user.0)) {
                 None => own(),
@@ -88,13 +88,12 @@ impl AccessCheck<'_> {
                 }
                 Some(lent) => lent,
             };
-        let has_turns = summary.gives_turns && attempt.is_cart;
         match standing {
             _ if !sale.settings.requires_ticket => {
                 passage.doubt =
                     if summary.has_promises { RoomDoubt::Units } else { RoomDoubt::None };
             }
-            Some(Turn { ends_ms }) if attempt.is_cart && ends_ms >= summary.room_ms => {
+            Some(Turn { ends_ms }) if ends_ms >= summary.room_ms => {
                 passage.verdict = TicketVerdict::Invalid(TicketFault::WrongReservation as u8);
             }
             _ if !is_signed => {}
@@ -103,7 +102,7 @@ impl AccessCheck<'_> {
                     && wanted.of_product <= named.1.into()
                     && !wanted.has_components;
                 match wanted.of_sale > units.into() {
-                    true if !has_turns => passage.fault = Some(TicketFault::TooManyUnits),
+                    true if !summary.gives_turns => passage.fault = Some(TicketFault::TooManyUnits),
                     true => passage.doubt = RoomDoubt::Units,
                     false if !summary.has_promises => {}
                     false if is_promised => passage.doubt = RoomDoubt::Numbers,
@@ -112,6 +111,6 @@ impl AccessCheck<'_> {
             }
             _ => passage.fault = Some(TicketFault::NotAdmitted),
         }
-        RoomPassage { is_newer: !tickets.was_true_at(self.at.index), ..passage }
+        RoomPassage { is_newer: !tickets.was_true_at(self.applied.index), ..passage }
     }
 }

@@ -1,4 +1,4 @@
-//! What a net thread has read about the products of baskets.
+//! What a net thread has read about the products of holds.
 //!
 //! All threads share the counts of the `Arc`s of a product. So a thread clones them only when the
 //! product has changed, and its decisions share a further `Arc` that no other thread touches.
@@ -30,7 +30,7 @@ struct ProductCopy {
     rules: Option<Arc<ProductRules>>,
 }
 
-/// The products that recent baskets had.
+/// The products that recent holds had.
 #[derive(Debug, Default)]
 pub(super) struct ProductCache(Vec<Option<Arc<ProductCopy>>>);
 

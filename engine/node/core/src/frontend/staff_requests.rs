@@ -1,10 +1,10 @@
-//! What the frontend does for staff: it keeps the refusals of buyers and lists them, judges
-//! purchases, and locks sales.
+//! What the frontend does for staff: it keeps the refusals of buyers and lists them, and judges
+//! purchases.
 
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::drops::{DropPieceReply, Packed};
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::staff::{PurchaseItem, PurchaseReply, SaleLockItem};
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
 use sluice_protocol::{Answer, DropRound, Status};
 
 use super::pending_frames::{NewFrame, PendingFrame};
@@ -12,7 +12,6 @@ use super::{FrameReply, Frontend, ReplyTarget};
 use crate::ledger::settings::FULL_RETRY_MS;
 use crate::published::ItemBuyer;
 use crate::request::{ReplicaOperation, ReplyItems};
-use crate::time::Moment;
 
 impl Frontend {
     /// The buyers for a [`PendingFrame`]. There are none if the node keeps no refusals.
@@ -24,16 +23,14 @@ impl Frontend {
     /// Sends the reply of a frame whose items have all their answers.
     pub(super) fn reply_frame(&mut self, mut frame: PendingFrame) {
         let buyers = std::mem::take(&mut frame.buyers);
-        let has_baskets = frame.has_baskets;
         let deals = std::mem::take(&mut frame.deals);
         let rounds = std::mem::take(&mut frame.rounds);
         let (target, answers) = frame.into_parts();
         if !buyers.is_empty() {
             let at = self.published.applied();
-            // In a basket, an item that could be had repeats the refusal of another item.
+            // In a cart, an item that could be had repeats the refusal of another item.
             let is_own = |answer: &Answer| {
-                !has_baskets
-                    || answer.is_failed_line()
+                answer.is_failed_line()
                     || matches!(
                         answer.status(),
                         Some(
@@ -77,7 +74,7 @@ impl Frontend {
         let published = &self.published;
         let sale = published.sales.pin().get(&name).map(|sale| sale.id);
         let counted = sale.filter(|_| published.recent_refusals.is_on());
-        let since_ms = published.refusals.leader_since_ms();
+        let since_ms = published.leader_since_ms();
         let packed =
             counted.map(|it| published.refused_buyers.read((it, round), since_ms)).to_packed();
         // Like the counts, the free memory is not in the ledger. 0 stands for no limit.
@@ -86,7 +83,7 @@ impl Frontend {
         self.replies.push(FrameReply { target, items: ReplyItems::from_rows(rows) });
     }
 
-    /// The ledger does not know what stops all reserves before they reach it.
+    /// The ledger does not know what stops all holds before they reach it.
     pub(super) fn judge_purchases(&mut self, frame: NewFrame, items: &[PurchaseItem]) {
         let published = &self.published;
         if published.can_sell() && !published.is_paused() && !published.is_fenced() {
@@ -96,11 +93,5 @@ impl Frontend {
         let stop = Answer::full(at, FULL_RETRY_MS);
         let rows = items.iter().map(|it| PurchaseReply::new(at, stop, it.product(), it.tier()));
         self.replies.push(FrameReply { target: frame.target, items: ReplyItems::from_rows(rows) });
-    }
-
-    pub(super) fn lock_sale(&mut self, target: ReplyTarget, item: &SaleLockItem, now: Moment) {
-        let is_free = self.published.sale_locks.lock(item, now.mono_ms);
-        let status = if is_free { Status::Done } else { Status::SaleInUse };
-        self.reply_answers(target, vec![Answer::status_only(self.published.applied(), status)]);
     }
 }

@@ -1,6 +1,6 @@
-//! The tokens that baskets hold while they are in flight.
+//! The tokens that holds have while they are in flight.
 //!
-//! The ledger reports all units that a basket takes, and the gate loses their tokens then. So these
+//! The ledger reports all units that a hold takes, and the gate loses their tokens then. So these
 //! tokens always return, whatever the answer is.
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::ProductGate;
 pub struct LentTokens(Vec<(Arc<ProductGate>, u64)>);
 
 impl LentTokens {
-    /// Takes the tokens of all these products, or none. A basket never keeps some while it waits
+    /// Takes the tokens of all these products, or none. A hold never keeps some while it waits
     /// for others, so it blocks no other request.
     pub(crate) fn take_all(
         &mut self,
@@ -41,13 +41,11 @@ impl LentTokens {
         sums
     }
 
-    /// A mark for [`Self::put_back_from`].
-    pub(crate) fn mark(&self) -> usize {
-        self.0.len()
+    pub(crate) fn put_back(&mut self, stripe: usize) {
+        self.put_back_from(0, stripe);
     }
 
-    /// Returns the tokens that were taken after this mark. 0 = all.
-    pub(crate) fn put_back_from(&mut self, mark: usize, stripe: usize) {
-        self.0.drain(mark..).for_each(|(gate, units)| gate.tokens.put_back(stripe, units));
+    fn put_back_from(&mut self, first: usize, stripe: usize) {
+        self.0.drain(first..).for_each(|(gate, units)| gate.tokens.put_back(stripe, units));
     }
 }

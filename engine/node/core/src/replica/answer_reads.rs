@@ -17,7 +17,6 @@ use super::read_index::{read_index_context, read_index_number};
 use super::{Replica, ReplicaActions};
 use crate::fault::mutant;
 use crate::frontend::BUSY_RETRY_MS;
-use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest};
 use crate::time::Moment;
 
@@ -111,7 +110,6 @@ impl Replica {
             let check = LedgerCheck {
                 ledger: self.applied.ledger(),
                 unpaid_holds: self.applied.unpaid_holds(),
-                refusals: &self.applied.published().refusals,
                 gate: self.leadership.gate().map(Arc::as_ref),
                 clock_ms: self.applied.published().ledger_clock_ms(now),
                 take_sale_token: &|product, asks_deal, user| {
@@ -122,7 +120,6 @@ impl Replica {
             if request.is_empty() {
                 actions.completed.push(request);
             } else {
-                self.take_gate_tokens(&mut request);
                 self.proposal_queue.push(request);
             }
         }
@@ -140,26 +137,6 @@ impl Replica {
             return Ok(());
         };
         self.applied.published().take_sale_token(sale, user, now.mono_ms)
-    }
-
-    /// Takes tokens for the commands that were not refused. Commands for which the gate has too few
-    /// tokens continue without them.
-    fn take_gate_tokens(&self, request: &mut ReplicaRequest) {
-        let (Some(gate), ReplicaOperation::Commands(batch)) =
-            (self.leadership.gate(), &request.operation)
-        else {
-            return;
-        };
-        let CommandBatch::Reserve(commands) = batch else { return };
-        request.has_tokens = commands
-            .iter()
-            .map(|command| {
-                let product_gate = gate.product_gate(command.product.into());
-                product_gate
-                    .is_some_and(|product_gate| product_gate.tokens.try_take(0, command.quantity))
-            })
-            .collect();
-        request.gate = Some(Arc::clone(gate));
     }
 }
 

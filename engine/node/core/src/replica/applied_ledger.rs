@@ -28,8 +28,6 @@ pub(super) struct EntryChange {
     pub(super) previous_ms: u64,
     /// Whether the entry has changed more than the ledger time.
     pub(super) has_changed: bool,
-    /// Whether the entry contains refusals that a leader has handed over.
-    pub(super) has_refusals: bool,
 }
 
 /// Applies committed entries to the ledger, and publishes the result for the net threads.
@@ -136,7 +134,6 @@ impl AppliedLedger {
             unpaid_holds: &mut self.unpaid_holds,
             last_event: None,
             ban_changes: &mut self.ban_changes,
-            has_refusals: false,
         };
         let previous_ms = self.ledger.now_ms();
         let previous_sequence = self.ledger.sequence();
@@ -145,12 +142,10 @@ impl AppliedLedger {
             .ledger
             .apply(entry.index, entry.term, data, &mut collector)
             .expect("entries from peers and from the disk were checked before");
-        let has_refusals = collector.has_refusals;
         // A catch-up adds and ends holds without events.
         if was_paused && !self.ledger.is_paused() {
             self.unpaid_holds = UnpaidHolds::of(&self.ledger, self.published().hash_key());
         }
-        self.published().refusals.expire_inherited(self.ledger.now_ms());
         if self.published().recent_entries.is_on() {
             self.published().recent_entries.push(AppliedEntry {
                 entry: to_disk(entry),
@@ -166,7 +161,7 @@ impl AppliedLedger {
         }
         self.credits.clear();
         let has_changed = applied.commands > 0 || self.ledger.sequence() != previous_sequence;
-        EntryChange { previous_ms, has_changed, has_refusals }
+        EntryChange { previous_ms, has_changed }
     }
 
     /// The net threads must learn whether the cart of a turn is paid. A new hold shows by itself.

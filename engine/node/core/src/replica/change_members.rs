@@ -6,7 +6,6 @@ use raft::StateRole;
 use raft::prelude::{ConfChangeV2, Entry, EntryType};
 
 use super::disk::Membership;
-use super::hand_over::Successor;
 use super::membership::{MembershipChange, MembershipChangeError, read_change};
 use super::membership_checks::MembershipChecks;
 use super::{Replica, ReplicaActions};
@@ -66,8 +65,22 @@ impl Replica {
         if !self.peer_identities.is_reachable(to) {
             return Err(MembershipChangeError::Unreachable { node: to });
         }
-        self.begin_hand_over(Successor::Node(to));
+        self.node.transfer_leader(to);
         Ok(())
+    }
+
+    /// On a leader, starts a transfer to the reachable voter whose log is the most complete.
+    pub(super) fn transfer_to_best_voter(&mut self) {
+        let raft = &self.node.raft;
+        let voters = self.members.applied().voters.iter().copied();
+        let others = voters.filter(|node| *node != self.config.identity.node);
+        let matched = |node| raft.prs().get(node).map_or(0, |progress| progress.matched);
+        let rank = |node: &u64| (self.peer_identities.is_reachable(*node), matched(*node));
+        if let Some(node) = others.max_by_key(rank)
+            && raft.state == StateRole::Leader
+        {
+            self.node.transfer_leader(node);
+        }
     }
 
     /// Ends a joint membership that an earlier leader started. Raft does this automatically only

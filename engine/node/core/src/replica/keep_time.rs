@@ -106,7 +106,7 @@ impl Replica {
         {
             let published = self.applied.published();
             let clock_ms = published.ledger_clock_ms(now).max(self.applied.ledger().now_ms());
-            published.refusals.begin_leadership(clock_ms);
+            published.set_leader_since(clock_ms);
             self.leadership.open(self.applied.open_gate(self.node.raft.term));
         }
     }

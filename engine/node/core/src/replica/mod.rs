@@ -36,7 +36,6 @@
 //! - `role_change`, `keep_time`, `answer_reads`, `propose`, `ready`, `release_entries`: the steps
 //!   of [`Replica::drive`]
 //! - `change_members`: commands of operators; `status`, `peer_progress`: figures for operators
-//! - `hand_over`: the orderly end of a leadership
 //!
 //! The caller has these duties:
 //!
@@ -77,7 +76,6 @@ pub mod disk;
 mod durability;
 mod election_timer;
 mod follower_reads;
-mod hand_over;
 mod hello_sender;
 mod keep_time;
 mod leadership;
@@ -133,7 +131,6 @@ pub use self::durability::LOG_STEPS_MAX;
 use self::election_timer::ElectionTimer;
 pub use self::follower_reads::FollowerReadCounts;
 use self::follower_reads::FollowerReads;
-use self::hand_over::{HandOver, Successor};
 use self::hello_sender::HelloSender;
 pub use self::keep_time::ClockStatus;
 use self::leadership::Leadership;
@@ -199,7 +196,6 @@ pub struct Replica {
     node: RawNode<LogCache>,
 
     leadership: Leadership,
-    hand_over: Option<HandOver>,
     election_timer: ElectionTimer,
     patience: long_entries::PeerPatience,
     read_indexes: LeaderReadIndexes,
@@ -257,10 +253,10 @@ impl Replica {
     }
 
     /// Starts the shutdown. The gate is shut, requests that are not proposed are rejected, proposed
-    /// ones are completed, the refusals are handed over, and the leadership is transferred.
+    /// ones are completed, and the leadership is transferred.
     pub fn begin_shutdown(&mut self) {
         self.applied.published().set_gate(None);
-        self.begin_hand_over(Successor::Best);
+        self.transfer_to_best_voter();
         self.leadership.stop();
     }
 
@@ -300,7 +296,6 @@ impl Replica {
             && self.lookups.is_empty()
             && self.follower_reads.is_empty()
             && !self.snapshots.is_saving()
-            && !self.is_handing_over()
     }
 
     /// Whether the process must end, now or as soon as a log step is durable.
@@ -341,7 +336,6 @@ impl Replica {
             self.expire_sessions(now, actions);
             self.fail_undecided(actions);
             self.propose(now, actions);
-            self.continue_hand_over(now, actions);
             if !self.node.has_ready()
                 || self.is_log_queue_full()
                 || self.stop_after_log_step.is_some()

@@ -188,8 +188,6 @@ impl ProposalQueue {
             };
             match command_batch(request) {
                 _ if !ledger.advances_drops(request.verified_ms, clock_ms) => false,
-                CommandBatch::Reserve(items) => items.iter().any(is_outdated),
-                CommandBatch::Basket(items) => items.iter().any(|it| is_outdated(&it.reserve)),
                 CommandBatch::Cart(items) => items.iter().any(|it| is_outdated(&it.item.reserve)),
                 _ => false,
             }

@@ -273,7 +273,6 @@ impl Replica {
             return;
         }
         for mut request in self.pending_entries.take_up_to(u64::MAX) {
-            request.gate = None;
             request.answer_all(Answer::outcome_unknown());
             actions.completed.push(request);
         }

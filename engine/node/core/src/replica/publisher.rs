@@ -16,7 +16,7 @@ use crate::fault::mutant;
 use crate::gate::{
     Gate, ProductRules, ProductStateCell, PublishedLine, PublishedProductState, PublishedSale,
 };
-use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
+use crate::ledger::command::CommandBatch;
 use crate::ledger::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::ledger::{Ledger, LedgerSale, LineVisit, ProductState, ProductTiers};
 use crate::published::{ItemBuyer, PublishedState};
@@ -55,8 +55,6 @@ pub(super) struct EffectCollector<'a> {
     pub(super) last_event: Option<(LedgerChange, UserId, ReservationId)>,
     /// The users whose ban may have changed.
     pub(super) ban_changes: &'a mut Vec<UserId>,
-    /// Whether the entry contains refusals that a leader has handed over.
-    pub(super) has_refusals: bool,
 }
 
 impl EffectSink for EffectCollector<'_> {
@@ -112,11 +110,6 @@ impl EffectSink for EffectCollector<'_> {
     fn on_refused_payment(&mut self, user: UserId, product: ProductId, answer: &Answer) {
         let buyer = ItemBuyer { user: user.0, product: product.0 };
         self.published.recent_refusals.record_payment(buyer, answer);
-    }
-
-    fn on_hand_over(&mut self, refusals: &ArchivedHandedRefusals) {
-        self.has_refusals = true;
-        self.published.refusals.inherit(refusals);
     }
 }
 
@@ -447,54 +440,24 @@ fn follow_deal(gate: &Gate, ledger: &Ledger, product: ProductId) {
     }
 }
 
-/// Reconciles the tokens of a request with the ledger's answers.
-///
-/// If the ledger took the units, the tokens are used up. If it did not, they return to the gate. If
-/// the ledger took units for which the request had no tokens, they are subtracted from the gate.
+/// Reconciles the gate with the ledger's answers to a request: it loses the tokens of units that
+/// were written off, and gets back those that it has lent to holds.
 pub(super) fn reconcile_tokens(
     request: &mut ReplicaRequest,
     answers: &[Answer],
     gate: Option<&Arc<Gate>>,
 ) {
-    let ReplicaOperation::Commands(batch) = &request.operation else {
-        unreachable!("only commands are proposed")
-    };
-    let took_units =
-        |answer: &Answer| matches!(answer.status(), Some(Status::Reserved | Status::Done));
-    if let Some(gate) = gate {
-        let is_same_gate =
-            request.gate.as_ref().is_some_and(|request_gate| Arc::ptr_eq(request_gate, gate));
-        match batch {
-            CommandBatch::Reserve(items) => {
-                for (position, (item, answer)) in items.iter().zip(answers).enumerate() {
-                    let has_tokens =
-                        is_same_gate && request.has_tokens.get(position).copied().unwrap_or(false);
-                    if has_tokens == took_units(answer) {
-                        continue;
-                    }
-                    let Some(product_gate) = gate.product_gate(ProductId(item.product)) else {
-                        continue;
-                    };
-                    let units = u64::from(item.quantity);
-                    mutant!(TokenNotReturned if has_tokens => continue);
-                    if has_tokens {
-                        product_gate.tokens.put_back(RETURN_STRIPE, units);
-                    } else {
-                        product_gate.tokens.debit(units);
-                    }
-                }
+    if let ReplicaOperation::Commands(CommandBatch::WriteOff(items)) = &request.operation
+        && let Some(gate) = gate
+    {
+        let is_done = |answer: &Answer| answer.status() == Some(Status::Done);
+        for (item, _) in items.iter().zip(answers).filter(|(_, answer)| is_done(answer)) {
+            if let Some(product_gate) = gate.product_gate(ProductId(item.product)) {
+                product_gate.tokens.debit(u64::from(item.quantity));
             }
-            CommandBatch::WriteOff(items) => {
-                for (item, _) in items.iter().zip(answers).filter(|(_, answer)| took_units(answer))
-                {
-                    if let Some(product_gate) = gate.product_gate(ProductId(item.product)) {
-                        product_gate.tokens.debit(u64::from(item.quantity));
-                    }
-                }
-            }
-            _ => {}
         }
     }
-    request.lent_tokens.put_back_from(0, RETURN_STRIPE);
-    request.gate = None;
+    mutant!(TokenNotReturned if answers.iter().any(|it| it.status() != Some(Status::Reserved))
+        => request.lent_tokens = Default::default());
+    request.lent_tokens.put_back(RETURN_STRIPE);
 }

@@ -12,11 +12,6 @@ use crate::fault::{self, ApplyStage, mutant};
 use crate::ledger::running_entry::RunningEntry;
 use crate::time::Moment;
 
-/// A snapshot does not contain the refusals that a leader has handed over. So a node starts none
-/// for this many milliseconds after it has applied them. If an operator stops all nodes, each then
-/// finds the refusals in its log again.
-const POSTPONE_AFTER_HAND_OVER_MS: u64 = 10_000;
-
 impl Replica {
     /// Handles one `Ready`.
     pub(super) fn handle_ready(
@@ -136,7 +131,6 @@ impl Replica {
         self.node.mut_store().reset(&meta);
         self.snapshots.install(meta.index);
         for mut request in self.pending_entries.take_up_to(meta.index) {
-            request.gate = None;
             request.answer_all(Answer::outcome_unknown());
             actions.completed.push(request);
         }
@@ -165,14 +159,10 @@ impl Replica {
         let resolved = self.pending_entries.resolve(entry.index, entry.term);
         self.applied.answer_requests(resolved.applied, gate, &mut actions.completed);
         for mut request in resolved.not_applied {
-            request.gate = None;
             request.answer_all(self.applied.published().gate_shut_answer());
             actions.completed.push(request);
         }
         self.snapshots.record_applied(entry.data.len() as u64);
-        if applied.has_refusals {
-            self.snapshots.postpone(POSTPONE_AFTER_HAND_OVER_MS);
-        }
         self.freeze_for_digest(&applied, actions);
         let is_membership_change = entry.get_entry_type() != EntryType::EntryNormal;
         if is_membership_change {

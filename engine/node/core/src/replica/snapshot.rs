@@ -27,8 +27,6 @@ pub(super) struct SnapshotSchedule {
     /// The next snapshot is due at this number of log bytes.
     due_at_bytes: u64,
     is_requested: bool,
-    /// No snapshot is started for this many milliseconds.
-    postponed_ms: u64,
     /// The index of a received snapshot that is being installed. The ledger already uses this
     /// snapshot, but the log on the disk has not been reset to it yet.
     installing: Option<u64>,
@@ -45,7 +43,6 @@ impl SnapshotSchedule {
             in_progress: None,
             due_at_bytes: every_bytes,
             is_requested: false,
-            postponed_ms: 0,
             installing: None,
         }
     }
@@ -87,23 +84,13 @@ impl SnapshotSchedule {
         self.is_requested = true;
     }
 
-    /// Starts no snapshot for this many milliseconds from now on.
-    pub(super) fn postpone(&mut self, for_ms: u64) {
-        self.postponed_ms = for_ms;
-    }
-
-    /// Handles a tick of this length.
-    pub(super) fn tick(&mut self, tick_ms: u64) {
-        self.postponed_ms = self.postponed_ms.saturating_sub(tick_ms);
-    }
-
     /// Whether a snapshot at the applied index must be created now. None is needed if the newest
     /// one already ends there.
     pub(super) fn check_due(&mut self, applied: u64) -> bool {
         let is_new = applied != self.newest_index();
         self.is_requested &= is_new;
         let is_due = self.is_requested || self.log_bytes >= self.due_at_bytes;
-        is_due && is_new && self.postponed_ms == 0 && !self.is_saving() && !self.is_installing()
+        is_due && is_new && !self.is_saving() && !self.is_installing()
     }
 
     /// Records that the snapshot with this metadata is being saved.

@@ -89,7 +89,6 @@ impl Replica {
             node,
             applied: AppliedLedger::new(ledger, published, config.stripes),
             leadership: Leadership::new(),
-            hand_over: None,
             ledger_clock: LedgerClock::new(config.outage_rules),
             voter_clocks: VoterClocks::new(config.identity.node),
             election_timer: ElectionTimer::new(config.identity.node, config.seed),

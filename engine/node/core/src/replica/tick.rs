@@ -2,7 +2,6 @@
 
 use raft::StateRole;
 
-use super::hand_over::Successor;
 use super::ticks::ticks_for_ms;
 use super::{Replica, StopReason};
 
@@ -44,7 +43,6 @@ impl Replica {
             self.follower_reads.tick(tick, leader, &mut self.read_queue);
         }
         self.leadership.tick(leads);
-        self.snapshots.tick(self.tick_ms());
         self.leave_joint_membership();
         self.check_disk_stall();
     }
@@ -75,8 +73,7 @@ impl Replica {
             return;
         }
         if stalled_ticks == STALL_TICKS {
-            // The disk could not store the refusals of a hand-over.
-            self.start_transfer(Successor::Best);
+            self.transfer_to_best_voter();
         } else if stalled_ticks >= STALL_TICKS_MAX {
             let term = self.node.raft.term;
             self.node.raft.become_follower(term, 0);

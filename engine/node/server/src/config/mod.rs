@@ -33,7 +33,6 @@ use std::net::SocketAddr;
 use sluice_access::AccessSettings;
 use sluice_access::tls::TlsFiles;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::OutageRules;
 
 pub use environment::{misspelt_variables, setting_variables};
@@ -82,14 +81,6 @@ impl Config {
             };
         let peer_host = host(&self.peers.advertise, peer_listen);
         peer_host.into_iter().chain(host(&self.node.advertise, self.node.listen)).collect()
-    }
-}
-
-impl LimitsConfig {
-    /// The limits for the refusals that the leader remembers.
-    pub fn refusal_limits(&self) -> RefusalLimits {
-        let id_age_ms_max = self.id_age_max.as_millis() as u64;
-        RefusalLimits { refusals: self.refusals_remembered, id_age_ms_max }
     }
 }
 

@@ -254,12 +254,6 @@ sections! {
         /// Expected number of records. Tables start with this capacity, and grow in
         /// small steps beyond it.
         records_expected: usize = "records-expected", "1000000", SettingKind::count(1_000, 200_000_000);
-        /// Number of refusals of Redis and HTTP requests that the leader remembers, so that a late
-        /// copy takes no units. An id that is older than these and than 2 s gets `TooOld`.
-        refusals_remembered: usize = "refusals-remembered", "3000000", SettingKind::count(1_000, 1_000_000_000);
-        /// Maximum age of the id in a Redis or HTTP request, if the id is older than the current
-        /// leadership. An older id gets `TooOld`, because the previous leader may have refused it.
-        id_age_max: Duration = "id-age-max", "30s", SettingKind::duration(SECOND, 365 * DAY);
         /// Capacity of the queue of log steps for the log thread.
         log_queue_max: usize = "log-queue-max", "64", SettingKind::count(2, 4096);
     }

@@ -21,6 +21,9 @@ use super::{SETTINGS, SettingDeclaration};
 /// Maximum edit distance between an unknown key and a suggested one.
 const SUGGESTION_DISTANCE_MAX: usize = 3;
 
+/// Settings of 0.1.3 that no longer mean anything. A file with them still starts a node.
+const RETIRED_KEYS: &[&str] = &["limits.refusals_remembered", "limits.id_age_max"];
+
 /// A front node uses the settings whose keys start with one of these texts.
 const FRONT_KEYS: &[&str] = &[
     "node.net_threads",
@@ -319,6 +322,7 @@ impl ConfigFile<'_> {
                 (None, DeValue::Table(inner)) if is_section(&key) => {
                     self.read_table(&format!("{key}."), inner, configured, errors);
                 }
+                (None, _) if RETIRED_KEYS.contains(&key.as_str()) => {}
                 (None, _) => {
                     let problem = SettingProblem::UnknownKey { nearest: nearest_key(&key) };
                     let origin = self.origin(name.span().start);

@@ -343,7 +343,6 @@ impl ClientConnection {
         if !self.refresh_login(requests) {
             return false;
         }
-        let can_be_first_door = self.session.can_be_first_door();
         match self.session.next_event() {
             Ok(SessionEvent::Request { correlation, budget_ms, items, texts }) => {
                 failpoint::reach(Point::NetFrame);
@@ -354,9 +353,6 @@ impl ClientConnection {
                 let target = ReplyTarget { connection, correlation, operation, arrived_us };
                 let login = self.login.as_ref().expect("a session without a login has no requests");
                 let waited_ms = now_us.saturating_sub(arrived_us) / 1000;
-                if can_be_first_door && requests.refuse_older_door(target, items) {
-                    return true;
-                }
                 requests.submit(login, target, (items, texts), budget_ms, waited_ms);
             }
             Ok(SessionEvent::Hello { name, token }) => {

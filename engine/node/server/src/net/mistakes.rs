@@ -88,11 +88,7 @@ impl MistakeCheck<'_> {
 
     fn sale(&self, item: &PutSaleItem) -> Result<(), Answer> {
         let change = item.change();
-        self.schedule(change.opens_ms, change.closes_ms)?;
-        if is_usable_name(item.name.as_str()) || self.published.has_sale(item.name) {
-            return Ok(());
-        }
-        Err(self.unusable_name(RefusedField::SaleName))
+        self.schedule(change.opens_ms, change.closes_ms)
     }
 
     /// The times of a drop are in packed parts, so the client checks them.
@@ -107,7 +103,11 @@ impl MistakeCheck<'_> {
         if is_usable_name(name.as_str()) || self.published.stream.groups().by_name(name).is_some() {
             return Ok(());
         }
-        Err(self.unusable_name(RefusedField::GroupName))
+        // Only a leader with an open gate knows all names.
+        if self.published.gate().is_none() {
+            return Err(self.published.gate_shut_answer());
+        }
+        Err(Answer::invalid(self.published.applied(), RefusedField::GroupName, 0, 0, 0))
     }
 
     fn line(&self, item: &PutLineItem) -> Result<(), Answer> {
@@ -156,21 +156,13 @@ impl MistakeCheck<'_> {
         let (low, high) = allowed_time_range().into_inner();
         Answer::invalid(self.published.applied(), field, time_ms, low, high)
     }
-
-    fn unusable_name(&self, field: RefusedField) -> Answer {
-        // Only a leader with an open gate knows all names.
-        if self.published.gate().is_none() {
-            return self.published.gate_shut_answer();
-        }
-        Answer::invalid(self.published.applied(), field, 0, 0, 0)
-    }
 }
 
 fn refuse_one(checked: Result<(), Answer>) -> Option<Vec<Answer>> {
     checked.err().map(|refusal| vec![refusal])
 }
 
-pub(super) fn refuse_some<T>(
+fn refuse_some<T>(
     items: &[T],
     check: impl Fn(&T) -> Result<(), Answer>,
 ) -> Option<Vec<Answer>> {

@@ -24,7 +24,7 @@ use sluice_protocol::text::TextList;
 use sluice_storage::failpoint::{self, Point};
 
 use super::audit::ChangeAudit;
-use super::mistakes::{refuse_mistakes, refuse_some};
+use super::mistakes::refuse_mistakes;
 use super::permissions::{FrameVerdict, check_frame};
 use crate::config::LimitsConfig;
 use crate::events::read_queue::EventReadRequest;
@@ -120,21 +120,6 @@ impl RequestExchange {
         let Some(peer_inbox) = &self.shared.peer_inbox else { return String::new() };
         let Some(addresses) = peer_inbox.node_addresses(node.0) else { return String::new() };
         addresses.client_address
-    }
-
-    /// Answers plain joins if their drop refuses older doors. Returns whether it has.
-    pub(super) fn refuse_older_door(
-        &mut self,
-        target: ReplyTarget,
-        items: RequestItems<'_>,
-    ) -> bool {
-        let RequestItems::JoinLine(joins) = items else { return false };
-        let Some(answers) = refuse_some(joins, |it| self.frontend.check_older_door(it)) else {
-            return false;
-        };
-        self.count_frame(joins.len());
-        self.own_replies.push(FrameReply { target, items: ReplyItems::Answers(answers) });
-        true
     }
 
     /// Passes a frame to the frontend, if the account may send it. The frame has already waited in

@@ -12,7 +12,6 @@ use sluice_protocol::{FaultCode, NodeId};
 pub(super) trait ConnectionSession {
     /// Takes bytes from the socket. `shared` is the empty buffer that all sessions share.
     fn receive(&mut self, bytes: &[u8], shared: &mut BytesMut);
-    fn can_be_first_door(&self) -> bool;
     fn next_request_cost(&self) -> Option<RequestCost>;
     fn next_event(&mut self) -> Result<SessionEvent<'_>, SessionFault>;
     fn return_buffer(&mut self, shared: &mut BytesMut);
@@ -49,10 +48,6 @@ impl ConnectionSession for ServerSession {
     fn receive(&mut self, bytes: &[u8], shared: &mut BytesMut) {
         shared.extend_from_slice(bytes);
         self.receive(shared);
-    }
-
-    fn can_be_first_door(&self) -> bool {
-        self.can_be_first_door()
     }
 
     fn next_request_cost(&self) -> Option<RequestCost> {

@@ -47,10 +47,6 @@ impl ConnectionSession for TlsSession {
         self.session.receive(shared);
     }
 
-    fn can_be_first_door(&self) -> bool {
-        self.session.can_be_first_door()
-    }
-
     fn next_request_cost(&self) -> Option<RequestCost> {
         self.session.next_request_cost()
     }

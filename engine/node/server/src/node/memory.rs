@@ -74,7 +74,6 @@ pub(super) fn fit_to_memory(config: &Config) -> Config {
     for (name, setting, divisor) in [
         ("limits.buffer_bytes_max", &mut limits.buffer_bytes_max, 16),
         ("limits.records_expected", &mut limits.records_expected, 2048),
-        ("limits.refusals_remembered", &mut limits.refusals_remembered, 1024),
         ("limits.replica_items_max", &mut limits.replica_items_max, 16384 * threads),
         ("peers.queue_bytes_max", &mut config.peers.queue_bytes_max, 16),
         ("console.index_memory", &mut config.console.index_memory, 16),

@@ -419,7 +419,6 @@ fn new_published(config: &Config, opened: &RecoveredNode) -> PublishedState {
         .with_recent_entries(RECENT_ENTRY_BYTES_MAX.min(entry_bytes as usize))
         .with_lookup_index(config.node.lookup_index)
         .with_recent_refusals(config.console.refusals_kept)
-        .with_refusal_limits(config.limits.refusal_limits())
 }
 
 /// Sets the metrics of the log to the recovered state.
