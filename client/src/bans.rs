@@ -1,4 +1,4 @@
-//! The requests of a [`Client`] about bans. A banned user cannot reserve any product.
+//! The requests of a [`Client`] about bans. A banned user cannot hold any product.
 //!
 //! All of them can be repeated safely.
 

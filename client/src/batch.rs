@@ -2,9 +2,8 @@
 //!
 //! The client packs the items into frames before it queues them, so the cost per item is small. A
 //! batch gives the same guarantees as single calls. The client sends unfinished items again until
-//! the deadline. Then it resolves the items whose outcome is unknown. In both steps, many items
-//! share a frame. The items are independent: a refused item does not stop the others, and the
-//! server may execute the frames in another order than they were sent.
+//! the deadline. The items are independent: a refused item does not stop the others, and the server
+//! may execute the frames in another order than they were sent.
 
 use std::time::Duration;
 
@@ -16,86 +15,28 @@ use tokio::time::Instant;
 
 use crate::call::{CallFailure, CallReply, CallRequest};
 use crate::client::Client;
-use crate::client::retry_loop::{NoFinalAnswer, is_aborted, outcome_about, outcome_of};
+use crate::client::retry_loop::{NoFinalAnswer, outcome_about, outcome_of};
 use crate::error::Error;
-use crate::outcome::{CancelOutcome, ConfirmOutcome, Outcome, ReserveOutcome};
-use crate::request::{IdempotentRequest, Reserve};
+use crate::outcome::{CancelOutcome, Outcome};
+use crate::request::IdempotentRequest;
 use crate::retry_policy::{Attempts, Idempotency, RetryDecision};
 
 impl Client {
-    /// Reserves units for many orders. The results are in the order of `orders`.
-    ///
-    /// ```
-    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let server = sluice_testkit::TestServer::start();
-    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-    /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// # let terms = sluice_client::ProductTerms {
-    /// #     opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false,
-    /// # };
-    /// # let _ = client.put_product(7, 100, terms).await?;
-    /// use sluice_client::Reserve;
-    ///
-    /// let orders: Vec<Reserve> = (1..=50_u64).map(|user| Reserve::new(7, user, 1)).collect();
-    /// for (order, result) in orders.iter().zip(client.reserve_many(&orders).await) {
-    ///     assert!(result?.is_reserved(), "{order:?}");
-    /// }
-    /// # Ok(())
-    /// # })
-    /// # }
-    /// ```
-    ///
-    /// Each result is the same as that of [`Client::reserve_with`]. Orders with and without a
-    /// ticket can be in the same call.
-    pub async fn reserve_many(&self, orders: &[Reserve]) -> Vec<Result<ReserveOutcome, Error>> {
-        self.decide_or_resolve_each(orders).await
-    }
-
-    /// Like [`Self::decide_or_resolve_each`]. An error takes the place of its result.
-    pub(crate) async fn decide_or_resolve_valid<R: IdempotentRequest, O: Outcome>(
+    /// Like [`Self::decide_change`], for many changes with one item each.
+    pub(crate) async fn decide_changes<R: IdempotentRequest, O: Outcome>(
         &self,
-        requests: impl Iterator<Item = Result<R, Error>>,
+        changes: &[&R],
     ) -> Vec<Result<O, Error>> {
-        let mut valid = Vec::with_capacity(requests.size_hint().0);
-        let checks: Vec<_> = requests.map(|request| request.map(|it| valid.push(it))).collect();
-        let mut results = self.decide_or_resolve_each(&valid).await.into_iter();
-        let result = |check: Result<(), Error>| {
-            check.and_then(|()| results.next().ok_or(Error::Unanswered)?)
+        let mut batch = CallBatch::new(changes.iter().map(|it| it.new_attempts()).collect());
+        let encode = |index: usize, attempt, body: &mut Vec<u8>| {
+            changes[index].with_item(attempt, |item| body.extend_from_slice(item.bytes()));
         };
-        checks.into_iter().map(result).collect()
-    }
-
-    /// Like [`Self::decide_or_resolve`], for many requests.
-    pub(crate) async fn decide_or_resolve_each<R: IdempotentRequest, O: Outcome>(
-        &self,
-        orders: &[R],
-    ) -> Vec<Result<O, Error>> {
-        let mut batch = CallBatch::new(orders.iter().map(R::new_attempts).collect());
-        self.retry_requests(orders, &mut batch, self.deadline()).await;
-        let in_doubt: Vec<usize> =
-            batch.in_doubt().filter(|index| orders[*index].may_resolve()).collect();
-        let mut resolved = self.resolve_many_in_doubt(orders, &in_doubt, &batch).await.into_iter();
-        let results = batch.results.into_iter().zip(orders).map(|(result, order)| {
-            let id = order.id();
-            let answer = match result {
-                Some(Ok(answer)) => answer,
-                Some(Err(NoFinalAnswer::NotDone(error))) => return Err(error),
-                _ if !order.may_resolve() => return Err(Error::Unresolved { id }),
-                Some(Err(NoFinalAnswer::InDoubt)) | None => {
-                    resolved.next().expect("each order in doubt has a result")?
-                }
-            };
-            outcome_of(order, answer)
+        let texts_of = |index: usize| changes[index].texts();
+        self.retry_batch(&|index| changes[index].operation(), &texts_of, &encode, &mut batch).await;
+        let results = batch.into_results().zip(changes).map(|(result, change)| {
+            outcome_of(*change, result.map_err(|reason| reason.into_error_about(change.id()))?)
         });
         results.collect()
-    }
-
-    /// Confirms many reservations. The results are in the order of `ids`.
-    ///
-    /// Each result is the same as that of [`Client::confirm`].
-    pub async fn confirm_many(&self, ids: &[ReservationId]) -> Vec<Result<ConfirmOutcome, Error>> {
-        let items: Vec<_> = ids.iter().copied().map(ReservationIdItem::new).collect();
-        self.decide_each_about(ids, RequestItems::Confirm(&items)).await
     }
 
     /// Cancels many reservations for one reason. The results are in the order of `ids`.
@@ -108,54 +49,8 @@ impl Client {
     ) -> Vec<Result<CancelOutcome, Error>> {
         let items: Vec<_> =
             ids.iter().map(|id| ReservationIdItem::with_reason(*id, reason)).collect();
-        self.decide_each_about(ids, RequestItems::Cancel(&items)).await
-    }
-
-    /// Resolves the orders whose outcome is unknown. `in_doubt` contains their indexes in `orders`.
-    /// The server returns the outcome of each id. If there is none, the server leaves a tombstone,
-    /// so that a delayed request with the id cannot reserve units. Returns one result for each
-    /// index.
-    async fn resolve_many_in_doubt(
-        &self,
-        orders: &[impl IdempotentRequest],
-        in_doubt: &[usize],
-        batch: &CallBatch,
-    ) -> Vec<Result<Answer, Error>> {
-        if in_doubt.is_empty() {
-            return Vec::new();
-        }
-        let deadline = Instant::now() + self.resolve_budget();
-        let ids: Vec<ReservationId> = in_doubt.iter().map(|index| orders[*index].id()).collect();
-        let resolves: Vec<_> = in_doubt.iter().map(|index| orders[*index].to_resolve()).collect();
-        let mut results = self.answer_calls(&resolves, self.resolve_budget()).await;
-        for ((result, id), index) in results.iter_mut().zip(&ids).zip(in_doubt) {
-            match result {
-                Ok(answer) if is_aborted(&orders[*index], answer) => {
-                    *result = Err(Error::Aborted { id: *id });
-                }
-                Ok(_) => {}
-                Err(_) => *result = Err(Error::Unresolved { id: *id }),
-            }
-        }
-        // If an id is not new, its outcome may belong to an earlier request with other parameters.
-        // So the client sends such an order again, and the server compares its parameters with the
-        // stored ones. See `resolve_in_doubt`. `compared` contains the positions of these orders in
-        // `in_doubt`.
-        let compared: Vec<usize> = (0..in_doubt.len())
-            .filter(|nth| results[*nth].is_ok() && !orders[in_doubt[*nth]].has_new_id())
-            .collect();
-        let compared_orders: Vec<_> = compared.iter().map(|nth| &orders[in_doubt[*nth]]).collect();
-        let attempts = compared
-            .iter()
-            .map(|nth| Attempts::after_resolve(batch.attempts[in_doubt[*nth]].number()));
-        let mut comparison = CallBatch::new(attempts.collect());
-        let remaining = deadline.saturating_duration_since(Instant::now());
-        self.retry_requests(&compared_orders, &mut comparison, remaining).await;
-        for (nth, result) in compared.into_iter().zip(comparison.results) {
-            let unresolved = Error::Unresolved { id: ids[nth] };
-            results[nth] = result.and_then(Result::ok).ok_or(unresolved);
-        }
-        results
+        let results = self.answer_each(RequestItems::Cancel(&items)).await;
+        ids.iter().zip(results).map(|(id, result)| outcome_about(*id, result)).collect()
     }
 
     /// Like [`Self::decide`], for many items.
@@ -163,27 +58,13 @@ impl Client {
         &self,
         items: RequestItems<'_>,
     ) -> Vec<Result<O, Error>> {
-        let results = self.answer_each(items, self.deadline()).await.into_iter();
+        let results = self.answer_each(items).await.into_iter();
         results.map(|result| O::from_answer(&result?).ok_or(Error::Unanswered)).collect()
-    }
-
-    /// Like [`Self::decide_about`], with one item for each id.
-    async fn decide_each_about<O: Outcome>(
-        &self,
-        ids: &[ReservationId],
-        items: RequestItems<'_>,
-    ) -> Vec<Result<O, Error>> {
-        let results = self.answer_each(items, self.deadline()).await;
-        ids.iter().zip(results).map(|(id, result)| outcome_about(*id, result)).collect()
     }
 
     /// Sends items that can be repeated, until each has a final answer. They may need several
     /// frames.
-    pub(crate) async fn answer_each(
-        &self,
-        items: RequestItems<'_>,
-        time: Duration,
-    ) -> Vec<Result<Answer, Error>> {
+    pub(crate) async fn answer_each(&self, items: RequestItems<'_>) -> Vec<Result<Answer, Error>> {
         let kind = items.operation();
         let bytes = items.bytes();
         let item_len = kind.declaration().item_len;
@@ -191,8 +72,8 @@ impl Client {
         let encode = |index: usize, _, body: &mut Vec<u8>| {
             body.extend_from_slice(&bytes[index * item_len..][..item_len]);
         };
-        self.retry_batch(&|_| kind, &|_| TextFields::NONE, &encode, &mut batch, time).await;
-        batch.into_answers()
+        self.retry_batch(&|_| kind, &|_| TextFields::NONE, &encode, &mut batch).await;
+        batch.into_results().map(|result| Ok(result?)).collect()
     }
 
     /// Like [`Self::decide_each`], for calls with one item each. An error takes the place of its
@@ -203,27 +84,18 @@ impl Client {
     ) -> Vec<Result<O, Error>> {
         let mut valid = Vec::with_capacity(calls.len());
         let checks: Vec<_> = calls.into_iter().map(|call| call.map(|it| valid.push(it))).collect();
-        let mut answers = self.answer_calls(&valid, self.deadline()).await.into_iter();
+        let mut batch = CallBatch::new(vec![Attempts::new(Idempotency::Inherent, 0); valid.len()]);
+        let encode =
+            |index: usize, _, body: &mut Vec<u8>| body.extend_from_slice(&valid[index].body);
+        let texts_of = |index: usize| TextFields::decode(&valid[index].texts).unwrap_or_default().0;
+        self.retry_batch(&|index| valid[index].operation, &texts_of, &encode, &mut batch).await;
+        let mut answers = batch.into_results();
         let result = |check: Result<(), Error>| {
-            let answer = check.and_then(|()| answers.next().ok_or(Error::Unanswered)?)?;
+            check?;
+            let answer = answers.next().expect("each valid call has a result")?;
             O::from_answer(&answer).ok_or(Error::Unanswered)
         };
         checks.into_iter().map(result).collect()
-    }
-
-    /// Like [`Self::answer_each`], for calls with one item each.
-    async fn answer_calls(
-        &self,
-        calls: &[CallRequest],
-        time: Duration,
-    ) -> Vec<Result<Answer, Error>> {
-        let mut batch = CallBatch::new(vec![Attempts::new(Idempotency::Inherent, 0); calls.len()]);
-        let encode =
-            |index: usize, _, body: &mut Vec<u8>| body.extend_from_slice(&calls[index].body);
-        let texts_of = |index: usize| TextFields::decode(&calls[index].texts).unwrap_or_default().0;
-        self.retry_batch(&|index| calls[index].operation, &texts_of, &encode, &mut batch, time)
-            .await;
-        batch.into_answers()
     }
 
     /// Takes as many of the items with these indexes as fit into a frame, and encodes them.
@@ -263,20 +135,6 @@ impl Client {
         )
     }
 
-    /// Sends the orders until each has a result in `batch`.
-    async fn retry_requests(
-        &self,
-        orders: &[impl IdempotentRequest],
-        batch: &mut CallBatch,
-        time: Duration,
-    ) {
-        let encode = |index: usize, attempt, body: &mut Vec<u8>| {
-            orders[index].with_item(attempt, |item| body.extend_from_slice(item.bytes()));
-        };
-        let texts_of = |index: usize| orders[index].texts();
-        self.retry_batch(&|index| orders[index].operation(), &texts_of, &encode, batch, time).await;
-    }
-
     /// Sends all items without a result, pauses, and repeats this until each item has a result.
     /// `kind_of` returns the kind of the item with an index. `encode` appends the item with an
     /// index and the number of an attempt.
@@ -286,13 +144,12 @@ impl Client {
         texts_of: &impl Fn(usize) -> TextFields<'t>,
         encode: &impl Fn(usize, u8, &mut Vec<u8>),
         batch: &mut CallBatch,
-        time: Duration,
     ) {
-        if batch.attempts.first().is_some_and(|it| it.is_untried() && self.skips(kind_of(0))) {
+        if self.skips_calls() {
             let error = Error::from(self.server_failures());
             return batch.results.fill_with(|| Some(Err(NoFinalAnswer::NotDone(error.clone()))));
         }
-        let deadline = Instant::now() + time;
+        let deadline = Instant::now() + self.deadline;
         let mut open: Vec<usize> = (0..batch.results.len()).collect();
         open.sort_by_key(|index| kind_of(*index));
         while !open.is_empty() {
@@ -370,15 +227,8 @@ impl CallBatch {
         Self { attempts, results }
     }
 
-    fn into_answers(self) -> Vec<Result<Answer, Error>> {
-        self.results.into_iter().map(|result| Ok(result.ok_or(Error::Unanswered)??)).collect()
-    }
-
-    /// Returns the indexes of the items whose outcome is unknown.
-    fn in_doubt(&self) -> impl Iterator<Item = usize> {
-        (0..self.results.len()).filter(|index| {
-            matches!(self.results[*index], Some(Err(NoFinalAnswer::InDoubt)) | None)
-        })
+    fn into_results(self) -> impl Iterator<Item = Result<Answer, NoFinalAnswer>> {
+        self.results.into_iter().map(|result| result.unwrap_or(Err(NoFinalAnswer::InDoubt)))
     }
 }
 

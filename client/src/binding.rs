@@ -25,7 +25,7 @@ pub struct StoredBinding {
 }
 
 impl StoredBinding {
-    /// Reads it. `None` if the group does not exist, or a node runs a release without bindings.
+    /// Reads it. `None` if the group does not exist.
     ///
     /// # Errors
     /// As [`Client::group`].
@@ -35,16 +35,11 @@ impl StoredBinding {
         let reading = client.read(RequestItems::QueryBinding(&item), |row: &BindingReply| {
             (row.answer.status() == Some(Status::Done)).then_some(*row)
         });
-        let rows = match reading.await {
-            Err(Error::NeedsUpgrade) => return Ok(None),
-            rows => rows?,
-        };
-        let Some(reply) = rows.unwrap_or_default().pop() else { return Ok(None) };
-        let [version, members, can_bind] = reply.answer.numbers();
+        let Some(reply) = reading.await?.unwrap_or_default().pop() else { return Ok(None) };
+        let [version, members, _] = reply.answer.numbers();
         let destination = reply.destination;
         let accepts_replacements = reply.answer.has_consent();
-        let stored = Self { group, version, members, destination, accepts_replacements };
-        Ok((can_bind != 0).then_some(stored))
+        Ok(Some(Self { group, version, members, destination, accepts_replacements }))
     }
 
     /// Stores another destination. Returns `false` if the binding has changed since it was read.

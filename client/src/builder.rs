@@ -20,9 +20,6 @@ use crate::url;
 /// Default of [`Builder::deadline`].
 pub const DEADLINE_DEFAULT: Duration = Duration::from_secs(1);
 
-/// Default of [`Builder::resolve_budget`].
-pub const RESOLVE_BUDGET_DEFAULT: Duration = Duration::from_secs(3);
-
 /// Default of [`Builder::reply_grace`].
 pub const REPLY_GRACE_DEFAULT: Duration = Duration::from_secs(1);
 
@@ -46,7 +43,6 @@ pub struct Builder {
     connections: usize,
     read_from: ReadFrom,
     deadline: Duration,
-    resolve_budget: Duration,
     reply_grace: Duration,
     sends_at_once: bool,
     paces_frames: bool,
@@ -81,7 +77,6 @@ impl Builder {
             connections: 1,
             read_from: ReadFrom::Leader,
             deadline: DEADLINE_DEFAULT,
-            resolve_budget: RESOLVE_BUDGET_DEFAULT,
             reply_grace: REPLY_GRACE_DEFAULT,
             sends_at_once: false,
             paces_frames: false,
@@ -131,14 +126,6 @@ impl Builder {
         self
     }
 
-    /// Sets how long a call may continue after its deadline, 1 ms to 60 s. A call needs this time
-    /// if it does not know whether its request was executed, for example because the reply was
-    /// lost. It then asks the server for the outcome.
-    pub fn resolve_budget(mut self, budget: Duration) -> Self {
-        self.resolve_budget = budget;
-        self
-    }
-
     /// Sets how long the client waits for an overdue reply before it closes the connection and
     /// opens another one. If there are several addresses, the client stops waiting for a silent
     /// server much earlier: as soon as it finds that another server is the leader.
@@ -165,7 +152,7 @@ impl Builder {
     /// - [`Error::Disconnected`]: no server answers.
     /// - [`Error::NotLeader`]: the server is not the leader.
     /// - [`Error::Handshake`], [`Error::Fault`]: another program uses the address, or the server
-    ///   has an incompatible version.
+    ///   is older than Sluice 0.1.3.
     /// - [`Error::NoServer`]: there are several addresses, and each failed with one of these
     ///   errors.
     ///
@@ -234,13 +221,7 @@ impl Builder {
             ReadFrom::Any if addresses.len() > 1 => addresses,
             ReadFrom::Any | ReadFrom::Leader => Vec::new(),
         };
-        Ok(Client::start(
-            context,
-            self.connections,
-            read_addresses,
-            self.deadline,
-            self.resolve_budget,
-        ))
+        Ok(Client::start(context, self.connections, read_addresses, self.deadline))
     }
 
     fn validate(&self) -> Result<(), Error> {
@@ -258,7 +239,6 @@ impl Builder {
         }
         let durations = [
             ("deadline", self.deadline),
-            ("resolve_budget", self.resolve_budget),
             ("reply_grace", self.reply_grace),
             ("connect_deadline", self.connect_deadline),
         ];

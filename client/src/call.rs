@@ -7,7 +7,6 @@ use sluice_protocol::cart::CartItem;
 use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
-use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::payment::PurchaseReturnItem;
 use sluice_protocol::pool::TakeItem;
@@ -17,7 +16,7 @@ use sluice_protocol::{Answer, Status, TraceParent};
 use smallvec::SmallVec;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// A request of up to this many bytes needs no allocation, such as a reserve or a confirm. With a
+/// A request of up to this many bytes needs no allocation, such as the hold of one item. With a
 /// greater number, each call needs more space in the queues.
 const INLINE_BYTES_MAX: usize = 64;
 
@@ -42,12 +41,6 @@ impl From<RequestItems<'_>> for CallRequest {
 }
 
 impl CallRequest {
-    /// Whether it sets a limit that keeps its count. An older server would ignore this term.
-    fn keeps_count(&self) -> bool {
-        self.operation == Operation::SetKeyLimit
-            && KeyLimitItem::ref_from_bytes(&self.body).is_ok_and(|item| item.limit.keeps_count())
-    }
-
     /// One item with its texts.
     #[inline]
     pub(crate) fn new(item: RequestItems<'_>, texts: TextFields<'_>) -> Self {
@@ -60,7 +53,7 @@ impl CallRequest {
         request
     }
 
-    /// Gives the first item this trace, unless it has one. It stands for a whole basket or return.
+    /// Gives the first item this trace, unless it has one. It stands for a whole cart or return.
     pub(crate) fn add_trace(&mut self, trace: &TraceParent) {
         let (first, rest) = TextFields::decode(&self.texts).unwrap_or_default();
         let first = TextFields { trace: first.trace.or(Some(trace)), ..first };
@@ -73,28 +66,14 @@ impl CallRequest {
         self.texts = bytes.into();
     }
 
-    /// Removes the traces and attempts that a version lacks. Returns whether it has all else.
+    /// Removes the tags of carts if the version lacks them. Returns whether it has all else.
     #[inline]
     pub(crate) fn fit_to_version(&mut self, version: u8) -> bool {
-        if version < self.operation.declaration().item_texts.keys_since() && self.has_keys() {
-            return false;
+        if version >= 7 {
+            return true;
         }
-        if version < 4 && self.keeps_count() {
-            return false;
-        }
-        if version < 5 && self.is_by_staff() {
-            return false;
-        }
-        if version < 6 && self.reports_failed_payment() {
-            return false;
-        }
-        if version < 7 && self.names_payment() {
-            return false;
-        }
-        if version < 7 {
-            self.fit_stamps(version);
-        }
-        version >= 2 || self.remove_texts()
+        self.fit_stamps(version);
+        !self.names_payment()
     }
 
     fn fit_stamps(&mut self, version: u8) {
@@ -109,27 +88,6 @@ impl CallRequest {
     fn names_payment(&self) -> bool {
         self.operation == Operation::ReturnPurchase
             && PurchaseReturnItem::ref_from_prefix(&self.body).is_ok_and(|it| it.0.names_payment())
-    }
-
-    fn reports_failed_payment(&self) -> bool {
-        self.operation == Operation::ReturnPurchase
-            && TextFields::decode(&self.texts).is_some_and(|(texts, _)| !texts.note.is_empty())
-    }
-
-    /// Removes the texts for a server of version 1. Returns whether they were only traces.
-    pub(crate) fn remove_texts(&mut self) -> bool {
-        let bytes = std::mem::take(&mut self.texts);
-        std::iter::successors(TextFields::decode(&bytes), |(_, rest)| TextFields::decode(rest))
-            .all(|(texts, _)| texts.without_trace().is_empty())
-    }
-
-    /// Whether its first item has buyer keys, which an older server does not know.
-    fn has_keys(&self) -> bool {
-        TextFields::decode(&self.texts).is_some_and(|(texts, _)| !texts.keys.is_empty())
-    }
-
-    fn is_by_staff(&self) -> bool {
-        TextFields::decode(&self.texts).is_some_and(|(texts, _)| texts.staff_reason().is_some())
     }
 
     /// The bytes that the call adds to a frame that has texts.

@@ -1,6 +1,4 @@
-//! The calls for carts. `docs/reference/checkout.md` has their rules.
-
-use std::time::{SystemTime, UNIX_EPOCH};
+//! The hold of a cart. `docs/reference/payments.md` has its rules.
 
 use sluice_protocol::cart::{CartStamp, attempt_id};
 use sluice_protocol::operation::RequestItems;
@@ -13,74 +11,28 @@ use crate::call::CallReply;
 use crate::client::Client;
 use crate::client::retry_loop::{NoFinalAnswer, outcome_about};
 use crate::error::Error;
-use crate::outcome::{CartOutcome, CartResult, ConfirmOutcome, FailedItem, Itemised, Outcome};
-use crate::request::{Cart, CartCall, IdempotentRequest};
+use crate::outcome::{CartOutcome, CartResult, FailedItem, Itemised};
+use crate::request::{Cart, HoldCall};
 use crate::retry_policy::{Attempts, Idempotency};
 
 impl Client {
-    /// Makes the hold of a cart equal to its items, in one step: it reserves, changes, moves or
-    /// cancels. A refusal changes nothing.
-    ///
-    /// ```
-    /// # use sluice_client::{Cart, Client};
-    /// # async fn example(client: Client) -> Result<(), sluice_client::Error> {
-    /// let cart = Cart::new("cart-7", "ada").item("SHOE-42", 1).item("LACES", 2);
-    /// if client.hold_cart(&cart).await?.is_reserved() {
-    ///     println!("sold: {}", client.confirm_cart(&cart).await?.is_confirmed());
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// Without a [revision](Cart::revision), the request has the time of this call. If the cart has
-    /// a time that this machine has not reached yet, the call is sent once more with a later one.
+    /// Makes the hold of a cart equal to its items, in one step. A refusal changes nothing. This is
+    /// the request behind [`Shop::hold`](crate::Shop::hold), whose results are simpler.
     ///
     /// # Errors
     /// After [`Error::Unanswered`] the reply was lost: repeat the call. After any other error
-    /// nothing was done. [`Error::NeedsUpgrade`] means that a node runs a release without carts.
+    /// nothing was done.
     pub async fn hold_cart(&self, cart: &Cart) -> Result<CartResult<CartOutcome>, Error> {
-        let send = |stamp| self.decide_cart(CartCall { cart, stamp, confirms: false });
-        if cart.stamp != CartStamp::None || cart.is_passed_on || cart.is_purchase {
-            return send(cart.stamp).await;
-        }
-        let own_us = now_us();
-        let result: CartResult<CartOutcome> = send(CartStamp::SentUs(own_us)).await?;
-        // A time during this call can be that of a newer edit, which must stay.
-        if let CartOutcome::Changed { sent_us, .. } = result.outcome
-            && (sent_us == own_us || sent_us > now_us())
-        {
-            return send(CartStamp::SentUs(sent_us.saturating_add(1))).await;
-        }
-        Ok(result)
-    }
-
-    /// Sells the hold of a cart, if it has this user and exactly these items. Otherwise the outcome
-    /// is [`ConfirmOutcome::Changed`]. The order gets the keys of the cart.
-    ///
-    /// # Errors
-    /// As [`Client::hold_cart`]. [`Error::MaybeForgotten`] if the cart may have had a sale that the
-    /// servers have forgotten.
-    pub async fn confirm_cart(&self, cart: &Cart) -> Result<CartResult<ConfirmOutcome>, Error> {
-        self.decide_cart(CartCall { cart, stamp: CartStamp::None, confirms: true }).await
-    }
-
-    async fn decide_cart<O: Outcome>(&self, call: CartCall<'_>) -> Result<CartResult<O>, Error> {
-        call.check()?;
-        let is_own_purchase =
-            call.purchase_stamp() == Some(CartStamp::None) && !call.cart.is_passed_on;
-        let reply = match is_own_purchase {
-            true => self.hold_in_attempts(call.cart).await,
-            false => self.reply_or_resolve(&call).await,
+        cart.check()?;
+        let reply = if cart.stamp == CartStamp::None && !cart.is_passed_on {
+            self.hold_in_attempts(cart).await?
+        } else {
+            let call = HoldCall { cart, stamp: cart.stamp };
+            let deadline = Instant::now() + self.deadline;
+            let make_request = |number| call.to_request(number);
+            self.retry_until_final(make_request, &mut call.new_attempts(), deadline).await?
         };
-        let decode = |reply: CallReply| {
-            Ok(cart_result::<O>(call.cart, reply.rows())?
-                .with_items(call.cart, |nth| reply.texts(nth)))
-        };
-        let mut result = match reply.and_then(decode) {
-            // That error would advise a resolve.
-            Err(Error::Unresolved { .. }) => return Err(Error::Unanswered),
-            result => result?,
-        };
+        let mut result = cart_result(cart, reply.rows())?.with_items(cart, |nth| reply.texts(nth));
         self.name_drawn_products(&mut result.failed_items).await;
         Ok(result)
     }
@@ -89,11 +41,7 @@ impl Client {
     /// next. Each also names a tag of the cart. So no attempt can undo a later edit.
     async fn hold_in_attempts(&self, cart: &Cart) -> Result<CallReply, Error> {
         let deadline = Instant::now() + self.deadline;
-        let call_of = |attempt, tag| CartCall {
-            cart,
-            stamp: CartStamp::Tagged { attempt, tag },
-            confirms: false,
-        };
+        let call_of = |attempt, tag| HoldCall { cart, stamp: CartStamp::Tagged { attempt, tag } };
         let mut attempts = call_of(1, 0).new_attempts();
         let mut tag = 0;
         let mut open = self.open_attempts().take(cart.first_id());
@@ -111,10 +59,14 @@ impl Client {
             open.present = None;
             if std::mem::take(&mut attempts.must_give_up) {
                 open.earlier.push(attempt);
+                if Instant::now() >= deadline {
+                    return Err(Error::Unanswered);
+                }
                 has_doubt = true;
                 continue;
             }
-            let reply = result?;
+            let reply =
+                result.map_err(|why| if has_doubt { Error::Unanswered } else { why.into() })?;
             let Some(present) = reply.answer().and_then(|it| it.cart_tag()) else {
                 return Ok(reply);
             };
@@ -148,17 +100,22 @@ impl Client {
 /// # Errors
 /// The error of a call with these answers.
 #[inline]
-pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartResult<O>, Error> {
+pub fn cart_result(cart: &Cart, answers: &[Answer]) -> Result<CartResult<CartOutcome>, Error> {
     let first = *answers.first().ok_or(Error::Unanswered)?;
     let id = cart.first_id();
     let items = cart.items.iter().map(|(product, quantity)| (product, *quantity));
-    let mut found = Itemised::new(outcome_about(id, Ok(first))?, id, items, answers);
+    let outcome = match outcome_about(id, Ok(first)) {
+        // The caller knows no id. It repeats the hold.
+        Err(Error::Unresolved { .. }) => return Err(Error::Unanswered),
+        outcome => outcome?,
+    };
+    let mut found = Itemised::new(outcome, id, items, answers);
     if cart.waits
         && found.failed_items.is_empty()
         && needs_item(&first)
         && let [item] = cart.items.as_slice()
     {
-        found.failed_items.push(FailedItem::only(item.clone(), outcome_about(id, Ok(first))?));
+        found.failed_items.push(FailedItem::only(item.clone(), outcome));
     }
     for failed in &mut found.failed_items {
         failed.asks_deal = cart.asks_deal(usize::from(failed.item) - 1);
@@ -181,10 +138,9 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
         returned_units: if is_sold { first.numbers()[1] } else { 0 },
         is_forgotten_early: first.is_forgotten_early(),
         details: found.details,
-        reference: first.reference_in(id).filter(|_| cart.is_purchase),
+        reference: first.reference_in(id),
         items: Vec::new(),
         unpaid_cart: None,
-        is_purchase: cart.is_purchase,
         waits: cart.waits,
     })
 }
@@ -203,7 +159,7 @@ pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> 
         _ => return false,
     };
     let shown = |answer: &Answer| if shows_time { *answer } else { answer.without_position() };
-    key.extend_from_slice(&[cart.is_purchase.into(), cart.waits.into()]);
+    key.push(cart.waits.into());
     for (nth, (answer, (product, quantity))) in answers.iter().zip(&cart.items).enumerate() {
         if nth == 0 || answer.is_failed_line() {
             key.extend_from_slice(shown(answer).as_bytes());
@@ -223,9 +179,4 @@ pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> 
 /// message of a pause.
 fn needs_item(refusal: &Answer) -> bool {
     refusal.status() == Some(Status::BadTicket) || refusal.is_paused()
-}
-
-fn now_us() -> u64 {
-    let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    (time.as_micros() as u64).max(1)
 }

@@ -46,7 +46,7 @@ impl Client {
     /// Sends the items of `sluice product import-redis`.
     #[doc(hidden)]
     pub async fn import_buyers(&self, items: &[BuyerItem]) -> Vec<Result<Answer, Error>> {
-        self.answer_each(RequestItems::ImportBuyers(items), self.deadline()).await
+        self.answer_each(RequestItems::ImportBuyers(items)).await
     }
 
     pub(crate) async fn change_stock<O: Outcome>(
@@ -59,7 +59,7 @@ impl Client {
         }
         match request.unknown {
             Some(answer) => O::from_answer(&answer).ok_or(Error::Unanswered),
-            None => self.decide_or_resolve(&request).await,
+            None => Ok(self.decide_change(&request).await?.0),
         }
     }
 
@@ -90,20 +90,9 @@ impl Client {
         &self,
         product: &ProductKey,
     ) -> Result<Result<Product, Answer>, Error> {
-        let item = |id| [ProductIdItem::new(id)];
-        let request = CallRequest::new(
-            RequestItems::QueryProduct(&item(product.id())),
-            product_texts(product)?,
-        );
-        let reply = match self.send(request).await {
-            // All products of a server without texts are older than names.
-            Err(Error::NeedsUpgrade)
-                if let Some(id) = ProductKey::padded_number(product_texts(product)?.product) =>
-            {
-                self.send(RequestItems::QueryProduct(&item(id))).await?
-            }
-            result => result?,
-        };
+        let item = [ProductIdItem::new(product.id())];
+        let request = CallRequest::new(RequestItems::QueryProduct(&item), product_texts(product)?);
+        let reply = self.send(request).await?;
         let row: &ProductReply = reply.rows().first().ok_or(Error::Unanswered)?;
         Ok(Product::from_reply(row, reply.texts(0)).ok_or(row.answer))
     }

@@ -1,10 +1,7 @@
-//! The requests of a checkout: baskets, changes, whole orders, returns and draws.
+//! The requests about whole orders, returns and draws.
 //! `docs/reference/checkout.md` has their rules.
 
-use std::future::poll_fn;
-use std::task::Poll;
-
-use sluice_protocol::basket::{DrawsItem, VersionItem, line_id};
+use sluice_protocol::basket::{DrawsItem, line_id};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::{ProductIdItem, ReservationIdItem};
 use sluice_protocol::response::ProductReply;
@@ -13,84 +10,14 @@ use sluice_protocol::{ProductKey, ReservationKey, ReservationState};
 use tokio::time::Instant;
 
 use crate::client::Client;
-use crate::client::retry_loop::outcome_of;
 use crate::error::Error;
-use crate::outcome::{
-    ConfirmOutcome, DrawsOutcome, FailedItem, Itemised, Outcome, ReserveOutcome, ReturnOutcome,
-};
-use crate::request::{Basket, IdempotentRequest, Return};
+use crate::outcome::{DrawsOutcome, FailedItem, Itemised, Outcome, ReturnOutcome};
+use crate::request::{IdempotentRequest, Return};
 use crate::view::{NamedReservation, Product, WholeOrder};
 
 impl Client {
-    /// Reserves all items of a basket or none, or replaces the items of a hold. A confirm, a cancel
-    /// or an extension of its id acts on all items.
-    ///
-    /// ```
-    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let server = sluice_testkit::TestServer::start();
-    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-    /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// # for sku in ["SHOE-42", "SHOE-43", "LACES"] {
-    /// #     let _ = client.put_product(sku, 5, Default::default()).await?;
-    /// # }
-    /// use sluice_client::{Basket, Return};
-    ///
-    /// let cart = |size: &str| Basket::new("ada").with_id("A-1").item(size, 1).item("LACES", 2);
-    /// assert!(client.reserve_basket(&cart("SHOE-42")).await?.is_reserved());
-    /// assert!(client.reserve_basket(&cart("SHOE-43").version(2)).await?.is_reserved());
-    /// assert!(client.confirm_version("A-1", 2).await?.is_confirmed());
-    /// assert!(client.return_units(&Return::new("A-1").item("LACES", 1)).await?.is_done());
-    /// # Ok(())
-    /// # })
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// As [`Client::reserve_order`]. A change is never resolved or aborted. After
-    /// [`Error::Unresolved`] the hold has its old or its new items, and the change may still
-    /// arrive: send it again with [`Basket::with_id`], or send a higher version.
-    pub async fn reserve_basket(&self, basket: &Basket) -> Result<Itemised<ReserveOutcome>, Error> {
-        basket.check()?;
-        let mut result = self.decide_items(basket, &basket.items).await?;
-        self.name_drawn_products(&mut result.failed_items).await;
-        Ok(result)
-    }
-
-    /// Calls [`Client::reserve_basket`] for all baskets at once, so that they share frames. The
-    /// results are in their order. Divide a long list into calls of some thousand.
-    pub async fn reserve_baskets(
-        &self,
-        baskets: &[Basket],
-    ) -> Vec<Result<Itemised<ReserveOutcome>, Error>> {
-        let mut calls = Vec::with_capacity(baskets.len());
-        for (nth, basket) in baskets.iter().enumerate() {
-            calls.push((nth, Box::pin(self.reserve_basket(basket))));
-        }
-        let mut results = vec![Err(Error::NotSent); baskets.len()];
-        poll_fn(|context| {
-            calls.retain_mut(|(nth, call)| {
-                call.as_mut().poll(context).map(|result| results[*nth] = result).is_pending()
-            });
-            if calls.is_empty() { Poll::Ready(()) } else { Poll::Pending }
-        })
-        .await;
-        results
-    }
-
-    /// Like [`Client::confirm_order`], with its errors, but only if the order has the version that
-    /// was paid. Otherwise the outcome is [`ConfirmOutcome::Changed`].
-    pub async fn confirm_version(
-        &self,
-        id: impl Into<ReservationKey>,
-        version: u16,
-    ) -> Result<ConfirmOutcome, Error> {
-        let id = id.into();
-        let item = [VersionItem::new(id.id(), version)];
-        self.decide_order(&id, RequestItems::ConfirmVersion(&item)).await
-    }
-
     /// Returns all items of an order as they were at one log index, even while it is being changed.
-    /// The id of an item stands for its order. `None` unless the id has reserved units.
+    /// The id of an item stands for its order. `None` unless the id has held units.
     ///
     /// # Errors
     /// As [`Client::reservation`].
@@ -133,7 +60,7 @@ impl Client {
     /// Takes sold units back: all items of the return, or none. It needs the role `returns`.
     ///
     /// # Errors
-    /// As [`Client::reserve_order`], for the id of the return.
+    /// As [`Client::restock_with`], for the id of the return.
     pub async fn return_units(&self, request: &Return) -> Result<Itemised<ReturnOutcome>, Error> {
         request.check()?;
         self.decide_items(request, &request.items).await
@@ -210,11 +137,9 @@ impl Client {
         request: &impl IdempotentRequest,
         items: &[(ProductKey, u32)],
     ) -> Result<Itemised<O>, Error> {
-        let id = request.id();
-        let reply = self.reply_or_resolve(request).await?;
-        let outcome = outcome_of(request, reply.answer().ok_or(Error::Unresolved { id })?)?;
+        let (outcome, reply) = self.decide_change(request).await?;
         let items = items.iter().map(|(product, quantity)| (product, *quantity));
-        Ok(Itemised::new(outcome, id, items, reply.rows()))
+        Ok(Itemised::new(outcome, request.id(), items, reply.rows()))
     }
 }
 

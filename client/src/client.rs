@@ -40,11 +40,9 @@ pub(crate) const TIME_MAX: Duration = Duration::from_millis(BUDGET_MS_MAX as u64
 ///
 /// # Dropping a call
 /// If you drop the future of a call before the request is sent, it is never sent. If it was already
-/// sent, the server still executes it. This is harmless for queries and for calls that you can
-/// repeat, such as `put_product` and `seal`. A reservation, however, may then hold units under an
-/// id that you do not know, until the hold expires. If your application drops calls, choose the id
-/// yourself with [`crate::Reserve::with_new_id`] and store it. Then you can resolve or cancel the
-/// reservation.
+/// sent, the server still executes it. You can repeat a query, a hold or a settle. If your
+/// application drops a change of stock or a return, choose its id yourself, and repeat it with this
+/// id.
 #[derive(Clone, Debug)]
 pub struct Client {
     shared: Arc<ClientShared>,
@@ -62,7 +60,6 @@ struct ClientShared {
     /// The connections to all servers, if [`ReadFrom::Any`](crate::ReadFrom::Any) is set.
     read_router: Option<ReadRouter>,
     next_connection: AtomicUsize,
-    resolve_budget: Duration,
     /// Whether a call has found no leader, and a task still searches for one.
     has_outage: AtomicBool,
     draw_names: DrawNames,
@@ -83,7 +80,6 @@ impl Client {
         connection_count: usize,
         read_addresses: Vec<ServerAddress>,
         deadline: Duration,
-        resolve_budget: Duration,
     ) -> Self {
         let context = Arc::new(context);
         let connections = (0..connection_count)
@@ -97,7 +93,6 @@ impl Client {
                 connections,
                 read_router,
                 next_connection: AtomicUsize::new(0),
-                resolve_budget,
                 has_outage: AtomicBool::new(false),
                 draw_names: DrawNames::default(),
                 open_attempts: OpenAttempts::default(),
@@ -115,10 +110,8 @@ impl Client {
         Self { deadline: deadline.clamp(TIME_MIN, TIME_MAX), ..self.clone() }
     }
 
-    /// Returns the same client, whose calls pass this trace on to their events: reserves, baskets,
-    /// changes, extensions, confirms, cancels, returns and joins. It is as cheap as a clone.
-    ///
-    /// A trace never changes an outcome. It is dropped while a node runs a release without traces.
+    /// Returns the same client, whose calls pass this trace on to their events: holds, settles,
+    /// extensions, cancels, returns and joins. It is as cheap as a clone, and changes no outcome.
     #[must_use]
     pub fn traced(&self, trace: impl Into<Option<TraceParent>>) -> Self {
         Self { trace: trace.into(), ..self.clone() }
@@ -129,8 +122,7 @@ impl Client {
         if operation.declaration().item_texts.is_traced() { self.trace.as_ref() } else { None }
     }
 
-    /// Returns the deadline of a call. If a reply is lost, the call may take longer to find out its
-    /// outcome: up to the time set with `Builder::resolve_budget`.
+    /// Returns the deadline of a call, which includes all its retries.
     pub fn deadline(&self) -> Duration {
         self.deadline
     }
@@ -158,7 +150,6 @@ impl Client {
             connections: vec![self.open_connection(Route::Leader)],
             read_router,
             next_connection: AtomicUsize::new(0),
-            resolve_budget: self.shared.resolve_budget,
             has_outage: AtomicBool::new(false),
             draw_names: DrawNames::default(),
             open_attempts: OpenAttempts::default(),

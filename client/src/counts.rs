@@ -3,7 +3,7 @@
 use sluice_protocol::ReservationKey;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::stock::{CountItem, DeliveryItem, delivery_id};
-use sluice_protocol::{ProductKey, RefusedField, ReservationId};
+use sluice_protocol::{ProductKey, ReservationId};
 
 use crate::client::Client;
 use crate::error::Error;
@@ -15,7 +15,7 @@ impl Client {
     /// units are free, it writes off those that are. A repeat with the same id changes nothing.
     ///
     /// # Errors
-    /// As [`Client::reserve_with`].
+    /// As [`Client::restock_with`].
     pub async fn set_stock(&self, target: StockTarget) -> Result<SetStockOutcome, Error> {
         self.change_stock(target.into()).await
     }
@@ -24,7 +24,7 @@ impl Client {
     /// they exceed the count, the product has a [shortfall](crate::Product::shortfall).
     ///
     /// # Errors
-    /// As [`Client::reserve_with`].
+    /// As [`Client::restock_with`].
     pub async fn set_count(&self, count: Count) -> Result<StockChangeOutcome, Error> {
         self.change_stock(count.into()).await
     }
@@ -32,7 +32,7 @@ impl Client {
     /// As [`Client::set_count`], and also returns the free units before and after.
     ///
     /// # Errors
-    /// As [`Client::reserve_with`].
+    /// As [`Client::restock_with`].
     pub async fn set_count_with_report(&self, count: Count) -> Result<CountReport, Error> {
         self.change_stock(count.into()).await
     }
@@ -41,7 +41,7 @@ impl Client {
     /// It needs the same role, and changes nothing.
     ///
     /// # Errors
-    /// [`Error::NeedsUpgrade`] if the leader runs an older release. You can repeat the call.
+    /// No answer arrived in time. You can repeat the call.
     pub async fn preview_count(&self, count: Count) -> Result<CountReport, Error> {
         let request = StockChangeRequest::from(count);
         request.check()?;
@@ -55,7 +55,7 @@ impl Client {
     /// Adds the units of deliveries. Each product gets those of one delivery once, however late the
     /// repeat is. A repeat with other units gets `IdConflict`.
     pub async fn deliver(&self, items: &[DeliveryItem]) -> Vec<Result<StockChangeOutcome, Error>> {
-        let answers = self.answer_each(RequestItems::Deliver(items), self.deadline()).await;
+        let answers = self.answer_each(RequestItems::Deliver(items)).await;
         let decode = |(item, answer): (&DeliveryItem, Result<_, Error>)| {
             StockChangeOutcome::from_answer_about(item.delivery(), &answer?)
                 .ok_or(Error::Unanswered)
@@ -66,7 +66,7 @@ impl Client {
     /// Like [`Client::deliver`], for one product. `delivery` is such as the number of its note.
     ///
     /// # Errors
-    /// The cluster does not answer, or some of its nodes are of an earlier release.
+    /// As [`Client::put_product`].
     pub async fn deliver_product(
         &self,
         delivery: &ReservationKey,
@@ -84,14 +84,9 @@ impl Client {
     /// Sends the previews of `sluice product import`.
     #[doc(hidden)]
     pub async fn preview_counts(&self, items: &[CountItem]) -> Vec<Result<CountReport, Error>> {
-        let answers = self.answer_each(RequestItems::SetCount(items), self.deadline()).await;
-        let decode = |answer| match CountReport::from_answer_about(ReservationId(0), &answer) {
-            Some(CountReport { outcome: StockChangeOutcome::Invalid(invalid), .. })
-                if invalid.field == RefusedField::Reservation =>
-            {
-                Err(Error::NeedsUpgrade)
-            }
-            report => report.ok_or(Error::Unanswered),
+        let answers = self.answer_each(RequestItems::SetCount(items)).await;
+        let decode = |answer| {
+            CountReport::from_answer_about(ReservationId(0), &answer).ok_or(Error::Unanswered)
         };
         answers.into_iter().map(|answer| answer.and_then(decode)).collect()
     }
@@ -118,12 +113,11 @@ impl Client {
         for (request, product) in named.iter_mut().zip(found) {
             request.set_number(product.map(|product| product.id));
         }
-        let sent = requests.iter().filter(|request| request.unknown.is_none());
-        let mut results =
-            self.decide_or_resolve_valid(sent.map(|it| it.check().map(|()| it))).await.into_iter();
+        let sent = requests.iter().filter(|it| it.unknown.is_none() && it.check().is_ok());
+        let mut results = self.decide_changes(&sent.collect::<Vec<_>>()).await.into_iter();
         let result = |request: &StockChangeRequest| match request.unknown {
             Some(answer) => CountReport::from_answer(&answer).ok_or(Error::Unanswered),
-            None => results.next().expect("each sent count has a result"),
+            None => request.check().and_then(|()| results.next().expect("it was sent")),
         };
         requests.iter().map(result).collect()
     }

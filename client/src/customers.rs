@@ -1,7 +1,6 @@
 //! Limits for buyer keys, confirms with keys, and forgetting a customer.
 
 use sluice_protocol::ban::UserIdItem;
-use sluice_protocol::basket::VersionItem;
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, KeyLimitReply};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ReservationIdItem;
@@ -17,28 +16,22 @@ use crate::request::{check_keys, id_texts, user_texts};
 use crate::sales::parse_sale_name;
 
 impl Client {
-    /// Like [`Client::confirm_with_details`], with keys that are known only at the payment. They
-    /// replace those of the same kinds that the hold has. If a key is at its limit or is banned,
-    /// nothing is sold, and the hold stays for another card. So authorise the payment, confirm, and
-    /// capture only after [`ConfirmOutcome::Confirmed`].
+    /// Like [`Client::confirm_order`], with keys that replace those of the same kinds that the hold
+    /// has. If a key is at its limit or is banned, nothing is sold, and the hold stays. The details
+    /// of a repeat say whether units have come back since.
     ///
     /// # Errors
     /// As [`Client::confirm`].
     pub async fn confirm_with_keys(
         &self,
         id: impl Into<ReservationKey>,
-        version: Option<u16>,
         keys: &[BuyerKey],
     ) -> Result<Detailed<ConfirmOutcome>, Error> {
         let id = id.into();
         check_keys(keys)?;
         let texts = TextFields { keys, ..id_texts(&id)? };
-        let request = match version.map(|version| VersionItem::new(id.id(), version)) {
-            Some(item) => CallRequest::new(RequestItems::ConfirmVersion(&[item]), texts),
-            None => {
-                CallRequest::new(RequestItems::Confirm(&[ReservationIdItem::new(id.id())]), texts)
-            }
-        };
+        let item = [ReservationIdItem::new(id.id())];
+        let request = CallRequest::new(RequestItems::Confirm(&item), texts);
         outcome_about(id.id(), self.answer_to(request).await)
     }
 

@@ -1,11 +1,10 @@
 //! Changes, steers and reads drops, for the programs of Sluice. This module is internal.
 
 use sluice_protocol::drops::{
-    ADDED_SETTINGS_FROM, CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DoorCensus, DropChange,
-    DropDraws, DropFault, DropHistory, DropPartItem, DropPieceReply, DropProduct, DropRefusal,
-    DropStatus, DropSubject, EndedDrop, ListSummary, MemoPage, PARTS_PER_FRAME_MAX, Packed,
-    ProductPage, ReadDropItem, RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem,
-    TitlePage, WaitingCartView,
+    CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DoorCensus, DropChange, DropDraws, DropFault,
+    DropHistory, DropPartItem, DropPieceReply, DropProduct, DropRefusal, DropStatus, DropSubject,
+    EndedDrop, ListSummary, MemoPage, PARTS_PER_FRAME_MAX, Packed, ProductPage, ReadDropItem,
+    RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem, TitlePage, WaitingCartView,
 };
 use sluice_protocol::limits::is_time_ms;
 use sluice_protocol::lots::{LotPage, LotSummary};
@@ -83,30 +82,25 @@ impl DropCalls<'_> {
         Ok(by_id.read::<DropStatus>(DropSubject::Status, id).await?.map(|(status, _)| status.name))
     }
 
-    /// Empty if the sale does not exist, or the servers know no drops.
+    /// Empty if the sale does not exist.
     pub async fn draws(self) -> Result<DropDraws, Error> {
         self.read_or_default(DropSubject::Draws, 0).await
     }
 
     /// `None` unless the ledger has removed a drop with this name, and still knows the name.
     pub async fn ended(self) -> Result<Option<EndedDrop>, Error> {
-        match self.read(DropSubject::Ended, 0).await {
-            Err(Error::NeedsUpgrade) => Ok(None),
-            read => Ok(read?.map(|(ended, _)| ended)),
-        }
+        Ok(self.read(DropSubject::Ended, 0).await?.map(|(ended, _)| ended))
     }
 
-    /// Empty if the sale has no line, or the server counts no lots.
+    /// Empty if the sale has no line.
     pub async fn lots(self) -> Result<LotSummary, Error> {
         self.read_or_default(DropSubject::Lots, 0).await
     }
 
-    /// Each address with its lots. Empty while a node is older than version 0.1.3.
+    /// Each address with its lots.
     pub async fn lots_of_addresses(self) -> Result<Vec<(u64, u32)>, Error> {
-        const PAGES_FROM_FORMAT: u8 = 6;
-        let format: u8 = self.read_or_default(DropSubject::Format, 0).await?;
         let mut all = Vec::new();
-        let mut next = (format >= PAGES_FROM_FORMAT).then_some(1);
+        let mut next = Some(1);
         while let Some(from) = next {
             let page: LotPage = self.read_or_default(DropSubject::Lots, from).await?;
             all.extend(page.addresses);
@@ -148,10 +142,8 @@ impl DropCalls<'_> {
 
     /// It grows with each change of a title, and is 0 before the first.
     pub async fn title_version(self) -> Result<u64, Error> {
-        match self.read::<TitlePage>(DropSubject::Titles, u64::MAX).await {
-            Err(Error::NeedsUpgrade) => Ok(0),
-            read => Ok(read?.map_or(0, |(page, _)| page.version)),
-        }
+        let read = self.read::<TitlePage>(DropSubject::Titles, u64::MAX).await?;
+        Ok(read.map_or(0, |(page, _)| page.version))
     }
 
     /// `None` if the leader counts none.
@@ -159,27 +151,18 @@ impl DropCalls<'_> {
         self,
         round: Option<DropRound>,
     ) -> Result<Option<RefusedBuyers>, Error> {
-        match self.read(DropSubject::Refusals(round), 0).await {
-            Err(Error::NeedsUpgrade) => Ok(None),
-            read => Ok(read?.and_then(|(buyers, _)| buyers)),
-        }
+        Ok(self.read(DropSubject::Refusals(round), 0).await?.and_then(|(buyers, _)| buyers))
     }
 
-    /// `None` if the leader is of a release that does not count them.
-    pub async fn doors(self) -> Result<Option<DoorCensus>, Error> {
-        match self.read(DropSubject::Doors, 0).await {
-            Err(Error::NeedsUpgrade) => Ok(None),
-            read => Ok(read?.map(|(census, _)| census)),
-        }
+    /// The doors that serve its waiting room.
+    pub async fn doors(self) -> Result<DoorCensus, Error> {
+        Ok(self.read(DropSubject::Doors, 0).await?.ok_or(Error::Unanswered)?.0)
     }
 
     /// The bytes by which the ledger may still grow. `None` if the leader names no limit.
     pub async fn ledger_room_bytes(self) -> Result<Option<u64>, Error> {
         let item = ReadDropItem::new(self.name, DropSubject::Refusals(None), 0);
-        let reply = match self.client.send(RequestItems::ReadDrop(&item)).await {
-            Err(Error::NeedsUpgrade) => return Ok(None),
-            reply => reply?,
-        };
+        let reply = self.client.send(RequestItems::ReadDrop(&item)).await?;
         let answer = reply.rows::<DropPieceReply>().first().ok_or(Error::Unanswered)?.answer;
         let [bytes, ..] = answer.numbers();
         Ok((answer.status() == Some(Status::Done) && bytes > 0).then_some(bytes))
@@ -207,7 +190,7 @@ impl DropCalls<'_> {
         if !moved.chain([calendar.opens_ms, calendar.closes_ms]).all(is_time_ms) {
             return Ok(Err(DropFault::BadCalendar.into()));
         }
-        let packed = self.head_of(change).await?.pack_change(change);
+        let packed = ChangeHead::of(change).pack_change(change);
         if packed.len() > CHANGE_BYTES_MAX {
             return Ok(Err(DropFault::Malformed.into()));
         }
@@ -228,17 +211,6 @@ impl DropCalls<'_> {
         }
     }
 
-    /// An older ledger takes no head, and has no added setting that a change could reset.
-    async fn head_of(self, change: &DropChange) -> Result<ChangeHead, Error> {
-        let head = ChangeHead::of(change);
-        let format = self.read::<u8>(DropSubject::Format, 0).await?.map(|(format, _)| format);
-        match format {
-            None if head.last_set > 0 => Err(Error::NeedsUpgrade),
-            Some(format) if format >= ADDED_SETTINGS_FROM || head.last_set > 0 => Ok(head),
-            _ => Ok(ChangeHead::default()),
-        }
-    }
-
     /// Empty if the sale does not exist, or is no drop.
     async fn list<Page: Packed, T>(
         self,
@@ -256,16 +228,13 @@ impl DropCalls<'_> {
         Ok(all)
     }
 
-    /// The default if the sale does not exist, or the server is older than this subject.
+    /// The default if the sale does not exist.
     async fn read_or_default<T: Packed + Default>(
         self,
         subject: DropSubject,
         from: u64,
     ) -> Result<T, Error> {
-        match self.read(subject, from).await {
-            Err(Error::NeedsUpgrade) => Ok(T::default()),
-            read => Ok(read?.map(|(value, _)| value).unwrap_or_default()),
-        }
+        Ok(self.read(subject, from).await?.map(|(value, _)| value).unwrap_or_default())
     }
 
     async fn read<T: Packed>(
@@ -276,11 +245,7 @@ impl DropCalls<'_> {
         let item = ReadDropItem::new(self.name, subject, from);
         let has_terms = matches!(subject, DropSubject::Status | DropSubject::Products(_));
         let whole = if has_terms { item.with_added_settings() } else { item };
-        let mut reply = self.client.send(RequestItems::ReadDrop(&whole)).await?;
-        // The server is older than added settings.
-        if has_terms && reply.answer().as_ref().and_then(fault_in) == Some(DropFault::Malformed) {
-            reply = self.client.send(RequestItems::ReadDrop(&item)).await?;
-        }
+        let reply = self.client.send(RequestItems::ReadDrop(&whole)).await?;
         let rows = reply.rows::<DropPieceReply>();
         let answer = rows.first().ok_or(Error::Unanswered)?.answer;
         if answer.status() != Some(Status::Done) {

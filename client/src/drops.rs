@@ -20,7 +20,7 @@ impl Client {
     /// not exist. A page should ask a [`DropCache`] instead.
     ///
     /// # Errors
-    /// As [`Client::sale`]. [`Error::NeedsUpgrade`] if the server runs a release without drops.
+    /// As [`Client::sale`].
     pub async fn drop_state(&self, name: &str) -> Result<Option<DropState>, Error> {
         let Some((status, at)) = self.drop_calls(name)?.status().await? else { return Ok(None) };
         if status.round.is_some() {
@@ -54,7 +54,7 @@ impl Client {
     /// holds can still be paid.
     ///
     /// # Errors
-    /// As [`Client::put_sale`]. [`Error::NeedsUpgrade`] while a node runs a release without drops.
+    /// As [`Client::put_sale`].
     pub async fn pause_sale(&self, name: &str, message: &str) -> Result<SaleOutcome, Error> {
         self.steer_sale(name, SteerAction::Pause { message: message.to_owned() }).await
     }

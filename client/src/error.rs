@@ -130,7 +130,7 @@ pub enum Error {
         /// The explanation of the server.
         text: String,
     },
-    /// The handshake failed: this is not a Sluice server, or one of an incompatible version.
+    /// The handshake failed: this is not a Sluice server, or one that is older than 0.1.3.
     /// Nothing was done.
     #[error("handshake with {address} failed: {what}; nothing was done")]
     Handshake {
@@ -171,23 +171,11 @@ pub enum Error {
         /// The last error of each server that was tried.
         tried: Vec<ServerAttempt>,
     },
-    /// The reply was lost, and the client resolved the id. Nothing was done, and the id is now a
-    /// tombstone.
-    #[error(
-        "the reply for {id} was lost; nothing was done and the id is blocked; try again with a new id"
-    )]
-    Aborted {
-        /// The id, which cannot be used again.
-        id: ReservationId,
-    },
-    /// The reply was lost, and the client could not resolve the id in time. The request may have
-    /// been executed.
-    #[error(
-        "the outcome of {id} is unknown: it may have been done; send the request again with this id, \
-        or after a reserve or a stock change, call resolve({id})"
-    )]
+    /// The request has an id, and no final answer arrived before the deadline. It may have been
+    /// executed. Repeat the call with this id, so that it takes effect only once.
+    #[error("the outcome of {id} is unknown: it may have been done; repeat the call with this id")]
     Unresolved {
-        /// The id to resolve.
+        /// The id for the repeat.
         id: ReservationId,
     },
     /// The id contains its creation time, and the servers no longer remember ids that are this old.
@@ -205,8 +193,8 @@ pub enum Error {
     },
     /// The servers know no outcome of this id, but may have forgotten its sale or its change of
     /// stock. If the id was first used at or after `remembers_from_ms`, it has taken no units. If
-    /// the call was a cancel or a resolve, the id is now blocked for as long as the servers
-    /// remember outcomes. See also `Client::is_forgotten_early`.
+    /// the call was a cancel, the id is now blocked for as long as the servers remember outcomes.
+    /// See also `Client::is_forgotten_early`.
     #[error(
         "{id} has taken nothing since {}, and the servers remember nothing earlier; if the id is \
         older, ask your order table", Utc(*.remembers_from_ms)
@@ -237,10 +225,10 @@ pub enum Error {
 
 impl Error {
     /// Returns whether the same call may succeed later. The caller can then repeat it without the
-    /// risk that it is executed twice. After [`Error::Aborted`], the new call needs a new id.
+    /// risk that it is executed twice.
     ///
-    /// [`Error::Unresolved`] is *not* retryable. Resolve the id, or send the request again under
-    /// the same id with [`crate::Reserve::with_id`].
+    /// [`Error::Unresolved`] is *not* retryable, because the same call may make a new id. Repeat it
+    /// with the id in the error, as with [`crate::StockChange::with_id`].
     pub fn is_retryable(&self) -> bool {
         match self {
             Self::Busy { .. }
@@ -249,7 +237,6 @@ impl Error {
             | Self::NotLeader
             | Self::NotSent
             | Self::Disconnected { .. }
-            | Self::Aborted { .. }
             | Self::Unanswered => true,
             Self::Fault { code, .. } => {
                 FaultCode::from_number(*code).is_some_and(FaultCode::is_retryable)
@@ -303,7 +290,7 @@ impl Error {
             FrameKind::AddBan => {
                 format!("the cluster has no space for another ban: remove bans, or {RAISE}")
             }
-            FrameKind::Cancel | FrameKind::Resolve => format!(
+            FrameKind::Cancel => format!(
                 "the cluster has no space for another tombstone, because they may use only half \
                 of the records: {RAISE}"
             ),

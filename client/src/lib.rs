@@ -29,13 +29,12 @@
 //! ```
 //!
 //! # Guarantees
-//! - **An outcome is final.** `Reserved` is stored on a majority of the nodes. A refusal depends
-//!   only on committed state. If there is no outcome, the call returns an [`Error`], which says
-//!   whether something may have been done.
-//! - **Retries use the same id**, so a lost reply cannot reserve units twice. If the outcome of a
-//!   call is unknown, the client resolves the id. The server then returns the outcome. If there is
-//!   none, the server blocks the id, so that the request can never be executed. If no server
-//!   answers in time, the call returns [`Error::Unresolved`] with the id.
+//! - **An outcome is final.** A hold or a sale is stored on a majority of the nodes. A refusal
+//!   depends only on committed state. If there is no outcome, the call returns an [`Error`], which
+//!   says whether something may have been done.
+//! - **A repeat takes effect once.** After a lost reply, the client repeats the request until its
+//!   deadline. Then you can repeat the call. A change of stock, a return and an exchange have an id
+//!   for this, which [`Error::Unresolved`] names.
 //! - **A cluster looks like one server.** The client needs the addresses of its nodes, and sends
 //!   calls to the leader. If the leader crashes, stops or hangs, calls wait for the next leader
 //!   until their deadline. The client finds the new leader within 0.1 s after its election, and
@@ -48,22 +47,21 @@
 //!   at least once, also after a crash. `examples/consumer.rs` is a small order system.
 //! - **Everything has a limit**: the queue, the frames in flight, and the duration of a call.
 //!
-//! The client works on the current-thread and the multi-thread runtime of tokio.
+//! The client works on the current-thread and the multi-thread runtime of tokio. It needs servers
+//! of version 0.1.3 or later.
 //!
 //! Items that this documentation does not show are internal.
 //!
 //! # Overview
 //! - [`Shop`]: all that a checkout needs. `examples/quickstart.rs` is a complete program
 //! - [`Client`], [`Builder`], [`ClientTls`]: all other requests, and the settings
-//! - [`Reserve`], [`NamedReserve`], [`StockChange`], [`Count`]: requests with an id
-//! - [`Cart`]: the hold of a cart as one request; [`StockTarget`]: the same for a stock
-//! - [`Basket`], [`Return`], [`WholeOrder`]: orders with several items, their changes and returns
+//! - [`Cart`]: all that a user wants to hold
+//! - [`StockChange`], [`Count`], [`StockTarget`]: changes of stock
+//! - [`WholeOrder`], [`Return`], [`Replacement`]: orders, their returns and their exchanges
 //! - [`ProductKey`], [`UserKey`], [`ReservationKey`]: a number or UUID, or a text such as a SKU
 //! - [`Lookup`]: the reservations of a user or of a product
-//! - [`Client::put_sale`], [`Client::put_tier`], [`Client::add_bans`], [`TicketIssuer`]: who may
-//!   buy. `examples/tickets.rs` sells with tickets
-//! - [`Client::put_line`], [`Client::join_line`], [`Client::claim_ticket`], [`LineCache`]: the
-//!   waiting room of a sale
+//! - [`Client::add_bans`], [`TicketIssuer`]: who may buy. `examples/tickets.rs` sells with tickets
+//! - [`Client::join_line`], [`Client::claim_ticket`], [`LineCache`]: the waiting room of a drop
 //! - [`Client::drop_state`], [`DropCache`], [`Client::availability`]: what a page shows of a drop
 //! - [`line_audit`], [`BeaconSchedule`]: the check that the order of a waiting room is fair
 //! - [`consume`]: the event stream; [`ReservationWatch`]: the changes of one reservation
@@ -99,8 +97,8 @@
 //! 4. The rest of the public client
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
 //!    - `catalogue`, `order`, `lookup`: products and reservations by name, counts, and lookups
-//!    - `checkout`: baskets, changes, returns and draws; `available`: figures for display
-//!    - `carts`: holds and confirms carts; `payments`: settles their payments
+//!    - `checkout`: whole orders, returns and draws; `available`: figures for display
+//!    - `carts`: holds carts; `payments`: settles their payments
 //!    - `restore`: the requests of a restored cluster
 //!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
 //!    - `read_cache`, `drop_calls`, `drops`: drops and pauses
@@ -195,7 +193,6 @@ mod watch;
 pub use beacon_schedule::BeaconSchedule;
 pub use builder::{
     Builder, CONNECT_DEADLINE_DEFAULT, CONNECTIONS_MAX, DEADLINE_DEFAULT, REPLY_GRACE_DEFAULT,
-    RESOLVE_BUDGET_DEFAULT,
 };
 pub use client::Client;
 pub use consume::{
@@ -211,17 +208,14 @@ pub use outcome::{
     BanOutcome, BindTicketOutcome, CallOffOutcome, CancelOutcome, CartOutcome, CartResult,
     ClaimOutcome, ConfirmOutcome, CountReport, DeadLetterOutcome, Detailed, DrawsOutcome,
     ExtendOutcome, FailedItem, ForgetOutcome, GroupOutcome, HoldOutcome, InvalidField, Itemised,
-    JoinLineOutcome, LeaveLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome, MoveOutcome,
-    MovePlaceOutcome, OutcomeDetails, PutProductOutcome, PutReport, ReplaceOutcome, ReserveOutcome,
-    Resolution, RetireOutcome, ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome,
-    SetStockOutcome, StockChangeOutcome, TierOutcome,
+    JoinLineOutcome, LeaveLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome,
+    MovePlaceOutcome, OutcomeDetails, PutProductOutcome, PutReport, ReplaceOutcome, RetireOutcome,
+    ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, SetStockOutcome,
+    StockChangeOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
-pub use request::{
-    Basket, Cart, Count, NamedReserve, ProductPut, Replacement, Reserve, Return, StockChange,
-    StockTarget,
-};
+pub use request::{Cart, Count, ProductPut, Replacement, Return, StockChange, StockTarget};
 pub use server_failure::{ServerAttempt, ServerFailure};
 pub use shop::Shop;
 pub use sluice_protocol::availability::ProductAvailability;

@@ -183,7 +183,7 @@ impl Client {
     }
 
     /// Moves the unused ticket of a line to a user, and returns the ticket with which this user
-    /// reserves. Call it when a visitor whom a door has admitted buys with an account, so that
+    /// holds. Call it when a visitor whom a door has admitted buys with an account, so that
     /// limits and bans count the account. The old ticket cannot move a second time.
     ///
     /// A user who has a ticket of this line keeps that one. So the call is safe to repeat, and it

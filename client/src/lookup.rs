@@ -124,7 +124,7 @@ impl Client {
             parts.extend(self.draws(key).await?.into_iter().flatten().map(|(source, _)| source));
         }
         let mut related: BTreeSet<_> = parts.iter().map(|part| part.id).collect();
-        let offer = self.known_availability(std::slice::from_ref(key)).await?.pop().flatten();
+        let offer = self.availability(std::slice::from_ref(key)).await?.pop().flatten();
         if let Some(drop) =
             offer.filter(|it| it.is_drop && it.sale_limit > 0).and_then(|it| it.sale)
         {
@@ -154,12 +154,7 @@ impl Client {
         let state = ReservationState::None;
         let item = ListReservationsItem::new(Some(user.id()), product, state, u32::MAX, 1);
         let request = CallRequest::new(RequestItems::ListReservations(&item), user_texts(user)?);
-        let reply = match self.send(request).await {
-            Err(Error::NeedsUpgrade) => {
-                return Ok(UserSpelling { is_number: true, has_exceptions: false });
-            }
-            reply => reply?,
-        };
+        let reply = self.send(request).await?;
         let head: &ReservationReply = reply.rows().first().ok_or(Error::Unanswered)?;
         match head.answer.status() {
             Some(Status::Done) => Ok(UserSpelling::of_page(&head.answer)),

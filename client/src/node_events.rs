@@ -4,10 +4,9 @@
 //! [consumer](crate::consume) and a [`Tail`](crate::Tail) get all events, whichever node has them.
 //!
 //! A node must never store a stand-in in place of the true event. This reader offers the newest
-//! version of the protocol, so only a node of an older release answers it in an older version, and
-//! such a node has no later kinds of events and no texts. Neither does such a node ask for them: a
-//! node fetches only the events of entries that its ledger contains, and it cannot read that entry
-//! or a later snapshot.
+//! version of the protocol, so only a node of 0.1.3 answers it in an older version, and such a node
+//! has no later kinds of events. Neither does such a node ask for them: a node fetches only the
+//! events of entries that its ledger contains, and it cannot read that entry or a later snapshot.
 
 use std::sync::Arc;
 use std::time::Duration;

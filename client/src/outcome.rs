@@ -15,8 +15,8 @@ pub use sluice_protocol::outcome::{
     BanOutcome, BindTicketOutcome, CallOffOutcome, CancelOutcome, CartOutcome, ClaimOutcome,
     ConfirmOutcome, CountReport, DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome,
     ForgetOutcome, GroupOutcome, HoldOutcome, InvalidField, JoinLineOutcome, LeaveLineOutcome,
-    LimitsOutcome, LineOutcome, MoveOutcome, MovePlaceOutcome, OutcomeDetails, PutProductOutcome,
-    ReplaceOutcome, ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome, SaleOutcome,
-    SaleProductOutcome, SealOutcome, SetStockOutcome, StockChangeOutcome, TierOutcome,
+    LimitsOutcome, LineOutcome, MovePlaceOutcome, OutcomeDetails, PutProductOutcome,
+    ReplaceOutcome, RetireOutcome, ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome,
+    SetStockOutcome, StockChangeOutcome,
 };
 pub use sluice_protocol::response::LedgerPosition;

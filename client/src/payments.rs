@@ -1,9 +1,8 @@
 //! The requests about a payment, as the ports and the command line need them.
 //! `docs/reference/payments.md` has their rules.
 //!
-//! A purchase is held with [`Cart::one_purchase`](crate::Cart::one_purchase), and comes back with
-//! [`Return::of_purchase`](crate::Return::of_purchase). Each call can be repeated, and fails with
-//! [`Error::NeedsUpgrade`] while a node lacks version 5 of the protocol.
+//! A purchase is held with [`Client::hold_cart`], and comes back with
+//! [`Return::of_purchase`](crate::Return::of_purchase). Each call can be repeated.
 
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::operation::RequestItems;

@@ -1,8 +1,8 @@
 //! Distributes reads over all servers of the URL, round-robin. If none of them answers, the caller
 //! asks the leader.
 //!
-//! A server may be unable to answer a read, because it has an older version, is cut off from the
-//! leader, or does not respond. The router then avoids it for a while and asks the next one. A read
+//! A server may be unable to answer a read, because it is cut off from the leader, or does not
+//! respond. The router then avoids it for a while and asks the next one. A read
 //! changes nothing, so it can be repeated. Deliberately not here: the connections to the leader.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use std::time::Duration;
 use sluice_protocol::Status;
 use tokio::time::Instant;
 
-use crate::call::{CallFailure, CallReply, CallRequest};
+use crate::call::{CallReply, CallRequest};
 use crate::connection::{ConnectionHandle, Route};
 use crate::connection_context::ConnectionContext;
 use crate::url::ServerAddress;
@@ -124,8 +124,6 @@ impl ReadRouter {
                     server.backoff().failures = 0;
                     return Some(reply);
                 }
-                // It can still answer the reads that its release has.
-                Err(CallFailure::NeedsUpgrade) => {}
                 _ => server.backoff().record_failure(Instant::now()),
             }
         }

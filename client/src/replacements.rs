@@ -1,40 +1,15 @@
 //! The calls that give an order another owner or other items.
 
 use sluice_protocol::operation::{Operation, RequestItems};
-use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem};
-use sluice_protocol::text::TextFields;
-use sluice_protocol::{ReservationKey, UserKey};
+use sluice_protocol::replacement::AcceptReplacementsItem;
 
-use crate::call::CallRequest;
 use crate::client::Client;
 use crate::client::groups::parse_group_name;
-use crate::client::retry_loop::outcome_about;
 use crate::error::Error;
-use crate::outcome::{GroupOutcome, Itemised, MoveOutcome, ReplaceOutcome};
-use crate::request::{Replacement, id_texts, user_texts};
+use crate::outcome::{GroupOutcome, Itemised, ReplaceOutcome};
+use crate::request::Replacement;
 
 impl Client {
-    /// Gives a hold to another user, such as the cart of a guest who has logged in. The hold keeps
-    /// its id, its units and its deadline, and gets the next version. A repeat changes nothing.
-    ///
-    /// # Errors
-    /// As [`Client::confirm`].
-    pub async fn move_hold(
-        &self,
-        id: impl Into<ReservationKey>,
-        from: impl Into<UserKey>,
-        to: impl Into<UserKey>,
-    ) -> Result<MoveOutcome, Error> {
-        let id = id.into();
-        let to = to.into();
-        // The frame has no text for this user, from which a server could find the number.
-        let from = self.stored_user(from).await?;
-        let item = [MoveHoldItem::new(id.id(), from.id(), to.id())];
-        let texts = TextFields { user: user_texts(&to)?.user, ..id_texts(&id)? };
-        let request = CallRequest::new(RequestItems::MoveHold(&item), texts);
-        outcome_about(id.id(), self.answer_to(request).await)
-    }
-
     /// Exchanges or transfers sold units. It needs the role `returns`, and the consent of each
     /// consumer group: see [`Client::accept_replacements`]. The numbers of failed items count those
     /// that come back first, and then the new ones.
@@ -50,7 +25,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// As [`Client::reserve_order`], for the id of the new order.
+    /// As [`Client::restock_with`], for the id of the new order.
     pub async fn replace_order(
         &self,
         request: &Replacement,

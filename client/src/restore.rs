@@ -20,21 +20,16 @@ impl Client {
     /// # Errors
     /// No answer arrived in time. You can repeat the call.
     pub async fn restore_status(&self) -> Result<Option<RestoreStatus>, Error> {
-        match self.read_restore(&[ProductId(0)]).await {
-            Err(Error::NeedsUpgrade) => Ok(None),
-            rows => Ok(rows?.first().map(|row| row.status).filter(|it| it.gap_end() > 0)),
-        }
+        let rows = self.read_restore(&[ProductId(0)]).await?;
+        Ok(rows.first().map(|row| row.status).filter(|it| it.gap_end() > 0))
     }
 
     /// Makes the events describe each change of the catalogue from now on, so that a catch-up can
-    /// repeat it. Returns `false` if a node runs a release that cannot do this.
+    /// repeat it.
     #[doc(hidden)]
-    pub async fn record_catalogue(&self) -> Result<bool, Error> {
+    pub async fn record_catalogue(&self) -> Result<(), Error> {
         let item = RecordCatalogueItem::default();
-        match self.answer_to(RequestItems::RecordCatalogue(&item)).await {
-            Err(Error::NeedsUpgrade) => Ok(false),
-            answer => Ok(answer?.status() == Some(Status::Done)),
-        }
+        self.answer_to(RequestItems::RecordCatalogue(&item)).await.map(drop)
     }
 
     /// Returns one row for each product.

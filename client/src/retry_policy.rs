@@ -9,13 +9,13 @@
 //! - After `Forbidden` nothing was done, and the call is not retried.
 //! - An attempt that was not sent does not count, so the next one has the same number.
 //! - After an attempt with an unknown outcome, the call can no longer end with "nothing was done".
-//!   It ends with a final answer, or as `InDoubt`. For a request with an id, the caller then
-//!   resolves the id.
+//!   It ends with a final answer, or as `InDoubt`.
+//! - That attempt may still be on its way. So a change with an id then accepts only a refusal that
+//!   the ledger has stored. An answer does not say this, but a repeat does: it gets `Already`.
 //! - After `Queueing` and `Limited` nothing was done either, but the caller gets this answer and
 //!   decides how long to wait.
 //! - `Limited` says nothing about an earlier attempt that is still in flight. So after an attempt
-//!   with an unknown outcome, the client itself waits and retries. Resolving the id at once would
-//!   also be correct, but the tombstone would make a single-use ticket useless.
+//!   with an unknown outcome, the client itself waits and retries.
 //!
 //! Deliberately not here: sending and sleeping.
 
@@ -41,10 +41,9 @@ const LEADER_PAUSE_MS_MAX: u64 = 40;
 /// The reason why it is safe to send a request twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Idempotency {
-    /// The request has an id. If its outcome is unknown, the client resolves the id.
+    /// The request has an id, under which the ledger stores its outcome.
     ById,
-    /// The request is a query, or executing it twice has the same effect as once. The client sends
-    /// it again.
+    /// The request is a query, or executing it twice has the same effect as once.
     Inherent,
 }
 
@@ -62,8 +61,8 @@ pub(crate) struct Attempts {
     leader_pauses: u32,
     /// Whether the last answer was `NotLeader`. It remains the cause while no attempt is sent.
     found_follower: bool,
-    /// Whether the call ends at once if a node lacks its request.
-    pub(crate) has_fallback: bool,
+    /// Whether the request was repeated to find out if the ledger has stored its refusal.
+    has_checked_refusal: bool,
     /// Whether it ends at once if the ledger is full, so that a buyer does not wait for space.
     pub(crate) ends_when_full: bool,
     /// Whether an attempt with an unknown outcome must be given up before the next one is sent.
@@ -109,17 +108,11 @@ impl Attempts {
             busy_pauses: 0,
             leader_pauses: 0,
             found_follower: false,
-            has_fallback: false,
+            has_checked_refusal: false,
             ends_when_full: false,
             is_numbered: false,
             must_give_up: false,
         }
-    }
-
-    /// Creates the record of an item that is sent again after a resolve has found an outcome of its
-    /// id. The call can no longer end with "nothing was done".
-    pub(crate) fn after_resolve(number: u8) -> Self {
-        Self { in_doubt: true, ..Self::new(Idempotency::Inherent, number.max(1)) }
     }
 
     /// Returns the number of the next attempt.
@@ -176,9 +169,6 @@ impl Attempts {
         self.found_follower = answer.status() == Some(Status::NotLeader);
         let retry_after_ms = answer.retry_after_ms();
         match answer.status() {
-            Some(Status::Busy) if answer.needs_upgrade() && self.has_fallback => {
-                self.stop(NotDoneReason::NeedsUpgrade)
-            }
             Some(Status::Busy) if answer.needs_upgrade() => self.pause_for_server(
                 NotDoneReason::NeedsUpgrade,
                 retry_after_ms,
@@ -205,12 +195,7 @@ impl Attempts {
             }
             Some(Status::OutcomeUnknown) => {
                 self.in_doubt = true;
-                match self.idempotency {
-                    Idempotency::ById => RetryDecision::InDoubt,
-                    Idempotency::Inherent => {
-                        self.pause_for_server(NotDoneReason::NotSent, 0, time_left, jitter)
-                    }
-                }
+                self.pause_for_server(NotDoneReason::NotSent, 0, time_left, jitter)
             }
             // The answer to a claim is true whatever earlier attempts have done.
             Some(Status::Queueing) if self.in_doubt && answer.wait_stage().is_none() => {
@@ -226,8 +211,26 @@ impl Attempts {
                 self.in_doubt = true;
                 RetryDecision::InDoubt
             }
+            Some(status) if self.may_be_overtaken(status) => self.check_refusal(time_left),
             Some(_) => RetryDecision::Done(reply),
         }
+    }
+
+    /// Whether an earlier attempt could still take effect after an answer with this status.
+    fn may_be_overtaken(&self, status: Status) -> bool {
+        use Status::{Already, Done, IdConflict, Insufficient, Tombstone, TooOld};
+        // These say that the id has an outcome, or that it can get none any more.
+        let is_final =
+            matches!(status, Done | Already | Insufficient | IdConflict | Tombstone | TooOld);
+        self.in_doubt && self.idempotency == Idempotency::ById && !is_final
+    }
+
+    fn check_refusal(&mut self, time_left: Duration) -> RetryDecision {
+        if self.has_checked_refusal {
+            return RetryDecision::InDoubt;
+        }
+        self.has_checked_refusal = true;
+        self.pause_or_stop(NotDoneReason::NotSent, Duration::ZERO, time_left)
     }
 
     /// Whether the call is at its start, and has certainly done nothing.
@@ -375,17 +378,12 @@ mod tests {
     }
 
     #[test]
-    fn after_an_unknown_outcome_the_id_is_resolved_or_the_request_is_repeated() {
-        let mut with_id = Attempts::new(Idempotency::ById, 0);
-        assert!(matches!(
-            next_step(&mut with_id, Ok(Answer::outcome_unknown()), TIME_LEFT),
-            RetryDecision::InDoubt
-        ));
-        let mut repeatable = Attempts::new(Idempotency::Inherent, 0);
-        assert!(matches!(
-            next_step(&mut repeatable, Ok(Answer::outcome_unknown()), TIME_LEFT),
-            RetryDecision::Pause(_)
-        ));
+    fn after_an_unknown_outcome_the_request_is_repeated() {
+        for idempotency in [Idempotency::ById, Idempotency::Inherent] {
+            let mut attempts = Attempts::new(idempotency, 0);
+            let decision = next_step(&mut attempts, Ok(Answer::outcome_unknown()), TIME_LEFT);
+            assert!(matches!(decision, RetryDecision::Pause(_)));
+        }
     }
 
     #[test]

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use sluice_protocol::drops::SteerAction;
 use sluice_protocol::line::{
-    JoinLineItem, JoinOnceItem, LineChange, MovePlaceItem, MoveToTierItem, OutageItem, Place,
-    RoomStatus, SignedReply,
+    JoinLineItem, JoinOnceItem, MovePlaceItem, MoveToTierItem, OutageItem, Place, RoomStatus,
+    SignedReply,
 };
 use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle};
 use sluice_protocol::operation::RequestItems;
@@ -23,8 +23,7 @@ use crate::sales::parse_sale_name;
 use crate::view::Line;
 
 impl Client {
-    /// Returns the waiting room of a sale, also while it is off. `None` if the sale has no line, or
-    /// the server runs a release that forgives no absence.
+    /// Returns the waiting room of a sale, also while it is off. `None` if the sale has no line.
     ///
     /// # Errors
     /// As [`Client::sale`].
@@ -44,40 +43,18 @@ impl Client {
     /// Sets how long a line keeps the place of an absent user, up to an hour.
     ///
     /// # Errors
-    /// As [`Client::put_sale`]. [`Error::NeedsUpgrade`] if a node runs an older release.
+    /// As [`Client::put_sale`].
     pub async fn set_absence(&self, sale: &str, absence: Duration) -> Result<LineOutcome, Error> {
         self.steer_room(sale, &SteerAction::SetAbsence { absence_ms: millis(absence) }).await
     }
 
-    /// [`Client::put_line`], followed by [`Client::set_absence`] if an absence is given.
-    #[doc(hidden)]
-    pub async fn put_room(
-        &self,
-        sale: &str,
-        change: LineChange,
-        absence: Option<Duration>,
-    ) -> Result<LineOutcome, Error> {
-        let put = self.put_line(sale, change).await?;
-        let Some(absence) = absence.filter(|_| put.is_done()) else { return Ok(put) };
-        let set = self.set_absence(sale, absence).await?;
-        Ok(if matches!(set, LineOutcome::Done { changed: false, .. }) { put } else { set })
-    }
-
     /// Lets everybody buy without a ticket. To buyers, the sale then has no line. But the line
-    /// keeps its settings, its places and its tickets.
+    /// keeps its settings, its places and its tickets. [`Client::put_line`] lets it go on.
     ///
     /// # Errors
     /// As [`Client::set_absence`].
     pub async fn switch_room_off(&self, sale: &str) -> Result<LineOutcome, Error> {
         self.steer_room(sale, &SteerAction::RoomOff).await
-    }
-
-    /// Lets the line go on where it was switched off. [`Client::put_line`] does so too.
-    ///
-    /// # Errors
-    /// As [`Client::set_absence`].
-    pub async fn switch_room_on(&self, sale: &str) -> Result<LineOutcome, Error> {
-        self.steer_room(sale, &SteerAction::RoomOn).await
     }
 
     /// Lets a line stand still for `lease`, which is at most a minute. Repeat the call while the
@@ -96,9 +73,8 @@ impl Client {
 
     /// Like [`Client::join_line`], with a proof that is worth one place, such as a solved puzzle.
     /// `None` if the user has got a ticket since the ledger time `since_ms`, or has given a place
-    /// away. The line remembers a ticket for at least ten minutes. While a node runs an older
-    /// release, this is a plain join. A drop with `login`, `captcha`, `list_opens` or
-    /// `lots_per_address` answers `Invalid`, because older doors join in this way.
+    /// away. The line remembers a ticket for at least ten minutes. A drop with `login`, `captcha`,
+    /// `list_opens` or `lots_per_address` answers `Invalid`, because only a door can check these.
     ///
     /// # Errors
     /// As [`Client::join_line`].
@@ -113,10 +89,7 @@ impl Client {
         let join = JoinLineItem::new(parse_sale_name(sale)?, user.id(), tier);
         let item = [JoinOnceItem::new(join, since_ms)];
         let request = CallRequest::new(RequestItems::JoinLineOnce(&item), user_texts(&user)?);
-        let reply = match self.send(request).await {
-            Err(Error::NeedsUpgrade) => return self.join_line(sale, &user, tier).await.map(Some),
-            reply => reply?,
-        };
+        let reply = self.send(request).await?;
         let reply: &SignedReply = reply.rows().first().ok_or(Error::Unanswered)?;
         single_join(reply)
     }
@@ -147,7 +120,6 @@ impl Client {
 
     /// Like [`Client::move_place`], and a late place gets the tier of its new holder. An early
     /// place keeps its tier, because a member could otherwise choose the best lot of many guests.
-    /// While a node runs an older release, each place does.
     ///
     /// # Errors
     /// As [`Client::join_line`].
@@ -159,15 +131,11 @@ impl Client {
         to: impl Into<UserKey>,
         tier: u8,
     ) -> Result<MovePlaceOutcome, Error> {
-        let from = from.into();
         let to = to.into();
-        let item = MovePlaceItem::new(parse_sale_name(sale)?, *place, from.id(), to.id());
+        let item = MovePlaceItem::new(parse_sale_name(sale)?, *place, from.into().id(), to.id());
         let item = [MoveToTierItem::new(&item, tier)];
         let request = CallRequest::new(RequestItems::MovePlaceToTier(&item), user_texts(&to)?);
-        match self.decide_signed(request).await {
-            Err(Error::NeedsUpgrade) => self.move_place(sale, place, &from, &to).await,
-            outcome => outcome,
-        }
+        self.decide_signed(request).await
     }
 
     async fn steer_room(&self, sale: &str, action: &SteerAction) -> Result<LineOutcome, Error> {

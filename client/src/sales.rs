@@ -1,9 +1,6 @@
 //! The requests of a [`Client`] about sales, their products and keys, and the tiers of products.
-//!
-//! All of them can be repeated safely. `docs/guides/sales.md` says in which order to prepare a
-//! sale.
+//! All of them can be repeated safely. A sale is a drop, or was stored by an earlier release.
 
-use sluice_protocol::basket::SaleLimitItem;
 use sluice_protocol::limits::SALES_PAGE_MAX;
 use sluice_protocol::line::SignedReply;
 use sluice_protocol::operation::RequestItems;
@@ -12,12 +9,11 @@ use sluice_protocol::sale::{
     PutSaleItem, SaleChange, SaleKeyItem, SaleName, SalePageItem, SaleProductItem,
 };
 use sluice_protocol::ticket::{KeySecret, SignTicketItem, Ticket, TicketClaims};
-use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, ProductKey, Status};
 
 use crate::client::Client;
 use crate::error::Error;
-use crate::outcome::{SaleOutcome, SaleProductOutcome, TierOutcome};
+use crate::outcome::{SaleOutcome, SaleProductOutcome};
 use crate::view::{Product, Sale, Tier};
 
 impl Client {
@@ -35,8 +31,7 @@ impl Client {
         Ok((reply.answer.status() == Some(Status::Done)).then(|| reply.ticket()))
     }
 
-    /// Creates a sale, or changes a part of its settings. The other settings stay unchanged. A new
-    /// sale is not open until it gets an opening time, or until [`Client::open_sale`].
+    /// Changes a part of the settings of an existing sale. The other settings stay unchanged.
     ///
     /// # Errors
     /// After [`Error::Unanswered`] the reply was lost: repeat the call. After any other error
@@ -44,15 +39,6 @@ impl Client {
     /// characters of a–z, 0–9, `-`, `_` and `.`.
     pub async fn put_sale(&self, name: &str, change: SaleChange) -> Result<SaleOutcome, Error> {
         self.decide(RequestItems::PutSale(&PutSaleItem::new(parse_sale_name(name)?, change))).await
-    }
-
-    /// Sets the most units that one user may have of all products of a sale. 0 = no limit.
-    ///
-    /// # Errors
-    /// As [`Client::put_sale`].
-    pub async fn set_sale_limit(&self, name: &str, limit: u32) -> Result<SaleOutcome, Error> {
-        let item = SaleLimitItem::new(parse_sale_name(name)?, limit);
-        self.decide(RequestItems::SetSaleLimit(&item)).await
     }
 
     /// Opens a sale now, even if it has closed. A closing time in the future stays.
@@ -63,7 +49,7 @@ impl Client {
         self.decide(RequestItems::OpenSale(&parse_sale_name(name)?)).await
     }
 
-    /// Closes a sale now. Its holds can still be confirmed and cancelled.
+    /// Closes a sale now. Its holds can still be paid and released.
     ///
     /// # Errors
     /// As [`Client::put_sale`].
@@ -104,19 +90,6 @@ impl Client {
         self.decide(RequestItems::RemoveSaleKey(&item)).await
     }
 
-    /// Adds products to a sale. The results are in the order of `products`, and independent of each
-    /// other.
-    ///
-    /// # Errors
-    /// Each result has the errors of [`Client::put_sale`].
-    pub async fn add_sale_products(
-        &self,
-        name: &str,
-        products: &[ProductId],
-    ) -> Vec<Result<SaleProductOutcome, Error>> {
-        self.send_sale_products(name, products, |items| RequestItems::AddSaleProduct(items)).await
-    }
-
     /// Removes products from a sale. From then on only their own terms apply, so they may be open
     /// to all users at once. The results are in the order of `products`.
     ///
@@ -127,8 +100,11 @@ impl Client {
         name: &str,
         products: &[ProductId],
     ) -> Vec<Result<SaleProductOutcome, Error>> {
-        self.send_sale_products(name, products, |items| RequestItems::RemoveSaleProduct(items))
-            .await
+        let items: Vec<_> = match parse_sale_name(name) {
+            Ok(name) => products.iter().map(|id| SaleProductItem::new(name, *id)).collect(),
+            Err(error) => return vec![Err(error); products.len()],
+        };
+        self.decide_each(RequestItems::RemoveSaleProduct(&items)).await
     }
 
     /// Returns a sale, or `None` if it does not exist.
@@ -195,22 +171,6 @@ impl Client {
         self.read_named(RequestItems::ListSaleProducts(&item), Product::from_reply).await
     }
 
-    /// Replaces what a product gives to a tier. `tier` is 1 to 255. [`TierTerms::default`] removes
-    /// the tier.
-    ///
-    /// # Errors
-    /// After [`Error::Unanswered`] the reply was lost: repeat the call. After any other error
-    /// nothing was done.
-    pub async fn put_tier(
-        &self,
-        product: impl Into<ProductKey>,
-        tier: u8,
-        terms: TierTerms,
-    ) -> Result<TierOutcome, Error> {
-        let request = |id| RequestItems::PutTier(&[PutTierItem::new(id, tier, terms)]).into();
-        self.decide_for(product.into(), request).await
-    }
-
     /// Returns the tiers of a product, sorted by number. `None` if the product does not exist. A
     /// removed tier stays in the list while units that were set aside for it are held or sold.
     ///
@@ -221,19 +181,6 @@ impl Client {
             return Ok(None);
         };
         self.read(RequestItems::ListTiers(&item), Tier::from_reply).await
-    }
-
-    async fn send_sale_products(
-        &self,
-        name: &str,
-        products: &[ProductId],
-        to_request: fn(&[SaleProductItem]) -> RequestItems<'_>,
-    ) -> Vec<Result<SaleProductOutcome, Error>> {
-        let items: Vec<_> = match parse_sale_name(name) {
-            Ok(name) => products.iter().map(|id| SaleProductItem::new(name, *id)).collect(),
-            Err(error) => return vec![Err(error); products.len()],
-        };
-        self.decide_each(to_request(&items)).await
     }
 
     async fn list_sales(&self, first: SaleName, limit: u32) -> Result<Vec<Sale>, Error> {

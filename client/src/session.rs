@@ -25,7 +25,7 @@ use sluice_protocol::header::{Header, complete_frame};
 use sluice_protocol::limits::{BUDGET_MS_MAX, FRAMES_IN_FLIGHT_MAX, ITEMS_MAX, REQUEST_BODY_MAX};
 use sluice_protocol::operation::{Operation, ReplyLength};
 use sluice_protocol::{
-    ClusterId, DecodeError, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX,
+    ClusterId, DecodeError, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX,
 };
 use tokio::time::Instant;
 
@@ -45,6 +45,9 @@ mod replies;
 mod sent_frame;
 #[cfg(test)]
 mod tests;
+
+/// The protocol of Sluice 0.1.3, the oldest server that this client can use.
+const VERSION_MIN: u8 = 6;
 
 /// The session starts no further frame while at least this many bytes wait to be sent. Calls that
 /// arrive while the socket is busy then share the next frames.
@@ -74,11 +77,12 @@ impl WelcomeInfo {
     }
 }
 
-/// Encodes the hello, which is the first frame of a connection.
+/// Encodes the hello, which is the first frame of a connection. It offers all versions, so that a
+/// server that is too old says so in its welcome.
 pub(crate) fn hello(name: &str, token: &str) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     let credentials = token.as_bytes();
-    Hello { version_min: PROTOCOL_VERSION, version_max: PROTOCOL_VERSION_MAX, name, credentials }
+    Hello { version_min: 1, version_max: PROTOCOL_VERSION_MAX, name, credentials }
         .encode(&mut frame);
     complete_frame(&mut frame, FrameType::Hello, 0, 0, 0, 0);
     frame
@@ -142,20 +146,14 @@ impl ClientSession {
             FrameType::Fault => return Err(fault_failure(body)),
             _ => return Err(handshake_failure("its first frame is no welcome".to_owned())),
         };
-        if !(PROTOCOL_VERSION..=PROTOCOL_VERSION_MAX).contains(&welcome.version) {
-            return Err(handshake_failure(format!(
-                "it chose version {}, this client needs 1 to {PROTOCOL_VERSION_MAX}",
-                welcome.version
-            )));
-        }
+        check_version(welcome.version).map_err(handshake_failure)?;
         let limits = ServerLimits {
             version: welcome.version,
             items_max: usize::from(welcome.items_max).min(ITEMS_MAX),
             body_max: (welcome.body_max as usize).min(REQUEST_BODY_MAX),
             frames_in_flight_max: (welcome.frames_in_flight_max as usize).min(FRAMES_IN_FLIGHT_MAX),
         };
-        let is_too_small =
-            |kind: &Operation| limits.knows(*kind) && limits.items_max_of(*kind) == Some(0);
+        let is_too_small = |kind: &Operation| limits.items_max_of(*kind) == Some(0);
         if limits.frames_in_flight_max == 0 || Operation::ALL.iter().any(is_too_small) {
             return Err(handshake_failure(format!(
                 "its limits are too small for a request: {limits:?}"
@@ -258,11 +256,7 @@ impl ClientSession {
     ) {
         while self.has_free_entry() && out.len() < OUTBOUND_MAX {
             let Some(kind) = send_queues.next_kind() else { return };
-            if self.limits.knows(kind) {
-                self.write_frame(kind, send_queues, now, out);
-            } else if let Some(call) = send_queues.pop_if(kind, |_| true) {
-                call.reply_sender.send(Err(CallFailure::NeedsUpgrade));
-            }
+            self.write_frame(kind, send_queues, now, out);
         }
     }
 
@@ -441,6 +435,14 @@ impl ClientSession {
     pub(crate) fn check_overdue(&mut self, now: Instant) -> bool {
         self.next_due = self.in_flight().map(|frame| frame.due).min();
         self.next_due.is_some_and(|due| due <= now)
+    }
+}
+
+fn check_version(version: u8) -> Result<(), String> {
+    match version {
+        ..VERSION_MIN => Err("the node is older than Sluice 0.1.3, so upgrade it first".to_owned()),
+        VERSION_MIN..=PROTOCOL_VERSION_MAX => Ok(()),
+        _ => Err(format!("it chose version {version}, which this client has not offered")),
     }
 }
 

@@ -4,14 +4,14 @@
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::service::ServiceItem;
-use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, VisitReply};
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, VisitReply};
 use sluice_protocol::{Answer, Status, UserId};
 
 use crate::client::Client;
 use crate::error::Error;
 
 impl Client {
-    /// Returns the answer that a reserve would get now.
+    /// Returns the answer that a hold would get now.
     #[doc(hidden)]
     pub async fn judge_purchase(&self, item: PurchaseItem) -> Result<PurchaseReply, Error> {
         let reply = self.send(RequestItems::QueryPurchase(&[item])).await?;
@@ -35,12 +35,6 @@ impl Client {
         let rows = reply.rows::<VisitReply>().iter();
         let rows = rows.map(|row| is_done(&row.answer).then_some(*row));
         rows.collect::<Option<_>>().ok_or(Error::Unanswered)
-    }
-
-    /// Takes, renews or ends the lock of a sale. Returns `false` if another holder has it.
-    #[doc(hidden)]
-    pub async fn lock_sale(&self, item: &SaleLockItem) -> Result<bool, Error> {
-        Ok(is_done(&self.answer_to(RequestItems::LockSale(item)).await?))
     }
 
     /// Tells the leader how a service is.

@@ -17,16 +17,15 @@ use crate::sales::parse_sale_name;
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// use sluice_client::{Reserve, Ticket, TicketIssuer, new_key_secret};
+/// use sluice_client::{Cart, Ticket, TicketIssuer, new_key_secret};
 ///
 /// let issuer = TicketIssuer::new("drop", 1, &new_key_secret())?;
 /// let now_ms = 1_795_809_600_000;
-/// let text = issuer.issue_single_use(4242, 0, now_ms..=now_ms + 60_000).to_string();
+/// let text = issuer.issue(4242, 0, now_ms..=now_ms + 60_000).to_string();
 ///
 /// // The browser sends the text back with the order.
 /// let ticket: Ticket = text.parse()?;
-/// let order = Reserve::new(7, 4242, 1).with_ticket(ticket);
-/// assert_eq!(Some(order.reservation_id()), ticket.claims().reservation);
+/// let cart = Cart::new("cart-1", 4242).item(7, 1).with_ticket(ticket);
 /// # Ok(())
 /// # }
 /// ```
@@ -58,7 +57,7 @@ impl TicketIssuer {
         self.key.sign(&self.claims(user.into().id(), tier, &period_ms))
     }
 
-    /// Issues a ticket that reserves at most once, because it names a new reservation id. The
+    /// Issues a ticket that buys at most once, because it names a new reservation id. The
     /// arguments are those of [`TicketIssuer::issue`].
     ///
     /// The id is dated at the earliest use. So the period must be shorter than the time for which

@@ -27,7 +27,7 @@ impl Client {
     /// user. A cart can have another user than its ticket, and `user` is that of the ticket.
     ///
     /// # Errors
-    /// As [`Client::sale`]. [`Error::NeedsUpgrade`] if the server runs a release without turns.
+    /// As [`Client::sale`].
     pub async fn turn(&self, drop: &str, user: impl Into<UserKey>) -> Result<UserTurn, Error> {
         let item = [TurnItem::new(parse_sale_name(drop)?, user.into().id())];
         let answer = self.answer_to(RequestItems::QueryTurn(&item)).await?;

@@ -40,7 +40,7 @@ pub struct Product {
     pub name: Option<Name>,
     /// All units that were ever added, minus those written off.
     pub stock: u64,
-    /// Units that can be reserved.
+    /// Units that can be held.
     pub free: u64,
     /// Units of reservations that are not yet confirmed.
     pub held: u64,
@@ -59,7 +59,7 @@ pub struct Product {
     pub terms: ProductTerms,
     /// Whether a hold that starts now can be confirmed after it has expired.
     pub late_confirms: bool,
-    /// The longest time from a reserve to its deadline, in milliseconds.
+    /// The longest time from the start of a hold to its deadline, in milliseconds.
     pub hold_age_ms_max: u32,
     /// Whether `hold_age_ms_max` was set. Otherwise it is twice the hold time, and follows it.
     pub has_own_hold_age: bool,
@@ -145,19 +145,19 @@ pub struct Reservation {
     pub is_final: bool,
     /// Whether the ledger keeps this sale only as a purchase record.
     pub is_folded: bool,
-    /// The reserved product.
+    /// The product.
     pub product: ProductId,
-    /// The user who reserved the units.
+    /// The user who holds or has bought the units.
     pub user: UserId,
     /// The number of units.
     pub quantity: u32,
     /// Those of the units that have come back.
     pub returned: u32,
-    /// What has become of the payment of a purchase. An older server does not say it.
+    /// What has become of the payment of a purchase.
     pub payment_state: Option<PaymentState>,
     /// The application-defined reason of a cancellation.
     pub reason: u32,
-    /// Why the request was refused, if the state is `Refused`. An older server does not say it.
+    /// Why the request was refused, if the state is `Refused`.
     pub refusal: Option<Status>,
     /// The sequence of the event that led to this state.
     pub sequence: u64,
@@ -252,7 +252,7 @@ impl std::ops::Deref for NamedReservation {
     }
 }
 
-/// A basket or a single reservation with all its items, as of `at`.
+/// An order with all its items, as of `at`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WholeOrder {

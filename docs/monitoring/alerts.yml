@@ -340,7 +340,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Clients of {{ $labels.instance }} must resolve the outcome of their requests. Look for
+            Clients of {{ $labels.instance }} must repeat requests with an unknown outcome. Look for
             restarts of nodes.
           runbook: docs/operate/trouble.md#a-client-got-no-answer
 

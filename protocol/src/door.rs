@@ -68,12 +68,16 @@ pub fn room_of_seats(product: &str) -> Option<&str> {
 }
 
 /// Whether a hold with these texts only counts a visitor. The note alone does not decide, because a
-/// shop may let buyers write notes.
+/// shop may let buyers write notes. The name of a seat's cart begins with the note too, and a seat
+/// of version 0.1.3 has no name.
 #[inline]
 pub fn is_seat(texts: TextFields<'_>) -> bool {
-    texts.note == SEAT_NOTE.as_bytes()
-        && texts.id.is_empty()
-        && texts.order.is_empty()
+    if texts.note != SEAT_NOTE.as_bytes() {
+        return false;
+    }
+    let order_name = texts.link().map(|(_, name)| name).filter(|name| !name.is_empty());
+    let is_unnamed = texts.id.is_empty() && texts.order.is_empty();
+    (is_unnamed || order_name.unwrap_or(texts.id).starts_with(SEAT_NOTE.as_bytes()))
         && std::str::from_utf8(texts.product).ok().and_then(room_of_seats).is_some()
 }
 

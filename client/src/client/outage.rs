@@ -4,8 +4,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use sluice_protocol::operation::Operation;
-
 use super::{Client, ClientShared};
 
 const PROBE_DEADLINE: Duration = Duration::from_secs(5);
@@ -16,18 +14,15 @@ const PROBE_PAUSE: Duration = Duration::from_millis(200);
 impl Client {
     /// Returns the same client, whose calls do not wait during an outage. After one has found no
     /// leader until its deadline, new calls fail at once and send nothing, until a task in the
-    /// background has found a leader. Only a resolve still waits.
+    /// background has found a leader.
     #[must_use]
     pub fn failing_fast(&self) -> Self {
         Self { fails_fast: true, ..self.clone() }
     }
 
     #[inline]
-    pub(crate) fn skips(&self, operation: Operation) -> bool {
-        self.fails_fast
-            && operation != Operation::Resolve
-            && self.shared.has_outage.load(Ordering::Relaxed)
-            && self.leader().is_none()
+    pub(crate) fn skips_calls(&self) -> bool {
+        self.fails_fast && self.shared.has_outage.load(Ordering::Relaxed) && self.leader().is_none()
     }
 
     pub(super) fn watch_for_leader(&self) {

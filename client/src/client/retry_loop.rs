@@ -1,15 +1,12 @@
-//! The life of one call: queue the request, wait, evaluate the answer, pause, and retry. If no
-//! answer arrived but the request may have been executed, resolve it.
-//!
-//! The rules for retries are in [`crate::retry_policy`]. A call ends at its deadline. A call that
-//! must be resolved gets additional time for this: the *resolve budget*.
+//! The life of one call: queue the request, wait, evaluate the answer, pause, and retry, until the
+//! deadline. The rules for retries are in [`crate::retry_policy`].
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sluice_protocol::operation::{Effect, Operation, RequestItems};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationId, ReservationState};
+use sluice_protocol::{Answer, ReservationId};
 use tokio::time::{Instant, timeout};
 use zerocopy::{FromBytes, Immutable, KnownLayout, Unaligned};
 
@@ -29,6 +26,16 @@ pub(crate) enum NoFinalAnswer {
     InDoubt,
     /// The request was not executed.
     NotDone(Error),
+}
+
+impl NoFinalAnswer {
+    /// The error of a change with this id.
+    pub(crate) fn into_error_about(self, id: ReservationId) -> Error {
+        match self {
+            Self::InDoubt => Error::Unresolved { id },
+            Self::NotDone(error) => error,
+        }
+    }
 }
 
 /// The error of a request that can be repeated.
@@ -59,31 +66,18 @@ impl Client {
         outcome_about(id, self.answer_to(item).await)
     }
 
-    /// Sends a request that introduces an id, and decodes its outcome. If the outcome remains
-    /// unknown, resolves the id.
-    pub(crate) async fn decide_or_resolve<O: Outcome>(
+    /// Sends a change with an id, and returns its outcome and its reply.
+    pub(crate) async fn decide_change<O: Outcome>(
         &self,
         request: &impl IdempotentRequest,
-    ) -> Result<O, Error> {
-        let answer = self.reply_or_resolve(request).await?.answer();
-        outcome_of(request, answer.ok_or(Error::Unresolved { id: request.id() })?)
-    }
-
-    /// Like [`Self::decide_or_resolve`], but returns the reply to the request or to its resolve.
-    pub(crate) async fn reply_or_resolve(
-        &self,
-        request: &impl IdempotentRequest,
-    ) -> Result<CallReply, Error> {
+    ) -> Result<(O, CallReply), Error> {
         let id = request.id();
-        let mut attempts = request.new_attempts();
         let deadline = Instant::now() + self.deadline;
         let make_request = |attempt| request.to_request(attempt);
-        match self.retry_until_final(make_request, &mut attempts, deadline).await {
-            Ok(reply) => Ok(reply),
-            Err(NoFinalAnswer::NotDone(error)) => Err(error),
-            Err(NoFinalAnswer::InDoubt) if !request.may_resolve() => Err(Error::Unresolved { id }),
-            Err(NoFinalAnswer::InDoubt) => self.resolve_in_doubt(request, attempts.number()).await,
-        }
+        let result =
+            self.retry_until_final(make_request, &mut request.new_attempts(), deadline).await;
+        let reply = result.map_err(|reason| reason.into_error_about(id))?;
+        Ok((outcome_of(request, reply.answer().ok_or(Error::Unresolved { id })?)?, reply))
     }
 
     /// Sends a read, and converts each row with `view`. Returns `None` if `view` does, which means
@@ -130,37 +124,6 @@ impl Client {
         Ok(self.retry_until_final(|_| request.clone(), &mut attempts, deadline).await?)
     }
 
-    /// Asks the server for the outcome of an id. If there is none, the server leaves a tombstone,
-    /// so that a delayed request with the id cannot be executed. This step has a separate time
-    /// budget, which starts now.
-    async fn resolve_in_doubt(
-        &self,
-        request: &impl IdempotentRequest,
-        attempt: u8,
-    ) -> Result<CallReply, Error> {
-        let id = request.id();
-        let deadline = Instant::now() + self.shared.resolve_budget;
-        let mut attempts = Attempts::new(Idempotency::Inherent, 0);
-        let make_request = |_| request.to_resolve();
-        let answer = match self.retry_until_final(make_request, &mut attempts, deadline).await {
-            Ok(reply) => reply.answer().ok_or(Error::Unresolved { id })?,
-            Err(_) => return Err(Error::Unresolved { id }),
-        };
-        if is_aborted(request, &answer) {
-            return Err(Error::Aborted { id });
-        }
-        if request.has_new_id() {
-            return Ok(CallReply::Answer(answer));
-        }
-        // The id has an outcome. But the id is not new, so the outcome may belong to an earlier
-        // request with other parameters. So the client sends the original request again. It cannot
-        // take units a second time, and the ledger compares its parameters with the stored ones.
-        let mut attempts = Attempts::after_resolve(attempt);
-        let make_request = |attempt| request.to_request(attempt);
-        let result = self.retry_until_final(make_request, &mut attempts, deadline).await;
-        result.map_err(|_| Error::Unresolved { id })
-    }
-
     /// Sends the request again and again, with a pause between the attempts, until there is a final
     /// reply or the deadline has passed.
     pub(crate) async fn retry_until_final(
@@ -173,7 +136,7 @@ impl Client {
             let leader_generation = self.leader_generation();
             let mut request = make_request(attempts.number());
             let operation = request.operation;
-            if attempts.is_untried() && self.skips(operation) {
+            if attempts.is_untried() && self.skips_calls() {
                 return Err(NoFinalAnswer::NotDone(self.server_failures().into()));
             }
             if let Some(trace) = self.trace_for(operation) {
@@ -257,10 +220,6 @@ impl Client {
         &self.shared.context.jitter
     }
 
-    pub(crate) fn resolve_budget(&self) -> Duration {
-        self.shared.resolve_budget
-    }
-
     /// Returns the number of items that the servers of all connections accept in one frame of this
     /// kind.
     pub(crate) fn batch_items_max(&self, kind: Operation) -> usize {
@@ -276,14 +235,6 @@ impl Client {
     pub(crate) fn text_body_max(&self) -> usize {
         self.shared.connections.iter().map(ConnectionHandle::text_body_max).min().unwrap_or(0)
     }
-}
-
-/// Returns whether the answer to a resolve request proves that the id of `request` has never taken
-/// any units, and never will. A tombstone proves this only if the servers cannot have forgotten an
-/// earlier outcome of the id. For a new id, there is no earlier outcome.
-pub(crate) fn is_aborted(request: &impl IdempotentRequest, answer: &Answer) -> bool {
-    answer.state() == ReservationState::Tombstone
-        && (request.has_new_id() || answer.remembers_from_ms() == 0)
 }
 
 /// Decodes the answer to a request that introduces an id. A new id has no earlier outcome that the

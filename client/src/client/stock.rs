@@ -9,98 +9,28 @@ use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, TermsChange,
 };
 use sluice_protocol::response::ReservationReply;
-use sluice_protocol::{
-    ProductId, ProductKey, RefusedField, ReservationId, ReservationState, UserKey,
-};
+use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationState};
 
 use super::Client;
 use crate::call::{CallReply, CallRequest};
 use crate::error::{Error, check_remembered};
 use crate::outcome::{
     CancelOutcome, ConfirmOutcome, ExtendOutcome, LimitsOutcome, Outcome, PutProductOutcome,
-    PutReport, ReserveOutcome, Resolution, RetireOutcome, SealOutcome, StockChangeOutcome,
+    PutReport, RetireOutcome, SealOutcome, StockChangeOutcome,
 };
-use crate::request::{
-    NamedReserve, ProductPut, Reserve, StockChange, StockChangeKind, StockChangeRequest,
-    product_texts,
-};
+use crate::request::{ProductPut, StockChange, StockChangeKind, StockChangeRequest, product_texts};
 use crate::view::{Product, Reservation};
 
 impl Client {
     /// The maximum number of products or bans in a page.
     pub const PAGE_MAX: u32 = sluice_protocol::limits::ITEMS_MAX as u32;
 
-    /// Reserves units of a product for a user, under a new id. [`Client::reserve_order`] has more
-    /// options. If the server rejects the time in the id, the call tries once more with an id that
-    /// has the time of the server.
-    ///
-    /// # Errors
-    /// As [`Client::reserve_with`].
-    pub async fn reserve(
-        &self,
-        product: impl Into<ProductKey>,
-        user: impl Into<UserKey>,
-        quantity: u32,
-    ) -> Result<ReserveOutcome, Error> {
-        let product = product.into();
-        let user = user.into();
-        let result = self.reserve_order(&NamedReserve::new(&product, &user, quantity)).await;
-        let is_time_wrong = match &result {
-            Ok(ReserveOutcome::Invalid(invalid)) => invalid.field == RefusedField::IdTimeMs,
-            other => matches!(other, Err(Error::TooOld { .. })),
-        };
-        if !is_time_wrong {
-            return result;
-        }
-        // The id has taken nothing, and the next one has the time of the server.
-        self.reserve_order(&NamedReserve::new(&product, &user, quantity)).await
-    }
-
-    /// Reserves units of a product for a user. A refusal is an outcome and not an error.
-    ///
-    /// ```
-    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let server = sluice_testkit::TestServer::start();
-    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-    /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// # let terms = sluice_client::ProductTerms {
-    /// #     opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false,
-    /// # };
-    /// # let _ = client.put_product(7, 100, terms).await?;
-    /// use sluice_client::{Error, Reserve, ReserveOutcome, new_reservation_id};
-    ///
-    /// let id = new_reservation_id(); // store it with the order before you send anything
-    /// match client.reserve_with(Reserve::new(7, 4242, 2).with_new_id(id)).await {
-    ///     Ok(ReserveOutcome::Reserved { deadline_ms, .. }) => println!("pay until {deadline_ms}"),
-    ///     Ok(refused) => println!("refused: {refused:?}"),
-    ///     Err(Error::Unresolved { id }) => println!("unknown: call resolve({id})"),
-    ///     Err(error) => println!("nothing was reserved: {error}"),
-    /// }
-    ///
-    /// // The same id reserves nothing again.
-    /// let again = client.reserve_with(Reserve::new(7, 4242, 2).with_id(id)).await?;
-    /// assert!(matches!(again, ReserveOutcome::Reserved { repeated: true, .. }));
-    /// # Ok(())
-    /// # })
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// An error means that the call has no outcome. After [`Error::Unresolved`] the reservation may
-    /// exist, because the reply was lost: call [`Client::resolve`] with its id. After
-    /// [`Error::TooOld`] and [`Error::MaybeForgotten`], the servers cannot say whether an earlier
-    /// call with this id has reserved units. After any other error no units were reserved. After
-    /// [`Error::Aborted`] the id cannot be used again.
-    pub async fn reserve_with(&self, request: Reserve) -> Result<ReserveOutcome, Error> {
-        self.decide_or_resolve(&request).await
-    }
-
     /// Moves the deadline of a hold to `deadline_ms`, in ledger milliseconds since 1970. A deadline
     /// never becomes earlier, so repeating the call has no further effect.
     ///
     /// # Errors
     /// After [`Error::Unresolved`] the reply was lost: repeat the call. After any other error
-    /// nothing was done. [`Error::NeedsUpgrade`] means that a node runs an older release.
+    /// nothing was done.
     pub async fn extend(
         &self,
         id: ReservationId,
@@ -109,7 +39,8 @@ impl Client {
         self.decide_about(id, RequestItems::Extend(&[ExtendItem::new(id, deadline_ms)])).await
     }
 
-    /// Sells the units of a reservation. Repeating the call has no further effect.
+    /// Sells a hold by its id, without a payment. It is for staff: a shop
+    /// [settles](crate::Shop::settle). Repeating the call has no further effect.
     ///
     /// # Errors
     /// After [`Error::Unresolved`] the reply was lost, and the units may have been sold: confirm
@@ -119,7 +50,7 @@ impl Client {
     }
 
     /// Cancels a reservation, so that its units become free. If the reservation does not exist yet,
-    /// the id can never reserve units. `reason` is a code of your application. It is stored, and is
+    /// the id can never hold units. `reason` is a code of your application. It is stored, and is
     /// part of the event. Repeating the call has no further effect.
     ///
     /// # Errors
@@ -128,36 +59,6 @@ impl Client {
     pub async fn cancel(&self, id: ReservationId, reason: u32) -> Result<CancelOutcome, Error> {
         let item = ReservationIdItem::with_reason(id, reason);
         self.decide_about(id, RequestItems::Cancel(&[item])).await
-    }
-
-    /// Returns the outcome of an id. If the id has no outcome yet, it becomes a tombstone and can
-    /// never reserve units. An expiry is not [final](Resolution::is_final): cancel before you
-    /// refund a payment.
-    ///
-    /// ```
-    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let server = sluice_testkit::TestServer::start();
-    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-    /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// # let terms = sluice_client::ProductTerms {
-    /// #     opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false,
-    /// # };
-    /// # let _ = client.put_product(7, 100, terms).await?;
-    /// use sluice_client::{Reserve, ReserveOutcome, Resolution, new_reservation_id};
-    ///
-    /// let id = new_reservation_id();
-    /// assert!(matches!(client.resolve(id).await?, Resolution::Tombstone { .. }));
-    /// let late = client.reserve_with(Reserve::new(7, 4242, 1).with_id(id)).await?;
-    /// assert!(matches!(late, ReserveOutcome::Tombstone { .. }));
-    /// # Ok(())
-    /// # })
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// [`Error::Unresolved`] if no reply arrived before the deadline: resolve again.
-    pub async fn resolve(&self, id: ReservationId) -> Result<Resolution, Error> {
-        self.decide_about(id, RequestItems::Resolve(&[ReservationIdItem::new(id)])).await
     }
 
     /// Returns a reservation, or `None` if the id has never had an outcome.
@@ -275,12 +176,7 @@ impl Client {
     /// # Errors
     /// As [`Client::put_product`].
     pub async fn put_product_with_report(&self, put: ProductPut) -> Result<PutReport, Error> {
-        let answer = match self.answer_to(put.to_request()?).await {
-            Err(Error::NeedsUpgrade) if let Some(old) = put.as_before_texts() => {
-                self.answer_to(old.to_request()?).await?
-            }
-            result => result?,
-        };
+        let answer = self.answer_to(put.to_request()?).await?;
         Ok(PutReport {
             outcome: PutProductOutcome::from_answer(&answer).ok_or(Error::Unanswered)?,
             existing: answer.existing_stock(),
@@ -321,7 +217,7 @@ impl Client {
     /// Adds units to the stock, under a new id. [`Client::restock_with`] has more options.
     ///
     /// # Errors
-    /// As [`Client::reserve_with`].
+    /// As [`Client::restock_with`].
     pub async fn restock(
         &self,
         product: impl Into<ProductKey>,
@@ -333,7 +229,10 @@ impl Client {
     /// Adds units to the stock. If the same id is sent again, nothing is added.
     ///
     /// # Errors
-    /// As [`Client::reserve_with`].
+    /// After [`Error::Unresolved`] the reply was lost, and the change may take effect: repeat the
+    /// call with the id in the error. After [`Error::TooOld`] and [`Error::MaybeForgotten`], the
+    /// servers cannot say what an earlier call with this id has done. After any other error nothing
+    /// was done.
     pub async fn restock_with(&self, change: StockChange) -> Result<StockChangeOutcome, Error> {
         self.change_stock(StockChangeRequest::new(change, StockChangeKind::Restock)).await
     }
@@ -342,7 +241,7 @@ impl Client {
     /// options.
     ///
     /// # Errors
-    /// As [`Client::reserve_with`].
+    /// As [`Client::restock_with`].
     pub async fn write_off(
         &self,
         product: impl Into<ProductKey>,
@@ -354,7 +253,7 @@ impl Client {
     /// Removes free units from the stock. If the same id is sent again, nothing is removed.
     ///
     /// # Errors
-    /// As [`Client::reserve_with`].
+    /// As [`Client::restock_with`].
     pub async fn write_off_with(&self, change: StockChange) -> Result<StockChangeOutcome, Error> {
         self.change_stock(StockChangeRequest::new(change, StockChangeKind::WriteOff)).await
     }

@@ -115,8 +115,8 @@ impl Delivery {
         &self.delivery_event().content
     }
 
-    /// Returns the names and the note of the event, and the [order](Texts::order) of a line of a
-    /// basket or of a return. They belong to [`Self::true_event`].
+    /// Returns the names and the note of the event, and the [order](Texts::order) of an item of a
+    /// cart or of a return. They belong to [`Self::true_event`].
     pub fn texts(&self) -> &Texts {
         &self.delivery_event().texts
     }

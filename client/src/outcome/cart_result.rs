@@ -25,7 +25,7 @@ pub struct ShownItem {
     pub round: Option<DropRound>,
 }
 
-/// The result of holding or confirming a cart.
+/// The result of holding a cart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "the request may have been refused"]
 #[non_exhaustive]
@@ -47,7 +47,7 @@ pub struct CartResult<O> {
     pub is_forgotten_early: bool,
     /// The cause of a refusal, such as a pause.
     pub details: super::OutcomeDetails,
-    /// That of the hold, if the request was for one purchase.
+    /// That of the hold.
     #[doc(hidden)]
     pub reference: Option<Reference>,
     /// Until when a purchase can grow without a further ticket.
@@ -59,7 +59,6 @@ pub struct CartResult<O> {
     /// The name of the user's other cart, if that is unpaid and in the way of a limit.
     #[doc(hidden)]
     pub unpaid_cart: Option<String>,
-    pub(crate) is_purchase: bool,
     pub(crate) waits: bool,
 }
 
@@ -94,23 +93,21 @@ impl<O: Outcome> CartResult<O> {
             let detail = "The cart was sold, but units have been returned since.";
             report = report.returned(self.returned_units).detail(detail);
         }
-        if self.is_purchase {
-            if report.status == ReportStatus::Confirmed {
-                report.status = ReportStatus::Paid;
-                report.is_success = false;
-            }
-            if report.status == ReportStatus::Waiting {
-                // The released schema requires this field, but the ledger marks no repeated entry.
-                report = report.repeated(false);
-            }
-            report.reference = self.reference.map(|reference| reference.to_string());
-            report.turn_ends_ms = self.turn_ends_ms;
-            report.unpaid_cart.clone_from(&self.unpaid_cart);
-            let item =
-                |it: &ShownItem| CartItemReport::new(as_named(&it.product), it.quantity, it.round);
-            report.items = (!self.items.is_empty()).then(|| self.items.iter().map(item).collect());
-            report = if self.waits { for_entrant(report) } else { for_buyer(report) };
+        if report.status == ReportStatus::Confirmed {
+            report.status = ReportStatus::Paid;
+            report.is_success = false;
         }
+        if report.status == ReportStatus::Waiting {
+            // The released schema requires this field, but the ledger marks no repeated entry.
+            report = report.repeated(false);
+        }
+        report.reference = self.reference.map(|reference| reference.to_string());
+        report.turn_ends_ms = self.turn_ends_ms;
+        report.unpaid_cart.clone_from(&self.unpaid_cart);
+        let item =
+            |it: &ShownItem| CartItemReport::new(as_named(&it.product), it.quantity, it.round);
+        report.items = (!self.items.is_empty()).then(|| self.items.iter().map(item).collect());
+        report = if self.waits { for_entrant(report) } else { for_buyer(report) };
         if self.is_forgotten_early { report.with_forgotten_early() } else { report }
     }
 }

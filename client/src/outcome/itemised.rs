@@ -1,4 +1,4 @@
-//! The outcome of a basket or of a return, with the items that have caused a refusal.
+//! The outcome of a request with several items, with the items that have caused a refusal.
 
 use sluice_protocol::deal::Binding;
 use sluice_protocol::outcome::{Outcome, OutcomeDetails};
@@ -15,11 +15,11 @@ pub struct Itemised<O> {
     /// Each item that has caused a refusal. Empty if the cause is no item, such as a ban, and if
     /// the servers only remember that an earlier attempt was refused.
     pub failed_items: Vec<FailedItem<O>>,
-    /// Whether a return was unverified, and what has come back of a repeated basket.
+    /// Whether a return was unverified.
     pub details: OutcomeDetails,
 }
 
-/// An item for which its basket or its return was refused.
+/// An item for which its request was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FailedItem<O> {
@@ -34,7 +34,7 @@ pub struct FailedItem<O> {
     pub free: Option<u64>,
     /// The product that lacks the units or has the limit, if this item draws on it.
     pub drawn_product: Option<ProductKey>,
-    /// What has too few units, if the request is a purchase.
+    /// What has too few units, if the request is a hold.
     pub binds: Option<Binding>,
     pub(crate) asks_deal: bool,
     pub(crate) refusing_draw: Option<usize>,

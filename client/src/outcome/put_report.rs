@@ -14,7 +14,7 @@ pub struct PutReport {
     /// The outcome.
     pub outcome: PutProductOutcome,
     /// The present stock, if the put has named a stock and the product existed. The put has then
-    /// not set the stock. An older server never reports this.
+    /// not set the stock.
     pub existing: Option<ExistingStock>,
     /// Whether the put has asked for unlimited stock.
     pub(crate) wants_unlimited: bool,

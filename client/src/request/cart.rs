@@ -1,11 +1,9 @@
-//! A cart, and the items of the requests that hold or confirm it.
+//! A cart, and the items of the request that holds it.
 
 use std::time::Duration;
 
-use sluice_protocol::cart::{
-    CartItem, CartStamp, TicketCartItem, cart_order_id, split_cart_order_id,
-};
-use sluice_protocol::limits::{BASKET_LINES_MAX, CART_NAME_MAX, NOTE_MAX};
+use sluice_protocol::cart::{CartItem, CartStamp, TicketCartItem, cart_order_id};
+use sluice_protocol::limits::{ATTEMPT_UNMARKED, BASKET_LINES_MAX, CART_NAME_MAX, NOTE_MAX};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::{BuyerKey, TextFields};
@@ -13,18 +11,19 @@ use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, TextError, UserKey};
 use smallvec::SmallVec;
 
-use super::checkout::{bytes_of, check_items, request_of};
-use super::{IdOrigin, IdempotentRequest, check_keys, invalid_text, milliseconds, user_texts};
+use super::returns::{bytes_of, check_items, request_of};
+use super::{check_keys, invalid_text, milliseconds, user_texts};
 use crate::call::CallRequest;
 use crate::error::Error;
+use crate::retry_policy::{Attempts, Idempotency};
 
-/// All that a user has in a cart. Pass it to [`Shop::hold`](crate::Shop::hold) after each edit.
+/// All that a user has in a cart, which is one purchase. Pass it to
+/// [`Shop::hold`](crate::Shop::hold) after each edit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "a cart does nothing until a client sends it"]
 pub struct Cart {
     /// The id of its first order, which contains its name.
     first: ReservationKey,
-    last: Option<ReservationKey>,
     user: UserKey,
     pub(crate) items: SmallVec<(ProductKey, u32), 1>,
     /// The products whose items ask for the deal, and the positions of further items that do.
@@ -32,7 +31,6 @@ pub struct Cart {
     deal_items: Vec<usize>,
     pub(crate) stamp: CartStamp,
     pub(crate) is_passed_on: bool,
-    pub(crate) is_purchase: bool,
     pub(crate) waits: bool,
     note: Vec<u8>,
     keys: Vec<BuyerKey>,
@@ -52,21 +50,19 @@ impl Cart {
     #[inline]
     pub fn passed_on_purchase(name: &str, user: UserKey, item: (ProductKey, u32)) -> Self {
         let items = SmallVec::from([item]);
-        Self { items, is_passed_on: true, is_purchase: true, ..Self::empty(name, user) }
+        Self { items, is_passed_on: true, ..Self::empty(name, user) }
     }
 
     #[inline]
     fn empty(name: &str, user: UserKey) -> Self {
         Self {
             first: cart_order_id(name, 1),
-            last: None,
             user,
             items: SmallVec::new(),
             deals: Vec::new(),
             deal_items: Vec::new(),
             stamp: CartStamp::None,
             is_passed_on: false,
-            is_purchase: false,
             waits: false,
             note: Vec::new(),
             keys: Vec::new(),
@@ -112,34 +108,18 @@ impl Cart {
     }
 
     /// Names a number from 1 that your shop raises with each edit, and when the user changes. A
-    /// request with a lower one changes nothing. A `Shop` needs it only for calls that overlap in
-    /// time. Without it, `Client::hold_cart` orders requests by the time of each call.
+    /// request with a lower one changes nothing. You need it only for calls that overlap in time.
     pub fn revision(self, revision: u64) -> Self {
         Self { stamp: CartStamp::Revision(revision), ..self }
     }
 
-    /// Names the time of the edit in microseconds since 1970, instead of a revision.
-    pub fn sent_us(self, time_us: u64) -> Self {
-        Self { stamp: CartStamp::SentUs(time_us), ..self }
-    }
-
-    /// Names the last order of a cart whose holds a client has made itself. The id of another
-    /// cart's order is ignored.
-    pub fn last(self, order: impl Into<ReservationKey>) -> Self {
-        let order = order.into();
-        let parts = split_cart_order_id(bytes_of(order.text()));
-        let is_own = parts.is_some_and(|(name, _)| name == self.name());
-        Self { last: is_own.then_some(order), ..self }
-    }
-
-    /// Like [`Basket::with_keys`](super::Basket::with_keys).
+    /// Adds buyer keys, such as the hash of an address. A drop can limit the units of each.
     #[inline]
     pub fn with_keys(self, keys: impl IntoIterator<Item = BuyerKey>) -> Self {
         Self { keys: keys.into_iter().collect(), ..self }
     }
 
-    /// Adds up to 256 bytes to each event of the hold. Without a note, a `Shop` removes that of the
-    /// hold, and `Client::hold_cart` keeps it.
+    /// Adds up to 256 bytes to each event of the hold. A request without a note removes it.
     pub fn with_note(self, note: impl Into<Vec<u8>>) -> Self {
         Self { note: note.into(), ..self }
     }
@@ -163,7 +143,8 @@ impl Cart {
         Self { hold_ms: time.into().map(milliseconds), ..self }
     }
 
-    /// Says that you pass the request on for another program. The client then adds no time.
+    /// Says that a port passes the request on. Its sender numbers the attempts and follows the tag.
+    #[doc(hidden)]
     #[inline]
     pub fn passed_on(self) -> Self {
         Self { is_passed_on: true, ..self }
@@ -174,7 +155,7 @@ impl Cart {
     #[inline]
     pub fn set_attempt(&mut self, attempt: u64) {
         match &mut self.stamp {
-            CartStamp::None if self.is_purchase => self.stamp = CartStamp::Attempt(attempt),
+            CartStamp::None => self.stamp = CartStamp::Attempt(attempt),
             // A wider number could not be given up.
             CartStamp::Tagged { attempt: own, .. } => *own = attempt.try_into().unwrap_or(0),
             _ => {}
@@ -185,7 +166,7 @@ impl Cart {
     #[doc(hidden)]
     #[inline]
     pub fn set_tag(&mut self, tag: u32) {
-        if self.is_purchase && self.stamp == CartStamp::None {
+        if self.stamp == CartStamp::None {
             self.stamp = CartStamp::Tagged { attempt: 0, tag };
         }
     }
@@ -194,18 +175,6 @@ impl Cart {
     #[doc(hidden)]
     pub fn has_attempt(&self) -> bool {
         has_attempt(self.stamp)
-    }
-
-    /// Selects the rules of `docs/reference/payments.md` for a hold.
-    #[doc(hidden)]
-    #[inline]
-    pub fn one_purchase(self, is_purchase: bool) -> Self {
-        Self { is_purchase, ..self }
-    }
-
-    #[doc(hidden)]
-    pub fn is_purchase(&self) -> bool {
-        self.is_purchase
     }
 
     /// The items in the frame of a hold. Each carries one ticket, and an empty cart has one too.
@@ -236,6 +205,25 @@ impl Cart {
         self.first.id()
     }
 
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        check_cart_name(self.name())?;
+        user_texts(&self.user)?;
+        check_keys(&self.keys)?;
+        if !self.items.is_empty() {
+            check_items(&self.items)?;
+        }
+        if self.note.len() > NOTE_MAX {
+            return Err(invalid_text("note")(TextError::NoteTooLong(self.note.len())));
+        }
+        // In the item, 0 means that there is none.
+        let setting = match (self.stamp, self.hold_ms) {
+            (CartStamp::Revision(0), _) => "revision",
+            (_, Some(0)) => "hold_ms",
+            _ => return Ok(()),
+        };
+        Err(Error::InvalidSetting { setting, got: "0".to_owned(), allowed: "at least 1" })
+    }
+
     #[inline]
     pub(crate) fn asks_deal(&self, nth: usize) -> bool {
         let item = self.items.get(nth);
@@ -260,7 +248,7 @@ impl Cart {
     }
 }
 
-pub(super) fn has_attempt(stamp: CartStamp) -> bool {
+fn has_attempt(stamp: CartStamp) -> bool {
     matches!(stamp, CartStamp::Attempt(_) | CartStamp::Tagged { attempt: 1.., .. })
 }
 
@@ -276,51 +264,34 @@ pub(crate) fn check_cart_name(name: &str) -> Result<(), Error> {
     })
 }
 
-/// One request for a cart.
+/// One request that holds a cart.
 #[derive(Clone, Copy)]
-pub(crate) struct CartCall<'a> {
+pub(crate) struct HoldCall<'a> {
     pub(crate) cart: &'a Cart,
     pub(crate) stamp: CartStamp,
-    pub(crate) confirms: bool,
 }
 
-impl CartCall<'_> {
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        let cart = self.cart;
-        let invalid = |setting, got, allowed| Err(Error::InvalidSetting { setting, got, allowed });
-        check_cart_name(cart.name())?;
-        const NONE_IN_PURCHASE: &str = "none in a cart that is one purchase";
-        match (self.stamp, &cart.last) {
-            _ if !cart.is_purchase => {}
-            (CartStamp::SentUs(us), _) => {
-                return invalid("sent_us", us.to_string(), NONE_IN_PURCHASE);
-            }
-            (_, Some(last)) => return invalid("last", last.to_string(), NONE_IN_PURCHASE),
-            _ => {}
+impl HoldCall<'_> {
+    /// Returns the record of attempts before the first one.
+    pub(crate) fn new_attempts(&self) -> Attempts {
+        let number = if self.cart.is_passed_on { ATTEMPT_UNMARKED } else { 0 };
+        let mut attempts = Attempts::new(Idempotency::Inherent, number);
+        attempts.ends_when_full = true;
+        attempts.is_numbered = has_attempt(self.stamp);
+        attempts
+    }
+
+    pub(crate) fn to_request(self, attempt: u8) -> CallRequest {
+        let request = |run: RequestItems<'_>| request_of(run, self.texts(), &self.cart.items);
+        let lines = self.lines(attempt);
+        let tickets = self.cart.hold_tickets();
+        if tickets.is_empty() {
+            return request(RequestItems::HoldPurchase(&lines.collect::<SmallVec<_, 4>>()));
         }
-        if self.tickets().len() > 1 && !cart.is_purchase {
-            let got = format!("{} tickets", cart.tickets.len());
-            return invalid("ticket", got, "one, unless the cart is one purchase");
-        }
-        if cart.waits && !cart.is_purchase {
-            return invalid("wait", "true".to_owned(), "false, unless the cart is one purchase");
-        }
-        user_texts(&cart.user)?;
-        check_keys(&cart.keys)?;
-        if self.confirms || !cart.items.is_empty() {
-            check_items(&cart.items)?;
-        }
-        if cart.note.len() > NOTE_MAX {
-            return Err(invalid_text("note")(TextError::NoteTooLong(cart.note.len())));
-        }
-        // In the item, 0 means that there is none.
-        let setting = match (self.stamp, cart.hold_ms) {
-            (CartStamp::Revision(0), _) => "revision",
-            (CartStamp::SentUs(0), _) => "sent_us",
-            (_, Some(0)) => "hold_ms",
-            _ => return Ok(()),
-        };
-        invalid(setting, "0".to_owned(), "at least 1")
+        let pairs = lines.zip(tickets.iter().cycle());
+        let items: Vec<_> =
+            pairs.map(|(line, ticket)| TicketCartItem::new(line, *ticket)).collect();
+        request(RequestItems::HoldPurchaseWithTicket(&items))
     }
 
     /// Passes each item alone to `visit`, with its texts. It allocates nothing.
@@ -331,99 +302,36 @@ impl CartCall<'_> {
         mut visit: impl FnMut(RequestItems<'_>, TextFields<'_>),
     ) {
         let mut texts = self.texts();
-        let mut tickets = self.tickets().iter().cycle();
+        let mut tickets = self.cart.hold_tickets().iter().cycle();
         for (nth, line) in self.lines(attempt).enumerate() {
             texts.product = bytes_of(self.cart.items.get(nth).and_then(|(it, _)| it.text()));
             match tickets.next().map(|ticket| TicketCartItem::new(line, *ticket)) {
-                Some(item) => visit(self.with_tickets(&[item]), texts),
-                None => visit(self.without_tickets(&[line]), texts),
+                Some(item) => visit(RequestItems::HoldPurchaseWithTicket(&[item]), texts),
+                None => visit(RequestItems::HoldPurchase(&[line]), texts),
             }
             texts = TextFields::NONE;
         }
     }
 
     #[inline]
-    fn without_tickets<'a>(&self, lines: &'a [CartItem]) -> RequestItems<'a> {
-        match (self.confirms, self.cart.is_purchase) {
-            (true, _) => RequestItems::ConfirmCart(lines),
-            (false, true) => RequestItems::HoldPurchase(lines),
-            (false, false) => RequestItems::HoldCart(lines),
-        }
-    }
-
-    #[inline]
-    fn with_tickets<'a>(&self, lines: &'a [TicketCartItem]) -> RequestItems<'a> {
-        if self.cart.is_purchase {
-            RequestItems::HoldPurchaseWithTicket(lines)
-        } else {
-            RequestItems::HoldCartWithTicket(lines)
-        }
-    }
-
-    fn tickets(&self) -> &[Ticket] {
-        if self.confirms { &[] } else { self.cart.hold_tickets() }
-    }
-
-    fn key(&self) -> &ReservationKey {
-        self.cart.last.as_ref().unwrap_or(&self.cart.first)
+    fn texts(&self) -> TextFields<'_> {
+        let Cart { first, user, note, keys, .. } = self.cart;
+        let id = bytes_of(first.text());
+        TextFields { user: bytes_of(user.text()), id, note, keys, ..TextFields::NONE }
     }
 
     /// An empty cart has one line without a product, and so has each ticket beyond the items.
     fn lines(&self, attempt: u8) -> impl Iterator<Item = CartItem> {
         let cart = self.cart;
-        let count = if self.confirms { cart.items.len() } else { cart.frame_items() };
+        let count = cart.frame_items();
         let items = cart.items.iter().map(|(product, quantity)| (product.id(), *quantity));
         let nothing = std::iter::repeat_n((ProductId(0), 0), count - cart.items.len());
         items.chain(nothing).enumerate().map(move |(nth, (product, quantity))| {
-            let mut reserve = ReserveItem::new(self.id(), product, cart.user.id(), quantity);
+            let mut reserve = ReserveItem::new(cart.first_id(), product, cart.user.id(), quantity);
             reserve.attempt = attempt;
             CartItem::new(reserve, count as u8, self.stamp, cart.hold_ms.unwrap_or(0))
-                .with_deal(!self.confirms && cart.asks_deal(nth))
-                .with_wait(cart.waits && !self.confirms && quantity > 0)
+                .with_deal(cart.asks_deal(nth))
+                .with_wait(cart.waits && quantity > 0)
         })
-    }
-}
-
-impl IdempotentRequest for CartCall<'_> {
-    fn id(&self) -> ReservationId {
-        self.key().id()
-    }
-
-    fn id_origin(&self) -> IdOrigin {
-        if self.cart.is_passed_on { IdOrigin::Unmarked } else { IdOrigin::New }
-    }
-
-    /// So the id is never resolved. A repeat is safe.
-    fn is_change(&self) -> bool {
-        true
-    }
-
-    fn has_fallback(&self) -> bool {
-        true
-    }
-
-    fn purchase_stamp(&self) -> Option<CartStamp> {
-        (self.cart.is_purchase && !self.confirms).then_some(self.stamp)
-    }
-
-    fn texts(&self) -> TextFields<'_> {
-        let Cart { user, note, keys, .. } = self.cart;
-        let id = bytes_of(self.key().text());
-        TextFields { user: bytes_of(user.text()), id, note, keys, ..TextFields::NONE }
-    }
-
-    fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
-        let lines = self.lines(attempt);
-        if self.tickets().is_empty() {
-            return visit(self.without_tickets(&lines.collect::<SmallVec<_, 4>>()));
-        }
-        let pairs = lines.zip(self.tickets().iter().cycle());
-        let items: Vec<_> =
-            pairs.map(|(line, ticket)| TicketCartItem::new(line, *ticket)).collect();
-        visit(self.with_tickets(&items))
-    }
-
-    fn to_request(&self, attempt: u8) -> CallRequest {
-        self.with_item(attempt, |run| request_of(run, self.texts(), &self.cart.items))
     }
 }

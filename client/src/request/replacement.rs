@@ -6,8 +6,8 @@ use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::text::{TextFields, is_staff_reason, staff_mark};
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserKey};
 
-use super::checkout::{bytes_of, check_items, item_list_methods, order_text, request_of};
-use super::{IdOrigin, IdempotentRequest, id_texts, invalid_text, user_texts};
+use super::returns::{bytes_of, check_items, item_list_methods, order_text, request_of};
+use super::{IdempotentRequest, id_texts, invalid_text, user_texts};
 use crate::BuyerKey;
 use crate::call::CallRequest;
 use crate::error::Error;
@@ -22,7 +22,7 @@ use crate::ids::new_reservation_id;
 #[must_use = "a replacement does nothing until a client sends it"]
 pub struct Replacement {
     id: ReservationKey,
-    id_origin: IdOrigin,
+    has_new_id: bool,
     /// `None` for an order by staff, which replaces nothing.
     order: Option<ReservationKey>,
     pub(crate) user: Option<UserKey>,
@@ -147,7 +147,7 @@ impl Replacement {
     fn of(order: Option<ReservationKey>) -> Self {
         Self {
             id: new_reservation_id().into(),
-            id_origin: IdOrigin::Generated,
+            has_new_id: true,
             order,
             user: None,
             recipient: None,
@@ -167,8 +167,8 @@ impl IdempotentRequest for Replacement {
         self.id.id()
     }
 
-    fn id_origin(&self) -> IdOrigin {
-        self.id_origin
+    fn has_new_id(&self) -> bool {
+        self.has_new_id
     }
 
     fn texts(&self) -> TextFields<'_> {

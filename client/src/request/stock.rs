@@ -12,7 +12,7 @@ use sluice_protocol::{
     Answer, Name, ProductId, ProductKey, ReservationId, ReservationKey, TextError,
 };
 
-use super::{IdOrigin, IdempotentRequest, invalid_text, milliseconds};
+use super::{IdempotentRequest, invalid_text, milliseconds};
 use crate::call::CallRequest;
 use crate::error::Error;
 use crate::ids::new_reservation_id;
@@ -31,7 +31,7 @@ fn bytes_of(text: &StoredText) -> &[u8] {
 #[must_use = "a stock change does nothing until a client sends it"]
 pub struct StockChange {
     id: ReservationId,
-    id_origin: IdOrigin,
+    has_new_id: bool,
     id_text: StoredText,
     product: ProductId,
     name: StoredText,
@@ -44,7 +44,7 @@ impl StockChange {
         let product = product.into();
         Self {
             id: new_reservation_id(),
-            id_origin: IdOrigin::Generated,
+            has_new_id: true,
             id_text: Ok(None),
             product: product.id(),
             name: product.checked_bytes().map(Name::from_bytes),
@@ -58,41 +58,21 @@ impl StockChange {
         Self { id_text: id.checked_bytes().map(Name::from_bytes), ..self.with_id(id.id()) }
     }
 
-    /// Says that you pass the request on for another program, as [`Self::unmarked`] does. Call it
-    /// after you have set the id.
-    pub fn passed_on(self) -> Self {
-        Self { id_origin: IdOrigin::Unmarked, ..self }
-    }
-
-    /// Sets an id that may have been sent before, as
-    /// [`Reserve::with_id`](super::Reserve::with_id) does.
+    /// Sets an id that may have been sent before. A repeat changes nothing.
     pub fn with_id(mut self, id: ReservationId) -> Self {
         self.id = id;
-        self.id_origin = IdOrigin::Reused;
+        self.has_new_id = false;
         self.id_text = Ok(None);
         self
     }
 
-    /// Sets an id that was never sent before, as
-    /// [`Reserve::with_new_id`](super::Reserve::with_new_id) does.
+    /// Sets an id that was never sent before. The servers cannot have forgotten an outcome of it,
+    /// so the call never fails with [`Error::MaybeForgotten`].
     pub fn with_new_id(mut self, id: ReservationId) -> Self {
         self.id = id;
-        self.id_origin = IdOrigin::New;
+        self.has_new_id = true;
         self.id_text = Ok(None);
         self
-    }
-
-    /// Creates a request that you pass on for another program, as
-    /// [`Reserve::unmarked`](super::Reserve::unmarked) does.
-    pub fn unmarked(id: ReservationId, product: ProductId, quantity: u32) -> Self {
-        Self {
-            id,
-            id_origin: IdOrigin::Unmarked,
-            id_text: Ok(None),
-            product,
-            name: Ok(None),
-            quantity,
-        }
     }
 
     /// Returns the id of the change.
@@ -130,11 +110,6 @@ impl StockTarget {
     pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
         Self { change: self.change.with_key(id), ..self }
     }
-
-    /// Like [`StockChange::passed_on`].
-    pub fn passed_on(self) -> Self {
-        Self { change: self.change.passed_on(), ..self }
-    }
 }
 
 /// A request to set the unsold units of a product. Pass it to
@@ -156,11 +131,6 @@ impl Count {
     /// Sets an id that may have been sent before.
     pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
         Self { change: self.change.with_key(id), ..self }
-    }
-
-    /// Like [`StockChange::passed_on`].
-    pub fn passed_on(self) -> Self {
-        Self { change: self.change.passed_on(), ..self }
     }
 
     /// Names the moment at which the units were counted, in ledger milliseconds since 1970. Sales,
@@ -241,15 +211,15 @@ impl ProductPut {
     }
 
     /// Allows or forbids late confirms of the holds that start from now on. A new product allows
-    /// them. With `None`, the setting does not change. All nodes must know this setting.
+    /// them. With `None`, the setting does not change.
     pub fn late_confirms(mut self, are_allowed: impl Into<Option<bool>>) -> Self {
         self.late_confirms = are_allowed.into();
         self
     }
 
-    /// Sets the longest time from a reserve to its deadline, which no extension can exceed. Zero
-    /// means twice the hold time, as a new product has. With `None`, the setting does not change.
-    /// All nodes must know version 2 of the protocol.
+    /// Sets the longest time from the start of a hold to its deadline, which no extension can
+    /// exceed. Zero means twice the hold time, as a new product has. With `None`, the setting does
+    /// not change.
     pub fn hold_age_max(mut self, age: impl Into<Option<Duration>>) -> Self {
         self.hold_age_ms_max = age.into().map(milliseconds);
         self
@@ -259,15 +229,6 @@ impl ProductPut {
     /// leading zeros. Without this, the put concerns that product.
     pub fn reusing_name(self) -> Self {
         Self { reuses_name: true, ..self }
-    }
-
-    /// The same put for a server without texts, if its name is a number with leading zeros.
-    pub(crate) fn as_before_texts(&self) -> Option<Self> {
-        if self.reuses_name {
-            return None;
-        }
-        let product = ProductKey::padded_number(bytes_of(&self.name))?;
-        Some(Self { product, name: Ok(None), ..*self })
     }
 
     pub(crate) fn to_request(self) -> Result<CallRequest, Error> {
@@ -355,23 +316,12 @@ impl IdempotentRequest for StockChangeRequest {
         self.change.id
     }
 
-    fn id_origin(&self) -> IdOrigin {
-        self.change.id_origin
+    fn has_new_id(&self) -> bool {
+        self.change.has_new_id
     }
 
     fn texts(&self) -> TextFields<'_> {
         TextFields { id: bytes_of(&self.change.id_text), ..TextFields::NONE }
-    }
-
-    fn has_fallback(&self) -> bool {
-        matches!(self.kind, StockChangeKind::Target(_))
-    }
-
-    /// The answer to a resolve does not say whether a target was met. So the client must send the
-    /// request again, as it does for a reused id.
-    fn has_new_id(&self) -> bool {
-        matches!(self.id_origin(), IdOrigin::Generated | IdOrigin::New)
-            && !matches!(self.kind, StockChangeKind::Target(_))
     }
 
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {

@@ -36,9 +36,4 @@ impl ServerLimits {
     pub(crate) fn text_body_max(&self) -> usize {
         self.body_max.min(TEXT_REQUEST_BODY_MAX)
     }
-
-    /// Returns whether the version of the connection has this kind of request.
-    pub(super) fn knows(&self, kind: Operation) -> bool {
-        kind.declaration().since <= self.version
-    }
 }

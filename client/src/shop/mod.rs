@@ -37,8 +37,7 @@ use crate::{BuyerKey, Cart, Client, Error, PaymentState, Reference, TraceParent}
 ///
 /// # Errors
 /// A call repeats itself until Sluice answers, or until its [deadline](Self::with_deadline). You
-/// can safely repeat each call after an error. While a node is older than version 0.1.2, `hold`
-/// fails with [`Error::NeedsUpgrade`], and holds nothing.
+/// can safely repeat each call after an error.
 #[derive(Clone, Debug)]
 pub struct Shop {
     client: Client,
@@ -78,7 +77,7 @@ impl Shop {
             let allowed = "1 to 100 items; `release` empties a cart";
             return Err(Error::InvalidSetting { setting: "items", got: "0".to_owned(), allowed });
         }
-        match self.client.hold_cart(&cart.one_purchase(true)).await {
+        match self.client.hold_cart(&cart).await {
             Err(Error::Full { .. }) => Ok(HoldResult::Refused(ShopRefusal::of_full_ledger()?)),
             result => self.hold_result(result?).await,
         }
@@ -87,7 +86,7 @@ impl Shop {
     /// Frees the units of a cart, or ends its wait. Only its name, user and revision matter.
     pub async fn release(&self, mut cart: Cart) -> Result<ReleaseResult, Error> {
         cart.items.clear();
-        let result = match self.client.hold_cart(&cart.one_purchase(true)).await {
+        let result = match self.client.hold_cart(&cart).await {
             Err(Error::Full { .. }) => {
                 return ShopRefusal::of_full_ledger().map(ReleaseResult::Refused);
             }

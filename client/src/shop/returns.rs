@@ -94,7 +94,7 @@ impl Shop {
             return Err(Error::InvalidSetting { setting: "items", got: "0".to_owned(), allowed });
         }
         let result = match self.client.return_units(&request).await {
-            // That error would advise a resolve.
+            // The same call has the same id.
             Err(Error::Unresolved { .. }) => return Err(Error::Unanswered),
             result => result?,
         };

@@ -191,7 +191,6 @@ impl From<Error> for CommandError {
             Error::Disconnected { .. } => (Exit::Unavailable, "disconnected"),
             Error::Fault { .. } => (Exit::Unavailable, "fault"),
             Error::Handshake { .. } | Error::Protocol { .. } => (Exit::Unavailable, "protocol"),
-            Error::Aborted { .. } => (Exit::Unavailable, "killed"),
             Error::Unresolved { .. } => (Exit::Unavailable, UNRESOLVED),
             Error::NotSent
             | Error::WrongCluster { .. }

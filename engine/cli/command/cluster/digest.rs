@@ -139,18 +139,9 @@ impl DigestArgs {
         path.extend(self.product.as_ref().map(|it| format!("&product={}", product_parameter(it))));
         path.extend(has_counts.then_some("&counts=true"));
         let ops = OpsClient::new(ops, &self.credentials, self.deadline)?;
-        read_digest(ops.get_as_of(&path, self.wait)?)
+        serde_json::from_reader(ops.get_as_of(&path, self.wait)?.take(ANSWER_BYTES_MAX))
             .map_err(|error| ops.unavailable(format!("the response is not a digest: {error}")))
     }
-}
-
-/// Reads the response of a node, and adds the fields that a node of an earlier release omits.
-fn read_digest(response: impl Read) -> serde_json::Result<StatementDigest> {
-    let mut digest: StatementDigest = serde_json::from_reader(response.take(ANSWER_BYTES_MAX))?;
-    for product in digest.products.iter_mut().filter(|product| product.product_str.is_empty()) {
-        product.product_str = product.product.to_string();
-    }
-    Ok(digest)
 }
 
 /// Returns the id of a node that two `--ops` addresses lead to. This node would be compared with
@@ -305,15 +296,6 @@ mod tests {
         let other = StatementDigest { node: 2, index: 0, time_ms: 0, ..digest() };
         assert!(agrees(&digest(), &other));
         assert_eq!(describe_difference(&digest(), &other), "node 2 agrees\n");
-    }
-
-    #[test]
-    fn a_node_of_an_earlier_release_agrees() {
-        let old = serde_json::to_string(&digest()).unwrap();
-        let texts = ["", r#""product_str":"7","#].map(|it| old.replace(r#""product_str":"","#, it));
-        assert_ne!(texts[0], texts[1]);
-        let [old, new] = texts.map(|text| read_digest(text.as_bytes()).unwrap());
-        assert!(agrees(&old, &new));
     }
 
     #[test]

@@ -286,7 +286,7 @@ async fn kill_leader(
 
 async fn connect(url: &str, connections: usize) -> Result<Client, Error> {
     let builder = Client::builder().name("sluice demo").connections(connections);
-    builder.deadline(BUYER_TIMEOUT).resolve_budget(BUYER_TIMEOUT).connect(url).await
+    builder.deadline(BUYER_TIMEOUT).connect(url).await
 }
 
 async fn connect_clients(

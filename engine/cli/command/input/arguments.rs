@@ -121,12 +121,6 @@ pub(crate) fn parse_note(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parses the version of an order.
-pub(crate) fn parse_version(text: &str) -> Result<u16, String> {
-    let rule = "a new order has version 1, and each change a higher one";
-    parse_small(text, 1..=BASKET_VERSION_MAX.into(), rule).map(|version| version as u16)
-}
-
 /// Parses the id of a node. No node has the id 0.
 pub(crate) fn parse_node(text: &str) -> Result<u64, String> {
     let rule = "a node is a number, for example 2; `sluice node list` shows all nodes";

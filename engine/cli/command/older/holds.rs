@@ -4,7 +4,6 @@ use clap::Args;
 use sluice_client::outcome::Outcome;
 use sluice_json::views::with_cause;
 
-use crate::command::input::arguments::parse_version;
 use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::trace::TraceArgs;
 use crate::command::output::Exit;
@@ -13,9 +12,6 @@ use crate::command::stock::order::OrderArgs;
 /// Arguments of `sluice confirm`.
 #[derive(Debug, Args)]
 pub struct ConfirmArgs {
-    /// Sell only if the order still has this version, which was paid [default: any]
-    #[arg(long = "order-version", value_name = "N", value_parser = parse_version)]
-    version: Option<u16>,
     #[command(flatten)]
     buyer: BuyerKeyArgs,
     #[command(flatten)]
@@ -28,7 +24,7 @@ impl ConfirmArgs {
     pub(crate) fn run(&self) -> Exit {
         self.order.decide("confirm", async |client, id| {
             let client = &self.trace.apply(client);
-            let outcome = client.confirm_with_keys(id, self.version, &self.buyer.keys).await?;
+            let outcome = client.confirm_with_keys(id, &self.buyer.keys).await?;
             Ok(with_cause(client, id.id(), outcome.report()).await)
         })
     }

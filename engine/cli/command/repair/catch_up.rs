@@ -67,13 +67,13 @@ async fn complete(
             // The other records end before the list, so they can lack changes of that time too.
             report.doubts.insert(CatalogueDoubt::OnlyOrders);
         }
-        listed = Some(result.map_err(|error| error.naming_limit(FrameKind::Reserve))?);
+        listed = Some(result.map_err(|error| error.naming_limit(FrameKind::Restock))?);
     }
     let mut payments = None;
     if let Some(list) = saved.payments.filter(|_| !status.is_selling()) {
         let decided = last_instant::decide_payments(&list, client, &status, &mut report).await;
         payments =
-            Some(decided.map_err(|it| CommandError::from(it).naming_limit(FrameKind::Reserve))?);
+            Some(decided.map_err(|it| CommandError::from(it).naming_limit(FrameKind::Restock))?);
     }
     let status = match finish(client, &report).await {
         Ok(status) => status,
@@ -126,7 +126,7 @@ pub(super) fn failure(error: CatchUpError) -> Result<CommandOutput, CommandError
             Err(CommandError::new(Exit::Unavailable, "moved", message))
         }
         CatchUpError::Server(error) => {
-            Err(CommandError::from(error).naming_limit(FrameKind::Reserve))
+            Err(CommandError::from(error).naming_limit(FrameKind::Restock))
         }
         CatchUpError::Database(shard, error) => Err(in_shard(shard, error)),
     }

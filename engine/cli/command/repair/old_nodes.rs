@@ -20,9 +20,6 @@ const NOT_REACHED_NOTE: &str = "Nothing was changed. These nodes may be cut off,
 
 const UNKNOWN_NOTE: &str = "`unknown` stands for all nodes of the old cluster.";
 
-const OLD_SERVER_NOTE: &str =
-    "This server is too old to look for the old nodes. Make sure that all of them are stopped.";
-
 /// The operator's declaration.
 #[derive(Debug, Args)]
 pub(super) struct GoneArgs {
@@ -35,8 +32,6 @@ pub(super) struct GoneArgs {
 pub(super) enum OldNodeVerdict {
     /// The pause may end. The number declares the nodes gone that were not reached.
     Clear(u64),
-    /// The server is of a release that does not check.
-    NotChecked,
     /// The pause must go on.
     Refused(Box<CommandOutput>),
 }
@@ -44,10 +39,7 @@ pub(super) enum OldNodeVerdict {
 impl GoneArgs {
     /// Lets the cluster look for the old nodes.
     pub(super) async fn check(&self, client: &Client) -> Result<OldNodeVerdict, CommandError> {
-        let rows = match client.check_old_nodes().await {
-            Err(Error::NeedsUpgrade) => return Ok(OldNodeVerdict::NotChecked),
-            rows => rows?,
-        };
+        let rows = client.check_old_nodes().await?;
         let with_state = |state| rows.iter().filter(|row| row.state() == state).collect::<Vec<_>>();
         let answering = with_state(OldNodeState::Answers);
         if !answering.is_empty() {
@@ -68,20 +60,6 @@ impl GoneArgs {
 
     fn declares(&self, address: &str) -> bool {
         self.gone.iter().any(|gone| gone.trim().eq_ignore_ascii_case(address))
-    }
-}
-
-impl OldNodeVerdict {
-    /// The value for the request that ends the pause.
-    pub(super) fn fingerprint(&self) -> u64 {
-        if let Self::Clear(fingerprint) = self { *fingerprint } else { 0 }
-    }
-
-    /// Adds to the output of a resume whether the old nodes were checked.
-    pub(super) fn describe(&self, output: CommandOutput) -> CommandOutput {
-        let is_checked = !matches!(self, Self::NotChecked);
-        let output = output.json_only(json!({ "old_nodes_checked": is_checked }));
-        output.note_if(!is_checked, OLD_SERVER_NOTE)
     }
 }
 

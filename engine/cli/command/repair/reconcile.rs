@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::ProgressBar;
 use serde_json::json;
-use sluice_client::statement::{StatementIntegrityError, StatementPurchase, encoding};
+use sluice_client::statement::StatementIntegrityError;
 use sluice_client::{Client, Texts};
 use sluice_postgres::reconcile::DATABASE_TIMEOUT_DEFAULT;
 use sluice_server::metrics::report_types::{ReportedReconciliation, ReportedResult, cut_detail};
@@ -18,7 +18,7 @@ use sluice_sink::reconcile::reconciliation::{ComparisonReports, compare, wait_fo
 use sluice_sink::reconcile::repair::RepairPlan;
 use sluice_sink::reconcile::session::OrderDatabase;
 use sluice_sink::reconcile::{
-    ComparisonError, DetailedStatement, Finding, ReconcileReport, StatementTexts, StockStatement,
+    ComparisonError, DetailedStatement, Finding, ReconcileReport, StatementTexts,
 };
 
 use super::catch_up;
@@ -90,9 +90,6 @@ pub struct ReconcileArgs {
     #[command(flatten)]
     remote: ServerArgs,
 }
-
-/// The status with which a node of an earlier release refuses a newer version of statement.
-const HTTP_BAD_REQUEST: u16 = 400;
 
 /// The end of `sluice reconcile --help`.
 const EXIT_CODES: &str = "\
@@ -199,10 +196,7 @@ impl ReconcileArgs {
             && reports.returns.is_equal()
             && reports.refunds.missing.is_empty();
         if self.repair && !is_equal {
-            let purchases = match texts.purchases() {
-                Some(purchases) => purchases,
-                None => &self.fetch_purchases(&reports.orders)?,
-            };
+            let purchases = texts.purchases().unwrap_or_default();
             let repair = RepairRun {
                 client,
                 reports: &reports,
@@ -343,58 +337,16 @@ impl ReconcileArgs {
         Ok(lost.max(client.stream_bounds().await?.first.saturating_sub(1)))
     }
 
-    /// Reads the purchase records of an older node, if folded orders differ. It may have none.
-    fn fetch_purchases(
-        &self,
-        report: &ReconcileReport,
-    ) -> Result<Vec<StatementPurchase>, CommandError> {
-        if report.folded.values().all(|sums| sums.is_equal()) {
-            return Ok(Vec::new());
-        }
-        let ops = self.ops_client()?;
-        let body = match ops.get_as_of("/statement?version=2&purchases=true", self.wait) {
-            Err(error) if error.json()["status"] == HTTP_BAD_REQUEST => return Ok(Vec::new()),
-            body => body?,
-        };
-        let statement = encoding::read_detailed_statement(body, |_, _| {});
-        let (.., mut details) = statement.map_err(|error| ops.unavailable(error))?;
-        details.purchases.sort_unstable_by_key(|item| (item.order, item.sequence));
-        Ok(details.purchases)
-    }
-
     /// Reads the whole stock statement into memory, with the texts up to a sequence.
     fn fetch_statement(
         &self,
         texts_through: u64,
     ) -> Result<(DetailedStatement, StatementTexts), CommandError> {
         let at = self.at.map_or(String::new(), |at| format!("&at={at}"));
-        let path = format!("/statement?wait_ms={}{at}", self.wait.as_millis());
+        let path = format!("/statement?version=4&wait_ms={}{at}", self.wait.as_millis());
         let ops = self.ops_client()?;
-        let mut body = ops.get_as_of(&format!("{path}&version=4"), self.wait);
-        for (version, lacking) in [(3, "payments"), (2, "keys and reasons")] {
-            if !body.as_ref().is_err_and(|error| error.json()["status"] == HTTP_BAD_REQUEST) {
-                break;
-            }
-            if !self.remote.is_json() {
-                printer::report(&format!(
-                    "warning: this node is older, so {lacking} are not compared"
-                ));
-            }
-            body = ops.get_as_of(&format!("{path}&version={version}"), self.wait);
-        }
-        let statement = match body {
-            Err(error) if error.json()["status"] == HTTP_BAD_REQUEST => {
-                let body = ops.get_as_of(&path, self.wait)?;
-                let mut entries = Vec::new();
-                encoding::read_statement(body, |entry| entries.push(entry))
-                    .map(|(header, totals)| StockStatement { header, totals, entries })
-                    .map(|stock| {
-                        (DetailedStatement::of_older_node(stock), StatementTexts::default())
-                    })
-            }
-            body => DetailedStatement::read_with_texts(body?, texts_through),
-        };
-        match statement {
+        let body = ops.get_as_of(&path, self.wait)?;
+        match DetailedStatement::read_with_texts(body, texts_through) {
             Ok(statement) => Ok(statement),
             Err(error @ (StatementIntegrityError::Io(_) | StatementIntegrityError::Damaged(_))) => {
                 Err(ops.unavailable(error))

@@ -46,26 +46,24 @@ impl ResumeArgs {
         let item = ResumeItem::new(self.grace, self.skip_catch_up, self.accept_risk);
         self.remote.run(async |client| {
             let risks = ResumeRisks::read(&client).await?;
-            let old_nodes = self.gone.check(&client).await?;
-            if let OldNodeVerdict::Refused(output) = old_nodes {
-                return Ok(risks.add_to(*output));
-            }
+            let gone_nodes = match self.gone.check(&client).await? {
+                OldNodeVerdict::Clear(fingerprint) => fingerprint,
+                OldNodeVerdict::Refused(output) => return Ok(risks.add_to(*output)),
+            };
             if !self.accept_catalogue
                 && let Some(output) = lost_catalogue::refusal(&client, self.accept_risk).await?
             {
                 return Ok(risks.add_to(output));
             }
-            let answer = client.resume_sales(item.with_gone_nodes(old_nodes.fingerprint())).await?;
+            let answer = client.resume_sales(item.with_gone_nodes(gone_nodes)).await?;
             let status = client.restore_status().await?.ok_or_else(not_restored)?;
             let fields = missing_from(&status);
             let hidden: &[&str] = if status.is_lossless() { &["missing_from_ms"] } else { &[] };
             Ok(risks.add_to(match answer.status() {
-                Some(Status::Done) => old_nodes.describe(
-                    CommandOutput::success("selling", fields)
-                        .field("changed", answer.has_changed())
-                        .hide(hidden)
-                        .note_if(answer.has_changed(), payments_note(&status, self.accept_risk)),
-                ),
+                Some(Status::Done) => CommandOutput::success("selling", fields)
+                    .field("changed", answer.has_changed())
+                    .hide(hidden)
+                    .note_if(answer.has_changed(), payments_note(&status, self.accept_risk)),
                 Some(Status::WrongPhase) => CommandOutput::refusal("not_caught_up", fields).note(
                     "Run `sluice reconcile --catch-up` first. Without any record of the orders, \
                      add --skip-catch-up.",

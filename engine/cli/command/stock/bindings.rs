@@ -43,7 +43,7 @@ pub(super) async fn with_quota_note(
 ) -> CommandOutput {
     let mut bindings = Box::pin(read_bindings(client, product)).await.unwrap_or_default();
     bindings.retain(|it| matches!(it, Binding::Quota | Binding::SharedQuota));
-    let offer = client.known_availability(std::slice::from_ref(product)).await;
+    let offer = client.availability(std::slice::from_ref(product)).await;
     match offer.ok().and_then(|mut offers| offers.pop()?).filter(|_| !bindings.is_empty()) {
         Some(offer) => with_advice(output.field("available", offer.available), product, &bindings),
         None => output,

@@ -112,7 +112,6 @@ impl CartHoldArgs {
         let cart = Cart::new(&self.name, &self.user)
             .items(self.items.iter().cloned())
             .with_keys(self.buyer.keys.clone())
-            .one_purchase(true)
             .wait(self.enter)
             .with_deals(&self.deals)
             .hold_for(self.hold)

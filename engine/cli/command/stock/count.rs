@@ -101,10 +101,7 @@ impl ProductCountArgs {
         if !self.question.must_ask() || self.earlier_outcome(client).await?.is_some() {
             return Ok(count);
         }
-        let preview = match client.preview_count(count).await {
-            Err(Error::NeedsUpgrade) => return Ok(count),
-            preview => preview?,
-        };
+        let preview = client.preview_count(count).await?;
         let (report, product) = self.complete(client, preview).await;
         let loss = product.zip(preview.effect).map(|(it, effect)| StockLoss::of_count(&it, effect));
         match (warning(&report, ADVICE_BEFORE), loss.filter(StockLoss::is_large)) {

@@ -369,14 +369,13 @@ async fn retire(client: &Client, product: &ProductKey) -> Result<CommandOutput, 
 
 async fn show(client: &Client, key: &ProductKey) -> Result<CommandOutput, CommandError> {
     let Some(product) = client.product(key).await? else { return Ok(unknown_product(key)) };
-    let found = client.known_availability(&[product.id.into()]).await?.pop().flatten();
+    let found = client.availability(&[product.id.into()]).await?.pop().flatten();
     let view = ProductJson::with_offer(&product, found);
     let output = CommandOutput::success("product", json!(view)).hide(&["offer"]);
     let mut output = with_shortfall_note(output.at(product.at), product.shortfall);
     if product.sale_limit == 0 {
         output = output.hide(&["sale_limit"]);
     }
-    // A node of an older release has no draws, and no request for them.
     let draws = match product.draws {
         0 => Vec::new(),
         _ => client.draws(product.id).await?.unwrap_or_default(),

@@ -151,11 +151,7 @@ pub(super) async fn tell_replacements(
         return Ok(Vec::new());
     }
     let Some(order) = client.order_of(found.clone()).await? else { return Ok(Vec::new()) };
-    let trails = match ItemTrail::read_all(client, &order.items).await {
-        // A release without texts has no exchanges.
-        Err(Error::NeedsUpgrade) => Vec::new(),
-        trails => trails?,
-    };
+    let trails = ItemTrail::read_all(client, &order.items).await?;
     if trails.iter().all(ItemTrail::is_plain) {
         return Ok(Vec::new());
     }

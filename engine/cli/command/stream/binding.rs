@@ -27,12 +27,12 @@ pub struct GroupRebindArgs {
 impl GroupRebindArgs {
     pub(super) async fn rebind(&self, client: &Client) -> Result<CommandOutput, CommandError> {
         loop {
-            let Some(group) = client.group(&self.name).await? else {
+            let group = client.group(&self.name).await?;
+            let stored = StoredBinding::read(client, &self.name).await?;
+            let Some((group, stored)) = group.zip(stored) else {
                 let fields = json!({ "group": self.name });
                 return Ok(CommandOutput::missing(ReportStatus::UnknownGroup, fields));
             };
-            let stored = StoredBinding::read(client, &self.name).await?;
-            let stored = stored.ok_or(Error::NeedsUpgrade)?;
             let fields = json!({
                 "group": self.name,
                 "old_destination": label(&stored),

@@ -248,13 +248,6 @@ mod tests {
     }
 
     #[test]
-    fn event_kinds_have_the_same_names_in_relay_subjects() {
-        for kind in EventKind::ALL {
-            assert_eq!(kind.name(), sluice_relay::kind_name(*kind));
-        }
-    }
-
-    #[test]
     fn event_kinds_are_parsed_by_name() {
         assert_eq!(parse_kind("written-off"), Ok(EventType::WrittenOff));
         assert_eq!(parse_kind("terms_changed"), Ok(EventType::TermsChanged));

@@ -9,8 +9,7 @@ use sluice_protocol::report::NumberOrText;
 use crate::declaration::views;
 
 views! {
-    /// What a new order of a product meets. A cluster of an older release has only `available`.
-    #[derive(Default)]
+    /// What a new order of a product meets.
     AvailableJson from |found: &ProductAvailability| {
         /// The free units that its quota and its draws allow. 2^40 if nothing limits them.
         available: u64 = found.available,

@@ -1,21 +1,7 @@
-//! The JSON of an event of version 1. `docs/reference/brokers.md` lists the fields.
+//! The JSON of an event. `docs/reference/brokers.md` lists the fields.
 
-use serde_json::Value as Json;
-use sluice_client::{Event, EventKind, EventView, Texts};
+use sluice_client::{Event, Texts};
 use sluice_json::event::EventJson;
-
-/// Returns the name of an event kind, as it is written in JSON and in the subjects of NATS.
-pub fn kind_name(kind: EventKind) -> &'static str {
-    kind.name()
-}
-
-/// Converts an event to the JSON object that a destination stores. Fields that do not apply to the
-/// event's kind are omitted. Many readers of JSON round numbers above 2^53, so each id is also a
-/// string: `product_str`, `user_str` and `line_id_str`.
-pub fn event_json(event: &EventView) -> Json {
-    serde_json::to_value(EventJson::new(&Event::from(*event), &Texts::default()))
-        .expect("an event has a JSON form")
-}
 
 /// The JSON text of an event of any kind.
 pub(crate) fn event_json_text(event: &Event, texts: &Texts) -> String {
@@ -32,9 +18,13 @@ pub(crate) fn write_event_json(event: &Event, texts: &Texts, buffer: &mut Vec<u8
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use sluice_client::{ProductId, ReservationId, UserId};
+    use sluice_client::{EventKind, EventView, ProductId, ReservationId, UserId};
 
     use super::*;
+
+    fn event_json(event: &EventView) -> serde_json::Value {
+        serde_json::from_str(&event_json_text(&Event::from(*event), &Texts::default())).unwrap()
+    }
 
     #[test]
     fn fields_that_do_not_apply_are_omitted() {

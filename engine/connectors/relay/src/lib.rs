@@ -46,7 +46,6 @@
 //!   [`PushDestination`] sends them.
 //! - [`webhook`], [`rocketmq`], and `rabbitmq` with the feature of this name. `socket` connects to
 //!   them.
-//! - [`event_json`]: the JSON form of an event
 //! - [`RelayNotice`], [`RelayCounts`]: progress reports. [`RelayError`]: the reason why the relay
 //!   stopped.
 
@@ -79,7 +78,6 @@ pub mod webhook;
 pub use destination::DestinationLoss;
 pub use destination::{Destination, DestinationError};
 pub use error::RelayError;
-pub use json::{event_json, kind_name};
 pub use message::{Message, PayloadFormat, TrueMessage};
 pub use notice::{RelayCounts, RelayNotice};
 pub use push_destination::PushDestination;

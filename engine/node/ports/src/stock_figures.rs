@@ -36,15 +36,6 @@ pub trait ReplicaStock: Send + Sync {
     fn availability(&self, product: &ProductKey) -> Option<ProductAvailability>;
 }
 
-/// What a node knows about a product.
-#[derive(Clone, Copy, Debug)]
-#[allow(clippy::large_enum_variant, reason = "the large one is the usual one")]
-pub(crate) enum StockFigure {
-    Whole(ProductAvailability),
-    /// The cluster of this front node runs a release without drops.
-    OnlyUnits(u64),
-}
-
 /// The figures of a node, for all its threads.
 pub struct StockFigures {
     replica: Option<Box<dyn ReplicaStock>>,
@@ -62,7 +53,7 @@ pub struct StockFigures {
 #[derive(Default)]
 struct KnownFigures {
     replica_checked: Option<Instant>,
-    stored: HashMap<ProductKey, (Instant, Option<StockFigure>)>,
+    stored: HashMap<ProductKey, (Instant, Option<ProductAvailability>)>,
 }
 
 impl StockFigures {
@@ -77,15 +68,14 @@ impl StockFigures {
         &self,
         products: &[Option<ProductKey>],
         arrived: Instant,
-    ) -> Option<Vec<Option<StockFigure>>> {
+    ) -> Option<Vec<Option<ProductAvailability>>> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         let is_recent = |read: &Instant| arrived <= *read + AGE_MAX;
         let figure = |product: &Option<ProductKey>| match (product, &self.replica) {
             (None, _) => Some(None),
-            (Some(product), Some(replica)) => known
-                .replica_checked
-                .filter(is_recent)
-                .map(|_| replica.availability(product).map(StockFigure::Whole)),
+            (Some(product), Some(replica)) => {
+                known.replica_checked.filter(is_recent).map(|_| replica.availability(product))
+            }
             (Some(product), None) => {
                 known.stored.get(product).filter(|it| is_recent(&it.0)).map(|it| it.1)
             }
@@ -94,15 +84,11 @@ impl StockFigures {
     }
 
     /// Counts the figures as shown, and returns their available units.
-    pub(crate) fn show(&self, figures: &[Option<StockFigure>]) -> Vec<Option<u64>> {
+    pub(crate) fn show(&self, figures: &[Option<ProductAvailability>]) -> Vec<Option<u64>> {
         for figure in figures {
             if figure.is_some() { &self.found } else { &self.unknown }.inc();
         }
-        let units = |figure| match figure {
-            StockFigure::Whole(found) => found.available,
-            StockFigure::OnlyUnits(units) => units,
-        };
-        figures.iter().map(|figure| figure.map(units)).collect()
+        figures.iter().map(|figure| figure.map(|found| found.available)).collect()
     }
 
     /// Like [`Self::get`], but asks the cluster if necessary. The caller limits the time.
@@ -110,7 +96,7 @@ impl StockFigures {
         &self,
         client: &Client,
         products: &[Option<ProductKey>],
-    ) -> Result<Vec<Option<StockFigure>>, Error> {
+    ) -> Result<Vec<Option<ProductAvailability>>, Error> {
         let arrived = Instant::now();
         if let Some(figures) = self.get(products, arrived) {
             return Ok(figures);
@@ -159,13 +145,7 @@ impl StockFigures {
         let products = Vec::from_iter(wanted);
         let started = Instant::now();
         let followers = self.followers.get_or_init(|| client.reading_from_followers());
-        let figures: Vec<_> = match followers.availability(&products).await {
-            Err(Error::NeedsUpgrade) => {
-                let units = followers.available(&products).await?;
-                units.into_iter().map(|it| it.map(StockFigure::OnlyUnits)).collect()
-            }
-            found => found?.into_iter().map(|it| it.map(StockFigure::Whole)).collect(),
-        };
+        let figures = followers.availability(&products).await?;
         let stored = &mut self.known.write().unwrap_or_else(PoisonError::into_inner).stored;
         if stored.len() > STORED_MAX {
             stored.clear();

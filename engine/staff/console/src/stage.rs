@@ -164,5 +164,5 @@ fn spare_memory(metrics: &Metrics) -> u64 {
 
 /// How many requests for units the node has answered, with the refused ones.
 fn answers_to_buyers(metrics: &Metrics) -> u64 {
-    Status::ALL.iter().map(|status| metrics.answers.of_reserves(*status)).sum()
+    Status::ALL.iter().map(|status| metrics.answers.of_holds(*status)).sum()
 }

@@ -12,7 +12,7 @@ use crate::presale::PresalePart;
 /// # Errors
 /// The cluster does not answer.
 pub async fn read_bindings(client: &Client, key: &ProductKey) -> Result<Vec<Binding>, Error> {
-    let offer = client.known_availability(std::slice::from_ref(key)).await?.pop().flatten();
+    let offer = client.availability(std::slice::from_ref(key)).await?.pop().flatten();
     let Some((product, offer)) = client.product(key).await?.zip(offer) else {
         return Ok(Vec::new());
     };

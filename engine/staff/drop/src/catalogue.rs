@@ -343,15 +343,11 @@ impl CatalogueProduct {
     }
 }
 
-/// `None` also in a cluster of an older release, which has neither drops nor pauses.
 pub(crate) async fn read_status(
     client: &Client,
     name: SaleName,
 ) -> Result<Option<DropStatus>, Error> {
-    match (DropCalls { client, name }).status().await {
-        Err(Error::NeedsUpgrade) => Ok(None),
-        status => Ok(status?.map(|(status, _)| status)),
-    }
+    Ok(DropCalls { client, name }.status().await?.map(|(status, _)| status))
 }
 
 pub(crate) async fn read_trial_units(calls: DropCalls<'_>) -> Result<u64, Error> {

@@ -68,7 +68,6 @@ pub use problems::{ProblemSeverity, SaleProblem, SaleReadiness};
 pub use readiness::RoomDoors;
 pub use refusal::explain_refusal;
 pub use remarks::{PlanOptions, PlanRemark, PlanSubject, RemarkBlock};
-pub use renewal::{read_renewal, read_renewal_at, renewal_hour};
 pub use room::{reset_room, restore_room};
 pub use slots::slot_texts;
 pub use steer::{NewStart, end_trial, move_start};

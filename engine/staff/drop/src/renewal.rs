@@ -30,32 +30,9 @@ packed! {
     }
 }
 
-/// Reads `day`, `week` or a duration. Days begin at midnight in the zone, and weeks on Monday.
-///
-/// # Errors
-/// The text is none of these, or a day or a week has no zone.
-pub fn read_renewal(text: &str, zone: Option<&ShopZone>) -> Result<Renewal, String> {
-    read_renewal_at(text, None, zone)
-}
-
-/// Like [`read_renewal`]. Days and weeks begin at `hour`, such as `06:00` or `Fri 06:00`.
-///
-/// # Errors
-/// Also if the hour is wrong, or comes with a duration.
-pub fn read_renewal_at(
-    text: &str,
-    hour: Option<&str>,
-    zone: Option<&ShopZone>,
-) -> Result<Renewal, String> {
-    RenewalRule::read(text, hour, zone)?.renewal(machine_ms())
-}
-
-/// The hour at which its days or weeks begin, unless this is the default.
-pub fn renewal_hour(renewal: &Renewal) -> Option<String> {
-    RenewalRule::of(renewal)?.hour_text()
-}
-
 impl RenewalRule {
+    /// Reads `day`, `week` or a duration. Days and weeks begin at `hour`, such as `06:00` or
+    /// `Fri 06:00`, or else at midnight in the zone and on Monday.
     pub(crate) fn read(
         text: &str,
         hour: Option<&str>,

@@ -49,10 +49,7 @@ pub async fn restore_room(client: &Client, name: &str) -> Result<bool, DropError
 
 /// The revision and the terms. `None` unless this is a drop.
 async fn read_terms(calls: DropCalls<'_>) -> Result<Option<(u64, DropTerms)>, DropError> {
-    match calls.status().await {
-        Err(sluice_client::Error::NeedsUpgrade) => Ok(None),
-        found => Ok(found?.and_then(|(status, _)| Some((status.revision, status.terms?)))),
-    }
+    Ok(calls.status().await?.and_then(|(status, _)| Some((status.revision, status.terms?))))
 }
 
 /// Returns the new revision.

@@ -65,27 +65,6 @@ pub(crate) enum WantedStock {
 }
 
 impl WantedDrop {
-    /// Those of its keys that a cluster with ledger format 4 cannot store.
-    pub fn newer_keys(&self) -> Vec<&'static str> {
-        let terms = &self.rules.added;
-        let room = self.rules.room.unwrap_or_default().added;
-        let keys = [
-            ("title", !terms.title.is_empty()),
-            ("payment_hold", terms.payment_hold_ms > 0),
-            ("slow_payment_hold", terms.slow_payment_hold_ms > 0),
-            ("usual_orders", terms.has_usual_orders),
-            ("keep_back", terms.keeps_back),
-            ("quota", terms.shared_quota > 0),
-            ("waiting_list", terms.list.size > 0),
-            ("turn", room.turn_ms > 0),
-            ("login", room.needs_login),
-            ("captcha", room.needs_captcha),
-            ("list_opens", room.list_opens_ms > 0),
-            ("lots_per_address", room.lots_per_address > 0),
-        ];
-        keys.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect()
-    }
-
     /// Replaces the stock of a product with a count of its unsold units.
     pub fn set_count(&mut self, product: &ProductKey, units: u32, taken_ms: Option<u64>) {
         self.counts.insert(product.clone(), WantedStock::Count { units, taken_ms });
@@ -106,15 +85,6 @@ impl WantedDrop {
         self.deliveries =
             renamed.filter_map(|(it, delivery)| Some((it.key.clone(), delivery?))).collect();
         Ok(())
-    }
-
-    /// The file with numbers in place of shares, for a ledger that cannot store a share.
-    pub(crate) fn without_shares(&self) -> Self {
-        let mut wanted = self.clone();
-        for product in wanted.products.iter_mut().filter(|it| it.offer.presale.is_some()) {
-            product.offer.added.presale_percent = 0;
-        }
-        wanted
     }
 
     /// The terms that the file gives a new drop at this time.

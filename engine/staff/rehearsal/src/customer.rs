@@ -292,8 +292,7 @@ impl Customer {
 
     fn cart(&self, shop: &RehearsalShop, product: usize, units: u32, now_ms: u64) -> Cart {
         let user = self.name();
-        let cart =
-            Cart::new(self.cart_name(), &user).one_purchase(true).with_keys(shop.keys_of(&user));
+        let cart = Cart::new(self.cart_name(), &user).with_keys(shop.keys_of(&user));
         let product = shop.shelf[product].product.key();
         let cart = match shop.must_ask {
             true => cart.deal_item(product, units),

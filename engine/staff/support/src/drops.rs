@@ -5,8 +5,7 @@ use sluice_client::{Client, Error, ProductId, SaleName, UserId};
 use sluice_protocol::drops::{DropStatus, RoundView};
 use sluice_protocol::staff::PurchaseItem;
 
-/// The state of a drop, or the pause of a sale. `None` if the name is unknown, or the leader runs a
-/// release that has neither.
+/// The state of a drop, or the pause of a sale. `None` if the name is unknown.
 ///
 /// # Errors
 /// The cluster does not answer.
@@ -14,11 +13,7 @@ pub async fn read_status(client: &Client, name: SaleName) -> Result<Option<DropS
     if !name.is_valid() {
         return Ok(None);
     }
-    let calls = DropCalls { client, name };
-    match calls.status().await {
-        Err(Error::NeedsUpgrade) => Ok(None),
-        status => Ok(status?.map(|(status, _)| status)),
-    }
+    Ok(DropCalls { client, name }.status().await?.map(|(status, _)| status))
 }
 
 /// The drop or the sale whose terms a new order of a product meets, or [`SaleName::NONE`].
@@ -26,7 +21,6 @@ pub async fn read_status(client: &Client, name: SaleName) -> Result<Option<DropS
 /// # Errors
 /// The cluster does not answer.
 pub async fn selling_sale(client: &Client, product: ProductId) -> Result<SaleName, Error> {
-    // Unlike the availability of a product, an older leader answers this too.
     Ok(client.judge_purchase(PurchaseItem::new(product, UserId(1), 1, 0)).await?.sale)
 }
 

@@ -89,7 +89,7 @@ impl PurchaseQuestion {
         let Some(mut usual) = self.explain_item(client, words, false).await? else {
             return Ok(None);
         };
-        let found = client.known_availability(std::slice::from_ref(&self.product)).await?;
+        let found = client.availability(std::slice::from_ref(&self.product)).await?;
         let deal = found.into_iter().flatten().find_map(|found| found.deal);
         if let Some(deal) = deal.filter(|deal| deal.has_usual_orders)
             && let Some(asking) = self.explain_item(client, words, true).await?

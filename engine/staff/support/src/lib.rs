@@ -45,5 +45,4 @@ pub use story::CustomerStory;
 pub use told_trail::ToldTrail;
 pub use trail::{ItemMovement, ItemTrail, find_order};
 pub use trials::{TrialReturns, return_trial_orders};
-pub use waiting::read_visits;
 pub use words::{BanReasons, REASON_SUPPORT, SupportWords};

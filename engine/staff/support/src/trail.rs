@@ -226,13 +226,10 @@ pub async fn find_order(
     }
 }
 
-/// The oldest comes first. There are none if the node runs a release that cannot list them.
+/// The oldest comes first.
 async fn read_returns(client: &Client, user: UserId) -> Result<Vec<ItemReturn>, Error> {
     let lookup = Lookup::of_user(user).state(ReservationState::Applied).limit(RETURNS_MAX);
-    let rows = match client.look_up(&lookup).await {
-        Err(Error::InvalidSetting { .. } | Error::NeedsUpgrade) => Vec::new(),
-        page => page?.unwrap_or_default().reservations,
-    };
+    let rows = client.look_up(&lookup).await?.unwrap_or_default().reservations;
     let by_id: BTreeMap<_, _> = rows.iter().map(|row| (row.id, row)).collect();
     let mut returns = Vec::new();
     for first in &rows {

@@ -19,23 +19,12 @@ pub(crate) struct ToldStay {
     pub(crate) sentences: Vec<String>,
 }
 
-/// What a node knows about a user in the lines. Nothing if its release keeps no steps.
-///
-/// # Errors
-/// The cluster does not answer.
-pub async fn read_visits(client: &Client, user: UserId) -> Result<Vec<VisitReply>, Error> {
-    match client.line_visits(user).await {
-        Err(Error::NeedsUpgrade) => Ok(Vec::new()),
-        visits => visits,
-    }
-}
-
 pub(crate) async fn tell_stays(
     client: &Client,
     user: UserId,
     words: &SupportWords<'_>,
 ) -> Result<Vec<ToldStay>, Error> {
-    let visits = read_visits(client, user).await?;
+    let visits = client.line_visits(user).await?;
     let mut stays = Vec::new();
     for rows in visits.chunk_by(is_same_line) {
         let mut sentences: Vec<_> =
@@ -57,7 +46,7 @@ pub(crate) async fn tell_stays(
     Ok(stays)
 }
 
-/// `None` without a sale, or if the release of the node has no turns.
+/// `None` without a sale.
 pub(crate) async fn read_turn(
     client: &Client,
     sale: SaleName,
@@ -66,10 +55,7 @@ pub(crate) async fn read_turn(
     if !sale.is_valid() {
         return Ok(None);
     }
-    match client.turn(sale.as_str(), user).await {
-        Err(Error::NeedsUpgrade) => Ok(None),
-        turn => turn.map(Some),
-    }
+    client.turn(sale.as_str(), user).await.map(Some)
 }
 
 /// What has become of the cart that has used a ticket.

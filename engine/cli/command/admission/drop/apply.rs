@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use sluice_client::{Client, Error, ProductKey};
+use sluice_client::{Client, ProductKey};
 use sluice_drop::{DropError, DropPlan, PlanOptions, ShopZone, WantedDrop, read_drop_file};
 
 use super::plan_text::{PlanView, refusal_of};
@@ -76,8 +76,7 @@ impl ApplyArgs {
     }
 
     async fn apply(&self, client: &Client, wanted: &WantedDrop) -> Result<Exit, CommandError> {
-        let plan = DropPlan::read(client, wanted, &self.options()).await;
-        let plan = plan.map_err(|error| with_newer_keys(error, wanted))?;
+        let plan = DropPlan::read(client, wanted, &self.options()).await?;
         let view = PlanView::new(wanted.name, &plan);
         self.show(&view, &wanted.zone)?;
         if self.dry_run {
@@ -153,15 +152,6 @@ fn report_stage(view: &PlanView<'_>, stage: &str) {
     if view.changes.len() > QUICK_CHANGES_MAX {
         printer::report(stage);
     }
-}
-
-/// Names the keys that an older cluster lacks.
-fn with_newer_keys(error: DropError, wanted: &WantedDrop) -> CommandError {
-    let keys = wanted.newer_keys().join("`, `");
-    if keys.is_empty() || !matches!(error, DropError::Cluster(Error::NeedsUpgrade)) {
-        return error.into();
-    }
-    CommandError::from(error).concerning(format!("the file sets `{keys}`"))
 }
 
 impl From<DropError> for CommandError {

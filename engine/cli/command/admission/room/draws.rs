@@ -176,8 +176,5 @@ async fn live_draws(client: &Client, name: &str) -> Result<DropDraws, Error> {
 /// Empty for a stored sale.
 async fn rounds(client: &Client, name: &str) -> Result<Vec<RoundView>, Error> {
     let Some(name) = SaleName::new(name) else { return Ok(Vec::new()) };
-    match (DropCalls { client, name }).rounds().await {
-        Err(Error::NeedsUpgrade) => Ok(Vec::new()),
-        rounds => rounds,
-    }
+    DropCalls { client, name }.rounds().await
 }

@@ -108,8 +108,8 @@ impl<'a> EventFollower<'a> {
         match phase {
             BackupPhase::Waiting if self.switched.is_some() => Ok(phase),
             BackupPhase::Waiting if self.needs_backup || self.schedule.is_due() => {
-                // From now on, events describe the catalogue. While a node runs an older release,
-                // this fails, and a catch-up says what it lacks.
+                // From now on, events describe the catalogue. If this fails, a catch-up says what
+                // it lacks.
                 let _ = self.client.record_catalogue().await;
                 self.secrets_pause = SECRETS_PAUSE_MIN;
                 Ok(self.start_backup())
@@ -121,7 +121,7 @@ impl<'a> EventFollower<'a> {
                 printer::report(
                     "sluice: a waiting room or a ticket key has changed, so a backup follows",
                 );
-                // A node without a key, or of an older release, would leave them out each time.
+                // A node without a key would leave them out each time.
                 self.secrets_pause = match self.heartbeat.secrets {
                     Some(_) => self.secrets_pause * 2,
                     None => Duration::MAX,

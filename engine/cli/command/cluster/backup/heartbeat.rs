@@ -56,7 +56,7 @@ impl BackupHeartbeat {
     }
 }
 
-/// `None` if the node has no key, runs an older release, or does not answer.
+/// `None` if the node has no key, or does not answer.
 pub(super) fn read_secrets(node: &OpsClient<'_>) -> Option<SecretsMark> {
     let setup = read_json(node.get("/setup").ok()?);
     serde_json::from_value(setup["secrets"].clone()).ok()
@@ -73,7 +73,7 @@ fn start_thread(
         let cluster = cluster.to_string();
         for BackupProgress { sequence, index, secrets } in reports {
             let report = json!({ "cluster": cluster, "sequence": sequence, "index": index, "secrets": secrets });
-            // The node may be down, or of an older release. Neither harms the backup.
+            // The node may be down. This does not harm the backup.
             let answer = OpsClient::new(&ops, &args.credentials, args.deadline)
                 .and_then(|node| node.post("/backup/following", &report));
             if answer.is_ok_and(|body| read_json(body)["lacks_secrets"] == true) {

@@ -17,10 +17,7 @@ pub(super) async fn check(
     if !demand.has_room {
         return Ok(vec![DropFinding::ok("It has no waiting room, so it needs no door.")]);
     }
-    let Some(room) = RoomDoors::read(client, name).await? else {
-        let text = "The leader is of a release that does not count doors. Run `sluice door show`.";
-        return Ok(vec![DropFinding::unknown("doors_not_checked", text)]);
-    };
+    let room = RoomDoors::read(client, name).await?;
     let doors = room.count();
     let reporting =
         services.iter().filter(|it| it.is_up && it.kind == ServiceKind::Door.name()).count();

@@ -2,8 +2,8 @@
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    CancelOutcome, ConfirmOutcome, HoldOutcome, InvalidField, LedgerPosition, LineOutcome,
-    NOT_SCHEDULED, RefusedField, ReservationId, ReserveOutcome, RetireOutcome, SealOutcome, Status,
+    CancelOutcome, CartOutcome, ConfirmOutcome, InvalidField, LedgerPosition, LineOutcome,
+    NOT_SCHEDULED, RefusedField, ReplaceOutcome, ReservationId, RetireOutcome, SealOutcome, Status,
 };
 
 use super::*;
@@ -17,58 +17,27 @@ fn print(command: &str, outcome: &impl Outcome) -> (Exit, Json) {
 }
 
 #[test]
-fn a_hold_succeeds_only_if_the_id_has_units() {
+fn a_hold_succeeds_only_if_the_cart_is_held() {
     let invalid = InvalidField { field: RefusedField::Quantity, value: 0, low: 1, high: 9, at: AT };
-    let reserved = ReserveOutcome::Reserved {
-        id: ReservationId(1),
-        sequence: 3,
-        deadline_ms: 2000,
-        repeated: true,
-        at: AT,
-    };
+    let held = CartOutcome::Reserved { sequence: 3, deadline_ms: 2000, repeated: true, at: AT };
     let rows = [
-        (reserved, "reserved", Exit::Done),
+        (held, "reserved", Exit::Done),
         (
-            ReserveOutcome::HoldEnded { outcome: HoldOutcome::Confirmed, sequence: 3, at: AT },
-            "confirmed",
-            Exit::Done,
-        ),
-        (
-            ReserveOutcome::HoldEnded { outcome: HoldOutcome::Cancelled, sequence: 3, at: AT },
-            "cancelled",
-            Exit::Refused,
-        ),
-        (
-            ReserveOutcome::HoldEnded { outcome: HoldOutcome::Expired, sequence: 3, at: AT },
-            "expired",
-            Exit::Refused,
-        ),
-        (
-            ReserveOutcome::RefusedEarlier { status: Status::SoldOut, at: AT },
-            "refused_earlier",
-            Exit::Refused,
-        ),
-        (
-            ReserveOutcome::Insufficient { free: 1, held: 2, earliest_return_ms: 0, at: AT },
+            CartOutcome::Insufficient { free: 1, held: 2, earliest_return_ms: 0, at: AT },
             "insufficient",
             Exit::Refused,
         ),
-        (ReserveOutcome::SoldOut { at: AT }, "sold_out", Exit::Refused),
+        (CartOutcome::SoldOut { at: AT }, "sold_out", Exit::Refused),
         (
-            ReserveOutcome::LimitReached { limit: 1, user_units: 1, at: AT },
+            CartOutcome::LimitReached { limit: 1, user_units: 1, key_kind: None, at: AT },
             "limit_reached",
             Exit::Refused,
         ),
-        (
-            ReserveOutcome::NotOpen { opens_ms: 5, opens_in_ms: 1, at: AT },
-            "not_open",
-            Exit::Refused,
-        ),
-        (ReserveOutcome::Closed { closed_ms: 5, at: AT }, "closed", Exit::Refused),
-        (ReserveOutcome::UnknownProduct { at: AT }, "unknown_product", Exit::Refused),
-        (ReserveOutcome::IdConflict { at: AT }, "id_conflict", Exit::Refused),
-        (ReserveOutcome::Tombstone { at: AT }, "tombstone", Exit::Refused),
-        (ReserveOutcome::Invalid(invalid), "invalid", Exit::Refused),
+        (CartOutcome::NotOpen { opens_ms: 5, opens_in_ms: 1, at: AT }, "not_open", Exit::Refused),
+        (CartOutcome::Closed { closed_ms: 5, at: AT }, "closed", Exit::Refused),
+        (CartOutcome::UnknownProduct { at: AT }, "unknown_product", Exit::Refused),
+        (CartOutcome::IdConflict { at: AT }, "id_conflict", Exit::Refused),
+        (CartOutcome::Invalid(invalid), "invalid", Exit::Refused),
     ];
     for (outcome, word, exit) in rows {
         let (found, json) = print("cart hold", &outcome);
@@ -80,8 +49,8 @@ fn a_hold_succeeds_only_if_the_id_has_units() {
 
 #[test]
 fn queueing_is_not_a_refusal() {
-    let report = ReserveOutcome::Queueing { id: ReservationId(1) }.report();
-    let json = CommandOutput::of("cart hold", json!({}), &report).unwrap_err().json();
+    let report = ReplaceOutcome::Queueing { id: ReservationId(1) }.report();
+    let json = CommandOutput::of("exchange", json!({}), &report).unwrap_err().json();
     assert_eq!((&json["error"], &json["exit"]), (&"queueing".into(), &3.into()));
     assert!(json["message"].as_str().unwrap().ends_with(&format!("--id {:032x}", 1)), "{json}");
 }
@@ -138,7 +107,7 @@ fn a_released_field_wins_over_the_common_one() {
     let (_, json) =
         print("confirm", &ConfirmOutcome::RefusedEarlier { status: Status::SoldOut, at: AT });
     assert_eq!(json["status"], "sold_out");
-    let not_open = ReserveOutcome::NotOpen { opens_ms: NOT_SCHEDULED, opens_in_ms: 1, at: AT };
+    let not_open = CartOutcome::NotOpen { opens_ms: NOT_SCHEDULED, opens_in_ms: 1, at: AT };
     let (_, json) = print("cart hold", &not_open);
     assert_eq!(json!([json["opens_ms"], json["opens"]]), json!([0, null]));
     for field in [RefusedField::LineTiers, RefusedField::HoldMs] {

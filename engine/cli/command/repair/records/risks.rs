@@ -147,11 +147,7 @@ impl ResumeRisks {
 }
 
 async fn is_unfinished_drop(sale: DropCalls<'_>) -> Result<bool, Error> {
-    let (status, at) = match sale.status().await {
-        Ok(Some(found)) => found,
-        Ok(None) | Err(Error::NeedsUpgrade) => return Ok(false),
-        Err(error) => return Err(error),
-    };
+    let Some((status, at)) = sale.status().await? else { return Ok(false) };
     let terms = status.terms.filter(|_| status.called_off_ms.is_none());
     Ok(terms.is_some_and(|terms| terms.calendar.round_at(at.time_ms).is_some()))
 }

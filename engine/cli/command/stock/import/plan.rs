@@ -66,14 +66,7 @@ impl ImportPlan<'_> {
         for (items, steps) in items.chunks(CHUNK_LEN).zip(steps.chunks_mut(CHUNK_LEN)) {
             for (step, result) in steps.iter_mut().zip(client.preview_counts(items).await) {
                 let row = step.row;
-                let preview = match result {
-                    Err(Error::NeedsUpgrade) => {
-                        self.notes
-                            .push(row.row, "an older leader cannot check the count in advance");
-                        continue;
-                    }
-                    result => result?,
-                };
+                let preview = result?;
                 let Some(effect) = preview.effect else {
                     let cause = count_fault(&preview.report(), step, attempt);
                     faults.push(row.row, format!("{:?} {cause}", row.product.to_string()));

@@ -110,7 +110,7 @@ pub(super) async fn check_room(
     }
     // No product has the number 0. But a leader that is short of memory refuses the request.
     match client.preview_counts(&[CountItem::preview(ProductId(0), 0, 0)]).await.remove(0) {
-        Ok(_) | Err(Error::NeedsUpgrade) => check_ledger_size(client, new_products).await,
+        Ok(_) => check_ledger_size(client, new_products).await,
         Err(error) => Err(CommandError::from(error).naming_limit(FrameKind::Restock)),
     }
 }

@@ -100,10 +100,9 @@ impl StepSender<'_> {
         attempt: &ImportAttempt,
     ) -> Result<(), Error> {
         let mut counted = select(open, |it| it.units.is_some());
-        // With `passed_on`, the client does not wait to resolve the counts that are in doubt.
         let counts = counted.iter().map(|it| {
             let count = Count::new(it.id, it.units.expect("the step has a count"));
-            count.with_id(attempt.count_id(it.id)).passed_on().taken_at(attempt.moment_ms)
+            count.with_id(attempt.count_id(it.id)).taken_at(attempt.moment_ms)
         });
         let results = self.client.set_counts_with_reports(&counts.collect::<Vec<_>>()).await;
         for (it, result) in counted.iter_mut().zip(&results) {

@@ -13,7 +13,7 @@ use sluice_client::{
 };
 use sluice_json::event::EventJson;
 use sluice_relay::nats::{NatsDestination, NatsTarget};
-use sluice_relay::{Relay, RelayCounts, RelayError, RelayNotice, kind_name};
+use sluice_relay::{Relay, RelayCounts, RelayError, RelayNotice};
 use sluice_testkit::{BackgroundTask, NatsServer, TestServer, until};
 
 const PRODUCTS: u64 = 11;
@@ -196,7 +196,7 @@ pub(crate) fn assert_is_copy(messages: &[StreamMessage], events: &[TailedEvent])
     assert_eq!((sequences.len(), around), (wanted.len(), None), "not a copy");
     for (message, TailedEvent { view: event, json }) in messages.iter().zip(events) {
         let id = format!("shop-{}", event.sequence);
-        let subject = format!("sluice.{}.{}", kind_name(event.kind), event.product);
+        let subject = format!("sluice.{}.{}", event.kind.name(), event.product);
         // An id that NATS remembered without its message has a suffix.
         let stored_id = header(message, "Nats-Msg-Id").and_then(|id| id.split("-r").next());
         assert_eq!((message.subject.as_str(), stored_id), (&subject[..], Some(&id[..])));

@@ -12,9 +12,9 @@ use std::collections::hash_map::Entry;
 
 use sluice_client::statement::StatementReturn;
 use sluice_client::{Event, EventKind, EventType, ReservationId, Texts, TraceParent};
+use sluice_protocol::door::is_seat;
 
 use super::row::{Order, OrderState, link_of};
-use super::seats::is_seat;
 
 /// Returns the order with the fields that this event contains. `None` if the event changes the
 /// state of no reservation.
@@ -101,8 +101,9 @@ pub type NamedOrders = Vec<(Order, Texts)>;
 /// The results of [`fold_events`] and of [`fold_extensions`], with their texts. The seat of a
 /// door's visitor is no order, unless somebody sells it.
 pub fn fold_rows(named: &[(Event, &Texts)]) -> (NamedOrders, NamedOrders) {
-    let orders =
-        named.iter().filter(|(it, texts)| it.kind == EventType::Confirmed || !is_seat(texts));
+    let orders = named
+        .iter()
+        .filter(|(it, texts)| it.kind == EventType::Confirmed || !is_seat(texts.fields()));
     let events: Vec<_> = orders.map(|(event, _)| *event).collect();
     let texts = fold_texts(named);
     let row =

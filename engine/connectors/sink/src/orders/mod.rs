@@ -1,7 +1,6 @@
 //! How events become the rows of a table of orders.
 //!
 //! - `row`: the row type and its columns
-//! - `seats`: the holds of doors, which get no rows
 //! - `fold`: merges the events of a batch into one row for each reservation
 //! - `changes`: the rows for changes of the catalogue and the stock
 //! - `merge`: merges such a row into the stored one
@@ -22,9 +21,7 @@ pub mod payments;
 pub mod reuse;
 pub mod rounds;
 mod row;
-mod seats;
 pub mod stored;
 
 pub use merge::{CAUSE_REUSED_ID, MergedColumns, REUSED_ID, RowMerge};
 pub use row::{COLUMNS, Order, OrderState, TEXT_COLUMNS, link_of, order_name, storable};
-pub(crate) use seats::is_seat;

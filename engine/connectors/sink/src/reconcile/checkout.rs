@@ -10,6 +10,7 @@ use std::fmt;
 use sluice_client::statement::{StatementDetails, StatementReturn};
 use sluice_client::{Event, EventType, ProductId, ReservationId, ReservationKey, Texts};
 use sluice_protocol::basket::OrderLink;
+use sluice_protocol::door::is_seat;
 use sluice_protocol::event::partition_of;
 
 use super::buyers::{BuyerComparison, not_erased};
@@ -18,7 +19,7 @@ use super::rounds::round_difference;
 use super::sales::StatementSales;
 use crate::cursors::Cursors;
 use crate::orders::earlier::original_return;
-use crate::orders::{is_seat, link_of, order_name, storable};
+use crate::orders::{link_of, order_name, storable};
 use crate::shard::Shard;
 
 /// An item of a return that is not equal on both sides.
@@ -104,7 +105,7 @@ enum NameForm {
 
 impl CheckoutComparison {
     pub(super) fn add_reservation(&mut self, id: ReservationId, texts: &Texts) {
-        if is_seat(texts) {
+        if is_seat(texts.fields()) {
             self.seats.insert(id);
         }
         let form = match order_name(texts) {

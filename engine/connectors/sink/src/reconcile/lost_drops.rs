@@ -81,10 +81,7 @@ pub(super) async fn check_drops(
 ) -> Result<(), Error> {
     for sale in client.sales().await? {
         let name = sale.name;
-        let status = match (DropCalls { client, name }).status().await {
-            Err(Error::NeedsUpgrade) => return Ok(()),
-            status => status?,
-        };
+        let status = DropCalls { client, name }.status().await?;
         let Some((status, at)) = status else { continue };
         let Some(terms) = status.terms else { continue };
         report.has_drops = true;

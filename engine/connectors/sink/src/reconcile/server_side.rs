@@ -96,11 +96,6 @@ impl DetailedStatement {
         let stock = StockStatement { header, totals, entries };
         Ok((Self { stock, checkout: Some(checkout) }, texts))
     }
-
-    /// Takes the statement of a node that has only version 1, and so neither baskets nor returns.
-    pub fn of_older_node(stock: StockStatement) -> Self {
-        Self { stock, checkout: Some(CheckoutComparison::default()) }
-    }
 }
 
 /// The texts that a statement has for reservations whose events the servers may lack.

@@ -6,6 +6,7 @@
 use std::pin::pin;
 
 use sluice_client::{ConsumerBuilder, Event, EventType, ReservationId, Start, Texts};
+use sluice_protocol::door::is_seat;
 use tokio::time::timeout;
 
 use super::SinkRunner;
@@ -15,7 +16,7 @@ use crate::database::SinkDatabase;
 use crate::error::SinkError;
 use crate::failure::{SinkFailure, within};
 use crate::notice::SinkNotice;
-use crate::orders::{is_seat, link_of};
+use crate::orders::link_of;
 use crate::shard::Shard;
 
 /// One order would not do, because a later event can write its row again before the next check.
@@ -99,7 +100,7 @@ impl SinkRunner<'_> {
 /// The other items of an order lose their ids if the shop uses its id again.
 fn has_lasting_row(event: &Event, texts: &Texts) -> bool {
     matches!(event.kind, EventType::Reserved | EventType::Confirmed)
-        && !is_seat(texts)
+        && !is_seat(texts.fields())
         && link_of(texts).is_none_or(|link| link.order() == event.id)
 }
 

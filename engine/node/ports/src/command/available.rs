@@ -11,7 +11,6 @@ use tokio::time::timeout;
 use super::products::ProductInput;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use crate::context::AdapterContext;
-use crate::stock_figures::StockFigure;
 
 /// A product.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -38,11 +37,9 @@ impl AvailableInput {
             }
             Self::Product(product) => {
                 let figures = read_figures(context, &[Some(product.clone())]).await?;
-                let available = context.node.stock.show(&figures)[0].ok_or(UnknownProduct)?;
-                ReplyView::Available(match &figures[0] {
-                    Some(StockFigure::Whole(found)) => with_entrance(context, found).await?,
-                    _ => AvailableJson { available, ..AvailableJson::default() },
-                })
+                context.node.stock.show(&figures);
+                let found = figures[0].as_ref().ok_or(UnknownProduct)?;
+                ReplyView::Available(with_entrance(context, found).await?)
             }
         })
     }
@@ -51,7 +48,7 @@ impl AvailableInput {
 pub(super) async fn read_figures(
     context: &AdapterContext,
     products: &[Option<ProductKey>],
-) -> AdapterResult<Vec<Option<StockFigure>>> {
+) -> AdapterResult<Vec<Option<ProductAvailability>>> {
     read_in_time(context, context.node.stock.read(context.client(), products)).await
 }
 

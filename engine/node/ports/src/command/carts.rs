@@ -195,7 +195,7 @@ impl HoldCartInput {
         }
         // Only the first item has the trace.
         let mut trace = self.traceparent.0;
-        visit_cart(&self.cart, false, |item, texts| {
+        visit_cart(&self.cart, |item, texts| {
             visit(item, TextFields { trace: trace.take().as_ref(), ..texts });
         });
     }
@@ -206,7 +206,7 @@ impl HoldCartInput {
         answers: &[Answer],
         texts: AnswerTexts<'_>,
     ) -> Option<BatchReply> {
-        let found = cart_result::<CartOutcome>(&self.cart, answers);
+        let found = cart_result(&self.cart, answers);
         Some(match found.map(|found| found.with_items(&self.cart, |nth| texts.get(nth))) {
             Ok(CartResult {
                 outcome: CartOutcome::Reserved { sequence, deadline_ms, repeated, .. },
@@ -241,7 +241,7 @@ impl HoldCartInput {
         client: &Client,
         kept: &KeptAnswers,
     ) -> AdapterResult {
-        let found = cart_result::<CartOutcome>(&self.cart, &kept.answers)?;
+        let found = cart_result(&self.cart, &kept.answers)?;
         let texts = TextFields { id: &kept.order, ..TextFields::NONE };
         let mut found = found.with_items(&self.cart, |_| texts);
         name_drawn_products(client, &mut found.failed_items).await;
@@ -342,7 +342,6 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
         }
         let mut cart = Cart::new(fields.cart.0, fields.user.0)
             .passed_on()
-            .one_purchase(true)
             .with_keys(fields.keys.unwrap_or_default().0)
             .wait(fields.wait.get() == Some(true))
             .hold_for(fields.hold_ms.get().map(|ms| Duration::from_millis(ms.into())));

@@ -59,7 +59,6 @@ impl ReturnInput {
     pub(super) fn to_return(&self) -> Return {
         let request = Return::new(&self.order.0)
             .with_id(&self.id.0)
-            .passed_on()
             .items(self.items.iter().flat_map(|items| &items.0).map(ItemInput::to_pair))
             .write_off(self.write_off.get() == Some(true))
             .keep_limit(self.keep_limit.get() == Some(true));

@@ -13,7 +13,6 @@ use super::available::read_figures;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::values::{InputValue, MessageValue, SaleValue, TimeValue, UserValue};
 use crate::context::AdapterContext;
-use crate::stock_figures::StockFigure;
 
 /// A drop.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -99,8 +98,7 @@ pub(super) async fn with_message(
 }
 
 async fn pause_message(context: &AdapterContext, report: &Report) -> Option<String> {
-    let figure = read_figures(context, &[paused_product(report)]).await.ok()?.pop()??;
-    let StockFigure::Whole(found) = figure else { return None };
+    let found = read_figures(context, &[paused_product(report)]).await.ok()?.pop()??;
     let index = report.at?.index;
     let is_outdated =
         |state: &DropState| state.phase != DropPhase::Paused && state.at.index < index;

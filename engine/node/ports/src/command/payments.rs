@@ -183,8 +183,7 @@ impl PurchaseReturnInput {
             .write_off(self.write_off.get() == Some(true))
             .keep_limit(self.keep_limit.get() == Some(true))
             .for_payment(self.payment.as_ref().map(|payment| payment.0.as_ref()))
-            .for_failed_payment(self.failed_payment.as_ref().map(|payment| payment.0.as_ref()))
-            .passed_on();
+            .for_failed_payment(self.failed_payment.as_ref().map(|payment| payment.0.as_ref()));
         Ok(for_buyer(client.return_units(&request).await?.report()).into())
     }
 }

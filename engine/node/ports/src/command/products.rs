@@ -90,7 +90,7 @@ pub struct StockChangeInput {
 
 impl StockChangeInput {
     pub(super) fn to_change(&self) -> StockChange {
-        StockChange::new(&self.product.0, self.quantity.get()).with_key(&self.id.0).passed_on()
+        StockChange::new(&self.product.0, self.quantity.get()).with_key(&self.id.0)
     }
 }
 
@@ -122,7 +122,7 @@ pub struct SetStockInput {
 impl SetStockInput {
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {
         let target = StockTarget::new(&self.product.0, self.stock.get()).with_id(&self.id.0);
-        Ok(client.set_stock(target.passed_on()).await?.report().into())
+        Ok(client.set_stock(target).await?.report().into())
     }
 }
 
@@ -175,7 +175,7 @@ impl PageInput {
         let products = client.list_products(first, self.limit.get() + 1).await?;
         let limit = self.limit.get() as usize;
         let ids: Vec<_> = products.iter().take(limit).map(|product| product.id.into()).collect();
-        let offers = products.iter().zip(client.known_availability(&ids).await?);
+        let offers = products.iter().zip(client.availability(&ids).await?);
         Ok(ReplyView::Products(ProductPageJson {
             products: offers
                 .map(|(product, offer)| ProductJson::with_offer(product, offer))
@@ -190,7 +190,7 @@ pub(super) async fn show_product(
     input: &ProductInput,
 ) -> AdapterResult<ReplyView> {
     let key = &input.product.0;
-    let offer = client.known_availability(std::slice::from_ref(key));
+    let offer = client.availability(std::slice::from_ref(key));
     let (product, mut offer) = try_join(client.product(key), offer).await?;
     let product = product.ok_or(ReportStatus::UnknownProduct)?;
     Ok(ReplyView::Product(Box::new(ProductJson::with_offer(&product, offer.pop().flatten()))))
@@ -221,7 +221,7 @@ pub(super) async fn reuse_name(client: &Client, input: &TermsInput<StockValue>) 
 }
 
 pub(super) async fn set_count(client: &Client, input: &CountInput<IdValue>) -> AdapterResult {
-    let count = input.to_count().with_id(&input.id.0).passed_on();
+    let count = input.to_count().with_id(&input.id.0);
     Ok(input.reply(client, client.set_count_with_report(count).await?).await)
 }
 

@@ -121,7 +121,7 @@ async fn replace(
     user: Option<&UserValue>,
 ) -> AdapterResult {
     let items = items.iter().flat_map(|items| &items.0).map(ItemInput::to_pair);
-    let request = user.iter().fold(request.passed_on().items(items), |it, user| it.user(&user.0));
+    let request = user.iter().fold(request.items(items), |it, user| it.user(&user.0));
     let result = client.replace_order(&request).await?;
     Ok(replacement_report(client, &result).await.into())
 }

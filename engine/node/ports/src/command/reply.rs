@@ -147,7 +147,7 @@ impl AdapterReply {
         // Products and groups are never forgotten, so waiting does not help.
         let is_permanent = matches!(operation, Operation::PutProduct | Operation::PutGroup);
         let status = if is_permanent { ReportStatus::Full } else { ReportStatus::Unavailable };
-        let request = FrameKind::from_byte(operation as u8).unwrap_or(FrameKind::Reserve);
+        let request = FrameKind::from_byte(operation as u8).unwrap_or(FrameKind::Restock);
         let detail = Error::full_explanation(request);
         match operation {
             // A buyer waits for this answer.
@@ -212,7 +212,7 @@ impl From<ReplyView> for AdapterReply {
 impl From<Error> for AdapterReply {
     fn from(error: Error) -> Self {
         match error {
-            Error::Unresolved { .. } | Error::Unanswered | Error::Aborted { .. } => Self::error(
+            Error::Unresolved { .. } | Error::Unanswered => Self::error(
                 ReportStatus::OutcomeUnknown,
                 "the leader did not answer in time: send the same request again",
             ),

@@ -10,7 +10,7 @@ use sluice_client::{
     Error, Lookup, NamedReservation, Reference, ReservationKey, SaleName, UserKey,
 };
 use sluice_protocol::cart::cart_order_id;
-use sluice_support::{SupportWords, ToldPayment, find_order, read_visits};
+use sluice_support::{SupportWords, ToldPayment, find_order};
 
 use super::reads::{self, CustomerName, CustomerPage};
 use crate::desk::StaffDesk;
@@ -166,7 +166,7 @@ async fn is_known(desk: &StaffDesk<'_>, user: &UserKey) -> Result<bool, Error> {
     let drops = DropCalls { client: desk.client, name: SaleName::NONE };
     Ok(!page.reservations.is_empty()
         || desk.client.ban_of(user).await?.is_some()
-        || !read_visits(desk.client, user.id()).await?.is_empty()
+        || !desk.client.line_visits(user.id()).await?.is_empty()
         || !desk.client.recent_refusals(user.id()).await?.is_empty()
         || !drops.carts_of_user(user.id()).await?.is_empty()
         || desk.index.is_some_and(|index| !index.ended_waits(user.id()).is_empty()))
@@ -205,10 +205,10 @@ async fn exact_order(desk: &StaffDesk<'_>, text: &str) -> Result<Option<NamedRes
     Ok(None)
 }
 
-/// A text need not be an id, and an older node reads no carts.
+/// A text need not be an id.
 fn unless_invalid<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
     match result {
-        Err(Error::InvalidSetting { .. } | Error::NeedsUpgrade) => Ok(None),
+        Err(Error::InvalidSetting { .. }) => Ok(None),
         result => result.map(Some),
     }
 }

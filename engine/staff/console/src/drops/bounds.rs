@@ -60,7 +60,7 @@ impl<'a> RoundBounds<'a> {
         let plain: Vec<_> = plain.filter(|it| it.stock.is_some() && it.free > 0).collect();
         let keys: Vec<_> = plain.iter().map(|it| ProductKey::from(it.id)).collect();
         let mut short = Vec::new();
-        for (product, found) in plain.into_iter().zip(client.known_availability(&keys).await?) {
+        for (product, found) in plain.into_iter().zip(client.availability(&keys).await?) {
             let deal = found.and_then(|it| it.deal).filter(|deal| deal.round == round);
             short.extend(
                 deal.filter(|it| Some(it.left) < self.orderable(product))

@@ -33,7 +33,7 @@ pub(super) struct ChosenRound {
 /// The drop or the sale that a page is about.
 pub(super) struct ShownDrop {
     pub(super) sale: Sale,
-    /// `None` if the leader runs a release without drops and pauses.
+    /// `None` if the sale has just been removed.
     pub(super) status: Option<DropStatus>,
     /// `None` for all rounds but the trials.
     pub(super) only: Option<DropRound>,

@@ -216,7 +216,7 @@ pub(super) async fn describe(
     products: &[Product],
 ) -> ConsoleResult<Vec<StockedProduct>> {
     let keys: Vec<_> = products.iter().map(|product| ProductKey::from(product.id)).collect();
-    let offers = desk.client.known_availability(&keys).await?;
+    let offers = desk.client.availability(&keys).await?;
     let titles = desk.titles().await?;
     let described = products.iter().zip(offers).map(|(product, offer)| {
         StockedProduct::new(product, titles.of(&product.key()), offer.as_ref())
@@ -225,7 +225,6 @@ pub(super) async fn describe(
 }
 
 impl StockedProduct {
-    /// The leader of an older release knows no `offer`.
     fn new(product: &Product, title: Option<String>, offer: Option<&ProductAvailability>) -> Self {
         let schedule = offer.map_or(product.terms.schedule(), ProductAvailability::schedule);
         Self {

@@ -37,7 +37,7 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ShelfQuery) -> ConsoleResu
     let valid = query.products.into_iter().filter_map(|sku| Some((sku.parse().ok()?, sku)));
     let (keys, skus): (Vec<ProductKey>, Vec<_>) = valid.unzip();
     let products = desk.client.find_products(&keys).await?;
-    let offers = desk.client.known_availability(&keys).await?;
+    let offers = desk.client.availability(&keys).await?;
     let shelves = skus.into_iter().zip(products).zip(offers);
     let shelves = shelves.filter_map(|((sku, product), offer)| {
         Some((sku, ShelfFacts::new(&product?, offer.as_ref())))

@@ -84,19 +84,7 @@ impl DropPlan {
         wanted: &WantedDrop,
         options: &PlanOptions,
     ) -> Result<Self, DropError> {
-        match Self::make(client, wanted.clone(), options).await {
-            Err(DropError::Cluster(Error::NeedsUpgrade)) => {
-                Self::make(client, wanted.without_shares(), options).await
-            }
-            plan => plan,
-        }
-    }
-
-    async fn make(
-        client: &Client,
-        mut wanted: WantedDrop,
-        options: &PlanOptions,
-    ) -> Result<Self, DropError> {
+        let mut wanted = wanted.clone();
         // This changes nothing. It needs the role of the changes, and has the time of the ledger.
         let at = client.raise_limits(0, Duration::ZERO).await?.report().at;
         wanted.keep_earlier_names(client).await?;

@@ -85,22 +85,21 @@ const DOOR_RULES: &[ReadinessRule<RoomDoors>] = &[
 ];
 
 impl RoomDoors {
-    /// Takes a second if no door serves the room. `None` if the leader is too old to say.
+    /// Takes a second if no door serves the room.
     ///
     /// # Errors
     /// The cluster does not answer.
-    pub async fn read(client: &Client, name: SaleName) -> Result<Option<Self>, Error> {
+    pub async fn read(client: &Client, name: SaleName) -> Result<Self, Error> {
         let calls = DropCalls { client, name };
         let mut census = calls.doors().await?;
-        if census.as_ref().is_some_and(|it| it.abilities.is_empty()) {
+        if census.abilities.is_empty() {
             tokio::time::sleep(PATIENCE).await;
             census = calls.doors().await?;
         }
-        let Some(census) = census else { return Ok(None) };
         let room =
             read_status(client, name).await?.and_then(|it| it.terms?.room).unwrap_or_default();
         let standstill = client.room(name.as_str()).await?.and_then(|room| room.standstill);
-        Ok(Some(Self { census, room: room.added, standstill }))
+        Ok(Self { census, room: room.added, standstill })
     }
 
     /// The doors that serve the room.

@@ -48,10 +48,8 @@ impl SaleReadiness {
             return Ok(Self { problems, knows_groups: true });
         };
         let mut readiness = drop.readiness();
-        if drop.terms.room.is_some()
-            && drop.round().is_some()
-            && let Some(doors) = RoomDoors::read(client, sale.name).await?
-        {
+        if drop.terms.room.is_some() && drop.round().is_some() {
+            let doors = RoomDoors::read(client, sale.name).await?;
             readiness.problems.retain(|problem| problem.code != "doors_not_checked");
             readiness.problems.extend(doors.problems());
             readiness.problems.sort_by_key(|problem| problem.severity);

@@ -72,10 +72,9 @@ impl LoadedProducts<'_> {
         let (others, last) = stocked.split_at(stocked.len().saturating_sub(1));
         for chunk in others.chunks(ITEMS_MAX).chain([last]) {
             let (steps, ids): (Vec<&MoveStep>, Vec<ProductId>) = chunk.iter().copied().unzip();
-            // Without `passed_on`, the client would resolve an id that is in doubt, and use it up.
             let restocks = steps.iter().zip(ids).map(|(step, id)| {
                 let change = StockChange::new(id, step.units).with_key(plan.restock_id(id));
-                client.restock_with(change.passed_on())
+                client.restock_with(change)
             });
             check_all(&steps, join_all(restocks).await, FrameKind::Restock)?;
             progress.advance(steps.len());

@@ -1,22 +1,15 @@
-//! Baskets and returns: requests with one id and several items, which travel in one frame.
+//! Returns, and what they share with other requests whose items travel in one frame.
 
-use std::time::Duration;
-
-use sluice_protocol::basket::{BasketItem, OrderLink, ReturnItem, TicketBasketItem};
-use sluice_protocol::limits::{BASKET_LINES_MAX, NOTE_MAX};
+use sluice_protocol::basket::{OrderLink, ReturnItem};
+use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::payment::{
     FAILED_PAYMENT_PREFIX, PurchaseReturnItem, Reference, is_payment_id,
 };
-use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::ticket::Ticket;
-use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, TextError, UserKey};
+use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserKey};
 
-use super::{
-    IdOrigin, IdempotentRequest, id_texts, invalid_text, milliseconds, product_texts, user_texts,
-};
-use crate::BuyerKey;
+use super::{IdempotentRequest, id_texts, invalid_text, product_texts, user_texts};
 use crate::call::CallRequest;
 use crate::error::Error;
 use crate::ids::new_reservation_id;
@@ -41,168 +34,12 @@ macro_rules! item_list_methods {
 
         /// Sets the id of the request, which may have been sent before. A repeat changes nothing.
         pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
-            Self { id: id.into(), id_origin: IdOrigin::Reused, ..self }
-        }
-
-        /// Like [`StockChange::passed_on`](super::StockChange::passed_on).
-        pub fn passed_on(self) -> Self {
-            Self { id_origin: IdOrigin::Unmarked, ..self }
+            Self { id: id.into(), has_new_id: false, ..self }
         }
     };
 }
 
 pub(super) use item_list_methods;
-
-/// A request to reserve 1 to 100 items for a user, all or none, or to replace the items of a hold.
-/// Pass it to [`Client::reserve_basket`](crate::Client::reserve_basket).
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[must_use = "a basket does nothing until a client sends it"]
-pub struct Basket {
-    id: ReservationKey,
-    id_origin: IdOrigin,
-    user: UserKey,
-    pub(crate) items: Vec<(ProductKey, u32)>,
-    version: u16,
-    note: Vec<u8>,
-    keys: Vec<BuyerKey>,
-    ticket: Option<Ticket>,
-    hold_ms: Option<u32>,
-    confirms: bool,
-}
-
-impl Basket {
-    /// Creates an empty basket with a new id.
-    pub fn new(user: impl Into<UserKey>) -> Self {
-        Self {
-            id: new_reservation_id().into(),
-            id_origin: IdOrigin::Generated,
-            user: user.into(),
-            items: Vec::new(),
-            version: 1,
-            note: Vec::new(),
-            keys: Vec::new(),
-            ticket: None,
-            hold_ms: None,
-            confirms: false,
-        }
-    }
-
-    item_list_methods!();
-
-    /// Like [`Reserve::with_new_id`](super::Reserve::with_new_id). For a change, it says that this
-    /// version was never sent before.
-    pub fn with_new_id(self, id: impl Into<ReservationKey>) -> Self {
-        Self { id: id.into(), id_origin: IdOrigin::New, ..self }
-    }
-
-    /// With a version from 2 to 1,000, the request is a *change*: its items replace those of the
-    /// hold with its id. If it is refused, the hold stays as it is. Give each change a higher
-    /// version than the last one that you have sent, even if that one was refused.
-    pub fn version(self, version: u16) -> Self {
-        Self { version, ..self }
-    }
-
-    /// Like [`NamedReserve::with_keys`](super::NamedReserve::with_keys). A change keeps the keys of
-    /// other kinds that its hold has.
-    pub fn with_keys(self, keys: impl IntoIterator<Item = BuyerKey>) -> Self {
-        Self { keys: keys.into_iter().collect(), ..self }
-    }
-
-    /// Like [`NamedReserve::with_note`](super::NamedReserve::with_note).
-    pub fn with_note(self, note: impl Into<Vec<u8>>) -> Self {
-        Self { note: note.into(), ..self }
-    }
-
-    /// Like [`Reserve::with_ticket`](super::Reserve::with_ticket).
-    pub fn with_ticket(mut self, ticket: Ticket) -> Self {
-        if let (Some(id), IdOrigin::Generated | IdOrigin::Ticket) =
-            (ticket.claims().reservation, self.id_origin)
-        {
-            self.id = id.into();
-            self.id_origin = IdOrigin::Ticket;
-        }
-        Self { ticket: Some(ticket), ..self }
-    }
-
-    /// Holds the units for this time, instead of the shortest hold time of the products. A change
-    /// keeps its deadline, so it cannot have this.
-    pub fn hold_for(self, time: impl Into<Option<Duration>>) -> Self {
-        Self { hold_ms: time.into().map(milliseconds), ..self }
-    }
-
-    /// Sells the units in the same step, for a shop without a payment. If an earlier request with
-    /// this id and version only holds them, the outcome stays `Reserved`.
-    pub fn confirm_at_once(self, confirms: bool) -> Self {
-        Self { confirms, ..self }
-    }
-
-    /// Returns the id of the order.
-    pub fn key(&self) -> ReservationKey {
-        self.id.clone()
-    }
-
-    /// Returns the id under which the ledger stores the order.
-    pub fn reservation_id(&self) -> ReservationId {
-        self.id.id()
-    }
-
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        check_items(&self.items)?;
-        id_texts(&self.id).and(user_texts(&self.user))?;
-        super::check_keys(&self.keys)?;
-        if self.note.len() > NOTE_MAX {
-            return Err(invalid_text("note")(TextError::NoteTooLong(self.note.len())));
-        }
-        let (got, allowed) = match self.hold_ms {
-            Some(ms) if self.is_change() => (ms, "none in a change, which keeps its deadline"),
-            // In the item, this would mean the hold time of the products.
-            Some(0) => (0, "at least 1 ms"),
-            _ => return Ok(()),
-        };
-        Err(Error::InvalidSetting { setting: "hold_ms", got: got.to_string(), allowed })
-    }
-}
-
-impl IdempotentRequest for Basket {
-    fn id(&self) -> ReservationId {
-        self.id.id()
-    }
-
-    fn id_origin(&self) -> IdOrigin {
-        self.id_origin
-    }
-
-    fn is_change(&self) -> bool {
-        self.version > 1
-    }
-
-    fn texts(&self) -> TextFields<'_> {
-        let user = bytes_of(self.user.text());
-        let id = bytes_of(self.id.text());
-        TextFields { user, id, note: &self.note, keys: &self.keys, ..TextFields::NONE }
-    }
-
-    fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
-        let count = self.items.len() as u8;
-        let hold_ms = self.hold_ms.unwrap_or(0);
-        let items = self.items.iter().map(|(product, quantity)| {
-            let mut reserve = ReserveItem::new(self.id(), product.id(), self.user.id(), *quantity);
-            reserve.attempt = attempt;
-            BasketItem::new(reserve, count, self.version, hold_ms, self.confirms)
-        });
-        match self.ticket {
-            Some(ticket) => {
-                let items: Vec<_> = items.map(|item| TicketBasketItem::new(item, ticket)).collect();
-                visit(RequestItems::ReserveBasketWithTicket(&items))
-            }
-            None => visit(RequestItems::ReserveBasket(&items.collect::<Vec<_>>())),
-        }
-    }
-
-    fn to_request(&self, attempt: u8) -> CallRequest {
-        self.with_item(attempt, |run| request_of(run, self.texts(), &self.items))
-    }
-}
 
 /// A request to take sold units of an order back. Pass it to
 /// [`Client::return_units`](crate::Client::return_units).
@@ -210,7 +47,7 @@ impl IdempotentRequest for Basket {
 #[must_use = "a return does nothing until a client sends it"]
 pub struct Return {
     id: ReservationKey,
-    id_origin: IdOrigin,
+    has_new_id: bool,
     order: ReservationKey,
     reference: Option<Reference>,
     /// The payment that must have bought the units, and whether it has failed since.
@@ -227,7 +64,7 @@ impl Return {
     pub fn new(order: impl Into<ReservationKey>) -> Self {
         Self {
             id: new_reservation_id().into(),
-            id_origin: IdOrigin::Generated,
+            has_new_id: true,
             order: order.into(),
             reference: None,
             payment: None,
@@ -309,13 +146,8 @@ impl IdempotentRequest for Return {
         self.id.id()
     }
 
-    fn id_origin(&self) -> IdOrigin {
-        self.id_origin
-    }
-
-    /// A resolve could block the id of a purchase's return, which its caller may send again.
-    fn may_resolve(&self) -> bool {
-        self.id_origin != IdOrigin::Unmarked && self.reference.is_none()
+    fn has_new_id(&self) -> bool {
+        self.has_new_id
     }
 
     fn texts(&self) -> TextFields<'_> {
