@@ -86,7 +86,7 @@ impl Client {
         let item = [ReservationIdItem::new(attempt_id(attempt))];
         let mut attempts = Attempts::new(Idempotency::Inherent, 0);
         attempts.ends_when_full = true;
-        let make_request = |_| RequestItems::Resolve(&item).into();
+        let make_request = |_| RequestItems::GiveUpAttempt(&item).into();
         let deadline = Instant::now() + self.deadline;
         match self.retry_until_final(make_request, &mut attempts, deadline).await {
             Ok(_) | Err(NoFinalAnswer::NotDone(Error::Full { .. })) => Ok(()),

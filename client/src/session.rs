@@ -25,7 +25,7 @@ use sluice_protocol::header::{Header, complete_frame};
 use sluice_protocol::limits::{BUDGET_MS_MAX, FRAMES_IN_FLIGHT_MAX, ITEMS_MAX, REQUEST_BODY_MAX};
 use sluice_protocol::operation::{Operation, ReplyLength};
 use sluice_protocol::{
-    ClusterId, DecodeError, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX,
+    ClusterId, DecodeError, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX,
 };
 use tokio::time::Instant;
 
@@ -45,9 +45,6 @@ mod replies;
 mod sent_frame;
 #[cfg(test)]
 mod tests;
-
-/// The protocol of Sluice 0.1.3, the oldest server that this client can use.
-const VERSION_MIN: u8 = 6;
 
 /// The session starts no further frame while at least this many bytes wait to be sent. Calls that
 /// arrive while the socket is busy then share the next frames.
@@ -440,8 +437,10 @@ impl ClientSession {
 
 fn check_version(version: u8) -> Result<(), String> {
     match version {
-        ..VERSION_MIN => Err("the node is older than Sluice 0.1.3, so upgrade it first".to_owned()),
-        VERSION_MIN..=PROTOCOL_VERSION_MAX => Ok(()),
+        ..PROTOCOL_VERSION => {
+            Err("the node is older than Sluice 0.1.3, so upgrade it first".to_owned())
+        }
+        PROTOCOL_VERSION..=PROTOCOL_VERSION_MAX => Ok(()),
         _ => Err(format!("it chose version {version}, which this client has not offered")),
     }
 }

@@ -1,8 +1,7 @@
-//! The requests of a checkout: baskets, changes, returns, products that draw on others, and the
-//! limit of a sale. They need version 2 of the protocol.
+//! Returns, products that draw on others, and the link of an item to its order.
 //!
-//! A basket and a return are runs of items in one frame, with one item and one answer for each
-//! line. The ledger stores each line of a basket as a reservation with the id [`line_id`].
+//! A hold and a return are runs of items in one frame, with one item and one answer for each line.
+//! The ledger stores each line of an order as a reservation with the id [`line_id`].
 
 use zerocopy::little_endian::{U16, U32, U64, U128};
 use zerocopy::{FromBytes, FromZeros, IntoBytes};
@@ -10,17 +9,16 @@ use zerocopy::{FromBytes, FromZeros, IntoBytes};
 use crate::folded::hash_words;
 use crate::limits::{BASKET_LINES_MAX, PRODUCT_DRAWS_MAX};
 use crate::replacement_kind::ReplacementKind;
-use crate::request::{RequestItem, ReserveItem};
+use crate::request::RequestItem;
 use crate::response::LedgerPosition;
 use crate::sale::SaleName;
-use crate::ticket::Ticket;
 use crate::wire_type::{flags_where, layouts};
 use crate::{Answer, InvalidCause, ProductId, ReservationId, ReservationState, Status, UserId};
 
 /// The reason with which a change cancels the lines that it replaces.
 pub const REASON_CHANGED: u32 = 4_000_000_002;
 
-/// The id of a line of a basket, or of a return. Versions and lines count from 1. The first line
+/// The id of a line of an order, or of a return. Versions and lines count from 1. The first line
 /// of the first version has the id itself. All others are UUIDs of version 8.
 pub fn line_id(id: ReservationId, version: u16, line: u16) -> ReservationId {
     if (version, line) == (1, 1) {
@@ -31,36 +29,11 @@ pub fn line_id(id: ReservationId, version: u16, line: u16) -> ReservationId {
 }
 
 layouts! {
-    /// One line of a basket. All lines have the same fields, except the product and the quantity.
-    /// Only the first has the texts of the user and the id, and the note.
-    pub struct BasketItem: Debug, RequestItem {
-        /// The line, with the id of the basket.
-        pub reserve: ReserveItem,
-        /// How long the hold lasts. 0 = the shortest hold time of the products. A change has 0.
-        hold_ms: U32 => u32,
-        /// 1 for a new basket. A higher number replaces the lines of the hold with this id.
-        version: U16 => u16,
-        /// The number of items in this basket: 1 to `BASKET_LINES_MAX`.
-        pub lines: u8,
-        flags: u8 {
-            /// Confirms the basket at once.
-            const FLAG_CONFIRM: u8 = 1;
-        },
-    }
-
-    /// One line of a basket with a ticket. The ticket of the first line counts.
-    pub struct TicketBasketItem: Debug, RequestItem {
-        /// The line.
-        pub line: BasketItem,
-        /// It applies to the lines whose products are in its sale.
-        pub ticket: Ticket as WireForm::Unchecked(&Ticket::FORM),
-    }
-
-    /// Confirms a reservation, unless it has another version.
+    /// One version of an order.
     pub struct VersionItem: Debug, RequestItem {
-        /// The id of the reservation.
+        /// The id of the order.
         id: U128 => ReservationId,
-        /// The version that was paid.
+        /// The version.
         version: U16 => u16,
         reserved: [u8; 6] as WireForm::Reserved,
     }
@@ -70,7 +43,7 @@ layouts! {
     pub struct ReturnItem: Debug, RequestItem {
         /// The id of the return. Not 0.
         id: U128 => ReservationId,
-        /// The id of the confirmed reservation or basket. Not 0.
+        /// The id of the sold order. Not 0.
         order: U128 => ReservationId,
         /// The product. A single line with no product and no quantity returns all that is left.
         product: U64 => ProductId,
@@ -100,7 +73,7 @@ layouts! {
         units: [U32; PRODUCT_DRAWS_MAX],
     }
 
-    /// Sets the most units that one user may have of all products of a sale.
+    /// The most units that one user may have of all products of a sale, as old logs store it.
     pub struct SaleLimitItem: Debug, RequestItem {
         /// The sale.
         pub name: SaleName,
@@ -111,13 +84,13 @@ layouts! {
 
     /// The start of the fifth text. The name of the order follows, if it has one.
     pub struct OrderLink: Debug {
-        /// The id of the basket, or of the order to which a return belongs.
+        /// The id of the order, also in a return.
         order: U128 => ReservationId,
         /// The version of the order. 0 if it is folded, and in a request.
         version: U16 => u16,
         /// The number of this line, from 1.
         line: U16 => u16,
-        /// The lines of the basket or of the return, with the drawn ones.
+        /// The lines of the order or of the return, with the drawn ones.
         lines: U16 => u16,
         flags: U16 {
             /// Another line draws on this product.
@@ -126,11 +99,11 @@ layouts! {
     }
 }
 
-/// Splits the first basket or return off the items of a frame. `shared` gives the number of lines
+/// Splits the first hold or return off the items of a frame. `shared` gives the number of lines
 /// in an item, and the other fields that all its lines must share.
 ///
 /// # Errors
-/// The answer to all these items, if they do not start with a whole basket or return.
+/// The answer to all these items, if they do not start with a whole hold or return.
 pub fn split_run<T, Shared: PartialEq>(
     items: &[T],
     at: LedgerPosition,
@@ -143,32 +116,6 @@ pub fn split_run<T, Shared: PartialEq>(
             && run[1..].iter().all(|item| Some(shared(item)) == first)
     });
     parts.ok_or_else(|| InvalidCause::Items.answer(at, lines.into()))
-}
-
-impl BasketItem {
-    /// Creates one of the `lines` items of a basket.
-    pub fn new(
-        reserve: ReserveItem,
-        lines: u8,
-        version: u16,
-        hold_ms: u32,
-        confirms: bool,
-    ) -> Self {
-        let flags = if confirms { FLAG_CONFIRM } else { 0 };
-        Self { reserve, hold_ms: hold_ms.into(), version: version.into(), lines, flags }
-    }
-
-    /// Whether the basket is confirmed at once.
-    pub fn confirms(&self) -> bool {
-        self.flags & FLAG_CONFIRM != 0
-    }
-}
-
-impl TicketBasketItem {
-    /// Creates the item.
-    pub fn new(line: BasketItem, ticket: Ticket) -> Self {
-        Self { line, ticket }
-    }
 }
 
 impl VersionItem {
@@ -361,7 +308,7 @@ impl Answer {
         }
     }
 
-    /// The free units in the refusal of a line of a basket. `None` if there is no such number.
+    /// The free units in the refusal of a line of a hold. `None` if there is no such number.
     pub fn free_units_of_line(&self) -> Option<u64> {
         match self.status()? {
             Status::Insufficient | Status::SoldOut => Some(self.free()),

@@ -360,20 +360,6 @@ impl EventRecord {
         self.event().as_ref().map(Event::stand_in)
     }
 
-    /// Returns this record for a connection of version 1, with its state of delivery. A damaged
-    /// record stays damaged.
-    #[inline]
-    #[must_use]
-    pub fn for_version_1(self) -> Self {
-        let is_later = EventKind::from_byte(self.kind).is_none();
-        let stand_in = is_later.then(|| self.view()).flatten();
-        stand_in.map_or(self, |view| Self {
-            attempts: self.attempts,
-            flags: self.flags,
-            ..view.into()
-        })
-    }
-
     /// Like [`Self::view`], with the true kind.
     pub fn event(&self) -> Option<Event> {
         self.is_intact().then_some(Event {
@@ -460,18 +446,12 @@ mod tests {
     }
 
     #[test]
-    fn version_1_gets_a_later_kind_as_a_change_of_terms_with_the_same_sequence() {
+    fn a_view_shows_a_later_kind_as_a_change_of_terms_with_the_same_sequence() {
         let extended = Event::from(view()).with_kind(EventType::Extended);
         let record = EventRecord::from(extended).with_delivery_state(3, true);
         let (kind, user, id) = (EventKind::TermsChanged, UserId(0), ReservationId(0));
         let stand_in = EventView { kind, user, id, quantity: 0, detail: 0, ..view() };
         assert_eq!((record.event(), record.view()), (Some(extended), Some(stand_in)));
-        assert_eq!(
-            record.for_version_1(),
-            EventRecord::from(stand_in).with_delivery_state(3, true)
-        );
-        let damaged = EventRecord { detail: U64::new(6), ..record };
-        assert_eq!(damaged.for_version_1(), damaged);
     }
 
     #[test]

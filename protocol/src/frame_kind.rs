@@ -1,12 +1,14 @@
 //! The kinds of frames, and the limits that depend only on the kind.
 //!
-//! [`FrameType`] covers all versions of the protocol. [`FrameKind`] is the frozen list of the
-//! first version. Both take their properties from the table in [`crate::operation`].
+//! [`FrameType`] covers all frames. [`FrameKind`] has only those that date from the first version
+//! of the protocol. Both take their properties from the table in [`crate::operation`].
 
 use crate::error::DecodeError;
 use crate::handshake::{FAULT_BODY_MAX, HELLO_BODY_MAX, WELCOME_BODY_MAX};
 use crate::limits::{ITEMS_MAX, REPLY_BODY_MAX, REQUEST_BODY_MAX};
 use crate::operation::{Effect, Operation};
+use crate::response::Answer;
+use crate::retired::RetiredRequest;
 use crate::text::{TEXTS_LEN_MAX, TextKinds};
 
 /// The bit that distinguishes the kind of a reply from that of its request.
@@ -26,6 +28,10 @@ pub enum FrameType {
     Request(Operation),
     /// The reply to a request.
     Reply(Operation),
+    /// A request that Sluice no longer serves.
+    Retired(RetiredRequest),
+    /// The reply to such a request.
+    RetiredReply(RetiredRequest),
 }
 
 impl FrameType {
@@ -39,10 +45,18 @@ impl FrameType {
         match operation.filter(|operation| operation.declaration().since <= version) {
             Some(operation) if byte & REPLY_BIT == 0 => Ok(Self::Request(operation)),
             Some(operation) => Ok(Self::Reply(operation)),
-            None => [Self::Hello, Self::Welcome, Self::Fault]
-                .into_iter()
-                .find(|kind| kind.byte() == byte)
-                .ok_or(DecodeError::BadKind { got: byte }),
+            None => Self::without_operation(byte).ok_or(DecodeError::BadKind { got: byte }),
+        }
+    }
+
+    #[cold]
+    fn without_operation(byte: u8) -> Option<Self> {
+        match RetiredRequest::from_byte(byte & !REPLY_BIT) {
+            Some(request) if byte & REPLY_BIT == 0 => Some(Self::Retired(request)),
+            Some(request) => Some(Self::RetiredReply(request)),
+            None => {
+                [Self::Hello, Self::Welcome, Self::Fault].into_iter().find(|it| it.byte() == byte)
+            }
         }
     }
 
@@ -55,12 +69,14 @@ impl FrameType {
             Self::Fault => FrameKind::Fault as u8,
             Self::Request(operation) => operation as u8,
             Self::Reply(operation) => operation as u8 | REPLY_BIT,
+            Self::Retired(request) => request.number,
+            Self::RetiredReply(request) => request.number | REPLY_BIT,
         }
     }
 
     /// Whether clients send frames of this kind.
     pub fn is_request(self) -> bool {
-        matches!(self, Self::Hello | Self::Request(_))
+        matches!(self, Self::Hello | Self::Request(_) | Self::Retired(_))
     }
 
     /// The size of one item in bytes. `None` if the body is not a list of items.
@@ -70,6 +86,8 @@ impl FrameType {
             Self::Hello | Self::Welcome | Self::Fault => None,
             Self::Request(operation) => Some(operation.declaration().item_len),
             Self::Reply(operation) => Some(operation.declaration().row_len),
+            Self::Retired(request) => Some(request.item_len.into()),
+            Self::RetiredReply(_) => Some(size_of::<Answer>()),
         }
         .filter(|len| *len > 0)
     }
@@ -84,8 +102,8 @@ impl FrameType {
             Self::Welcome => WELCOME_BODY_MAX,
             Self::Fault => FAULT_BODY_MAX,
             Self::Request(Operation::Ping) | Self::Reply(Operation::Ping) => 0,
-            Self::Request(_) => REQUEST_BODY_MAX,
-            Self::Reply(_) => REPLY_BODY_MAX,
+            Self::Request(_) | Self::Retired(_) => REQUEST_BODY_MAX,
+            Self::Reply(_) | Self::RetiredReply(_) => REPLY_BODY_MAX,
         }
     }
 
@@ -95,6 +113,7 @@ impl FrameType {
         let newest = match self {
             Self::Request(operation) if version >= 2 => operation.declaration().item_texts,
             Self::Reply(operation) if version >= 2 => operation.declaration().row_texts,
+            Self::Retired(_) => TextKinds::ALL,
             _ => TextKinds::NONE,
         };
         newest.in_version(version)
@@ -113,8 +132,9 @@ impl FrameType {
         match self {
             Self::Hello | Self::Welcome | Self::Fault | Self::Request(Operation::Ping) => (0, 0),
             Self::Request(operation) => (1, operation.declaration().items_max),
-            // Version 1 allows more rows in these two replies than their requests have items.
-            Self::Reply(Operation::AddSaleProduct | Operation::RemoveSaleProduct) => (1, ITEMS_MAX),
+            // This reply is declared with more rows than its request has items.
+            Self::Reply(Operation::RemoveSaleProduct) => (1, ITEMS_MAX),
+            Self::Retired(_) | Self::RetiredReply(_) => (1, ITEMS_MAX),
             Self::Reply(operation) => operation.declaration().row_count_range(),
         }
     }
@@ -129,8 +149,8 @@ impl From<FrameKind> for FrameType {
 
 macro_rules! frame_kinds {
     ($($request:ident, $reply:ident = $number:literal;)*) => {
-        /// The kind of a frame in version 1 of the protocol. `docs/internals/protocol.md` describes
-        /// each. A reply has the kind of its request, with the highest bit set.
+        /// The kind of a frame that dates from version 1 of the protocol. A reply has the kind of
+        /// its request, with the highest bit set.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[repr(u8)]
         pub enum FrameKind {
@@ -144,7 +164,7 @@ macro_rules! frame_kinds {
 
         impl FrameKind {
             /// All kinds, requests first.
-            pub const ALL: [Self; 105] = [$(Self::$request,)* $(Self::$reply,)* Self::Fault];
+            pub const ALL: [Self; 97] = [$(Self::$request,)* $(Self::$reply,)* Self::Fault];
         }
     };
 }
@@ -152,13 +172,11 @@ macro_rules! frame_kinds {
 frame_kinds! {
     Hello, Welcome = 0x01;
     Ping, Pong = 0x02;
-    Reserve, ReserveReply = 0x10;
     Confirm, ConfirmReply = 0x11;
     Cancel, CancelReply = 0x12;
-    Resolve, ResolveReply = 0x13;
+    GiveUpAttempt, GiveUpAttemptReply = 0x13;
     QueryReservation, QueryReservationReply = 0x14;
     QueryProduct, QueryProductReply = 0x15;
-    ReserveWithTicket, ReserveWithTicketReply = 0x16;
     PutProduct, PutProductReply = 0x20;
     Restock, RestockReply = 0x21;
     WriteOff, WriteOffReply = 0x22;
@@ -186,12 +204,10 @@ frame_kinds! {
     CloseSale, CloseSaleReply = 0x42;
     RemoveSale, RemoveSaleReply = 0x43;
     ListSales, ListSalesReply = 0x44;
-    AddSaleProduct, AddSaleProductReply = 0x45;
     RemoveSaleProduct, RemoveSaleProductReply = 0x46;
     ListSaleProducts, ListSaleProductsReply = 0x47;
     AddSaleKey, AddSaleKeyReply = 0x48;
     RemoveSaleKey, RemoveSaleKeyReply = 0x49;
-    PutTier, PutTierReply = 0x4A;
     ListTiers, ListTiersReply = 0x4B;
     AddBan, AddBanReply = 0x4C;
     RemoveBan, RemoveBanReply = 0x4D;
@@ -206,11 +222,11 @@ frame_kinds! {
 
 impl FrameKind {
     /// The kinds of requests that clients send after the hello, in ascending order.
-    pub const REQUESTS_AFTER_HELLO: [Self; 51] =
+    pub const REQUESTS_AFTER_HELLO: [Self; 47] =
         *Self::ALL.split_at(1).1.first_chunk().expect("the requests follow the hello");
 
     /// The kinds of requests whose body consists of items, in ascending order.
-    pub const ITEM_REQUESTS: [Self; 50] =
+    pub const ITEM_REQUESTS: [Self; 46] =
         *Self::ALL.split_at(2).1.first_chunk().expect("they follow the ping");
 
     /// Converts a byte to its kind.

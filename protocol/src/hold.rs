@@ -1,11 +1,9 @@
-//! The requests that choose how long a hold lasts. They need version 2 of the protocol.
+//! The requests that choose how long a hold lasts.
 
-use zerocopy::FromZeros;
 use zerocopy::little_endian::{U32, U64, U128};
 
 use crate::ids::ReservationId;
-use crate::request::{PutProductItem, RequestItem, ReserveItem};
-use crate::ticket::Ticket;
+use crate::request::{PutProductItem, RequestItem};
 use crate::wire_type::layouts;
 
 layouts! {
@@ -17,22 +15,11 @@ layouts! {
         deadline_ms: U64 => u64,
     }
 
-    /// Reserves units for another time than the hold time of their product.
-    pub struct ReserveForItem: Debug, RequestItem {
-        /// The request.
-        pub reserve: ReserveItem,
-        /// How long the hold lasts, from 1 to the product's maximum age of a hold.
-        hold_ms: U32 => u32,
-        reserved: [u8; 4] as WireForm::Reserved,
-        /// All bytes are zero if the request has no ticket.
-        ticket: Ticket as WireForm::Unchecked(&Ticket::FORM),
-    }
-
     /// Creates a product or changes its terms, and sets the maximum age of its holds.
     pub struct HoldAgePutItem: Debug, RequestItem {
         /// The request.
         pub put: PutProductItem,
-        /// The longest time from a reserve to its deadline. 0 = twice the hold time.
+        /// The longest time from the start of a hold to its deadline. 0 = twice the hold time.
         hold_age_ms_max: U32 => u32,
         reserved: [u8; 4] as WireForm::Reserved,
     }
@@ -42,19 +29,6 @@ impl ExtendItem {
     /// Creates the item.
     pub fn new(id: ReservationId, deadline_ms: u64) -> Self {
         Self { id: id.0.into(), deadline_ms: deadline_ms.into() }
-    }
-}
-
-impl ReserveForItem {
-    /// Creates the item.
-    pub fn new(reserve: ReserveItem, hold_ms: u32, ticket: Option<Ticket>) -> Self {
-        let ticket = ticket.unwrap_or_else(Ticket::new_zeroed);
-        Self { reserve, hold_ms: hold_ms.into(), reserved: [0; 4], ticket }
-    }
-
-    /// The ticket, if the request has one.
-    pub fn ticket(&self) -> Option<&Ticket> {
-        Some(&self.ticket).filter(|ticket| **ticket != Ticket::new_zeroed())
     }
 }
 

@@ -47,7 +47,7 @@ macro_rules! causes {
 }
 
 causes! {
-    /// A basket or a return has no items or too many, or its items do not belong together.
+    /// A cart or a return has no items or too many, or its items do not belong together.
     Items = (Limit, 1, BASKET_LINES_MAX as u64);
     /// The version of a basket is out of range.
     Version = (Limit, 1, BASKET_VERSION_MAX.into());

@@ -15,9 +15,10 @@
 //! - [`limits`]: every limit of the protocol
 //! - [`handshake`]: the hello of the client, and the welcome and the fault of the server
 //! - `operation`: the table that declares each request; `wire_type`: the rows of each struct
+//! - `retired`: the numbers of the requests that Sluice no longer serves
 //! - [`request`]: the items that clients send; [`hold`]: those that choose a deadline;
 //!   [`stock`]: counts and lookups
-//! - [`basket`]: orders of several items; [`cart`]: the hold of a cart as one request
+//! - [`basket`]: returns, and the items of orders; [`cart`]: the hold of a cart as one request
 //! - [`outcome`]: the outcomes of each request; `report`: their names and fields in JSON
 //! - [`response`]: the answers, with their statuses and records
 //! - [`InvalidCause`]: why a request is invalid
@@ -88,6 +89,8 @@ pub mod report;
 pub mod request;
 pub mod response;
 pub mod restore;
+#[doc(hidden)]
+pub mod retired;
 pub mod returns;
 pub mod sale;
 pub mod schedule;
@@ -117,11 +120,10 @@ pub use text::{
     TraceParentError, UserKey,
 };
 
-/// The version of the protocol that [`FrameKind`] and [`FrameHeader`] describe. Every server
-/// supports it.
-pub const PROTOCOL_VERSION: u8 = 1;
+/// The oldest version of the protocol that servers and clients support: that of release 0.1.3.
+pub const PROTOCOL_VERSION: u8 = 6;
 
-/// The newest version of the protocol. Later versions add texts, requests and kinds of events.
+/// The newest version of the protocol.
 pub const PROTOCOL_VERSION_MAX: u8 = 7;
 
 /// The default port of a server for client connections.

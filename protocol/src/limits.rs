@@ -245,8 +245,8 @@ const _: () = assert!((QUANTITY_MAX as u64) < STOCK_MAX);
 /// The highest number of a retry. Further retries have this number too.
 pub const ATTEMPT_MAX: u8 = 254;
 
-/// The attempt of a reserve request whose sender does not know whether its id was sent before. The
-/// leader may refuse such a request without a log entry, and remembers the refusal in its memory.
+/// The attempt of a request whose sender does not know whether it was sent before. The leader
+/// treats it like a first attempt.
 pub const ATTEMPT_UNMARKED: u8 = 255;
 
 /// The numbers that a field of text can have as a time in milliseconds. The gaps are durations, the

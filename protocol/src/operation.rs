@@ -20,9 +20,7 @@ use self::declaration::operations;
 pub use self::declaration::{Declaration, Effect, ReplyLength, Role, WriteLevel};
 use crate::availability::{AVAILABILITIES_MAX, AvailabilityReply};
 use crate::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
-use crate::basket::{
-    BasketItem, DrawsItem, ReturnItem, SaleLimitItem, TicketBasketItem, VersionItem,
-};
+use crate::basket::{DrawsItem, ReturnItem};
 use crate::binding::{BindGroupItem, BindingReply};
 use crate::cart::{CartItem, TicketCartItem};
 use crate::consumer_request::{
@@ -37,7 +35,7 @@ use crate::drops::{
     SteerSaleItem,
 };
 use crate::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
-use crate::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
+use crate::hold::{ExtendItem, HoldAgePutItem};
 use crate::key_limit::{KeyLimitItem, KeyLimitReply};
 use crate::limits::{
     BASKET_LINES_MAX, DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX,
@@ -53,10 +51,9 @@ use crate::lots::{AddressBanItem, DoorJoinItem};
 use crate::old_nodes::{CheckOldNodesItem, OLD_NODES_MAX, OldNodeReply};
 use crate::payment::{CartIdItem, PayingItem, PurchaseReturnItem, SettleItem};
 use crate::pool::{PendingReply, PoolAckItem, PoolChangeItem, PoolReply, SelectionItem, TakeItem};
-use crate::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
+use crate::replacement::{AcceptReplacementsItem, ReplaceItem};
 use crate::request::{
-    ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
-    StockChangeItem,
+    ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, StockChangeItem,
 };
 use crate::response::{Answer, ProductReply, ReservationReply};
 use crate::restore::{RestoreReply, ResumeItem, TakeOverItem};
@@ -64,12 +61,12 @@ use crate::returns::ReturnTermsItem;
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
 use crate::service::ServiceItem;
 use crate::staff::{
-    PURCHASES_MAX, PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, USER_REFUSALS_MAX,
-    USER_VISITS_MAX, VisitReply,
+    PURCHASES_MAX, PurchaseItem, PurchaseReply, RefusalReply, USER_REFUSALS_MAX, USER_VISITS_MAX,
+    VisitReply,
 };
 use crate::stock::{BuyerItem, CountItem, DeliveryItem, ListReservationsItem, SetStockItem};
-use crate::ticket::{SignTicketItem, TicketReserveItem};
-use crate::tier::{PutTierItem, TierReply};
+use crate::ticket::SignTicketItem;
+use crate::tier::TierReply;
 
 operations! {
     /// Checks the connection.
@@ -83,7 +80,7 @@ operations! {
     /// Bans the guests of an address from a line, or lifts this ban.
     BanAddress = 0x07, since 5: AddressBanItem, 1 => Answer, Each; [Operate], Write(AllRequests);
 
-    /// Like HoldCart, for a cart that is one purchase. Its holds have references.
+    /// Makes the hold of a cart equal to its lines. Its answer gives the reference for a payment.
     HoldPurchase = 0x08, since 5: [CartItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => OF_ROUND;
     /// Like HoldPurchase, with a ticket.
@@ -106,17 +103,14 @@ operations! {
     /// Like QueryAvailability, with the running or next deal of the product.
     QueryDeal = 0x0F, since 5: [ProductIdItem], AVAILABILITIES_MAX => DealReply, Each;
         [Buy, Support, Merchandise], Read, texts PRODUCT => NONE;
-    /// Reserves units.
-    Reserve = 0x10, since 1: [ReserveItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
-    /// Confirms a held reservation.
+    /// Sells a hold by its id, as staff do for a stored one that has no reference.
     Confirm = 0x11, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations), texts CONFIRM => NONE;
     /// Cancels a reservation. If no reservation has this id, the id becomes a tombstone.
     Cancel = 0x12, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
         [Buy, Support], Write(ExistingReservations), texts TRACED_ID => NONE;
-    /// Returns the outcome of an id. If it has none, the id becomes a tombstone.
-    Resolve = 0x13, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
+    /// Gives the attempt of a hold up, so that a late copy of it changes no cart.
+    GiveUpAttempt = 0x13, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations), texts ID => NONE;
     /// Reads a reservation.
     QueryReservation = 0x14, since 1: [ReservationIdItem], ITEMS_MAX => ReservationReply, Each;
@@ -124,30 +118,12 @@ operations! {
     /// Reads a product.
     QueryProduct = 0x15, since 1: [ProductIdItem], ITEMS_MAX => ProductReply, Each;
         [Buy, Support, Stock, Merchandise], Read, texts PRODUCT => PRODUCT;
-    /// Reserves units with a ticket.
-    ReserveWithTicket = 0x16, since 1: [TicketReserveItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
-    /// Reserves units for a chosen time, with or without a ticket.
-    ReserveFor = 0x17, since 2: [ReserveForItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
     /// Moves the deadline of a hold to a later time.
     Extend = 0x18, since 2: [ExtendItem], ITEMS_MAX => Answer, Each;
         [Buy, Support], Write(ExistingReservations), texts TRACED_ID => NONE;
     /// Reads a page of the reservations of a user or of a product.
     ListReservations = 0x19, since 2: ListReservationsItem, 1 => ReservationReply, Page(ITEMS_MAX);
         [Buy, Support], Read, texts USER => STORED;
-    /// Reserves all lines of a basket or none, or replaces the lines of a hold.
-    ReserveBasket = 0x1A, since 2: [BasketItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
-    /// Like ReserveBasket, with a ticket.
-    ReserveBasketWithTicket = 0x1B, since 2: [TicketBasketItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
-    /// Confirms a reservation, unless a change has given it another version.
-    ConfirmVersion = 0x1C, since 2: [VersionItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts CONFIRM => NONE;
-    /// Gives a hold to another user, with its units and its deadline.
-    MoveHold = 0x1D, since 3: [MoveHoldItem], ITEMS_MAX => Answer, Each;
-        [Buy, Support], Write(AllRequests), texts TRACED_OWNER => NONE;
     /// Takes sold units back, and sells a new order in their place: an exchange or a transfer.
     ReplaceOrder = 0x1E, since 3: [ReplaceItem], ITEMS_MAX => Answer, Each;
         [Returns, Support], Write(AllRequests), texts REPLACEMENT => NONE;
@@ -237,7 +213,7 @@ operations! {
     QueryQueuePosition = 0x3E, since 1: [DeadLetterItem], ITEMS_MAX => Answer, Each;
         [Consume, Observe, Buy], ReadStream;
 
-    /// Creates a sale, or changes its settings.
+    /// Changes the settings of a drop or a stored sale.
     PutSale = 0x40, since 1: PutSaleItem, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Opens a sale now.
     OpenSale = 0x41, since 1: SaleName, 1 => Answer, Each; [Merchandise], Write(AllRequests);
@@ -249,9 +225,6 @@ operations! {
     /// Reads a page of sales, sorted by name.
     ListSales = 0x44, since 1: SalePageItem, 1 => SaleReply, Page(SALES_PAGE_MAX);
         [Buy, Support, Merchandise], Read;
-    /// Adds a product to a sale.
-    AddSaleProduct = 0x45, since 1: [SaleProductItem], SALE_PRODUCTS_PER_FRAME_MAX => Answer, Each;
-        [Operate], Write(AllRequests);
     /// Removes a product from a sale.
     RemoveSaleProduct = 0x46, since 1: [SaleProductItem], SALE_PRODUCTS_PER_FRAME_MAX
         => Answer, Each; [Operate], Write(AllRequests);
@@ -262,9 +235,6 @@ operations! {
     AddSaleKey = 0x48, since 1: SaleKeyItem, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Removes a ticket key from a sale.
     RemoveSaleKey = 0x49, since 1: SaleKeyItem, 1 => Answer, Each; [Operate], Write(AllRequests);
-    /// Replaces the terms of one tier of a product.
-    PutTier = 0x4A, since 1: [PutTierItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests);
     /// Reads the tiers of a product.
     ListTiers = 0x4B, since 1: ProductIdItem, 1 => TierReply, Page(PRODUCT_TIERS_MAX);
         [Buy, Support, Merchandise], Read;
@@ -277,8 +247,6 @@ operations! {
     /// Reads a page of bans, sorted by user.
     ListBans = 0x4E, since 1: ListBansItem, 1 => BanReply, Page(ITEMS_MAX);
         [Support], Read, texts NONE => USER;
-    /// Sets the most units that one user may have of all products of a sale.
-    SetSaleLimit = 0x4F, since 2: SaleLimitItem, 1 => Answer, Each; [Operate], Write(AllRequests);
 
     /// Gives a sale a line, or changes the settings of its line.
     PutLine = 0x50, since 1: PutLineItem, 1 => Answer, Each; [Operate], Write(AllRequests);
@@ -351,15 +319,6 @@ operations! {
     QueryAvailability = 0x67, since 4: [ProductIdItem], AVAILABILITIES_MAX
         => AvailabilityReply, Each;
         [Buy, Support, Merchandise], Read, texts PRODUCT => NONE;
-    /// Makes the hold of a cart equal to its lines.
-    HoldCart = 0x68, since 4: [CartItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
-    /// Like HoldCart, with a ticket.
-    HoldCartWithTicket = 0x69, since 4: [TicketCartItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
-    /// Confirms the hold of a cart, if it has this user and these lines.
-    ConfirmCart = 0x6A, since 4: [CartItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts REQUEST => NONE;
     /// Restocks or writes off a product, so that it has this stock.
     SetStock = 0x6B, since 4: [SetStockItem], ITEMS_MAX => Answer, Each;
         [Stock], Write(AllRequests), texts ID => NONE;
@@ -393,14 +352,12 @@ operations! {
     /// Makes the events describe each change of the catalogue, for the catch-up after a restore.
     RecordCatalogue = 0x76, since 3: RecordCatalogueItem, 1 => Answer, Each;
         [Consume], Write(GroupCommands);
-    /// Returns the answer that a reserve would get now, and takes nothing.
+    /// Returns the answer that a hold would get now, and takes nothing.
     QueryPurchase = 0x77, since 3: [PurchaseItem], PURCHASES_MAX => PurchaseReply, Each;
         [Buy, Support], Read;
     /// Reads the last refusals of a user from the memory of the leader.
     ListRefusals = 0x78, since 3: UserIdItem, 1 => RefusalReply, Page(USER_REFUSALS_MAX);
         [Buy, Support], ReadStream;
-    /// Locks a sale in the memory of the leader, so that two consoles do not change it at once.
-    LockSale = 0x79, since 3: SaleLockItem, 1 => Answer, Each; [Operate], ReadStream;
     /// Says whether the consumers of a group understand exchanges and transfers.
     AcceptReplacements = 0x7A, since 3: AcceptReplacementsItem, 1 => Answer, Each;
         [Consume], Write(GroupCommands);

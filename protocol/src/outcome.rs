@@ -38,7 +38,7 @@ mod reservations;
 
 pub use self::access::{
     BanOutcome, BindTicketOutcome, CallOffOutcome, ClaimOutcome, JoinLineOutcome, LeaveLineOutcome,
-    LineOutcome, SaleOutcome, SaleProductOutcome, TierOutcome,
+    LineOutcome, SaleOutcome, SaleProductOutcome,
 };
 pub use self::carts::CartOutcome;
 pub use self::count_report::CountReport;
@@ -53,7 +53,5 @@ pub use self::products::{
     DeadLetterOutcome, DrawsOutcome, GroupOutcome, LimitsOutcome, PutProductOutcome, RetireOutcome,
     ReturnOutcome, SealOutcome, SetStockOutcome, StockChangeOutcome,
 };
-pub use self::replacements::{MoveOutcome, ReplaceOutcome};
-pub use self::reservations::{
-    CancelOutcome, ConfirmOutcome, ExtendOutcome, ReserveOutcome, Resolution,
-};
+pub use self::replacements::ReplaceOutcome;
+pub use self::reservations::{CancelOutcome, ConfirmOutcome, ExtendOutcome};

@@ -82,7 +82,7 @@ macro_rules! report_fields {
             /// What has happened.
             pub status: ReportStatus,
             /// Whether the state is now what the request has asked for. For example, `cancelled` is
-            /// a success for a cancel, and not for a confirm.
+            /// a success for a cancel, and not for an extension.
             #[cfg_attr(feature = "json", serde(skip))]
             pub is_success: bool,
             /// When the outcome was true.
@@ -160,7 +160,7 @@ report_fields! {
     user: NumberOrText,
     /// A number of units.
     quantity: u32,
-    /// Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund.
+    /// Whether no payment, cancel or expiry can change the status. If not, cancel before a refund.
     is_final as "final": bool,
     /// The units that the user may take.
     free: u64,
@@ -176,7 +176,7 @@ report_fields! {
     opens_ms: u64,
     /// The time until selling starts, if it is scheduled.
     opens_in_ms: u64,
-    /// Whether the sale has an opening time.
+    /// Whether the drop has an opening time.
     scheduled: bool,
     /// When selling has ended.
     closed_ms as "closes_ms": u64,
@@ -194,7 +194,7 @@ report_fields! {
     late: bool,
     /// The position of a late user.
     position: i64,
-    /// The id of the line.
+    /// The id of the waiting room.
     line_id: u64,
     /// The tier of the place.
     tier: u8,
@@ -202,7 +202,7 @@ report_fields! {
     joined_ms: u64,
     /// An admission ticket.
     ticket_text as "ticket": String,
-    /// The most units that the ticket can reserve.
+    /// The most units that the ticket can hold.
     units: u32,
     /// The earliest moment that a count can name.
     earliest_ms: u64,
@@ -210,7 +210,7 @@ report_fields! {
     latest_ms: u64,
     /// Why the user waits: `before_draw`, `not_called`, `applicant`, or the obstacle of a wish.
     stage: &'static str,
-    /// The rate limit that is reached: `user` or `sale`.
+    /// The rate limit that is reached: `user`, or `sale` for that of the whole drop.
     scope: &'static str,
     /// The failed deliveries of the event.
     attempts: u32,
@@ -222,7 +222,7 @@ report_fields! {
     fault: &'static str,
     /// The field that is invalid.
     field: Cow<'static, str>,
-    /// What the line is doing, such as `gathering`, `admitting` or `closed`.
+    /// What the waiting room is doing, such as `gathering`, `admitting` or `closed`.
     phase: &'static str,
     /// The places ahead. An estimate while early places remain.
     places_ahead as "ahead": i64,
@@ -248,7 +248,7 @@ report_fields! {
     last_sequence: u64,
     /// The id of the consumer group that has not acknowledged this event.
     group_id: u32,
-    /// The products of the sale that are not retired.
+    /// The products of the drop that are not retired.
     products: u64,
     /// The number of records in the ledger.
     records: u64,
@@ -256,9 +256,9 @@ report_fields! {
     records_max: u64,
     /// How long the ledger remembers an outcome.
     retention_ms: u64,
-    /// The note of the reservation, if it is UTF-8.
+    /// The note of the order, if it is UTF-8.
     note: String,
-    /// The note of the reservation in base64, if it is not UTF-8.
+    /// The note of the order in base64, if it is not UTF-8.
     note_base64: String,
     /// Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`.
     cause: &'static str,
@@ -272,7 +272,7 @@ report_fields! {
     item_count: u16,
     /// Whether other items of the order draw on these units.
     drawn: bool,
-    /// The version of the reservation: 1, or that of its last change.
+    /// The version of the order: 1, or that of its last change.
     version: u16,
     /// The sold units that can still come back.
     returnable: u64,
@@ -280,7 +280,7 @@ report_fields! {
     returned: u64,
     /// In the first answer to a return, the same as `unverified`, and present if it is false.
     folded: bool,
-    /// The items for which the basket or the return was refused.
+    /// The items for which the cart or the return was refused.
     failed_items: Vec<ItemReport>,
     /// True if the ledger had no record of the returned order, and so could not check its items.
     unverified: bool,
@@ -296,19 +296,17 @@ report_fields! {
     secret_text as "secret_id": String,
     /// The id of the secret with which the earlier keys were made.
     known_secret_text as "known_secret_id": String,
-    /// The buyer keys of the reservation.
+    /// The buyer keys of the order.
     keys: Vec<String>,
     /// The records, bans and dead letters from which texts were removed.
     erased: u64,
     /// The revision of the cart.
     revision: u64,
-    /// The latest time that a request for the cart has named, in microseconds since 1970.
-    sent_us: u64,
     /// The nodes remember ids from this time on.
     remembers_from_ms: u64,
     /// True if space was short, so that an order with this id may have been forgotten early.
     forgotten_early: bool,
-    /// True if staff have paused the sale or the drop.
+    /// True if staff have paused the drop.
     paused: bool,
     /// A sentence for the buyer, such as what staff have said about a pause.
     message: String,
@@ -462,7 +460,7 @@ impl Report {
                 "the single-use ticket belongs to another order: get a new ticket for this one",
             ),
             TicketFault::TooManyUnits => {
-                self.detail("the ticket allows fewer units: reserve at most the units of its claim")
+                self.detail("the ticket allows fewer units: hold at most the units of its claim")
             }
             _ => self,
         }

@@ -36,19 +36,17 @@ pub fn parse_items<T: RequestItem>(body: &[u8]) -> Result<&[T], DecodeError> {
 }
 
 layouts! {
-    /// Reserves units of a product for a user.
+    /// The units of a product that a user wants, in one line of a cart.
     pub struct ReserveItem: Debug, RequestItem {
-        /// The id of the reservation. The client chooses it, and never uses it for another one. Not
-        /// 0.
+        /// The id of the order. Not 0.
         id: U128 => ReservationId,
-        /// The product to reserve. Not 0.
+        /// The product. 0 beside its name.
         product: U64 => ProductId,
         /// The user who gets the units. Avoid 0, which means "no user" in events.
         user: U64 => UserId,
         /// The number of units: 1 to `QUANTITY_MAX`.
         quantity: U32 => u32,
-        /// 0 when the client first sends this id, and 1 to 254 in a retry. 255 = unmarked: the
-        /// client does not know.
+        /// 0 when the client first sends this request, and 1 to 254 in a retry. 255 counts as 0.
         pub attempt: u8,
         reserved: [u8; 3] as WireForm::Reserved,
     }
@@ -69,7 +67,7 @@ impl ReserveItem {
 }
 
 layouts! {
-    /// Confirms, cancels, resolves or queries a reservation.
+    /// Names an order, or the attempt of a hold.
     pub struct ReservationIdItem: Debug, RequestItem {
         /// The id of the reservation.
         id: U128 => ReservationId,

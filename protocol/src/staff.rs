@@ -19,9 +19,6 @@ pub const PURCHASES_MAX: usize = 64;
 /// The most refusals that a leader keeps of one user.
 pub const USER_REFUSALS_MAX: usize = 4;
 
-/// The longest time for which one request locks a sale, in milliseconds.
-pub const SALE_LOCK_MS_MAX: u32 = 10_000;
-
 /// The most rows in the reply to ListVisits.
 pub const USER_VISITS_MAX: usize = 64;
 
@@ -137,17 +134,6 @@ layouts! {
         /// The [`VisitStep`].
         step: u8,
         reserved: [u8; 7] as WireForm::Reserved,
-    }
-
-    /// Takes, renews or ends the lock of a sale. The lock stops only other requests of this kind.
-    pub struct SaleLockItem: Debug, RequestItem {
-        /// The sale, which need not exist.
-        pub name: SaleName,
-        /// A random number that the holder has chosen.
-        holder: U64 => u64,
-        /// How long the lock lasts, up to 10,000. 0 ends it.
-        lock_ms: U32 => u32,
-        reserved: [u8; 4] as WireForm::Reserved,
     }
 }
 
@@ -266,12 +252,5 @@ impl VisitReply {
     /// `None` if this version does not know it.
     pub fn step(&self) -> Option<VisitStep> {
         VisitStep::from_byte(self.step)
-    }
-}
-
-impl SaleLockItem {
-    /// Creates the item.
-    pub fn new(name: SaleName, holder: u64, lock_ms: u32) -> Self {
-        Self { name, holder: holder.into(), lock_ms: lock_ms.into(), reserved: [0; 4] }
     }
 }

@@ -63,7 +63,7 @@ byte_enum! {
         /// of the event with this outcome, b = deadline if held. If the state is `Refused`, aux =
         /// the status of the refusal, and c = as for `Tombstone`.
         Already = 5,
-        /// The id is a tombstone, so it can never take units. This is the answer to a resolve or
+        /// The id is a tombstone, so it can never take units. This is the answer to a
         /// cancel of an unknown id, and to every later request with this id. State `Tombstone`, c =
         /// 0 (it took nothing), or the id horizon (ms). If the id was first used before the
         /// horizon, it may have had an outcome that the ledger has forgotten.
@@ -138,7 +138,8 @@ byte_enum! {
         InOtherSale = 39,
         /// The sale cannot be removed. a = number of its products that are not retired.
         SaleInUse = 40,
-        /// The roles of the connection's account do not allow the request. It was not executed.
+        /// The roles of the connection's account do not allow the request, or with a = 1, Sluice no
+        /// longer has the request. It was not executed.
         Forbidden = 41,
         /// The sale does not exist, or has no line.
         UnknownLine = 42,
@@ -157,10 +158,10 @@ byte_enum! {
         /// This node is not the leader, and the request was not executed. a = node id of the
         /// leader, 0 = unknown.
         NotLeader = 49,
-        /// The request may have been executed, or may still be. Resolve the id, or send the request
-        /// again with a higher attempt.
+        /// The request may have been executed, or may still be. Send the request again, with
+        /// a higher attempt.
         OutcomeUnknown = 50,
-        /// Wait, and try again. For a reserve request: a consumer group lags too much, and the
+        /// Wait, and try again. For a hold: a consumer group lags too much, and the
         /// request was not executed. This answer has no numbers. For a claim: the user has a place
         /// and no ticket yet. aux = retry after (ms), a = the stage
         /// ([`WaitStage`](crate::line::WaitStage)), b = estimated number of places ahead.
@@ -193,7 +194,7 @@ byte_enum! {
         Cancelled = 3,
         /// The hold expired, and the units were returned.
         Expired = 4,
-        /// The id was cancelled or resolved before it took any units. It can never take units.
+        /// The id was cancelled before it took any units. It can never take units.
         Tombstone = 5,
         /// The ledger refused the request, which took no units.
         Refused = 6,

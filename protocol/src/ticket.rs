@@ -15,7 +15,7 @@ use zerocopy::little_endian::{U32, U64, U128};
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::ids::{ReservationId, SaleName, UserId};
-use crate::request::{RequestItem, ReserveItem};
+use crate::request::RequestItem;
 use crate::status::byte_enum;
 use crate::wire_type::{WireForm, WireType, layouts, wire_type};
 
@@ -262,16 +262,6 @@ impl TicketKey {
 impl fmt::Debug for TicketKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TicketKey").field("id", &self.id).finish_non_exhaustive()
-    }
-}
-
-layouts! {
-    /// Reserves units with a ticket.
-    pub struct TicketReserveItem: Debug, RequestItem {
-        /// The request.
-        pub reserve: ReserveItem,
-        /// The ticket. It may have any bytes: a bad ticket is refused, and causes no fault.
-        pub ticket: Ticket as WireForm::Unchecked(&Ticket::FORM),
     }
 }
 

@@ -39,7 +39,7 @@ pub struct Declaration {
     pub roles: &'static [Role],
     /// What the request reads or writes.
     pub effect: Effect,
-    /// The texts that an item may have, from version 2 on.
+    /// The texts that an item may have.
     pub item_texts: TextKinds,
     /// The texts that a row of its reply can have.
     pub row_texts: TextKinds,
@@ -136,7 +136,7 @@ impl WriteLevel {
 #[cfg_attr(feature = "json", serde(rename_all = "snake_case"))]
 #[strum(serialize_all = "snake_case")]
 pub enum Role {
-    /// Reserve, confirm, cancel and resolve. Read reservations, products and sales.
+    /// Hold, settle and cancel. Read orders, products and drops.
     Buy,
     /// Receive the events of the consumer groups that the account names. A request that names no
     /// group needs all groups.

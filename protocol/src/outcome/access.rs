@@ -1,4 +1,4 @@
-//! The outcomes of the requests about sales, tiers, bans and lines.
+//! The outcomes of the requests about sales, bans and lines.
 
 use std::time::Duration;
 
@@ -39,10 +39,10 @@ outcomes! {
             .detail("Only a drop can be called off. Close this sale instead.");
     }
 
-    /// The result of adding a product to a sale, or of removing it.
-    #[must_use = "only Done means that the product was added or removed"]
+    /// The result of removing a product from a sale.
+    #[must_use = "only Done means that the product was removed"]
     SaleProductOutcome {
-        /// The product was added or removed. The removal of a retired product has no event.
+        /// The product was removed. The removal of a retired product has no event.
         Done { sequence: u64, at: LedgerPosition } = (Done, _) => success(Is::Done);
         /// The sale does not exist.
         UnknownSale { at: LedgerPosition } = (UnknownSale, _) => refusal(Is::UnknownSale);
@@ -50,22 +50,6 @@ outcomes! {
         UnknownProduct { at: LedgerPosition } = (UnknownProduct, _) => refusal(Is::UnknownProduct);
         /// The product belongs to another sale.
         InOtherSale { at: LedgerPosition } = (InOtherSale, _) => refusal(Is::InOtherSale);
-        /// The product is retired, so it cannot be added.
-        Retired { at: LedgerPosition } = (Retired, _) => refusal(Is::Retired);
-    }
-
-    /// The result of setting the terms of a tier.
-    #[must_use = "only Done means that the tier has the terms"]
-    TierOutcome {
-        /// The tier has the requested terms.
-        Done { sequence: u64, at: LedgerPosition } = (Done, _) => success(Is::Done);
-        /// Too few units are free to set them aside. Nothing was changed.
-        Insufficient { free: u64, held: u64, earliest_return_ms: u64, at: LedgerPosition }
-            = (Insufficient, _) => refusal(Is::Insufficient);
-        /// The product does not exist.
-        UnknownProduct { at: LedgerPosition } = (UnknownProduct, _) => refusal(Is::UnknownProduct);
-        /// The product is retired, and can never change again.
-        Retired { at: LedgerPosition } = (Retired, _) => refusal(Is::Retired);
     }
 
     /// The result of adding or removing a ban.
@@ -198,7 +182,6 @@ is_done!(
     CallOffOutcome,
     SaleOutcome,
     SaleProductOutcome,
-    TierOutcome,
     BanOutcome,
     LineOutcome,
     LeaveLineOutcome

@@ -35,9 +35,9 @@ outcomes! {
         OtherTag { tag: u64, at: LedgerPosition }
             = (IdConflict, _) if tag => refusal(Is::Changed)
                 .detail("The cart has another tag. Nothing was done. Repeat the request with it.");
-        /// The cart has had a newer request. `sent_us` is the latest time that one has named.
-        Changed { sent_us: u64, at: LedgerPosition }
-            = (IdConflict, _) if sent_us => refusal(Is::Changed)
+        /// The cart has had a newer request.
+        Changed { at: LedgerPosition }
+            = (IdConflict, _) if of_cart => refusal(Is::Changed)
                 .detail("The cart has had a newer request. Nothing was done.");
         /// Another request has used the id of one of the items. Give the cart another name.
         IdConflict { at: LedgerPosition } = (IdConflict, _) => refusal(Is::IdConflict);

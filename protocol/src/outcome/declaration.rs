@@ -36,7 +36,7 @@ pub trait Outcome: Sized {
         Self::decode(ReceivedAnswer { answer, id: None, signed: None })
     }
 
-    /// Decodes the answer to a request with this id, or to a resolve of this id.
+    /// Decodes the answer to a request with this id.
     fn from_answer_about(id: ReservationId, answer: &Answer) -> Option<Self> {
         Self::decode(ReceivedAnswer { answer, id: Some(id), signed: None })
     }
@@ -90,7 +90,7 @@ sources! { received, answer;
         Some(cart) => cart.version,
         None => answer.aux().try_into().ok()?,
     };
-    sent_us: u64 = answer.cart().map(|_| answer.numbers()[0])?;
+    of_cart: () = answer.cart().map(drop)?;
     tag: u64 = answer.cart_tag()?.into();
     refund_cause: RefundCause = RefundCause::from_byte(answer.aux().try_into().ok()?)?;
     unknown_cause: UnknownCause = UnknownCause::from_byte(answer.aux().try_into().ok()?)?;

@@ -1,7 +1,6 @@
 //! The outcomes of the requests that give an order another owner or other items.
 
 use super::declaration::outcomes;
-use super::hold_outcome::HoldOutcome;
 use super::reservations::SECRET_ADVICE;
 use crate::report::ReportStatus as Is;
 use crate::report::{refusal, success};
@@ -11,39 +10,6 @@ use crate::ticket::TicketFault;
 use crate::{ReservationId, ReservationState as State, Status, Status::*};
 
 outcomes! {
-    /// The outcome of a request to give a hold to another user. After a refusal, the hold is as
-    /// it was.
-    #[must_use = "only Moved means that the hold has the new owner"]
-    MoveOutcome {
-        /// The new owner holds the units until the deadline. The hold has this `version` now.
-        Moved { sequence: u64, deadline_ms: u64, version: u16, repeated: bool, at: LedgerPosition }
-            = (Reserved, _) | (Already, State::Held) => success(Is::Reserved);
-        /// The new owner has `user_units`, and would exceed the `limit` of a product or a sale.
-        LimitReached { limit: u64, user_units: u64, key_kind: Option<KeyKind>, at: LedgerPosition }
-            = (LimitReached, _) => refusal(Is::LimitReached);
-        /// The new owner is banned.
-        Banned { until_ms: u64, reason: u32, key_kind: Option<KeyKind>, at: LedgerPosition }
-            = (Banned, _) => refusal(Is::Banned);
-        /// The former owner has paid, so there is no hold to move. Transfer the order.
-        AlreadyConfirmed { sequence: u64, at: LedgerPosition } = (AlreadyConfirmed, _)
-            => refusal(Is::Confirmed);
-        /// The hold has ended. If it is confirmed, the order belongs to the new owner.
-        HoldEnded { outcome: HoldOutcome, sequence: u64, at: LedgerPosition }
-            = (Already, State::Confirmed | State::Cancelled | State::Expired)
-            => Is::from(outcome).succeeds_if(outcome == HoldOutcome::Confirmed).repeated(true);
-        /// The reservation had been refused, so there is nothing to move.
-        RefusedEarlier { status: Status, at: LedgerPosition } = (Already, State::Refused)
-            => refusal(Is::Refused);
-        /// The id is a tombstone: it has never reserved units, and never will.
-        Tombstone { at: LedgerPosition } = (Tombstone, _) => refusal(Is::Tombstone);
-        /// There is no such reservation, or it belongs to neither of the two users.
-        UnknownReservation { at: LedgerPosition } = (UnknownReservation, _)
-            => refusal(Is::UnknownReservation)
-                .detail("No reservation has this id, or it belongs to neither of the two users.");
-        /// The id belongs to a stock change.
-        IdConflict { at: LedgerPosition } = (IdConflict, _) => refusal(Is::IdConflict);
-    }
-
     /// The outcome of an exchange or a transfer. After a refusal, the old order is as it was.
     #[must_use = "only Done and Repeated mean that the new order exists"]
     ReplaceOutcome {
@@ -107,7 +73,7 @@ outcomes! {
             => refusal(Is::of_refusal(status)).repeated(true);
         /// The id belongs to another request.
         IdConflict { at: LedgerPosition } = (IdConflict, _) => refusal(Is::IdConflict);
-        /// The id was cancelled or resolved before its request was executed. It can never be used.
+        /// The id was cancelled before its request was executed. It can never be used.
         Tombstone { at: LedgerPosition } = (Tombstone, _) | (Already, State::Tombstone)
             => refusal(Is::Tombstone);
         /// The exchange adds units to a sale that requires a buyer key of this kind. Nothing was
@@ -117,13 +83,6 @@ outcomes! {
         /// The keys were made with another secret than the earlier ones. Nothing was done.
         SecretChanged { secret_id: u32, known_secret_id: u32, at: LedgerPosition }
             = (InUse, _) => refusal(Is::SecretChanged).detail(SECRET_ADVICE);
-    }
-}
-
-impl MoveOutcome {
-    /// Returns whether the new owner holds the units.
-    pub fn is_moved(&self) -> bool {
-        matches!(self, Self::Moved { .. })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{NumberOrText, ReportStatus};
 use crate::DropRound;
 
-/// Why one item of a basket or of a return was refused.
+/// Why one item of a cart or of a return was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "json", derive(serde::Serialize, schemars::JsonSchema))]
 pub struct ItemReport {

@@ -53,7 +53,7 @@ statuses! {
     Reserved: Decided,
     /// The units of this id are sold.
     Confirmed: Decided,
-    /// The reservation was cancelled, and its units are free again.
+    /// The hold was cancelled, and its units are free again.
     Cancelled: Decided,
     /// The hold has expired. Unless `final` is true, cancel it before you refund a payment.
     Expired: Decided,
@@ -101,13 +101,13 @@ statuses! {
     Queueing: Later,
     /// The request with this id was refused. `refusal` contains its status.
     Refused: Decided,
-    /// The id was cancelled or resolved before it took units, and can never take any.
+    /// The id was cancelled before it took units, and can never take any.
     Tombstone: Decided,
     /// The id belongs to a request of another kind, product, user or quantity.
     IdConflict: Decided,
     /// The hold would exceed its maximum age. It keeps `deadline_ms`, and can get `latest_ms`.
     TooLong: Decided,
-    /// The reservation has another `version`, or the cart a newer `revision`. Nothing was done.
+    /// The cart has a newer `revision`, or another `tag`. Nothing was done.
     Changed: Decided,
     /// The order has only `returnable` sold units that have not come back.
     NotSold: Decided,
@@ -135,13 +135,13 @@ statuses! {
     BadMoment: Decided,
     /// The product is retired, and can never change again.
     Retired: Decided,
-    /// Holds, unacknowledged events, draws or the limit of its sale still need the product.
+    /// Holds, unacknowledged events, draws or the limit of its drop still need the product.
     InUse: Decided,
     /// The drop does not exist.
     UnknownSale: Missing,
-    /// The sale has products that are not retired, so it cannot be removed.
+    /// The drop has products that are not retired, so it cannot be removed.
     SaleInUse: Decided,
-    /// The product belongs to another sale.
+    /// The product belongs to another drop.
     InOtherSale: Decided,
     /// The drop has a key with this id and another secret. Use a new id.
     KeyConflict: Decided,
@@ -151,7 +151,7 @@ statuses! {
     HasLine: Decided,
     /// The user is in the room. Give `place` to the user, because no node can find it again.
     Joined: Decided,
-    /// The room has admitted the user. `ticket` allows one reservation of up to `units` units.
+    /// The room has admitted the user. `ticket` allows one hold of up to `units` units.
     Admitted: Decided,
     /// The waiting room has passed this place, and the user has no valid ticket. Join again.
     PlacePassed: Decided,
@@ -202,7 +202,7 @@ impl ReportStatus {
         !matches!(self.class(), StatusClass::Decided | StatusClass::Missing | StatusClass::Later)
     }
 
-    /// The status of a refusal that the engine has stored or remembered.
+    /// The status of a refusal that the engine has stored.
     pub fn of_refusal(status: Status) -> Self {
         match status {
             Status::Insufficient => Self::Insufficient,

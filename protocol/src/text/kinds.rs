@@ -21,7 +21,6 @@ impl TextKinds {
     pub const REPLACEMENT: Self = Self(Self::RETURN.0 | Self::KEYS | Self::PAYMENT);
     pub const TRACED_USER: Self = Self(2 | Self::TRACE);
     pub const TRACED_ID: Self = Self(4 | Self::TRACE);
-    pub const TRACED_OWNER: Self = Self(6 | Self::TRACE);
     /// What the ledger stores with a reservation.
     pub const STORED: Self = Self(31 | Self::KEYS | Self::ROUND | Self::PAYMENT);
     /// What an event can have.

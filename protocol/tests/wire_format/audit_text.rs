@@ -5,7 +5,7 @@ use sluice_protocol::line::{ClaimItem, PutLineItem, SignedReply};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{PUT_KEEP_HOLD, ProductTerms, PutProductItem};
 use sluice_protocol::sale::{SaleKeyItem, SaleName, SaleProductItem};
-use sluice_protocol::ticket::{KeySecret, TicketReserveItem};
+use sluice_protocol::ticket::KeySecret;
 use zerocopy::{FromBytes, FromZeros};
 
 #[test]
@@ -38,9 +38,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
         let expected = match operation {
             Operation::AddSaleKey | Operation::RemoveSaleKey => 40..size_of::<SaleKeyItem>(),
             Operation::PutLine => 104..size_of::<PutLineItem>(),
-            Operation::ReserveWithTicket => 120..size_of::<TicketReserveItem>(),
-            Operation::ReserveFor | Operation::ReserveBasketWithTicket => 128..160,
-            Operation::HoldCartWithTicket | Operation::HoldPurchaseWithTicket => 144..176,
+            Operation::HoldPurchaseWithTicket => 144..176,
             Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => {
                 128..size_of::<ClaimItem>()
             }
@@ -55,9 +53,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
         };
         // The reserved bytes of tickets, places and events are not checked, and not shown.
         let unchecked = match operation {
-            Operation::ReserveWithTicket => 42..44,
-            Operation::ReserveFor | Operation::ReserveBasketWithTicket => 50..52,
-            Operation::HoldCartWithTicket | Operation::HoldPurchaseWithTicket => 66..68,
+            Operation::HoldPurchaseWithTicket => 66..68,
             Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => 52..56,
             Operation::MovePlace | Operation::MovePlaceToTier => 60..64,
             Operation::BindTicket => 10..12,

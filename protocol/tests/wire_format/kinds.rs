@@ -1,7 +1,8 @@
 //! Compares the frozen [`FrameKind`] with the table of requests.
 
 use sluice_protocol::operation::Operation;
-use sluice_protocol::{FrameKind, FrameType};
+use sluice_protocol::retired::{RETIRED_REQUESTS, RetiredRequest};
+use sluice_protocol::{FrameKind, FrameType, PROTOCOL_VERSION};
 
 #[test]
 fn the_frozen_kinds_are_the_declared_requests_of_version_1() {
@@ -34,8 +35,18 @@ fn requests_after_hello_are_all_requests_but_hello() {
 
 #[test]
 fn replies_of_version_1_keep_their_limits_above_those_of_their_requests() {
-    use FrameKind::{AddSaleProduct, Nak, RemoveSaleProduct, ReserveWithTicket};
-    for request in [AddSaleProduct, RemoveSaleProduct, Nak, ReserveWithTicket] {
+    use FrameKind::{Nak, RemoveSaleProduct};
+    for request in [RemoveSaleProduct, Nak] {
         assert_eq!(request.reply_kind().item_count_range(), (1, 1024), "{request:?}");
+    }
+}
+
+#[test]
+fn no_request_has_the_number_of_a_retired_one() {
+    for (number, _, name) in RETIRED_REQUESTS {
+        let request = RetiredRequest::from_byte(number).unwrap();
+        let kinds = [number, number | 0x80].map(|it| FrameType::from_byte(it, PROTOCOL_VERSION));
+        assert_eq!(kinds, [Ok(FrameType::Retired(request)), Ok(FrameType::RetiredReply(request))]);
+        assert_eq!(request.name(), name);
     }
 }

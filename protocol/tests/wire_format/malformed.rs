@@ -79,7 +79,7 @@ fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
 #[test]
 fn every_bit_of_the_magic_is_checked() {
     for bit in 0..32 {
-        let mut frame = valid_frame(FrameKind::Reserve, 1);
+        let mut frame = valid_frame(FrameKind::Cancel, 1);
         frame[bit / 8] ^= 1 << (bit % 8);
         assert_eq!(check(&frame), Err(DecodeError::BadMagic { got: MAGIC ^ (1 << bit) }));
     }
@@ -88,7 +88,7 @@ fn every_bit_of_the_magic_is_checked() {
 #[test]
 fn every_reserved_byte_of_the_header_must_be_zero() {
     for at in RESERVED_AT..CHECKSUM_AT {
-        let mut frame = valid_frame(FrameKind::Reserve, 1);
+        let mut frame = valid_frame(FrameKind::Cancel, 1);
         frame[at] = 1;
         assert_eq!(check(&frame), Err(DecodeError::ReservedNotZero { offset: at as u32 }));
     }
@@ -238,7 +238,7 @@ fn checks_come_in_the_documented_order() {
 
 #[test]
 fn an_incomplete_frame_is_not_an_error() {
-    let frame = frame_with_checksum(FrameKind::Reserve, 3, 0, &[0; 120]);
+    let frame = frame_with_checksum(FrameKind::Cancel, 5, 0, &[0; 120]);
     for arrived in 0..frame.len() {
         assert_eq!(check(&frame[..arrived]), Ok(None), "{arrived} bytes");
     }

@@ -8,11 +8,12 @@ use std::{env, fs};
 
 use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::DropFault;
-use sluice_protocol::event::{EventKind, EventType};
+use sluice_protocol::event::EventType;
 use sluice_protocol::line::{LinePhase, SignedReply, TurnStage, WaitStage, WishObstacle};
 use sluice_protocol::operation::{Effect, Operation, ReplyLength};
 use sluice_protocol::outcome::{self, Outcome};
 use sluice_protocol::payment::{RefundCause, UnknownCause};
+use sluice_protocol::retired::RETIRED_REQUESTS;
 use sluice_protocol::sale::RateScope;
 use sluice_protocol::text::TextKinds;
 use sluice_protocol::ticket::TicketFault;
@@ -39,7 +40,7 @@ fn the_page_of_frames_is_current() {
         "# Frames\n\nDo not edit: `{RECORD_COMMAND}` writes this page.\n\n\
          These are the numbers and the bytes of the native protocol. [The protocol](protocol.md) \
          has its rules.\n{}",
-        [requests(), layouts(), numbers(), outcomes()].concat()
+        [requests(), retired_requests(), layouts(), numbers(), outcomes()].concat()
     );
     if env::var_os("SLUICE_RECORD").is_some() {
         fs::write(PAGE, &page).unwrap();
@@ -108,6 +109,12 @@ fn requests() -> String {
     )
 }
 
+fn retired_requests() -> String {
+    let text = "Sluice [no longer serves](protocol.md#versions) these requests of 0.1.3.";
+    let rows = RETIRED_REQUESTS.map(|(number, _, name)| row(&[&format!("{number:#04x}"), name]));
+    section("### Retired requests", text, "kind|request", rows)
+}
+
 fn layouts() -> String {
     let declarations = Operation::ALL.iter().map(|operation| operation.declaration());
     let bodies = declarations.flat_map(|declared| [declared.item_form, declared.row_form]);
@@ -173,10 +180,6 @@ fn field_row(field: &WireField) -> String {
 fn numbers() -> String {
     let statuses = Status::ROWS.iter().zip(Status::ALL);
     let statuses = statuses.map(|(it, status)| numbered(it, &[yes_or_no(status.is_retryable())]));
-    let events = EventType::ROWS.iter().map(|it| {
-        let in_version_1 = EventKind::ROWS.iter().find(|released| released.0 == it.0);
-        in_version_1.map_or_else(|| numbered(it, &["2"]), |it| numbered(it, &["1"]))
-    });
     let faults = FaultCode::ROWS.iter().zip(FaultCode::ALL);
     let faults = faults.map(|(it, code)| numbered(it, &[yes_or_no(code.is_retryable())]));
     let limits = limits::LIMIT_ROWS.iter().chain(handshake::LIMIT_ROWS);
@@ -212,12 +215,10 @@ fn numbers() -> String {
         list("## Stages of a claim", "The `a` of `Queueing` after a claim.", WaitStage::ROWS),
         list("## Stages of a turn", "The `aux` of the answer to QueryTurn.", TurnStage::ROWS),
         list("## Obstacles of a wish", "The `c` of `Queueing` after a claim.", WishObstacle::ROWS),
-        section(
+        list(
             "## Kinds of events",
-            "The `kind` of an [event](#eventrecord). An arrow shows how the units change. An older \
-             version gets a [stand-in](protocol.md#versions).",
-            "number|name|meaning|version",
-            events,
+            "The `kind` of an [event](#eventrecord). An arrow shows how the units change.",
+            EventType::ROWS,
         ),
         section(
             "## Fault codes",
@@ -242,19 +243,16 @@ fn outcomes() -> String {
         `invalid`. A repeated request can get the status of its earlier refusal in place of \
         `refused`.";
     let rows = [
-        outcome_row::<outcome::ReserveOutcome>,
         outcome_row::<outcome::CartOutcome>,
         outcome_row::<outcome::PayingOutcome>,
         outcome_row::<outcome::SettleOutcome>,
         outcome_row::<outcome::ExtendOutcome>,
         outcome_row::<outcome::ConfirmOutcome>,
         outcome_row::<outcome::CancelOutcome>,
-        outcome_row::<outcome::Resolution>,
         outcome_row::<outcome::PutProductOutcome>,
         outcome_row::<outcome::StockChangeOutcome>,
         outcome_row::<outcome::SetStockOutcome>,
         outcome_row::<outcome::ReturnOutcome>,
-        outcome_row::<outcome::MoveOutcome>,
         outcome_row::<outcome::ReplaceOutcome>,
         outcome_row::<outcome::DrawsOutcome>,
         outcome_row::<outcome::SealOutcome>,
@@ -265,7 +263,6 @@ fn outcomes() -> String {
         outcome_row::<outcome::SaleOutcome>,
         outcome_row::<outcome::CallOffOutcome>,
         outcome_row::<outcome::SaleProductOutcome>,
-        outcome_row::<outcome::TierOutcome>,
         outcome_row::<outcome::BanOutcome>,
         outcome_row::<outcome::LineOutcome>,
         outcome_row::<outcome::JoinLineOutcome>,

@@ -28,7 +28,7 @@ fn parse(
 #[test]
 fn each_item_has_one_entry() {
     let bytes = b"\0\0\0\0\0\x03\x02\x01\x02\0SKUme7\xff\0\0\0\0\0\0";
-    let list = parse(Operation::Reserve, 2, 3, bytes).unwrap();
+    let list = parse(Operation::HoldPurchase, 7, 3, bytes).unwrap();
     let texts =
         TextFields { product: b"SKU", user: b"me", id: b"7", note: b"\xff\0", ..TextFields::NONE };
     assert_eq!([0, 1, 2].map(|item| list.get(item)), [TextFields::NONE, texts, TextFields::NONE]);
@@ -36,7 +36,7 @@ fn each_item_has_one_entry() {
     list.encode(3, &mut encoded);
     assert_eq!(encoded, bytes);
     for count in [2, 4] {
-        assert_eq!(parse(Operation::Reserve, 2, count, bytes), Err(DecodeError::BadText));
+        assert_eq!(parse(Operation::HoldPurchase, 7, count, bytes), Err(DecodeError::BadText));
     }
 }
 
@@ -64,9 +64,13 @@ fn a_text_that_cannot_be_a_name_is_a_fault() {
     ] {
         let mut bytes = Vec::new();
         texts.encode(&mut bytes);
-        assert_eq!(parse(Operation::Reserve, 2, 1, &bytes), Err(DecodeError::BadText), "{texts:?}");
+        assert_eq!(
+            parse(Operation::HoldPurchase, 7, 1, &bytes),
+            Err(DecodeError::BadText),
+            "{texts:?}"
+        );
     }
-    let too_long = parse(Operation::Reserve, 2, 1, &vec![0; TEXT_REQUEST_BODY_MAX]);
+    let too_long = parse(Operation::HoldPurchase, 7, 1, &vec![0; TEXT_REQUEST_BODY_MAX]);
     assert!(matches!(too_long, Err(DecodeError::BodyTooLong { .. })));
 }
 
@@ -104,7 +108,7 @@ fn the_highest_bit_of_the_last_length_announces_the_order() {
     let mut encoded = Vec::new();
     list.encode(1, &mut encoded);
     assert_eq!(encoded, bytes);
-    assert_eq!(parse(Operation::ReserveBasket, 2, 1, &bytes), Err(DecodeError::BadText));
+    assert_eq!(parse(Operation::HoldPurchase, 7, 1, &bytes), Err(DecodeError::BadText));
     assert_eq!(parse(Operation::Return, 2, 1, &bytes[..6]), Err(DecodeError::BadText));
 
     // With 56 bytes, the name has 32 hexadecimal digits, so it belongs into the item.

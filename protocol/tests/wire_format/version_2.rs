@@ -1,20 +1,18 @@
 //! The bytes that version 2 adds. They are written by hand, and must not change.
 
-use sluice_protocol::basket::{
-    BasketItem, DrawsItem, ReturnItem, SaleLimitItem, TicketBasketItem, VersionItem,
-};
-use sluice_protocol::event::{EventKind, EventRecord};
+use sluice_protocol::basket::{DrawsItem, ReturnItem};
+use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::{GroupName, GroupNameItem};
-use sluice_protocol::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
+use sluice_protocol::hold::{ExtendItem, HoldAgePutItem};
 use sluice_protocol::line::{ClaimItem, Place, WantedUnits, WishItem, WishObstacle};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::pool::{PoolAckItem, PoolChange, PoolChangeItem, SelectionItem, TakeItem};
-use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, ReserveItem};
+use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::restore::rows::{SavedRow, into_runs};
 use sluice_protocol::restore::{RestoreStatus, ResumeItem};
 use sluice_protocol::stock::{BuyerItem, CountItem, ListReservationsItem};
-use sluice_protocol::ticket::{SignTicketItem, Ticket, TicketClaims};
+use sluice_protocol::ticket::{SignTicketItem, TicketClaims};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -37,11 +35,6 @@ fn the_requests_have_their_bytes() {
     let extend = [ExtendItem::new(id, 1_794_398_400_000)];
     assert_bytes(RequestItems::Extend(&extend), 0x18, &[(id.0, 16), (1_794_398_400_000, 8)]);
 
-    let reserve = [ReserveForItem::new(ReserveItem::new(id, product, UserId(7), 2), 60_000, None)];
-    let fields = [(id.0, 16), (42, 8), (7, 8), (2, 4), (0, 4), (60_000, 4), (0, 4), (0, 112)];
-    assert_bytes(RequestItems::ReserveFor(&reserve), 0x17, &fields);
-    assert_eq!(reserve[0].ticket(), None);
-
     let put =
         [HoldAgePutItem::new(PutProductItem::new(product, Some(3), ProductTerms::default()), 9)];
     let fields = [(42, 8), (3, 8), (0, 20), (900_000, 4), (0, 8), (9, 4), (0, 4)];
@@ -60,16 +53,6 @@ fn the_requests_have_their_bytes() {
 #[test]
 fn the_requests_of_a_checkout_have_their_bytes() {
     let (id, order, product) = (ReservationId(0xa1 << 120), ReservationId(0xb2), ProductId(42));
-    let line = BasketItem::new(ReserveItem::new(id, product, UserId(7), 2), 3, 260, 60_000, true);
-    let fields = [(id.0, 16), (42, 8), (7, 8), (2, 8), (60_000, 4), (260, 2), (3, 1), (1, 1)];
-    assert_bytes(RequestItems::ReserveBasket(&[line]), 0x1a, &fields);
-    let item = [TicketBasketItem::new(line, Ticket::read_from_bytes(&[9; 112]).unwrap())];
-    let fields = [&fields[..], &[(9, 1); 112]].concat();
-    assert_bytes(RequestItems::ReserveBasketWithTicket(&item), 0x1b, &fields);
-
-    let confirm = [VersionItem::new(id, 260)];
-    assert_bytes(RequestItems::ConfirmVersion(&confirm), 0x1c, &[(id.0, 16), (260, 8)]);
-
     let all = [ReturnItem::new(id, order, None).with_terms(true, false)];
     let fields = [(id.0, 16), (0xb2, 16), (0, 20), (1, 1), (1, 3)];
     assert_bytes(RequestItems::Return(&all), 0x2a, &fields);
@@ -82,9 +65,6 @@ fn the_requests_of_a_checkout_have_their_bytes() {
     let fields = [(42, 8), (43, 8), (44, 56), (1, 4), (2, 28)];
     assert_bytes(RequestItems::SetDraws(&draws), 0x2b, &fields);
     assert_bytes(RequestItems::ListDraws(&ProductIdItem::new(product)), 0x2c, &[(42, 8)]);
-
-    let limit = SaleLimitItem::new(sluice_protocol::sale::SaleName::new("a").unwrap(), 5);
-    assert_bytes(RequestItems::SetSaleLimit(&limit), 0x4f, &[(0x61, 32), (5, 8)]);
 }
 
 #[test]
@@ -120,29 +100,21 @@ fn a_failed_line_has_its_flag() {
 }
 
 #[test]
-fn the_event_of_a_return_has_its_bytes_and_a_stand_in() {
+fn the_event_of_a_return_has_its_bytes() {
     let start = bytes_of(&[(5, 8), (6, 8), (9, 8), (0xa1, 16), (42, 8), (7, 8), (2, 8)]);
     let end = bytes_of(&[(1, 2), (259, 6), (13, 4), (0x3b6f_95bd, 4)]);
     let record = EventRecord::read_from_bytes(&[start, end].concat()).unwrap();
     let units = record.event().unwrap().returned().unwrap();
     assert_eq!((units.is_written_off, units.keeps_limit, units.order_line), (true, false, 259));
     assert_eq!(units.detail(), 0x0103_0001);
-    let old = record.for_version_1().event().unwrap();
-    assert_eq!((old.kind, old.sequence, old.quantity), (EventKind::TermsChanged.into(), 5, 0));
 }
 
 #[test]
 fn unnamed_flags_must_be_zero() {
-    for (operation, at, highest) in [
-        (Operation::ReserveBasket, 47, 1),
-        (Operation::ReserveBasketWithTicket, 47, 1),
-        (Operation::Return, 53, 7),
-    ] {
-        let mut body = vec![0; operation.declaration().item_len];
-        for flags in 0..=255 {
-            body[at] = flags;
-            assert_eq!(RequestItems::parse(operation, &body).is_ok(), flags <= highest);
-        }
+    let mut body = vec![0; size_of::<ReturnItem>()];
+    for flags in 0..=255 {
+        body[53] = flags;
+        assert_eq!(RequestItems::parse(Operation::Return, &body).is_ok(), flags <= 7);
     }
 }
 
@@ -206,19 +178,14 @@ fn the_requests_of_pools_have_their_bytes() {
 fn their_reserved_bytes_must_be_zero() {
     for (operation, reserved) in [
         (Operation::Extend, vec![]),
-        (Operation::ReserveBasket, vec![37, 38, 39]),
-        (Operation::ReserveBasketWithTicket, vec![37, 38, 39]),
-        (Operation::ConfirmVersion, vec![18, 19, 20, 21, 22, 23]),
         (Operation::Return, vec![54, 55]),
         (Operation::ClaimItems, vec![44, 45, 46, 47]),
         (Operation::LeaveLine, vec![44, 45, 46, 47]),
         (Operation::SignTicket, vec![77, 78, 79]),
         (Operation::ImportBuyers, vec![28, 29, 30, 31]),
         (Operation::SetDraws, vec![]),
-        (Operation::SetSaleLimit, vec![36, 37, 38, 39]),
         (Operation::SetCount, vec![36, 37, 38, 39]),
         (Operation::ListReservations, vec![26, 27, 28, 29, 30, 31]),
-        (Operation::ReserveFor, vec![37, 38, 39, 44, 45, 46, 47]),
         (Operation::PutProductWithHoldAge, vec![41, 42, 43, 44, 45, 46, 47, 52, 53, 54, 55]),
     ] {
         let len = operation.declaration().item_len;

@@ -8,13 +8,11 @@ use sluice_protocol::group::GroupName;
 use sluice_protocol::line::BindTicketItem;
 use sluice_protocol::old_nodes::{CheckOldNodesItem, OldNodeReply, OldNodeState};
 use sluice_protocol::operation::{Operation, RequestItems};
-use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
+use sluice_protocol::replacement::{AcceptReplacementsItem, ReplaceItem};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::staff::{
-    PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, VisitReply, VisitStep,
-};
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, VisitReply, VisitStep};
 use sluice_protocol::ticket::{KeySecret, Ticket, TicketKey};
 use sluice_protocol::{Answer, ProductId, ReservationState, UserId};
 use zerocopy::IntoBytes;
@@ -80,7 +78,7 @@ fn the_binding_of_a_ticket_has_its_bytes() {
 }
 
 #[test]
-fn moves_and_replacements_have_their_bytes() {
+fn replacements_have_their_bytes() {
     use sluice_protocol::ReservationId;
     let with = |len, set: &[(usize, u8)]| {
         let mut bytes = vec![0; len];
@@ -90,8 +88,6 @@ fn moves_and_replacements_have_their_bytes() {
     let check = |request: RequestItems<'_>, kind: u8, bytes: Vec<u8>| {
         assert_eq!((request.operation() as u8, request.bytes()), (kind, &bytes[..]));
     };
-    let item = MoveHoldItem::new(ReservationId(1), UserId(2), UserId(3));
-    check(RequestItems::MoveHold(&[item]), 0x1D, with(32, &[(0, 1), (16, 3), (24, 2)]));
     let line = ReturnItem::new(ReservationId(1), ReservationId(2), None);
     let transfer = [ReplaceItem::transfer(line, UserId(3))];
     let bytes = with(72, &[(0, 3), (8, 1), (24, 2), (60, 1), (64, 2)]);
@@ -170,8 +166,5 @@ fn the_requests_of_staff_have_their_bytes() {
         VisitReply::new(at, SaleName::new("s").unwrap(), 7).with_step(VisitStep::Waits, 8, 9);
     assert_eq!([48, 80, 88, 96, 104].map(|at| visit.as_bytes()[at]), [b's', 7, 8, 9, 33]);
     assert_eq!((visit.as_bytes().len(), Operation::ListVisits as u8), (112, 0x7E));
-    let lock = SaleLockItem::new(SaleName::new("s").unwrap(), 7, 9);
-    let bytes = lock.as_bytes();
-    assert_eq!((bytes.len(), bytes[0], bytes[32], bytes[40]), (48, b's', 7, 9));
-    assert_eq!([Operation::ListRefusals as u8, Operation::LockSale as u8], [0x78, 0x79]);
+    assert_eq!(Operation::ListRefusals as u8, 0x78);
 }

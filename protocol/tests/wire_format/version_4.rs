@@ -26,13 +26,13 @@ fn the_requests_have_their_bytes() {
     let reserve = ReserveItem::new(ReservationId(1), ProductId(2), UserId(3), 4);
     let line = |stamp| CartItem::new(reserve, 7, stamp, 6);
     let mut cart = bytes(64, &[(0, 1), (16, 2), (24, 3), (32, 4), (48, 6), (52, 7)]);
-    check(RequestItems::ConfirmCart(&[line(CartStamp::None)]), 0x6A, &cart);
+    assert_eq!(line(CartStamp::None).as_bytes(), cart);
     cart[40] = 5;
-    check(RequestItems::HoldCart(&[line(CartStamp::Revision(5))]), 0x68, &cart);
+    assert_eq!(line(CartStamp::Revision(5)).as_bytes(), cart);
     cart[53] = 1;
     cart.extend([8; 112]);
     let item = TicketCartItem::new(line(CartStamp::SentUs(5)), Ticket::from_bytes([8; 112]));
-    check(RequestItems::HoldCartWithTicket(&[item]), 0x69, &cart);
+    assert_eq!(item.as_bytes(), cart);
 
     let item = SetStockItem::new(ReservationId(1), ProductId(2), 3);
     check(RequestItems::SetStock(&[item]), 0x6B, &bytes(32, &[(0, 1), (16, 2), (24, 3)]));

@@ -10,7 +10,7 @@ pub const ALL_GROUPS: &str = "*";
 /// What a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission<'a> {
-    /// Reserve, confirm, cancel or resolve.
+    /// Hold, settle or cancel.
     Buy,
     /// Read reservations, products and sales.
     Read,

@@ -30,6 +30,7 @@ use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::limits::{FRAMES_IN_FLIGHT_MAX, ITEMS_MAX, REQUEST_BODY_MAX};
 pub use sluice_protocol::operation::RequestItems;
 use sluice_protocol::operation::{Operation, ReplyLength};
+use sluice_protocol::retired::RetiredRequest;
 use sluice_protocol::{
     ClusterId, DecodeError, FaultCode, FrameType, NodeId, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX,
 };
@@ -108,6 +109,13 @@ pub enum SessionEvent<'a> {
     },
     /// A ping. The session has already answered it.
     Ping,
+    /// A frame of requests that Sluice no longer serves. The session has already answered it.
+    Retired {
+        /// Their kind.
+        request: RetiredRequest,
+        /// Their number.
+        items: usize,
+    },
     /// There is no complete frame. More bytes are needed.
     NeedsInput,
     /// The connection has the maximum number of unanswered frames. Do not read further.
@@ -140,7 +148,8 @@ impl SessionFault {
 fn fault_text(code: FaultCode) -> &'static str {
     match code {
         FaultCode::NoCommonVersion => {
-            "this server supports only the protocol versions 1 to 7: use another client"
+            "this server supports only the protocol versions 6 and 7: move the program to `Shop` \
+             of 0.1.3 or later, and upgrade each door, front node and connector"
         }
         FaultCode::HelloExpected => "the first frame of a connection must be a hello",
         FaultCode::HelloRepeated => "a connection can have only one hello, its first frame",
@@ -286,6 +295,10 @@ impl ServerSession {
                     items,
                     texts,
                 });
+            }
+            Ok(ParsedFrame::Retired(request)) => {
+                self.outbound.push_retired(request, &header);
+                return Ok(SessionEvent::Retired { request, items: header.count.into() });
             }
             Ok(ParsedFrame::Hello(hello, version)) => {
                 self.handshake_done = true;
@@ -440,6 +453,7 @@ enum ParsedFrame<'a> {
     /// A hello, and the highest version that both sides support.
     Hello(Hello<'a>, u8),
     Request(RequestItems<'a>, FrameTexts),
+    Retired(RetiredRequest),
 }
 
 /// Decodes a frame that is a request or a hello.
@@ -449,6 +463,9 @@ fn parse_frame<'a>(header: &Header, frame: &'a [u8]) -> Result<ParsedFrame<'a>, 
     if let FrameType::Request(operation) = header.kind {
         let (items, texts) = header.split_body(body)?;
         return Ok(ParsedFrame::Request(RequestItems::parse(operation, items)?, texts.into()));
+    }
+    if let FrameType::Retired(request) = header.kind {
+        return Ok(ParsedFrame::Retired(request));
     }
     let hello = Hello::decode(body)?;
     let version = hello.version_max.min(PROTOCOL_VERSION_MAX);

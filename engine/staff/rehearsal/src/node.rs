@@ -177,7 +177,7 @@ impl NodeState {
         loop {
             match session.next_event().expect("the client keeps to the protocol") {
                 SessionEvent::Hello { .. } => session.send_welcome(NODE, "", self.now.system_ms),
-                SessionEvent::Ping => {}
+                SessionEvent::Ping | SessionEvent::Retired { .. } => {}
                 SessionEvent::NeedsInput | SessionEvent::AtFrameLimit => return,
                 SessionEvent::Request { correlation, budget_ms, items, texts } => {
                     let mut commit;

@@ -1,21 +1,18 @@
-//! A part of the example: the shop prepares a sale with tickets, a tier and a ban, sells,
-//! and removes the sale. This file has the frames as values. `access_bytes.rs` has their bytes.
+//! A part of the example: the shop changes a sale with tickets, a tier and a ban, and removes
+//! it. This file has the frames as values. `access_bytes.rs` has their bytes.
 
 use sluice_protocol::ban::{AddBanItem, BanReply, BanTerms, BanView, ListBansItem, UserIdItem};
-use sluice_protocol::request::{
-    self, ProductIdItem, ProductTerms, PutProductItem, RequestItem, ReserveItem,
-};
+use sluice_protocol::request::{self, ProductIdItem, ProductTerms, PutProductItem, RequestItem};
 use sluice_protocol::response::{self, LedgerPosition, ProductReply, ProductView};
 use sluice_protocol::sale::{
-    KeyView, PutSaleItem, RateLimit, RateScope, SaleChange, SaleKeyItem, SaleName, SalePageItem,
+    KeyView, PutSaleItem, RateLimit, SaleChange, SaleKeyItem, SaleName, SalePageItem,
     SaleProductItem, SaleReply, SaleSettings, SaleView,
 };
-use sluice_protocol::ticket::{Ticket, TicketClaims, TicketFault, TicketReserveItem};
-use sluice_protocol::tier::{PutTierItem, TierReply, TierTerms, TierView};
-use sluice_protocol::{Answer, FrameKind, ProductId, ReservationId, UserId};
+use sluice_protocol::tier::{TierReply, TierTerms, TierView};
+use sluice_protocol::{Answer, FrameKind, ProductId, UserId};
 use zerocopy::{Immutable, IntoBytes};
 
-use super::{ANNA, BEN, CLEO, HOLD_MS, NOON, body_of, encode};
+use super::{BEN, HOLD_MS, NOON, body_of, encode};
 use crate::tickets::{self, KEY_ID};
 
 const BOOTS: ProductId = ProductId(43);
@@ -64,7 +61,6 @@ impl Exchanges {
 pub(super) fn example_frames() -> Vec<(String, Vec<u8>)> {
     let mut session = Exchanges { frames: Vec::new(), correlation: 33 };
     prepare(&mut session);
-    sell(&mut session);
     close_and_read(&mut session);
     remove(&mut session);
     session.frames
@@ -77,34 +73,13 @@ fn prepare(session: &mut Exchanges) {
     session.add("put-sale", FrameKind::PutSale, &[sale], &[changed(24)]);
     let key = SaleKeyItem::new(launch(), KEY_ID, tickets::secret());
     session.add("add-sale-key", FrameKind::AddSaleKey, &[key], &[changed(25)]);
-    let product = SaleProductItem::new(launch(), BOOTS);
-    session.add("add-sale-product", FrameKind::AddSaleProduct, &[product], &[done(26, 13)]);
-    let tier = PutTierItem::new(BOOTS, MEMBERS, MEMBER_TERMS);
-    session.add("put-tier", FrameKind::PutTier, &[tier], &[done(27, 14)]);
+    session.correlation = 38;
     session.add("add-ban", FrameKind::AddBan, &[AddBanItem::new(BEN, BAN)], &[changed(28)]);
     session.add("open-sale", FrameKind::OpenSale, &[launch()], &[changed(29)]);
 }
 
-fn sell(session: &mut Exchanges) {
-    let (kind, annas) = (FrameKind::ReserveWithTicket, tickets::ticket());
-    let reserved = Answer::reserved(at(30), 15, deadline_ms(30));
-    session.add("reserve-with-ticket", kind, &[reserve(0xa1, ANNA, 2, annas)], &[reserved]);
-    let items = [
-        reserve(0xb2, BEN, 1, plain_ticket(BEN)),
-        reserve(0xc3, CLEO, 1, annas),
-        reserve(0xc4, CLEO, 1, plain_ticket(CLEO)),
-        reserve(0xc5, CLEO, 1, plain_ticket(CLEO)),
-    ];
-    let answers = [
-        Answer::banned(at(30), &BAN),
-        Answer::bad_ticket(at(30), TicketFault::WrongUser),
-        Answer::reserved(at(31), 16, deadline_ms(31)),
-        Answer::limited(RateScope::User, 30_000),
-    ];
-    session.add("reserve-rejected", kind, &items, &answers);
-}
-
 fn close_and_read(session: &mut Exchanges) {
+    session.correlation = 42;
     let tier = TierReply::new(done(31, 0), Some((BOOTS, tier_view())));
     session.add("list-tiers", FrameKind::ListTiers, &[ProductIdItem::new(BOOTS)], &[tier]);
     let ban = BanReply::new(done(31, 0), Some(ban_view()));
@@ -159,17 +134,6 @@ fn changed(index: u64) -> Answer {
     Answer::done_without_event(at(index), true)
 }
 
-/// A ticket without a tier, for any reservation id.
-fn plain_ticket(user: UserId) -> Ticket {
-    tickets::key().sign(&TicketClaims { user, tier: 0, reservation: None, ..tickets::claims() })
-}
-
-/// A request whose id was created at noon, and has `id_end` as its lowest byte.
-fn reserve(id_end: u8, user: UserId, quantity: u32, ticket: Ticket) -> TicketReserveItem {
-    let id = ReservationId(tickets::RESERVATION.0 & !0xff | u128::from(id_end));
-    TicketReserveItem { reserve: ReserveItem::new(id, BOOTS, user, quantity), ticket }
-}
-
 fn tier_view() -> TierView {
     TierView { tier: MEMBERS, terms: MEMBER_TERMS, taken: 2 }
 }
@@ -198,14 +162,10 @@ fn requests_decode_to_their_values() {
     assert_eq!((sale.name, sale.change()), (launch(), CHANGE));
     let key: SaleKeyItem = first_item("add-sale-key");
     assert_eq!((key.name, key.key_id(), key.secret), (launch(), KEY_ID, tickets::secret()));
-    let product: SaleProductItem = first_item("add-sale-product");
+    let product: SaleProductItem = first_item("remove-sale-product");
     assert_eq!((product.name, product.product()), (launch(), BOOTS));
-    let tier: PutTierItem = first_item("put-tier");
-    assert_eq!((tier.product(), tier.tier, tier.terms()), (BOOTS, MEMBERS, MEMBER_TERMS));
     let ban: AddBanItem = first_item("add-ban");
     assert_eq!((ban.user(), ban.terms()), (BEN, BAN));
-    let reserve: TicketReserveItem = first_item("reserve-with-ticket");
-    assert_eq!((reserve.reserve.user(), reserve.ticket.claims()), (ANNA, tickets::claims()));
     let page: SalePageItem = first_item("list-sale-products");
     assert_eq!((page.name, page.first_product(), page.limit()), (launch(), ProductId(0), 100));
     let page: ListBansItem = first_item("list-bans");
@@ -215,13 +175,6 @@ fn requests_decode_to_their_values() {
 
 #[test]
 fn replies_decode_to_their_values() {
-    let body = body_of("reserve-rejected-reply");
-    let [banned, bad_ticket, _, limited] = response::parse_items::<Answer>(&body).unwrap() else {
-        panic!("expected four answers")
-    };
-    assert_eq!((banned.banned_until_ms(), banned.ban_reason()), (BAN.until_ms, BAN.reason));
-    assert_eq!(bad_ticket.ticket_fault(), Some(TicketFault::WrongUser));
-    assert_eq!((limited.rate_scope(), limited.retry_after_ms()), (Some(RateScope::User), 30_000));
     let body = body_of("put-sale-reply");
     assert!(response::parse_items::<Answer>(&body).unwrap()[0].has_changed());
     let body = body_of("list-sales-reply");

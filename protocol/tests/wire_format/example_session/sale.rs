@@ -1,22 +1,20 @@
 //! The first half of the example: a shop connects, creates a product, sells it, and changes its
 //! stock. This file has the frames as values. `example_session.rs` has their bytes.
 
+use sluice_protocol::cart::attempt_id;
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
-use sluice_protocol::header::FrameHeader;
 use sluice_protocol::request::{
     self, ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem,
-    ReserveItem, StockChangeItem,
+    StockChangeItem,
 };
 use sluice_protocol::response::{
     self, Answer, LedgerPosition, ProductRecord, ProductReply, ProductView, ReservationReply,
     ReservationState, ReservationView, Status,
 };
-use sluice_protocol::{ClusterId, FaultCode, FrameKind, NodeId, PROTOCOL_VERSION, ProductId};
-use zerocopy::IntoBytes;
+use sluice_protocol::{ClusterId, FaultCode, FrameKind, NodeId, PROTOCOL_VERSION_MAX, ProductId};
 
 use super::{
-    ANNA, ANNAS, BEN, BENS, CLEO, CLEOS, DAMAGE, DEADLINE, DELIVERY, HOLD_MS, NOON,
-    RESERVE_BUDGET_MS, SHOES, at, body_of, encode, frame, golden,
+    ANNA, ANNAS, CLEOS, DAMAGE, DELIVERY, HOLD_MS, NOON, SHOES, at, body_of, encode, frame,
 };
 
 fn annas() -> ReservationView {
@@ -47,11 +45,6 @@ fn shoes(stock: u64, free: u64, sealed: bool) -> ProductView {
     }
 }
 
-fn again(mut item: ReserveItem) -> ReserveItem {
-    item.attempt = 1;
-    item
-}
-
 fn terms() -> ProductTerms {
     ProductTerms {
         opens_ms: 0,
@@ -70,19 +63,19 @@ pub(super) fn greetings() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         ("hello", frame(FrameKind::Hello, 0, 0, 0, 0, &hello_body)),
         ("welcome", frame(FrameKind::Welcome, 0, 0, 0, 0, &welcome_body)),
-        ("ping", frame(FrameKind::Ping, PROTOCOL_VERSION, 0, 0, 1, &[])),
-        ("pong", frame(FrameKind::Pong, PROTOCOL_VERSION, 0, 0, 1, &[])),
+        ("ping", frame(FrameKind::Ping, PROTOCOL_VERSION_MAX, 0, 0, 1, &[])),
+        ("pong", frame(FrameKind::Pong, PROTOCOL_VERSION_MAX, 0, 0, 1, &[])),
         ("fault", frame(FrameKind::Fault, 0, 0, 0, 0, &fault_body)),
     ]
 }
 
 fn hello() -> Hello<'static> {
-    Hello { version_min: 1, version_max: 1, name: "shop", credentials: b"" }
+    Hello { version_min: 7, version_max: 7, name: "shop", credentials: b"" }
 }
 
 fn welcome() -> Welcome<'static> {
     Welcome {
-        version: 1,
+        version: 7,
         items_max: 1024,
         body_max: 65_536,
         frames_in_flight_max: 256,
@@ -99,42 +92,24 @@ fn fault() -> ProtocolFault<'static> {
 }
 
 pub(super) fn sale() -> Vec<(&'static str, Vec<u8>)> {
-    let wanted = [
-        ReserveItem::new(ANNAS, SHOES, ANNA, 1),
-        ReserveItem::new(BENS, SHOES, BEN, 3),
-        ReserveItem::new(CLEOS, SHOES, CLEO, 2),
-    ];
-    let reserve_answers = [
-        Answer::reserved(at(3), 3, DEADLINE),
-        Answer::insufficient(at(3), 0, 3, DEADLINE),
-        Answer::reserved(at(3), 4, DEADLINE),
-    ];
     vec![
         (
             "put-product",
             encode(FrameKind::PutProduct, 2, &[PutProductItem::new(SHOES, Some(3), terms())]),
         ),
         ("put-product-reply", encode(FrameKind::PutProductReply, 2, &[Answer::done(at(2), 2)])),
-        (
-            "reserve",
-            frame(
-                FrameKind::Reserve,
-                PROTOCOL_VERSION,
-                3,
-                RESERVE_BUDGET_MS,
-                3,
-                wanted.as_slice().as_bytes(),
-            ),
-        ),
-        ("reserve-reply", encode(FrameKind::ReserveReply, 3, &reserve_answers)),
-        ("reserve-again", encode(FrameKind::Reserve, 4, &[again(wanted[0])])),
-        ("reserve-again-reply", encode(FrameKind::ReserveReply, 4, &[already_held()])),
         ("confirm", encode(FrameKind::Confirm, 5, &[ReservationIdItem::new(ANNAS)])),
         ("confirm-reply", encode(FrameKind::ConfirmReply, 5, &[Answer::confirmed(at(5), 5)])),
         ("cancel", encode(FrameKind::Cancel, 6, &[ReservationIdItem::with_reason(CLEOS, 17)])),
         ("cancel-reply", encode(FrameKind::CancelReply, 6, &[Answer::cancelled(at(6), 6)])),
-        ("resolve", encode(FrameKind::Resolve, 7, &[ReservationIdItem::new(BENS)])),
-        ("resolve-reply", encode(FrameKind::ResolveReply, 7, &[Answer::tombstone(at(7))])),
+        (
+            "give-up-attempt",
+            encode(FrameKind::GiveUpAttempt, 7, &[ReservationIdItem::new(attempt_id(0xb2))]),
+        ),
+        (
+            "give-up-attempt-reply",
+            encode(FrameKind::GiveUpAttemptReply, 7, &[Answer::tombstone(at(7))]),
+        ),
         (
             "query-reservation",
             encode(FrameKind::QueryReservation, 8, &[ReservationIdItem::new(ANNAS)]),
@@ -149,10 +124,6 @@ pub(super) fn sale() -> Vec<(&'static str, Vec<u8>)> {
             encode(FrameKind::QueryProductReply, 9, &[read_product(at(7), shoes(3, 2, false))]),
         ),
     ]
-}
-
-fn already_held() -> Answer {
-    Answer::already(at(4), ReservationState::Held, 3, DEADLINE)
 }
 
 fn read_reservation() -> ReservationReply {
@@ -194,22 +165,6 @@ fn greetings_decode_to_their_values() {
 
 #[test]
 fn requests_decode_to_their_values() {
-    let header = FrameHeader::parse(&golden("reserve")).unwrap().unwrap();
-    assert_eq!((header.budget_ms, header.correlation, header.count), (RESERVE_BUDGET_MS, 3, 3));
-
-    let body = body_of("reserve");
-    let items = request::parse_items::<ReserveItem>(&body).unwrap();
-    let read: Vec<_> = items
-        .iter()
-        .map(|item| (item.id(), item.product(), item.user(), item.quantity()))
-        .collect();
-    assert_eq!(read, [(ANNAS, SHOES, ANNA, 1), (BENS, SHOES, BEN, 3), (CLEOS, SHOES, CLEO, 2)]);
-    assert!(items.iter().all(|item| item.attempt == 0));
-    assert_eq!(
-        request::parse_items::<ReserveItem>(&body_of("reserve-again")).unwrap()[0].attempt,
-        1
-    );
-
     let body = body_of("cancel");
     let item = request::parse_items::<ReservationIdItem>(&body).unwrap()[0];
     assert_eq!((item.id(), item.reason()), (CLEOS, 17));
@@ -232,30 +187,6 @@ fn requests_decode_to_their_values() {
 
 #[test]
 fn replies_decode_to_their_values() {
-    let body = body_of("reserve-reply");
-    let [annas_answer, bens_answer, cleos_answer] = response::parse_items::<Answer>(&body).unwrap()
-    else {
-        panic!("expected three answers")
-    };
-    assert_eq!(
-        (annas_answer.status(), annas_answer.state()),
-        (Some(Status::Reserved), ReservationState::Held)
-    );
-    assert_eq!((annas_answer.sequence(), annas_answer.deadline_ms()), (3, DEADLINE));
-    assert_eq!(annas_answer.as_of(), at(3));
-    assert_eq!(
-        (bens_answer.status(), bens_answer.state()),
-        (Some(Status::Insufficient), ReservationState::None)
-    );
-    assert_eq!(
-        (bens_answer.free(), bens_answer.held(), bens_answer.earliest_return_ms()),
-        (0, 3, DEADLINE)
-    );
-    assert_eq!(cleos_answer.sequence(), 4);
-
-    let body = body_of("reserve-again-reply");
-    assert_eq!(response::parse_items::<Answer>(&body).unwrap(), [already_held()]);
-
     let body = body_of("query-reservation-reply");
     let reply = response::parse_items::<ReservationReply>(&body).unwrap()[0];
     assert_eq!(

@@ -5,13 +5,13 @@
 //! refuses.
 
 use sluice_protocol::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
+use sluice_protocol::cart::{CartItem, TicketCartItem};
 use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_NAME_MAX};
 use sluice_protocol::request::parse_items;
 use sluice_protocol::response::{self, ProductReply};
 use sluice_protocol::sale::{
     PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply,
 };
-use sluice_protocol::ticket::TicketReserveItem;
 use sluice_protocol::tier::{PutTierItem, TierReply};
 use sluice_protocol::{DecodeError, FrameKind};
 
@@ -22,11 +22,6 @@ use super::consumers::{self, assert_only_reserved_rejected, parse_rows};
 /// bytes. It passes all other kinds to [`consumers::read`].
 pub(super) fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
     match kind {
-        FrameKind::ReserveWithTicket => {
-            for item in parse_items::<TicketReserveItem>(body)? {
-                drop((format!("{item:?}"), item.ticket.is_well_formed()));
-            }
-        }
         FrameKind::PutSale => {
             for item in parse_items::<PutSaleItem>(body)? {
                 assert_eq!(PutSaleItem::new(item.name, item.change()).change(), item.change());
@@ -57,7 +52,7 @@ pub(super) fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
 
 #[test]
 fn truncated_items_of_sales_tiers_and_bans_are_refused() {
-    assert_truncated_is_rejected::<TicketReserveItem>();
+    assert_truncated_is_rejected::<TicketCartItem>();
     assert_truncated_is_rejected::<PutSaleItem>();
     assert_truncated_is_rejected::<SaleName>();
     assert_truncated_is_rejected::<SalePageItem>();
@@ -94,7 +89,11 @@ fn every_reserved_bit_of_the_items_must_be_zero() {
 /// an application server uses for all buyers.
 #[test]
 fn no_bit_of_a_ticket_causes_a_fault() {
-    assert_only_reserved_rejected::<TicketReserveItem>(|at, _| {
-        (37..40).contains(&at).then_some(at)
-    });
+    let mut item = [0; size_of::<TicketCartItem>()];
+    for bit in size_of::<CartItem>() * 8..item.len() * 8 {
+        item[bit / 8] ^= 1 << (bit % 8);
+        let ticket =
+            parse_items::<TicketCartItem>(&item).expect("a ticket has any bytes")[0].ticket;
+        drop((format!("{ticket:?}"), ticket.is_well_formed()));
+    }
 }

@@ -150,7 +150,10 @@ impl AccessCheck<'_> {
         attempt: &mut SaleAccess,
     ) -> Result<UserCredentials, AccessRejection> {
         if self.sale.is_none() && self.ticket.is_none() {
-            return Ok(UserCredentials { ban: self.ban(attempt.user), ticket: TicketVerdict::Absent });
+            return Ok(UserCredentials {
+                ban: self.ban(attempt.user),
+                ticket: TicketVerdict::Absent,
+            });
         }
         if let Err(fault) = self.check_claims(attempt) {
             return Ok(UserCredentials { ban: None, ticket: TicketVerdict::Invalid(fault as u8) });
@@ -189,10 +192,7 @@ impl AccessCheck<'_> {
     }
 
     /// Takes a token of the user for a request that may need no ticket.
-    pub(super) fn take_user_token(
-        &self,
-        attempt: &mut SaleAccess,
-    ) -> Result<(), AccessRejection> {
+    pub(super) fn take_user_token(&self, attempt: &mut SaleAccess) -> Result<(), AccessRejection> {
         if let Some(bucket) = self.user_bucket(attempt)
             && !attempt.has_user_token
         {
@@ -206,10 +206,7 @@ impl AccessCheck<'_> {
     /// product. Then users learn that the product is closed or sold out, even while the bucket is
     /// empty.
     #[inline]
-    pub(super) fn take_sale_token(
-        &self,
-        attempt: &mut SaleAccess,
-    ) -> Result<(), AccessRejection> {
+    pub(super) fn take_sale_token(&self, attempt: &mut SaleAccess) -> Result<(), AccessRejection> {
         if let Some(sale) =
             self.sale.filter(|sale| sale.bucket.is_some() && !attempt.has_sale_token)
         {

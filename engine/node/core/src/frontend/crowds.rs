@@ -150,8 +150,7 @@ impl CrowdCart {
         let mut attempt = SaleAccess::new(self.item.reserve.user().0);
         if let Some(CrowdTicket { ticket, signature }) = self.ticket.as_deref() {
             attempt.signature = *signature;
-            attempt.borrows_ticket =
-                context.lender_of(ticket, attempt.user).is_some();
+            attempt.borrows_ticket = context.lender_of(ticket, attempt.user).is_some();
         }
         attempt
     }

@@ -3,8 +3,8 @@
 use sluice_protocol::Answer;
 use sluice_protocol::response::LedgerPosition;
 
-use super::hold_attempt::HoldAttempt;
 use super::crowds::CrowdCart;
+use super::hold_attempt::HoldAttempt;
 use super::pending_frames::{PendingFrame, ReplyTarget};
 use super::routing::RoutedHolds;
 use super::{BUSY_RETRY_MS, Frontend};
@@ -56,7 +56,10 @@ pub(super) struct DeferredRequest {
 #[derive(Debug)]
 pub(super) enum WaitingHolds {
     /// One hold, and the position of its first item in the frame.
-    Alone { first: u16, hold: Box<HoldAttempt> },
+    Alone {
+        first: u16,
+        hold: Box<HoldAttempt>,
+    },
     Crowd(Vec<CrowdCart>),
 }
 

@@ -206,6 +206,7 @@ impl Frontend {
 
     #[inline]
     fn prefetch_buyer(&self, later: &ReserveItem) {
+        self.published.bans.prefetch(later.user());
         let Some(keys) = &self.keys else { return };
         // Long runs of holds have the same round and the same decision.
         if let Some(last) = self.hold_scratch.demand.products.first() {

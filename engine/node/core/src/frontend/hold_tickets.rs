@@ -47,7 +47,8 @@ impl HoldDecider<'_> {
             }
             let tickets = access.sale.and_then(|sale| sale.tickets.as_deref());
             let tickets = tickets.filter(|_| matches!(fault, None | Some(TicketFault::Expired)));
-            let checked = tickets.filter(|it| it.summary().checks_keys && !self.hold.terms().waits());
+            let checked =
+                tickets.filter(|it| it.summary().checks_keys && !self.hold.terms().waits());
             self.hold.picks.push(TicketPick {
                 product: wanted.product,
                 holder: lender.unwrap_or(user),

@@ -15,14 +15,7 @@ impl Frontend {
         let is_exhausted = level <= MemoryLevel::Exhausted;
         match request {
             // Each buyer adds to the ledger, so these are rejected first.
-            Reserve(_)
-            | ReserveWithTicket(_)
-            | ReserveFor(_)
-            | ReserveBasket(_)
-            | ReserveBasketWithTicket(_)
-            | HoldCartWithTicket(_)
-            | HoldPurchaseWithTicket(_)
-            | MoveHold(_)
+            HoldPurchaseWithTicket(_)
             | MovePlace(_)
             | ImportBuyers(_)
             | JoinLine(_)
@@ -32,7 +25,7 @@ impl Frontend {
             | ClaimTicket(_)
             | ClaimItems(_) => true,
             // An empty cart ends a hold, and only an unknown one would add a record.
-            HoldCart(items) | HoldPurchase(items) => {
+            HoldPurchase(items) => {
                 items.iter().any(|it| it.reserve.quantity() > 0)
                     || (is_exhausted && self.has_unknown_id(items.iter().map(|it| it.reserve.id())))
             }
@@ -48,12 +41,11 @@ impl Frontend {
             | SetStock(_)
             | Return(_)
             | ReplaceOrder(_)
-            | PutTier(_)
             | StageDrop(_)
             | CommitDrop(_)
             | AddBan(_) => is_exhausted,
             // An unknown id would become a tombstone.
-            Cancel(items) | Resolve(items) => {
+            Cancel(items) | GiveUpAttempt(items) => {
                 is_exhausted && self.has_unknown_id(items.iter().map(|it| it.id()))
             }
             // Money has moved or is about to, so these pass even if they add a record.
@@ -61,8 +53,6 @@ impl Frontend {
             // These writes need little or no new memory, or help to free some.
             Confirm(_)
             | Extend(_)
-            | ConfirmVersion(_)
-            | ConfirmCart(_)
             | Seal(_)
             | Retire(_)
             | RaiseLimits(_)
@@ -82,12 +72,10 @@ impl Frontend {
             | OpenSale(_)
             | CloseSale(_)
             | RemoveSale(_)
-            | AddSaleProduct(_)
             | RemoveSaleProduct(_)
             | AddSaleKey(_)
             | RemoveSaleKey(_)
             | RemoveBan(_)
-            | SetSaleLimit(_)
             | PutLine(_)
             | RemoveLine(_)
             | PutBeaconValue(_)
@@ -106,7 +94,7 @@ impl Frontend {
             | AcceptReplacements(_) => false,
             // These write nothing to the log.
             Ping(()) | ExchangeBulletins(_) | QueryPurchase(_) | ListRefusals(_)
-            | ListVisits(_) | LockSale(_) | ReportHealth(_) => false,
+            | ListVisits(_) | ReportHealth(_) => false,
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_)
             | SignTicket(_) | ListSales(_) | ListSaleProducts(_) | ListTiers(_)

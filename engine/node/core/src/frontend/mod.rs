@@ -403,7 +403,9 @@ impl Frontend {
     /// Sends a whole frame to the replica.
     fn send_to_replica(&mut self, frame: NewFrame, operation: ReplicaOperation) {
         let item_indexes = match &operation {
-            ReplicaOperation::Commands(batch) | ReplicaOperation::CheckThenPropose(batch) => (0..batch.len() as u16).collect(),
+            ReplicaOperation::Commands(batch) | ReplicaOperation::CheckThenPropose(batch) => {
+                (0..batch.len() as u16).collect()
+            }
             _ => Vec::new(),
         };
         self.send_items_to_replica(frame, operation, item_indexes, Vec::new());

@@ -39,7 +39,7 @@ impl Frontend {
             R::HoldPurchaseWithTicket(items) => {
                 return self.submit_holds(frame, items, |it| (&it.line, Some(&it.ticket)), now);
             }
-            R::Resolve(items) => return self.give_up_attempts(frame, items),
+            R::GiveUpAttempt(items) => return self.give_up_attempts(frame, items),
             R::Confirm(items) => Commands(Batch::Confirm(each(items, |item| item.id().0))),
             R::Cancel(items) => Commands(Batch::Cancel(each(items, cancel))),
             R::Extend(items) => Commands(Batch::Extend(each(items, extension))),
@@ -92,7 +92,9 @@ impl Frontend {
             }
 
             // Who may buy.
-            R::PutSale(item) => ReplicaOperation::CheckThenPropose(Batch::Sales(vec![SaleCommand::Put(*item)])),
+            R::PutSale(item) => {
+                ReplicaOperation::CheckThenPropose(Batch::Sales(vec![SaleCommand::Put(*item)]))
+            }
             R::OpenSale(name) => sales(vec![SaleCommand::Open(*name)]),
             R::CloseSale(name) => sales(vec![SaleCommand::Close(*name)]),
             R::RemoveSale(name) => sales(vec![SaleCommand::Remove(*name)]),
@@ -199,7 +201,6 @@ impl Frontend {
             R::Resume(item) => Commands(Batch::Resume(vec![*item])),
             R::QueryRestore(ids) => ReplicaOperation::ReadRestore(each(ids, |id| id.product())),
             R::CheckOldNodes(_) => ReplicaOperation::CheckOldNodes,
-            _ => return self.forbid(target, request.len()), // TEMP
         };
         self.send_to_replica(frame, operation);
     }

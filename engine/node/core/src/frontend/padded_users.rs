@@ -108,12 +108,6 @@ mod tests {
             (Operation::HoldPurchase, 24),
             (Operation::HoldPurchaseWithTicket, 24),
             (Operation::ReturnPurchase, 40),
-            (Operation::Reserve, 24),
-            (Operation::ReserveWithTicket, 24),
-            (Operation::ReserveFor, 24),
-            (Operation::ReserveBasket, 24),
-            (Operation::ReserveBasketWithTicket, 24),
-            (Operation::MoveHold, 16),
             (Operation::ReplaceOrder, 0),
             (Operation::Return, 40),
             (Operation::AddBan, 0),
@@ -122,9 +116,6 @@ mod tests {
             (Operation::MovePlace, 0),
             (Operation::MovePlaceToTier, 0),
             (Operation::JoinLineOnce, 32),
-            (Operation::HoldCart, 24),
-            (Operation::HoldCartWithTicket, 24),
-            (Operation::ConfirmCart, 24),
             (Operation::ForgetUser, 0),
         ];
         assert_eq!(found.collect::<Vec<_>>(), expected);

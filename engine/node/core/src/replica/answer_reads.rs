@@ -17,7 +17,7 @@ use super::read_index::{read_index_context, read_index_number};
 use super::{Replica, ReplicaActions};
 use crate::fault::mutant;
 use crate::frontend::BUSY_RETRY_MS;
-use crate::request::{ReplicaOperation, ReplicaRequest};
+use crate::request::ReplicaOperation;
 use crate::time::Moment;
 
 /// On the leader.

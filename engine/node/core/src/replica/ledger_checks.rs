@@ -41,8 +41,14 @@ impl LedgerCheck<'_> {
                 while let rest @ [first, ..] = &commands[answers.len()..] {
                     let items = &rest[..first.item.item_count.into()];
                     let start = request.item_indexes[answers.len()];
-                    let result =
-                        self.check_hold(request, start, items, &mut demand, &mut tokens, &mut rounds);
+                    let result = self.check_hold(
+                        request,
+                        start,
+                        items,
+                        &mut demand,
+                        &mut tokens,
+                        &mut rounds,
+                    );
                     add_answers(&mut answers, result, items.len());
                 }
                 CommandBatch::Cart(unanswered(commands, &answers))

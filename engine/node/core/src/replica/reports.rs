@@ -74,7 +74,6 @@ impl Replica {
         let index = self.applied.ledger().index();
         if self.node.store().take_newer_snapshot_needed() {
             self.snapshots.request();
-            self.snapshots.postpone(0);
         }
         if self.snapshots.check_due(index) {
             let meta = self.snapshot_meta(index);

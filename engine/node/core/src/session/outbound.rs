@@ -4,8 +4,10 @@
 //! its replies slowly, the buffer does not grow beyond twice the unsent bytes.
 
 use sluice_protocol::handshake::ProtocolFault;
-use sluice_protocol::header::{self, HEADER_LEN};
-use sluice_protocol::{FaultCode, FrameType};
+use sluice_protocol::header::{self, HEADER_LEN, Header};
+use sluice_protocol::retired::RetiredRequest;
+use sluice_protocol::{Answer, FaultCode, FrameType};
+use zerocopy::IntoBytes;
 
 /// The maximum capacity of an empty buffer, in bytes. A larger buffer is freed when it is empty.
 /// This capacity is enough for a few replies to single requests, so those need no allocation.
@@ -45,6 +47,16 @@ impl OutboundBuffer {
     pub(super) fn push_fault(&mut self, code: FaultCode, text: &str) {
         self.push_frame(FrameType::Fault, 0, 0, 0, |out| {
             ProtocolFault { code: code as u16, text }.encode(out);
+        });
+    }
+
+    /// Appends the reply to the frame of a retired request with this header.
+    #[cold]
+    pub(super) fn push_retired(&mut self, request: RetiredRequest, header: &Header) {
+        let answers = vec![Answer::retired_request(); header.count.into()];
+        let kind = FrameType::RetiredReply(request);
+        self.push_frame(kind, header.version, header.count, header.correlation, |out| {
+            out.extend_from_slice(answers.as_bytes());
         });
     }
 

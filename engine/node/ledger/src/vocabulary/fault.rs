@@ -177,20 +177,10 @@ mutants! {
     TokenNotReturned = "token_not_returned", Replaced, Proves("gate");
     /// Units keep returning although requests wait long, so these requests queue for them.
     ReturnsNeverPause = "returns_never_pause", Occurred;
-    /// The refusal of an unmarked request uses up its single-use ticket.
-    TicketRefusalRemembered = "ticket_refusal_remembered", Occurred;
-    /// The leader evicts the refusals of fresh ids, so other fresh ids are too old.
-    FreshRefusalEvicted = "fresh_refusal_evicted", Occurred, Proves("honest_ids");
-    /// A node ignores the refusals that a leader has handed over.
-    HandOverIgnored = "hand_over_ignored", Occurred;
-    /// While ledger time is ahead of the clocks, new ids count as old.
-    IdsAgeByLedgerTime = "ids_age_by_ledger_time", Occurred;
-    /// A retry is refused without the log, like a first attempt, so its refusal is not remembered.
+    /// A retry is refused without the log, although an earlier attempt may still take units.
     RetryAnsweredWithoutLog = "retry_answered_without_log", Proves("outcome");
     /// A request is refused without a ReadIndex, so "sold out" from a deposed leader may be stale.
     RefusalWithoutReadIndex = "refusal_without_read_index", Proves("linearizability");
-    /// The leader forgets that it refused an unmarked request, so a late copy takes units.
-    UnmarkedRefusalForgotten = "unmarked_refusal_forgotten", Proves("copies");
     /// A ticket with a wrong signature is accepted.
     SignatureUnchecked = "signature_unchecked", Proves("tickets");
     /// The rate limit for the whole sale is not enforced.

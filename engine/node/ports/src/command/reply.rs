@@ -159,8 +159,7 @@ impl AdapterReply {
 
 impl From<Report> for AdapterReply {
     fn from(report: Report) -> Self {
-        // Only the older carts of the native protocol have this field.
-        let mut report = Box::new(Report { sent_us: None, ..report });
+        let mut report = Box::new(report);
         add_server_time(&mut report);
         Self { report, view: None }
     }

@@ -208,8 +208,6 @@ fn success_response(reply: ReplyShape, report: &Json) -> Json {
 fn problem_schema(report: &Json) -> Json {
     let text = |help| json!({ "type": "string", "description": help });
     let mut fields = report.clone();
-    // No reply of a port has it.
-    fields.as_object_mut().expect("a report has fields").shift_remove("sent_us");
     fields["type"] = text("`urn:sluice:problem:` and the code.");
     fields["title"] = text("The code as words.");
     fields["lookup"] =

@@ -12,18 +12,8 @@ use sluice_protocol::{Answer, Status};
 
 use super::labels::{RejectionReason, Role};
 
-/// The kinds of requests that reserve units. Each item of a basket counts as one request.
-pub const RESERVE_KINDS: [Operation; 9] = [
-    Operation::Reserve,
-    Operation::ReserveWithTicket,
-    Operation::ReserveFor,
-    Operation::ReserveBasket,
-    Operation::ReserveBasketWithTicket,
-    Operation::HoldCart,
-    Operation::HoldCartWithTicket,
-    Operation::HoldPurchase,
-    Operation::HoldPurchaseWithTicket,
-];
+/// The kinds of requests that hold units. Each item of a cart counts as one request.
+pub const HOLD_KINDS: [Operation; 2] = [Operation::HoldPurchase, Operation::HoldPurchaseWithTicket];
 
 /// The number of a request is the index of its row. `Operation::ALL` is in ascending order.
 const OPERATION_ROWS: usize = Operation::ALL[Operation::ALL.len() - 1] as usize + 1;
@@ -62,13 +52,13 @@ impl AnswerCounts {
         self.cells[kind as usize * STATUS_COLUMNS + status as usize].load(Relaxed)
     }
 
-    /// The number of answers with this status to reserve requests, with or without a ticket.
-    pub fn of_reserves(&self, status: Status) -> u64 {
-        RESERVE_KINDS.into_iter().map(|kind| self.get(kind, status)).sum()
+    /// The number of answers with this status to holds, with or without a ticket.
+    pub fn of_holds(&self, status: Status) -> u64 {
+        HOLD_KINDS.into_iter().map(|kind| self.get(kind, status)).sum()
     }
 }
 
-/// Rejected reserve requests by reason. During an attack most answers are rejections, so this is a
+/// Rejected holds by reason. During an attack most answers are rejections, so this is a
 /// flat table like [`AnswerCounts`].
 #[derive(Debug, Default)]
 pub struct RejectionCounts([AtomicU64; RejectionReason::ALL.len()]);

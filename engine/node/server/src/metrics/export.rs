@@ -14,7 +14,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use sluice_protocol::Status;
 use sluice_protocol::operation::Operation;
 
-use super::cells::{AnswerCounts, RESERVE_KINDS, RejectionCounts, RoleCell};
+use super::cells::{AnswerCounts, HOLD_KINDS, RejectionCounts, RoleCell};
 use super::histogram::{DurationHistogram, SizeHistogram};
 use super::labels::{RejectionReason, Role};
 
@@ -87,7 +87,7 @@ impl EncodeMetric for AnswerCounts {
         for &kind in Operation::ALL {
             for status in Status::ALL {
                 let answers = self.get(kind, *status);
-                if answers > 0 || RESERVE_KINDS.contains(&kind) {
+                if answers > 0 || HOLD_KINDS.contains(&kind) {
                     let labels = [("kind", kind.name()), ("status", status.name())];
                     ConstCounter::new(answers).encode(encoder.encode_family(&labels)?)?;
                 }

@@ -68,7 +68,7 @@ impl AnswerRatesCell {
     }
 }
 
-/// Returns four counts: all answers, and the granted, refused and limited reserve requests.
+/// Returns four counts: all answers, and the granted, refused and limited holds.
 fn count_answers(answers: &AnswerCounts) -> [u64; 4] {
     let all = |kind: Operation| -> u64 {
         Status::ALL.iter().map(|status| answers.get(kind, *status)).sum()
@@ -78,9 +78,9 @@ fn count_answers(answers: &AnswerCounts) -> [u64; 4] {
     let refusals = Status::ALL.iter().filter(|status| (16..48).contains(&(**status as u8)));
     [
         Operation::ALL.iter().copied().map(all).sum(),
-        answers.of_reserves(Status::Reserved),
-        refusals.map(|status| answers.of_reserves(*status)).sum(),
-        answers.of_reserves(Status::Limited),
+        answers.of_holds(Status::Reserved),
+        refusals.map(|status| answers.of_holds(*status)).sum(),
+        answers.of_holds(Status::Limited),
     ]
 }
 
@@ -92,13 +92,13 @@ mod tests {
     fn rates_are_computed_between_two_samples() {
         let (cell, answers) = (AnswerRatesCell::default(), AnswerCounts::default());
         cell.sample(&answers, 1000);
-        answers.add(Operation::Reserve, Status::Reserved, 300);
-        answers.add(Operation::Reserve, Status::Insufficient, 500);
-        answers.add(Operation::Reserve, Status::Busy, 100);
-        answers.add(Operation::ReserveWithTicket, Status::Reserved, 20);
-        answers.add(Operation::ReserveWithTicket, Status::BadTicket, 40);
-        answers.add(Operation::ReserveWithTicket, Status::Limited, 60);
-        answers.add(Operation::Confirm, Status::Confirmed, 100);
+        answers.add(Operation::HoldPurchase, Status::Reserved, 300);
+        answers.add(Operation::HoldPurchase, Status::Insufficient, 500);
+        answers.add(Operation::HoldPurchase, Status::Busy, 100);
+        answers.add(Operation::HoldPurchaseWithTicket, Status::Reserved, 20);
+        answers.add(Operation::HoldPurchaseWithTicket, Status::BadTicket, 40);
+        answers.add(Operation::HoldPurchaseWithTicket, Status::Limited, 60);
+        answers.add(Operation::Settle, Status::Confirmed, 100);
         cell.sample(&answers, 1500);
         assert_eq!(cell.get(), RateStats::default(), "the second sample came too early");
         cell.sample(&answers, 3000);

@@ -375,6 +375,7 @@ impl ClientConnection {
                 let address = requests.client_address(leader);
                 self.session.send_welcome(leader, &address, published.applied().time_ms);
             }
+            Ok(SessionEvent::Retired { request, items }) => requests.count_retired(request, items),
             Ok(SessionEvent::Ping) => {}
             Ok(SessionEvent::NeedsInput | SessionEvent::AtFrameLimit) => return false,
             Err(fault) => {

@@ -32,9 +32,6 @@ pub(super) fn refuse_mistakes(
         }
         SetCount(items) => refuse_some(items, |item| check.count(item)),
         Extend(items) => refuse_some(items, |item| check.deadline(item.deadline_ms())),
-        PutTier(items) => refuse_some(items, |item| {
-            check.time(RefusedField::SetAsideUntilMs, item.terms().set_aside_until_ms)
-        }),
         AddBan(items) => {
             refuse_some(items, |item| check.time(RefusedField::BanUntilMs, item.terms().until_ms))
         }
@@ -44,19 +41,16 @@ pub(super) fn refuse_mistakes(
         PutLine(item) => refuse_one(check.line(item)),
         // These contain no time and no new name that could be mistaken.
         Ping(()) | ReportHealth(_) => None,
-        Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
-        | Cancel(_) | Resolve(_) | Return(_) | QueryReservation(_) | ListReservations(_) => None,
-        ReserveBasket(_) | ReserveBasketWithTicket(_) => None,
-        HoldCart(_) | HoldCartWithTicket(_) | ConfirmCart(_) => None,
+        Confirm(_) | Cancel(_) | GiveUpAttempt(_) | Return(_) | QueryReservation(_)
+        | ListReservations(_) => None,
         HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) | QueryTurn(_) => None,
         AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => None,
-        MoveHold(_) | ReplaceOrder(_) | AcceptReplacements(_) => None,
+        ReplaceOrder(_) | AcceptReplacements(_) => None,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | Deliver(_) | WriteOff(_) | SetStock(_)
         | Seal(_) | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_)
         | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_) => None,
-        OpenSale(_) | CloseSale(_) | RemoveSale(_) | SetSaleLimit(_) | AddSaleProduct(_)
-        | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_) | SignTicket(_)
-        | ListSales(_) | ListSaleProducts(_) => None,
+        OpenSale(_) | CloseSale(_) | RemoveSale(_) | RemoveSaleProduct(_) | AddSaleKey(_)
+        | RemoveSaleKey(_) | SignTicket(_) | ListSales(_) | ListSaleProducts(_) => None,
         StageDrop(_) | SteerSale(_) | ReadDrop(_) | SetKeyLimit(_) | ListKeyLimits(_)
         | ForgetUser(_) | MovePlace(_) => None,
         ListTiers(_) | RemoveBan(_) | ListBans(_) | ImportBuyers(_) => None,
@@ -64,7 +58,7 @@ pub(super) fn refuse_mistakes(
         | ReportOutage(_) | ClaimTicket(_) | ClaimItems(_) | BindTicket(_) | LeaveLine(_)
         | QueryLine(_) | ExchangeBulletins(_) => None,
         JoinAtDoor(_) | BanAddress(_) => None,
-        QueryPurchase(_) | ListRefusals(_) | ListVisits(_) | LockSale(_) => None,
+        QueryPurchase(_) | ListRefusals(_) | ListVisits(_) => None,
         Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => None,
         RemoveGroup(_) | SeekGroup(_) | BindGroup(_) | Join(_) | Leave(_) | Ack(_) | Nak(_)
         | Redrive(_) | DropDeadLetter(_) | ListGroups(_) | ListMembers(_) | QueryBinding(_)
@@ -162,10 +156,7 @@ fn refuse_one(checked: Result<(), Answer>) -> Option<Vec<Answer>> {
     checked.err().map(|refusal| vec![refusal])
 }
 
-fn refuse_some<T>(
-    items: &[T],
-    check: impl Fn(&T) -> Result<(), Answer>,
-) -> Option<Vec<Answer>> {
+fn refuse_some<T>(items: &[T], check: impl Fn(&T) -> Result<(), Answer>) -> Option<Vec<Answer>> {
     if items.iter().all(|item| check(item).is_ok()) {
         return None;
     }

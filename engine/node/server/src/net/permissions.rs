@@ -103,27 +103,28 @@ pub(super) fn check_frame(
         }
         // Some groups are not enough for these.
         Ping(()) => false,
-        Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
-        | Cancel(_) | Resolve(_) | Extend(_) | Return(_) | QueryReservation(_) => false,
-        ReserveBasket(_) | ReserveBasketWithTicket(_) | MoveHold(_) | ReplaceOrder(_) => false,
-        HoldCart(_) | HoldCartWithTicket(_) | ConfirmCart(_) => false,
+        Confirm(_) | Cancel(_) | GiveUpAttempt(_) | Extend(_) | Return(_) | QueryReservation(_) => {
+            false
+        }
+        ReplaceOrder(_) => false,
         HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) | QueryTurn(_) => false,
         AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => false,
         PutProductWithHoldAge(_) | ReuseName(_) => false,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetStock(_) | Seal(_)
         | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_) | QueryReturnTerms(_)
         | QueryAvailability(_) | QueryDeal(_) => false,
-        PutSale(_) | OpenSale(_) | CloseSale(_) | RemoveSale(_) | SetSaleLimit(_)
-        | AddSaleProduct(_) | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_)
-        | SignTicket(_) | ListSales(_) | ListSaleProducts(_) => false,
+        PutSale(_) | OpenSale(_) | CloseSale(_) | RemoveSale(_) | RemoveSaleProduct(_)
+        | AddSaleKey(_) | RemoveSaleKey(_) | SignTicket(_) | ListSales(_) | ListSaleProducts(_) => {
+            false
+        }
         StageDrop(_) | CommitDrop(_) | SteerSale(_) | ReadDrop(_) | SetKeyLimit(_)
-        | ListKeyLimits(_) | ForgetUser(_) | MovePlace(_) | PutTier(_) | ListTiers(_)
-        | AddBan(_) | RemoveBan(_) | ListBans(_) | ImportBuyers(_) => false,
+        | ListKeyLimits(_) | ForgetUser(_) | MovePlace(_) | ListTiers(_) | AddBan(_)
+        | RemoveBan(_) | ListBans(_) | ImportBuyers(_) => false,
         PutLine(_) | RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | JoinLineOnce(_)
         | MovePlaceToTier(_) | ReportOutage(_) | ClaimTicket(_) | ClaimItems(_) | BindTicket(_)
         | LeaveLine(_) | QueryLine(_) | ExchangeBulletins(_) => false,
         JoinAtDoor(_) | BanAddress(_) => false,
-        QueryPurchase(_) | ListRefusals(_) | ListVisits(_) | LockSale(_) => false,
+        QueryPurchase(_) | ListRefusals(_) | ListVisits(_) => false,
         RemoveGroup(_) | Redrive(_) | DropDeadLetter(_) => false,
         TakeOver(_) | Resume(_) | QueryRestore(_) | CheckOldNodes(_) => false,
     };

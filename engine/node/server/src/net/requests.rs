@@ -19,6 +19,7 @@ use sluice_core::request::{FrameTexts, ReplyItems};
 use sluice_core::session::RequestItems;
 use sluice_protocol::NodeId;
 use sluice_protocol::operation::Operation;
+use sluice_protocol::retired::{RetiredRequest, UPGRADE_STEP};
 use sluice_protocol::service::ServiceItem;
 use sluice_protocol::text::TextList;
 use sluice_storage::failpoint::{self, Point};
@@ -57,6 +58,8 @@ pub(super) struct RequestExchange {
     /// The counters of requests that the gate did not admit: refused, deferred, and sent to the
     /// ledger. They are stored here, because each lookup in the metrics takes a lock.
     gate_not_admitted: [Counter; 3],
+    /// The retired requests of which this thread has warned.
+    logged_retired: Vec<RetiredRequest>,
 }
 
 impl RequestExchange {
@@ -83,6 +86,7 @@ impl RequestExchange {
             own_replies: Vec::new(),
             audit: (!shared.access.accounts.is_open()).then(ChangeAudit::default),
             unflushed_items: 0,
+            logged_retired: Vec::new(),
             last_recheck: now,
             reported_counts: FrontendCounts::default(),
             gate_not_admitted: outcomes
@@ -120,6 +124,17 @@ impl RequestExchange {
         let Some(peer_inbox) = &self.shared.peer_inbox else { return String::new() };
         let Some(addresses) = peer_inbox.node_addresses(node.0) else { return String::new() };
         addresses.client_address
+    }
+
+    /// The answer to a retired request has no text, so the log names the upgrade step.
+    #[cold]
+    pub(super) fn count_retired(&mut self, request: RetiredRequest, items: usize) {
+        self.shared.metrics.requests_forbidden.inc_by(items as u64);
+        if !self.logged_retired.contains(&request) {
+            self.logged_retired.push(request);
+            let name = request.name();
+            tracing::warn!("a client has sent {name}, which Sluice no longer has: {UPGRADE_STEP}");
+        }
     }
 
     /// Passes a frame to the frontend, if the account may send it. The frame has already waited in

@@ -12,7 +12,7 @@ use sluice_client::Client;
 use sluice_core::replica::peer::PeerIdentity;
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
 use sluice_protocol::header::{HEADER_LEN, Header, complete_frame};
-use sluice_protocol::{ClusterId, FrameType, PROTOCOL_VERSION};
+use sluice_protocol::{ClusterId, FrameType, PROTOCOL_VERSION_MAX};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -66,9 +66,10 @@ pub(super) async fn probe_peer_port(
 pub(super) async fn probe_client_port(address: &str) -> io::Result<Occupant> {
     let mut stream = TcpStream::connect(address).await?;
     let mut bytes = vec![0; HEADER_LEN];
-    let version = PROTOCOL_VERSION;
+    let version = PROTOCOL_VERSION_MAX;
     let name = "a restored cluster that looks for old nodes";
-    Hello { version_min: version, version_max: version, name, credentials: &[] }.encode(&mut bytes);
+    // A node of any release must be found.
+    Hello { version_min: 1, version_max: version, name, credentials: &[] }.encode(&mut bytes);
     complete_frame(&mut bytes, FrameType::Hello, 0, 0, 0, 0);
     stream.write_all(&bytes).await?;
 
