@@ -2,15 +2,13 @@
 //! everything that a server must not send.
 
 use proptest::prelude::*;
-use sluice_protocol::header::write_header;
+use sluice_protocol::cart::{CartItem, CartStamp};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, ReservationIdItem, ReserveItem, parse_items,
 };
 use sluice_protocol::response::{Answer, LedgerPosition};
-use sluice_protocol::{
-    ClusterId, FrameHeader, FrameKind, NodeId, ProductId, ReservationId, UserId,
-};
+use sluice_protocol::{ClusterId, NodeId, ProductId, ReservationId, UserId};
 use zerocopy::IntoBytes;
 
 use super::*;
@@ -21,15 +19,21 @@ mod handshake;
 mod leading;
 mod waiting;
 
+const HOLD: FrameType = FrameType::Request(Operation::HoldPurchase);
+const HOLD_REPLY: FrameType = FrameType::Reply(Operation::HoldPurchase);
 const REPLY_GRACE: Duration = Duration::from_secs(1);
-const LIMITS: ServerLimits =
-    ServerLimits { version: 1, items_max: 4, body_max: REQUEST_BODY_MAX, frames_in_flight_max: 3 };
+const LIMITS: ServerLimits = ServerLimits {
+    version: PROTOCOL_VERSION_MAX,
+    items_max: 4,
+    body_max: REQUEST_BODY_MAX,
+    frames_in_flight_max: 3,
+};
 
 fn welcome_frame(change: impl FnOnce(&mut Welcome<'_>)) -> Vec<u8> {
     let mut welcome = Welcome {
-        version: PROTOCOL_VERSION,
+        version: PROTOCOL_VERSION_MAX,
         items_max: 100,
-        body_max: 4096,
+        body_max: 32_768,
         frames_in_flight_max: 7,
         cluster: ClusterId(1),
         node: NodeId(1),
@@ -40,7 +44,7 @@ fn welcome_frame(change: impl FnOnce(&mut Welcome<'_>)) -> Vec<u8> {
     change(&mut welcome);
     let mut frame = vec![0; HEADER_LEN];
     welcome.encode(&mut frame);
-    write_header(&mut frame, FrameKind::Welcome, 0, 0, 0, 0);
+    complete_frame(&mut frame, FrameType::Welcome, 0, 0, 0, 0);
     frame
 }
 
@@ -78,16 +82,16 @@ impl SessionFixture {
         reply_receiver
     }
 
-    fn reserve(&mut self, id: u128) -> ReplyReceiver {
-        self.call(RequestItems::Reserve(&[reserve_item(id)]))
+    fn hold(&mut self, id: u128) -> ReplyReceiver {
+        self.call(RequestItems::HoldPurchase(&[hold_item(id)]))
     }
 
     /// Returns the frames that the session writes now.
-    fn write_frames(&mut self) -> Vec<(FrameHeader, Vec<u8>)> {
+    fn write_frames(&mut self) -> Vec<(Header, Vec<u8>)> {
         let mut out = Vec::new();
         self.session.write_calls(&mut self.send_queues, self.now, &mut out);
         let mut frames = Vec::new();
-        while let Some(header) = FrameHeader::parse(&out).unwrap() {
+        while let Some(header) = Header::parse(&out, PROTOCOL_VERSION_MAX).unwrap() {
             let rest = out.split_off(header.frame_len());
             header.check_body(&out).unwrap();
             frames.push((header, out.split_off(HEADER_LEN)));
@@ -102,23 +106,24 @@ impl SessionFixture {
     }
 }
 
-fn reserve_item(id: u128) -> ReserveItem {
-    ReserveItem::new(ReservationId(id), ProductId(7), UserId(1), 1)
+fn hold_item(id: u128) -> CartItem {
+    let line = ReserveItem::new(ReservationId(id), ProductId(7), UserId(1), 1);
+    CartItem::new(line, 1, CartStamp::None, 0)
 }
 
 fn reply(
-    kind: FrameKind,
+    kind: FrameType,
     correlation: u64,
     items: &[impl IntoBytes + zerocopy::Immutable],
 ) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     items.iter().for_each(|item| frame.extend_from_slice(item.as_bytes()));
-    write_header(&mut frame, kind, PROTOCOL_VERSION, items.len() as u16, 0, correlation);
+    complete_frame(&mut frame, kind, PROTOCOL_VERSION_MAX, items.len() as u16, 0, correlation);
     frame
 }
 
-/// Returns the answer to a successful reservation whose event has this sequence.
-fn reserved(sequence: u64) -> Answer {
+/// Returns the answer to a successful hold whose event has this sequence.
+fn held(sequence: u64) -> Answer {
     Answer::reserved(LedgerPosition { index: 1, time_ms: 2 }, sequence, 3)
 }
 
@@ -141,21 +146,24 @@ fn protocol_error(result: Result<(), ServerFailure>) -> String {
 #[test]
 fn calls_of_one_kind_share_frames() {
     let mut fixture = SessionFixture::new();
-    let _receivers: Vec<ReplyReceiver> = (1..=6).map(|id| fixture.reserve(id)).collect();
+    let _receivers: Vec<ReplyReceiver> = (1..=6).map(|id| fixture.hold(id)).collect();
     let _confirm = fixture.call(RequestItems::Confirm(&[ReservationIdItem::new(ReservationId(9))]));
     let frames = fixture.write_frames();
     let shape: Vec<_> = frames.iter().map(|(header, _)| (header.kind, header.count)).collect();
-    assert_eq!(shape, [(FrameKind::Reserve, 4), (FrameKind::Confirm, 1), (FrameKind::Reserve, 2)]);
-    let ids: Vec<u128> =
-        parse_items::<ReserveItem>(&frames[0].1).unwrap().iter().map(|item| item.id().0).collect();
+    assert_eq!(shape, [(HOLD, 4), (FrameType::Request(Operation::Confirm), 1), (HOLD, 2)]);
+    let ids: Vec<u128> = parse_items::<CartItem>(&frames[0].1)
+        .unwrap()
+        .iter()
+        .map(|item| item.reserve.id().0)
+        .collect();
     assert_eq!(ids, [1, 2, 3, 4], "in the order of the calls");
 }
 
 #[test]
 fn the_budget_is_the_shortest_remaining_time_minus_a_margin() {
     let mut fixture = SessionFixture::new();
-    let _long = fixture.reserve(1);
-    let request = RequestItems::Reserve(&[reserve_item(2)]).into();
+    let _long = fixture.hold(1);
+    let request = RequestItems::HoldPurchase(&[hold_item(2)]).into();
     let _short = fixture.call_within(Duration::from_millis(400), request);
     let frames = fixture.write_frames();
     // 400 ms minus the margin of one eighth.
@@ -172,27 +180,25 @@ fn budgets_are_never_zero_and_never_above_the_limit() {
 #[test]
 fn the_number_of_frames_in_flight_is_limited() {
     let mut fixture = SessionFixture::new();
-    let _receivers: Vec<ReplyReceiver> = (1..=20).map(|id| fixture.reserve(id)).collect();
+    let _receivers: Vec<ReplyReceiver> = (1..=20).map(|id| fixture.hold(id)).collect();
     let frames = fixture.write_frames();
     assert_eq!(frames.len(), 3);
     assert!(fixture.write_frames().is_empty());
-    fixture
-        .receive(&reply(FrameKind::ReserveReply, frames[1].0.correlation, &[reserved(1); 4]))
-        .unwrap();
+    fixture.receive(&reply(HOLD_REPLY, frames[1].0.correlation, &[held(1); 4])).unwrap();
     assert_eq!(fixture.write_frames().len(), 1, "one reply allows one more frame");
 }
 
 #[test]
 fn calls_that_are_cancelled_or_past_their_deadline_are_never_written() {
     let mut fixture = SessionFixture::new();
-    drop(fixture.reserve(1));
-    let late = fixture.reserve(2);
-    let also_late = fixture.reserve(3);
+    drop(fixture.hold(1));
+    let late = fixture.hold(2);
+    let also_late = fixture.hold(3);
     fixture.now += Duration::from_millis(800);
-    let sent = fixture.reserve(4);
+    let sent = fixture.hold(4);
     let frames = fixture.write_frames();
     assert_eq!((frames.len(), frames[0].0.count), (1, 1));
-    assert_eq!(parse_items::<ReserveItem>(&frames[0].1).unwrap()[0].id(), ReservationId(4));
+    assert_eq!(parse_items::<CartItem>(&frames[0].1).unwrap()[0].reserve.id(), ReservationId(4));
     assert_eq!(
         (answered_sequence(late), answered_sequence(also_late), answered_sequence(sent)),
         (Err(CallFailure::NotSent), Err(CallFailure::NotSent), Err(CallFailure::InDoubt))
@@ -202,15 +208,15 @@ fn calls_that_are_cancelled_or_past_their_deadline_are_never_written() {
 #[test]
 fn replies_can_arrive_in_any_order() {
     let mut fixture = SessionFixture::new();
-    let receivers: Vec<ReplyReceiver> = (1..=9).map(|id| fixture.reserve(id)).collect();
+    let receivers: Vec<ReplyReceiver> = (1..=9).map(|id| fixture.hold(id)).collect();
     let frames = fixture.write_frames();
     for (header, body) in frames.iter().rev() {
-        let answers: Vec<Answer> = parse_items::<ReserveItem>(body)
+        let answers: Vec<Answer> = parse_items::<CartItem>(body)
             .unwrap()
             .iter()
-            .map(|item| reserved(item.id().0 as u64))
+            .map(|item| held(item.reserve.id().0 as u64))
             .collect();
-        fixture.receive(&reply(FrameKind::ReserveReply, header.correlation, &answers)).unwrap();
+        fixture.receive(&reply(HOLD_REPLY, header.correlation, &answers)).unwrap();
     }
     assert!(fixture.session.is_idle());
     for (receiver, id) in receivers.into_iter().zip(1..) {
@@ -222,23 +228,21 @@ fn replies_can_arrive_in_any_order() {
 fn replies_can_be_split_at_each_byte() {
     let write_and_reply = |fixture: &mut SessionFixture| {
         let frames = fixture.write_frames();
-        let mut bytes =
-            reply(FrameKind::ReserveReply, frames[0].0.correlation, &[reserved(5), reserved(6)]);
-        bytes.extend(reply(FrameKind::Pong, frames[1].0.correlation, &[0_u8; 0]));
+        let mut bytes = reply(HOLD_REPLY, frames[0].0.correlation, &[held(5), held(6)]);
+        bytes.extend(reply(FrameType::Reply(Operation::Ping), frames[1].0.correlation, &[0_u8; 0]));
         bytes
     };
     let len = {
         let mut fixture = SessionFixture::new();
-        let _receivers =
-            (fixture.reserve(1), fixture.reserve(2), fixture.call(RequestItems::Ping(&())));
-        // Skips the turn of the ping queue, so that the frame with the reservations is written
+        let _receivers = (fixture.hold(1), fixture.hold(2), fixture.call(RequestItems::Ping(&())));
+        // Skips the turn of the ping queue, so that the frame with the holds is written
         // first.
         fixture.send_queues.next_kind();
         write_and_reply(&mut fixture).len()
     };
     for cut in 0..=len {
         let mut fixture = SessionFixture::new();
-        let (first, second) = (fixture.reserve(1), fixture.reserve(2));
+        let (first, second) = (fixture.hold(1), fixture.hold(2));
         let ping = fixture.call(RequestItems::Ping(&()));
         fixture.send_queues.next_kind();
         let bytes = write_and_reply(&mut fixture);
@@ -259,17 +263,13 @@ fn replies_can_be_split_at_each_byte() {
 #[test]
 fn a_batch_shares_a_frame_and_gets_all_its_answers() {
     let mut fixture = SessionFixture::new();
-    let single = fixture.reserve(1);
-    let batch = fixture
-        .call(CallRequest::batch(RequestItems::Reserve(&[reserve_item(2), reserve_item(3)])));
+    let single = fixture.hold(1);
+    let batch =
+        fixture.call(CallRequest::batch(RequestItems::HoldPurchase(&[hold_item(2), hold_item(3)])));
     let frames = fixture.write_frames();
     assert_eq!(frames[0].0.count, 3);
     fixture
-        .receive(&reply(
-            FrameKind::ReserveReply,
-            frames[0].0.correlation,
-            &[reserved(1), reserved(2), reserved(3)],
-        ))
+        .receive(&reply(HOLD_REPLY, frames[0].0.correlation, &[held(1), held(2), held(3)]))
         .unwrap();
     assert_eq!(answered_sequence(single), Ok(1));
     match batch.cancel() {
@@ -306,7 +306,11 @@ fn each_list_request_has_its_own_frame_and_any_number_of_rows_in_the_reply() {
     let frames = fixture.write_frames();
     assert_eq!(frames.len(), 2);
     fixture
-        .receive(&reply(FrameKind::ListProductsReply, frames[0].0.correlation, &[0_u8; 0]))
+        .receive(&reply(
+            FrameType::Reply(Operation::ListProducts),
+            frames[0].0.correlation,
+            &[0_u8; 0],
+        ))
         .unwrap();
     assert!(matches!(first.cancel(), Ok(CallReply::Rows(page)) if page.is_empty()));
 }
@@ -315,35 +319,32 @@ fn each_list_request_has_its_own_frame_and_any_number_of_rows_in_the_reply() {
 fn invalid_replies_are_protocol_errors() {
     let correlation = {
         let mut fixture = SessionFixture::new();
-        let _receiver = fixture.reserve(1);
+        let _receiver = fixture.hold(1);
         fixture.write_frames()[0].0.correlation
     };
-    let mut other_version = reply(FrameKind::ReserveReply, correlation, &[reserved(1)]);
-    write_header(&mut other_version, FrameKind::ReserveReply, 2, 1, 0, correlation);
-    let mut flipped = reply(FrameKind::ReserveReply, correlation, &[reserved(1)]);
+    let mut other_version = reply(HOLD_REPLY, correlation, &[held(1)]);
+    complete_frame(&mut other_version, HOLD_REPLY, 6, 1, 0, correlation);
+    let mut flipped = reply(HOLD_REPLY, correlation, &[held(1)]);
     flipped[HEADER_LEN + 9] ^= 1;
-    let mut short = reply(FrameKind::ReserveReply, correlation, &[reserved(1)]);
+    let mut short = reply(HOLD_REPLY, correlation, &[held(1)]);
     short.pop();
-    write_header(&mut short, FrameKind::ReserveReply, PROTOCOL_VERSION, 1, 0, correlation);
+    complete_frame(&mut short, HOLD_REPLY, PROTOCOL_VERSION_MAX, 1, 0, correlation);
     let invalid_replies = [
-        (
-            "correlation",
-            reply(FrameKind::ReserveReply, correlation + (1 << ENTRY_BITS), &[reserved(1)]),
-        ),
-        ("correlation", reply(FrameKind::ReserveReply, correlation + 1, &[reserved(1)])),
-        ("correlation", reply(FrameKind::ReserveReply, 0, &[reserved(1)])),
-        ("was answered by", reply(FrameKind::ConfirmReply, correlation, &[reserved(1)])),
-        ("were answered by 2", reply(FrameKind::ReserveReply, correlation, &[reserved(1); 2])),
-        ("unexpected frame kind 0x10", reply(FrameKind::Reserve, correlation, &[reserve_item(1)])),
+        ("correlation", reply(HOLD_REPLY, correlation + (1 << ENTRY_BITS), &[held(1)])),
+        ("correlation", reply(HOLD_REPLY, correlation + 1, &[held(1)])),
+        ("correlation", reply(HOLD_REPLY, 0, &[held(1)])),
+        ("was answered by", reply(FrameType::Reply(Operation::Confirm), correlation, &[held(1)])),
+        ("were answered by 2", reply(HOLD_REPLY, correlation, &[held(1); 2])),
+        ("unexpected frame kind 0x08", reply(HOLD, correlation, &[hold_item(1)])),
         ("was answered by", welcome_frame(|_| {})),
-        ("version 2", other_version),
+        ("version 6", other_version),
         ("checksum", flipped),
         ("wrong length", short),
         ("magic", vec![0; HEADER_LEN]),
     ];
     for (expected, bytes) in invalid_replies {
         let mut fixture = SessionFixture::new();
-        let receiver = fixture.reserve(1);
+        let receiver = fixture.hold(1);
         fixture.write_frames();
         let text = match fixture.receive(&bytes) {
             Err(ServerFailure::Protocol(text)) => text,
@@ -362,12 +363,12 @@ fn invalid_replies_are_protocol_errors() {
 #[test]
 fn a_repeated_reply_is_a_protocol_error() {
     let mut fixture = SessionFixture::new();
-    let _receiver = fixture.reserve(1);
+    let _receiver = fixture.hold(1);
     let correlation = fixture.write_frames()[0].0.correlation;
-    let bytes = reply(FrameKind::ReserveReply, correlation, &[reserved(1)]);
+    let bytes = reply(HOLD_REPLY, correlation, &[held(1)]);
     fixture.receive(&bytes).unwrap();
     assert!(protocol_error(fixture.receive(&bytes)).contains("correlation"));
-    let _next = fixture.reserve(2);
+    let _next = fixture.hold(2);
     assert_ne!(
         fixture.write_frames()[0].0.correlation,
         correlation,
@@ -379,25 +380,25 @@ fn a_repeated_reply_is_a_protocol_error() {
 #[test]
 fn many_calls_of_one_kind_do_not_starve_another_kind() {
     let mut fixture = SessionFixture::new();
-    let _receivers: Vec<ReplyReceiver> = (1..=100).map(|id| fixture.reserve(id)).collect();
+    let _receivers: Vec<ReplyReceiver> = (1..=100).map(|id| fixture.hold(id)).collect();
     let _query = fixture.call(RequestItems::QueryProduct(&[ProductIdItem::new(ProductId(1))]));
-    let kinds: Vec<FrameKind> =
+    let kinds: Vec<FrameType> =
         fixture.write_frames().iter().map(|(header, _)| header.kind).collect();
-    assert_eq!(kinds, [FrameKind::Reserve, FrameKind::QueryProduct, FrameKind::Reserve]);
+    assert_eq!(kinds, [HOLD, FrameType::Request(Operation::QueryProduct), HOLD]);
 }
 
 #[test]
 fn a_reply_is_overdue_after_the_budget_and_the_grace_time() {
     let mut fixture = SessionFixture::new();
     assert_eq!(fixture.session.next_due(), None, "an idle session needs no timer");
-    let _receiver = fixture.reserve(1);
+    let _receiver = fixture.hold(1);
     let correlation = fixture.write_frames()[0].0.correlation;
     // The budget is the call's 800 ms minus the margin of one eighth.
     let due = fixture.now + Duration::from_millis(700) + REPLY_GRACE;
     assert_eq!(fixture.session.next_due(), Some(due));
     assert!(!fixture.session.check_overdue(due - Duration::from_millis(1)));
     assert!(fixture.session.check_overdue(due));
-    fixture.receive(&reply(FrameKind::ReserveReply, correlation, &[reserved(1)])).unwrap();
+    fixture.receive(&reply(HOLD_REPLY, correlation, &[held(1)])).unwrap();
     assert_eq!(fixture.session.next_due(), None);
     assert!(!fixture.session.check_overdue(due));
 }
@@ -406,7 +407,7 @@ fn a_reply_is_overdue_after_the_budget_and_the_grace_time() {
 fn after_a_session_has_ended_only_the_outcome_of_sent_calls_is_unknown() {
     let mut fixture = SessionFixture::new();
     // `LIMITS` allows 3 frames of 4 items, so the 13th call stays in the queue.
-    let receivers: Vec<ReplyReceiver> = (1..=13).map(|id| fixture.reserve(id)).collect();
+    let receivers: Vec<ReplyReceiver> = (1..=13).map(|id| fixture.hold(id)).collect();
     fixture.write_frames();
     fixture.session = ClientSession::new(LIMITS, REPLY_GRACE);
     assert_eq!(fixture.send_queues.len(), 1);
@@ -421,13 +422,17 @@ fn after_a_session_has_ended_only_the_outcome_of_sent_calls_is_unknown() {
 
 /// Frames with a valid checksum and otherwise random contents.
 fn any_frame() -> impl Strategy<Value = Vec<u8>> {
-    let kind = proptest::sample::select(FrameKind::ALL.to_vec());
+    let mut kinds = vec![FrameType::Hello, FrameType::Welcome, FrameType::Fault];
+    kinds.extend(
+        Operation::ALL.iter().flat_map(|it| [FrameType::Request(*it), FrameType::Reply(*it)]),
+    );
+    let kind = prop_oneof![Just(HOLD_REPLY), proptest::sample::select(kinds)];
     let body = proptest::collection::vec(any::<u8>(), 0..300);
-    (kind, body, 0..3_u8, 0..6_u16, any::<u32>(), 0..4_u64, 0..4_u64).prop_map(
-        |(kind, body, version, count, budget_ms, written, entry)| {
+    (kind, body, prop_oneof![Just(0), 6..9_u8], 0..6_u16, any::<u32>(), 0..4_u64, 0..4_u64)
+        .prop_map(|(kind, body, version, count, budget_ms, written, entry)| {
             let mut frame = vec![0; HEADER_LEN];
-            frame.extend_from_slice(&body[..body.len().min(kind.body_len_max())]);
-            write_header(
+            frame.extend_from_slice(&body[..body.len().min(kind.body_len_max_in(version))]);
+            complete_frame(
                 &mut frame,
                 kind,
                 version,
@@ -436,8 +441,7 @@ fn any_frame() -> impl Strategy<Value = Vec<u8>> {
                 (written << ENTRY_BITS) | entry,
             );
             frame
-        },
-    )
+        })
 }
 
 proptest! {
@@ -447,7 +451,7 @@ proptest! {
         noise in proptest::collection::vec(any::<u8>(), 0..100),
     ) {
         let mut fixture = SessionFixture::new();
-        let receivers: Vec<ReplyReceiver> = (1..=6).map(|id| fixture.reserve(id)).collect();
+        let receivers: Vec<ReplyReceiver> = (1..=6).map(|id| fixture.hold(id)).collect();
         let ping = fixture.call(RequestItems::Ping(&()));
         fixture.write_frames();
         for frame in &frames {
@@ -459,7 +463,7 @@ proptest! {
         drop(fixture);
         let is_in_doubt = |result: &Result<CallReply, CallFailure>| matches!(result, Err(CallFailure::InDoubt));
         for result in receivers.into_iter().map(ReplyReceiver::cancel) {
-            prop_assert!(is_in_doubt(&result) || matches!(result, Ok(CallReply::Answer(_))), "{result:?}");
+            prop_assert!(is_in_doubt(&result) || result.as_ref().is_ok_and(|it| it.answer().is_some()), "{result:?}");
         }
         let result = ping.cancel();
         prop_assert!(is_in_doubt(&result) || matches!(result, Ok(CallReply::Pong(_))), "{result:?}");

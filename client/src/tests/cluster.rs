@@ -10,8 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use sluice_protocol::operation::Operation;
 use sluice_protocol::response::{ProductReply, ProductView};
-use sluice_protocol::{Answer, FrameKind, ProductId};
+use sluice_protocol::{Answer, ProductId};
 use sluice_testkit::fake::groups::FakeGroup;
 use sluice_testkit::fake::{
     AT, FakeLedger, FakeServerState, ReceivedRequest, ServerAction, WelcomeSettings, group_replies,
@@ -23,7 +24,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::connector::{ConnectFuture, Connector, Transport};
 use crate::url::ServerAddress;
-use crate::{Builder, Client, Error, ProductTerms, ReserveOutcome};
+use crate::{Builder, Cart, CartOutcome, Client, Error, ProductTerms};
 
 /// The addresses of the nodes, starting with node 1.
 pub(super) const ADDRESSES: [&str; 3] = ["a:7400", "b:7400", "c:7400"];
@@ -260,11 +261,11 @@ impl FakeNode {
     }
 
     /// The kinds of all received requests, except pings.
-    pub(super) fn kinds(&self) -> Vec<FrameKind> {
+    pub(super) fn kinds(&self) -> Vec<Operation> {
         self.server.kinds()
     }
 
-    /// The attempt numbers of all received reserve items. These are not connection attempts.
+    /// The attempt numbers of all received holds. These are not connection attempts.
     pub(super) fn attempts(&self) -> Vec<u8> {
         self.server.attempts()
     }
@@ -315,8 +316,8 @@ impl NodeHandler {
     }
 }
 
-fn is_read(kind: FrameKind) -> bool {
-    matches!(kind, FrameKind::QueryReservation | FrameKind::QueryProduct | FrameKind::ListProducts)
+fn is_read(kind: Operation) -> bool {
+    matches!(kind, Operation::QueryReservation | Operation::QueryProduct | Operation::ListProducts)
 }
 
 /// A reply of the right kind that has the same answer for every item.
@@ -324,8 +325,8 @@ fn reply_to_all(request: &ReceivedRequest, answer: Answer) -> ServerAction {
     let count = usize::from(request.header.count);
     match request.kind() {
         kind if group_replies::is_about_groups(kind) => group_replies::refuse(request, answer),
-        FrameKind::QueryReservation => request.reply(&vec![reservation(answer); count]),
-        FrameKind::QueryProduct | FrameKind::ListProducts => {
+        Operation::QueryReservation => request.reply(&vec![reservation(answer); count]),
+        Operation::QueryProduct | Operation::ListProducts => {
             request.reply(&vec![ProductReply { answer, record: some_product().into() }; count])
         }
         _ => request.all(answer),
@@ -352,10 +353,19 @@ fn some_product() -> ProductView {
     }
 }
 
-/// Asserts that the call reserved units. Returns whether an earlier attempt had already done so.
-pub(super) fn reserved_by_earlier_attempt(outcome: Result<ReserveOutcome, Error>) -> bool {
+/// The only cart of a user.
+pub(super) fn cart(user: u64) -> Cart {
+    Cart::new(format!("cart-{user}"), user).item(7, 1)
+}
+
+pub(super) async fn hold(client: &Client, user: u64) -> Result<CartOutcome, Error> {
+    Ok(client.hold_cart(&cart(user)).await?.outcome)
+}
+
+/// Asserts that the cart is held. Returns whether an earlier attempt had already held it.
+pub(super) fn held_by_earlier_attempt(outcome: Result<CartOutcome, Error>) -> bool {
     match outcome {
-        Ok(ReserveOutcome::Reserved { repeated, .. }) => repeated,
-        other => panic!("expected a reservation, got {other:?}"),
+        Ok(CartOutcome::Reserved { repeated, .. }) => repeated,
+        other => panic!("expected a hold, got {other:?}"),
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_core::Stream;
-use sluice_protocol::FrameKind;
 use sluice_protocol::consumer_request::{AckItem, FetchItem};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::parse_items;
 use sluice_testkit::fake::groups::FakeGroup;
 use tokio::time::{sleep, timeout};
@@ -238,7 +238,7 @@ async fn a_consumer_sends_heartbeats_while_the_application_works() {
 
 fn fetches(cluster: &FakeCluster) -> Vec<FetchItem> {
     let requests = cluster.node(1).seen();
-    let fetches = requests.iter().filter(|request| request.kind() == FrameKind::Fetch);
+    let fetches = requests.iter().filter(|request| request.kind() == Operation::Fetch);
     fetches.map(|request| parse_items::<FetchItem>(&request.body).unwrap()[0]).collect()
 }
 
@@ -469,7 +469,7 @@ async fn acknowledgements_of_half_a_window_are_sent_before_the_interval_ends() {
     sleep(Duration::from_millis(100)).await;
     let last_acknowledged = |cluster: &FakeCluster| {
         let requests = cluster.node(1).seen();
-        let acks = requests.iter().filter(|request| request.kind() == FrameKind::Ack);
+        let acks = requests.iter().filter(|request| request.kind() == Operation::Ack);
         acks.flat_map(|request| parse_items::<AckItem>(&request.body).unwrap().to_vec())
             .map(|item| item.upto())
             .max()

@@ -3,16 +3,13 @@
 
 use std::time::Duration;
 
-use sluice_protocol::ReservationState;
 use tokio::time::{Instant, sleep};
 
-use super::cluster::{FakeCluster, NodeBehavior, NodeReachability};
-use crate::{Client, Error, ReadFrom, Reserve, ReserveOutcome, new_reservation_id};
+use super::cluster::{FakeCluster, NodeBehavior, NodeReachability, cart};
+use crate::{Client, Count, Error, ReadFrom, ReservationId, StockChange, new_reservation_id};
 
 /// The client's deadline for each call.
 const DEADLINE: Duration = Duration::from_millis(800);
-/// The additional time in which a reserve call may look up its outcome.
-const RESOLVE_BUDGET: Duration = Duration::from_millis(1_200);
 
 /// A failure of all nodes, either before a call or during it.
 #[derive(Clone, Copy, Debug)]
@@ -71,34 +68,46 @@ impl ClusterFailure {
 }
 
 async fn connect(cluster: &std::sync::Arc<FakeCluster>, read_from: ReadFrom) -> Client {
-    let builder =
-        Client::builder().deadline(DEADLINE).resolve_budget(RESOLVE_BUDGET).read_from(read_from);
+    let builder = Client::builder().deadline(DEADLINE).read_from(read_from);
     cluster.connect(builder).await
 }
 
+/// The id of a request, and whether its call has succeeded.
+type CallResult = (ReservationId, Result<bool, Error>);
+
+/// A hold, a restock and a batch of counts, at once.
+async fn send_changes(client: Client) -> Vec<CallResult> {
+    let cart = cart(1);
+    let restock = StockChange::new(7, 1);
+    let counts = [Count::new(7, 2), Count::new(8, 3)];
+    let (held, restocked, counted) = tokio::join!(
+        client.hold_cart(&cart),
+        client.restock_with(restock),
+        client.set_counts(&counts)
+    );
+    let mut results = vec![
+        (cart.first_id(), held.map(|it| it.is_reserved())),
+        (restock.change_id(), restocked.map(|it| it.is_done())),
+    ];
+    for (count, result) in counts.iter().zip(counted) {
+        results.push((count.count_id(), result.map(|it| it.is_done())));
+    }
+    results
+}
+
 /// Asserts that the result agrees with the ledger.
-fn check(
-    cluster: &FakeCluster,
-    request: &Reserve,
-    result: &Result<ReserveOutcome, Error>,
-    context: &str,
-) {
-    let state = cluster.ledger().state(request.reservation_id());
+fn check(cluster: &FakeCluster, (id, result): CallResult, context: &str) {
+    let is_executed = cluster.ledger().has_executed(id);
     match result {
-        Ok(outcome) => {
-            assert!(
-                outcome.is_reserved() && state == ReservationState::Held,
-                "{context}: {outcome:?}, {state:?}"
-            );
-        }
-        Err(Error::Aborted { .. }) => assert_eq!(state, ReservationState::Tombstone, "{context}"),
-        Err(Error::Unresolved { id }) => assert_eq!(*id, request.reservation_id(), "{context}"),
-        Err(error) => assert_eq!(state, ReservationState::None, "{context}: {error}"),
+        Ok(has_succeeded) => assert!(has_succeeded && is_executed, "{context}"),
+        Err(Error::Unanswered) => assert_eq!(id, cart(1).first_id(), "{context}"),
+        Err(Error::Unresolved { id: named }) => assert_eq!(named, id, "{context}"),
+        Err(error) => assert!(!is_executed, "{context}: {error}"),
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_call_outlives_its_deadline_and_its_resolve_budget() {
+async fn no_hold_and_no_change_of_stock_outlives_its_deadline() {
     for failure in FAILURES {
         for delay_ms in [0, 1, 100, 700] {
             let cluster = FakeCluster::new();
@@ -112,35 +121,21 @@ async fn no_call_outlives_its_deadline_and_its_resolve_budget() {
                 cluster.node(1).set_behavior(NodeBehavior::DelaysReplies);
             }
             let started_at = Instant::now();
-            let request = Reserve::new(7, 1, 1);
-            let call = tokio::spawn({
-                let client = client.clone();
-                async move { (client.reserve_with(request).await, started_at.elapsed()) }
-            });
-            let requests = [Reserve::new(7, 2, 1), Reserve::new(7, 3, 1)];
-            let batch_call = tokio::spawn({
-                let client = client.clone();
-                async move { (client.reserve_many(&requests).await, started_at.elapsed()) }
-            });
+            let calls =
+                tokio::spawn(async move { (send_changes(client).await, started_at.elapsed()) });
             sleep(Duration::from_millis(delay_ms)).await;
             if delay_ms > 0 {
                 failure.apply(&cluster).await;
             }
-            let (result, elapsed) = call.await.unwrap();
-            assert!(elapsed <= DEADLINE + RESOLVE_BUDGET, "{context}: {elapsed:?}");
-            check(&cluster, &request, &result, &context);
-            let (results, elapsed) = batch_call.await.unwrap();
-            assert!(elapsed <= DEADLINE + RESOLVE_BUDGET, "{context}: {elapsed:?}");
-            requests
-                .iter()
-                .zip(&results)
-                .for_each(|(request, result)| check(&cluster, request, result, &context));
+            let (results, elapsed) = calls.await.unwrap();
+            assert!(elapsed <= DEADLINE, "{context}: {elapsed:?}");
+            results.into_iter().for_each(|result| check(&cluster, result, &context));
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_other_than_reserve_end_at_their_deadline() {
+async fn other_calls_end_at_their_deadline() {
     for failure in FAILURES {
         for read_from in [ReadFrom::Leader, ReadFrom::Any] {
             let cluster = FakeCluster::new();

@@ -6,9 +6,9 @@ use sluice_protocol::FaultCode;
 use tokio::time::{Instant, sleep};
 
 use super::cluster::{
-    ADDRESSES, FakeCluster, NodeBehavior, NodeReachability, reserved_by_earlier_attempt,
+    ADDRESSES, FakeCluster, NodeBehavior, NodeReachability, held_by_earlier_attempt, hold,
 };
-use crate::{Client, Error, ReserveOutcome};
+use crate::{CartOutcome, Client, Error};
 
 /// The duration of a simulated election.
 const ELECTION: Duration = Duration::from_millis(500);
@@ -16,19 +16,19 @@ const ELECTION: Duration = Duration::from_millis(500);
 /// The longest allowed time from the election of a leader until a waiting call is answered.
 const RECOVERY_TIME_MAX: Duration = Duration::from_millis(100);
 
-type Call = tokio::task::JoinHandle<Result<ReserveOutcome, Error>>;
+type Call = tokio::task::JoinHandle<Result<CartOutcome, Error>>;
 
-/// Starts a reserve call for this user, and gives the client time to send it.
+/// Starts a hold for this user, and gives the client time to send it.
 async fn start_call(client: &Client, user: u64) -> Call {
     let client = client.clone();
-    let call = tokio::spawn(async move { client.reserve(7, user, 1).await });
+    let call = tokio::spawn(async move { hold(&client, user).await });
     sleep(Duration::from_millis(1)).await;
     call
 }
 
 /// Simulates an election after a failure of node 1: nodes 2 and 3 know no leader for a while, and
 /// then elect `leader`. Returns the time from the end of the election to the answer of the call,
-/// and whether an earlier attempt of the call had already reserved the units.
+/// and whether an earlier attempt of the call had already held the cart.
 async fn elect_leader(cluster: &FakeCluster, leader: u64, call: Call) -> (Duration, bool) {
     for id in [2, 3] {
         cluster.announce_leader(id, 0);
@@ -38,7 +38,7 @@ async fn elect_leader(cluster: &FakeCluster, leader: u64, call: Call) -> (Durati
         cluster.announce_leader(id, leader);
     }
     let elected_at = Instant::now();
-    let repeated = reserved_by_earlier_attempt(call.await.unwrap());
+    let repeated = held_by_earlier_attempt(call.await.unwrap());
     (elected_at.elapsed(), repeated)
 }
 
@@ -73,7 +73,7 @@ async fn a_follower_that_still_names_the_killed_leader_does_not_delay_calls() {
     sleep(Duration::from_millis(300)).await;
     cluster.announce_leader(2, 2);
     let elected_at = Instant::now();
-    assert!(!reserved_by_earlier_attempt(call.await.unwrap()));
+    assert!(!held_by_earlier_attempt(call.await.unwrap()));
     assert!(
         elected_at.elapsed() <= RECOVERY_TIME_MAX,
         "node 3 still names the killed leader: {:?}",
@@ -113,7 +113,7 @@ async fn calls_leave_a_suspended_leader_when_another_node_is_elected() {
         assert!(elapsed <= RECOVERY_TIME_MAX, "{connections} connections: {elapsed:?}");
         assert!(!repeated);
         for call in calls {
-            reserved_by_earlier_attempt(call.await.unwrap());
+            held_by_earlier_attempt(call.await.unwrap());
         }
         assert_eq!(cluster.ledger().held(), 8);
         assert!(
@@ -149,7 +149,7 @@ async fn the_first_call_after_an_idle_time_detects_a_suspended_leader() {
     cluster.announce_leader(3, 2);
     sleep(Duration::from_secs(30)).await;
     let started_at = Instant::now();
-    reserved_by_earlier_attempt(client.reserve(7, 1, 1).await);
+    held_by_earlier_attempt(hold(&client, 1).await);
     assert!(started_at.elapsed() <= Duration::from_millis(200), "{:?}", started_at.elapsed());
 }
 
@@ -164,8 +164,8 @@ async fn the_client_stays_with_a_slow_leader_that_answers_pings() {
     cluster.node(1).set_behavior(NodeBehavior::Normal);
     let quick = start_call(&client, 2).await;
     assert!(
-        !reserved_by_earlier_attempt(slow.await.unwrap())
-            && !reserved_by_earlier_attempt(quick.await.unwrap())
+        !held_by_earlier_attempt(slow.await.unwrap())
+            && !held_by_earlier_attempt(quick.await.unwrap())
     );
     assert_eq!(cluster.connection_attempts(), attempts_before, "no other node was contacted");
     assert_eq!(cluster.node(1).attempts(), [0, 0]);
@@ -183,7 +183,7 @@ async fn calls_stay_with_a_silent_leader_that_has_no_successor() {
         "the client asks the other nodes for the leader"
     );
     cluster.node(1).resume();
-    assert!(!reserved_by_earlier_attempt(call.await.unwrap()));
+    assert!(!held_by_earlier_attempt(call.await.unwrap()));
     assert_eq!(cluster.node(1).attempts(), [0]);
     let attempts_before = cluster.connection_attempts();
     sleep(Duration::from_secs(1)).await;
@@ -207,7 +207,7 @@ async fn another_address_of_a_silent_leader_is_not_mistaken_for_a_new_leader() {
     let call = start_call(&client, 1).await;
     sleep(Duration::from_millis(600)).await;
     cluster.node(1).resume();
-    assert!(!reserved_by_earlier_attempt(call.await.unwrap()));
+    assert!(!held_by_earlier_attempt(call.await.unwrap()));
     assert_eq!([1, 2, 3].map(|id| cluster.node(id).attempts().len()), [1, 0, 0]);
 }
 
@@ -226,7 +226,7 @@ async fn a_rolling_restart_fails_no_call() {
             async move {
                 let mut errors = Vec::new();
                 for user in 0..400 {
-                    errors.extend(client.reserve(7, user, 1).await.err());
+                    errors.extend(hold(&client, user).await.err());
                     sleep(Duration::from_millis(10)).await;
                 }
                 errors
@@ -262,7 +262,7 @@ async fn a_new_leader_ends_the_pause_that_the_old_leader_requested() {
     cluster.node(1).kill().await;
     cluster.set_leader(2);
     let started_at = Instant::now();
-    assert!(!reserved_by_earlier_attempt(start_call(&client, 2).await.await.unwrap()));
-    reserved_by_earlier_attempt(delayed_call.await.unwrap());
+    assert!(!held_by_earlier_attempt(start_call(&client, 2).await.await.unwrap()));
+    held_by_earlier_attempt(delayed_call.await.unwrap());
     assert!(started_at.elapsed() <= RECOVERY_TIME_MAX, "{:?}", started_at.elapsed());
 }

@@ -6,7 +6,7 @@ use sluice_protocol::NodeId;
 use tokio::time::{Instant, sleep};
 
 use super::cluster::{
-    ADDRESSES, FakeCluster, NodeBehavior, NodeReachability, reserved_by_earlier_attempt,
+    ADDRESSES, FakeCluster, NodeBehavior, NodeReachability, held_by_earlier_attempt, hold,
 };
 use crate::{Client, Error, ServerFailure};
 
@@ -20,7 +20,7 @@ async fn the_client_connects_at_once_to_the_leader_that_a_welcome_names() {
     let started_at = Instant::now();
     let client = cluster.connect(Client::builder()).await;
     assert_eq!(started_at.elapsed(), Duration::ZERO);
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 1).await));
     assert_eq!(cluster.connection_attempts(), [1, 0, 1]);
     assert_eq!(cluster.node(3).attempts(), [0], "no other node received a request");
     assert_eq!(client.leader().unwrap().to_string(), ADDRESSES[2]);
@@ -35,7 +35,7 @@ async fn nodes_that_know_no_leader_are_skipped() {
     let started_at = Instant::now();
     let client = cluster.connect(Client::builder()).await;
     assert!(started_at.elapsed() <= SEARCH_TIME_MAX, "{:?}", started_at.elapsed());
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 1).await));
     assert_eq!(cluster.connection_attempts(), [1, 1, 1]);
 }
 
@@ -122,7 +122,7 @@ async fn the_rate_of_attempts_is_limited_while_there_is_no_leader() {
         let calls: Vec<_> = (0..100)
             .map(|user| {
                 let client = client.clone();
-                tokio::spawn(async move { client.reserve(7, user, 1).await })
+                tokio::spawn(async move { hold(&client, user).await })
             })
             .collect();
         sleep(Duration::from_millis(100)).await;
@@ -138,7 +138,7 @@ async fn the_rate_of_attempts_is_limited_while_there_is_no_leader() {
         assert_eq!(cluster.ledger().held(), 100, "all calls have reached the new leader");
         for call in calls {
             assert!(
-                !reserved_by_earlier_attempt(call.await.unwrap()),
+                !held_by_earlier_attempt(call.await.unwrap()),
                 "none of them was sent to another node before"
             );
         }
@@ -153,9 +153,7 @@ async fn pauses_grow_to_at_most_100_ms_while_no_server_answers() {
         cluster.node(id).kill().await;
     }
     let call =
-        tokio::spawn(
-            async move { client.with_deadline(Duration::from_secs(5)).reserve(7, 1, 1).await },
-        );
+        tokio::spawn(async move { hold(&client.with_deadline(Duration::from_secs(5)), 1).await });
     sleep(Duration::from_secs(1)).await;
     let from = Instant::now();
     sleep(Duration::from_secs(1)).await;
@@ -166,7 +164,7 @@ async fn pauses_grow_to_at_most_100_ms_while_no_server_answers() {
         cluster.node(id).set_reachability(NodeReachability::Open);
     }
     let opened = Instant::now();
-    assert!(!reserved_by_earlier_attempt(call.await.unwrap()));
+    assert!(!held_by_earlier_attempt(call.await.unwrap()));
     assert!(opened.elapsed() <= SEARCH_TIME_MAX, "{:?}", opened.elapsed());
 }
 
@@ -182,7 +180,7 @@ async fn the_rate_of_attempts_is_limited_while_the_leader_is_not_ready() {
             let calls: Vec<_> = (0..50)
                 .map(|user| {
                     let client = client.clone();
-                    tokio::spawn(async move { client.reserve(7, user, 1).await })
+                    tokio::spawn(async move { hold(&client, user).await })
                 })
                 .collect();
             let from = Instant::now();
@@ -213,7 +211,7 @@ async fn the_rate_of_attempts_is_limited_while_the_leader_is_not_ready() {
             sleep(2 * SEARCH_TIME_MAX).await;
             assert_eq!(cluster.ledger().held(), 50, "{context}");
             for call in calls {
-                reserved_by_earlier_attempt(call.await.unwrap());
+                held_by_earlier_attempt(call.await.unwrap());
             }
         }
     }
@@ -228,7 +226,7 @@ async fn the_client_pauses_after_each_refused_write_even_if_a_read_was_answered(
     let from = Instant::now();
     while from.elapsed() < Duration::from_secs(1) {
         client.product(7).await.unwrap();
-        assert!(impatient.reserve(7, 1, 1).await.is_err());
+        assert!(hold(&impatient, 1).await.is_err());
     }
     // Each pause lasts 20 ms or more.
     let attempts = cluster.connection_attempts()[0];
@@ -244,7 +242,7 @@ async fn there_are_no_connection_attempts_without_calls() {
     cluster.set_leader(0);
     sleep(Duration::from_secs(60)).await;
     assert_eq!(cluster.connection_attempts(), attempts_before);
-    assert!(client.reserve(7, 1, 1).await.is_err());
+    assert!(hold(&client, 1).await.is_err());
     sleep(Duration::from_secs(1)).await;
     let attempts_before = cluster.connection_attempts();
     sleep(Duration::from_secs(60)).await;
@@ -259,7 +257,7 @@ async fn a_server_of_another_cluster_is_skipped() {
     cluster.node(2).welcome_settings().cluster = 2;
     cluster.announce_leader(2, 2);
     cluster.announce_leader(3, 3);
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 1).await));
     assert!(cluster.node(2).kinds().is_empty());
     assert_eq!(cluster.node(3).attempts(), [0]);
 }
@@ -273,7 +271,7 @@ async fn a_call_fails_at_once_if_all_servers_belong_to_another_cluster() {
     }
     cluster.node(1).close_connections().await;
     let started_at = Instant::now();
-    let error = client.reserve(7, 1, 1).await.unwrap_err();
+    let error = hold(&client, 1).await.unwrap_err();
     assert!(started_at.elapsed() <= SEARCH_TIME_MAX, "{:?}", started_at.elapsed());
     assert!(!error.is_retryable(), "{error}");
     let Error::NoServer { tried } = error else { panic!("{error}") };
@@ -301,14 +299,14 @@ async fn the_client_follows_a_former_leader_to_its_successor() {
     let cluster = FakeCluster::new();
     let client = cluster.connect(Client::builder()).await;
     cluster.set_leader(3);
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 1).await));
     cluster.set_leader(1);
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 2, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 2).await));
     sleep(Duration::from_secs(1)).await;
     let attempts_before = cluster.connection_attempts();
     let started_at = Instant::now();
     cluster.set_leader(3);
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 3, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 3).await));
     assert!(
         started_at.elapsed() <= Duration::from_millis(10),
         "the call pauses once before its second attempt: {:?}",
@@ -330,7 +328,7 @@ async fn the_failure_of_each_server_is_reported() {
     assert!(client.server_failures().is_empty());
     cluster.node(1).kill().await;
     cluster.set_leader(0);
-    let error = client.reserve(7, 1, 1).await.unwrap_err();
+    let error = hold(&client, 1).await.unwrap_err();
     assert!(error.is_retryable(), "{error}");
     assert_eq!(client.leader(), None);
     let Error::NoServer { mut tried } = error else { panic!("{error}") };
@@ -343,6 +341,6 @@ async fn the_failure_of_each_server_is_reported() {
     assert_eq!(tried[1].failure, ServerFailure::NotLeader { node: NodeId(2), leader: None });
     assert_eq!(tried[2].failure, ServerFailure::NotLeader { node: NodeId(3), leader: None });
     cluster.set_leader(2);
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 1).await));
     assert!(client.server_failures().is_empty());
 }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use sluice_protocol::FrameKind;
+use sluice_protocol::operation::Operation;
 use tokio::time::Instant;
 
-use super::cluster::{FakeCluster, NodeBehavior, NodeReachability, reserved_by_earlier_attempt};
+use super::cluster::{FakeCluster, NodeBehavior, NodeReachability, held_by_earlier_attempt, hold};
 use crate::{Builder, Client, ReadFrom, new_reservation_id};
 
 /// Returns the settings of a client that reads from all servers.
@@ -15,10 +15,10 @@ fn read_from_any() -> Builder {
 
 /// Returns how many reads each node has received.
 fn read_counts(cluster: &FakeCluster) -> [usize; 3] {
-    let is_read = |kind: &FrameKind| {
+    let is_read = |kind: &Operation| {
         matches!(
             kind,
-            FrameKind::QueryReservation | FrameKind::QueryProduct | FrameKind::ListProducts
+            Operation::QueryReservation | Operation::QueryProduct | Operation::ListProducts
         )
     };
     [1, 2, 3].map(|id| cluster.node(id).kinds().iter().filter(|kind| is_read(kind)).count())
@@ -37,7 +37,7 @@ async fn reads_are_distributed_and_commands_go_to_the_leader() {
         assert!(client.product(7).await.unwrap().is_some());
         assert!(client.reservation(new_reservation_id()).await.unwrap().is_some());
         assert_eq!(client.list_products(0, 1).await.unwrap().len(), 1);
-        assert!(!reserved_by_earlier_attempt(client.reserve(7, user, 1).await));
+        assert!(!held_by_earlier_attempt(hold(&client, user).await));
     }
     assert_eq!(read_counts(&cluster), [4, 4, 4]);
     assert_eq!([1, 2, 3].map(|id| cluster.node(id).attempts().len()), [4, 0, 0]);

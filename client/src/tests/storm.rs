@@ -4,19 +4,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use sluice_protocol::ReservationState;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::cluster::{FakeCluster, NodeBehavior, NodeReachability};
+use super::cluster::{FakeCluster, NodeBehavior, NodeReachability, cart};
 use crate::ids::scramble;
-use crate::{Client, Error, ReadFrom, Reserve, ReserveOutcome};
+use crate::{Client, Count, Error, ReadFrom, ReservationId};
 
 const SEEDS: u64 = 25;
 const CALLERS: u64 = 20;
 
-/// Each caller stops after this number of reservations.
-const RESERVATIONS_PER_CALLER: usize = 40;
+/// Each caller stops after this number of requests.
+const REQUESTS_PER_CALLER: usize = 40;
 
 /// A deterministic random number generator.
 struct FaultRng(u64);
@@ -61,17 +60,22 @@ fn end_faults(cluster: &FakeCluster) {
     cluster.set_leader(1);
 }
 
-type CallResults = Vec<(Reserve, Result<ReserveOutcome, Error>)>;
+/// The id of each request, and whether its call has succeeded.
+type CallResults = Vec<(ReservationId, Result<bool, Error>)>;
 
-/// Sends reserve calls for one user, alone or in batches of two.
-async fn run_caller(client: Client, user: u64) -> CallResults {
+/// Holds new carts, or sends counts in batches of two.
+async fn run_caller(client: Client, caller: u64) -> CallResults {
     let mut results = Vec::new();
-    while results.len() < RESERVATIONS_PER_CALLER {
-        let requests = [Reserve::new(7, user, 1), Reserve::new(7, user, 1)];
-        if user.is_multiple_of(2) {
-            results.extend(requests.into_iter().zip(client.reserve_many(&requests).await));
+    while results.len() < REQUESTS_PER_CALLER {
+        if caller.is_multiple_of(2) {
+            let counts = [Count::new(7, 1), Count::new(8, 1)];
+            for (count, result) in counts.iter().zip(client.set_counts(&counts).await) {
+                results.push((count.count_id(), result.map(|it| it.is_done())));
+            }
         } else {
-            results.push((requests[0], client.reserve_with(requests[0]).await));
+            let cart = cart(caller + CALLERS * results.len() as u64);
+            let result = client.hold_cart(&cart).await;
+            results.push((cart.first_id(), result.map(|it| it.is_done())));
         }
         let _ = client.product(7).await;
         sleep(Duration::from_millis(50)).await;
@@ -83,14 +87,11 @@ async fn run_caller(client: Client, user: u64) -> CallResults {
 async fn run_with_faults(seed: u64) -> (usize, usize) {
     let cluster = FakeCluster::new();
     let mut rng = FaultRng(scramble(seed));
-    let builder = Client::builder()
-        .connections(2)
-        .read_from(ReadFrom::Any)
-        .resolve_budget(Duration::from_millis(300));
+    let builder = Client::builder().connections(2).read_from(ReadFrom::Any);
     let client = cluster.connect(builder.deadline(Duration::from_millis(200))).await;
     let mut callers = JoinSet::new();
-    for user in 0..CALLERS {
-        callers.spawn(run_caller(client.clone(), user));
+    for caller in 0..CALLERS {
+        callers.spawn(run_caller(client.clone(), caller));
     }
     let faults = tokio::spawn({
         let cluster = Arc::clone(&cluster);
@@ -113,56 +114,37 @@ async fn run_with_faults(seed: u64) -> (usize, usize) {
     check_results(seed, &cluster, &results)
 }
 
-/// Compares each result with the ledger. Returns the numbers of successful and of failed calls.
-///
-/// - [`Error::Unresolved`]: the client does not know the outcome. The call counts as failed only if
-///   the ledger has a hold for its id.
-/// - [`Error::Aborted`]: the reply was lost, and the id is a tombstone. The call is not counted.
-/// - Any other error: the request was not executed. The call counts as failed.
+/// Compares each result with the ledger. Returns the numbers of successful and of failed calls. A
+/// call with an unknown outcome counts as neither.
 fn check_results(seed: u64, cluster: &FakeCluster, results: &CallResults) -> (usize, usize) {
     let ledger = cluster.ledger();
-    let (mut reserved, mut unresolved_holds, mut not_executed) = (0, 0, 0);
-    for (request, result) in results {
-        let state = ledger.state(request.reservation_id());
+    let (mut done, mut failed) = (0, 0);
+    for (id, result) in results {
         match result {
-            Ok(ReserveOutcome::Reserved { id, .. }) => {
-                assert_eq!(
-                    (*id, state),
-                    (request.reservation_id(), ReservationState::Held),
-                    "seed {seed}"
-                );
-                reserved += 1;
+            Ok(has_succeeded) => {
+                assert!(*has_succeeded && ledger.has_executed(*id), "seed {seed}");
+                done += 1;
             }
-            Ok(outcome) => panic!("seed {seed}: unexpected refusal {outcome:?}"),
-            Err(Error::Unresolved { .. }) => {
-                unresolved_holds += usize::from(state == ReservationState::Held);
-            }
-            Err(Error::Aborted { .. }) => {
-                assert_eq!(state, ReservationState::Tombstone, "seed {seed}");
-            }
+            Err(Error::Unanswered) => {}
+            Err(Error::Unresolved { id: named }) => assert_eq!(named, id, "seed {seed}"),
             Err(error) => {
-                assert_eq!(state, ReservationState::None, "seed {seed}: {error}");
-                not_executed += 1;
+                assert!(!ledger.has_executed(*id), "seed {seed}: {error}");
+                failed += 1;
             }
         }
     }
-    assert_eq!(
-        ledger.held(),
-        reserved + unresolved_holds,
-        "seed {seed}: units are held that no client knows about"
-    );
-    (reserved, unresolved_holds + not_executed)
+    (done, failed)
 }
 
 #[tokio::test(start_paused = true)]
 async fn results_agree_with_the_ledger_despite_random_faults() {
-    let (mut reserved, mut failed) = (0, 0);
+    let (mut done, mut failed) = (0, 0);
     for seed in 1..=SEEDS {
-        let (reserved_in_run, failed_in_run) = run_with_faults(seed).await;
-        (reserved, failed) = (reserved + reserved_in_run, failed + failed_in_run);
+        let (done_in_run, failed_in_run) = run_with_faults(seed).await;
+        (done, failed) = (done + done_in_run, failed + failed_in_run);
     }
     assert!(
-        reserved > failed && failed > 0,
-        "{reserved} reserved, {failed} failed: the faults had no effect, or nothing succeeded"
+        done > failed && failed > 0,
+        "{done} done, {failed} failed: the faults had no effect, or nothing succeeded"
     );
 }

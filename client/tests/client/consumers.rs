@@ -5,11 +5,14 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use sluice_client::{Client, ConsumerMessage, Delivery, EventKind, ReservationState, Reserve};
+use sluice_client::{
+    Client, ConsumerMessage, Delivery, EventKind, ReservationState, new_reservation_id,
+};
+use sluice_protocol::Answer;
 use sluice_protocol::consumer_request::FetchItem;
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::parse_items;
 use sluice_protocol::response::{ReservationReply, ReservationView};
-use sluice_protocol::{Answer, FrameKind};
 use sluice_testkit::fake::groups::FakeGroup;
 use sluice_testkit::fake::{
     self, FakeServer, ReceivedRequest, ServerAction, group_replies, reservation,
@@ -38,7 +41,7 @@ fn append_events(group: &SharedGroup, products: impl Iterator<Item = u64>) {
 /// Whether the member has sent a fetch with this epoch.
 fn has_fetched_with_epoch(server: &FakeServer, member: u64, epoch: u64) -> bool {
     let seen = server.seen();
-    let mut fetches = seen.iter().filter(|request| request.kind() == FrameKind::Fetch);
+    let mut fetches = seen.iter().filter(|request| request.kind() == Operation::Fetch);
     fetches.any(|request| {
         let item = parse_items::<FetchItem>(&request.body).unwrap()[0];
         (item.member.member_id(), item.epoch()) == (member, epoch)
@@ -136,11 +139,10 @@ async fn broken_connections_lose_no_event() {
 async fn a_reservation_is_watched_until_it_ends_and_has_a_queue_position() {
     let group = SharedGroup::default();
     append_events(&group, std::iter::repeat_n(7, 58));
-    let order = Reserve::new(7, 1, 1);
     let mut answer = group_handler(&group);
     let mut reads = 0;
     let server = FakeServer::start(move |request| {
-        if request.kind() != FrameKind::QueryReservation {
+        if request.kind() != Operation::QueryReservation {
             return answer(request);
         }
         reads += 1;
@@ -164,7 +166,7 @@ async fn a_reservation_is_watched_until_it_ends_and_has_a_queue_position() {
     })
     .await;
     let client = connect(&server).await;
-    let mut watch = client.watch(order.reservation_id());
+    let mut watch = client.watch(new_reservation_id());
     let held = watch.next().await.unwrap().unwrap();
     assert_eq!(held.state, ReservationState::Held);
     assert_eq!(client.queue_position("orders", &held).await.unwrap(), None);

@@ -6,21 +6,15 @@
 
 use std::sync::{Arc, Mutex};
 
-use sluice_client::{Error, ReadFrom, ReserveOutcome};
-use sluice_protocol::{Answer, FrameKind, ReservationState};
+use sluice_client::ReadFrom;
+use sluice_protocol::operation::Operation;
+use sluice_protocol::{Answer, ReservationState};
 use sluice_testkit::fake::{
     self, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings,
 };
 
+use crate::buying::{held_by_earlier_attempt, hold};
 use crate::deadlines::long_deadlines;
-
-/// Asserts that the call reserved units. Returns whether an earlier attempt had already done so.
-fn reserved_by_earlier_attempt(outcome: Result<ReserveOutcome, Error>) -> bool {
-    match outcome {
-        Ok(ReserveOutcome::Reserved { repeated, .. }) => repeated,
-        other => panic!("expected a reservation, got {other:?}"),
-    }
-}
 
 /// Starts a node. If `leader` is empty, the node is the leader. Otherwise it follows node 1, and
 /// `leader` is the address of node 1.
@@ -71,7 +65,7 @@ async fn a_call_is_retried_at_the_new_leader_after_half_a_reply() {
     let client = long_deadlines().connect(&url(&[&second, &first])).await.unwrap();
     announce_leader(&second, 2);
     first.settings.lock().unwrap().leader = 0;
-    assert!(reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(held_by_earlier_attempt(hold(&client, 1).await));
     assert_eq!((first.attempts(), second.attempts()), (vec![0], vec![1]));
     assert_eq!(client.leader().unwrap().to_string(), second.address());
     assert_eq!(ledger.lock().unwrap().held(), 1);
@@ -87,7 +81,7 @@ async fn the_client_leaves_a_suspended_leader_before_its_reply_is_overdue() {
     announce_leader(&second, 2);
     // With these settings the session would time out only after one minute. The client must change
     // to the new leader before that.
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 1).await));
     assert_eq!(second.attempts(), [1], "the outcome of the first attempt was unknown");
     assert_eq!(ledger.lock().unwrap().held(), 1);
 }
@@ -99,7 +93,7 @@ async fn an_address_that_accepts_but_does_not_answer_is_skipped() {
     silent.stopped.send_replace(true);
     let leader = node(2, "", ledger_handler(&ledger)).await;
     let client = long_deadlines().connect(&url(&[&silent, &leader])).await.unwrap();
-    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
+    assert!(!held_by_earlier_attempt(hold(&client, 1).await));
     assert!(silent.kinds().is_empty());
 }
 
@@ -132,6 +126,6 @@ async fn reads_are_distributed_and_retried_at_another_server() {
     assert!(
         servers
             .iter()
-            .all(|server| server.kinds().iter().all(|kind| *kind == FrameKind::QueryReservation))
+            .all(|server| server.kinds().iter().all(|kind| *kind == Operation::QueryReservation))
     );
 }

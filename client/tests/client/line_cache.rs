@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use sluice_client::{ClaimOutcome, LineCache, Place, WaitStage};
 use sluice_protocol::line::{LineReply, SignedReply};
-use sluice_protocol::{Answer, FrameKind, Status};
+use sluice_protocol::operation::Operation;
+use sluice_protocol::{Answer, Status};
 use sluice_testkit::fake::{AT, FakeServer, ServerAction};
 use tokio::task::JoinSet;
 use zerocopy::FromZeros;
@@ -27,7 +28,7 @@ async fn concurrent_polls_share_one_request_for_each_sale() {
         polls.spawn(async move { assert_eq!(cache.get(sale).await, Ok(None)) });
     }
     polls.join_all().await;
-    assert_eq!(server.kinds(), [FrameKind::QueryLine; 2]);
+    assert_eq!(server.kinds(), [Operation::QueryLine; 2]);
 }
 
 #[tokio::test]
@@ -36,7 +37,7 @@ async fn a_poll_replaces_a_result_that_is_too_old() {
     for _ in 0..3 {
         assert_eq!(cache.get("a").await, Ok(None));
     }
-    assert_eq!(server.kinds(), [FrameKind::QueryLine; 3]);
+    assert_eq!(server.kinds(), [Operation::QueryLine; 3]);
 }
 
 #[tokio::test]
@@ -54,5 +55,5 @@ async fn after_a_lost_reply_the_caller_of_a_claim_gets_queueing() {
         retry_after: Duration::from_secs(1),
     };
     assert_eq!(client.claim_ticket("drop", 1, &Place::new_zeroed(), 1).await, Ok(expected));
-    assert_eq!(server.kinds(), [FrameKind::ClaimTicket; 2]);
+    assert_eq!(server.kinds(), [Operation::ClaimTicket; 2]);
 }

@@ -7,22 +7,24 @@
 use std::time::Duration;
 
 use sluice_client::{
-    BanTerms, Beacon, BeaconSource, Bytes32, ClaimOutcome, Client, EventKind, JoinLineOutcome,
-    Line, LineAnnouncement, LineChange, LineOutcome, LinePhase, Place, PlaceClaims, ProductId,
-    ProductTerms, RateLimit, RefusedField, Reserve, ReserveOutcome, SaleChange, SaleOutcome, Start,
-    Status, TailBatch, Ticket, TicketFault, TicketIssuer, UserId, WaitStage, new_key_secret,
+    BanTerms, Beacon, BeaconSource, Bytes32, Cart, CartOutcome, ClaimOutcome, Client, EventKind,
+    JoinLineOutcome, Line, LineAnnouncement, LineChange, LineOutcome, LinePhase, NOT_SCHEDULED,
+    Place, PlaceClaims, ProductId, ProductTerms, RateLimit, RefusedField, SaleChange, SaleOutcome,
+    Start, Status, TailBatch, Ticket, TicketFault, TicketIssuer, UserId, WaitStage, new_key_secret,
 };
+use sluice_protocol::drops::{OfferTerms, RoomTerms};
 use sluice_protocol::header::write_header;
 use sluice_protocol::limits::BUDGET_MS_MAX;
 use sluice_protocol::line::{ClaimItem, LINE_KEY_ID, SignedReply, order};
 use sluice_protocol::response::parse_items;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketKey;
-use sluice_protocol::{Answer, FrameKind};
+use sluice_protocol::{Answer, FrameKind, PROTOCOL_VERSION_MAX};
 use sluice_testkit::raw_client::{RawClient, TIMEOUT, frame};
 use sluice_testkit::{TestServer, until};
 use zerocopy::{FromZeros, IntoBytes};
 
+use crate::buying::{change_drop, open_drop};
 use crate::deadlines::long_deadlines;
 
 pub(crate) const SALE: &str = "drop";
@@ -35,22 +37,42 @@ const SHORT_WAVES: LineChange = LineChange {
     announcement: None,
 };
 
-/// A server with a sale that has a line and is not scheduled.
+/// A server with a drop or a stored sale that has a line and is not scheduled.
 pub(crate) struct ServerWithLine {
     pub(crate) client: Client,
     server: TestServer,
+    is_drop: bool,
 }
 
 impl ServerWithLine {
     pub(crate) async fn start(stock: u64) -> Self {
+        let shop = Self::with_product(stock).await;
+        change_drop(&shop.client, SALE, |change| {
+            let room = RoomTerms { wave_ms: 500, ticket_ms: HOUR_MS, ..RoomTerms::default() };
+            change.terms.room = Some(room);
+            change.offers.push((PRODUCT.into(), Some(OfferTerms::new(stock))));
+        })
+        .await;
+        Self { is_drop: true, ..shop }
+    }
+
+    /// Only the line of a stored sale gets its announcement and its keys from requests.
+    async fn with_stored_sale(stock: u64) -> Self {
+        let mut shop = Self::with_product(stock).await;
+        shop.server.older(|log| {
+            log.open_sale(SALE, &["7"]);
+            log.put_sale(SALE, SaleChange { opens_ms: Some(NOT_SCHEDULED), ..Default::default() });
+        });
+        assert!(shop.client.put_line(SALE, SHORT_WAVES).await.unwrap().is_done());
+        shop
+    }
+
+    async fn with_product(stock: u64) -> Self {
         let server = TestServer::start();
         let client = long_deadlines().connect(&server.url()).await.unwrap();
-        assert!(client.put_sale(SALE, SaleChange::default()).await.unwrap().is_done());
         let terms = ProductTerms { hold_ms: HOUR_MS, ..ProductTerms::default() };
         assert!(client.put_product(PRODUCT, stock, terms).await.unwrap().is_done());
-        assert!(client.add_sale_products(SALE, &[PRODUCT]).await.remove(0).unwrap().is_done());
-        assert!(client.put_line(SALE, SHORT_WAVES).await.unwrap().is_done());
-        Self { client, server }
+        Self { client, server, is_drop: false }
     }
 
     pub(crate) async fn line(&self) -> Line {
@@ -73,7 +95,10 @@ impl ServerWithLine {
 
     /// Opens the sale, and waits for the draw.
     pub(crate) async fn open(&self) -> Line {
-        assert!(self.client.open_sale(SALE).await.unwrap().is_done());
+        match self.is_drop {
+            true => open_drop(&self.client, SALE).await,
+            false => assert!(self.client.open_sale(SALE).await.unwrap().is_done()),
+        }
         self.wait_for(LinePhase::Admitting).await
     }
 
@@ -87,10 +112,10 @@ impl ServerWithLine {
         outcome.ticket().unwrap_or_else(|| panic!("{outcome:?}"))
     }
 
-    /// Sends a reserve request that must be refused because of its ticket.
-    async fn ticket_fault(&self, order: Reserve) -> TicketFault {
-        match self.client.reserve_with(order).await.unwrap() {
-            ReserveOutcome::BadTicket { fault, .. } => fault,
+    /// Sends a hold that must be refused because of its ticket.
+    async fn ticket_fault(&self, cart: Cart) -> TicketFault {
+        match self.client.hold_cart(&cart).await.unwrap().outcome {
+            CartOutcome::BadTicket { fault, .. } => fault,
             other => panic!("{other:?}"),
         }
     }
@@ -108,7 +133,14 @@ impl ServerWithLine {
         let mut raw = RawClient::with_handshake(self.server.address());
         let mut bytes = frame(FrameKind::ClaimTicket, items.len(), 1, items.as_bytes());
         // The default budget is too short for a machine that stalls.
-        write_header(&mut bytes, FrameKind::ClaimTicket, 1, items.len() as u16, BUDGET_MS_MAX, 1);
+        write_header(
+            &mut bytes,
+            FrameKind::ClaimTicket,
+            PROTOCOL_VERSION_MAX,
+            items.len() as u16,
+            BUDGET_MS_MAX,
+            1,
+        );
         raw.send(&bytes);
         let replies = parse_items::<SignedReply>(&raw.receive().1).unwrap().to_vec();
         assert_eq!(replies.len(), items.len());
@@ -134,8 +166,10 @@ impl ServerWithLine {
     }
 }
 
-pub(crate) fn order_with(ticket: Ticket, quantity: u32) -> Reserve {
-    Reserve::new(PRODUCT, ticket.claims().user, quantity).with_ticket(ticket)
+/// A new cart of the ticket's user.
+pub(crate) fn cart_with(ticket: Ticket, quantity: u32) -> Cart {
+    let name = sluice_client::new_reservation_id().to_string();
+    Cart::new(name, ticket.claims().user).item(PRODUCT, quantity).with_ticket(ticket)
 }
 
 pub(crate) fn claim_item(place: Place) -> ClaimItem {
@@ -149,7 +183,7 @@ fn forge(claims: PlaceClaims) -> Place {
 
 #[tokio::test]
 async fn the_published_inputs_of_the_draw_match_the_joins_and_the_commitment() {
-    let shop = ServerWithLine::start(10).await;
+    let shop = ServerWithLine::with_stored_sale(10).await;
     let (client, value) = (&shop.client, Bytes32([7; 32]));
     let users = [5, 3, 5, 9];
     for (user, number) in users.into_iter().zip(1..) {
@@ -200,7 +234,7 @@ async fn the_published_inputs_of_the_draw_match_the_joins_and_the_commitment() {
 }
 
 #[tokio::test]
-async fn a_ticket_allows_one_reservation_of_the_claimed_units() {
+async fn a_ticket_allows_one_hold_of_the_claimed_units() {
     let shop = ServerWithLine::start(10).await;
     let place = shop.join(1).await;
     let waiting = shop.claim(1, &place).await;
@@ -212,15 +246,13 @@ async fn a_ticket_allows_one_reservation_of_the_claimed_units() {
     let ticket = shop.ticket(&place).await;
     let again = shop.client.claim_ticket(SALE, 1, &place, 5).await;
     assert!(matches!(again, Ok(ClaimOutcome::Admitted { units: 1, .. })), "{again:?}");
-    assert_eq!(shop.ticket_fault(order_with(ticket, 2)).await, TicketFault::TooManyUnits);
-    let copied = Reserve::new(PRODUCT, 2, 1).with_ticket(ticket);
-    assert_eq!(shop.ticket_fault(copied).await, TicketFault::WrongUser);
+    assert_eq!(shop.ticket_fault(cart_with(ticket, 2)).await, TicketFault::TooManyUnits);
 
-    let order = order_with(ticket, 1);
-    assert!(shop.client.reserve_with(order).await.unwrap().is_reserved());
-    let retry = shop.client.reserve_with(order.with_id(order.reservation_id())).await;
-    assert!(matches!(retry, Ok(ReserveOutcome::Reserved { repeated: true, .. })), "{retry:?}");
-    assert_eq!(shop.ticket_fault(order_with(ticket, 1)).await, TicketFault::NotAdmitted);
+    let cart = cart_with(ticket, 1);
+    assert!(shop.client.hold_cart(&cart).await.unwrap().is_reserved());
+    let retry = shop.client.hold_cart(&cart).await.map(|it| it.outcome);
+    assert!(matches!(retry, Ok(CartOutcome::Reserved { repeated: true, .. })), "{retry:?}");
+    assert_eq!(shop.ticket_fault(cart_with(ticket, 1)).await, TicketFault::NotAdmitted);
     assert!(matches!(shop.claim(1, &place).await, ClaimOutcome::PlacePassed { .. }));
     let state = shop.line().await.state;
     assert_eq!((state.issued, state.used, state.tickets), (1, 1, 0));
@@ -237,22 +269,22 @@ async fn the_lowest_position_gets_the_only_unit_and_the_next_gets_it_after_a_can
     places.sort_by_key(|place| place.claims().position(&draw));
     // The winner comes last.
     shop.claim_in_one_frame(&places.iter().copied().rev().map(claim_item).collect::<Vec<_>>());
-    let order = order_with(shop.ticket(&places[0]).await, 1);
-    assert!(shop.client.reserve_with(order).await.unwrap().is_reserved());
+    let cart = cart_with(shop.ticket(&places[0]).await, 1);
+    assert!(shop.client.hold_cart(&cart).await.unwrap().is_reserved());
     shop.wait_for(LinePhase::AllTaken).await;
     let next = shop.claim(places[1].claims().user.0, &places[1]).await;
     assert!(matches!(
         next,
         ClaimOutcome::Queueing { stage: WaitStage::NotCalled, ahead: Some(0..5), .. }
     ));
-    let _ = shop.client.cancel_many(&[order.reservation_id()], 0).await.remove(0).unwrap();
-    let order = order_with(shop.ticket(&places[1]).await, 1);
-    assert!(shop.client.reserve_with(order).await.unwrap().is_reserved());
+    assert!(shop.client.cancel(cart.first_id(), 0).await.unwrap().is_released());
+    let cart = cart_with(shop.ticket(&places[1]).await, 1);
+    assert!(shop.client.hold_cart(&cart).await.unwrap().is_reserved());
 }
 
 #[tokio::test]
 async fn forged_copied_and_outdated_places_are_refused() {
-    let shop = ServerWithLine::start(10).await;
+    let shop = ServerWithLine::with_stored_sale(10).await;
     let place = shop.join(1).await;
     let other_sale = PlaceClaims { sale: SaleName::new("other").unwrap(), ..place.claims() };
     assert_eq!(shop.place_fault(2, &place).await, TicketFault::WrongUser);
@@ -262,16 +294,16 @@ async fn forged_copied_and_outdated_places_are_refused() {
     shop.open().await;
     // One key signs places and tickets, so the server must tell them apart.
     let as_ticket = Ticket::from_bytes(place.as_bytes().try_into().unwrap());
-    let order = Reserve::new(PRODUCT, 1, 1).with_ticket(as_ticket);
-    assert_eq!(shop.ticket_fault(order).await, TicketFault::Malformed);
+    let cart = crate::buying::cart(1).with_ticket(as_ticket);
+    assert_eq!(shop.ticket_fault(cart).await, TicketFault::Malformed);
     let ticket = shop.ticket(&place).await;
 
     assert!(shop.client.remove_line(SALE).await.unwrap().is_done());
     assert!(matches!(shop.claim(1, &place).await, ClaimOutcome::UnknownLine { .. }));
-    assert_eq!(shop.ticket_fault(order_with(ticket, 1)).await, TicketFault::UnknownKey);
+    assert_eq!(shop.ticket_fault(cart_with(ticket, 1)).await, TicketFault::UnknownKey);
     assert!(shop.client.put_line(SALE, SHORT_WAVES).await.unwrap().is_done());
     assert_eq!(shop.place_fault(1, &place).await, TicketFault::UnknownKey);
-    assert_eq!(shop.ticket_fault(order_with(ticket, 1)).await, TicketFault::BadSignature);
+    assert_eq!(shop.ticket_fault(cart_with(ticket, 1)).await, TicketFault::BadSignature);
     assert_eq!(shop.line().await.estimate(&place), None);
 }
 
@@ -286,13 +318,13 @@ async fn a_forged_place_of_a_future_line_is_refused() {
 }
 
 #[tokio::test]
-async fn a_sale_accepts_its_own_keys_only_without_a_line() {
-    let shop = ServerWithLine::start(10).await;
+async fn a_stored_sale_accepts_its_own_keys_only_without_a_line() {
+    let shop = ServerWithLine::with_stored_sale(10).await;
     let (client, secret) = (&shop.client, new_key_secret());
     assert!(client.add_sale_key(SALE, 1, &secret).await.unwrap().is_done());
     let own = TicketIssuer::new(SALE, 1, &secret).unwrap().issue(1, 0, 0..=u64::MAX);
     shop.open().await;
-    assert_eq!(shop.ticket_fault(order_with(own, 1)).await, TicketFault::UnknownKey);
+    assert_eq!(shop.ticket_fault(cart_with(own, 1)).await, TicketFault::UnknownKey);
     let change = SaleChange { requires_ticket: Some(false), ..SaleChange::default() };
     assert!(matches!(client.put_sale(SALE, change).await, Ok(SaleOutcome::Invalid(invalid))
         if invalid.field == RefusedField::RequiresTicket));
@@ -303,8 +335,8 @@ async fn a_sale_accepts_its_own_keys_only_without_a_line() {
     }
     assert_eq!(client.line(SALE).await, Ok(None));
     assert!(matches!(client.join_line(SALE, 1, 0).await, Ok(JoinLineOutcome::UnknownLine { .. })));
-    assert_eq!(shop.ticket_fault(Reserve::new(PRODUCT, 1, 1)).await, TicketFault::Missing);
-    assert!(client.reserve_with(order_with(own, 1)).await.unwrap().is_reserved());
+    assert_eq!(shop.ticket_fault(crate::buying::cart(1)).await, TicketFault::Missing);
+    assert!(client.hold_cart(&cart_with(own, 1)).await.unwrap().is_reserved());
 }
 
 #[tokio::test]
@@ -327,7 +359,7 @@ async fn each_change_of_a_line_has_a_typed_outcome() {
         assert!(matches!(outcome, LineOutcome::Invalid(invalid) if invalid.field == field));
     }
     assert!(matches!(client.put_line("other", rate).await, Ok(LineOutcome::UnknownSale { .. })));
-    assert!(client.put_sale("other", SaleChange::default()).await.unwrap().is_done());
+    change_drop(client, "other", |_| {}).await;
     let value = client.put_beacon_value("other", Bytes32([1; 32])).await;
     assert!(matches!(value, Ok(LineOutcome::UnknownLine { .. })));
     assert!(client.close_sale(SALE).await.unwrap().is_done());
@@ -383,7 +415,7 @@ async fn a_ban_withdraws_the_ticket_and_refuses_joins_and_claims() {
     assert!(matches!(join, Ok(JoinLineOutcome::Banned { reason: 3, .. })));
     assert!(matches!(shop.claim(1, &place).await, ClaimOutcome::Banned { reason: 3, .. }));
     assert!(client.remove_bans(&[UserId(1)]).await.remove(0).unwrap().is_done());
-    assert_eq!(shop.ticket_fault(order_with(ticket, 1)).await, TicketFault::NotAdmitted);
+    assert_eq!(shop.ticket_fault(cart_with(ticket, 1)).await, TicketFault::NotAdmitted);
 }
 
 #[tokio::test]
@@ -413,8 +445,8 @@ async fn each_claim_of_a_frame_gets_its_own_answer() {
     assert_eq!([1, 4].map(|at| replies[at].ticket().claims().user.0), [2, 1]);
     for reply in replies {
         if reply.answer.status() == Some(Status::Done) {
-            let order = order_with(reply.ticket(), 1);
-            assert!(shop.client.reserve_with(order).await.unwrap().is_reserved());
+            let cart = cart_with(reply.ticket(), 1);
+            assert!(shop.client.hold_cart(&cart).await.unwrap().is_reserved());
         } else {
             assert_eq!(reply, SignedReply::from(reply.answer), "only zeros follow a refusal");
         }

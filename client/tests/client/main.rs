@@ -5,6 +5,7 @@
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
+mod buying;
 mod deadlines;
 
 mod checkout;
@@ -12,6 +13,7 @@ mod consumers;
 mod failover;
 mod line_cache;
 mod lines;
+mod lost_replies;
 mod packing;
 mod random_faults;
 mod retries;
@@ -19,4 +21,3 @@ mod rooms;
 mod sales;
 mod shop;
 mod tickets;
-mod unmarked;

@@ -3,19 +3,26 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use sluice_client::{Client, Error, Product, Reserve, ReserveOutcome, new_reservation_id};
-use sluice_protocol::request::ListProductsItem;
+use sluice_client::{
+    CartOutcome, Client, Count, Error, Product, StockChangeOutcome, new_reservation_id,
+};
+use sluice_protocol::operation::Operation;
+use sluice_protocol::request::{ListProductsItem, parse_items};
 use sluice_protocol::response::{ProductReply, ProductView, ReservationReply, ReservationView};
-use sluice_protocol::{Answer, FrameKind, ProductId, ReservationState, Status, UserId};
-use sluice_testkit::fake::{self, AT, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings};
+use sluice_protocol::stock::CountItem;
+use sluice_protocol::{Answer, ProductId, ReservationState, Status};
+use sluice_testkit::fake::{
+    AT, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings,
+};
 use tokio::task::JoinSet;
 
+use crate::buying::{held, hold};
 use crate::deadlines::{LONG, long_deadlines};
 
-/// Accepts every reservation and returns the user id as the sequence.
+/// Accepts every hold and returns the user id as the sequence.
 fn user_as_sequence(request: &ReceivedRequest) -> ServerAction {
     let answers: Vec<Answer> =
-        request.reserves().iter().map(|item| Answer::reserved(AT, item.user().0, 5_000)).collect();
+        request.holds().iter().map(|item| held(item.reserve.user().0)).collect();
     request.reply(&answers)
 }
 
@@ -24,12 +31,12 @@ async fn run_callers(client: &Client, calls: u64) {
     let mut callers = JoinSet::new();
     for user in 1..=calls {
         let client = client.clone();
-        callers.spawn(async move { (user, client.reserve(7, user, 1).await) });
+        callers.spawn(async move { (user, hold(&client, user).await) });
     }
     while let Some(call) = callers.join_next().await {
         let (user, outcome) = call.unwrap();
         match outcome {
-            Ok(ReserveOutcome::Reserved { sequence, repeated: false, .. }) => {
+            Ok(CartOutcome::Reserved { sequence, repeated: false, .. }) => {
                 assert_eq!(sequence, user);
             }
             other => panic!("user {user}: {other:?}"),
@@ -117,7 +124,7 @@ async fn calls_are_distributed_over_all_connections() {
     let server = FakeServer::start(user_as_sequence).await;
     let client = long_deadlines().connections(4).connect(&server.url()).await.unwrap();
     for user in 1..=8 {
-        let outcome = client.reserve(7, user, 1).await.unwrap();
+        let outcome = hold(&client, user).await.unwrap();
         assert!(outcome.is_reserved());
     }
     let mut frames_per_connection = [0; 4];
@@ -134,18 +141,18 @@ async fn a_call_dropped_in_the_queue_is_never_sent() {
     // queue.
     let stuck = tokio::spawn({
         let client = client.clone();
-        async move { client.reserve(7, 1, 1).await }
+        async move { hold(&client, 1).await }
     });
     while server.seen().is_empty() {
         tokio::task::yield_now().await;
     }
     let queued = tokio::spawn({
         let client = client.clone();
-        async move { client.reserve(7, 2, 1).await }
+        async move { hold(&client, 2).await }
     });
     tokio::task::yield_now().await;
     queued.abort();
-    let error = client.with_deadline(Duration::from_millis(50)).reserve(7, 3, 1).await.unwrap_err();
+    let error = hold(&client.with_deadline(Duration::from_millis(50)), 3).await.unwrap_err();
     assert_eq!(error, Error::NotSent, "the client knows that the request was never sent");
     stuck.abort();
     assert_eq!(server.seen().len(), 1);
@@ -170,7 +177,7 @@ async fn a_call_dropped_in_flight_does_not_affect_other_calls_of_its_frame() {
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let spawn = |user: u64| {
         let client = client.clone();
-        tokio::spawn(async move { client.reserve(7, user, 1).await })
+        tokio::spawn(async move { hold(&client, user).await })
     };
     let (dropped, neighbour) = (spawn(1), spawn(2));
     while withheld.lock().unwrap().is_empty() {
@@ -179,112 +186,106 @@ async fn a_call_dropped_in_flight_does_not_affect_other_calls_of_its_frame() {
     dropped.abort();
     assert!(dropped.await.unwrap_err().is_cancelled());
     let last = spawn(3).await.unwrap().unwrap();
-    assert!(matches!(last, ReserveOutcome::Reserved { sequence: 3, .. }));
-    assert!(matches!(neighbour.await.unwrap(), Ok(ReserveOutcome::Reserved { sequence: 2, .. })));
+    assert!(matches!(last, CartOutcome::Reserved { sequence: 3, .. }));
+    assert!(matches!(neighbour.await.unwrap(), Ok(CartOutcome::Reserved { sequence: 2, .. })));
+}
+
+/// A count for each of the products from 1 to `last`.
+fn counts(last: u64) -> Vec<Count> {
+    (1..=last).map(|product| Count::new(product, 1)).collect()
+}
+
+fn products_of(request: &ReceivedRequest) -> impl Iterator<Item = u64> {
+    parse_items::<CountItem>(&request.body).unwrap().iter().map(|item| item.product().0)
+}
+
+/// Accepts every count and returns its product as the sequence.
+fn product_as_sequence(request: &ReceivedRequest) -> ServerAction {
+    request.reply(&Vec::from_iter(products_of(request).map(|it| Answer::done(AT, it))))
 }
 
 #[tokio::test]
 async fn a_batch_is_sent_in_full_frames() {
-    let server = FakeServer::start(user_as_sequence).await;
+    let server = FakeServer::start(product_as_sequence).await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    let orders: Vec<Reserve> = (1..=2_500_u64).map(|user| Reserve::new(7, user, 1)).collect();
-    let outcomes = client.reserve_many(&orders).await;
+    let counts = counts(2_500);
+    let outcomes = client.set_counts(&counts).await;
     assert_eq!(frame_sizes(&server), [1024, 1024, 452]);
-    for (outcome, order) in outcomes.iter().zip(&orders) {
-        match outcome {
-            Ok(ReserveOutcome::Reserved { id, sequence, .. }) => {
-                assert_eq!((*id, *sequence), (order.reservation_id(), order.user().0));
-            }
-            other => panic!("{order:?}: {other:?}"),
-        }
+    for ((outcome, count), sequence) in outcomes.into_iter().zip(&counts).zip(1..) {
+        let id = count.count_id();
+        assert_eq!(outcome, Ok(StockChangeOutcome::Done { id, sequence, repeated: false, at: AT }));
     }
-    assert!(client.reserve_many(&[]).await.is_empty());
+    assert!(client.set_counts(&[]).await.is_empty());
 }
 
 #[tokio::test]
 async fn only_undecided_items_of_a_batch_are_sent_again() {
-    let server = FakeServer::start(|request| {
-        let answers: Vec<Answer> = request
-            .reserves()
-            .iter()
-            .map(|item| match (item.user().0 % 3, item.attempt) {
-                (0, 0) => Answer::busy(0),
-                (1, _) => Answer::sold_out(AT),
-                _ => Answer::reserved(AT, item.user().0, 5_000),
-            })
-            .collect();
+    let mut is_first = true;
+    let server = FakeServer::start(move |request| {
+        let answer = |product| match product % 3 {
+            0 if is_first => Answer::busy(0),
+            1 => Answer::status_only(AT, Status::Sealed),
+            _ => Answer::done(AT, product),
+        };
+        let answers = Vec::from_iter(products_of(request).map(answer));
+        is_first = false;
         request.reply(&answers)
     })
     .await;
-    let user_class = |order: &Reserve| order.user().0 % 3;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    let orders: Vec<Reserve> = (0..300_u64).map(|user| Reserve::new(7, user, 1)).collect();
-    let outcomes = client.reserve_many(&orders).await;
+    let outcomes = client.set_counts(&counts(300)).await;
     assert_eq!(frame_sizes(&server), [300, 100]);
-    assert_eq!(server.attempts()[300..], [1; 100]);
-    for (outcome, order) in outcomes.iter().zip(&orders) {
-        let outcome = outcome.as_ref().unwrap();
-        assert_eq!(outcome.is_reserved(), user_class(order) != 1, "{order:?}: {outcome:?}");
+    assert!(products_of(&server.seen()[1]).all(|product| product % 3 == 0));
+    for (outcome, product) in outcomes.into_iter().zip(1..) {
+        assert_eq!(outcome.unwrap().is_done(), product % 3 != 1, "{product}");
     }
 }
 
 #[tokio::test]
 async fn a_batch_keeps_to_the_limits_of_the_server() {
-    let seven_items = WelcomeSettings { items_max: 7, ..WelcomeSettings::default() };
-    // A reserve item has 40 bytes, so 319 bytes are one byte too few for eight items.
-    let seven_reserves = WelcomeSettings { body_max: 319, ..WelcomeSettings::default() };
-    for settings in [seven_items, seven_reserves] {
-        let server = FakeServer::start_with(settings, "127.0.0.1:0", user_as_sequence).await;
+    let few_items = WelcomeSettings { items_max: 499, ..WelcomeSettings::default() };
+    // This is one byte too few for 500 items.
+    let body_max = 500 * size_of::<CountItem>() as u32 - 1;
+    let few_bytes = WelcomeSettings { body_max, ..WelcomeSettings::default() };
+    for settings in [few_items, few_bytes] {
+        let server = FakeServer::start_with(settings, "127.0.0.1:0", product_as_sequence).await;
         let client = long_deadlines().connect(&server.url()).await.unwrap();
-        let orders: Vec<Reserve> = (1..=20_u64).map(|user| Reserve::new(7, user, 1)).collect();
-        let outcomes = client.reserve_many(&orders).await;
-        assert!(outcomes.iter().all(|outcome| outcome.as_ref().unwrap().is_reserved()));
-        assert_eq!(frame_sizes(&server), [7, 7, 6]);
+        let outcomes = client.set_counts(&counts(1_000)).await;
+        assert!(outcomes.iter().all(|outcome| outcome.as_ref().unwrap().is_done()));
+        assert_eq!(frame_sizes(&server), [499, 499, 2]);
     }
 }
 
 #[tokio::test]
-async fn confirmations_are_sent_in_one_frame() {
-    let server = FakeServer::start(|request| request.all(Answer::confirmed(AT, 1))).await;
+async fn cancels_are_sent_in_one_frame() {
+    let server = FakeServer::start(|request| request.all(Answer::cancelled(AT, 1))).await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let ids: Vec<_> = (0..20).map(|_| new_reservation_id()).collect();
-    let outcomes = client.confirm_many(&ids).await;
+    let outcomes = client.cancel_many(&ids, 4).await;
     assert_eq!(outcomes.len(), ids.len());
-    assert!(outcomes.iter().all(|outcome| outcome.as_ref().unwrap().is_confirmed()));
+    assert!(outcomes.iter().all(|outcome| outcome.as_ref().unwrap().is_released()));
     assert_eq!(frame_sizes(&server), [20]);
-    assert_eq!(server.seen()[0].ids()[19].id(), ids[19]);
+    let last = server.seen()[0].ids()[19];
+    assert_eq!((last.id(), last.reason()), (ids[19], 4));
 }
 
 #[tokio::test]
-async fn unknown_outcomes_of_a_batch_are_resolved_together() {
-    let mut ledger = fake::FakeLedger::default();
+async fn items_with_unknown_outcomes_are_repeated_together() {
+    let mut ledger = FakeLedger::default();
+    let mut frames = 0;
     let server = FakeServer::start(move |request| {
-        let reserve = request.kind() == FrameKind::Reserve;
-        if reserve && request.reserves()[0].user() == UserId(0) {
-            return request.all(Answer::outcome_unknown());
-        }
-        let answers = ledger.answer(request);
-        if reserve { request.all(Answer::outcome_unknown()) } else { request.reply(&answers) }
+        frames += 1;
+        // The server drops the first frame, and executes the second.
+        let answers = if frames == 1 { Vec::new() } else { ledger.answer(request) };
+        if frames <= 2 { request.all(Answer::outcome_unknown()) } else { request.reply(&answers) }
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    // The server drops the first frame and executes the second.
-    let orders: Vec<Reserve> = (0..2_000_u64).map(|user| Reserve::new(7, user, 1)).collect();
-    let outcomes = client.reserve_many(&orders).await;
-    for (outcome, order) in outcomes[..1024].iter().zip(&orders) {
-        assert_eq!(*outcome, Err(Error::Aborted { id: order.reservation_id() }));
+    for (nth, outcome) in client.set_counts(&counts(2_000)).await.into_iter().enumerate() {
+        let Ok(StockChangeOutcome::Done { repeated, .. }) = outcome else { panic!("{outcome:?}") };
+        assert_eq!(repeated, nth >= 1024);
     }
-    assert!(outcomes[1024..].iter().all(|outcome| outcome.as_ref().unwrap().is_reserved()));
-    assert_eq!(
-        server.kinds(),
-        [FrameKind::Reserve, FrameKind::Reserve, FrameKind::Resolve, FrameKind::Resolve]
-    );
-    let cancelled = client
-        .cancel_many(&orders.iter().map(Reserve::reservation_id).collect::<Vec<_>>(), 4)
-        .await;
-    assert_eq!((outcomes.len(), cancelled.len()), (orders.len(), orders.len()));
-    assert!(cancelled.iter().all(|outcome| outcome.as_ref().unwrap().is_released()));
-    assert_eq!(server.seen().last().unwrap().ids()[0].reason(), 4);
+    assert_eq!(frame_sizes(&server), [1024, 976, 1024, 976]);
 }
 
 fn product(id: u64) -> ProductView {
@@ -314,23 +315,12 @@ async fn all_pages_of_products_are_read() {
     let ids: Vec<u64> = (1..=10).map(|nth| nth * 3).chain([u64::MAX]).collect();
     let served = ids.clone();
     let server = FakeServer::start(move |request| {
-        let list: &ListProductsItem =
-            &sluice_protocol::request::parse_items(&request.body).unwrap()[0];
+        let list: &ListProductsItem = &parse_items(&request.body).unwrap()[0];
         let page = served.iter().filter(|id| **id >= list.first_id().0).take(4);
         let reply =
             |id: &u64| ProductReply { answer: Answer::done(AT, 0), record: product(*id).into() };
         let replies: Vec<ProductReply> = page.map(reply).collect();
-        let body: Vec<u8> = replies
-            .iter()
-            .flat_map(|reply| zerocopy::IntoBytes::as_bytes(reply).to_vec())
-            .collect();
-        ServerAction::Write(fake::frame(
-            FrameKind::ListProductsReply,
-            1,
-            replies.len(),
-            request.header.correlation,
-            &body,
-        ))
+        request.reply(&replies)
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
@@ -347,7 +337,7 @@ async fn reads_return_the_record_of_the_server_or_none() {
     let id = new_reservation_id();
     let view = ReservationView { id, quantity: 2, deadline_ms: 5, ..ReservationView::default() };
     let server = FakeServer::start(move |request| match request.kind() {
-        FrameKind::QueryProduct => request
+        Operation::QueryProduct => request
             .reply(&[ProductReply { answer: Answer::done(AT, 0), record: product(7).into() }]),
         _ if request.ids()[0].id() == id => request.reply(&[ReservationReply {
             answer: Answer::reservation_found(AT, ReservationState::Held),

@@ -5,10 +5,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use fastrand::Rng;
-use sluice_client::{Client, Error, Reserve, ReserveOutcome};
-use sluice_protocol::{Answer, FaultCode, FrameKind, ReservationState};
-use sluice_testkit::fake::{AT, FakeLedger, FakeServer, ReceivedRequest, ServerAction};
+use sluice_client::{Client, Count, Error, ReservationId};
+use sluice_protocol::{Answer, FaultCode};
+use sluice_testkit::fake::{FakeLedger, FakeServer, ReceivedRequest, ServerAction};
 use tokio::task::JoinSet;
+
+use crate::buying::cart;
 
 /// The number of runs, each with another seed.
 const SEEDS: u64 = 3;
@@ -37,11 +39,7 @@ fn random_action(
         }
         5 => {
             ledger.answer(request);
-            if request.kind() == FrameKind::Reserve {
-                request.all(Answer::outcome_unknown())
-            } else {
-                ServerAction::Close
-            }
+            request.all(Answer::outcome_unknown())
         }
         6 => request.all(Answer::busy(1)),
         7 => request.all(Answer::not_leader(0)),
@@ -65,73 +63,46 @@ async fn run(seed: u64, uses_batches: bool) {
     let client = Client::builder()
         .deadline(Duration::from_millis(60))
         .reply_grace(Duration::from_millis(20))
-        .resolve_budget(Duration::from_secs(2))
         .connections(3)
         .connect(&server.url())
         .await
         .unwrap();
     let mut callers = JoinSet::new();
-    for user in 1..=CALLERS {
-        let client = client.clone();
-        callers.spawn(async move {
-            let orders: Vec<Reserve> = (0..CALLS).map(|_| Reserve::new(7, user, 1)).collect();
-            let mut results = Vec::new();
-            if uses_batches {
-                results = client.reserve_many(&orders).await;
-            } else {
-                for order in &orders {
-                    results.push(client.reserve_with(*order).await);
-                }
-            }
-            orders.into_iter().zip(results).collect::<Vec<_>>()
-        });
+    for caller in 0..CALLERS {
+        match uses_batches {
+            true => callers.spawn(send_counts(client.clone())),
+            false => callers.spawn(hold_carts(client.clone(), caller)),
+        };
     }
-    let results: Vec<_> = callers.join_all().await.into_iter().flatten().collect();
-    check_results(seed, &ledger.lock().unwrap(), results);
-}
-
-/// Checks the results of all callers against the ledger of the server.
-fn check_results(
-    seed: u64,
-    ledger: &FakeLedger,
-    results: Vec<(Reserve, Result<ReserveOutcome, Error>)>,
-) {
-    let mut expected_holds = 0;
-    for (order, result) in results {
-        let state = ledger.state(order.reservation_id());
+    let results = callers.join_all().await;
+    let ledger = ledger.lock().unwrap();
+    for (id, result) in results.into_iter().flatten() {
         match result {
-            Ok(ReserveOutcome::Reserved { id, at, .. }) => {
-                assert_eq!(
-                    (id, at, state),
-                    (order.reservation_id(), AT, ReservationState::Held),
-                    "seed {seed}"
-                );
-                expected_holds += 1;
-            }
-            Ok(other) => panic!("seed {seed}: unexpected refusal {other:?}"),
-            Err(Error::Aborted { id }) => {
-                assert_eq!(
-                    (id, state),
-                    (order.reservation_id(), ReservationState::Tombstone),
-                    "seed {seed}"
-                );
-            }
-            Err(Error::Unresolved { id }) => {
-                assert_eq!(id, order.reservation_id());
-                expected_holds += usize::from(state == ReservationState::Held);
-            }
-            Err(error) => assert_eq!(
-                state,
-                ReservationState::None,
-                "seed {seed}: {error}, but it was executed"
-            ),
+            Ok(has_succeeded) => assert!(has_succeeded && ledger.has_executed(id), "seed {seed}"),
+            Err(Error::Unanswered) if !uses_batches => {}
+            Err(Error::Unresolved { id: named }) => assert_eq!(named, id, "seed {seed}"),
+            Err(error) => assert!(!ledger.has_executed(id), "seed {seed}: {error}, but it was"),
         }
     }
-    assert_eq!(
-        ledger.held(),
-        expected_holds,
-        "seed {seed}: units are held that no client knows about"
-    );
+}
+
+/// The id of each request, and whether its call has succeeded.
+type CallResults = Vec<(ReservationId, Result<bool, Error>)>;
+
+async fn hold_carts(client: Client, caller: u64) -> CallResults {
+    let mut results = Vec::new();
+    for cart in (0..CALLS).map(|nth| cart(caller * CALLS + nth)) {
+        let result = client.hold_cart(&cart).await;
+        results.push((cart.first_id(), result.map(|it| it.is_reserved())));
+    }
+    results
+}
+
+async fn send_counts(client: Client) -> CallResults {
+    let counts: Vec<_> = (1..=CALLS).map(|product| Count::new(product, 1)).collect();
+    let results = client.set_counts(&counts).await.into_iter();
+    let ids = counts.iter().map(Count::count_id);
+    ids.zip(results.map(|result| result.map(|it| it.is_done()))).collect()
 }
 
 #[tokio::test]

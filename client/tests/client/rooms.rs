@@ -7,7 +7,7 @@ use sluice_client::{
 };
 use sluice_testkit::until;
 
-use crate::lines::{SALE, ServerWithLine, claim_item, order_with};
+use crate::lines::{SALE, ServerWithLine, cart_with, claim_item};
 
 #[tokio::test]
 async fn a_newcomer_is_admitted_at_once_and_only_once_for_one_proof() {
@@ -19,7 +19,7 @@ async fn a_newcomer_is_admitted_at_once_and_only_once_for_one_proof() {
         let joined = shop.client.join_line_once(SALE, user, 0, 0).await.unwrap();
         let place = joined.unwrap().place().unwrap();
         let ticket = shop.claim(user, &place).await.ticket().unwrap();
-        assert!(shop.client.reserve_with(order_with(ticket, 1)).await.unwrap().is_reserved());
+        assert!(shop.client.hold_cart(&cart_with(ticket, 1)).await.unwrap().is_reserved());
         assert_eq!(shop.client.join_line_once(SALE, user, 0, 0).await.unwrap(), None);
 
         let replies = shop.claim_in_one_frame(&vec![claim_item(place); 200]);
@@ -67,5 +67,5 @@ async fn a_ticket_outlasts_its_signed_end_while_the_line_stands_still() {
     };
     until("its end", async || shop.line().await.at.time_ms > ticket.claims().latest_ms).await;
     assert_eq!(client.room(SALE).await.unwrap().unwrap().standstill, Some(Standstill::ShopDown));
-    assert!(client.reserve_with(order_with(ticket, 1)).await.unwrap().is_reserved());
+    assert!(client.hold_cart(&cart_with(ticket, 1)).await.unwrap().is_reserved());
 }

@@ -8,16 +8,17 @@ use sluice_client::shop::{
     ShopEvent, ShopRefusal, ShownCart, TakeBack, TakeBackResult,
 };
 use sluice_client::{
-    Binding, Cart, ConsumeError, Error, ListStep, Reference, RefundCause, SaleChange, SaleName,
-    Shop, UnknownCause, UserKey,
+    Binding, Cart, ConsumeError, Error, ListStep, Reference, RefundCause, SaleName, Shop,
+    UnknownCause, UserKey,
 };
 use sluice_protocol::Answer;
 use sluice_protocol::drops::{
-    DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms, RoomTerms,
+    DropCalendar, DropChange, DropTerms, ListTerms, NEVER, NO_QUOTA, OfferTerms, RoomTerms,
 };
 use sluice_protocol::operation::Operation;
 use sluice_protocol::response::LedgerPosition;
 
+use crate::buying::{change_drop, open_drop};
 use crate::checkout::{ProxyStep, start, through_proxy};
 
 macro_rules! expect {
@@ -89,23 +90,24 @@ async fn an_offer_and_a_refusal_say_the_same_and_have_no_time_in_a_pause() {
         assert_eq!(([reason, refused.reason], [opens_ms, refused.opens_ms]), (reasons, [opens; 2]));
         assert!(message.contains(words) && refused.message.contains(words), "{refused:?}");
     };
-    let change = async |change| assert!(client.put_sale("d", change).await.unwrap().is_done());
-    change(SaleChange::default()).await;
-    let id = client.product_id("SHOE").await.unwrap().unwrap();
-    assert!(client.add_sale_products("d", &[id]).await.remove(0).unwrap().is_done());
-    assert!(client.set_sale_limit("d", 3).await.unwrap().is_done());
+    change_drop(&client, "d", |change| {
+        change.terms.limit = 3;
+        change.offers.push(("SHOE".into(), Some(OfferTerms::new(NO_QUOTA))));
+    })
+    .await;
     for opens_ms in [None, Some(4_000_000_000_000)] {
-        change(SaleChange { opens_ms, ..SaleChange::default() }).await;
+        change_drop(&client, "d", |it| it.terms.calendar.opens_ms = opens_ms.unwrap_or(NEVER))
+            .await;
         check([Reason::NotOpen; 2], "not started", opens_ms).await;
     }
-    assert!(client.open_sale("d").await.unwrap().is_done());
+    open_drop(&client, "d").await;
     assert!(client.pause_sale("d", "Back at noon").await.unwrap().is_done());
     check([Reason::Paused; 2], "Back at noon", None).await;
     assert!(client.resume_sale("d").await.unwrap().is_done());
 
     expect!(shop.offer("SHOE"), Ok(OfferResult::OnSale { units: Some(2), limit: Some(3), .. }));
     for on in [true, false] {
-        change(SaleChange { requires_ticket: Some(on), ..SaleChange::default() }).await;
+        change_drop(&client, "d", |it| it.terms.needs_ticket = on).await;
         let new = Shop::new(client.clone());
         expect!(new.offer("SHOE"), Ok(OfferResult::OnSale { needs_ticket: it, .. }) if *it == on);
     }
@@ -165,10 +167,9 @@ async fn a_mistake_of_the_shop_is_an_error_and_a_sale_without_an_id_is_unknown()
     let shop = Shop::new(client.clone());
     let reference = hold(&shop, cart("ada", 1)).await;
     expect!(shop.hold(cart("ada", 0)), Err(Error::InvalidSetting { setting: "items", .. }));
-    expect!(shop.hold(cart("ada", 1).sent_us(1)), Err(Error::InvalidSetting { .. }));
     expect!(shop.hold(cart("bo", 1).hold_for(Duration::MAX)), Err(Error::Rejected { .. }));
     expect!(shop.show(""), Err(Error::InvalidSetting { setting: "cart", .. }));
-    assert!(client.confirm_cart(&cart("ada", 1)).await.unwrap().is_confirmed());
+    assert!(client.confirm_order("ada#1").await.unwrap().is_confirmed());
     let nothing = TakeBack::items(reference, "a", [("SHOE", 1); 0]);
     expect!(shop.take_back(nothing), Err(Error::InvalidSetting { setting: "items", .. }));
     let why = UnknownCause::SoldWithoutId;
@@ -176,7 +177,7 @@ async fn a_mistake_of_the_shop_is_an_error_and_a_sale_without_an_id_is_unknown()
 }
 
 #[tokio::test]
-async fn a_call_without_an_answer_is_repeated_and_never_resolved() {
+async fn a_call_without_an_answer_is_repeated() {
     let (server, client, _) = start(&["SHOE"], 2).await;
     let reference = hold(&Shop::new(client), cart("ada", 1)).await;
     let (_proxy, client, _) = through_proxy(&server, [ProxyStep::HideReply]).await;
@@ -302,9 +303,8 @@ async fn an_attempt_without_an_answer_is_given_up_before_its_repeat() {
     let lost = ProxyStep::Answer(Answer::outcome_unknown());
     let (_proxy, client, script) = through_proxy(&server, [lost]).await;
     hold(&Shop::new(client), cart("ada", 1)).await;
-    let script = script.lock().unwrap();
-    let sent: Vec<_> = script.seen.iter().map(|(kind, ..)| *kind).collect();
-    assert_eq!(sent, [Operation::HoldPurchase, Operation::Resolve, Operation::HoldPurchase]);
+    let sent: Vec<_> = script.lock().unwrap().seen.iter().map(|(kind, ..)| *kind).collect();
+    assert_eq!(sent, [Operation::HoldPurchase, Operation::GiveUpAttempt, Operation::HoldPurchase]);
 }
 
 #[tokio::test]

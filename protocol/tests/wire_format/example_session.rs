@@ -41,8 +41,6 @@ const DAMAGE: ReservationId = ReservationId(0x0199_0000_0000_7000_8000_0000_0000
 /// 2026-11-11 12:00:00 UTC.
 const NOON: u64 = 1_794_398_400_000;
 const HOLD_MS: u32 = 900_000;
-/// The holds are created by log entry 3, whose time is 3 ms after noon.
-const DEADLINE: u64 = NOON + 3 + HOLD_MS as u64;
 
 /// The position of a log entry. In this example, entry N has the time N ms after noon.
 fn at(index: u64) -> LedgerPosition {

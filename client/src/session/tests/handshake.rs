@@ -1,17 +1,17 @@
 //! Tests of the handshake: the hello of the client, and the welcome of the server.
 
-use sluice_protocol::request::ReservationIdItem;
-use sluice_protocol::text::{TextFields, TraceParent};
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::payment::{PurchaseReturnItem, Reference};
 
 use super::*;
 
 #[test]
 fn the_client_sends_a_valid_hello() {
     let frame = hello("shop", "");
-    let header = FrameHeader::parse(&frame).unwrap().unwrap();
+    let header = Header::parse(&frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
     header.check_body(&frame).unwrap();
     let hello = Hello::decode(&frame[HEADER_LEN..]).unwrap();
-    assert_eq!((header.kind, header.version), (FrameKind::Hello, 0));
+    assert_eq!((header.kind, header.version), (FrameType::Hello, 0));
     assert_eq!((hello.version_min, hello.version_max), (1, 7));
     assert_eq!((hello.name, hello.credentials), ("shop", &b""[..]));
 }
@@ -23,7 +23,7 @@ fn a_welcome_is_parsed_when_it_is_complete() {
         assert_eq!(parse_welcome(&frame[..cut]), Ok(None), "cut at {cut}");
     }
     let limits =
-        ServerLimits { version: 1, items_max: 100, body_max: 4096, frames_in_flight_max: 7 };
+        ServerLimits { version: 7, items_max: 100, body_max: 32_768, frames_in_flight_max: 7 };
     let (cluster, node) = (ClusterId(1), NodeId(1));
     let expected = WelcomeInfo { limits, cluster, node, leader: Some(node), leader_address: None };
     assert!(expected.is_leader());
@@ -45,13 +45,13 @@ fn limits_above_those_of_the_protocol_are_reduced() {
 fn an_unusable_welcome_is_rejected() {
     let invalid_frames = [
         welcome_frame(|welcome| welcome.version = 0),
-        welcome_frame(|welcome| welcome.version = 4),
+        welcome_frame(|welcome| welcome.version = 8),
         welcome_frame(|welcome| welcome.items_max = 0),
         // Too small for one item of some kinds. For example, a PutProduct item has 48 bytes.
         welcome_frame(|welcome| welcome.body_max = 47),
         welcome_frame(|welcome| welcome.frames_in_flight_max = 0),
         b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n".to_vec(),
-        reply(FrameKind::ReserveReply, 1, &[reserved(1)]),
+        reply(HOLD_REPLY, 1, &[held(1)]),
         hello("a client, not a server", ""),
     ];
     for frame in invalid_frames {
@@ -63,7 +63,7 @@ fn an_unusable_welcome_is_rejected() {
 fn a_fault_instead_of_a_welcome_is_returned() {
     let mut frame = vec![0; HEADER_LEN];
     ProtocolFault { code: 37, text: "full" }.encode(&mut frame);
-    write_header(&mut frame, FrameKind::Fault, 0, 0, 0, 0);
+    complete_frame(&mut frame, FrameType::Fault, 0, 0, 0, 0);
     assert_eq!(
         parse_welcome(&frame),
         Err(ServerFailure::Fault { code: 37, text: "full".to_owned() })
@@ -72,16 +72,16 @@ fn a_fault_instead_of_a_welcome_is_returned() {
 
 #[test]
 fn both_sides_use_the_version_of_the_welcome() {
-    for (version, other_version) in [(1, 2), (2, 1)] {
+    for (version, other_version) in [(6, 7), (7, 6)] {
         let mut welcome = BytesMut::from(&welcome_frame(|welcome| welcome.version = version)[..]);
         let (session, _) = ClientSession::from_welcome(&mut welcome, REPLY_GRACE).unwrap().unwrap();
         let mut fixture = SessionFixture { session, ..SessionFixture::new() };
-        let receiver = fixture.reserve(1);
+        let receiver = fixture.hold(1);
         let header = fixture.write_frames()[0].0;
         assert_eq!(header.version, version);
         let reply_of = |version| {
-            let mut frame = reply(FrameKind::ReserveReply, 0, &[reserved(5)]);
-            write_header(&mut frame, FrameKind::ReserveReply, version, 1, 0, header.correlation);
+            let mut frame = reply(HOLD_REPLY, 0, &[held(5)]);
+            complete_frame(&mut frame, HOLD_REPLY, version, 1, 0, header.correlation);
             frame
         };
         assert!(protocol_error(fixture.receive(&reply_of(other_version))).contains("version"));
@@ -91,41 +91,16 @@ fn both_sides_use_the_version_of_the_welcome() {
 }
 
 #[test]
-fn a_request_is_never_sent_in_a_version_that_lacks_it() {
-    for &operation in Operation::ALL {
-        let declared = operation.declaration();
-        for version in [declared.since - 1, declared.since] {
-            let mut fixture = SessionFixture::new();
-            fixture.session = ClientSession::new(ServerLimits { version, ..LIMITS }, REPLY_GRACE);
-            let body = vec![0; declared.item_len].into();
-            let receiver = fixture.call(CallRequest {
-                operation,
-                body,
-                texts: Box::default(),
-                is_batch: false,
-            });
-            let mut out = Vec::new();
-            fixture.session.write_calls(&mut fixture.send_queues, fixture.now, &mut out);
-            let expected = match version < declared.since {
-                true => (0, CallFailure::NeedsUpgrade),
-                false => (HEADER_LEN + declared.item_len, CallFailure::InDoubt),
-            };
-            assert_eq!((out.len(), receiver.cancel().unwrap_err()), expected, "{operation:?}");
-        }
-    }
-}
-
-#[test]
-fn a_server_of_version_1_gets_a_request_without_its_trace() {
-    let item = [ReservationIdItem::new(1_u128.into())];
-    for (version, id, len) in [(1, "", HEADER_LEN + 24), (2, "", HEADER_LEN + 54), (1, "a", 0)] {
-        let mut fixture = SessionFixture::new();
-        fixture.session = ClientSession::new(ServerLimits { version, ..LIMITS }, REPLY_GRACE);
-        let texts = TextFields { id: id.as_bytes(), ..TextFields::NONE };
-        let mut request = CallRequest::new(RequestItems::Confirm(&item), texts);
-        request.add_trace(&TraceParent::from_wire([1; 25]));
-        let (_receiver, mut out) = (fixture.call(request), Vec::new());
-        fixture.session.write_calls(&mut fixture.send_queues, fixture.now, &mut out);
-        assert_eq!(out.len(), len);
-    }
+fn a_server_of_version_6_gets_no_tag_and_no_return_that_names_a_payment() {
+    let mut fixture = SessionFixture::new();
+    fixture.session = ClientSession::new(ServerLimits { version: 6, ..LIMITS }, REPLY_GRACE);
+    let hold = CartItem::new(hold_item(1).reserve, 1, CartStamp::Tagged { attempt: 5, tag: 9 }, 0);
+    let _hold = fixture.call(RequestItems::HoldPurchase(&[hold]));
+    let line = ReturnItem::new(ReservationId(2), ReservationId(1), None);
+    let item = PurchaseReturnItem::new(line, Reference::new(ReservationId(1), 1, 1, 1));
+    let named = fixture.call(RequestItems::ReturnPurchase(&[item.naming_payment(true)]));
+    let frames = fixture.write_frames();
+    assert_eq!(frames.len(), 1);
+    assert_eq!(parse_items::<CartItem>(&frames[0].1).unwrap()[0].stamp(), CartStamp::Attempt(5));
+    assert_eq!(answered_sequence(named), Err(CallFailure::NeedsUpgrade));
 }

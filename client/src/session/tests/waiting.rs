@@ -42,7 +42,14 @@ fn delivery(correlation: u64, sequences: std::ops::Range<u64>) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     frame.extend_from_slice(&body);
     let count = 1 + sequences.count() as u16;
-    write_header(&mut frame, FrameKind::FetchReply, PROTOCOL_VERSION, count, 0, correlation);
+    complete_frame(
+        &mut frame,
+        FrameType::Reply(Operation::Fetch),
+        PROTOCOL_VERSION_MAX,
+        count,
+        0,
+        correlation,
+    );
     frame
 }
 
@@ -66,7 +73,7 @@ fn lists_can_be_empty() {
     let receiver = fixture.call(RequestItems::ListGroups(&GroupNameItem::new(GroupName::NONE)));
     let correlation = fixture.write_frames()[0].0.correlation;
     let none: [GroupReply; 0] = [];
-    fixture.receive(&reply(FrameKind::ListGroupsReply, correlation, &none)).unwrap();
+    fixture.receive(&reply(FrameType::Reply(Operation::ListGroups), correlation, &none)).unwrap();
     assert!(matches!(receiver.cancel(), Ok(CallReply::Rows(rows)) if rows.is_empty()));
 }
 
@@ -78,14 +85,10 @@ fn a_waiting_fetch_counts_as_silence_only_after_its_wait_time() {
     fixture.write_frames();
     assert_eq!(fixture.session.silent_since(), Some(fetched_at + LONG_POLL_WAIT));
     fixture.now += Duration::from_millis(100);
-    let (reserved_at, _receiver) = (fixture.now, fixture.reserve(1));
-    let reserve = fixture.write_frames()[0].0.correlation;
-    assert_eq!(
-        fixture.session.silent_since(),
-        Some(reserved_at),
-        "a reserve must be answered at once"
-    );
-    fixture.receive(&reply(FrameKind::ReserveReply, reserve, &[reserved(1)])).unwrap();
+    let (held_at, _receiver) = (fixture.now, fixture.hold(1));
+    let hold = fixture.write_frames()[0].0.correlation;
+    assert_eq!(fixture.session.silent_since(), Some(held_at), "a hold must be answered at once");
+    fixture.receive(&reply(HOLD_REPLY, hold, &[held(1)])).unwrap();
     assert_eq!(
         fixture.session.silent_since(),
         Some(fetched_at + LONG_POLL_WAIT),
@@ -105,8 +108,10 @@ fn a_ping_does_not_restart_the_silence_while_a_fetch_is_unanswered() {
     assert_eq!(fixture.session.silent_since(), Some(fetched_at + LONG_POLL_WAIT));
     fixture.receive(&delivery(fetch_correlation, 1..1)).unwrap();
     assert_eq!(fixture.session.silent_since(), Some(fixture.now), "the ping is unanswered");
-    let ping_correlation = FrameHeader::parse(&out).unwrap().unwrap().correlation;
-    fixture.receive(&reply(FrameKind::Pong, ping_correlation, &[0_u8; 0])).unwrap();
+    let ping_correlation = Header::parse(&out, PROTOCOL_VERSION_MAX).unwrap().unwrap().correlation;
+    fixture
+        .receive(&reply(FrameType::Reply(Operation::Ping), ping_correlation, &[0_u8; 0]))
+        .unwrap();
     assert_eq!(fixture.session.silent_since(), None);
 }
 
@@ -116,6 +121,6 @@ fn a_fetch_reply_can_report_that_the_server_is_not_the_leader() {
     let _fetch = fetch(&mut fixture);
     let correlation = fixture.write_frames()[0].0.correlation;
     let header = DeliveryHeader::new(Answer::not_leader(3), 0, 0, 0);
-    fixture.receive(&reply(FrameKind::FetchReply, correlation, &[header])).unwrap();
+    fixture.receive(&reply(FrameType::Reply(Operation::Fetch), correlation, &[header])).unwrap();
     assert_eq!(fixture.session.reported_leader(), Some(Some(NodeId(3))));
 }

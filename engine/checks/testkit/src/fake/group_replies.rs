@@ -10,19 +10,20 @@ use sluice_protocol::consumer_response::{
 };
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::{RequestItem, parse_items};
-use sluice_protocol::{Answer, FrameKind, PROTOCOL_VERSION, RefusedField};
+use sluice_protocol::{Answer, RefusedField};
 use zerocopy::IntoBytes;
 
 use super::groups::FakeGroup;
-use super::{AT, ReceivedRequest, ServerAction, frame};
+use super::{AT, ReceivedRequest, ServerAction};
 
 /// How long a fetch waits for new events. It is short, because the fake server handles the requests
 /// of a connection one after the other.
 pub const WAIT: Duration = Duration::from_millis(5);
 
 /// Whether a request concerns the event stream or a group.
-pub fn is_about_groups(kind: FrameKind) -> bool {
+pub fn is_about_groups(kind: Operation) -> bool {
     (0x30..=0x3E).contains(&(kind as u8))
 }
 
@@ -38,23 +39,16 @@ fn delivery(
 ) -> ServerAction {
     let mut body = head.as_bytes().to_vec();
     events.iter().for_each(|event| body.extend_from_slice(event.as_bytes()));
-    let correlation = request.header.correlation;
-    ServerAction::Write(frame(
-        FrameKind::FetchReply,
-        PROTOCOL_VERSION,
-        1 + events.len(),
-        correlation,
-        &body,
-    ))
+    request.reply_with_rows(1 + events.len(), &body)
 }
 
 /// A reply of the right kind that has the same answer for every item.
 pub fn refuse(request: &ReceivedRequest, answer: Answer) -> ServerAction {
     match request.kind() {
-        FrameKind::Fetch => delivery(request, &DeliveryHeader::new(answer, 0, 0, 0), &[]),
-        FrameKind::ListGroups => request.reply(&[GroupReply::from((answer, None))]),
-        FrameKind::ListMembers => request.reply(&[MemberReply::new(answer, 0, 0, 0, 0)]),
-        FrameKind::ListDeadLetters => {
+        Operation::Fetch => delivery(request, &DeliveryHeader::new(answer, 0, 0, 0), &[]),
+        Operation::ListGroups => request.reply(&[GroupReply::from((answer, None))]),
+        Operation::ListMembers => request.reply(&[MemberReply::new(answer, 0, 0, 0, 0)]),
+        Operation::ListDeadLetters => {
             let no_event = <EventRecord as zerocopy::FromZeros>::new_zeroed();
             request.reply(&[DeadLetterReply::new(answer, no_event, 0, 0, 0)])
         }
@@ -77,7 +71,7 @@ pub fn answer(group: &mut FakeGroup, request: &ReceivedRequest) -> ServerAction 
     // dead letters.
     let dead_letter = || only_item::<DeadLetterItem>(request);
     match request.kind() {
-        FrameKind::Fetch => {
+        Operation::Fetch => {
             let item: FetchItem = only_item(request);
             let (head, events) = group.fetch(&item);
             let reply = delivery(request, &head, &events);
@@ -88,54 +82,54 @@ pub fn answer(group: &mut FakeGroup, request: &ReceivedRequest) -> ServerAction 
                 reply
             }
         }
-        FrameKind::PutGroup => request.reply(&[put_group(group, &only_item(request))]),
-        FrameKind::RemoveGroup => {
+        Operation::PutGroup => request.reply(&[put_group(group, &only_item(request))]),
+        Operation::RemoveGroup => {
             let answer = match group.find(only_item::<GroupNameItem>(request).name()) {
                 Ok(()) => group.remove(),
                 Err(answer) => answer,
             };
             request.reply(&[answer])
         }
-        FrameKind::ListGroups => {
+        Operation::ListGroups => {
             request.reply(&group.list(only_item::<GroupNameItem>(request).name()))
         }
-        FrameKind::ListMembers => match group.find(only_item::<GroupNameItem>(request).name()) {
+        Operation::ListMembers => match group.find(only_item::<GroupNameItem>(request).name()) {
             Ok(()) => request.reply(&group.list_members()),
             Err(answer) => refuse(request, answer),
         },
-        FrameKind::SeekGroup | FrameKind::Join => {
+        Operation::SeekGroup | Operation::Join => {
             let item: JoinOrSeekItem = only_item(request);
             let answer = match group.find(item.name()) {
                 Err(answer) => answer,
-                Ok(()) if request.kind() == FrameKind::Join => {
+                Ok(()) if request.kind() == Operation::Join => {
                     group.join(item.member_or_sequence())
                 }
                 Ok(()) => group.seek(item.member_or_sequence()),
             };
             request.reply(&[answer])
         }
-        FrameKind::QueryStream => {
+        Operation::QueryStream => {
             request.reply(&[group.bounds(&only_item::<QueryStreamItem>(request))])
         }
-        FrameKind::Leave => {
+        Operation::Leave => {
             request.reply(&[group.leave(only_item::<MemberItem>(request).member_id())])
         }
-        FrameKind::Ack => {
+        Operation::Ack => {
             let answers: Vec<Answer> =
                 parse_items(&request.body).unwrap().iter().map(|item| group.ack(item)).collect();
             request.reply(&answers)
         }
-        FrameKind::Nak => {
+        Operation::Nak => {
             let answers: Vec<Answer> =
                 parse_items(&request.body).unwrap().iter().map(|item| group.nak(item)).collect();
             request.reply(&answers)
         }
-        FrameKind::ListDeadLetters => request.reply(&group.list_dead_letters(&dead_letter())),
-        FrameKind::Redrive => request.reply(&[group.redrive(dead_letter().sequence())]),
-        FrameKind::DropDeadLetter => {
+        Operation::ListDeadLetters => request.reply(&group.list_dead_letters(&dead_letter())),
+        Operation::Redrive => request.reply(&[group.redrive(dead_letter().sequence())]),
+        Operation::DropDeadLetter => {
             request.reply(&[group.drop_dead_letter(dead_letter().sequence())])
         }
-        FrameKind::QueryQueuePosition => request.reply(&[group.queue_position(&dead_letter())]),
+        Operation::QueryQueuePosition => request.reply(&[group.queue_position(&dead_letter())]),
         other => panic!("{other:?} does not concern groups"),
     }
 }

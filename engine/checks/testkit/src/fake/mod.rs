@@ -2,33 +2,34 @@
 //! lose, delay, or close the connection.
 //!
 //! The test provides a handler, which receives every request frame and returns an action. Handlers
-//! that need correct answers can use [`FakeLedger`], a ledger of one product. `groups` is a model
+//! that need correct answers can use [`FakeLedger`], which accepts all. `groups` is a model
 //! of a consumer group, and `group_replies` answers requests about it. Deliberately not here:
 //! stock, time and the terms of sales.
 
 pub mod group_replies;
 pub mod groups;
+mod ledger;
 
-use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use sluice_protocol::cart::{CartItem, TicketCartItem};
 use sluice_protocol::handshake::{ProtocolFault, Welcome};
-use sluice_protocol::header::write_header;
-use sluice_protocol::request::{ReservationIdItem, ReserveItem, StockChangeItem, parse_items};
+use sluice_protocol::header::{Header, complete_frame};
+use sluice_protocol::operation::Operation;
+use sluice_protocol::request::{ReservationIdItem, StockChangeItem, parse_items};
 use sluice_protocol::response::{LedgerPosition, ReservationReply, ReservationView};
-use sluice_protocol::{
-    Answer, ClusterId, FrameHeader, FrameKind, HEADER_LEN, NodeId, PROTOCOL_VERSION, ReservationId,
-    ReservationState,
-};
+use sluice_protocol::{Answer, ClusterId, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use zerocopy::{Immutable, IntoBytes};
+
+pub use self::ledger::FakeLedger;
 
 /// The log position of all answers in these tests.
 pub const AT: LedgerPosition = LedgerPosition { index: 9, time_ms: 1_000 };
@@ -38,21 +39,32 @@ pub const AT: LedgerPosition = LedgerPosition { index: 9, time_ms: 1_000 };
 pub struct ReceivedRequest {
     /// The number of the connection, starting at 0.
     pub connection: usize,
-    pub header: FrameHeader,
+    pub header: Header,
+    /// The items, without their texts.
     pub body: Vec<u8>,
 }
 
 impl ReceivedRequest {
-    pub fn kind(&self) -> FrameKind {
-        self.header.kind
+    pub fn kind(&self) -> Operation {
+        match self.header.kind {
+            FrameType::Request(operation) => operation,
+            other => panic!("{other:?} is no request"),
+        }
     }
 
-    /// The items of a reserve request.
-    pub fn reserves(&self) -> &[ReserveItem] {
-        parse_items(&self.body).unwrap()
+    /// The items of a hold, without their tickets. Other requests have none.
+    pub fn holds(&self) -> Vec<CartItem> {
+        match self.kind() {
+            Operation::HoldPurchase => parse_items(&self.body).unwrap().to_vec(),
+            Operation::HoldPurchaseWithTicket => {
+                let items = parse_items::<TicketCartItem>(&self.body).unwrap();
+                items.iter().map(|item| item.line).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
-    /// The items of a request that names reservations by id, such as a confirm.
+    /// The items of a request that names reservations by id, such as a cancel.
     pub fn ids(&self) -> &[ReservationIdItem] {
         parse_items(&self.body).unwrap()
     }
@@ -65,13 +77,13 @@ impl ReceivedRequest {
     /// A reply frame with these items.
     pub fn reply(&self, items: &[impl IntoBytes + Immutable]) -> ServerAction {
         let body: Vec<u8> = items.iter().flat_map(|item| item.as_bytes().to_vec()).collect();
-        ServerAction::Write(frame(
-            self.kind().reply_kind(),
-            PROTOCOL_VERSION,
-            items.len(),
-            self.header.correlation,
-            &body,
-        ))
+        self.reply_with_rows(items.len(), &body)
+    }
+
+    /// A reply frame whose body has this many rows.
+    pub fn reply_with_rows(&self, count: usize, body: &[u8]) -> ServerAction {
+        let Header { version, correlation, .. } = self.header;
+        ServerAction::Write(frame(FrameType::Reply(self.kind()), version, count, correlation, body))
     }
 
     /// A reply frame that has the same answer for every item.
@@ -84,11 +96,10 @@ impl ReceivedRequest {
     }
 }
 
-/// Encodes a frame with this body.
-pub fn frame(kind: FrameKind, version: u8, count: usize, correlation: u64, body: &[u8]) -> Vec<u8> {
+fn frame(kind: FrameType, version: u8, count: usize, correlation: u64, body: &[u8]) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     frame.extend_from_slice(body);
-    write_header(&mut frame, kind, version, count as u16, 0, correlation);
+    complete_frame(&mut frame, kind, version, count as u16, 0, correlation);
     frame
 }
 
@@ -114,6 +125,7 @@ pub enum ServerAction {
 /// The server's identity and limits in its welcome.
 #[derive(Clone, Debug)]
 pub struct WelcomeSettings {
+    pub version: u8,
     pub items_max: u16,
     pub body_max: u32,
     pub frames_in_flight_max: u32,
@@ -130,6 +142,7 @@ pub struct WelcomeSettings {
 impl Default for WelcomeSettings {
     fn default() -> Self {
         Self {
+            version: PROTOCOL_VERSION_MAX,
             items_max: 1024,
             body_max: 64 * 1024,
             frames_in_flight_max: 256,
@@ -192,15 +205,14 @@ impl FakeServerState {
     }
 
     /// The kinds of all received requests except pings.
-    pub fn kinds(&self) -> Vec<FrameKind> {
+    pub fn kinds(&self) -> Vec<Operation> {
         self.seen().iter().map(ReceivedRequest::kind).collect()
     }
 
-    /// The attempt numbers of all received reserve items.
+    /// The attempt numbers of all received holds.
     pub fn attempts(&self) -> Vec<u8> {
         let seen = self.seen();
-        let reserves = seen.iter().filter(|request| request.kind() == FrameKind::Reserve);
-        reserves.flat_map(|request| request.reserves().to_vec()).map(|item| item.attempt).collect()
+        seen.iter().flat_map(ReceivedRequest::holds).map(|item| item.reserve.attempt).collect()
     }
 
     /// Serves one connection until it ends. Returns `Some` if the connection must be reset.
@@ -208,7 +220,7 @@ impl FakeServerState {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let mut stopped = self.stopped.subscribe();
         let (hello, _) = read_frame(&mut stream).await?;
-        assert_eq!(hello.kind, FrameKind::Hello);
+        assert_eq!(hello.kind, FrameType::Hello);
         stopped.wait_for(|stopped| !stopped).await.ok()?;
         let settings = self.settings.lock().unwrap().clone();
         if let Some(code) = settings.fault {
@@ -220,7 +232,7 @@ impl FakeServerState {
             let (header, body) = read_frame(&mut stream).await?;
             stopped.wait_for(|stopped| !stopped).await.ok()?;
             let request = ReceivedRequest { connection, header, body };
-            let mut actions = if header.kind == FrameKind::Ping {
+            let mut actions = if request.kind() == Operation::Ping {
                 vec![request.pong()]
             } else {
                 self.seen.lock().unwrap().push(request.clone());
@@ -247,7 +259,7 @@ impl FakeServerState {
 fn welcome(settings: &WelcomeSettings) -> Vec<u8> {
     let mut body = Vec::new();
     Welcome {
-        version: PROTOCOL_VERSION,
+        version: settings.version,
         items_max: settings.items_max,
         body_max: settings.body_max,
         frames_in_flight_max: settings.frames_in_flight_max,
@@ -258,7 +270,7 @@ fn welcome(settings: &WelcomeSettings) -> Vec<u8> {
         time_ms: AT.time_ms,
     }
     .encode(&mut body);
-    frame(FrameKind::Welcome, 0, 0, 0, &body)
+    frame(FrameType::Welcome, 0, 0, 0, &body)
 }
 
 /// A running server. Dropping it closes the listener and all connections.
@@ -326,91 +338,25 @@ async fn listen(listener: TcpListener, server: Arc<FakeServerState>) {
     }
 }
 
-async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> Option<(FrameHeader, Vec<u8>)> {
+async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> Option<(Header, Vec<u8>)> {
     let mut bytes = vec![0; HEADER_LEN];
     stream.read_exact(&mut bytes).await.ok()?;
-    let header = FrameHeader::parse(&bytes).unwrap().unwrap();
+    let header = Header::parse(&bytes, PROTOCOL_VERSION_MAX).unwrap().unwrap();
     bytes.resize(header.frame_len(), 0);
     stream.read_exact(&mut bytes[HEADER_LEN..]).await.ok()?;
     header.check_body(&bytes).unwrap();
-    Some((header, bytes.split_off(HEADER_LEN)))
+    let (items, _) = header.split_body(&bytes[HEADER_LEN..]).unwrap();
+    Some((header, items.to_vec()))
 }
 
 async fn write_fault(stream: &mut (impl AsyncWrite + Unpin), code: u16) {
     let mut body = Vec::new();
     ProtocolFault { code, text: "requested by the test" }.encode(&mut body);
     // The client may already have closed the connection.
-    let _ = stream.write_all(&frame(FrameKind::Fault, 0, 0, 0, &body)).await;
+    let _ = stream.write_all(&frame(FrameType::Fault, 0, 0, 0, &body)).await;
 }
 
 /// The reply to a query of one reservation.
 pub fn reservation(answer: Answer) -> ReservationReply {
     ReservationReply { answer, record: ReservationView::default().into() }
-}
-
-/// A ledger with one outcome per id. Every reserve succeeds.
-#[derive(Debug, Default)]
-pub struct FakeLedger {
-    entries: HashMap<ReservationId, (ReservationState, ReserveItem)>,
-}
-
-impl FakeLedger {
-    pub fn state(&self, id: ReservationId) -> ReservationState {
-        self.entries.get(&id).map_or(ReservationState::None, |entry| entry.0)
-    }
-
-    pub fn held(&self) -> usize {
-        self.entries.values().filter(|entry| entry.0 == ReservationState::Held).count()
-    }
-
-    /// The answers to a reserve, resolve, confirm or cancel request.
-    pub fn answer(&mut self, request: &ReceivedRequest) -> Vec<Answer> {
-        match request.kind() {
-            FrameKind::Reserve => {
-                request.reserves().to_vec().iter().map(|item| self.reserve(item)).collect()
-            }
-            kind => request
-                .ids()
-                .to_vec()
-                .iter()
-                .map(|item| self.answer_by_id(kind, item.id()))
-                .collect(),
-        }
-    }
-
-    fn reserve(&mut self, item: &ReserveItem) -> Answer {
-        let Some((state, first_item)) = self.entries.get(&item.id()) else {
-            self.entries.insert(item.id(), (ReservationState::Held, *item));
-            return Answer::reserved(AT, self.entries.len() as u64, 5_000);
-        };
-        let has_same_params = (first_item.product(), first_item.user(), first_item.quantity())
-            == (item.product(), item.user(), item.quantity());
-        match state {
-            ReservationState::Tombstone => Answer::tombstone(AT),
-            _ if !has_same_params => Answer::status_only(AT, sluice_protocol::Status::IdConflict),
-            state => Answer::already(AT, *state, 1, 5_000),
-        }
-    }
-
-    /// Answers a resolve, a confirm or a cancel. An unknown id becomes a tombstone.
-    fn answer_by_id(&mut self, kind: FrameKind, id: ReservationId) -> Answer {
-        let unknown = ReserveItem::new(id, 0.into(), 0.into(), 0);
-        let entry = self.entries.entry(id);
-        let known = matches!(entry, std::collections::hash_map::Entry::Occupied(_));
-        let (state, _) = entry.or_insert((ReservationState::Tombstone, unknown));
-        if !known || *state == ReservationState::Tombstone {
-            return Answer::tombstone(AT);
-        }
-        match (kind, *state) {
-            (FrameKind::Confirm, ReservationState::Held) => {
-                *state = ReservationState::Confirmed;
-                Answer::confirmed(AT, 2)
-            }
-            (FrameKind::Cancel, ReservationState::Held) => {
-                *state = ReservationState::Cancelled;
-                Answer::cancelled(AT, 2)
-            }
-            (_, state) => Answer::already(AT, state, 1, 5_000),
-        }
-    }
 }

@@ -139,6 +139,12 @@ impl ProposalQueue {
             for request in std::mem::take(&mut self.requests) {
                 match command_batch(&request) {
                     CommandBatch::Cancel(_) => self.held_cancels.push(request),
+                    // A buyer cancels her hold with an empty cart.
+                    CommandBatch::Cart(all)
+                        if all.iter().all(|it| it.item.reserve.quantity == 0) =>
+                    {
+                        self.held_cancels.push(request);
+                    }
                     _ => self.push(request),
                 }
             }
