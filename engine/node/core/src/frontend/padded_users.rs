@@ -53,7 +53,7 @@ fn with_numbers(
     let declared = request.operation().declaration();
     let mut body = request.bytes().to_vec();
     let mut new_texts = TextList::new();
-    // All items of a basket or a return have the hash, but only the first needs the text.
+    // All items of a hold or a return have the hash, but only the first needs the text.
     let mut last = None;
     for (nth, item) in body.chunks_exact_mut(declared.item_len).enumerate() {
         let field: &mut [u8; 8] = item[offset..].first_chunk_mut().expect("a user has 8 bytes");
@@ -108,12 +108,6 @@ mod tests {
             (Operation::HoldPurchase, 24),
             (Operation::HoldPurchaseWithTicket, 24),
             (Operation::ReturnPurchase, 40),
-            (Operation::Reserve, 24),
-            (Operation::ReserveWithTicket, 24),
-            (Operation::ReserveFor, 24),
-            (Operation::ReserveBasket, 24),
-            (Operation::ReserveBasketWithTicket, 24),
-            (Operation::MoveHold, 16),
             (Operation::ReplaceOrder, 0),
             (Operation::Return, 40),
             (Operation::AddBan, 0),
@@ -122,9 +116,6 @@ mod tests {
             (Operation::MovePlace, 0),
             (Operation::MovePlaceToTier, 0),
             (Operation::JoinLineOnce, 32),
-            (Operation::HoldCart, 24),
-            (Operation::HoldCartWithTicket, 24),
-            (Operation::ConfirmCart, 24),
             (Operation::ForgetUser, 0),
         ];
         assert_eq!(found.collect::<Vec<_>>(), expected);

@@ -139,6 +139,12 @@ impl ProposalQueue {
             for request in std::mem::take(&mut self.requests) {
                 match command_batch(&request) {
                     CommandBatch::Cancel(_) => self.held_cancels.push(request),
+                    // A buyer cancels her hold with an empty cart.
+                    CommandBatch::Cart(all)
+                        if all.iter().all(|it| it.item.reserve.quantity == 0) =>
+                    {
+                        self.held_cancels.push(request);
+                    }
                     _ => self.push(request),
                 }
             }
@@ -188,8 +194,6 @@ impl ProposalQueue {
             };
             match command_batch(request) {
                 _ if !ledger.advances_drops(request.verified_ms, clock_ms) => false,
-                CommandBatch::Reserve(items) => items.iter().any(is_outdated),
-                CommandBatch::Basket(items) => items.iter().any(|it| is_outdated(&it.reserve)),
                 CommandBatch::Cart(items) => items.iter().any(|it| is_outdated(&it.item.reserve)),
                 _ => false,
             }
