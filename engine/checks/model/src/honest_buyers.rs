@@ -16,7 +16,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_ledger::command::SaleCommand;
-use sluice_ledger::formats::Formats;
 use sluice_protocol::line::LineView;
 use sluice_protocol::line::order::late_position;
 use sluice_protocol::sale::NOT_SCHEDULED;
@@ -29,11 +28,10 @@ use crate::model::{AppliedEntry, CommandAnswer, ModelPromise, ModelSale, Timelin
 use crate::violation::Violation;
 
 /// Checks what the committed entries do to buyers. Call [`Self::check_entry`] after each entry.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct HonestBuyerChecker {
     /// The number of checked states of lines.
     pub checks: u64,
-    first_format: u8,
     lines: BTreeMap<u64, LineBuyers>,
 }
 
@@ -60,19 +58,7 @@ struct LineChange<'a> {
     promises: &'a [ModelPromise],
 }
 
-impl Default for HonestBuyerChecker {
-    fn default() -> Self {
-        Self::from_format(Formats::BUYER_PROTECTION_FROM)
-    }
-}
-
 impl HonestBuyerChecker {
-    /// A checker that excuses the entries before this format. The rules of format 1 violate the
-    /// invariant.
-    pub fn from_format(first_format: u8) -> Self {
-        Self { checks: 0, first_format, lines: BTreeMap::new() }
-    }
-
     /// Checks the last entry of the timeline.
     ///
     /// # Errors
@@ -80,7 +66,6 @@ impl HonestBuyerChecker {
     pub fn check_entry(&mut self, timeline: &Timeline) -> Result<(), Violation> {
         let index = timeline.last_index();
         let Some(entry) = timeline.applied_entry(index) else { return Ok(()) };
-        let is_excused = entry.format.is_some_and(|format| format < self.first_format);
         let mut result = check_public_opening(timeline, entry);
         for after in &entry.lines {
             self.checks += 1;
@@ -93,20 +78,18 @@ impl HonestBuyerChecker {
                 after,
                 promises: timeline.promises(after.name),
             };
-            result = result.and(self.lines.entry(after.id).or_default().check(&change, is_excused));
+            result = result.and(self.lines.entry(after.id).or_default().check(&change));
         }
-        match result {
-            Err(what) if !is_excused => {
-                Err(Violation { checker: "honest buyers", what: format!("entry {index}: {what}") })
-            }
-            _ => Ok(()),
-        }
+        result.map_err(|what| Violation {
+            checker: "honest buyers",
+            what: format!("entry {index}: {what}"),
+        })
     }
 }
 
 impl LineBuyers {
-    fn check(&mut self, change: &LineChange<'_>, is_excused: bool) -> Result<(), String> {
-        if is_excused || change.may_take_units() {
+    fn check(&mut self, change: &LineChange<'_>) -> Result<(), String> {
+        if change.may_take_units() {
             self.exposed.extend(self.promises.iter().chain(change.promises).map(|it| it.user));
         }
         let results =

@@ -11,7 +11,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::command::{BindCommand, ClaimCommand};
-use sluice_core::ledger::formats::Formats;
 use sluice_model::honest_buyers::threshold;
 use sluice_model::line_request::LoggedLineCommand;
 use sluice_model::log_command::CommandKind;
@@ -145,8 +144,7 @@ impl LineTickets {
         // also returns if its user presents a later one.
         let is_done = answer.status() == Some(Status::Done);
         let uses_kept_place = is_done && std::mem::take(&mut state.has_kept_place);
-        if line.forgives()
-            && (is_passed || uses_kept_place)
+        if (is_passed || uses_kept_place)
             && matches!(answer.status(), Some(Status::Done | Status::Queueing))
         {
             state.places.insert((tier, position));
@@ -170,7 +168,7 @@ impl LineTickets {
                 Err(format!("{claim:?} got {answer:?}, but the user has a ticket"))
             }
             // A ticket ends the other places of its user.
-            Some(Status::PlacePassed) if line.forgives() && has_had_turn => Ok(()),
+            Some(Status::PlacePassed) if has_had_turn => Ok(()),
             Some(Status::PlacePassed) if !is_passed => Err(format!("{claim:?} was not passed")),
             Some(Status::Queueing) if stage != Some(WaitStage::BeforeDraw) => {
                 if !is_passed || line.has_change {
@@ -352,15 +350,11 @@ impl LineTickets {
 }
 
 impl LineEntry<'_> {
-    fn forgives(&self) -> bool {
-        self.entry.format >= Some(Formats::ABSENCES_FROM)
-    }
-
     /// Whether a claim may have ended a wave in the middle of the entry.
     fn may_admit_at_once(&self) -> bool {
         let is_claim =
             |it: &_| matches!(it, LoggedLineCommand::Claim(_) | LoggedLineCommand::Wish(_));
-        self.forgives() && self.entry.line_commands.iter().any(|(command, _)| is_claim(command))
+        self.entry.line_commands.iter().any(|(command, _)| is_claim(command))
     }
 
     /// Whether the entry may have banned a user, or taken units without a ticket. With several

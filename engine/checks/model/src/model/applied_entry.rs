@@ -23,8 +23,6 @@ pub struct AppliedEntry {
     pub term: u64,
     /// A checksum of its kind and data.
     pub checksum: u32,
-    /// Its format. `None` if it has no data for the ledger.
-    pub format: Option<u8>,
     /// Whether its proposer has refused claims and reservations because of its disk.
     pub pauses_lines: bool,
     /// The ledger time after the entry.
@@ -73,7 +71,6 @@ impl AppliedEntry {
         Self {
             term: 0,
             checksum: 0,
-            format: None,
             pauses_lines: false,
             time_ms: state.now_ms,
             cutoff_ms: state.cutoff_ms,

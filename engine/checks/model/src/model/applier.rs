@@ -166,11 +166,6 @@ impl<'a> ModelApplier<'a> {
         applier
     }
 
-    /// Whether the entry has a format with the rules that protect waiting users and tiers.
-    pub(super) fn protects_buyers(&self) -> bool {
-        self.format > 1
-    }
-
     /// Records an event about a product. The id is that of the reservation or the stock change.
     /// The id is 0 if the event has none, and the user is 0 if the event concerns no reservation.
     /// Returns the sequence of the event.
@@ -452,7 +447,7 @@ impl ShopState for ModelApplier<'_> {
         self.state.records.get(&id).copied()
     }
 
-    fn newest_purchase(&self, id: u128) -> Option<&ModelPurchase> {
+    fn purchase(&self, id: u128) -> Option<&ModelPurchase> {
         self.state.purchases.newest(id)
     }
 

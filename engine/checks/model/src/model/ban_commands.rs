@@ -21,7 +21,7 @@ impl ModelApplier<'_> {
     /// Like [`Self::add_ban`]. A name that is a key must have the secret of the cluster.
     pub(super) fn request_ban(&mut self, user: u64, terms: BanTerms) -> Result<Answer, Answer> {
         let key = self.texts.user().and_then(|name| name.parse().ok());
-        self.check_secret(key.filter(|_| self.format >= 4).as_slice())?;
+        self.check_secret(key.as_slice())?;
         self.add_ban(user, terms)
     }
 

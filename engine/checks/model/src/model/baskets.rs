@@ -116,7 +116,7 @@ impl ModelApplier<'_> {
         }
         let is_sealed = |(source, _)| self.changeable_product(source).is_ok_and(|it| it.sealed);
         // After a restore, the orders can come back before the draws with which they were made.
-        let has_orders = match self.state.restore.is_paused && self.format >= 3 {
+        let has_orders = match self.state.restore.is_paused {
             true => product.folded_sold > 0,
             false => product.held > 0 || product.sold > 0,
         };
@@ -138,8 +138,7 @@ impl ModelApplier<'_> {
         let product = &self.state.products[&item.product().0];
         let wanted: Vec<_> = item.draws().map(|(id, units)| (id.0, u64::from(units))).collect();
         let (kept, lost): (Vec<_>, Vec<_>) = product.draws().partition(|it| wanted.contains(it));
-        self.format >= 5
-            && product.held + product.sold > 0
+        product.held + product.sold > 0
             && kept.len() == wanted.len()
             && !lost.is_empty()
             && lost.iter().all(|(id, _)| self.state.products[id].is_capacity)
@@ -166,9 +165,9 @@ impl ModelApplier<'_> {
     /// Plans the lines, and stores the refusal if there is one.
     fn decide(&mut self, items: &[BasketCommand], texts: &[Texts]) -> Result<OrderPlan, Answer> {
         self.check_secret(texts[0].fields().keys)?;
-        let plan = OrderPlan::of_basket(self.shop(), items, texts[0].fields().keys, self.format);
+        let plan = OrderPlan::of_basket(self.shop(), items, texts[0].fields().keys);
         let plan = plan.inspect_err(|refusal| self.store_failure(items, texts, 0, *refusal))?;
-        let meets_promise = |it: &Self| it.format >= 3 && plan.meets_promise(it.shop(), items);
+        let meets_promise = |it: &Self| plan.meets_promise(it.shop(), items);
         let reasons = self.sweep_for(|it| plan.reasons(it.shop(), items), meets_promise)?;
         if let Some((nth, reason)) = (0..).zip(reasons).find_map(|(nth, it)| Some((nth, it?))) {
             self.store_failure(items, texts, nth, reason);
@@ -272,15 +271,13 @@ impl ModelApplier<'_> {
             let left_ms = old.deadline_ms.saturating_sub(self.at.time_ms).max(1);
             for (item, product) in items.iter().zip(products) {
                 let grows = plan.growth(|line| line.product == item.reserve.product) > 0;
-                if grows && self.format < 3 {
-                    self.check_range(RefusedField::HoldMs, left_ms, 1..=product.longest_hold_ms())?;
-                } else if grows && left_ms > product.longest_hold_ms() {
+                if grows && left_ms > product.longest_hold_ms() {
                     let round = plan.line(item.reserve.product).and_then(|line| line.round);
                     let notice_ms = u64::from(self.payment_terms(round).payment_hold_ms);
-                    if self.format >= 6 && old.notes.has_had_notice && left_ms <= notice_ms {
+                    if old.notes.has_had_notice && left_ms <= notice_ms {
                         continue;
                     }
-                    if self.format >= 6 && (old.notes.is_offer || old.notes.has_had_notice) {
+                    if old.notes.is_offer || old.notes.has_had_notice {
                         self.note_payment(PaymentCase::TimePromised, true);
                         return Err(Answer::time_promised(self.at));
                     }

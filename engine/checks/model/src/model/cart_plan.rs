@@ -212,13 +212,8 @@ impl dyn ShopState + '_ {
     }
 
     /// The hold of the cart must be neither due nor revoked.
-    pub(super) fn cart_action(
-        &self,
-        request: &SentCart<'_>,
-        cart: &KnownCart,
-        format: u8,
-    ) -> CartAction {
-        let action = self.action_without_tag(request, cart, format);
+    pub(super) fn cart_action(&self, request: &SentCart<'_>, cart: &KnownCart) -> CartAction {
+        let action = self.action_without_tag(request, cart);
         let is_change = match action {
             _ if let Some(entry) = self.entry_of(cart) => {
                 !(request.terms.waits() && self.is_unchanged(entry, request))
@@ -245,19 +240,14 @@ impl dyn ShopState + '_ {
         (SipHasher13::new().hash(numbers.map(u64::to_le_bytes).as_flattened()) as u32).max(1)
     }
 
-    fn action_without_tag(
-        &self,
-        request: &SentCart<'_>,
-        cart: &KnownCart,
-        format: u8,
-    ) -> CartAction {
+    fn action_without_tag(&self, request: &SentCart<'_>, cart: &KnownCart) -> CartAction {
         if let Some(outdated) = self.outdated_by_entry(request, cart) {
             return CartAction::Answer(outdated);
         }
         let answer = |answer| CartAction::Answer(cart.describe(answer));
         let stamp = request.terms.stamp;
         let paid = cart.last.as_ref().filter(|order| order.first().state == Confirmed);
-        if let Some(paid) = paid.filter(|paid| self.closes_cart(paid, request, format)) {
+        if let Some(paid) = paid.filter(|paid| self.closes_cart(paid, request)) {
             return match self.has_user_and_items(paid, request) && !request.terms.is_purchase() {
                 true => answer(self.outcome_of_lines(&paid.lines)),
                 false => answer(Answer::already_confirmed(self.at(), paid.first().sequence)),
@@ -335,7 +325,7 @@ impl dyn ShopState + '_ {
     pub(super) fn is_unused_ticket(&self, id: u128) -> bool {
         ReservationId(id).created_ms() >= Some(self.horizon().timed_ms)
             && self.record(id).is_none()
-            && self.newest_purchase(id).is_none()
+            && self.purchase(id).is_none()
     }
 
     /// The answer has the sequence of the reference, even if a takeover has given the hold another.
@@ -350,11 +340,11 @@ impl dyn ShopState + '_ {
     }
 
     /// Only a request with a time can pass a paid order, and not one from before a folded sale.
-    fn closes_cart(&self, paid: &LastOrder, request: &SentCart<'_>, format: u8) -> bool {
+    fn closes_cart(&self, paid: &LastOrder, request: &SentCart<'_>) -> bool {
         if request.terms.is_purchase() || self.names().is_paid_purchase(paid.first()) {
             return true;
         }
-        if format >= 5 && request.is_empty() && ordered(&paid.lines).any(|line| line.sold() > 0) {
+        if request.is_empty() && ordered(&paid.lines).any(|line| line.sold() > 0) {
             return true;
         }
         let is_folded = self.record(request.order_id(paid.number)).is_none();

@@ -60,7 +60,7 @@ impl ModelApplier<'_> {
         let key = cart_order_id(name, 1).id().0;
         let row = self.shop().cart(key);
         let is_passed = row.is_some_and(|row| row.number > number);
-        if self.state.horizon.sales.is_none() || is_passed || self.keeps_row(name, number) {
+        if is_passed || self.keeps_row(name, number) {
             return;
         }
         if let Some(sold_ms) = row.and(sold_ms) {

@@ -304,8 +304,7 @@ impl ModelApplier<'_> {
         let owner = self.shop().lines(id).first().map(|line| line.1.user);
         let with_tier = plan.lines.iter().filter(|line| line.tier != 0 && !line.is_drawn);
         let mut sales = with_tier.filter_map(|line| line.sale.as_ref()).filter(|it| has_room(*it));
-        self.format >= 6
-            && !self.state.restore.is_paused
+        !self.state.restore.is_paused
             && sales.any(|name| {
                 let is_held = plan.old.lines.iter().any(|line| line.sale == Some(*name));
                 let is_shopping = plan.turns.get(name).is_some_and(|turn| turn.with_ticket == 0);

@@ -36,7 +36,7 @@ impl ModelApplier<'_> {
             self.note_payment(PaymentCase::AttemptGivenUp, true);
             return Err(Answer::busy(FULL_RETRY_MS));
         }
-        match self.shop().cart_action(&request, &cart, self.format) {
+        match self.shop().cart_action(&request, &cart) {
             CartAction::Answer(answer) => {
                 self.note(CheckoutCase::CartOutdated, answer.status() == Some(Status::IdConflict));
                 Err(answer)
@@ -123,8 +123,8 @@ impl ModelApplier<'_> {
         let mut items = self.shop().basket_of_cart(request, cart)?;
         let sent = request.texts[0].fields();
         self.check_secret(sent.keys)?;
-        let mut plan = OrderPlan::of_cart(self.shop(), request, cart, &mut items, self.format)?
-            .unless_banned(self.shop(), self.format)?;
+        let mut plan = OrderPlan::of_cart(self.shop(), request, cart, &mut items)?
+            .unless_banned(self.shop())?;
         let ended = cart.last.as_ref().filter(|_| !cart.is_kept);
         let had_reference = ended.is_some_and(|it| self.state.reference_of(it.first()).is_some());
         plan.purchase =

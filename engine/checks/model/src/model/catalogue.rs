@@ -20,7 +20,7 @@ impl ModelApplier<'_> {
     pub(super) fn record_catalogue(&mut self) -> Answer {
         let is_first = !self.state.records_catalogue;
         self.state.records_catalogue = true;
-        self.state.records_admissions |= self.format >= 4;
+        self.state.records_admissions = true;
         Answer::done_without_event(self.at, is_first)
     }
 
@@ -68,7 +68,7 @@ impl ModelApplier<'_> {
         let had_name = |other: &u64| *other != id && self.state.product_name(*other) == name;
         let reuses_name = !name.is_empty() && self.state.products.keys().any(had_name);
         let terms = self.product_definition(id);
-        let terms = terms.as_new(product.stock_at_creation, reuses_name, product.predates_names);
+        let terms = terms.as_new(product.stock_at_creation, reuses_name, false);
         let answer = self.record_terms_change(id, &Definition::Product(terms, &name));
         if self.state.records_catalogue && std::mem::take(&mut self.state.owes_ban_event) {
             self.record_change(EventKind::TermsChanged, id, &Definition::OmittedBans);

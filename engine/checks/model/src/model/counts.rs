@@ -13,18 +13,6 @@ use super::record::{ModelRecord, RecordKind};
 use super::state::ModelState;
 
 impl ModelState {
-    /// Notes that an entry has a format with counts. Earlier formats did not store when they have
-    /// folded sales. But all of those are older than the first sale that still has a record.
-    pub(super) fn allow_counts(&mut self) {
-        if std::mem::replace(&mut self.allows_counts, true) {
-            return;
-        }
-        let latest_ms = self.confirmed.front().map_or(self.now_ms, |id| self.records[id].ended_ms);
-        for product in self.products.values_mut().filter(|it| it.knows_sales_from_ms > 0) {
-            product.knows_sales_from_ms = latest_ms.saturating_add(1);
-        }
-    }
-
     /// The unsold units now, if there were `units` at this moment. What has left in the same
     /// millisecond was still counted, and so was what has arrived in it.
     fn unsold_since(&self, product: u64, units: u32, moment_ms: u64) -> u64 {

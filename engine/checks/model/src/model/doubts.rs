@@ -6,29 +6,15 @@
 use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::applier::ModelApplier;
-use super::horizon::{SalesHorizon, id_time_ms};
+use super::horizon::id_time_ms;
 use super::shop_state::ShopState;
-use super::state::ModelState;
-
-impl ModelState {
-    /// Notes that an entry has format 4 or later. Call it before the time moves.
-    pub(super) fn let_orders_last(&mut self) {
-        let mut sales = SalesHorizon::default();
-        if !self.purchases.with_forgotten_orders.is_empty() {
-            let retained_ms = self.cutoff_ms.saturating_sub(self.retention_ms).saturating_add(1);
-            sales.unlisted_ms = retained_ms.max(self.horizon.timed_ms).max(self.horizon.untimed_ms);
-        }
-        self.horizon.sales.get_or_insert(sales);
-    }
-}
 
 impl ModelApplier<'_> {
     /// Notes that an id no longer leads to the effect that it has had at this time.
     pub(super) fn doubt(&mut self, id: u128, time_ms: u64) {
-        if let Some(sales) = &mut self.state.horizon.sales {
-            sales.doubted_ms = sales.doubted_ms.max(time_ms.saturating_add(1));
-            self.state.doubted_since.entry(id).or_insert(self.at.index);
-        }
+        let sales = &mut self.state.horizon.sales;
+        sales.doubted_ms = sales.doubted_ms.max(time_ms.saturating_add(1));
+        self.state.doubted_since.entry(id).or_insert(self.at.index);
     }
 }
 
@@ -48,34 +34,28 @@ impl dyn ShopState + '_ {
 
     /// Like [`Self::unknown_answer`], but no id is too old that has certainly sold nothing.
     pub(super) fn unknown_payment_answer(&self, id: u128) -> Answer {
-        match (self.horizon().sales, id_time_ms(id, self.at().time_ms)) {
-            (Some(sales), Some(ms)) if ms >= sales.unlisted_ms && !self.is_doubted(id) => {
-                Answer::status_only(self.at(), Status::UnknownReservation)
-            }
-            _ => self.unknown_answer(id),
+        if id_time_ms(id, self.at().time_ms).is_some() && !self.is_doubted(id) {
+            return Answer::status_only(self.at(), Status::UnknownReservation);
         }
+        self.unknown_answer(id)
     }
 
     /// Completes an answer which says that an id has taken nothing.
     pub(super) fn with_doubt(&self, answer: Answer, id: u128) -> Answer {
-        let Some(sales) = self.horizon().sales else {
-            return answer.with_id_horizon(self.horizon().remembered_from_ms(self.at(), id));
-        };
         if answer.state() == ReservationState::Refused
             || id_time_ms(id, self.at().time_ms).is_some()
         {
             return answer;
         }
-        let own_ms = if self.is_doubted(id) { sales.doubted_ms } else { 0 };
-        self.with_early_warning(answer.with_id_horizon(own_ms.max(sales.unlisted_ms)), id)
+        let doubted_ms = if self.is_doubted(id) { self.horizon().sales.doubted_ms } else { 0 };
+        self.with_early_warning(answer.with_id_horizon(doubted_ms), id)
     }
 
     /// The outcome for a request with items. Only a doubted id makes its tombstone uncertain.
     pub(super) fn repeated_outcome(&self, id: u128) -> Answer {
         let outcome = self.outcome(id);
-        let is_certain = self.horizon().sales.is_some() && !self.is_doubted(id);
         match outcome.status() {
-            Some(Status::Tombstone) if is_certain => Answer::tombstone(self.at()),
+            Some(Status::Tombstone) if !self.is_doubted(id) => Answer::tombstone(self.at()),
             _ => outcome,
         }
     }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use sluice_ledger::command::{ArchivedCommandBatch, EntryError, EntryPayload};
+use sluice_ledger::formats::Formats;
 use sluice_ledger::settings::TIME_SWEEPS_PER_ENTRY_MAX;
 use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::{Answer, RefusedField, Texts};
@@ -26,6 +27,9 @@ impl ModelApplier<'_> {
     ///
     /// # Errors
     /// [`EntryError`] if the data cannot be decoded.
+    ///
+    /// # Panics
+    /// If the entry has a format that no node of this build writes.
     pub fn apply_entry(
         state: &mut ModelState,
         changed: &mut EntryChanges,
@@ -34,6 +38,7 @@ impl ModelApplier<'_> {
         data: &[u8],
     ) -> Result<Option<Vec<CommandAnswer>>, EntryError> {
         let Some(&format) = data.first() else { return Ok(Some(Vec::new())) };
+        assert!(format >= Formats::OLDEST_WRITTEN.entries, "the model lacks the older rules");
         let payload = EntryPayload::decode(data)?;
         if format >= 7 && !std::mem::replace(&mut state.has_safe_defaults, true) {
             change_old_defaults(state, changed);
@@ -41,22 +46,13 @@ impl ModelApplier<'_> {
         if payload.proposer_term.to_native() != term {
             return Ok(None);
         }
-        if format >= 2 {
-            state.allow_counts();
-        }
-        if format >= 4 {
-            state.let_orders_last();
-        }
         let before_ms = state.now_ms;
         advance(state, changed, payload.proposer_time_ms.into(), payload.grace_ms.into());
 
         let mut applier = ModelApplier { format, ..ModelApplier::new(state, changed, index) };
         let refuses_buyers = applier.state.restore.is_paused
             || payload.batches.iter().any(|it| matches!(it, ArchivedCommandBatch::PauseLines));
-        applier.changed.pauses_lines = refuses_buyers && applier.protects_buyers();
-        if format >= 6 && !applier.drops().has_one_queue {
-            applier.drops_mut().has_one_queue = true;
-        }
+        applier.changed.pauses_lines = refuses_buyers;
         applier.advance_drops();
         applier.step_lines();
         applier.prolong_offers(before_ms);

@@ -10,11 +10,6 @@ use super::record::{ModelRecord, RecordKind};
 use super::shop_state::{NamedItem, ShopState, named_items};
 
 impl dyn ShopState + '_ {
-    /// The newest folded order that an id finds. Before format 4, only a return finds any.
-    pub(super) fn purchase(&self, id: u128) -> Option<&ModelPurchase> {
-        self.horizon().sales.and(self.newest_purchase(id))
-    }
-
     /// The folded order that a request without items means, unless its id was used again.
     pub(super) fn folded_order(&self, id: u128) -> Option<&ModelPurchase> {
         let is_reused = self.record(id).is_some_and(|it| it.kind == RecordKind::Reservation);

@@ -79,7 +79,7 @@ impl ModelApplier<'_> {
     pub(super) fn erase(&mut self, user: u64) -> u64 {
         let is_personal = |texts: TextFields<'_>| texts != texts.without_person();
         let mut erased = 0;
-        self.state.forgettings.extend((self.format >= 5).then_some((user, self.state.sequence)));
+        self.state.forgettings.push((user, self.state.sequence));
         for id in self.ids_of(user) {
             if is_personal(self.state.texts(self.state.records[&id].texts)) {
                 self.replace_keys(id, &[]);
@@ -107,7 +107,7 @@ impl ModelApplier<'_> {
         if let Some(ban) = Arc::make_mut(&mut self.state.access).bans.get_mut(&user) {
             erased += u64::from(std::mem::take(&mut ban.name) != StoredTexts::default());
         }
-        let ids = self.ids_of(user).into_iter().filter(|_| self.format >= 4);
+        let ids = self.ids_of(user).into_iter();
         let owners: Vec<_> = ids.map(|id| (id, self.state.records[&id].user)).collect();
         for id in Vec::from_iter(self.state.groups.keys().copied()) {
             for letter in self.group(id).dead_letters.values_mut() {
@@ -126,9 +126,6 @@ impl ModelApplier<'_> {
     /// The orders of a user that somebody else has begun, if their versions need an event.
     fn moved_orders(&self, user: u64) -> BTreeSet<(u128, u16)> {
         let mut moved = BTreeSet::new();
-        if self.format < 4 {
-            return moved;
-        }
         for (id, record) in self.state.records.iter().filter(|(_, record)| record.user == user) {
             let order = record.order(*id);
             let is_current = record.kind == RecordKind::Reservation

@@ -145,9 +145,7 @@ impl ModelApplier<'_> {
             }
             None => {}
         }
-        if let Some((field, value, lowest, highest)) =
-            invalid_setting(&settings, known_kinds(self.format))
-        {
+        if let Some((field, value, lowest, highest)) = invalid_setting(&settings) {
             return Answer::invalid(self.at, field, value, lowest, highest);
         }
         let id = match existing {
@@ -249,7 +247,7 @@ impl ModelApplier<'_> {
     /// The event in a nak, if it is intact, and the stream can contain it.
     fn reported_event(&self, item: &NakItem) -> Option<Event> {
         let event = item.event.event()?;
-        let is_known = event.kind.bit() & known_kinds(self.format) != 0;
+        let is_known = event.kind.bit() & KNOWN_KINDS != 0;
         (is_known && (1..=self.state.sequence).contains(&event.sequence)).then_some(event)
     }
 
@@ -261,9 +259,9 @@ impl ModelApplier<'_> {
             let is_own = event.kind.has_user() && record.is_some_and(|it| it.user == event.user.0);
             let sent = self.texts.fields();
             let has_words = |it: TextFields<'_>| !it.user.is_empty() || !it.note.is_empty();
-            let is_bare = texts.keys.is_empty() || (self.format >= 4 && has_words(sent));
-            let is_forgotten = (self.format >= 3 && is_own && !has_words(texts) && is_bare)
-                || self.is_forgotten_join(event);
+            let is_bare = texts.keys.is_empty() || has_words(sent);
+            let is_forgotten =
+                (is_own && !has_words(texts) && is_bare) || self.is_forgotten_join(event);
             return if is_forgotten { sent.without_person() } else { sent }.into();
         }
         TextFields { product: self.state.product_name(event.product.0), ..texts }.into()
@@ -389,16 +387,14 @@ fn keep_settings(settings: &mut GroupSettings, existing: &GroupSettings, kept_se
     }
 }
 
-/// The mask of the kinds of events in entries of this format: 1 to 10, and later up to 12.
-fn known_kinds(format: u8) -> u32 {
-    if format == 1 { 0x7fe } else { 0x3ffe }
-}
+/// The mask of the kinds of events.
+const KNOWN_KINDS: u32 = 0x3ffe;
 
 /// Returns the first invalid setting: the field, its value, and the lowest and highest allowed
 /// values.
-fn invalid_setting(settings: &GroupSettings, kinds: u32) -> Option<(RefusedField, u64, u64, u64)> {
-    if settings.kinds & !kinds != 0 {
-        return Some((RefusedField::EventKinds, u64::from(settings.kinds), 0, u64::from(kinds)));
+fn invalid_setting(settings: &GroupSettings) -> Option<(RefusedField, u64, u64, u64)> {
+    if settings.kinds & !KNOWN_KINDS != 0 {
+        return Some((RefusedField::EventKinds, u64::from(settings.kinds), 0, KNOWN_KINDS.into()));
     }
     let ranges = [
         (

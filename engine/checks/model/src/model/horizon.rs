@@ -18,15 +18,12 @@ pub(super) struct ModelHorizon {
     pub(super) began_ms: u64,
     /// The shortest retention time with which a record was forgotten.
     pub(super) retention_ms: u64,
-    /// `None` until the first entry of format 4. From then on, folded orders answer.
-    pub(super) sales: Option<SalesHorizon>,
+    pub(super) sales: SalesHorizon,
 }
 
 /// How far back the model remembers what has sold or changed stock. 0 = it has forgotten nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct SalesHorizon {
-    /// Older formats have forgotten sales before this time, and have not kept their ids.
-    pub(super) unlisted_ms: u64,
     /// All doubted ids have had their effects before this time.
     pub(super) doubted_ms: u64,
     /// Lists lack no order that was sold from then on.
@@ -38,10 +35,10 @@ pub(super) struct SalesHorizon {
 impl ModelHorizon {
     /// Whether an order is forgotten whose return period lasts at this time.
     pub(super) fn lacks_recent_sales(self, time_ms: u64) -> bool {
-        self.sales.is_some_and(|sales| time_ms < sales.early_until_ms)
+        time_ms < self.sales.early_until_ms
     }
 
-    /// The answer about an id without a record before format 4: `TooOld` or `UnknownReservation`.
+    /// The answer about an id without a record, by its age alone: `TooOld` or `UnknownReservation`.
     pub(super) fn unknown_answer(self, at: LedgerPosition, id: u128) -> Answer {
         match id_time_ms(id, at.time_ms) {
             Some(ms) if ms < self.timed_ms => {

@@ -92,7 +92,7 @@ impl ModelApplier<'_> {
     /// The numbers of the keys for which a line goes on counting, each with the second of its end.
     fn outliving_keys(&self, keys: &[BuyerKey], product: u64, is_paid: bool) -> Vec<(u64, u32)> {
         let mut found = Vec::new();
-        for key in keys.iter().filter(|_| self.format >= 4 && self.keeps_buyers(product)) {
+        for key in keys.iter().filter(|_| self.keeps_buyers(product)) {
             let mut limits = limits_of(self.shop(), product).iter();
             let Some(limit) = limits.find(|it| it.kind == key.kind && it.keeps_count()) else {
                 continue;

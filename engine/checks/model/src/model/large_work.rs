@@ -11,9 +11,9 @@ use sluice_protocol::sale::SaleName;
 use super::applier::ModelApplier;
 
 impl ModelApplier<'_> {
-    /// From format 5 on, only the first such command of an entry can have more steps than are left.
+    /// Only the first such command of an entry can have more steps than are left.
     fn take_steps(&mut self, steps: usize) -> Result<(), Answer> {
-        if self.format < 5 || steps == 0 {
+        if steps == 0 {
             return Ok(());
         }
         if self.has_done_large_work && steps > self.sweeps_left {

@@ -123,14 +123,9 @@ impl ModelLine {
 }
 
 impl ModelApplier<'_> {
-    pub(super) fn forgives(&self) -> bool {
-        self.format > 3
-    }
-
     pub(super) fn absence_ms(&self, line: &ModelLine) -> u64 {
         let room = self.drops().all.get(&line.public.name).and_then(|drop| drop.terms.room);
-        let absence_ms = room.map_or(line.absence_ms, |room| room.absence_ms);
-        if self.forgives() { absence_ms.into() } else { 0 }
+        room.map_or(line.absence_ms, |room| room.absence_ms).into()
     }
 
     /// Whether a place can get no ticket, unless the line has a record of it.

@@ -56,7 +56,6 @@ impl ModelApplier<'_> {
                 self.line_mut(name).add_applicant(applicant, &stock, now_ms);
             }
         } else if let Some(kept) = line.wish(user).map(|wish| wish.command.claim)
-            && self.keeps_places()
             && is_passed(line, &kept)
         {
             let units = self.units_of_claim(sale, line, &ClaimCommand { quantity, ..kept })?;
@@ -86,7 +85,7 @@ impl ModelApplier<'_> {
         let of_best = claimable(&line.last_stock.shortlists[&tier]);
         let is_at_limit =
             (1..=self.shop().sale_units(sale, user)).contains(&sale.per_user_limit.into());
-        if is_at_limit && self.keeps_places() { of_best } else { of_best.or(claimable(&all)) }
+        if is_at_limit { of_best } else { of_best.or(claimable(&all)) }
     }
 
     pub(super) fn wish(&mut self, mut command: WishCommand) -> Result<Answer, Answer> {
@@ -118,7 +117,7 @@ impl ModelApplier<'_> {
                 is_too_much.then(|| Answer::limit_reached(self.at, 0, 0))
             };
         if let Some(refusal) = refusal {
-            if ticket.is_none() && self.keeps_places() {
+            if ticket.is_none() {
                 let seen_ms = line.stepped_ms;
                 self.line_mut(claim.name).keep_place(command.claim, seen_ms);
             }
@@ -161,10 +160,7 @@ impl ModelApplier<'_> {
         let Some(own) = view.tier(claim.tier).filter(|_| line.is_drawn()) else {
             return Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms);
         };
-        let counted = view
-            .tiers
-            .iter()
-            .filter(|it| it.tier == claim.tier || self.protects_buyers() && it.called_below > 0);
+        let counted = view.tiers.iter().filter(|it| it.tier == claim.tier || it.called_below > 0);
         let ahead = counted.map(|it| places_between(it.passed_below, position, view.crowd)).max();
         let ahead = ahead.unwrap_or(0);
         match line.promise(claim.user) {
@@ -181,11 +177,7 @@ impl ModelApplier<'_> {
             _ if position < own.passed_below && line.wish(claim.user).is_none() => {
                 Answer::status_only(self.at, Status::PlacePassed)
             }
-            _ => {
-                let ahead =
-                    if position < own.called_below && !self.protects_buyers() { 0 } else { ahead };
-                Answer::waiting_in_line(WaitStage::NotCalled, ahead, poll_ms)
-            }
+            _ => Answer::waiting_in_line(WaitStage::NotCalled, ahead, poll_ms),
         }
     }
 }

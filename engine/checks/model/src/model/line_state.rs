@@ -301,8 +301,8 @@ impl ModelLine {
         if !self.is_drawn() && !stock.is_halted {
             self.approach_start(stock, now_ms);
         }
-        let forgives = stock.forgives && self.is_drawn();
-        if forgives {
+        let is_drawn = self.is_drawn();
+        if is_drawn {
             self.look_for_absent_users(stock, was_stopped);
             self.forget_old_cart_turns();
         }
@@ -333,7 +333,7 @@ impl ModelLine {
         if self.is_drawn() && self.wave.ends_ms.is_none() {
             self.call_users(stock, !self.is_paused, now_ms);
         }
-        if forgives {
+        if is_drawn {
             self.listen(was_stopped);
         }
         self.public.phase = self.phase(stock);
@@ -350,7 +350,7 @@ impl ModelLine {
         if was_down || stock.is_shut {
             let limit_ms = if stock.is_shut { u64::MAX } else { REACTION_MS };
             wave_left_ms = Some(limit_ms.min(wave_ms.into()));
-            ticket_left_ms = stock.protects_buyers.then_some(REACTION_MS.min(ticket_ms.into()));
+            ticket_left_ms = Some(REACTION_MS.min(ticket_ms.into()));
         }
         let moved = |end_ms: u64, left_ms: Option<u64>| {
             (end_ms + lost_ms).max(left_ms.map_or(0, |left_ms| now_ms + left_ms))

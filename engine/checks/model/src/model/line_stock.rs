@@ -7,12 +7,6 @@ use std::collections::BTreeMap;
 /// Everything outside a line on which it depends, at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LineStock {
-    /// Whether the entry has a format with the rules that protect buyers.
-    pub(super) protects_buyers: bool,
-    /// Whether it has one in which a line keeps the place of each user who claims.
-    pub(super) keeps_places: bool,
-    /// Whether it has one in which a line remembers turns.
-    pub(super) forgives: bool,
     /// How long an absent user can return.
     pub(super) absence_ms: u64,
     /// Whether everybody buys without a ticket.

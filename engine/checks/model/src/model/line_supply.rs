@@ -46,10 +46,6 @@ impl LineStock {
 }
 
 impl ModelApplier<'_> {
-    pub(super) fn keeps_places(&self) -> bool {
-        self.format > 2
-    }
-
     /// The stock of a line in this sale.
     pub(super) fn line_stock(&self, line: &ModelLine, sale: &ModelSale) -> LineStock {
         let (now_ms, opens_ms) = (self.at.time_ms, sale.settings.opens_ms);
@@ -64,19 +60,15 @@ impl ModelApplier<'_> {
             self.parts(sale, *id, 0).iter().all(|(part, each)| self.unsold_units(part.0) >= *each)
         };
         let is_closed = (1..=now_ms).contains(&sale.settings.closes_ms);
-        let is_full = self.protects_buyers() && self.counted_records() >= self.state.records_max;
+        let is_full = self.counted_records() >= self.state.records_max;
         let is_postponed = |tier: u8| {
             let has_product = products.iter().any(|id| self.open_units(*id, sale, tier).is_some());
-            now_ms < opening_ms(Some(tier))
-                || self.protects_buyers() && !products.is_empty() && !has_product
+            now_ms < opening_ms(Some(tier)) || (!products.is_empty() && !has_product)
         };
         let drop = self.drops().all.get(&sale.name);
         let start_ms = drop.map_or(opening_ms(None), |drop| drop.draw_ms());
         let beacon = drop.and_then(|drop| drop.terms.room?.beacon);
         let mut stock = LineStock {
-            protects_buyers: self.protects_buyers(),
-            keeps_places: self.keeps_places(),
-            forgives: self.forgives(),
             absence_ms: self.absence_ms(line),
             is_off: sale.is_room_off(),
             is_disk_full: self.changed.pauses_lines,
@@ -95,9 +87,7 @@ impl ModelApplier<'_> {
                 || products.iter().any(|id| self.has_to_wait(*id)),
             has_rival_carts: self.rival_carts(sale.name).is_some(),
             has_units: products.iter().any(has_units) && self.shared_units(sale).1 > 0,
-            have_products_closed: self.keeps_places()
-                && products.is_empty()
-                && !sale.products.is_empty(),
+            have_products_closed: products.is_empty() && !sale.products.is_empty(),
             ..LineStock::default()
         };
         self.add_units_of_tiers(&mut stock, line, sale);
@@ -112,7 +102,7 @@ impl ModelApplier<'_> {
             let [common, all] = [0, tier].map(|tier| self.sellable_units(sale, open.clone(), tier));
             stock.set_aside.insert(tier, all[0] - common[0] + all[1].saturating_sub(common[1]));
             stock.common.insert(tier, self.shared_units(sale).0.min(common[0] + common[1]));
-            if self.protects_buyers() && sale.products.len() > SHORTLIST_LEN {
+            if sale.products.len() > SHORTLIST_LEN {
                 let mut best = products.clone();
                 best.sort_by_cached_key(|id| {
                     let free = self.open_units(*id, sale, tier).unwrap_or(0);
@@ -179,7 +169,7 @@ impl ModelApplier<'_> {
         holds.iter().for_each(|(id, tier, units)| *taken.entry((*id, *tier)).or_default() += units);
         let sales =
             holds.iter().filter_map(|hold| self.state.access.selling_sale_of(hold.0).cloned());
-        let sales: Vec<_> = sales.filter(|_| self.protects_buyers()).collect();
+        let sales: Vec<_> = sales.collect();
         sales.into_iter().any(|sale| {
             taken.iter().any(|(part, units)| self.takes_kept_units(&sale, *part, *units, None))
                 || self.further_deficit(sale, &taken) > 0

@@ -22,10 +22,10 @@ impl ModelLine {
     }
 
     /// Adds the tier of a user who is about to join.
-    pub(super) fn add_tier(&mut self, tier: u8, protects_buyers: bool) {
+    pub(super) fn add_tier(&mut self, tier: u8) {
         let first = if self.public.root.is_some() { self.end() } else { 0 };
         let thresholds = self.public.tiers.iter().map(|progress| progress.passed_below);
-        let passed_below = thresholds.min().filter(|_| protects_buyers).unwrap_or(first);
+        let passed_below = thresholds.min().unwrap_or(first);
         let places = 1 + places_between(passed_below, first, self.public.crowd);
         self.public.tiers.push(TierProgress {
             tier,
@@ -41,7 +41,7 @@ impl ModelLine {
     pub(super) fn add_uncalled_tier(&mut self, tier: u8) {
         let front = self.public.tiers.iter().map(|it| it.passed_below).min().unwrap_or(0);
         let places = 1 + places_between(front, self.end(), self.public.crowd);
-        self.add_tier(tier, true);
+        self.add_tier(tier);
         let progress = self.progress_mut(tier);
         (progress.passed_below, progress.called_below) = (front, front);
         progress.turnout_ppm = millionths(1, places).max(1);
@@ -94,7 +94,7 @@ impl ModelLine {
             } else if loser.latest_ms.is_none() {
                 self.call_only_below(loser.tier, loser.position);
                 self.wave.common_below = self.wave.common_below.min(loser.position);
-            } else if stock.keeps_places {
+            } else {
                 let (ModelPromise { user, tier, position, .. }, name) = (loser, self.public.name);
                 let line_id = self.public.id;
                 let claim = ClaimCommand { name, line_id, user, position, quantity: 0, tier };
@@ -126,7 +126,7 @@ impl ModelLine {
         if self.applicants().count() as u64 > self.capacity() {
             let applicants = weakest.into_iter().filter(|(it, _)| it.latest_ms.is_none());
             let (last, _) = applicants.max_by_key(|(promise, need)| {
-                let has_set_aside_units = stock.protects_buyers && *need < promise.units;
+                let has_set_aside_units = *need < promise.units;
                 (!has_set_aside_units, promise.position)
             })?;
             return Some((last, last.units));
@@ -161,9 +161,7 @@ impl ModelLine {
         for promise in &mut self.promises {
             promise.latest_ms.get_or_insert(now_ms + u64::from(settings.ticket_ms));
         }
-        if self.last_stock.forgives {
-            self.remember_wave(&winners);
-        }
+        self.remember_wave(&winners);
         self.public.issued += winners.len() as u64;
         let next_tickets_ms = now_ms + settings.duration_ms(winners.len() as u64);
         let opens_ms = next_tickets_ms.saturating_sub(settings.wave_ms.into());
@@ -203,7 +201,7 @@ impl ModelLine {
         for progress in tiers {
             let (own, common) = stock.spare(self, progress.tier);
             let users = own.min(capacity);
-            let own_below = match stock.protects_buyers && users > 0 && progress.turnout_ppm == 1 {
+            let own_below = match users > 0 && progress.turnout_ppm == 1 {
                 true => self.end(),
                 false => self.reach(progress.passed_below, users, progress.turnout_ppm.into()),
             };

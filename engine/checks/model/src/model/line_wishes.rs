@@ -56,7 +56,7 @@ impl ModelApplier<'_> {
         let is_listed = self.make_room(line, sale, &wish);
         if is_listed {
             self.add_wish(line, wish);
-        } else if self.keeps_places() {
+        } else {
             line.keep_place(claim, wish.seen_ms);
         }
         let (needed, free) = (claim.quantity.into(), self.grant(line, sale, &wish, u64::MAX).0);
@@ -179,9 +179,7 @@ impl ModelApplier<'_> {
 
     fn displace(&self, line: &mut ModelLine, wish: ModelWish) {
         line.end_wish(wish.user());
-        if self.keeps_places() {
-            line.keep_place(wish.command.claim, wish.seen_ms);
-        }
+        line.keep_place(wish.command.claim, wish.seen_ms);
     }
 
     /// The units that the line can promise to a wish, up to `most`, and what they take.

@@ -10,7 +10,7 @@ use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::ban::BanTerms;
 use sluice_protocol::event::EventKind;
 use sluice_protocol::limits::{
-    BEACON_GAP_MS_MIN, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LINE_TIERS_MAX, SALE_NAME_MAX,
+    BEACON_GAP_MS_MIN, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, SALE_NAME_MAX,
 };
 use sluice_protocol::line::{
     BeaconValueItem, JoinLineItem, JoinOnceItem, LineSettings, PutLineItem,
@@ -232,26 +232,23 @@ impl ModelApplier<'_> {
     }
 
     fn join_line(&mut self, item: &JoinLineItem, has_place: bool) -> Result<Answer, Answer> {
-        let (name, user, tier, at) = (item.name, item.user().0, item.tier, self.at);
+        let (name, user, at) = (item.name, item.user().0, self.at);
         let (sale, line) = self.line_for_user(name, user)?;
         let product = sale.products.iter().copied().find(|id| !self.state.products[id].retired);
         let product = product.ok_or(Answer::closed(at, 0))?;
         if sale.is_drop {
             return Ok(self.join_draws(item, product, has_place));
         }
-        if line.public.tier(tier).is_none() && !self.keeps_places() {
-            self.check_count(RefusedField::LineTiers, line.public.tiers.len() + 1, LINE_TIERS_MAX)?;
-        }
         Ok(self.enter_line(line.public.id, item, product))
     }
 
     /// Adds a user to the line with this id. The event names `product`.
     pub(super) fn enter_line(&mut self, id: u64, item: &JoinLineItem, product: u64) -> Answer {
-        let (user, tier, protects_buyers) = (item.user().0, item.tier, self.protects_buyers());
+        let (user, tier) = (item.user().0, item.tier);
         let line = self.state.line_with_id_mut(id);
         let is_new_tier = line.public.tier(tier).is_none();
         if is_new_tier {
-            line.add_tier(tier, protects_buyers);
+            line.add_tier(tier);
         }
         if line.public.root.is_some() {
             line.note_new_place(user, line.end());
@@ -279,9 +276,7 @@ impl ModelApplier<'_> {
         }
         let is_known = line.promise(claim.user).is_some_and(|it| it.position == claim.position)
             || line.wish(claim.user).is_some_and(|it| it.rank().0 == claim.position);
-        if self.forgives()
-            && line.has_passed(claim.tier, claim.position)
-            && !line.is_void(claim.user, claim.position)
+        if line.has_passed(claim.tier, claim.position) && !line.is_void(claim.user, claim.position)
         {
             let line = self.line_mut(claim.name);
             line.serve(claim.user, claim.position + 1);

@@ -119,9 +119,10 @@ impl Timeline {
                 return Err(format!("{item:?} does not select {row:?}, or gets it twice"));
             }
         }
-        match horizon.sales.filter(|_| item.state() == ReservationState::Confirmed as u8) {
-            Some(sales) => self.check_equal(&from_ms, &sales.orders_ms.max(sales.unlisted_ms)),
-            None => self.check_memory(from_ms, at.index),
+        if item.state() == ReservationState::Confirmed as u8 {
+            self.check_equal(&from_ms, &horizon.sales.orders_ms)
+        } else {
+            self.check_memory(from_ms, at.index)
         }
     }
 

@@ -14,7 +14,7 @@ impl ModelApplier<'_> {
     /// A line that was drawn without users begins with the early places.
     pub(super) fn resume_lines(&mut self) {
         for line in self.state.lines.values_mut() {
-            if self.format >= 5 && line.is_drawn() && line.public.tiers.is_empty() {
+            if line.is_drawn() && line.public.tiers.is_empty() {
                 line.add_uncalled_tier(0);
             }
         }
@@ -22,7 +22,7 @@ impl ModelApplier<'_> {
 
     /// A signed place proves its join, and all late joins before it.
     pub(super) fn learn_of_place(&mut self, claim: &ClaimCommand) {
-        let learns = self.format >= 5 && self.state.restore.gap_end() > 0;
+        let learns = self.state.restore.gap_end() > 0;
         let line = self.line_mut(claim.name);
         if !learns || !line.is_drawn() || claim.position >= BEYOND_PLACES {
             return;
@@ -35,10 +35,9 @@ impl ModelApplier<'_> {
 
     /// A lost cluster has given this user a ticket, which is now used or given away.
     pub(super) fn spend_lost_places(&mut self, name: SaleName, user: u64) {
-        let spends_all = self.format >= 5;
         let line = self.line_mut(name);
         if !line.has_ticket(user) {
-            line.serve(user, if spends_all { BEYOND_PLACES } else { line.end() });
+            line.serve(user, BEYOND_PLACES);
             line.turns.settle(|it| it.user == user);
         }
     }

@@ -14,7 +14,7 @@ impl ModelApplier<'_> {
     pub(super) fn move_place(&mut self, command: &MovePlaceCommand) -> Result<Answer, Answer> {
         let done = self.give_place(command)?;
         let tier = command.place.claims().tier;
-        if self.forgives() && tier != command.claim.tier {
+        if tier != command.claim.tier {
             self.give_tier(ClaimCommand { user: command.place.holder().0, ..command.claim }, tier);
         }
         Ok(done)

@@ -32,18 +32,10 @@ impl ModelState {
 
     /// The product that a name finds now.
     pub fn find_name(&self, name: &[u8]) -> Option<u64> {
-        self.find_name_among(name, |_| true)
+        self.newest_with_name(name, |_| true).map(|(id, _)| id)
     }
 
-    /// The product that a name finds if only some of the products exist: the newest one with this
-    /// name. If there is none, digits with a leading zero find a number that is older than names.
-    pub(super) fn find_name_among(&self, name: &[u8], exists: impl Fn(u64) -> bool) -> Option<u64> {
-        let number = str::from_utf8(name).ok().and_then(|digits| digits.parse::<u64>().ok());
-        let is_old = |id: &u64| self.products.get(id).is_some_and(|it| it.predates_names);
-        let padded = number.filter(|id| name.starts_with(b"0") && is_old(id) && exists(*id));
-        self.newest_with_name(name, exists).map(|(id, _)| id).or(padded)
-    }
-
+    /// The product that a name finds if only some of the products exist.
     pub(super) fn newest_with_name(
         &self,
         name: &[u8],
@@ -52,16 +44,6 @@ impl ModelState {
         let products = self.products.iter().map(|(id, product)| (*id, product));
         let named = products.filter(|(id, _)| self.product_name(*id) == name && exists(*id));
         named.max_by_key(|(_, product)| product.creation_order)
-    }
-
-    /// The unused number that digits with a leading zero spell, if the shop is older than names
-    /// and has never named a product.
-    pub(super) fn new_padded_number(&self, name: &[u8]) -> Option<u64> {
-        let number: u64 = str::from_utf8(name).ok()?.parse().ok()?;
-        let is_new = name.starts_with(b"0") && number > 0 && !self.products.contains_key(&number);
-        let is_old_shop = self.products.values().any(|product| product.predates_names);
-        let has_names = self.products.keys().any(|id| !self.product_name(*id).is_empty());
-        (is_new && is_old_shop && !has_names).then_some(number)
     }
 
     /// The number that the next named product gets. In a pause, the end of the gap selects a

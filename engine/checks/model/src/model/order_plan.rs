@@ -150,24 +150,22 @@ pub(super) fn refusal_answers(reasons: &[Option<Answer>]) -> Option<Vec<Answer>>
 }
 
 impl OrderPlan {
-    /// The plan of a basket or a change in an entry of this format. The error is the answer if it
-    /// fails as a whole.
+    /// The plan of a basket or a change. The error is the answer if it fails as a whole.
     pub(super) fn of_basket(
         shop: &dyn ShopState,
         items: &[BasketCommand],
         keys: &[BuyerKey],
-        format: u8,
     ) -> Result<Self, Answer> {
-        Self::without_ban(shop, items, keys, format)?.unless_banned(shop, format)
+        Self::without_ban(shop, items, keys)?.unless_banned(shop)
     }
 
     /// The error is the answer if the user is banned.
-    pub(super) fn unless_banned(self, shop: &dyn ShopState, format: u8) -> Result<Self, Answer> {
+    pub(super) fn unless_banned(self, shop: &dyn ShopState) -> Result<Self, Answer> {
         let knows_a_product = self.lines.iter().any(|line| shop.product(line.product).is_some());
         let of_user = shop.access().ban(self.user, shop.at().time_ms);
         let banned =
             of_user.map(|ban| Answer::banned(shop.at(), &ban)).or(key_ban(shop, &self.keys));
-        banned.filter(|_| knows_a_product || format < 3).map_or(Ok(self), Err)
+        banned.filter(|_| knows_a_product).map_or(Ok(self), Err)
     }
 
     /// Like [`Self::of_basket`], as if the user had no ban.
@@ -175,10 +173,9 @@ impl OrderPlan {
         shop: &dyn ShopState,
         items: &[BasketCommand],
         keys: &[BuyerKey],
-        format: u8,
     ) -> Result<Self, Answer> {
         let ReserveCommand { id, user, .. } = items[0].reserve;
-        Self::replacing(shop, (items, keys), OldUnits::of_hold(shop, &shop.lines(id), user), format)
+        Self::replacing(shop, (items, keys), OldUnits::of_hold(shop, &shop.lines(id), user))
     }
 
     /// The plan of items that take the place of these units. It ignores bans.
@@ -186,11 +183,10 @@ impl OrderPlan {
         shop: &dyn ShopState,
         (items, given): (&[BasketCommand], &[BuyerKey]),
         old: OldUnits,
-        format: u8,
     ) -> Result<Self, Answer> {
         let mut plan = Self::of_items(shop, items, old)?;
         plan.choose_rounds(shop);
-        plan.with_tiers_and_keys(shop, items, given, format)
+        plan.with_tiers_and_keys(shop, items, given)
     }
 
     /// The plan of the items that a cart must hold. It ignores bans.
@@ -199,7 +195,6 @@ impl OrderPlan {
         request: &SentCart<'_>,
         cart: &KnownCart,
         items: &mut [BasketCommand],
-        format: u8,
     ) -> Result<Self, Answer> {
         let ReserveCommand { id, user, .. } = items[0].reserve;
         let mut plan = Self::of_items(shop, items, OldUnits::of_hold(shop, &shop.lines(id), user))?;
@@ -210,7 +205,7 @@ impl OrderPlan {
         }
         plan.last_user = cart.last.as_ref().map(|order| order.first().user);
         plan.find_turns(shop, cart, items);
-        plan.with_tiers_and_keys(shop, items, request.texts[0].fields().keys, format)
+        plan.with_tiers_and_keys(shop, items, request.texts[0].fields().keys)
     }
 
     pub(super) fn of_items(
@@ -229,7 +224,6 @@ impl OrderPlan {
         shop: &dyn ShopState,
         items: &[BasketCommand],
         given: &[BuyerKey],
-        format: u8,
     ) -> Result<Self, Answer> {
         let old = &self.old;
         let all = self.lines.clone();
@@ -243,8 +237,7 @@ impl OrderPlan {
             };
             let kept = old.lines.iter().find(|it| it.is_like(line));
             let kept = kept.or(old.lines.iter().find(is_sibling));
-            let gives_tier =
-                |product| is_in_sale(product) || (format >= 3 && product == line.product);
+            let gives_tier = |product| is_in_sale(product) || product == line.product;
             let item = items.iter().find(|item| gives_tier(item.reserve.product));
             let ticket = item.map_or(TicketVerdict::Absent, |item| item.reserve.ticket);
             line.tier = kept.map_or(tier_of(ticket), |old| old.tier);
@@ -378,8 +371,7 @@ impl OrderPlan {
             let more = self.beyond(released, |line| line.is_counted_in(shop, sale));
             let refusal = exceeded(shop, limit.units(), shop.sale_units(sale, number.0), more)?;
             let began_ms = latest_start_ms(&self.keys);
-            let period =
-                shop.horizon().sales.and(began_ms).and_then(|it| limit.renewal.period_at(it));
+            let period = began_ms.and_then(|it| limit.renewal.period_at(it));
             Some(refusal.with_key(limit.kind).with_renewal(period.map_or(0, |it| it.1)))
         })
     }

@@ -78,7 +78,7 @@ pub(super) struct ModelPurchase {
     /// The product whose return period it has.
     pub(super) timed_by: u64,
     pub(super) lines: Vec<PurchasedLine>,
-    /// Line 1 of version 1, if the order was changed. Format 3 does not keep it.
+    /// Line 1 of version 1, if the order was changed.
     pub(super) first_version: Option<ModelRecord>,
     /// Whether a later hold with its id is forgotten or folded.
     pub(super) is_superseded: bool,

@@ -67,9 +67,9 @@ impl PastOrder {
         self.units().iter().position(|line| (line.0, line.1) == (product, is_drawn))
     }
 
-    /// Makes drawn lines of the named parts of bundles. Before format 4, all items must be such. It
-    /// leaves out the other parts as far as none are left, and returns whether there were any.
-    pub(super) fn fit_to_parts(&self, lines: &mut Vec<PlannedLine>, format: u8) -> bool {
+    /// Makes drawn lines of the named parts of bundles. It leaves out the other parts as far as
+    /// none are left, and returns whether there were any.
+    pub(super) fn fit_to_parts(&self, lines: &mut Vec<PlannedLine>) -> bool {
         let left = |product, is_drawn| Some(self.units()[self.position(product, is_drawn)?].2);
         let is_part = |line: &PlannedLine| {
             left(line.product, true).is_some() && left(line.product, false).unwrap_or(0) == 0
@@ -79,8 +79,7 @@ impl PastOrder {
             return false;
         }
         let before = sum_units(lines, |_| true);
-        let named: Vec<_> =
-            lines.extract_if(.., |it| format >= 4 && !it.is_drawn && is_part(it)).collect();
+        let named: Vec<_> = lines.extract_if(.., |it| !it.is_drawn && is_part(it)).collect();
         for line in lines.iter_mut().filter(|line| line.is_drawn) {
             let sold = left(line.product, true).map_or(u64::MAX, u64::from);
             let taken = sum_units(&named, |part| part.product == line.product);

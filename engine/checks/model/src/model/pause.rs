@@ -135,7 +135,7 @@ impl ModelApplier<'_> {
             return Err(Answer::status_only(self.at, Status::InUse));
         }
 
-        if self.format >= 5 && item.accepts_risk() && restore.has_catalogue {
+        if item.accepts_risk() && restore.has_catalogue {
             restore.vouched.push(restore.gap_end());
         }
         restore.is_paused = false;

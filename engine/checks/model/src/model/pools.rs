@@ -41,7 +41,7 @@ impl ModelApplier<'_> {
         if ack.epoch != before.epoch {
             return Ok(Answer::done(self.at, 0));
         }
-        if self.format >= 3 && ack.sequence <= self.state.sequence {
+        if ack.sequence <= self.state.sequence {
             pool.delivered_upto = pool.delivered_upto.max(ack.sequence);
             self.group(id).pool = Some(pool.clone());
         }

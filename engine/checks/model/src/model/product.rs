@@ -40,8 +40,6 @@ pub struct ModelProduct {
     pub creation_order: usize,
     /// Its name, if it has one.
     pub name: StoredTexts,
-    /// Whether an entry of a format without names has created it.
-    pub predates_names: bool,
     /// The held units that do not exist, according to the last count.
     pub shortfall: u64,
     /// The moment of the last count. 0 if there was none.

@@ -95,9 +95,7 @@ impl Timeline {
 
     /// All folded lines that a lookup can list at this index.
     pub(super) fn folded_lines(&self, index: u64) -> impl Iterator<Item = StoredLine> {
-        let are_listed = self.horizon(index).sales.is_some();
-        let ids = self.purchases.by_id.keys().filter(move |_| are_listed);
-        ids.flat_map(move |id| self.purchases.lines_of(*id, index))
+        self.purchases.by_id.keys().flat_map(move |id| self.purchases.lines_of(*id, index))
     }
 
     pub(super) fn folded_reply(
@@ -113,7 +111,7 @@ impl Timeline {
     /// Whether the purchase records have all folded orders of a product, and a limit can use them.
     pub(super) fn can_recall_buyers(&self, product: u64, index: u64) -> bool {
         let since = self.purchases.forgetful_since.get(&product);
-        self.horizon(index).sales.is_some() && since.is_none_or(|since| index < *since)
+        since.is_none_or(|since| index < *since)
     }
 
     /// An order without a name gets the one that the request has `sent`.

@@ -1,7 +1,6 @@
 //! Sets return terms, keeps folded orders for their return period, and then forgets them.
 
 use sluice_ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
-use sluice_protocol::basket::line_id;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::RETURN_PERIOD_MS_MAX;
 use sluice_protocol::returns::ReturnTermsItem;
@@ -46,19 +45,15 @@ impl ModelApplier<'_> {
             id,
             record,
         };
-        let mut lines: Vec<_> = lines.iter().map(line).collect();
-        let mut first_version = self.shop().record(order).filter(|it| it.changed_to.is_some());
-        let mut texts = TextFields {
+        let lines = lines.iter().map(line).collect();
+        let first_version = self.shop().record(order).filter(|it| it.changed_to.is_some());
+        let texts = TextFields {
             id: self.state.order_name(&first),
             order: &[],
             ..self.state.texts(first.texts)
         };
-        if self.state.horizon.sales.is_none() {
-            lines.iter_mut().for_each(reduce_to_format_3);
-            first_version = None;
-            texts = TextFields { id: &[], note: &[], ..texts };
-        }
         let texts = texts.into();
+
         ModelPurchase {
             order,
             user: first.user,
@@ -74,10 +69,7 @@ impl ModelApplier<'_> {
     /// Keeps a folded order, unless its return period has passed.
     pub(super) fn remember_purchase(&mut self, purchase: ModelPurchase) {
         self.state.purchases.folded_ids.extend(purchase.ids());
-        match self.format {
-            ..3 => self.forget_purchase(&purchase),
-            _ => self.keep_or_forget(purchase),
-        }
+        self.keep_or_forget(purchase);
     }
 
     /// The version that a return names for the purchase at this position. 0 if an order system
@@ -126,7 +118,6 @@ impl ModelApplier<'_> {
         let mut lines = FORGOTTEN_PER_ENTRY_MAX.min(lines as usize);
         // Refunds go first while they are more than an eighth of all. Each counts as two lines.
         while lines > 0
-            && self.format >= 6
             && self.state.payments.refunds.len()
                 > (self.counted_records() + self.purchased_lines()) / 8
         {
@@ -144,9 +135,8 @@ impl ModelApplier<'_> {
             let purchase = self.state.purchases.known.remove(nth);
             self.forget_purchase(&purchase);
             let end_ms = self.end_ms(&purchase);
-            if let Some(sales) = &mut self.state.horizon.sales {
-                sales.early_until_ms = sales.early_until_ms.max(end_ms);
-            }
+            let sales = &mut self.state.horizon.sales;
+            sales.early_until_ms = sales.early_until_ms.max(end_ms);
             self.note(CheckoutCase::PurchaseForgottenEarly, true);
         }
     }
@@ -186,20 +176,9 @@ impl ModelApplier<'_> {
         let sold_ms = purchase.confirmed_ms;
         let cart = self.state.texts(purchase.texts).payment_text().map(|it| it.reference.cart().0);
         purchase.ids().chain(cart).for_each(|id| self.doubt(id, sold_ms));
-        if let Some(sales) = &mut self.state.horizon.sales {
-            sales.orders_ms = sales.orders_ms.max(sold_ms.saturating_add(1));
-        }
+        let sales = &mut self.state.horizon.sales;
+        sales.orders_ms = sales.orders_ms.max(sold_ms.saturating_add(1));
         let name = self.state.texts(purchase.texts).id.to_vec();
         self.release_cart(&name, Some(sold_ms));
-    }
-}
-
-/// Format 3 keeps neither the tier, nor a version above 255, nor the position in lookups.
-fn reduce_to_format_3(line: &mut PurchasedLine) {
-    line.record.tier = 0;
-    line.record.expiry_order.1 = !line.record.expiry_order.1;
-    if let Some(link) = line.record.link.as_mut().filter(|link| link.version > 255) {
-        link.version = 0;
-        line.id = line_id(link.order.into(), 0, link.line).0;
     }
 }

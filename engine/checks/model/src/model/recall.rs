@@ -8,8 +8,7 @@ use super::checkout_case::CheckoutCase;
 impl ModelApplier<'_> {
     /// Whether the model still has all folded orders of a product, and may count them.
     pub(super) fn can_recall_buyers(&self, product: u64) -> bool {
-        self.state.horizon.sales.is_some()
-            && !self.state.purchases.with_forgotten_orders.contains(&product)
+        !self.state.purchases.with_forgotten_orders.contains(&product)
     }
 
     /// Prepares a product for a limit. 0 is none. `Err` contains a refusal.

@@ -112,7 +112,7 @@ impl ModelApplier<'_> {
         let order = first.order(first_id);
         let version = self.shop().unused_version(order, first.version())?;
         let items = next_items(lines, order, to, version);
-        let plan = OrderPlan::of_basket(self.shop(), &items, &[], self.format)?;
+        let plan = OrderPlan::of_basket(self.shop(), &items, &[])?;
         let reasons = self.sweep_for(|it| plan.reasons(it.shop(), &items), |_| false)?;
         reasons.into_iter().flatten().next().map_or(Ok(()), Err)?;
         let id_text = self.state.texts(self.state.records[&order].texts).id;
@@ -161,11 +161,9 @@ impl ModelApplier<'_> {
         old.leaves_period = grown_limits.iter().any(KeyLimit::renews);
         let plan = match staff_reason {
             Some(_) => self.staff_plan(&basket, request.sent.keys, old)?,
-            None => {
-                OrderPlan::replacing(self.shop(), (&basket, request.sent.keys), old, self.format)?
-            }
+            None => OrderPlan::replacing(self.shop(), (&basket, request.sent.keys), old)?,
         };
-        let plan = plan.unless_banned(self.shop(), self.format);
+        let plan = plan.unless_banned(self.shop());
         let mut plan = plan.map_err(|banned| self.refuse_return(id, banned))?;
         if let Some(reason) = self.first_reason(&mut plan, &basket)? {
             let own = plan.refusals(self.shop(), &basket).expect("an item fails");
@@ -183,7 +181,7 @@ impl ModelApplier<'_> {
         Ok(vec![self.return_and_sell(&request, &tried, &plan, &basket)?; items.len()])
     }
 
-    /// From format 4 on, the key limits of the sales to which an exchange adds units.
+    /// The key limits of the sales to which an exchange adds units.
     fn limits_with_growth(
         &self,
         request: &SplitRequest<'_>,
@@ -205,7 +203,7 @@ impl ModelApplier<'_> {
                 Some(_) => line.round == own.round && !line.is_drawn,
                 None => sale.is_some_and(|sale| line.is_counted_in(shop, sale)),
             };
-            if self.format >= 4 && sum_units(&lines, counts) > sum_units(&old.lines, counts) {
+            if sum_units(&lines, counts) > sum_units(&old.lines, counts) {
                 limits.extend_from_slice(limits_of_line(shop, own));
             }
         }
@@ -222,8 +220,7 @@ impl ModelApplier<'_> {
             items.iter().filter(|it| it.is_new_line() == is_new).map(|it| it.line).collect()
         };
         let [old, new] = [false, true].map(lines);
-        let sent =
-            if self.format >= 4 { texts[0].fields() } else { texts[0].fields().without_keys() };
+        let sent = texts[0].fields();
         let needs_exchange = !new.is_empty() || first.line.writes_off() || !sent.keys.is_empty();
         if old.is_empty()
             || !items.is_sorted_by_key(ReplaceItem::is_new_line)

@@ -60,7 +60,7 @@ impl ModelApplier<'_> {
         };
         let mut record =
             self.new_record(RecordKind::Reservation, item.product, item.user, item.quantity);
-        let is_single_use = self.format >= 2 && matches!(item.ticket, TicketVerdict::SingleUse(_));
+        let is_single_use = matches!(item.ticket, TicketVerdict::SingleUse(_));
         if let Some(answer) = refusal {
             if is_single_use && answer.status() == Some(Status::NotOpen) {
                 return answer;
@@ -113,9 +113,7 @@ impl ModelApplier<'_> {
         {
             return Ok(Some(refusal));
         }
-        if self.format >= 3
-            && let Some(refusal) = self.lasting_promise_refusal(item, tier)?
-        {
+        if let Some(refusal) = self.lasting_promise_refusal(item, tier)? {
             return Ok(Some(refusal));
         }
         match self.find_shortage(item.product, item.user, tier, units)? {
@@ -291,8 +289,7 @@ impl ModelApplier<'_> {
 
     /// Like [`Self::confirm`], unless the reservation has another version.
     pub(super) fn confirm_version(&mut self, id: u128, version: u16) -> Answer {
-        // Format 3 has stored each version above 255 as 0.
-        let is_other = |sold: &u16| *sold != version && (*sold > 0 || version <= 255);
+        let is_other = |sold: &u16| *sold != version;
         if let Some(sold) = self.addressed_purchase(id).map(ModelPurchase::version).filter(is_other)
         {
             return Answer::changed(self.at, ReservationState::Confirmed, sold);

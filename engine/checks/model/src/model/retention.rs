@@ -5,7 +5,7 @@ use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::event::{EventKind, partition_of};
 use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
-use sluice_protocol::{Answer, RefusedField, ReservationId, ReservationState, Status};
+use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
 use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
@@ -97,12 +97,8 @@ impl ModelApplier<'_> {
             + self.stored_keys()
     }
 
-    /// The time in an id. In an entry of format 1, every time counts.
     fn id_time_ms(&self, id: u128) -> Option<u64> {
-        match self.format {
-            1 => ReservationId(id).created_ms(),
-            _ => id_time_ms(id, self.at.time_ms),
-        }
+        id_time_ms(id, self.at.time_ms)
     }
 
     /// The time in the id of a record that ended at `ended_ms`. An id that was too far ahead to be
@@ -157,8 +153,7 @@ impl ModelApplier<'_> {
         user: u64,
         change: impl Fn(&mut BuyerTotal),
     ) {
-        // Before format 3, a new total hides the imports.
-        let import_ms = if self.format >= 3 { self.newest_import_ms(product) } else { 0 };
+        let import_ms = self.newest_import_ms(product);
         let totals = &mut self.state.buyer_totals;
         totals.push(BuyerTotal { import_ms, ..BuyerTotal::empty(product, user) });
         let oldest = totals.iter_mut().find(|it| it.is_of_user(product, user));

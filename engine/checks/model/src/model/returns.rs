@@ -42,8 +42,7 @@ impl ModelApplier<'_> {
         }
         self.unusable_id(id).map_or(Ok(()), Err)?;
         let unknown = Answer::status_only(self.at, Status::UnknownReservation);
-        let is_old_transfer =
-            self.format >= 3 && self.state.restore.is_paused && sent.id.starts_with(b"transfer:");
+        let is_old_transfer = self.state.restore.is_paused && sent.id.starts_with(b"transfer:");
         let best =
             self.best_return(first, sent, &named, !first.writes_off() && !is_old_transfer, paid)?;
         let TriedReturn { order, lines, reasons, .. } =
@@ -161,7 +160,7 @@ impl ModelApplier<'_> {
                 // The line of a retired product may be forgotten, and then cannot be compared.
                 let has_all = lines.len() == usize::from(link.lines);
                 // A takeover always names the items, so it does not show whether the return has.
-                let is_taken_over = self.format >= 3 && self.state.restore.skips(record.sequence);
+                let is_taken_over = self.state.restore.skips(record.sequence);
                 let has_terms = record.return_terms == terms
                     || is_taken_over && record.return_terms[1..] == terms[1..];
                 (link.order, link.line) == (item.order().0, 1)
@@ -187,7 +186,7 @@ impl ModelApplier<'_> {
             (0..).zip(&purchases.known).filter(|it| it.1.order == id).collect();
         if record.is_none() && folded.is_empty() {
             let horizon_ms = self.shop().unknown_payment_answer(id).remembers_from_ms();
-            let is_possible = self.format < 3 || !purchases.with_forgotten_orders.is_empty();
+            let is_possible = !purchases.with_forgotten_orders.is_empty();
             let (user, texts) =
                 (user.unwrap_or(0), TextFields { id: name, keys: &[], ..sent }.into());
             let order = PastOrder { user, texts, lines: PastLines::Forgotten };
@@ -234,7 +233,7 @@ impl ModelApplier<'_> {
         let ordered: Vec<_> = order.units().into_iter().filter(|line| !line.1).collect();
         let bought = |name: &[u8]| {
             let has_name = |id: &u64| !name.is_empty() && self.state.product_name(*id) == name;
-            ordered.iter().map(|line| line.0).find(has_name).filter(|_| self.format >= 3)
+            ordered.iter().map(|line| line.0).find(has_name)
         };
         let wanted: Vec<(u64, u32)> = match named {
             [] => ordered.iter().filter(|line| line.2 > 0).map(|line| (line.0, line.2)).collect(),
@@ -244,7 +243,7 @@ impl ModelApplier<'_> {
                 .collect(),
         };
         let mut lines = plan_lines(self.shop(), &wanted)?;
-        let is_incomplete = self.format >= 3 && order.fit_to_parts(&mut lines, self.format);
+        let is_incomplete = order.fit_to_parts(&mut lines);
         let reason = |(product, _): &_| {
             self.return_reason((adds_stock, is_incomplete), &order, &lines, *product)
         };
@@ -267,7 +266,7 @@ impl ModelApplier<'_> {
             return refusal(Status::UnknownProduct);
         }
         let forgetful = &self.state.purchases.with_forgotten_orders;
-        if order.is_forgotten() && self.format >= 3 && !forgetful.contains(&product) {
+        if order.is_forgotten() && !forgetful.contains(&product) {
             let name = self.state.product_name(product);
             let had_name = |id: &u64| {
                 let is_older = products[id].creation_order < products[&product].creation_order;
@@ -403,7 +402,7 @@ impl ModelApplier<'_> {
             PastLines::Purchased(purchase, lines) => {
                 self.state.purchases.known[*purchase].lines[nth].sold -= units as u32;
                 self.note(CheckoutCase::FoldedReturned, true);
-                if keeps_limit && !lines[nth].is_in_total && self.state.horizon.sales.is_some() {
+                if keeps_limit && !lines[nth].is_in_total {
                     self.take_units(product, user, units);
                     self.change_total(product, user, |total| total.kept += units);
                 }

@@ -1,7 +1,7 @@
 //! Decides whether the answers to a basket or a return are correct. All of them must come from one
 //! run in the log, or from the state at one index.
 
-use sluice_ledger::command::{BasketCommand, CartCommand, FORMAT, ReserveCommand, TicketVerdict};
+use sluice_ledger::command::{BasketCommand, CartCommand, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::{BasketItem, line_id};
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::response::LedgerPosition;
@@ -120,7 +120,7 @@ impl Timeline {
         }
         let keys = call.texts.fields().keys;
         self.check_unlogged_refusal(call, &items, answers, |it| {
-            OrderPlan::without_ban(shop, it, keys, FORMAT)
+            OrderPlan::without_ban(shop, it, keys)
         })
     }
 
@@ -152,12 +152,12 @@ impl Timeline {
             Err(invalid) => return self.check_all_equal(answers, invalid),
         };
         cart.last.iter().try_for_each(|order| self.check_not_ending(order.first(), at))?;
-        match shop.cart_action(&request, &cart, FORMAT) {
+        match shop.cart_action(&request, &cart) {
             CartAction::Answer(answer) => self.check_all_equal(answers, answer),
             CartAction::Hold => match shop.basket_of_cart(&request, &cart) {
                 Ok(items) => {
                     let with_turns = self.check_unlogged_refusal(call, &items, answers, |items| {
-                        OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
+                        OrderPlan::of_cart(shop, &request, &cart, items)
                     });
                     if with_turns.is_ok() || request.terms.is_purchase() || cart.last.is_some() {
                         return with_turns;
@@ -166,7 +166,7 @@ impl Timeline {
                     // it can get the true refusal of a basket, even if a turn gives a further one.
                     let keys = call.texts.fields().keys;
                     let like_basket = self.check_unlogged_refusal(call, &items, answers, |items| {
-                        OrderPlan::without_ban(shop, items, keys, FORMAT)
+                        OrderPlan::without_ban(shop, items, keys)
                     });
                     like_basket.or(with_turns)
                 }
@@ -246,7 +246,7 @@ impl Timeline {
         // A net thread leaves a ban to the log if it may have ended. It can still give the other
         // refusals that apply.
         let plan = match answers[0].status() {
-            Some(Status::Banned) => plan.and_then(|it| it.unless_banned(shop, FORMAT)),
+            Some(Status::Banned) => plan.and_then(|it| it.unless_banned(shop)),
             _ => plan,
         };
         let mut plan = match plan {

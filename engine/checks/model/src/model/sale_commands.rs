@@ -104,8 +104,7 @@ impl ModelApplier<'_> {
         let products = sale.products.iter().filter(|id| !self.state.products[*id].retired);
         let tiers = products.flat_map(|id| self.state.tiers(*id));
         let early_ms = tiers.map(|tier| tier.terms.early_ms).max().unwrap_or(0);
-        self.protects_buyers()
-            && early_ms > 0
+        early_ms > 0
             && opens_ms != NOT_SCHEDULED
             && (opens_ms.saturating_sub(early_ms)..=opens_ms).contains(&now_ms)
     }

@@ -34,7 +34,7 @@ pub(super) trait ShopState {
     fn cutoff_ms(&self) -> u64;
     fn access(&self) -> &ModelAccess;
     fn record(&self, id: u128) -> Option<ModelRecord>;
-    fn newest_purchase(&self, id: u128) -> Option<&ModelPurchase>;
+    fn purchase(&self, id: u128) -> Option<&ModelPurchase>;
     fn cart(&self, key: u128) -> Option<ModelCart>;
     fn product(&self, id: u64) -> Option<&ModelProduct>;
     fn offer(&self, product: u64, tier: u8) -> Option<ProductOffer>;

@@ -76,9 +76,7 @@ impl ModelApplier<'_> {
         self.check_staff_id(id, sent.id, user, &named)?;
         self.texts = TextFields { id: sent.id, ..TextFields::NONE }.into();
         let basket: Vec<_> = named.iter().map(|it| basket_item(id, user, it.0, it.2)).collect();
-        let plan = self
-            .staff_plan(&basket, &[], OldUnits::default())?
-            .unless_banned(self.shop(), self.format);
+        let plan = self.staff_plan(&basket, &[], OldUnits::default())?.unless_banned(self.shop());
         let mut plan = plan.map_err(|banned| self.refuse_return(id, banned))?;
         if let Some(reason) = self.first_reason(&mut plan, &basket)? {
             self.refuse_return(id, reason);

@@ -91,18 +91,16 @@ pub struct ModelState {
     pub(super) last_group: u32,
     pub(super) text_store: TextStore,
     pub(super) movements: Vec<StockMovement>,
-    /// Whether the log has had an entry of a format with counts.
-    pub(super) allows_counts: bool,
-    /// Whether it has had one of format 7.
+    /// Whether the log has had an entry of format 7.
     pub(super) has_safe_defaults: bool,
     /// Whether events have definitions.
     pub(super) records_catalogue: bool,
-    /// Whether tiers and moved tickets cause events.
+    /// Whether tiers and moved tickets cause events. A takeover does not suspend this.
     pub(super) records_admissions: bool,
     /// Whether a ban has changed while there was no product that its event could name.
     pub(super) owes_ban_event: bool,
     pub(super) restore: ModelRestore,
-    /// Each user who was forgotten from format 5 on, with the last event before.
+    /// Each user who was forgotten, with the last event before.
     pub(super) forgettings: Vec<(u64, u64)>,
 }
 
@@ -169,7 +167,6 @@ impl ModelState {
             last_group: 0,
             text_store: TextStore::default(),
             movements: Vec::new(),
-            allows_counts: false,
             has_safe_defaults: false,
             records_catalogue: false,
             records_admissions: false,

@@ -23,24 +23,15 @@ impl ModelApplier<'_> {
         }
         let product = match self.texts.fields().product {
             [] => put.product,
-            name => {
-                let found = self.state.find_name(name).or(self.new_padded_number());
-                found.unwrap_or(self.next_named_number())
-            }
+            name => self.state.find_name(name).unwrap_or(self.next_named_number()),
         };
         self.put_number(&PutProductCommand { product, ..*put }, hold_age_ms)
     }
 
-    /// From format 3 on, a paused ledger leaves the usual numbers to the lost cluster.
+    /// A paused ledger leaves the usual numbers to the lost cluster.
     pub(super) fn next_named_number(&self) -> u64 {
         let restore = &self.state.restore;
-        let is_apart = restore.is_paused && self.format >= 3;
-        self.state.next_named_number(is_apart.then(|| restore.gap_end()))
-    }
-
-    /// From format 3 on, a put of leading zeros can create a number instead of a name.
-    fn new_padded_number(&self) -> Option<u64> {
-        self.state.new_padded_number(self.texts.fields().product).filter(|_| self.format >= 3)
+        self.state.next_named_number(restore.is_paused.then(|| restore.gap_end()))
     }
 
     /// Like a put, but the name gets a new product unless one that is not retired has it.
@@ -122,9 +113,9 @@ impl ModelApplier<'_> {
         with_stock(self.record_product_change(put.product))
     }
 
-    /// From format 2 on, bit 6 of the flags forbids late confirms, or else bit 7 allows them.
+    /// Bit 6 of the flags forbids late confirms, or else bit 7 allows them.
     fn late_confirms_after(&self, put: &PutProductCommand, before: bool) -> bool {
-        let has_bit = |bit: u8| self.format >= 2 && put.flags & 1 << bit != 0;
+        let has_bit = |bit: u8| put.flags & 1 << bit != 0;
         !has_bit(6) && (has_bit(7) || before)
     }
 
@@ -139,8 +130,6 @@ impl ModelApplier<'_> {
             return answer;
         }
         let (id, late_confirms) = (put.product, self.late_confirms_after(put, true));
-        let is_padded = self.new_padded_number() == Some(id);
-        let name = if is_padded { Default::default() } else { self.texts.clone() };
         let product = ModelProduct {
             stock_at_creation: stock,
             stock,
@@ -154,8 +143,7 @@ impl ModelApplier<'_> {
             has_forgotten_buyers: false,
             last_sequence: 0,
             creation_order: self.state.products.len(),
-            name: self.state.text_store.add(name),
-            predates_names: self.format < 2 || is_padded,
+            name: self.state.text_store.add(self.texts.clone()),
             shortfall: 0,
             counted_ms: 0,
             knows_sales_from_ms: 0,

@@ -112,7 +112,7 @@ impl ShopState for PastState<'_> {
         self.0.record(id, self.1.index).copied()
     }
 
-    fn newest_purchase(&self, id: u128) -> Option<&ModelPurchase> {
+    fn purchase(&self, id: u128) -> Option<&ModelPurchase> {
         self.0.purchases.of_id(id, self.1.index).iter().max_by_key(|it| it.confirmed_ms)
     }
 
@@ -224,7 +224,6 @@ impl Timeline {
         self.entries.push(AppliedEntry {
             term: entry.term,
             checksum: checksum(entry),
-            format: data.first().copied(),
             pauses_lines: changed.pauses_lines,
             is_void,
             answers,
@@ -460,7 +459,9 @@ impl Timeline {
 
     /// The product that a name finds at this index.
     pub fn find_name(&self, name: &[u8], index: u64) -> Option<u64> {
-        self.state.find_name_among(name, |product| self.product(product, index).is_some())
+        self.state
+            .newest_with_name(name, |product| self.product(product, index).is_some())
+            .map(|(id, _)| id)
     }
 
     /// The name with which a user is banned at this index. Empty if there is none.

@@ -41,7 +41,7 @@ impl RandomShop {
         // Other commands use the ids of the cart too, like a client that makes its own holds.
         let own = with_number(&order, name, self.pick(&[1, 1, 2, 2, 3, 4]));
         self.orders.push(own.clone());
-        if self.pair.format() < 4 || self.one_in(12) {
+        if self.one_in(12) {
             return basket(&own, confirms);
         }
         let mut order = if self.one_in(8) { own } else { with_number(&order, name, 1) };

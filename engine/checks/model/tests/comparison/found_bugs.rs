@@ -1,8 +1,8 @@
-//! Errors of the ledger that the model has found. Each test also shows that format 2 keeps its
-//! error, because old logs must give the same state.
+//! Errors of the ledger that the model has found.
 
 use sluice_ledger::command::{
-    CommandBatch as Batch, PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
+    CommandBatch as Batch, FORMAT, PutProductCommand, ReserveCommand, StockChangeCommand,
+    TicketVerdict,
 };
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
@@ -12,7 +12,7 @@ use sluice_protocol::restore::rows::into_runs;
 use sluice_protocol::stock::{BuyerItem, CountItem};
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
-use crate::pair::{Backup, LedgerAndModel};
+use crate::pair::LedgerAndModel;
 use crate::record::{order_table, take_over};
 
 const PRODUCT: ProductId = ProductId(1);
@@ -20,9 +20,9 @@ const USER: UserId = UserId(7);
 const ORDER: ReservationId = ReservationId(1);
 const RETENTION_MS: u64 = 60_000;
 
-fn shop_with(stock: u64, format: u8) -> LedgerAndModel {
+fn shop_with(stock: u64) -> LedgerAndModel {
     let settings = LedgerSettings { records_max: 100, retention_ms: RETENTION_MS };
-    let mut shop = LedgerAndModel::new(settings, format);
+    let mut shop = LedgerAndModel::new(settings, FORMAT);
     let put = PutProductCommand {
         product: PRODUCT.0,
         stock: Some(stock),
@@ -49,12 +49,6 @@ fn take_back() -> Vec<Batch> {
     vec![Batch::Return(vec![ReturnItem::new(ReservationId(2), ORDER, Some(USER))])]
 }
 
-fn restore(backup: Backup, format: u8) -> LedgerAndModel {
-    let mut shop = backup.restore();
-    shop.must_agree = format >= 3;
-    shop
-}
-
 /// Takes over the last row that a sink has written for `lost`.
 fn take_over_last(shop: &mut LedgerAndModel, lost: &LedgerAndModel) -> Answer {
     let mut runs = into_runs(order_table(&Vec::from_iter(lost.model.events_after(0))));
@@ -63,57 +57,49 @@ fn take_over_last(shop: &mut LedgerAndModel, lost: &LedgerAndModel) -> Answer {
 
 #[test]
 fn the_refusal_of_a_row_has_the_time_of_its_entry() {
-    for (format, has_entry_time) in [(2, false), (3, true)] {
-        let mut lost = shop_with(10, format);
-        let mut shop = restore(lost.backup(), format);
-        lost.apply(1, buy());
-        lost.apply(1, take_back());
-        let refusal = take_over_last(&mut shop, &lost);
-        assert_ne!(refusal.status(), Some(Status::Done));
-        assert_eq!(refusal == refusal.with_position(shop.ledger.position()), has_entry_time);
-    }
+    let mut lost = shop_with(10);
+    let mut shop = lost.backup().restore();
+    lost.apply(1, buy());
+    lost.apply(1, take_back());
+    let refusal = take_over_last(&mut shop, &lost);
+    assert_ne!(refusal.status(), Some(Status::Done));
+    assert_eq!(refusal, refusal.with_position(shop.ledger.position()));
 }
 
 #[test]
 fn a_count_sees_a_write_off_of_the_pause_behind_an_older_return() {
-    for (format, free) in [(2, 9), (3, 6)] {
-        let mut lost = shop_with(10, format);
-        lost.apply(1, buy());
-        let mut shop = restore(lost.backup(), format);
-        lost.apply(1, take_back());
-        let count = CountItem::new(ReservationId(3), PRODUCT, 9, shop.now_ms());
-        let write_off = StockChangeCommand { id: 4, product: PRODUCT.0, quantity: 3 };
-        shop.apply(10, vec![Batch::WriteOff(vec![write_off])]);
-        assert_eq!(take_over_last(&mut shop, &lost).status(), Some(Status::Done));
-        shop.apply(1, vec![Batch::SetCount(vec![count])]);
-        assert_eq!(shop.ledger.product(PRODUCT).unwrap().free, free);
-    }
+    let mut lost = shop_with(10);
+    lost.apply(1, buy());
+    let mut shop = lost.backup().restore();
+    lost.apply(1, take_back());
+    let count = CountItem::new(ReservationId(3), PRODUCT, 9, shop.now_ms());
+    let write_off = StockChangeCommand { id: 4, product: PRODUCT.0, quantity: 3 };
+    shop.apply(10, vec![Batch::WriteOff(vec![write_off])]);
+    assert_eq!(take_over_last(&mut shop, &lost).status(), Some(Status::Done));
+    shop.apply(1, vec![Batch::SetCount(vec![count])]);
+    assert_eq!(shop.ledger.product(PRODUCT).unwrap().free, 6);
 }
 
 #[test]
 fn the_end_of_a_pause_cancels_a_hold_that_a_banned_user_has_got_in_it() {
-    for (format, held) in [(2, 1), (3, 0)] {
-        let mut lost = shop_with(10, format);
-        let terms = BanTerms { cancels_holds: true, ..BanTerms::default() };
-        lost.apply(1, vec![Batch::AddBan(vec![AddBanItem::new(USER, terms)])]);
-        let mut shop = restore(lost.backup(), format);
-        lost.apply(1, vec![Batch::RemoveBan(vec![USER.0]), reserve()]);
-        assert_eq!(take_over_last(&mut shop, &lost).status(), Some(Status::Done));
-        shop.apply(1, vec![Batch::Resume(vec![ResumeItem::new(0, true, true)])]);
-        assert_eq!(shop.ledger.product(PRODUCT).unwrap().held, held);
-    }
+    let mut lost = shop_with(10);
+    let terms = BanTerms { cancels_holds: true, ..BanTerms::default() };
+    lost.apply(1, vec![Batch::AddBan(vec![AddBanItem::new(USER, terms)])]);
+    let mut shop = lost.backup().restore();
+    lost.apply(1, vec![Batch::RemoveBan(vec![USER.0]), reserve()]);
+    assert_eq!(take_over_last(&mut shop, &lost).status(), Some(Status::Done));
+    shop.apply(1, vec![Batch::Resume(vec![ResumeItem::new(0, true, true)])]);
+    assert_eq!(shop.ledger.product(PRODUCT).unwrap().held, 0);
 }
 
 #[test]
 fn a_sale_that_is_folded_between_two_imports_does_not_admit_the_older_one() {
-    for (format, status) in [(2, Status::Done), (3, Status::WrongPhase)] {
-        let mut shop = shop_with(1, format);
-        let import = |started_ms| {
-            vec![Batch::ImportBuyers(vec![BuyerItem::new(PRODUCT, UserId(8), 1, started_ms)])]
-        };
-        shop.apply(1, buy());
-        assert_eq!(shop.apply(1, import(20))[0].status(), Some(Status::Done));
-        shop.apply(2 * RETENTION_MS, Vec::new());
-        assert_eq!(shop.apply(1, import(10))[0].status(), Some(status));
-    }
+    let mut shop = shop_with(1);
+    let import = |started_ms| {
+        vec![Batch::ImportBuyers(vec![BuyerItem::new(PRODUCT, UserId(8), 1, started_ms)])]
+    };
+    shop.apply(1, buy());
+    assert_eq!(shop.apply(1, import(20))[0].status(), Some(Status::Done));
+    shop.apply(2 * RETENTION_MS, Vec::new());
+    assert_eq!(shop.apply(1, import(10))[0].status(), Some(Status::WrongPhase));
 }

@@ -31,7 +31,7 @@ mod shop;
 
 use std::collections::BTreeSet;
 
-use sluice_ledger::command::{CommandBatch as Batch, ConsumerGroupCommand};
+use sluice_ledger::command::{CommandBatch as Batch, ConsumerGroupCommand, FORMAT};
 use sluice_model::log_command::CommandKind as Kind;
 use sluice_model::model::CheckoutCase;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
@@ -41,7 +41,7 @@ use sluice_protocol::group::{GroupName, GroupSettings, JoinOrSeekItem, PutGroupI
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::{Answer, ReservationState, Status};
 
-use self::pair::LedgerAndModel;
+use self::pair::{LedgerAndModel, OLDER_FORMAT};
 use self::shop::RandomShop;
 
 /// `PROPTEST_CASES` scales this like the property tests. `SLUICE_TEST_SEED` selects one seed.
@@ -123,10 +123,10 @@ fn carts_and_folded_orders_follow_the_model_through_images_and_an_upgrade() {
     let mut rows = Vec::new();
     for seed in seeds() {
         let records_max = if seed.is_multiple_of(5) { 30 } else { 500 };
-        let mut shop = RandomShop::with_limits(seed, records_max, 3);
+        let mut shop = RandomShop::with_limits(seed, records_max, OLDER_FORMAT);
         let older_entries = shop.pick(&[0, 50]);
         shop.live_long(older_entries);
-        shop.pair.upgrade(if seed % 4 < 2 { 4 } else { 5 });
+        shop.pair.upgrade(if seed % 4 < 2 { OLDER_FORMAT } else { FORMAT });
         for _ in 0..10 {
             shop.live_long(15);
             let user = shop.keys().first().map_or(shop.user().into(), |key| key.number());
@@ -176,7 +176,7 @@ fn a_restored_ledger_follows_the_model_through_its_catch_up() {
 
 #[test]
 fn a_long_list_of_bans_gets_the_events_of_the_model() {
-    let mut shop = RandomShop::with_limits(1, 500, 3);
+    let mut shop = RandomShop::with_limits(1, 500, OLDER_FORMAT);
     let ban = |user: u64| AddBanItem::new(user.into(), BanTerms::default());
     shop.pair.apply(1, vec![Batch::RecordCatalogue(vec![0])]);
     let before = shop.pair.model.last_event();
@@ -186,7 +186,7 @@ fn a_long_list_of_bans_gets_the_events_of_the_model() {
 
 #[test]
 fn a_group_with_a_member_is_not_idle() {
-    let mut shop = RandomShop::with_limits(1, 500, 3);
+    let mut shop = RandomShop::with_limits(1, 500, OLDER_FORMAT);
     let name = GroupName::new("orders").unwrap();
     let put = ConsumerGroupCommand::put(&PutGroupItem::new(name, 0, &GroupSettings::default()));
     let join = ConsumerGroupCommand::join(&JoinOrSeekItem::new(name, 5));

@@ -4,9 +4,9 @@ use sluice_ledger::Ledger;
 use sluice_ledger::command::log_entry::{EntryKind, LogEntry};
 use sluice_ledger::command::{CommandBatch, EntryPayload};
 use sluice_ledger::effect::{DiscardEffects, EffectSink, LedgerEvent};
+use sluice_ledger::formats::Formats;
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
-use sluice_model::log_command::CommandKind;
 use sluice_model::model::{PageChecker, Timeline};
 use sluice_protocol::event::{Event, EventRecord};
 use sluice_protocol::stock::ListReservationsItem;
@@ -14,6 +14,9 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{
     Answer, ClusterId, ProductId, ReservationId, ReservationState, Texts, UserId,
 };
+
+/// The format of a cluster that still has a node of the last release.
+pub(crate) const OLDER_FORMAT: u8 = Formats::OLDEST_WRITTEN.entries;
 
 const START_MS: u64 = 1_000_000;
 
@@ -37,7 +40,7 @@ enum BackupStep {
 pub(crate) struct LedgerAndModel {
     pub(crate) ledger: Ledger,
     pub(crate) model: Timeline,
-    /// False if the test judges the ledger alone, such as an error that an old format must keep.
+    /// False if the test judges the ledger alone.
     pub(crate) must_agree: bool,
     /// The events with which the ledger has answered the last entry.
     pub(crate) last_events: Vec<(Event, Texts)>,
@@ -212,16 +215,9 @@ impl LedgerAndModel {
         if !self.must_agree {
             return actual.answers;
         }
-        let (at, applied) = (self.ledger.position(), self.model.applied_entry(index).unwrap());
-        assert_eq!(actual.answers.len(), applied.answers.len());
-        for (actual, (command, expected)) in actual.answers.iter().zip(&applied.answers) {
-            // In format 2, the refusal of a row can have the time of this row.
-            if format < 3 && command.kind == CommandKind::TakeOver {
-                assert_eq!(actual.with_position(at), expected.with_position(at), "{payload:?}");
-            } else {
-                assert_eq!(actual, expected, "{payload:?}");
-            }
-        }
+        let applied = self.model.applied_entry(index).unwrap();
+        let expected = Vec::from_iter(applied.answers.iter().map(|(_, answer)| *answer));
+        assert_eq!(actual.answers, expected, "{payload:?}");
         assert!(applied.sold_orders.iter().map(|it| &it.1).eq(&actual.sold_orders), "{payload:?}");
         assert_eq!(actual.events, self.model.events_after(last_event), "{payload:?}");
         if let Err(difference) = self.model.compare_ledger(&self.ledger) {

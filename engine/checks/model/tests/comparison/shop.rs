@@ -26,7 +26,7 @@ use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, ReservationId, ReservationState};
 
-use crate::pair::LedgerAndModel;
+use crate::pair::{LedgerAndModel, OLDER_FORMAT};
 
 const USERS: u64 = 4;
 
@@ -54,10 +54,10 @@ pub(crate) struct RandomShop {
 }
 
 impl RandomShop {
-    /// Some shops are often full, and some have an older format with restores.
+    /// Some shops are often full, and some have the format of the last release.
     pub(crate) fn new(seed: u64) -> Self {
         let records_max = if seed.is_multiple_of(5) { 30 } else { 500 };
-        Self::with_limits(seed, records_max, FORMAT.min(2 + (seed % 7) as u8))
+        Self::with_limits(seed, records_max, if seed % 7 < 3 { OLDER_FORMAT } else { FORMAT })
     }
 
     pub(crate) fn with_limits(seed: u64, records_max: u32, format: u8) -> Self {
@@ -65,7 +65,7 @@ impl RandomShop {
         let retention_ms = if seed.is_multiple_of(3) { 60_000 } else { 700 };
         let pair = LedgerAndModel::new(LedgerSettings { records_max, retention_ms }, format);
         let (orders, sent) = (Vec::new(), Vec::new());
-        let has_keys = format >= 3 && !seed.is_multiple_of(2);
+        let has_keys = !seed.is_multiple_of(2);
         let mut shop =
             Self { random: Rng::with_seed(seed), pair, has_keys, orders, sent, last_id: 0 };
         if seed.is_multiple_of(4) {

@@ -87,10 +87,6 @@ impl ModelApplier<'_> {
         let change = ChangeHead::unpack_change(bytes.ok_or(DropFault::Incomplete)?, self.format);
         let (head, mut change) =
             change.filter(|_| item.secret.0 != [0; 32]).ok_or(DropFault::Malformed)?;
-        let mut stocks = change.products.iter().filter_map(|product| product.stock);
-        if self.format < 6 && stocks.any(|it| matches!(it, StockChange::Delivery { .. })) {
-            return Err(DropFault::Malformed.into());
-        }
         if let Some(drop) = self.drops().all.get(&item.name) {
             keep_unknown_settings(&mut change.terms, &drop.terms, head.last_known);
         }

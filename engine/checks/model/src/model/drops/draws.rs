@@ -256,7 +256,7 @@ impl ModelApplier<'_> {
         let position = line.public.draw().map(|draw| draw.position(user));
         let wished = line.wish(user.0).map(|it| it.rank().0);
         let claimed = line.promise(user.0).map(|it| it.position).or(wished);
-        let position = position.filter(|it| self.format < 5 || claimed != Some(*it));
+        let position = position.filter(|it| claimed != Some(*it));
         position.is_some_and(|it| self.is_turn_over(line, user.0, item.tier, it))
             || line.moved.contains_key(&user.0)
     }

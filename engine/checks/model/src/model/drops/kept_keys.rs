@@ -36,7 +36,7 @@ impl ModelApplier<'_> {
         let mut lines = Vec::from_iter(self.ids_of(user).iter().map(|id| self.state.records[id]));
         let purchases = self.state.purchases.known.iter().filter(|it| it.user == user);
         lines.extend(purchases.flat_map(|it| it.unfolded()).map(|(_, line)| line));
-        lines.retain(|line| self.format >= 5 && line.counted_units() > 0 && !line.is_drawn());
+        lines.retain(|line| line.counted_units() > 0 && !line.is_drawn());
         let mut grown = BTreeMap::new();
         for line in lines {
             let Some(round) = self.drops().round_of(&line) else { continue };

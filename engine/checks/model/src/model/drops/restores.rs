@@ -149,9 +149,7 @@ impl ModelApplier<'_> {
             None => self.state.access.sale_of(record.product).map(|sale| sale.name),
         };
         if let Some(sale) = sale.filter(|sale| self.state.lines.contains_key(sale)) {
-            if self.forgives() {
-                self.spend_lost_places(sale, record.user);
-            }
+            self.spend_lost_places(sale, record.user);
             self.use_ticket_of(sale, record.user);
             self.line_mut(sale).end_wish(record.user);
         }

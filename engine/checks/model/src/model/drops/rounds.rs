@@ -42,9 +42,6 @@ impl ModelApplier<'_> {
         let forgets_ms = self.forget_oldest_round(name);
         if forgets_ms.is_none() {
             self.note_drop(DropCase::DropForgotten, true);
-            if self.format < 5 {
-                return self.remove_drop(name);
-            }
             self.overdue_drops.push(name);
         }
         times.extend(forgets_ms);
@@ -69,16 +66,13 @@ impl ModelApplier<'_> {
     pub(super) fn remove_drop(&mut self, name: SaleName) {
         self.end_lists(name, &[]);
         let access = Arc::make_mut(&mut self.state.access);
-        if self.format >= 5 {
-            let terms = &access.drops.all[&name].terms;
-            let was_room_on = match terms.room {
-                Some(_) => Some(!access.sales[&name].is_room_off()),
-                None => (!terms.needs_ticket).then_some(false),
-            };
-            access.drops.removed.insert(name, was_room_on);
-        } else {
-            access.drops.removed.entry(name).or_default();
-        }
+        let terms = &access.drops.all[&name].terms;
+        let was_room_on = match terms.room {
+            Some(_) => Some(!access.sales[&name].is_room_off()),
+            None => (!terms.needs_ticket).then_some(false),
+        };
+        access.drops.removed.insert(name, was_room_on);
+
         access.sales.remove(&name);
         access.drops.all.remove(&name);
         access.drops.rounds.retain(|_, round| round.name.drop != name);

@@ -39,8 +39,6 @@ pub(in crate::model) struct ModelDrops {
     pub(super) imported: BTreeMap<(RoundId, u64, u64), u64>,
     /// By id. One that has ended stays until each of its carts has its event.
     pub(super) lists: BTreeMap<u64, Arc<ModelList>>,
-    /// Whether an entry has had the format in which carts and visitors share one order.
-    pub(in crate::model) has_one_queue: bool,
     /// The drops that had started without their raffles after the last entry.
     pub(super) undrawn: Vec<SaleName>,
     /// For each product, the round whose offer a new order meets.

@@ -63,9 +63,6 @@ impl ModelApplier<'_> {
             SteerAction::EndTrial => {
                 if let Some(trial) = drop?.trial {
                     self.close_round(trial);
-                    if self.format < 5 {
-                        self.round_mut(trial).closes_ms = now_ms;
-                    }
                     self.advance_drop(name);
                 }
             }

@@ -76,9 +76,8 @@ impl ModelApplier<'_> {
 
     pub(in crate::model) fn evict_refund(&mut self) {
         let refunds = self.state.payments.refunds.iter();
-        if let Some((until_ms, first)) = refunds.map(|(id, it)| (it.until_ms, *id)).min()
-            && let Some(sales) = &mut self.state.horizon.sales
-        {
+        if let Some((until_ms, first)) = refunds.map(|(id, it)| (it.until_ms, *id)).min() {
+            let sales = &mut self.state.horizon.sales;
             sales.early_until_ms = sales.early_until_ms.max(until_ms);
             self.forget_refund(first);
             self.note_payment(PaymentCase::RefundEvicted, true);
@@ -120,7 +119,7 @@ impl ModelApplier<'_> {
     /// A refund outlasts its reference: its retention time, a slow payment, and that time again.
     fn refund_end_ms(&self, goods: Option<&[StoredLine]>) -> u64 {
         let period_ms = goods.map_or(RETURN_PERIOD_MS_DEFAULT, |it| self.return_period_ms(it));
-        let slow_ms = OLDEST_HOLD_MS + if self.format >= 6 { SLOWEST_PAYMENT_MS } else { 0 };
+        let slow_ms = OLDEST_HOLD_MS + SLOWEST_PAYMENT_MS;
         self.state.now_ms.saturating_add(period_ms.max(2 * self.state.retention_ms + slow_ms))
     }
 

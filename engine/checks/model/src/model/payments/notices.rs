@@ -30,7 +30,7 @@ impl ModelApplier<'_> {
             return Err(Answer::already_confirmed(self.at, sale[0].1.sequence));
         }
         let goods = self.shop().goods_of(item.reference, &cart).or(Err(self.not_held()))?;
-        if item.is_slow() && self.format >= 6 {
+        if item.is_slow() {
             self.lengthen_reference(item.reference, &cart);
         }
         let cart = self.shop().referred_cart(item.reference.cart().0);
@@ -112,7 +112,7 @@ impl ModelApplier<'_> {
             if length_ms == self.slow_wait_ms(hold) && first.notes.awaited.is_none() {
                 self.record_mut(id).notes.awaited = self.guess_awaited(hold);
             }
-            if has_waited && self.format >= 6 && self.record_mut(id).notes.awaited.is_none() {
+            if has_waited && self.record_mut(id).notes.awaited.is_none() {
                 self.record_mut(id).notes.awaited = self.state.reference_of(&first);
             }
         }

@@ -181,7 +181,7 @@ impl ModelApplier<'_> {
     /// The id and the text of the order that a payment has bought, or of the hold to buy.
     pub(in crate::model) fn order_for(&self, reference: Reference) -> Option<(u128, String)> {
         let cart = self.shop().referred_cart(reference.cart().0);
-        let last = cart.known.last.as_ref().filter(|_| self.format >= 6)?;
+        let last = cart.known.last.as_ref()?;
         let is_meant = match last.lines[0].1.state {
             Confirmed => self.state.reference_of(&last.lines[0].1).is_some(),
             Held => self
@@ -200,7 +200,7 @@ impl ModelApplier<'_> {
         let reference = self.texts.fields().payment_text().map(|it| it.reference);
         let is_lost =
             |it: &Reference| it.sequence() > restore.last_known && restore.skips(it.sequence());
-        let Some(reference) = reference.filter(|it| self.format >= 6 && is_lost(it)) else {
+        let Some(reference) = reference.filter(is_lost) else {
             return Vec::new();
         };
         let cart = self.shop().referred_cart(reference.cart().0);

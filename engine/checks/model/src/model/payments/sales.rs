@@ -64,7 +64,7 @@ impl dyn ShopState + '_ {
                 .then_some(PaymentState::UnderWay);
         }
         let payment = self.names().payment_of(&line)?;
-        let folded = self.newest_purchase(line.order(id)).map(|it| it.unfolded());
+        let folded = self.purchase(line.order(id)).map(|it| it.unfolded());
         let mut orders = folded.into_iter().chain([self.lines(line.order(id))]);
         let own = orders.find(|it| it.iter().any(|it| it.1 == line)).unwrap_or_default();
         if ordered(&own).chain([&line]).all(|it| it.returned == 0 || it.is_drawn()) {
@@ -102,7 +102,7 @@ impl ModelApplier<'_> {
         let id = texts[0].fields().note;
         let mut texts = texts.to_vec();
         texts[0] = TextFields { order: &[], ..texts[0].fields() }.into();
-        let has_failed = !id.is_empty() && !names_payment && self.format >= 6;
+        let has_failed = !id.is_empty() && !names_payment;
         if self.format >= 7 && has_failed != texts[0].fields().id.starts_with(b"payment-failed:") {
             return Err(InvalidCause::FailedPaymentId.answer(self.at, 0));
         }
@@ -155,7 +155,7 @@ impl ModelApplier<'_> {
         let shop = self.shop();
         let mut chain =
             std::iter::successors(Some(lines.to_vec()), |it| self.before_staff(it)).take(17);
-        let paid = chain.find_map(|lines| shop.paying_text(&lines)).filter(|_| self.format >= 6)?;
+        let paid = chain.find_map(|lines| shop.paying_text(&lines))?;
         let cart = shop.referred_cart(paid.reference.cart().0);
         cart.last().filter(|sale| shop.paying_text(sale) == Some(paid)).map(order_id)
     }

@@ -41,7 +41,7 @@ impl ModelApplier<'_> {
 
     /// Call it after all other events of the hold that has used a single-use ticket.
     pub(in crate::model) fn record_ticket_use(&mut self, ticket_id: u128, order: u128) {
-        if self.state.records_admissions && self.format >= 5 {
+        if self.state.records_admissions {
             let product = self.shop().lines(order)[0].1.product;
             let used = TicketUse::new(ticket_id.into(), order.into());
             self.record_change(EventKind::TermsChanged, product, &Definition::TicketUse(used));

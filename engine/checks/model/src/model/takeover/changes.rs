@@ -20,18 +20,8 @@ impl ModelApplier<'_> {
     pub(super) fn repeat_change(&mut self, item: &TakeOverItem) -> Result<bool, Answer> {
         let (id, sequence) = (item.product().0, item.sequence());
         let (note, restore) = (self.texts.fields().note.to_vec(), &self.state.restore);
-        let is_known = |it: &Definition<'_>| {
-            self.format >= 5
-                || !matches!(
-                    it,
-                    Definition::TicketUse(_)
-                        | Definition::KeptTally(..)
-                        | Definition::Refund(..)
-                        | Definition::Turn(..)
-                        | Definition::WaitEnded(_)
-                )
-        };
-        let Some(definition) = Definition::decode(&note).filter(is_known) else {
+
+        let Some(definition) = Definition::decode(&note) else {
             let high = restore.gap_end();
             return Err(Answer::invalid(self.at, RefusedField::Event, sequence, 0, high));
         };
@@ -141,10 +131,8 @@ impl ModelApplier<'_> {
         self.state.sequence = sequence;
 
         let time_ms = self.at.time_ms;
-        let product = self.product_mut(id);
-        product.predates_names = terms.predates_names() && name.is_empty();
         if terms.reuses_name() {
-            product.counted_ms = time_ms;
+            self.product_mut(id).counted_ms = time_ms;
         }
         if let Some(predecessor) = predecessor {
             self.retire_predecessor(predecessor, id);

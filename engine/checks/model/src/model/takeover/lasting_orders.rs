@@ -1,4 +1,4 @@
-//! What a takeover does from format 4 on for carts, moved orders, and ids that were used again.
+//! What a takeover does for carts, moved orders, and ids that were used again.
 
 use sluice_protocol::ReservationState::{self, Confirmed, Held};
 use sluice_protocol::basket::{REASON_CHANGED, VersionItem, line_id};
@@ -16,7 +16,7 @@ impl ModelApplier<'_> {
         let Some((_, sale)) = lines.first().filter(|(_, it)| it.state == Confirmed) else { return };
         let is_later = row.sequence() > self.state.restore.last_known.max(sale.sequence)
             && row.time_ms() >= sale.ended_ms + self.state.retention_ms;
-        if self.format >= 4 && is_later {
+        if is_later {
             while lines.iter().any(|(id, _)| self.state.records.contains_key(id)) {
                 self.fold_first_line(self.state.confirmed[0]);
             }
@@ -25,7 +25,7 @@ impl ModelApplier<'_> {
 
     /// Whether a row is no newer than a sale of its id that was folded after the backup.
     pub(super) fn is_folded_row(&self, row: &TakeOverItem) -> bool {
-        let Some(sales) = self.state.horizon.sales else { return false };
+        let sales = self.state.horizon.sales;
         let id = row.id().0;
         let purchase = self.shop().purchase(id);
         let is_known = purchase.is_some_and(|it| it.lines[0].record.sequence >= row.sequence());
@@ -56,7 +56,7 @@ impl ModelApplier<'_> {
     pub(super) fn follow_cart(&mut self, first: &TakeOverItem, state: ReservationState) {
         let text = self.texts.fields().id.to_vec();
         let Some((name, number @ ..=LAST_NUMBER)) = split_cart_order_id(&text) else { return };
-        if self.format < 4 || number == u16::MAX || !self.keeps_row(name, number) {
+        if number == u16::MAX || !self.keeps_row(name, number) {
             return;
         }
         let key = cart_order_id(name, 1).id().0;

@@ -71,7 +71,7 @@ impl ModelApplier<'_> {
         let listed = (restore.last_known + 1).max(restore.gap_end().saturating_sub(LINES_MAX))..;
         let is_listed_sale =
             |(_, it): &StoredLine| it.state == Confirmed && listed.contains(&it.sequence);
-        self.format >= 3 && self.shop().lines(order).first().is_some_and(is_listed_sale)
+        self.shop().lines(order).first().is_some_and(is_listed_sale)
     }
 
     fn listed_order(&self, row: &[TakeOverItem]) -> Result<ListedOrder, Answer> {
@@ -104,7 +104,7 @@ impl ModelApplier<'_> {
         {
             return Ok(OrderStanding::Different);
         }
-        if let Some(listed) = self.texts.fields().payment_text().filter(|_| self.format >= 6) {
+        if let Some(listed) = self.texts.fields().payment_text() {
             if self.has_refund(listed) {
                 return Ok(OrderStanding::Different);
             }
@@ -119,7 +119,7 @@ impl ModelApplier<'_> {
         let Some(record) = self.state.records.get(&id) else {
             let name = String::from_utf8_lossy(self.texts.fields().id);
             let cart = self.shop().cart(cart_order_id(&name, 1).id().0);
-            if self.format >= 6 && !name.is_empty() && cart.is_some() {
+            if !name.is_empty() && cart.is_some() {
                 return Err(conflict);
             }
             return purchases.next().map_or(Ok(OrderStanding::Unknown), |_| Err(conflict));

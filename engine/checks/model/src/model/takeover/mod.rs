@@ -33,10 +33,8 @@ impl ModelApplier<'_> {
         let events = self.changed.events.len();
         let records_catalogue = std::mem::take(&mut self.state.records_catalogue);
         let mut answers: Vec<Answer> = Vec::new();
-        let format = self.format;
-        let is_tier = |item: &TakeOverItem| format >= 4 && item.is_tier();
-        for row in items.chunk_by(|item, next| is_tier(next) || item.is_followed_by(next)) {
-            let lines = 1 + row[1..].iter().take_while(|item| !is_tier(item)).count();
+        for row in items.chunk_by(|item, next| next.is_tier() || item.is_followed_by(next)) {
+            let lines = 1 + row[1..].iter().take_while(|item| !item.is_tier()).count();
             self.texts = texts[answers.len()].clone();
             self.row_rounds =
                 RowRounds::new(&row[..lines], &texts[answers.len()..], self.at.time_ms);
@@ -60,8 +58,6 @@ impl ModelApplier<'_> {
         self.state.sequence = sequence;
         let effect = match result {
             Ok(effect) => effect,
-            // Before format 3, a refusal can have the time of its row.
-            Err(answer) if self.format < 3 => return answer,
             Err(answer) => return answer.with_position(at),
         };
         if effect.has_changed {
@@ -89,11 +85,11 @@ impl ModelApplier<'_> {
         if !self.state.restore.is_paused {
             return Err(Answer::status_only(self.at, Status::WrongPhase));
         }
-        if first.is_change() && self.format >= 3 {
+        if first.is_change() {
             return self.repeat_change(first).map(RowEffect::whole);
         }
         self.check_range(RefusedField::Reservation, (first.id().0 != 0).into(), 1..=u64::MAX)?;
-        if first.is_listed() && self.format >= 3 {
+        if first.is_listed() {
             return self.repeat_listed_order(row);
         }
         let highest = self.state.restore.gap_end().saturating_sub(first.lines().into());

@@ -67,7 +67,7 @@ impl ModelApplier<'_> {
             self.check_space(lines.len() * keys.len()).map_or(Ok(()), Err)?;
             lines.iter().for_each(|(id, _)| self.replace_keys(*id, &keys));
         }
-        let is_undated = self.format >= 5 && state == Expired && first.detail() == UNKNOWN_DEADLINE;
+        let is_undated = state == Expired && first.detail() == UNKNOWN_DEADLINE;
         let latest_ms = if is_undated { lines[0].1.deadline_ms } else { u64::MAX };
         self.rewind(first.sequence(), first.time_ms().min(latest_ms));
         self.end_lines(lines, state, first.detail());
@@ -211,8 +211,7 @@ impl ModelApplier<'_> {
     fn cancel_earlier_version(&mut self, first: &TakeOverItem) -> bool {
         let lines = self.shop().lines(first.id().0);
         let Some(&(id, earlier)) = lines.first() else { return false };
-        if (earlier.user != first.user().0 && self.format < 3) || earlier.order(id) != first.id().0
-        {
+        if earlier.order(id) != first.id().0 {
             return false;
         }
         if earlier.version() >= first.version() || earlier.sequence >= first.sequence() {
@@ -274,16 +273,14 @@ impl ModelApplier<'_> {
         (id, record)
     }
 
-    /// Gives a hold the deadline of its row, if that is later. From format 5 on, its start only
-    /// ever gets earlier. Returns whether the hold has changed.
+    /// Gives a hold the deadline of its row, if that is later. Its start only ever gets earlier.
+    /// Returns whether the hold has changed.
     fn repeat_extension(&mut self, lines: &[StoredLine], first: &TakeOverItem) -> bool {
         let (mut began_ms, deadline_ms) = self.hold_times_ms(first);
         let hold = lines[0].1;
-        if self.format >= 5 {
-            let earliest_ms = deadline_ms.saturating_sub(HOLD_AGE_MS_MAX.into());
-            began_ms = began_ms.min(hold.began_ms).max(earliest_ms);
-        }
-        let is_older = self.format >= 5 && began_ms < hold.began_ms;
+        let earliest_ms = deadline_ms.saturating_sub(HOLD_AGE_MS_MAX.into());
+        began_ms = began_ms.min(hold.began_ms).max(earliest_ms);
+        let is_older = began_ms < hold.began_ms;
         if deadline_ms < hold.deadline_ms || (deadline_ms == hold.deadline_ms && !is_older) {
             return false;
         }

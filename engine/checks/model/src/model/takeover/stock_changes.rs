@@ -88,11 +88,10 @@ impl ModelApplier<'_> {
         let terms = ReturnedUnits::from_detail(first.detail().into());
         let shared = ReturnItem::new(first.id(), order, Some(first.user()))
             .with_terms(terms.is_written_off, terms.keeps_limit);
-        let names_parts = self.format >= 3 && first.is_drawn();
-        let named = if names_parts && self.format >= 4 {
+        let named = if first.is_drawn() {
             named_lines(row, |it| it.is_drawn()).to_vec()
         } else {
-            row.iter().filter(|item| item.is_drawn() == names_parts).copied().collect()
+            row.iter().filter(|item| !item.is_drawn()).copied().collect()
         };
         let ordered = named.iter();
         let items: Vec<_> =

@@ -64,9 +64,9 @@ impl ModelApplier<'_> {
         *self.state.restore.added_units.entry(id).or_default() += sold;
     }
 
-    /// From format 3 on, a count covers all that has happened before its moment.
+    /// A count covers all that has happened before its moment.
     pub(super) fn is_counted_after(&self, id: u64, time_ms: u64) -> bool {
-        self.format >= 3 && self.state.products.get(&id).is_some_and(|it| it.counted_ms > time_ms)
+        self.state.products.get(&id).is_some_and(|it| it.counted_ms > time_ms)
     }
 
     /// The unsold units of each product that a row concerns, and whose count covers the row.

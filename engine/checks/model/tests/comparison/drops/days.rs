@@ -10,6 +10,7 @@ use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName};
 use sluice_protocol::stock::SetStockItem;
 
 use super::visitors::JoinedVisitor;
+use crate::pair::OLDER_FORMAT;
 use crate::shop::{RandomShop, SentOrder, basket, basket_items};
 
 /// The other commands of [`RandomShop`] know the sales `a` and `b`, and so reach these drops too.
@@ -39,7 +40,7 @@ impl DropShop {
         println!("drops with seed {seed}");
         let shop_seed = 8 * seed + [1, 1, 1, 2, 3][seed as usize % 5];
         let records_max = if seed % 11 == 10 { 60 } else { 900 };
-        let format = if seed % 3 == 2 { 4 } else { FORMAT };
+        let format = if seed % 3 == 2 { OLDER_FORMAT } else { FORMAT };
         let mut shop = RandomShop::with_limits(shop_seed, records_max, format);
         let unlimited = PutProductCommand { stock: Some(0), flags: 1, ..shop.put(5) };
         let mut batches = vec![Batch::PutProduct(vec![unlimited])];

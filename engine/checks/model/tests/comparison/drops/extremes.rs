@@ -47,7 +47,7 @@ fn extreme_values_leave_a_ledger_that_answers_and_loads() {
 }
 
 fn apply(ledger: &mut Ledger, payload: &EntryPayload) {
-    ledger.apply(ledger.index() + 1, 1, &payload.encode_as(4), &mut DiscardEffects).unwrap();
+    ledger.apply(ledger.index() + 1, 1, &payload.encode(), &mut DiscardEffects).unwrap();
 }
 
 impl DropShop {

@@ -24,7 +24,7 @@ use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{Answer, ProductId, Status};
 
 use super::days::steer;
-use crate::pair::LedgerAndModel;
+use crate::pair::{LedgerAndModel, OLDER_FORMAT};
 use crate::record::take_over;
 use crate::shop::{SentOrder, basket};
 
@@ -32,7 +32,7 @@ pub(super) const SHOE: u64 = 1;
 pub(super) const CAP: u64 = 2;
 
 pub(super) fn shop() -> LedgerAndModel {
-    let mut shop = LedgerAndModel::new(LedgerSettings::default(), 4);
+    let mut shop = LedgerAndModel::new(LedgerSettings::default(), OLDER_FORMAT);
     let put = |product| PutProductCommand {
         product,
         stock: Some(9),
@@ -149,9 +149,8 @@ fn a_command_that_removes_an_overdue_drop_is_done() {
         Batch::Sales(vec![SaleCommand::Put(PutSaleItem::new(friday, sale))]),
         Batch::SetKeyLimit(vec![KeyLimitItem::new(friday, limit, 7)]),
     ];
-    for (command, format) in commands.iter().flat_map(|it| [(it.clone(), 4), (it.clone(), 5)]) {
+    for command in commands {
         let mut shop = shop();
-        shop.upgrade(format);
         shop.apply(0, vec![Batch::RecordCatalogue(vec![0]), period(365)]);
         let mut change = drop_of(&shop, SHOE, 0);
         change.terms.room = Some(RoomTerms::default());
@@ -161,32 +160,29 @@ fn a_command_that_removes_an_overdue_drop_is_done() {
 
         assert_eq!(shop.apply(0, vec![command])[0].status(), Some(Status::Done));
         assert!(shop.ledger.sale_named(friday).is_none());
-        // From format 5 on, the drop outlasts the command, so its last revision has an event.
-        assert_eq!(shop.ledger.sequence() > sequence, format == 5);
+        // The drop outlasts the command, so its last revision has an event.
+        assert!(shop.ledger.sequence() > sequence);
     }
 }
 
 #[test]
-fn a_trial_that_has_run_out_in_a_restored_ledger_keeps_its_end_from_format_5_on() {
-    for (format, length_ms) in [(4, 3000), (5, 1000)] {
-        let mut shop = shop();
-        shop.upgrade(format);
-        let change = drop_of(&shop, SHOE, 90_000);
-        commit(&mut shop, "friday", 0, &change);
-        let trial = SteerAction::BeginTrial { testers: Vec::new(), wait_ms: 0, length_ms: 1000 };
-        shop.apply(0, [steer(name("friday"), &trial), order(1, 1, SHOE, true)].concat());
-        shop.mark_restored();
-        shop.apply(0, steer(name("friday"), &SteerAction::EndTrial));
+fn a_trial_that_has_run_out_in_a_restored_ledger_keeps_its_end() {
+    let mut shop = shop();
+    let change = drop_of(&shop, SHOE, 90_000);
+    commit(&mut shop, "friday", 0, &change);
+    let trial = SteerAction::BeginTrial { testers: Vec::new(), wait_ms: 0, length_ms: 1000 };
+    shop.apply(0, [steer(name("friday"), &trial), order(1, 1, SHOE, true)].concat());
+    shop.mark_restored();
+    shop.apply(0, steer(name("friday"), &SteerAction::EndTrial));
 
-        let read = ReadDropItem::new(name("friday"), DropSubject::Rounds, 0);
-        let page = RoundPage::from_packed(&shop.ledger.read_drop(&read).unwrap().1).unwrap();
-        let trial = page.rounds.iter().find(|it| it.round.is_trial).unwrap();
-        assert_eq!(trial.closes_ms - trial.opens_ms, length_ms);
-    }
+    let read = ReadDropItem::new(name("friday"), DropSubject::Rounds, 0);
+    let page = RoundPage::from_packed(&shop.ledger.read_drop(&read).unwrap().1).unwrap();
+    let trial = page.rounds.iter().find(|it| it.round.is_trial).unwrap();
+    assert_eq!(trial.closes_ms - trial.opens_ms, 1000);
 }
 
 #[test]
-fn a_catch_up_restores_the_count_of_a_forgotten_buyer_from_format_5_on() {
+fn a_catch_up_restores_the_count_of_a_forgotten_buyer() {
     let card = BuyerKey::new(&[7; 32], "card", "visa").unwrap();
     let buy = |shop: &mut LedgerAndModel, id| {
         let (items, keys) = (vec![(SHOE, 1)], vec![card]);
@@ -196,27 +192,23 @@ fn a_catch_up_restores_the_count_of_a_forgotten_buyer_from_format_5_on() {
     let hourly = Renewal::new("", Duration::from_secs(3600), [shop().now_ms()]).unwrap();
     let [of_card, of_user] = [card.kind, KeyKind::USER].map(|kind| KeyLimit::new(kind, 3));
     for limit in [of_card, of_card.renewing(hourly), of_user.renewing(hourly)] {
-        for (format, units_left) in [(4, 2), (5, 1)] {
-            let mut lost = shop();
-            lost.upgrade(format);
-            let mut change = drop_of(&lost, SHOE, 0);
-            change.terms.key_limits.push(limit.keeping_count(true));
-            commit(&mut lost, "friday", 0, &change);
-            assert!(buy(&mut lost, 1));
-            let mut restored = lost.fork();
-            assert!(buy(&mut lost, 2));
-            lost.apply(0, vec![Batch::RecordCatalogue(vec![0]), Batch::ForgetUser(vec![7])]);
+        let mut lost = shop();
+        let mut change = drop_of(&lost, SHOE, 0);
+        change.terms.key_limits.push(limit.keeping_count(true));
+        commit(&mut lost, "friday", 0, &change);
+        assert!(buy(&mut lost, 1));
+        let mut restored = lost.fork();
+        assert!(buy(&mut lost, 2));
+        lost.apply(0, vec![Batch::RecordCatalogue(vec![0]), Batch::ForgetUser(vec![7])]);
 
-            restored.mark_restored();
-            restored.upgrade(5);
-            for (event, texts) in lost.model.events_after(0) {
-                let Some(change) = SavedChange::of(event, texts) else { continue };
-                let definition = Definition::decode(&change.definition).unwrap();
-                restored.apply(0, take_over(&[change.to_run(event.product, &definition)]));
-            }
-            restored.apply(0, vec![Batch::Resume(vec![ResumeItem::new(0, true, true)])]);
-            assert_eq!((3..7).filter(|id| buy(&mut restored, *id)).count(), units_left);
+        restored.mark_restored();
+        for (event, texts) in lost.model.events_after(0) {
+            let Some(change) = SavedChange::of(event, texts) else { continue };
+            let definition = Definition::decode(&change.definition).unwrap();
+            restored.apply(0, take_over(&[change.to_run(event.product, &definition)]));
         }
+        restored.apply(0, vec![Batch::Resume(vec![ResumeItem::new(0, true, true)])]);
+        assert_eq!((3..7).filter(|id| buy(&mut restored, *id)).count(), 1);
     }
 }
 

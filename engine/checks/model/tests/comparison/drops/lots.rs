@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sluice_ledger::command::{CommandBatch as Batch, FORMAT, LineCommand};
+use sluice_ledger::command::{CommandBatch as Batch, LineCommand};
 use sluice_protocol::Status;
 use sluice_protocol::drops::{
     ChangeHead, DropCalendar, DropChange, DropTerms, OfferTerms, OfferTier, RoomTerms, SteerAction,
@@ -19,7 +19,7 @@ fn the_joins_of_doors_follow_the_model() {
     let name = SaleName::new("c").unwrap();
     let trial = SteerAction::BeginTrial { testers: Vec::new(), wait_ms: 30, length_ms: 100 };
     let mut answers = Vec::new();
-    for mut shop in seeds().step_by(4).map(DropShop::new).filter(|it| it.pair.format() == FORMAT) {
+    for mut shop in seeds().step_by(4).map(DropShop::new) {
         for step in 0..120 {
             let batches = match shop.random.u32(..20) {
                 _ if step % 20 == 0 => shop.restrict_joins(name),

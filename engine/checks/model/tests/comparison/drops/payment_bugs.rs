@@ -154,19 +154,16 @@ fn a_count_from_before_a_return_has_its_units_after_an_older_sale_is_folded() {
 }
 
 #[test]
-fn from_format_5_on_no_request_empties_a_cart_that_was_paid_two_days_ago() {
-    for (format, status) in [(4, Status::Already), (5, Status::AlreadyConfirmed)] {
-        let mut shop = shop();
-        shop.upgrade(format);
-        let mut send = |later_ms, item, confirms| {
-            let terms = CartTerms::new(CartStamp::SentUs(1000 * (shop.now_ms() + later_ms)), 7);
-            shop.apply(later_ms, Vec::new());
-            shop.apply(0, cart(&purchase("cart", 7, item), terms, confirms))[0]
-        };
-        send(0, (CAP, 1), false);
-        send(0, (CAP, 1), true);
-        assert_eq!(send(2 * DAY_MS, (0, 0), false).status(), Some(status));
-    }
+fn no_request_empties_a_cart_that_was_paid_two_days_ago() {
+    let mut shop = shop();
+    let mut send = |later_ms, item, confirms| {
+        let terms = CartTerms::new(CartStamp::SentUs(1000 * (shop.now_ms() + later_ms)), 7);
+        shop.apply(later_ms, Vec::new());
+        shop.apply(0, cart(&purchase("cart", 7, item), terms, confirms))[0]
+    };
+    send(0, (CAP, 1), false);
+    send(0, (CAP, 1), true);
+    assert_eq!(send(2 * DAY_MS, (0, 0), false).status(), Some(Status::AlreadyConfirmed));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Answers a cart that wants to wait, by the table in "Entering, changing and leaving".
 
-use sluice_ledger::command::{FORMAT, ReserveCommand};
+use sluice_ledger::command::ReserveCommand;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::waiting::ListStep;
@@ -132,7 +132,7 @@ impl dyn ShopState + '_ {
     }
 
     fn buyer_refusal(&self, new: &ModelWaitingCart) -> Option<Answer> {
-        let reason = match self.plan_of_offer(new).and_then(|it| it.unless_banned(self, FORMAT)) {
+        let reason = match self.plan_of_offer(new).and_then(|it| it.unless_banned(self)) {
             Ok(plan) => plan.stock_reason(self, new.product),
             Err(refusal) => Some(refusal),
         };

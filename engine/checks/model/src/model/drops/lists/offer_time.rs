@@ -11,7 +11,7 @@ impl ModelApplier<'_> {
     /// No test has more offers than one entry extends.
     pub(in crate::model) fn prolong_offers(&mut self, before_ms: u64) {
         let is_due = before_ms / OFFER_CHECK_MS < self.at.time_ms / OFFER_CHECK_MS;
-        if !is_due || self.format < 6 || self.state.restore.is_paused {
+        if !is_due || self.state.restore.is_paused {
             return;
         }
         let mut extensions = Vec::new();

@@ -43,16 +43,14 @@ impl dyn ShopState + '_ {
         self.search_cart(1, |it| cart.order_id(it)).expect("no test uses up a cart")
     }
 
-    /// Whether a product has closed. In older formats, it must last for the time to answer.
+    /// Whether a product has closed.
     pub(super) fn is_too_late(&self, round: RoundId, product: u64) -> bool {
         let drops = &self.access().drops;
         let offer = self.offer_of_round(Some(round), product, 0).expect("the product exists");
         let from_ms =
             self.at().time_ms.max(if offer.opens_ms == NEVER { 0 } else { offer.opens_ms });
-        let needed_ms = if drops.has_one_queue { 1 } else { drops.list_terms(round).answer_ms };
-        let end_ms = from_ms + u64::from(needed_ms);
         offer.closed_answer(self.at()).is_some()
-            || ((1..end_ms).contains(&offer.closes_ms) && !drops.rounds[&round].name.is_trial)
+            || ((1..=from_ms).contains(&offer.closes_ms) && !drops.rounds[&round].name.is_trial)
     }
 
     /// The lines are in no sale, because they need no ticket.
@@ -132,8 +130,7 @@ impl ModelApplier<'_> {
     }
 
     fn fits(&mut self, cart: &ModelWaitingCart) -> bool {
-        let has_one_queue = self.drops().has_one_queue;
-        self.has_units_for(cart, has_one_queue) && !(has_one_queue && self.awaits_visitors(cart))
+        self.has_units_for(cart, true) && !self.awaits_visitors(cart)
     }
 
     /// With `ignores_wishes`, only tickets and applicants keep units from the cart.
@@ -211,7 +208,7 @@ impl ModelApplier<'_> {
         if shop.entry_of(&known).is_none() {
             return self.end_wait(cart.key, ListStep::Withdrawn).is_some();
         }
-        let Ok(plan) = plan.unless_banned(shop, self.format) else {
+        let Ok(plan) = plan.unless_banned(shop) else {
             return self.end_wait(cart.key, ListStep::Banned).is_some();
         };
         if let Some(reason) = plan.stock_reason(shop, cart.product) {
@@ -251,10 +248,8 @@ impl ModelApplier<'_> {
         };
         self.move_cart_on(known, cart.stamped(row), order);
         self.record_mut(order).notes.is_offer = true;
-        self.record_mut(order).notes.awaits_answer = self.format >= 6;
-        for (id, line) in
-            self.shop().lines(order).into_iter().filter(|_| self.format >= 6).collect::<Vec<_>>()
-        {
+        self.record_mut(order).notes.awaits_answer = true;
+        for (id, line) in self.shop().lines(order) {
             self.move_deadline(id, line);
         }
 

@@ -19,7 +19,7 @@ pub(in crate::model) struct RivalCarts(Vec<ModelWaitingCart>);
 impl ModelApplier<'_> {
     pub(in crate::model) fn note_undrawn_raffles(&mut self) {
         let started = self.drops().live_lists().filter_map(|it| self.started_list(it.round));
-        let undrawn = started.filter(|it| it.view.ordering_key.is_none() && self.format >= 6);
+        let undrawn = started.filter(|it| it.view.ordering_key.is_none());
         let names = Vec::from_iter(undrawn.map(|list| list.name.drop));
         if names != self.drops().undrawn {
             self.drops_mut().undrawn = names;
@@ -28,7 +28,7 @@ impl ModelApplier<'_> {
 
     /// `None` unless the room of this sale shares its units with waiting carts.
     pub(in crate::model) fn rival_carts(&self, name: SaleName) -> Option<RivalCarts> {
-        let drop = self.drops().all.get(&name).filter(|_| self.format >= 6)?;
+        let drop = self.drops().all.get(&name)?;
         let mut carts = self.started_list(drop.front())?.carts.clone();
         carts.retain(|cart| cart.position.is_some());
         carts.sort_by_key(|cart| std::cmp::Reverse(cart.position));
@@ -69,7 +69,7 @@ impl ModelApplier<'_> {
     }
 
     pub(super) fn place_of_late_cart(&self, list: u64) -> u64 {
-        let behind = self.line_beside(list).filter(|_| self.format >= 6).map(ModelLine::end);
+        let behind = self.line_beside(list).map(ModelLine::end);
         let carts = self.drops().lists[&list].carts.iter().map(|cart| cart.room_place);
         carts.chain(behind).fold(EARLY_END, u64::max)
     }

@@ -17,6 +17,7 @@ use sluice_protocol::{ProductId, Status};
 use super::arguments::{drop_name, return_periods};
 use super::kinds::{BatchVariant, CommandVariant, LineVariant};
 use crate::drops::days::{DropShop, steer};
+use crate::pair::OLDER_FORMAT;
 use crate::shop::SentOrder;
 
 const OPENS_MS: u64 = 2_000_000;
@@ -148,7 +149,7 @@ impl DropShop {
     /// Returns the commit of the draft.
     fn stage_two_slots(&mut self, seed: u64) -> Batch {
         self.has_rooms = seed.is_multiple_of(2);
-        self.pair.upgrade(if seed % 4 < 2 { FORMAT } else { 4 });
+        self.pair.upgrade(if seed % 4 < 2 { FORMAT } else { OLDER_FORMAT });
         let mut change = DropChange::from(self.terms());
         change.terms.calendar = two_slots();
         let at = self.pair.ledger.position();
@@ -160,7 +161,7 @@ impl DropShop {
         let long = OfferTerms { hold_ms: LONG_HOLD_MS, ..OfferTerms::new(NO_QUOTA) };
         change.offers.push((ProductId(UNLIMITED).into(), Some(long)));
         let mut head = ChangeHead::default();
-        if self.pair.format() == FORMAT {
+        if seed % 4 < 3 {
             change.terms.room.iter_mut().for_each(|room| room.added.turn_ms = 2000);
             change.terms.added.keeps_back = true;
             change.terms.added.limit_in_all_slots = 9;
