@@ -17,7 +17,7 @@ use sluice_core::replica::disk::{HardState, LogEntry, SnapshotMeta};
 use sluice_storage::data_dir::DataDir;
 use sluice_storage::events::EventRetention;
 use sluice_storage::file_system::{DiskPath, FileHandle, FileSystem, OpenMode, PathKind};
-use sluice_storage::first_release::{self, ConversionError};
+use sluice_storage::older::{self, ConversionError};
 use sluice_storage::recovery::{RecoveryOptions, open_stores};
 use sluice_storage::wal::{LogOptions, SegmentOptions};
 use sluice_testkit::{copy_dir, memory_dir};
@@ -106,7 +106,7 @@ fn log_options() -> LogOptions {
 }
 
 fn convert(dir: &Path) -> Result<(), ConversionError> {
-    first_release::convert(killed_after(i64::MAX, dir), log_options())
+    older::convert(killed_after(i64::MAX, dir), log_options())
 }
 
 /// What a start finds in a directory. The last value is the digest of the ledger.
@@ -133,7 +133,7 @@ fn a_kill_at_any_step_leaves_the_old_files_or_a_conversion_that_continues() {
         let temp = memory_dir();
         let dir = temp.path().join("data");
         copy_dir(&old, &dir);
-        let result = first_release::convert(killed_after(changes, &dir), log_options());
+        let result = older::convert(killed_after(changes, &dir), log_options());
         // The first release starts only if this file exists.
         if dir.join("wal.fence").exists() {
             let mut files = contents(&dir);
@@ -241,7 +241,7 @@ fn a_locked_directory_a_mixed_one_and_one_of_a_later_release_are_not_touched() {
     let (before, fence) = (contents(dir), fs::read(dir.join("wal.fence")).unwrap());
     let lock = fs::File::open(dir.join("LOCK")).unwrap();
     lock.lock().unwrap();
-    let error = first_release::convert(dir, log_options()).unwrap_err().to_string();
+    let error = older::convert(dir, log_options()).unwrap_err().to_string();
     assert!(error.contains("is in use by process") && contents(dir) == before, "{error}");
     lock.unlock().unwrap();
 
@@ -252,5 +252,5 @@ fn a_locked_directory_a_mixed_one_and_one_of_a_later_release_are_not_touched() {
     let later = unpack("71fa258f", "stopped.tar.gz");
     let dir = later.path().join("n1");
     assert!(dir.join("wal.mark").exists());
-    first_release::convert(killed_after(0, &dir), log_options()).unwrap();
+    older::convert(killed_after(0, &dir), log_options()).unwrap();
 }

@@ -310,7 +310,7 @@ fn the_stores_use_the_disk_only_through_the_file_system_trait() {
                 | "rescue/survivor.rs"
                 | "wal/sled.rs"
                 | "failpoint/plan.rs"
-                | "first_release/old_log.rs"
+                | "older/old_log.rs"
         );
         if !is_exception && contains_word(&without_test_modules(&code_only(&text)), "fs") {
             complaints.push(format!("{path}: use `DiskPath`, so that the simulator can run this"));

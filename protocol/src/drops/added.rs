@@ -72,6 +72,6 @@ added_settings! {
         #[cfg(feature = "sample-settings")]
         1005, since 5: sample_number: u32,
         #[cfg(feature = "sample-settings")]
-        1006, since 6: sample_of_next_format: bool,
+        1006, since 7: sample_of_next_format: bool,
     }
 }

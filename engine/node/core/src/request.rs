@@ -51,11 +51,6 @@ impl FrameTexts {
         self.0.is_none()
     }
 
-    /// Whether any item has buyer keys.
-    pub fn has_keys(&self) -> bool {
-        self.0.as_ref().is_some_and(|list| list.has_keys())
-    }
-
     /// The texts of the item with this index in its frame.
     #[inline(always)]
     pub fn get(&self, item_index: impl Into<usize>) -> TextFields<'_> {

@@ -9,6 +9,16 @@ use sluice_core::fault::mutant;
 use crate::failpoint::{self, Point};
 use crate::file_system::{DiskPath, FileHandle, OpenMode, PathKind, SyncScope};
 
+/// Removes a file, or a directory with all its contents, if it exists.
+pub(crate) fn remove(path: &DiskPath) -> io::Result<()> {
+    match path.kind() {
+        Ok(PathKind::Dir) => path.remove_dir(),
+        Ok(_) => path.remove_file(),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
 /// Syncs a directory. This makes the creation, renaming and removal of files in it durable.
 pub fn sync_dir(dir: &DiskPath) -> io::Result<()> {
     mutant!(DirectoryNotSynced => return Ok(()));

@@ -5,7 +5,7 @@
 //! - [`events`]: every committed event, for order systems
 //! - [`data_dir`]: the directory, its lock and the identity of the node
 //! - [`recovery`]: creates and opens all of these together
-//! - [`first_release`]: converts a data directory of the first release
+//! - [`older`]: converts a data directory of the first release
 //! - [`rescue`]: backups, and the data directory of a restored cluster
 //! - [`fatal_entry`]: names and marks a log entry that ends the process
 //! - [`file_system`]: the interface to a real or a simulated disk
@@ -24,8 +24,8 @@ pub mod failpoint;
 pub mod fatal_entry;
 pub mod file_system;
 pub mod files;
-pub mod first_release;
 pub mod names;
+pub mod older;
 pub mod recovery;
 pub mod rescue;
 pub mod snapshot;

@@ -10,16 +10,17 @@ use sluice_core::ledger::Ledger;
 use sluice_core::ledger::image::ImageError;
 use sluice_core::ledger::image::RECORD_BYTES;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::replica::disk::{Membership, SnapshotMeta};
+use sluice_core::replica::disk::{LogStep, Membership, SnapshotMeta};
 use sluice_core::replica::{RecoveredState, StartError};
 use thiserror::Error;
 
 use crate::data_dir::{DataDir, DataDirError, DataDirIdentity};
 use crate::events::{EventRetention, EventStore, StreamError};
 use crate::failpoint::{self, Point};
+use crate::file_system::DiskPath;
 use crate::files;
 use crate::snapshot::{Snapshot, SnapshotError, SnapshotStore};
-use crate::wal::{Backend, LogOptions, LogStore, StoreError};
+use crate::wal::{Backend, LogOptions, LogStore, SegmentStore, StoreError};
 
 /// Why the files of a node cannot be created or opened. The failed attempt has not lost any data.
 #[derive(Debug, Error)]
@@ -106,7 +107,7 @@ pub fn write_initial_state(
 ) -> Result<(), StorageError> {
     mutant!(IdentityFirst => data_dir.complete_creation(identity)?);
     let meta = SnapshotMeta { index: 0, term: 0, membership };
-    let image = Ledger::new(settings, HashKey::new(0)).freeze();
+    let image = Ledger::new(settings, HashKey::new(0)).freeze().upgraded();
     SnapshotStore::open(data_dir.path(), identity.cluster)?.save(
         &meta,
         image.sections(),
@@ -213,4 +214,30 @@ pub fn load_ledger(
         return Err(StorageError::Image { index, error });
     }
     Ok(ledger)
+}
+
+/// Creates a log that contains one step.
+pub(crate) fn write_log(
+    dir: &DiskPath,
+    backend: Backend,
+    step: &LogStep,
+    mut options: LogOptions,
+) -> Result<(), StorageError> {
+    // No other thread may still write when the files are synced and copied.
+    options.segments.uses_thread = false;
+    match backend {
+        Backend::Segments => SegmentStore::create_with(dir, random_u64(dir)?, options.segments)?,
+        Backend::Sled => backend.create(dir)?,
+    }
+    let (mut log, _) = Backend::open(dir, options)?;
+    log.append(step)?;
+    Ok(log.close()?)
+}
+
+/// Returns an unpredictable number. `dir` is for the error message.
+pub(crate) fn random_u64(dir: &DiskPath) -> Result<u64, StorageError> {
+    getrandom::u64().map_err(|error| {
+        let source = std::io::Error::other(error.to_string());
+        DataDirError::Io { file: dir.into(), doing: "drawing a random number", source }.into()
+    })
 }

@@ -1,14 +1,12 @@
 //! A restored cluster finds the nodes that it replaces, also if its backup does not name them.
 
 use std::fs;
-use std::io::Read;
 
 use serde_json::json;
 use sluice_access::role::Role;
 use sluice_client::Client;
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_protocol::restore::ResumeItem;
-use sluice_server::http_client;
 use sluice_testkit::cluster_security::ClusterSecurity;
 use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, until};
@@ -93,6 +91,29 @@ fn old_nodes_with_other_accounts_certificates_and_secrets_are_found() {
     });
 }
 
+/// The same backup without the index and the members in its header.
+fn in_format_1(backup: &[u8]) -> Vec<u8> {
+    const INDEX_AT: usize = 56;
+    let length = |bytes: &[u8]| u32::from_le_bytes(*bytes.first_chunk().unwrap()) as usize;
+    let mut older = [&backup[..8], &1_u32.to_le_bytes()].concat();
+    let mut crc = crc32fast::Hasher::new();
+    crc.update(&older);
+    let mut records = &backup[older.len()..];
+    while !records.is_empty() {
+        let mut body = records[8..][..length(&records[4..])].to_vec();
+        let next = 8 + body.len() + 4;
+        if length(records) == 1 {
+            body.drain(INDEX_AT..INDEX_AT + 12 + length(&body[INDEX_AT + 8..]));
+        }
+        let record = [&records[..4], &(body.len() as u32).to_le_bytes(), &body].concat();
+        crc.update(&record);
+        older.extend(record);
+        older.extend(crc.clone().finalize().to_le_bytes());
+        records = &records[next..];
+    }
+    older
+}
+
 #[test]
 fn a_backup_of_format_1_needs_the_word_of_the_operator_and_the_list_is_searched() {
     run(async {
@@ -100,12 +121,9 @@ fn a_backup_of_format_1_needs_the_word_of_the_operator_and_the_list_is_searched(
         hosts.list = vec![1];
         let [old] = hosts.start([1], "old").await;
         hosts.site.ok("product put CONSOLE --stock 3");
-        // This is the request of a released `sluice backup`.
-        let (_, body) =
-            http_client::get_streaming(old.ops_address(), "/backup", TIMEOUT, TIMEOUT).unwrap();
-        let bytes: Vec<u8> = body.bytes().map(Result::unwrap).collect();
-        assert_eq!(bytes[8], 1);
-        fs::write(hosts.site.path("b"), bytes).unwrap();
+        hosts.site.ok("backup newest");
+        let newest = fs::read(hosts.site.path("newest")).unwrap();
+        fs::write(hosts.site.path("b"), in_format_1(&newest)).unwrap();
         hosts.site.ok("restore b --data new2");
         hosts.list = vec![1, 2];
         let _new = hosts.start([2], "new").await;

@@ -19,7 +19,7 @@ use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_core::stream::EventBlock;
 use sluice_protocol::ClusterId;
 use sluice_storage::rescue::backup_file::{
-    BackupHeader, BackupMembers, BackupRecord, BackupWriter, FORMAT,
+    BackupHeader, BackupMembers, BackupRecord, BackupWriter,
 };
 use sluice_storage::rescue::log_file::{LogHeader, LogPosition, LogRecord};
 use sluice_storage::rescue::survivor::{Survivor, apply_committed};
@@ -97,7 +97,7 @@ fn seal(mut bytes: Vec<u8>, context: &[u8]) -> Vec<u8> {
 }
 
 fn write_backup(ledger: &mut Ledger, folder: &Path) {
-    let mut image = ledger.freeze().with_format(ledger.format_min());
+    let mut image = ledger.freeze();
     let secrets = image.take_secrets();
     let header = BackupHeader {
         cluster: CLUSTER,
@@ -111,7 +111,7 @@ fn write_backup(ledger: &mut Ledger, folder: &Path) {
         members: Some(BackupMembers { host: "db1".into(), boot: String::new(), nodes: Vec::new() }),
     };
     let file = File::create(folder.join(format!("{NAME}.backup"))).unwrap();
-    let mut writer = BackupWriter::start(file, &header, FORMAT).unwrap();
+    let mut writer = BackupWriter::start(file, &header).unwrap();
     image.sections().for_each(|section| writer.write(&BackupRecord::Section(section)).unwrap());
     writer.finish().unwrap();
 }

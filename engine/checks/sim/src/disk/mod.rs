@@ -151,7 +151,7 @@ impl SimDisk {
         }
         let (path, cluster) = (data_dir.path(), self.identity.cluster);
         let meta = SnapshotMeta { index: 0, term: 0, membership };
-        let image = first_ledger(settings, self.gap_end).freeze();
+        let image = first_ledger(settings, self.gap_end).freeze().upgraded();
         SnapshotStore::open(path, cluster)?.save(&meta, image.sections(), |_| {})?;
         Ok(data_dir.complete_creation(self.identity)?)
     }

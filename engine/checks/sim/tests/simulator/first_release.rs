@@ -15,7 +15,7 @@ use sluice_storage::data_dir::DataDir;
 use sluice_storage::events::EventRetention;
 use sluice_storage::file_system::{DiskPath, OpenMode, PathKind};
 use sluice_storage::files::{sync_path, sync_tree};
-use sluice_storage::first_release::{self, ConversionError};
+use sluice_storage::older::{self, ConversionError};
 use sluice_storage::recovery::{RecoveryOptions, open_stores};
 use sluice_storage::wal::{LogOptions, SegmentOptions};
 
@@ -57,7 +57,7 @@ fn log_options() -> LogOptions {
 }
 
 fn convert(disk: &SimFileSystem) -> Result<(), ConversionError> {
-    first_release::convert(disk.path(DATA_DIR), log_options())
+    older::convert(disk.path(DATA_DIR), log_options())
 }
 
 /// Converts the directory and loses power. Returns the hard state and the digest that remain.

@@ -187,7 +187,9 @@ impl BackupArgs {
     ) -> Result<StoredBackup, CommandError> {
         let (file, temp_path) = target.create()?;
         let mark = self.follow.then(|| heartbeat::read_secrets(node)).flatten();
-        let input = request_backup(node, self.all_events, self.log)?;
+        // Without the format, a node of the last release would send the oldest one.
+        let path = if self.all_events { "/backup?events=all&format=5" } else { "/backup?format=5" };
+        let input = node.get_as_of(path, Duration::ZERO)?;
         let mut copy = CopyingReader {
             input,
             output: &file,
@@ -254,32 +256,6 @@ impl<R: Read> Read for CopyingReader<'_, R> {
         self.progress.advance("receiving the backup", len as u64);
         Ok(len)
     }
-}
-
-/// Asks for the newest format that the node writes. Only the newest has the index.
-fn request_backup(
-    node: &OpsClient<'_>,
-    has_all_events: bool,
-    needs_index: bool,
-) -> Result<impl Read + use<>, CommandError> {
-    let [newer @ .., first] = if has_all_events {
-        [
-            "/backup?events=all&format=5",
-            "/backup?events=all&format=4",
-            "/backup?events=all&format=3",
-            "/backup?events=all&format=2",
-            "/backup?events=all",
-        ]
-    } else {
-        ["/backup?format=5", "/backup?format=4", "/backup?format=3", "/backup?format=2", "/backup"]
-    };
-    for path in newer {
-        match node.get_as_of(path, Duration::ZERO) {
-            Err(error) if error.json()["status"] == 400 && !needs_index => {}
-            body => return body,
-        }
-    }
-    node.get_as_of(first, Duration::ZERO)
 }
 
 /// Reads a whole backup, and counts its events.

@@ -9,7 +9,6 @@
 use raft::StateRole;
 
 use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
-use crate::formats::Formats;
 use crate::ledger::command::{CommandBatch, HandedRefusals};
 use crate::time::Moment;
 
@@ -128,7 +127,7 @@ impl Replica {
 
     /// Whether all members can read entries with refusals, and the disk has space for them.
     fn can_log_refusals(&self) -> bool {
-        self.shared_formats().entries >= Formats::HAND_OVER_FROM && self.accepts_confirms()
+        self.accepts_confirms()
     }
 
     fn transfer_if_handed_over(&mut self) {

@@ -7,7 +7,6 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, Status};
 
 use super::unpaid_holds::UnpaidHolds;
-use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::gate::{Gate, LentTokens};
 use crate::ledger::CartCheck;
@@ -164,10 +163,7 @@ impl LedgerCheck<'_> {
         if let Some(limited) = of_item(&request.fallback_answers, start) {
             return Err(limited);
         }
-        // The proposal waits until all members know this kind of cart.
-        let is_too_new =
-            items[0].terms.is_purchase() && self.ledger.format_min() < Formats::PAYMENTS_FROM;
-        if is_too_new || !self.ledger.answers_for_folded_orders() {
+        if !self.ledger.answers_for_folded_orders() {
             return Ok(Vec::new());
         }
         let texts: Vec<TextFields<'_>> =

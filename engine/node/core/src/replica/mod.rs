@@ -161,7 +161,6 @@ use self::ticks::SINGLE_NODE_TICK_MS;
 pub use self::ticks::TICK_MS;
 pub use self::voter_clocks::CLOCK_TOLERANCE_MS;
 use self::voter_clocks::VoterClocks;
-use crate::formats::Formats;
 pub use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
 use crate::request::{ReplicaOperation, ReplicaRequest};
 use crate::time::Moment;
@@ -269,15 +268,13 @@ impl Replica {
         self.leadership.gate().is_some()
     }
 
-    /// The formats of the log entries and snapshots that this node writes. All members read them.
+    /// The format of the log entries that this node writes. All members read it.
     ///
-    /// They never fall below what the state needs. So a member that has sent no hello yet does not
+    /// It never falls below that of the state. So a member that has sent no hello yet does not
     /// bring back the rules of an older format.
-    pub fn shared_formats(&self) -> Formats {
+    pub fn entry_format(&self) -> u8 {
         let shared = self.outbox.formats().shared_with(self.members.others());
-        let format_min = self.applied.ledger().format_min();
-        let [entries, snapshots] = [shared.entries, shared.snapshots].map(|f| f.max(format_min));
-        Formats { entries, snapshots, ..shared }
+        shared.entries.max(self.applied.ledger().format_min())
     }
 
     /// Time between two ticks, in milliseconds.

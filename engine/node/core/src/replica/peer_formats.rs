@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use crate::formats::Formats;
 
-/// The formats from the last accepted hello of each peer. A peer that has sent none may run any
-/// build, so it gets the oldest formats.
+/// The formats from the last accepted hello of each peer. A peer that has sent none may run the
+/// last release, so it gets the formats of that.
 #[derive(Debug)]
 pub(super) struct PeerFormats {
     own: Formats,
@@ -22,7 +22,7 @@ impl PeerFormats {
 
     pub(super) fn record(&mut self, node: u64, formats: Formats) {
         // Forged hellos must not fill the memory. Forgetting a peer is always safe, because it then
-        // gets the oldest formats.
+        // gets the oldest formats that this build writes.
         if self.peers.len() >= PEERS_MAX {
             self.peers.pop_last();
         }
@@ -31,7 +31,7 @@ impl PeerFormats {
 
     /// The newest formats that this node and all these peers read.
     pub(super) fn shared_with(&self, nodes: impl IntoIterator<Item = u64>) -> Formats {
-        let formats = |node| self.peers.get(&node).copied().unwrap_or(Formats::OLDEST);
+        let formats = |node| self.peers.get(&node).copied().unwrap_or(Formats::OLDEST_WRITTEN);
         nodes.into_iter().map(formats).fold(self.own, Formats::shared_with)
     }
 }
@@ -46,12 +46,12 @@ mod tests {
     #[test]
     fn each_kind_of_data_gets_the_newest_format_that_all_receivers_read() {
         let formats = |entries, snapshots, messages| Formats { entries, snapshots, messages };
-        let mut peers = PeerFormats::new(formats(3, 3, 3));
-        peers.record(2, formats(4, 2, 3));
-        assert_eq!(peers.shared_with([]), formats(3, 3, 3));
-        assert_eq!(peers.shared_with([2]), formats(3, 2, 3));
-        assert_eq!(peers.shared_with([2, 3]), Formats::OLDEST, "node 3 has sent no hello");
-        peers.record(2, Formats::OLDEST);
-        assert_eq!(peers.shared_with([2]), Formats::OLDEST, "node 2 was downgraded");
+        let mut peers = PeerFormats::new(formats(8, 8, 3));
+        peers.record(2, formats(9, 7, 3));
+        assert_eq!(peers.shared_with([]), formats(8, 8, 3));
+        assert_eq!(peers.shared_with([2]), formats(8, 7, 3));
+        assert_eq!(peers.shared_with([2, 3]), Formats::OLDEST_WRITTEN, "node 3 has sent no hello");
+        peers.record(2, Formats::OLDEST_WRITTEN);
+        assert_eq!(peers.shared_with([2]), Formats::OLDEST_WRITTEN, "node 2 was downgraded");
     }
 }

@@ -8,14 +8,10 @@ use std::collections::VecDeque;
 
 use sluice_ledger::Ledger;
 use sluice_ledger::command::{ReserveCommand, TicketVerdict};
-use sluice_protocol::ProductKey;
-use sluice_protocol::definition::Definition;
-use sluice_protocol::text::TextFields;
 
-use crate::formats::Formats;
 use crate::ledger::command::CommandBatch;
 use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
-use crate::request::{ENTRY_OVERHEAD_BYTES, FrameTexts, ReplicaOperation, ReplicaRequest};
+use crate::request::{ENTRY_OVERHEAD_BYTES, ReplicaOperation, ReplicaRequest};
 
 /// The queue of requests that must be written to the log. The replica adds requests with
 /// [`Self::push`]. When the log can accept an entry, the replica builds it with
@@ -62,51 +58,6 @@ fn append(batches: &mut Vec<CommandBatch>, request: &ReplicaRequest) {
     if let [.., CommandBatch::Texts(bytes), _] = &mut batches[..] {
         request.encoded_texts().for_each(|entries| bytes.extend_from_slice(entries));
     }
-}
-
-/// Removes the texts of a request if they are only traces, and product numbers with leading zeros.
-/// Before the log can have texts, the request has the meaning that it had in earlier releases.
-fn remove_needless_texts(request: &mut ReplicaRequest) {
-    let number = |texts: TextFields<'_>| {
-        let others = TextFields { product: &[], trace: None, ..texts };
-        if !others.is_empty() {
-            return None;
-        }
-        if texts.product.is_empty() {
-            return Some(None);
-        }
-        ProductKey::padded_number(texts.product).map(Some)
-    };
-    let Some(numbers) = request.command_texts().map(number).collect::<Option<Vec<_>>>() else {
-        return;
-    };
-    let products: Vec<&mut u64> = match &mut request.operation {
-        ReplicaOperation::Commands(CommandBatch::Reserve(items)) if !numbers.is_empty() => {
-            items.iter_mut().map(|item| &mut item.product).collect()
-        }
-        ReplicaOperation::Commands(CommandBatch::PutProduct(items)) if !numbers.is_empty() => {
-            items.iter_mut().map(|item| &mut item.product).collect()
-        }
-        _ if numbers.iter().all(Option::is_none) => Vec::new(),
-        _ => return,
-    };
-    for (product, number) in products.into_iter().zip(numbers) {
-        *product = number.map_or(*product, |number| number.0);
-    }
-    request.texts = FrameTexts::default();
-}
-
-/// Whether a takeover or a nak repeats a reference, a refund, a turn or the end of a wait.
-fn has_payment_texts(request: &ReplicaRequest) -> bool {
-    let is_takeover = matches!(command_batch(request), CommandBatch::TakeOver(_));
-    request.command_texts().any(|texts| {
-        !texts.payment.is_empty()
-            || (is_takeover
-                && matches!(
-                    Definition::decode(texts.note),
-                    Some(Definition::Refund(..) | Definition::Turn(..) | Definition::WaitEnded(_))
-                ))
-    })
 }
 
 impl ProposalQueue {
@@ -158,21 +109,7 @@ impl ProposalQueue {
 
     /// Removes the requests that an entry of this format cannot contain.
     pub(super) fn remove_newer_than(&mut self, format: u8) -> VecDeque<Box<ReplicaRequest>> {
-        if Formats::TEXTS_FROM > format && self.requests.iter().any(|it| !it.texts.is_empty()) {
-            self.requests.iter_mut().for_each(|request| remove_needless_texts(request));
-            self.bytes = self.requests.iter().map(|request| encoded_len(request)).sum();
-        }
-        let is_newer = |request: &ReplicaRequest| {
-            let is_exchange = matches!(command_batch(request), CommandBatch::ReplaceOrder(_));
-            let keys_from =
-                if is_exchange { Formats::LASTING_ORDERS_FROM } else { Formats::KEYS_FROM };
-            command_batch(request).format_min() > format
-                || (!request.texts.is_empty() && Formats::TEXTS_FROM > format)
-                || (keys_from > format && request.texts.has_keys())
-                || (Formats::PAYMENTS_FROM > format && has_payment_texts(request))
-                || (Formats::FAILED_PAYMENTS_FROM > format && reports_failed_payment(request))
-        };
-        self.remove_where(is_newer)
+        self.remove_where(|request| command_batch(request).format_min() > format)
     }
 
     /// Removes the requests with a ticket whose product may belong to another sale at this time.
@@ -228,9 +165,4 @@ impl ProposalQueue {
         }
         (batches, requests)
     }
-}
-
-fn reports_failed_payment(request: &ReplicaRequest) -> bool {
-    matches!(command_batch(request), CommandBatch::ReturnPurchase(_))
-        && request.command_texts().any(|texts| !texts.note.is_empty())
 }

@@ -9,7 +9,7 @@ use super::ticks::ticks_for_ms;
 use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
 use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
-use crate::ledger::command::{CartCommand, CartTerms, CommandBatch, EntryPayload, TicketVerdict};
+use crate::ledger::command::{CartCommand, CommandBatch, EntryPayload};
 use crate::ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
 use crate::published::WriteLevel;
 use crate::request::ReplicaRequest;
@@ -72,7 +72,6 @@ impl Replica {
         self.purchases_to_shed = if self.is_gate_open() { lines } else { 0 };
     }
 
-    /// A ledger has purchases only if all members know them.
     fn propose_shedding(&mut self, clock_ms: u64, actions: &mut ReplicaActions) {
         if self.purchases_to_shed == 0 || !self.applied.ledger().can_shed() {
             return;
@@ -91,7 +90,7 @@ impl Replica {
         if self.applied.ledger().format_min() >= Formats::LATEST_RULES {
             return;
         }
-        let format = self.shared_formats().entries;
+        let format = self.entry_format();
         for mut request in self.proposal_queue.remove_newer_than(format) {
             request.return_tokens(0);
             request.answer_all(Answer::busy_until_upgrade());
@@ -143,15 +142,9 @@ impl Replica {
         if self.pauses_lines() {
             batches.push(CommandBatch::PauseLines);
         }
-        let format = self.shared_formats().entries;
-        if format < Formats::SINGLE_USE_FROM {
-            batches.iter_mut().for_each(replace_single_use_verdicts);
-        }
-        // Until all members know tags and attempts, a hold applies whenever it arrives.
-        if format < Formats::FAILED_PAYMENTS_FROM {
-            batches.iter_mut().for_each(|it| change_terms(it, CartTerms::without_attempt));
-        } else if format < Formats::SAFE_DEFAULTS_FROM {
-            batches.iter_mut().for_each(|it| change_terms(it, CartTerms::without_tag));
+        let format = self.entry_format();
+        if format < Formats::SAFE_DEFAULTS_FROM {
+            batches.iter_mut().for_each(remove_tags);
         }
         let payload = EntryPayload {
             proposer_term: self.node.raft.term,
@@ -187,7 +180,6 @@ impl Replica {
     fn pauses_lines(&self) -> bool {
         !self.applied.published().can_sell()
             && (self.applied.ledger().has_rooms() || self.applied.ledger().has_waiting_carts())
-            && self.shared_formats().entries >= Formats::BUYER_PROTECTION_FROM
     }
 
     /// Whether a time entry is necessary: a hold has reached its deadline, old records can be
@@ -290,18 +282,9 @@ impl Replica {
     }
 }
 
-/// Gives single-use tickets the verdict that members with an older format can read.
-fn replace_single_use_verdicts(batch: &mut CommandBatch) {
-    let CommandBatch::Reserve(commands) = batch else { return };
-    for command in commands {
-        if let TicketVerdict::SingleUse(tier) = command.ticket {
-            command.ticket = TicketVerdict::Valid(tier);
-        }
-    }
-}
-
-fn change_terms(batch: &mut CommandBatch, change: fn(CartTerms) -> CartTerms) {
-    let apply = |command: &mut CartCommand| command.terms = change(command.terms);
+/// Until all members know tags, a hold applies whatever its tag says.
+fn remove_tags(batch: &mut CommandBatch) {
+    let apply = |command: &mut CartCommand| command.terms = command.terms.without_tag();
     match batch {
         CommandBatch::Cart(commands) => commands.iter_mut().for_each(apply),
         CommandBatch::CartWithTicketId(all) => all.iter_mut().for_each(|it| apply(&mut it.0)),

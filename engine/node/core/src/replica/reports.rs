@@ -79,8 +79,7 @@ impl Replica {
         if self.snapshots.check_due(index) {
             let meta = self.snapshot_meta(index);
             self.snapshots.start(meta.clone());
-            let image = self.applied.freeze().with_format(self.shared_formats().snapshots);
-            actions.snapshot = Some((meta, image));
+            actions.snapshot = Some((meta, self.applied.freeze()));
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The life of a cart: its holds, its revisions, and its row.
 
 use sluice_ledger::command::{
-    BasketCommand, CartCommand, CartTerms, CommandBatch as Batch, PutProductCommand, TicketVerdict,
+    BasketCommand, CartCommand, CartTerms, CommandBatch as Batch, FORMAT, PutProductCommand,
+    TicketVerdict,
 };
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::ReservationId;
@@ -189,7 +190,7 @@ fn a_cart_leaves_an_order_alone_whose_portion_has_the_number_in_its_request() {
 
 #[test]
 fn the_ticket_of_a_visitor_serves_one_cart_and_survives_a_refusal() {
-    let mut sale = SaleWithLine::watched(5, 0, 4);
+    let mut sale = SaleWithLine::watched(5, 0, FORMAT);
     sale.apply(Batch::RecordCatalogue(vec![0]));
     let places = sale.start_with_crowd(1);
     assert_eq!(sale.run_wave(&places), [0]);

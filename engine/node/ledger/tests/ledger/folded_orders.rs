@@ -1,7 +1,7 @@
 //! A folded order answers as on its first day, and its id can still serve another purchase.
 
 use sluice_ledger::command::{
-    BasketCommand, CancelCommand, CommandBatch as Batch, PutProductCommand,
+    BasketCommand, CancelCommand, CommandBatch as Batch, FORMAT, PutProductCommand,
 };
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::basket::line_id;
@@ -16,8 +16,7 @@ const SETTINGS: LedgerSettings = LedgerSettings { records_max: 100, retention_ms
 const ADA: u64 = 7;
 
 fn shop(format: u8) -> ObservedLedger {
-    let mut shop = ObservedLedger::with_model(SETTINGS);
-    shop.format = format;
+    let mut shop = ObservedLedger::in_format(SETTINGS, format);
     let products = (1..=3).map(|product| put_command(product, 9, 100)).collect();
     shop.expect_after(1_700_000_000_000, Batch::PutProduct(products), Status::Done);
     shop
@@ -50,7 +49,7 @@ fn without_position(answer: Answer) -> (Option<Status>, ReservationState, [u64; 
 
 #[test]
 fn a_changed_basket_answers_alike_before_and_after_its_folding() {
-    let mut shop = shop(4);
+    let mut shop = shop(FORMAT);
     let texts = TextFields { id: b"A-1", user: b"ada", note: b"gift", ..TextFields::NONE };
     let requests = [
         basket(ADA, 1, &[1]),
@@ -97,7 +96,7 @@ fn an_order_that_format_3_has_folded_answers_from_format_4_on() {
 #[test]
 fn the_old_sale_never_passes_for_the_payment_of_another_purchase() {
     for other in [basket(8, 1, &[1]), basket(ADA, 1, &[2]), basket(ADA, 1, &[1, 1])] {
-        let mut shop = with_folded_order(4);
+        let mut shop = with_folded_order(FORMAT);
         shop.expect(other, Status::Reserved);
         shop.wait(2 * SETTINGS.retention_ms);
         shop.reload();
@@ -108,7 +107,7 @@ fn the_old_sale_never_passes_for_the_payment_of_another_purchase() {
 
 #[test]
 fn only_a_forgotten_sale_is_in_doubt() {
-    let mut shop = with_folded_order(4);
+    let mut shop = with_folded_order(FORMAT);
     shop.expect(Batch::Reserve(vec![reserve_command(2, 1, 8, 1)]), Status::Reserved);
     shop.wait(RETURN_PERIOD_MS_DEFAULT);
     shop.reload();
@@ -123,7 +122,7 @@ fn only_a_forgotten_sale_is_in_doubt() {
 
 #[test]
 fn the_answers_say_that_an_order_has_given_way() {
-    let mut shop = with_folded_order(4);
+    let mut shop = with_folded_order(FORMAT);
     shop.expect(Batch::ForgetPurchases(vec![1]), Status::Done);
     assert!(shop.send(confirm()).is_forgotten_early());
     assert!(shop.send(basket(ADA, 1, &[1])).is_forgotten_early());
@@ -132,7 +131,7 @@ fn the_answers_say_that_an_order_has_given_way() {
 
 #[test]
 fn a_later_limit_counts_the_folded_orders() {
-    let mut shop = with_folded_order(4);
+    let mut shop = with_folded_order(FORMAT);
     let limited = PutProductCommand { per_user_limit: 1, ..put_command(1, 9, 100) };
     shop.expect(Batch::PutProduct(vec![limited]), Status::Done);
     shop.reload();

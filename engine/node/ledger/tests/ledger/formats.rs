@@ -106,8 +106,6 @@ fn entries_and_images_have_the_golden_bytes() {
     let payloads = golden_payloads();
     let mut ledger = Ledger::new(SETTINGS, HashKey::new(1));
     let entries: Vec<Vec<u8>> = payloads.iter().map(|payload| payload.encode_as(1)).collect();
-    let sections =
-        |ledger: &mut Ledger| ledger.freeze().with_format(1).sections().collect::<Vec<_>>();
     for (index, entry) in (1..).zip(&entries) {
         ledger.apply(index, TERM, entry, &mut RecordedEffects::default()).unwrap();
     }

@@ -2,7 +2,6 @@
 //! with the model after each entry.
 
 use sluice_ledger::command::FORMAT;
-use sluice_ledger::formats::Formats;
 use sluice_protocol::Status::{Done, Invalid, PlacePassed, Queueing, Reserved, UnknownLine};
 use sluice_protocol::drops::SteerAction;
 use sluice_protocol::line::{LineChange, LinePhase, PlaceClaims, Standstill};
@@ -123,7 +122,7 @@ fn a_place_that_has_bought_or_left_is_not_forgiven() {
 
 #[test]
 fn after_an_upgrade_a_line_forgives_only_the_places_that_it_passes_from_then_on() {
-    let mut sale = SaleWithLine::watched(9, 0, Formats::ABSENCES_FROM - 1);
+    let mut sale = SaleWithLine::watched(9, 0, 3);
     let places = sale.start_with_crowd(3);
     assert_eq!(sale.run_wave(&places[..1]), [0]);
     buy(&mut sale, &places[0]);

@@ -4,7 +4,6 @@
 use sluice_ledger::command::{
     ClaimCommand, CommandBatch, FORMAT, PutProductCommand, StockChangeCommand,
 };
-use sluice_ledger::formats::Formats;
 use sluice_protocol::limits::{LINE_TIERS_MAX, LINE_WISHES_MAX};
 use sluice_protocol::line::{
     JoinLineItem, LineChange, LinePhase, LineReply, PlaceClaims, WishObstacle,
@@ -17,7 +16,8 @@ use crate::ledger_support::sale_with_line::{
     HOLD_MS, SaleWithLine, WAVE_MS, WishedItems, sale_name, wish_command,
 };
 
-const OLD_FORMAT: u8 = Formats::KEPT_PLACES_FROM - 1;
+/// The last format in which a line keeps no places.
+const OLD_FORMAT: u8 = 2;
 const EARLY: WishedItems<'_> = &[(1, 1)];
 const REGULAR: WishedItems<'_> = &[(2, 1)];
 

@@ -11,10 +11,11 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use sluice_ledger::command::{
-    CancelCommand, CommandBatch, PutProductCommand, RaiseLimitsCommand, ReserveCommand,
+    CancelCommand, CommandBatch, FORMAT, PutProductCommand, RaiseLimitsCommand, ReserveCommand,
     SaleCommand, StockChangeCommand, TicketVerdict,
 };
 use sluice_ledger::effect::LedgerChange;
+use sluice_ledger::formats::Formats;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::request::PUT_KEEP_TERMS;
 use sluice_protocol::sale::{
@@ -223,7 +224,7 @@ fn step() -> impl Strategy<Value = ModelStep> {
         40 => (clock_change_ms, vec(batch(), 0..4)).prop_map(|(change_ms, batches)| ModelStep::Entry(change_ms, batches)),
         1 => vec(batch(), 0..3).prop_map(ModelStep::Voided),
         1 => Just(ModelStep::NoOp),
-        1 => (1..=2_u8).prop_map(ModelStep::Format),
+        1 => (Formats::OLDEST_WRITTEN.entries..=FORMAT).prop_map(ModelStep::Format),
         2 => (1..400_u32).prop_map(ModelStep::Outage),
         3 => Just(ModelStep::Reload),
         3 => (1..6_usize).prop_map(ModelStep::FreezeFor),

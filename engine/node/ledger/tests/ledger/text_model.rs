@@ -36,8 +36,8 @@ use crate::ledger_support::model_comparison::{
 
 const IDS: u128 = 48;
 
-/// Format 1 has created product 1, and a later format product 2. The named product has the third
-/// number, and the next named product finds its number taken by a shop.
+/// The named product has the third number, and the next named product finds its number taken by a
+/// shop.
 const NUMBERS: [u64; 3] = [1, 2, FIRST_NAMED_PRODUCT + 2];
 const TAKEN_NUMBER: u64 = FIRST_NAMED_PRODUCT + 4;
 
@@ -246,8 +246,8 @@ fn step() -> impl Strategy<Value = TextStep> {
     ]
 }
 
-/// A ledger that has folded a sale in format 1, and now has the products and a group.
-fn upgraded_ledger() -> ModelComparison {
+/// A ledger that has folded a sale, and has the products and a group.
+fn prepared_ledger() -> ModelComparison {
     let put = |product| CommandBatch::PutProduct(vec![put_command(product, 9, 300)]);
     let reserve = CommandBatch::Reserve(vec![reserve_command(1, 1, 1, 1)]);
     let limits = RaiseLimitsCommand { records_max: 32, retention_ms: 0 };
@@ -255,10 +255,8 @@ fn upgraded_ledger() -> ModelComparison {
     let group = vec![put_group("orders", &GroupSettings::default()), join("orders", 5)];
     let mut comparison = ModelComparison::new();
     for step in [
-        ModelStep::Format(1),
         ModelStep::Entry(0, vec![put(1), reserve, CommandBatch::Confirm(vec![1])]),
         ModelStep::Entry(800, vec![CommandBatch::RaiseLimits(vec![limits])]),
-        ModelStep::Format(2),
         ModelStep::Entry(10, vec![put(2), name, put(0), put(TAKEN_NUMBER)]),
         ModelStep::Entry(0, vec![CommandBatch::ConsumerGroups(group)]),
     ] {
@@ -308,7 +306,7 @@ fn situations(
         (has_status(Status::Busy), "an outdated number"),
         (has_status(Status::Parked), "a dead letter"),
         (state.find_name(b"sku") != Some(NUMBERS[2]), "a reused name"),
-        (state.find_name(b"01") != Some(1), "a padded number as a name"),
+        (state.find_name(b"01").is_some(), "digits as a name"),
         (state.products().keys().any(|id| *id > TAKEN_NUMBER + 100), "a taken number"),
         (state.products()[&NUMBERS[2]].knows_sales_from_ms > 0, "a folded sale"),
         (comparison.later_pages > 0, "a later page"),
@@ -333,7 +331,7 @@ fn chosen_runs_agree_with_the_model_and_reach_each_rare_situation() {
     let (mut runner, steps) = (TestRunner::deterministic(), vec(step(), 60));
     let (mut known, mut reached) = (BTreeSet::new(), BTreeSet::new());
     for _ in 0..30 {
-        let mut comparison = upgraded_ledger();
+        let mut comparison = prepared_ledger();
         for step in steps.new_tree(&mut runner).unwrap().current() {
             let effects = apply_step(&mut comparison, &step);
             for (is_reached, situation) in situations(&effects, &comparison) {
@@ -345,20 +343,9 @@ fn chosen_runs_agree_with_the_model_and_reach_each_rare_situation() {
     assert_eq!(reached, known);
 }
 
-/// The bug: such a product refused each moment but the present one, until it sold again.
-#[test]
-fn a_count_can_name_a_moment_after_the_upgrade_although_format_1_has_folded_all_sales() {
-    let mut comparison = upgraded_ledger();
-    let count = |id: u128, taken_ms| CountItem::new(id.into(), ProductId(1), 3, taken_ms);
-    let counts = vec![count(2, START_MS + 800), count(3, START_MS + 801)];
-    let step = ModelStep::Entry(500, vec![CommandBatch::SetCount(counts)]);
-    let statuses = comparison.apply_step(&step).answers.into_iter().map(|it| it.status().unwrap());
-    assert_eq!(statuses.collect::<Vec<_>>(), [Status::WrongPhase, Status::Done]);
-}
-
 #[test]
 fn a_preview_gets_the_answer_of_its_count_and_changes_nothing() {
-    let mut comparison = upgraded_ledger();
+    let mut comparison = prepared_ledger();
     let cases = [(0, 3, 0), (77, 3, 0), (1, 3, 1), (1, 30, START_MS + 801), (1, 0, 0)];
     for ((product, units, taken_ms), id) in cases.into_iter().zip(2_u128..) {
         let mut send = |item| {
@@ -375,7 +362,7 @@ fn a_preview_gets_the_answer_of_its_count_and_changes_nothing() {
 /// The bug: a page claimed to remember all reservations since the time in the forgotten id.
 #[test]
 fn a_page_does_not_claim_to_remember_a_forgotten_reservation_whose_id_is_older() {
-    let (mut comparison, id) = (upgraded_ledger(), ReservationId::with_time(START_MS, 1).0);
+    let (mut comparison, id) = (prepared_ledger(), ReservationId::with_time(START_MS, 1).0);
     let reserve = CommandBatch::Reserve(vec![reserve_command(id, 1, 1, 1)]);
     let cancel = CommandBatch::Cancel(vec![CancelCommand { id, reason: 1 }]);
     comparison.apply_step(&ModelStep::Entry(0, vec![reserve, cancel]));
@@ -391,7 +378,7 @@ proptest! {
 
     #[test]
     fn texts_counts_and_lookups_agree_with_the_model(steps in vec(step(), 1..100)) {
-        let mut comparison = upgraded_ledger();
+        let mut comparison = prepared_ledger();
         for step in &steps {
             apply_step(&mut comparison, step);
         }

@@ -109,7 +109,7 @@ impl Rescue<'_> {
         let Some(secrets) = secrets.filter(|secrets| !secrets.is_empty()) else {
             return Ok(ledger);
         };
-        let mut image = ledger.freeze().with_format(ledger.format_min());
+        let mut image = ledger.freeze();
         drop(ledger);
         if !image.put_secrets(secrets) {
             return Err(MISMATCH);

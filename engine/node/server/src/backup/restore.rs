@@ -369,7 +369,7 @@ pub(super) fn mark_restored(ledger: &mut Ledger, report: &RescueReport) -> Image
         ledger.widen_gap(report.log.commit_sequence, report.log.commit_ms);
     }
     ledger.set_old_nodes(report.old_nodes.clone());
-    ledger.freeze()
+    ledger.freeze().upgraded()
 }
 
 pub(super) fn random() -> u128 {

@@ -57,21 +57,12 @@ pub(crate) struct FollowedState {
     pub(crate) index: Option<u64>,
 }
 
-/// What a client wants in a backup.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct BackupContents {
-    pub(crate) has_all_events: bool,
-    /// The newest format that the client can check.
-    pub(crate) format: u32,
-}
-
 /// A backup that is ready to be written.
 pub(crate) struct FrozenBackup<'a> {
     source: &'a BackupSource,
     events: MutexGuard<'a, EventReader>,
     header: BackupHeader,
     image: Image,
-    format: u32,
 }
 
 impl BackupSource {
@@ -104,7 +95,7 @@ impl BackupSource {
     pub(crate) fn freeze(
         &self,
         index: u64,
-        BackupContents { has_all_events, format }: BackupContents,
+        has_all_events: bool,
     ) -> Result<FrozenBackup<'_>, String> {
         let key = self.read_key()?;
         let events = self.events.try_lock_for(WAIT_MAX).ok_or("another backup is running")?;
@@ -127,10 +118,9 @@ impl BackupSource {
             events_after: unneeded.max(published.stream.recent.range().first - 1).min(sequence),
             secrets: (secrets.len() / SECRET_LEN) as u64,
             sealed_secrets: key.map(|key| key.seal(secrets, &[])).unwrap_or_default(),
-            members: (format > 1)
-                .then(|| addresses::of_running_node(&self.shared, &self.client_address)),
+            members: Some(addresses::of_running_node(&self.shared, &self.client_address)),
         };
-        Ok(FrozenBackup { source: self, events, header, image, format })
+        Ok(FrozenBackup { source: self, events, header, image })
     }
 
     /// `None` if the node has no key. The error is a message.
@@ -183,7 +173,7 @@ impl BackupSource {
 
 impl FrozenBackup<'_> {
     pub(crate) fn write(mut self, output: impl Write) -> io::Result<()> {
-        let mut writer = BackupWriter::start(output, &self.header, self.format)?;
+        let mut writer = BackupWriter::start(output, &self.header)?;
         for section in self.image.sections() {
             writer.write(&BackupRecord::Section(section))?;
         }

@@ -138,7 +138,7 @@ fn load_tls(config: &Config) -> Result<Option<ClientTls>, BootstrapError> {
 }
 
 pub(super) fn open_dir(config: &Config) -> Result<DataDir, BootstrapError> {
-    sluice_storage::first_release::remove_unfinished_creation(&config.node.data)?;
+    sluice_storage::older::remove_unfinished_creation(&config.node.data)?;
     Ok(DataDir::open(&config.node.data).map_err(StorageError::from)?)
 }
 

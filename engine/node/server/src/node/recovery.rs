@@ -11,7 +11,7 @@ use sluice_core::replica::RecoveredState;
 use sluice_storage::data_dir::{DataDir, DataDirIdentity};
 use sluice_storage::events::{EventRetention, EventStore};
 use sluice_storage::failpoint::{self, Point};
-use sluice_storage::first_release::{self, ConversionError};
+use sluice_storage::older::{self, ConversionError};
 use sluice_storage::recovery::{self, RecoveredStores, RecoveryOptions, StorageError};
 use sluice_storage::snapshot::SnapshotStore;
 use sluice_storage::wal::{LogOptions, LogStore};
@@ -88,7 +88,7 @@ pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
         new_segment_len_max: part_of_memory(config, 16),
         ..LogOptions::default()
     };
-    first_release::convert(&config.node.data, log_options())?;
+    older::convert(&config.node.data, log_options())?;
     let mut data_dir = DataDir::open(&config.node.data).map_err(StorageError::from)?;
     let nonce = bootstrap::random_u64()?;
     let hash_key = HashKey::new(bootstrap::random_u128()?);

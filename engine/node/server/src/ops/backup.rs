@@ -29,7 +29,7 @@ use super::guard::{self, OpsGuard};
 use super::paths::error_response;
 use super::pieces::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
 use crate::backup::log_feed::{FEED_TIME, FeedRefusal, LogFeed};
-use crate::backup::source::{BackupContents, BackupSource, FollowedState};
+use crate::backup::source::{BackupSource, FollowedState};
 
 /// Maximum time for one backup. The node gives up much earlier if the client does not read.
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(6 * 3600);
@@ -75,10 +75,10 @@ async fn backup(
     Extension(account): Extension<Account>,
     uri: Uri,
 ) -> Response {
-    let Some(contents) = parse_query(uri.query().unwrap_or("")) else {
+    let Some(has_all_events) = parse_query(uri.query().unwrap_or("")) else {
         return error_response(
             StatusCode::BAD_REQUEST,
-            "the parameters are events=all, and format=2, 3, 4 or 5",
+            "the parameters are events=all, and format=5: upgrade an older `sluice backup`",
         );
     };
     let (Some(source), Some(adapter)) = (source.get().cloned(), dashboard.adapter.get()) else {
@@ -94,7 +94,7 @@ async fn backup(
     tracing::info!(target: "sluice::audit", account = account.name, "backup");
     let (pieces, body) = mpsc::channel(PIECES_MAX);
     let (refusal_sender, refusal) = oneshot::channel();
-    spawn_blocking(move || match source.freeze(index, contents) {
+    spawn_blocking(move || match source.freeze(index, has_all_events) {
         // The client may have disconnected.
         Err(why) => drop(refusal_sender.send(why)),
         Ok(backup) => {
@@ -182,19 +182,17 @@ async fn following(
         .into_response()
 }
 
-fn parse_query(query: &str) -> Option<BackupContents> {
-    let mut contents = BackupContents { has_all_events: false, format: 1 };
+/// Returns whether the backup must have all events.
+fn parse_query(query: &str) -> Option<bool> {
+    let mut has_all_events = false;
     for pair in query.split_terminator('&') {
         match pair {
-            "events=all" => contents.has_all_events = true,
-            "format=2" => contents.format = 2,
-            "format=3" => contents.format = 3,
-            "format=4" => contents.format = 4,
-            "format=5" => contents.format = 5,
+            "events=all" => has_all_events = true,
+            "format=5" => {}
             _ => return None,
         }
     }
-    Some(contents)
+    Some(has_all_events)
 }
 
 fn parse_log_query(query: &str) -> Option<(&str, Option<u64>)> {

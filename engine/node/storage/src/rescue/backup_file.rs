@@ -19,15 +19,11 @@ use crate::snapshot::SECTION_LEN_MAX;
 /// The first bytes of each backup.
 pub const MAGIC: [u8; 8] = *b"SLUICEBK";
 
-/// The newest format. This build also reads and writes the older ones. The header of format 4 lacks
-/// the index. The events of format 3 also lack payments, those of format 2 also the rounds of
-/// drops, and format 1 also lacks the members.
+/// The format that this build writes. It also reads the older ones: the header of format 4 lacks
+/// the index, and that of format 1 also the members.
 pub const FORMAT: u32 = 5;
 
 const INDEX_FROM: u32 = 5;
-
-/// For each format from 1 on, the last version of the protocol whose texts its readers know.
-const TEXT_VERSIONS: [u8; FORMAT as usize] = [3, 3, 4, 5, 5];
 
 const HEADER: u32 = 1;
 const SECTION: u32 = 2;
@@ -113,27 +109,27 @@ pub enum BackupRecord {
 pub struct BackupWriter<W> {
     output: W,
     crc: Hasher,
-    format: u32,
 }
 
 impl<W: Write> BackupWriter<W> {
-    /// Writes the header. It has members unless the format is 1.
-    pub fn start(mut output: W, header: &BackupHeader, format: u32) -> io::Result<Self> {
-        assert_eq!(header.members.is_none(), format == 1, "only format 1 lacks the members");
-        let start = [&MAGIC[..], &format.to_le_bytes()].concat();
+    /// Writes the header.
+    ///
+    /// # Panics
+    ///
+    /// If it has no members.
+    pub fn start(mut output: W, header: &BackupHeader) -> io::Result<Self> {
+        let start = [&MAGIC[..], &FORMAT.to_le_bytes()].concat();
         let mut crc = Hasher::new();
         crc.update(&start);
         output.write_all(&start)?;
-        let mut writer = Self { output, crc, format };
-        let BackupHeader { node, taken_ms, sequence, events_after, secrets, .. } = *header;
-        let numbers = [node, taken_ms, sequence, events_after, secrets].map(U64::new);
+        let mut writer = Self { output, crc };
+        let BackupHeader { node, taken_ms, sequence, events_after, secrets, index, .. } = *header;
+        let numbers = [node, taken_ms, sequence, events_after, secrets, index].map(U64::new);
         let cluster = header.cluster.0.to_le_bytes();
-        let members = header.members.as_ref().map(encode_members).unwrap_or_default();
-        let index = header.index.to_le_bytes();
-        let index = if format >= INDEX_FROM { &index[..] } else { &[] };
+        let members = encode_members(header.members.as_ref().expect("a node knows its members"));
         writer.write_record(
             HEADER,
-            &[&cluster, numbers.as_bytes(), index, &members, &header.sealed_secrets],
+            &[&cluster, numbers.as_bytes(), &members, &header.sealed_secrets],
         )?;
         Ok(writer)
     }
@@ -145,9 +141,8 @@ impl<W: Write> BackupWriter<W> {
             BackupRecord::Events(block) => {
                 let events = block.events();
                 let mut texts = Vec::new();
-                let known = block.texts().in_version(TEXT_VERSIONS[self.format as usize - 1]);
-                if !known.is_empty() {
-                    known.encode(events.len(), &mut texts);
+                if !block.texts().is_empty() {
+                    block.texts().encode(events.len(), &mut texts);
                 }
                 let count = (events.len() as u32).to_le_bytes();
                 self.write_record(EVENTS, &[&count, events.as_bytes(), &texts])

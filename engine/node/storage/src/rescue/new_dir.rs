@@ -13,10 +13,9 @@ use super::{KEEP_ALL, STORE_NAMES, io_error};
 use crate::data_dir::{DataDir, DataDirError, DataDirIdentity, lock_dir, read_identity};
 use crate::events::EventStore;
 use crate::file_system::DiskPath;
-use crate::files::sync_dir;
-use crate::first_release::{remove, write_log};
+use crate::files::{remove, sync_dir};
 use crate::names::{PEERS_FILE, RESTORE_MARKER, SECRET_FILE, is_created};
-use crate::recovery::StorageError;
+use crate::recovery::{StorageError, write_log};
 use crate::snapshot::SnapshotStore;
 use crate::wal::{Backend, LogOptions};
 

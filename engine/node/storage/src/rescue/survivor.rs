@@ -22,8 +22,8 @@ use crate::data_dir::{DataDir, DataDirIdentity, read_identity};
 use crate::events::EventStore;
 use crate::fatal_entry::{self, FatalEntry};
 use crate::file_system::{DiskPath, OpenMode};
-use crate::first_release::{self, ConversionError};
 use crate::names::{IDENTITY_FILE, SECRET_FILE};
+use crate::older::{self, ConversionError};
 use crate::recovery::{RecoveredStores, RecoveryOptions, StorageError, load_ledger, open_stores};
 use crate::snapshot::SnapshotStore;
 use crate::wal::LogOptions;
@@ -138,7 +138,7 @@ impl Survivor {
         log_options: impl Fn() -> LogOptions,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, SurvivorError> {
-        first_release::convert(copy, log_options()).map_err(|error| match error {
+        older::convert(copy, log_options()).map_err(|error| match error {
             ConversionError::NeedsCleanStop { what, .. } => SurvivorError::OldLog(what),
             ConversionError::Damaged { .. } => SurvivorError::Log(error.to_string()),
             error => error.into(),
@@ -183,7 +183,7 @@ impl Survivor {
     pub fn from_snapshot(copy: &Path, hash_key: HashKey) -> Result<Self, ConversionError> {
         let identity = read_identity(&copy.into()).map_err(StorageError::from)?;
         let identity = identity.expect("the identity was copied");
-        first_release::convert_only_snapshot(&copy.into(), identity.cluster)?;
+        older::convert_only_snapshot(&copy.into(), identity.cluster)?;
         let open = || {
             let snapshot = SnapshotStore::open(copy, identity.cluster)?.load_latest(0)?;
             let missing =

@@ -91,7 +91,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// Parses the bytes of a snapshot. Also returns the id of its cluster. Only fuzz targets,
-    /// tests and `first_release` use this function, and they do not need the error.
+    /// tests and `older` use this function, and they do not need the error.
     #[doc(hidden)]
     pub fn read(bytes: Vec<u8>) -> Option<(ClusterId, Self)> {
         let ParsedSnapshot { cluster, meta, sections, .. } = format::parse(&bytes).ok()?;

@@ -54,6 +54,14 @@ pub enum Rejection {
     /// Two fields contradict each other.
     #[error("{0}")]
     Contradiction(&'static str),
+    /// The sender cannot read what this build writes.
+    #[error(
+        "the node runs a release before 0.1.3 (format {format}), which cannot run beside this one: stop all nodes, and upgrade them together. See \"Upgrade with a stop\" in the manual"
+    )]
+    OlderRelease {
+        /// The newest format of entries that it reads.
+        format: u8,
+    },
     /// An entry cannot be applied.
     #[error("entry {index} cannot be applied: {error}")]
     Entry {
@@ -156,8 +164,10 @@ impl Envelope {
         check_positive("the sender's count of starts", self.from.boot)?;
         match &self.body {
             PeerMessage::Hello(hello) => {
-                let reads_oldest = hello.formats.shared_with(Formats::OLDEST) == Formats::OLDEST;
-                ensure(reads_oldest, "its newest formats are older than the oldest ones")?;
+                let oldest = Formats::OLDEST_WRITTEN;
+                if hello.formats.shared_with(oldest) != oldest {
+                    return Err(Rejection::OlderRelease { format: hello.formats.entries });
+                }
                 check_max("term", hello.term, COUNT_MAX)?;
                 check_max("last index", hello.last_index, COUNT_MAX)
             }

@@ -1,7 +1,7 @@
 //! The ledger as bytes: a sequence of sections, each with its own checksum.
 //!
 //! ```text
-//! 0 1 version    IMAGE_FORMAT
+//! 0 1 version    the format of the newest entry or image that has contributed to the state
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
 //!                5 sales, 6 bans, 7 rooms, 8 maximum ages of holds, 9 return terms,
 //!                10 names with leading zeros, 11 limits for keys, 12 moved places,
@@ -40,16 +40,16 @@
 //! - `section` checks one section, and `lists` the lists and counters of the loaded ledger
 //! - [`reader`] reads it for audits, and `names` for the search of the console
 //! - `secrets` separates its keys, for a backup
-//! - [`first_release`] converts an image of the first release
+//! - [`older`] converts an image of the first release
 //!
 //! Deliberately not here: files.
 
 mod access_rules;
 mod drops;
-pub mod first_release;
 mod lists;
 mod loader;
 mod names;
+pub mod older;
 pub mod reader;
 mod secrets;
 mod section;
@@ -146,9 +146,9 @@ pub(super) struct ImageHeader {
 /// The frozen state of a ledger at one index. Another thread can encode it while the ledger applies
 /// further entries.
 pub struct Image {
+    /// A part of the state: some rules begin with the first entry of their format. So a ledger that
+    /// has applied only older entries must say so, or its later entries would have other effects.
     format: u8,
-    /// Whether its groups and bans still have the old defaults. Only an older format says so.
-    has_old_defaults: bool,
     header: ImageHeader,
     header_appendix: Vec<u8>,
     is_paused: bool,
@@ -178,9 +178,10 @@ impl fmt::Debug for Image {
 }
 
 impl Image {
-    /// Selects the format of [`Image::sections`]. The default is the newest.
-    pub fn with_format(self, format: u8) -> Self {
-        Self { format, ..self }
+    /// Raises the format to one that this build writes. Call it only if no entry of an earlier
+    /// release can follow, as in a new or a restored cluster.
+    pub fn upgraded(self) -> Self {
+        Self { format: self.format.max(Formats::OLDEST_WRITTEN.snapshots), ..self }
     }
 
     /// Whether a takeover can follow the image, and change the state without events.
@@ -207,8 +208,7 @@ impl Image {
     /// so that the ledger no longer has to copy it before a change.
     pub fn sections(mut self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
         let index = self.header.index;
-        let newest = if self.has_old_defaults { Formats::SAFE_DEFAULTS_FROM - 1 } else { u8::MAX };
-        let format = self.format.min(newest);
+        let format = self.format;
         let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
         let header = encode_with(SectionKind::Header, format, &self.header, &self.header_appendix);
         let records = self.records.into_iter().flat_map(move |chunk| {
@@ -260,8 +260,8 @@ impl Image {
         self.sales.iter_mut().for_each(|sale| Arc::make_mut(sale).hide_secrets());
         self.lines.iter_mut().for_each(RoomRow::hide_secrets);
         self.drops.hide_secrets();
-        self.with_format(DIGEST_FORMAT)
-            .sections()
+        self.format = DIGEST_FORMAT;
+        self.sections()
             .inspect(|_| pause())
             .fold(0, |digest, section| fold_digest(digest, &section))
     }
@@ -295,8 +295,7 @@ impl Ledger {
         tallies: FrozenTallies,
     ) -> Image {
         Image {
-            format: IMAGE_FORMAT,
-            has_old_defaults: self.log.format_min() < Formats::SAFE_DEFAULTS_FROM,
+            format: self.log.format_min(),
             header: self.header(),
             header_appendix: self.log.restore().to_appendix(),
             is_paused: self.is_paused(),

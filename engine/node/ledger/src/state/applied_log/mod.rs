@@ -105,7 +105,7 @@ impl AppliedLog {
         self.format_min = self.format_min.max(format.min(Formats::LATEST_RULES));
     }
 
-    /// The oldest format of entries and snapshots that a node with this state may write.
+    /// The format of the images of this state. A leader writes no entry in an older one.
     pub(crate) fn format_min(&self) -> u8 {
         self.format_min
     }

@@ -141,7 +141,7 @@ impl CommandBatch {
         self.len() == 0
     }
 
-    pub(super) fn has_hold_times(&self) -> bool {
+    fn has_hold_times(&self) -> bool {
         matches!(self, Self::Reserve(items) if items.first().is_some_and(|it| it.hold_ms.is_some()))
     }
 

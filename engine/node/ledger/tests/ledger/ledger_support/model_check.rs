@@ -28,7 +28,7 @@ pub(crate) struct ModelCheck {
     pub(super) second_ledger: Ledger,
     /// If this is set, it looks for a loss of an honest buyer after each entry.
     pub(crate) honest_buyers: Option<HonestBuyerChecker>,
-    /// The first such loss. It fails no test by itself, because the rules of format 1 allow it.
+    /// The first such loss. It fails no test by itself.
     pub(crate) first_loss: Option<Violation>,
 }
 

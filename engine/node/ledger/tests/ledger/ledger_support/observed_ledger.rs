@@ -1,6 +1,7 @@
 //! A ledger that is checked after each entry.
 
 use sluice_ledger::command::{CommandBatch, EntryPayload, FORMAT};
+use sluice_ledger::formats::Formats;
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
 use sluice_ledger::{ApplyResult, Ledger};
@@ -48,6 +49,13 @@ impl ObservedLedger {
     /// An empty ledger that must also agree with the model. This is too slow for many records.
     pub(crate) fn with_model(settings: LedgerSettings) -> Self {
         Self { model_check: Some(ModelCheck::new(settings)), ..Self::new(settings, 1) }
+    }
+
+    /// An empty ledger whose entries have this format. The model knows only the written formats.
+    pub(crate) fn in_format(settings: LedgerSettings, format: u8) -> Self {
+        let model_check =
+            (format >= Formats::OLDEST_WRITTEN.entries).then(|| ModelCheck::new(settings));
+        Self { format, model_check, ..Self::new(settings, 1) }
     }
 
     /// Applies an entry that was proposed at this time.

@@ -55,15 +55,15 @@ impl SaleWithLine {
         Self::prepare(ObservedLedger::new(settings, 1), stock, per_user_limit)
     }
 
-    /// A sale whose entries have this format. It is compared with the model, and watched for a
-    /// loss of an honest buyer.
+    /// A sale whose entries have this format. If the model knows it, the sale is compared with the
+    /// model, and watched for a loss of an honest buyer.
     pub(crate) fn watched(stock: u64, per_user_limit: u32, format: u8) -> Self {
         let settings =
             LedgerSettings { records_max: WATCHED_RECORDS_MAX, retention_ms: 10_000_000 };
-        let mut observed = ObservedLedger::with_model(settings);
-        observed.format = format;
-        observed.model_check.as_mut().unwrap().honest_buyers =
-            Some(HonestBuyerChecker::from_format(1));
+        let mut observed = ObservedLedger::in_format(settings, format);
+        if let Some(model_check) = &mut observed.model_check {
+            model_check.honest_buyers = Some(HonestBuyerChecker::default());
+        }
         Self::prepare(observed, stock, per_user_limit)
     }
 
@@ -97,12 +97,6 @@ impl SaleWithLine {
     /// The first loss of an honest buyer in a watched sale.
     pub(crate) fn violation(&self) -> Option<&Violation> {
         self.observed.model_check.as_ref().unwrap().first_loss.as_ref()
-    }
-
-    /// From now on, a loss in an entry of format 1 is no violation.
-    pub(crate) fn excuse_format_1(&mut self) {
-        self.observed.model_check.as_mut().unwrap().honest_buyers =
-            Some(HonestBuyerChecker::default());
     }
 
     pub(crate) fn expect_done(&mut self, batch: CommandBatch) {

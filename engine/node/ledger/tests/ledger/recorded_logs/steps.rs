@@ -85,8 +85,7 @@ impl RecordedStep<'_> {
             NOTED_LOG => ledger.note_log(),
             DIGEST => effects.add("digest", &[ledger.digest()]),
             RELOAD => {
-                let image = ledger.freeze().with_format(ledger.format_min());
-                let sections: Vec<_> = image.sections().collect();
+                let sections: Vec<_> = ledger.freeze().sections().collect();
                 let key = HashKey::new(ledger.index().into());
                 *ledger =
                     Ledger::from_sections(sections.iter().map(Vec::as_slice), 0, key).unwrap();

@@ -184,7 +184,7 @@ fn a_setting_needs_its_format_and_a_true_head() {
     first_offer(&mut next).added.sample_of_next_format = true;
     let format_min = |bytes: Vec<u8>| Batch::StageDrop(DropPartItem::split(1, &bytes)).format_min();
     let all = [plain(1).to_packed(), staged(&plain(1)), staged(&grown(1)), staged(&next)];
-    assert_eq!(all.map(format_min), [4, 5, 5, 6]);
+    assert_eq!(all.map(format_min), [6, 6, 6, 7]);
 
     let mut large = grown(1);
     large.terms.added.sample_text = "x".repeat(16 << 10);
@@ -193,7 +193,7 @@ fn a_setting_needs_its_format_and_a_true_head() {
         (4, grown(1).to_packed()),
         (4, ChangeHead { last_known: 2000, last_set: 2000 }.pack_change(&plain(1))),
         (5, grown(1).to_packed()),
-        (5, staged(&next)),
+        (6, staged(&next)),
         (5, ChangeHead::of(&grown(1)).pack_change(&next)),
         (5, with_unknown(&staged(&grown(1))).unwrap()),
         (5, staged(&large)),

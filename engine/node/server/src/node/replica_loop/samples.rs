@@ -40,7 +40,7 @@ impl ReplicaLoop {
         let status = self.replica.status();
         let now = shared.clock.now();
         metrics.rates.sample(&metrics.answers, now.mono_ms);
-        metrics.entry_format.set(self.replica.shared_formats().entries.into());
+        metrics.entry_format.set(self.replica.entry_format().into());
         metrics.term.set(status.term);
         metrics.leader.set(status.leader);
         metrics.commit_index.set(status.commit);

@@ -111,7 +111,7 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
     link_records(&mut ledger, &header)?;
     // The horizon of forgotten ids stays 0. The first release has kept none, and it has never
     // forgotten a reservation that has units.
-    Ok(ledger.freeze())
+    Ok(ledger.freeze().upgraded())
 }
 
 /// Checks a section. Returns its version and kind, and its archive.

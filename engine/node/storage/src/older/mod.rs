@@ -24,9 +24,8 @@ mod old_snapshot;
 use std::io;
 
 use sluice_core::hash_key::HashKey;
-use sluice_core::ledger::image::first_release::convert_image;
+use sluice_core::ledger::image::older::convert_image;
 use sluice_core::ledger::{ImageError, LedgerTotals};
-use sluice_core::replica::disk::LogStep;
 use sluice_protocol::ids::ClusterId;
 
 pub use self::error::ConversionError;
@@ -34,12 +33,12 @@ use self::error::io_error;
 use self::old_log::{OldLog, parse_fence};
 use crate::data_dir::{DataDirError, DataDirIdentity, lock_dir, read_identity};
 use crate::file_system::{DiskPath, OpenMode, PathKind};
-use crate::files::{replace_atomically, sync_dir, sync_tree};
+use crate::files::{remove, replace_atomically, sync_dir, sync_tree};
 use crate::names::{IDENTITY_FILE, SECRET_FILE};
-use crate::recovery::{StorageError, load_ledger};
+use crate::recovery::{StorageError, load_ledger, random_u64, write_log};
 use crate::snapshot::SnapshotStore;
 use crate::wal::sync_mark::SyncMark;
-use crate::wal::{Backend, LogOptions, SegmentStore};
+use crate::wal::{Backend, LogOptions};
 
 const FENCE_FILE: &str = "wal.fence";
 const FENCE_TEMP_FILE: &str = "wal.fence.tmp";
@@ -215,29 +214,6 @@ fn write_new_files(
     Ok(write_log(target, backend, &step, options)?)
 }
 
-/// Returns an unpredictable number. `dir` is for the error message.
-fn random_u64(dir: &DiskPath) -> Result<u64, StorageError> {
-    getrandom::u64().map_err(|error| io_error(dir)(io::Error::other(error.to_string())))
-}
-
-/// Creates a log that contains one step.
-pub(crate) fn write_log(
-    dir: &DiskPath,
-    backend: Backend,
-    step: &LogStep,
-    mut options: LogOptions,
-) -> Result<(), StorageError> {
-    // No other thread may still write when the files are synced and copied.
-    options.segments.uses_thread = false;
-    match backend {
-        Backend::Segments => SegmentStore::create_with(dir, random_u64(dir)?, options.segments)?,
-        Backend::Sled => backend.create(dir)?,
-    }
-    let (mut log, _) = Backend::open(dir, options)?;
-    log.append(step)?;
-    Ok(log.close()?)
-}
-
 /// Replaces the old files with copies of those in `new_dir`. The sync mark is written last.
 fn replace_old_files(dir: &DiskPath, new_dir: &DiskPath) -> io::Result<()> {
     let mark = new_dir.join(MARK_FILE).read()?;
@@ -279,14 +255,4 @@ fn copy_file(source: &DiskPath, target: &DiskPath) -> io::Result<()> {
         output.write_all_at(part, at)?;
     }
     Ok(())
-}
-
-/// Removes a file, or a directory with all its contents, if it exists.
-pub(crate) fn remove(path: &DiskPath) -> io::Result<()> {
-    match path.kind() {
-        Ok(PathKind::Dir) => path.remove_dir(),
-        Ok(_) => path.remove_file(),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(error),
-    }
 }
