@@ -1,7 +1,5 @@
 //! Drops come back from a backup and a record.
 
-use std::io::Read;
-
 use serde_json::{Value, json};
 use sluice_server::http_client;
 use sluice_testkit::TIMEOUT;
@@ -101,27 +99,19 @@ fn a_drop_of_which_a_piece_is_lost_is_named_and_its_file_finds_its_orders() {
 }
 
 #[test]
-fn a_list_of_orders_counts_in_the_round_and_older_backup_programs_get_no_rounds() {
+fn a_list_of_orders_counts_in_the_round_and_a_backup_has_rounds_and_references() {
     let mut shop = new_shop();
     shop.ok("apply friday.toml --yes; drop start friday --yes");
     shop.older().buy("B", "bob", "SHOE");
     shop.ok("product put LACES --stock 1; cart hold C LACES --user eve");
-    let backups = [2, 3, 4].map(|format| {
-        let path = format!("/backup?events=all&format={format}");
-        let address = shop.node.ops.trim_start_matches("http://");
-        let (_, mut body) = http_client::get_streaming(address, &path, TIMEOUT, TIMEOUT).unwrap();
-        let mut bytes = Vec::new();
-        body.read_to_end(&mut bytes).unwrap();
-        assert_eq!(bytes[8], format);
-        bytes
-    });
-    for (format, backup) in (2..).zip(backups) {
-        shop.write("shop.backup", backup);
-        shop.lose_and_restore("shop.backup", &[]);
-        let (_, events) = shop.shell("sluice tail --from beginning --no-follow --json");
-        assert!(events.contains("bob"), "{events}");
-        assert_eq!(events.contains(r#""drop":"friday""#), format >= 3);
-        assert_eq!(events.contains(r#""reference":"r"#), format >= 4);
+    let address = shop.node.ops.trim_start_matches("http://");
+    let (status, refusal) = http_client::get(address, "/backup?format=4", TIMEOUT).unwrap();
+    assert!(status == 400 && refusal.contains("upgrade"), "{status}: {refusal}");
+    shop.ok("backup shop.backup --all-events");
+    shop.lose_and_restore("shop.backup", &[]);
+    let (_, events) = shop.shell("sluice tail --from beginning --no-follow --json");
+    for text in ["bob", r#""drop":"friday""#, r#""reference":"r"#] {
+        assert!(events.contains(text), "{events}");
     }
     assert_eq!(shop.resume("--accept-risk")["drops_at_risk"], json!(["friday"]));
     shop.write("orders.csv", "order,user,product,quantity\nA,ann,SHOE,1\n");

@@ -27,6 +27,7 @@ mod late_confirms;
 mod membership;
 mod memory;
 mod names;
+mod older_nodes;
 mod payments;
 mod peer_messages;
 mod publish_order;
