@@ -23,8 +23,8 @@ impl OrderBook<'_> {
     pub(crate) fn refund_end_ms(&self, goods: Option<u32>) -> u64 {
         let period_ms = goods.map_or(RETURN_PERIOD_MS_DEFAULT, |head| self.return_period_ms(head));
         let slow_ms = if self.log.rules().awaits_slow_payments { SLOW_PAYMENT_MS } else { 0 };
-        let selling_ms =
-            2 * self.log.settings().retention_ms + u64::from(HOLD_AGE_MS_MAX) + slow_ms;
+        let retained_ms = self.log.settings().retention_ms.saturating_mul(2);
+        let selling_ms = retained_ms.saturating_add(u64::from(HOLD_AGE_MS_MAX) + slow_ms);
         self.log.now_ms().saturating_add(period_ms.max(selling_ms))
     }
 
@@ -111,7 +111,8 @@ impl OrderBook<'_> {
             age_ms >= Some(self.log.settings().retention_ms)
                 && record.sequence + later_portions <= last_sequence
                 && self.orders.kept_version(list.head).is_none_or(|(_, slow)| {
-                    slow.queued_ms + self.log.settings().retention_ms <= self.log.cutoff_ms()
+                    slow.queued_ms.saturating_add(self.log.settings().retention_ms)
+                        <= self.log.cutoff_ms()
                 })
         })
     }
