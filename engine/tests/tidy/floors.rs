@@ -4,6 +4,9 @@
 //! A method needs no import, so imports alone would miss most calls. The check follows each call
 //! whose receiver is `self`, a part or a borrower. Any other receiver comes from a type that the
 //! caller imports or gets from such a call, and the methods of a type are in its module.
+//!
+//! A folder named `older` has what only stored data and older entries need. It calls today's code,
+//! and only the [`DISPATCH`] calls it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +18,15 @@ use super::{files, is_test, tidy};
 
 /// From the lowest to the highest.
 const FLOORS: [&str; 6] = ["containers", "vocabulary", "state", "views", "rules", "borders"];
+
+/// The files that pass a command or older state to a module `older`, and the one that lends it its
+/// parts.
+const DISPATCH: [&str; 4] = [
+    "borders/mod.rs",
+    "borders/entry/mod.rs",
+    "borders/entry/steps.rs",
+    "borders/restore/lost_change.rs",
+];
 
 /// The code of each file, by its path below `src/`.
 type Code = BTreeMap<String, String>;
@@ -32,6 +44,13 @@ fn calls_in_the_ledger_go_down_and_form_no_circle() {
     let uses = uses(&code);
     assert!(uses.len() > 30, "only {} modules were found: the ledger may have moved", uses.len());
     tidy(&[upward_uses(&uses), cycles(&uses)].concat());
+}
+
+#[test]
+fn only_the_dispatch_calls_the_rules_for_older_data() {
+    let uses = uses(&ledger());
+    assert!(uses.contains_key("rules/older"), "the older rules may have moved");
+    tidy(&uses_of_older(&uses));
 }
 
 #[test]
@@ -163,6 +182,19 @@ fn upward_uses(uses: &Imports) -> Vec<String> {
     upward.map(|(user, (used, places))| format!("{user} is below {used}: {places:?}")).collect()
 }
 
+fn uses_of_older(uses: &Imports) -> Vec<String> {
+    let of_older = uses.values().flatten().filter(|(used, _)| used.ends_with("/older"));
+    let is_allowed = |place: &str| {
+        let file = place.split(':').next().unwrap_or_default();
+        DISPATCH.contains(&file) || file.contains("/older/")
+    };
+    let places = of_older.flat_map(|(used, places)| places.iter().map(move |it| (used, it)));
+    places
+        .filter(|(_, place)| !is_allowed(place))
+        .map(|(used, place)| format!("{place}: only the dispatch may use {used}"))
+        .collect()
+}
+
 /// A type that the `mod.rs` of a floor declares can have methods in the whole floor.
 fn stray_methods(code: &Code) -> Vec<String> {
     let declaration = pattern(r"(?:struct|enum|type|borrower! \{)\s+(\w+)");
@@ -184,7 +216,7 @@ fn stray_methods(code: &Code) -> Vec<String> {
 }
 
 #[test]
-fn a_pair_without_imports_and_a_stray_method_are_found() {
+fn a_pair_without_imports_a_stray_method_and_a_use_of_older_rules_are_found() {
     let mut files = vec![
         ("borrower.rs", "(stock) => { $crate::state::catalogue::Stock };"),
         ("state/catalogue.rs", "struct Stock;\nimpl Stock {\n fn get() {}\n}"),
@@ -207,4 +239,10 @@ fn a_pair_without_imports_and_a_stray_method_are_found() {
 
     files.push(("state/sales.rs", "use crate::rules::orders::Checkout;"));
     assert_eq!(upward_uses(&uses(&code(&files))).len(), 1);
+
+    files.push(("borders/entry/steps.rs", "use crate::rules::older::OlderCommands;"));
+    files.push(("rules/older/basket.rs", "use crate::rules::orders::Checkout;"));
+    assert!(uses_of_older(&uses(&code(&files))).is_empty());
+    files.push(("borders/reads/view.rs", "use crate::rules::older::basket;"));
+    assert_eq!(uses_of_older(&uses(&code(&files))).len(), 1);
 }

@@ -8,7 +8,7 @@
 //! Each folder is a *floor*, and calls only those below it:
 //!
 //! - `borders`: the whole ledger, and its ways in and out: entries, queries, images and restores
-//! - `rules`: what each command does. Begin with `rules/purchases/`.
+//! - `rules`: what each command does. Begin with `rules/purchases/`, and skip `rules/older/`.
 //! - `views`: the questions that read several parts, and change nothing
 //! - `state`: the parts, each of which guards its own tables
 //! - `vocabulary`: commands, outcomes, effects, formats and settings
@@ -33,7 +33,7 @@ pub use borders::Ledger;
 pub use borders::entry::ApplyResult;
 pub use borders::image::{self, Image, ImageError};
 pub use borders::reads::{
-    BusiestProducts, CartCheck, HOLD_AGE_BOUNDS_MS, HoldAges, LedgerMemory, LedgerTotals,
+    BusiestProducts, CartCheck, HOLD_AGE_BOUNDS_MS, HoldAges, IdLookup, LedgerMemory, LedgerTotals,
     key_reader,
 };
 pub use containers::{bulk_load, hash_key, join, prefetch_batch};
@@ -43,7 +43,6 @@ pub use rules::{admission, groups};
 pub use state::applied_log::{OldNode, UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments};
 pub use state::catalogue::{DealMarks, DropMarks, LedgerSale, ProductState, ProductTiers};
 pub use state::limits::PaddedUsers;
-pub use views::book::IdLookup;
 pub use views::demand;
 pub use views::shelf::{JointUnits, ProductDeal, ProductOnSale};
 pub use vocabulary::effect::LineVisit;

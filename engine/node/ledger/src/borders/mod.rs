@@ -1,6 +1,6 @@
 //! The whole ledger, and its ways in and out. Only this floor has all parts.
 //!
-//! - `entry`: applies a log entry; `old_formats`: the step from older state to newer rules
+//! - `entry`: applies a log entry; `older`: the step from older state to newer rules
 //! - `reads`: answers queries; [`image`]: the state as bytes
 //! - `restore`: the pause and the takeover after a restore
 //! - `forgetting`: forgets a customer in all parts
@@ -8,7 +8,7 @@
 pub(crate) mod entry;
 pub(crate) mod forgetting;
 pub mod image;
-pub(crate) mod old_formats;
+pub(crate) mod older;
 pub(crate) mod reads;
 pub(crate) mod restore;
 
@@ -21,6 +21,7 @@ use crate::rules::groups::{ConsumerGroups, Consumers};
 use crate::rules::holds::Holds;
 use crate::rules::journal::Journal;
 use crate::rules::offering::Offering;
+use crate::rules::older::OlderCommands;
 use crate::rules::orders::Checkout;
 use crate::rules::planning::Planning;
 use crate::rules::purchases::Purchases;
@@ -63,7 +64,7 @@ borrower! {
     EntryApplier<'e>
         changes [log, stock, orders, deadlines, sales, drops, limits, lists, groups, rooms] reads []
         calls [Shelf, LimitCheck, OrderBook, Journal, Offering, Holds, Consumers, Reception,
-            Checkout, Purchases, Warehouse, Planning]
+            Checkout, Purchases, Warehouse, Planning, OlderCommands]
 }
 
 impl fmt::Debug for Ledger {

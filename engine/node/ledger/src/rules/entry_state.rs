@@ -20,7 +20,7 @@ pub(crate) struct EntryState<'a> {
     pub(crate) trace: Option<&'a TraceParent>,
     /// The encoded texts of the later commands in its batch. Only the dispatch reads them.
     pub(crate) later_texts: &'a [u8],
-    /// Memory that all baskets of the entry reuse.
+    /// Memory that all orders of the entry reuse.
     pub(crate) demand: BasketDemand,
     pub(crate) link_buffer: Vec<u8>,
     /// The number of events that bans have caused.

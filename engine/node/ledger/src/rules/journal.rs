@@ -37,7 +37,8 @@ pub(crate) enum TextSource<'a> {
     Record(u32),
     /// Their note is a definition.
     Definition(&'a Texts),
-    WaitingCart(&'a TextFields<'a>),
+    /// Those of a new hold or a waiting cart. The event gets the trace of the command too.
+    Buyer(&'a TextFields<'a>),
 }
 
 impl Journal<'_, '_> {
@@ -88,7 +89,7 @@ impl Journal<'_, '_> {
         let may_have_texts = match source {
             TextSource::None => false,
             TextSource::Command(texts) => !texts.is_empty(),
-            TextSource::Definition(_) | TextSource::WaitingCart(_) => true,
+            TextSource::Definition(_) | TextSource::Buyer(_) => true,
             TextSource::Record(_) => !self.orders.texts().is_unused() || self.entry.trace.is_some(),
         };
         if may_have_texts || product.extras().is_some() {
@@ -105,7 +106,7 @@ impl Journal<'_, '_> {
             TextSource::None => TextFields::NONE,
             TextSource::Command(texts) => *texts,
             TextSource::Definition(texts) => texts.fields(),
-            TextSource::WaitingCart(texts) => TextFields { trace: self.entry.trace, ..*texts },
+            TextSource::Buyer(texts) => TextFields { trace: self.entry.trace, ..*texts },
             TextSource::Record(slot) => TextFields {
                 trace: self.entry.trace,
                 ..self.orders.texts().get(slot).for_clients()

@@ -12,6 +12,7 @@ pub mod effect;
 pub mod fault;
 pub mod formats;
 pub(crate) mod image_parts;
+pub(crate) mod new_order;
 pub mod outcome;
 pub mod running_entry;
 pub mod settings;

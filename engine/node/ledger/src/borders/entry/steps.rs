@@ -14,11 +14,11 @@ use zerocopy::FromBytes;
 use crate::borders::EntryApplier;
 use crate::containers::PREFETCH_BATCH;
 use crate::rules::orders::RunRefusal;
-use crate::rules::purchases::{HoldRequest, HoldScratch, SettleRequest};
+use crate::rules::purchases::{HoldRequest, SettleRequest};
 use crate::rules::rooms::SupplyMemo;
 use crate::vocabulary::command::{
     ArchivedCommandBatch as Batch, ArchivedEntryPayload, BasketCommand, CartCommand,
-    ReserveCommand, read_item,
+    ReserveCommand, SaleCommand, read_item,
 };
 use crate::vocabulary::outcome::{Decision, Outcome, ToAnswer};
 use crate::vocabulary::running_entry;
@@ -71,51 +71,19 @@ impl<'a> EntryApplier<'_, 'a> {
             return len;
         }
         match batch {
-            // Reservations and orders.
-            Batch::Reserve(items) => self.apply_prefetched(
-                items,
-                |it, item| it.prefetch_stored(item),
-                |it, item, texts| it.checkout().reserve(&item.into(), texts),
-            ),
-            Batch::ReserveFor(items) => self.apply_prefetched(
-                items,
-                |it, items| {
-                    it.limit_check().prefetch_reserves(items.iter().map(|item| (&item.0).into()));
-                    it.prefetch_keys(items.iter().map(|item| item.0.product.to_native()));
-                },
-                |it, item, texts| {
-                    let hold_ms = Some(item.1.to_native());
-                    it.checkout().reserve(&ReserveCommand { hold_ms, ..(&item.0).into() }, texts)
-                },
-            ),
-            Batch::Basket(items) => {
-                self.apply_baskets(&items.iter().map(BasketCommand::from).collect::<Vec<_>>())
-            }
+            // Holds and orders.
             Batch::Cart(items) => {
                 self.apply_holds(&items.iter().map(CartCommand::from).collect::<Vec<_>>())
             }
             Batch::CartWithTicketId(items) => {
                 self.apply_holds(&items.iter().map(CartCommand::with_ticket_id).collect::<Vec<_>>())
             }
-            Batch::Confirm(ids) => self.apply_prefetched(
-                ids,
-                |it, item| it.orders.prefetch_ids(item),
-                |it, id, texts| it.checkout().confirm(id.to_native(), texts),
-            ),
-            Batch::ConfirmVersion(items) => self.apply_with_texts(items, |it, item, texts| {
-                it.checkout().confirm_version(item.0.to_native(), item.1.to_native(), texts)
-            }),
             Batch::Cancel(items) => self.apply_prefetched(
                 items,
                 |it, item| it.limit_check().prefetch_cancels(item),
                 |it, item, texts| {
                     it.holds().cancel(item.id.to_native(), item.reason.to_native(), texts)
                 },
-            ),
-            Batch::Resolve(ids) => self.apply_prefetched(
-                ids,
-                |it, item| it.orders.prefetch_ids(item),
-                |it, id, texts| it.holds().resolve(id.to_native(), texts),
             ),
             Batch::Extend(items) => self.apply_with_texts(items, |it, item, texts| {
                 it.checkout().extend(item.0.to_native(), item.1.to_native(), texts)
@@ -125,9 +93,6 @@ impl<'a> EntryApplier<'_, 'a> {
                     it.checkout().take_back(items, texts, None)
                 })
             }
-            Batch::MoveHold(items) => self.apply_with_texts(items, |it, item, texts| {
-                it.checkout().move_hold(&read_item(item), texts)
-            }),
             Batch::ReplaceOrder(items) => {
                 self.apply_returns(items, ReplaceItem::shared, |it, items, texts| {
                     it.checkout().replace_order(items, texts)
@@ -195,7 +160,7 @@ impl<'a> EntryApplier<'_, 'a> {
 
             // Who may buy.
             Batch::Sales(items) => {
-                self.apply_each(items, |it, item| it.planning().apply_sale_command(&item.into()))
+                self.apply_each(items, |it, item| it.apply_sale_command(&item.into()))
             }
             Batch::SetKeyLimit(items) => self.apply_each(items, |it, item| {
                 let item: KeyLimitItem = read_item(item);
@@ -205,9 +170,6 @@ impl<'a> EntryApplier<'_, 'a> {
             Batch::ForgetUser(users) => self.apply_with_texts(users, |it, user, texts| {
                 it.forget_user(user.to_native(), texts.user)
             }),
-            Batch::PutTier(items) => {
-                self.apply_each(items, |it, item| it.warehouse().put_tier(&read_item(item)))
-            }
             Batch::AddBan(items) => self.apply_with_texts(items, |it, item, texts| {
                 it.planning().request_ban(&read_item(item), texts)
             }),
@@ -291,6 +253,35 @@ impl<'a> EntryApplier<'_, 'a> {
             }
             Batch::Resume(items) => self.apply_each(items, |it, item| it.resume(&read_item(item))),
 
+            // Older entries and stored holds.
+            Batch::Reserve(items) => self.apply_reserves(items, |item| item.into()),
+            Batch::ReserveFor(items) => self.apply_reserves(items, |item| ReserveCommand {
+                hold_ms: Some(item.1.to_native()),
+                ..(&item.0).into()
+            }),
+            Batch::Basket(items) => {
+                self.apply_baskets(&items.iter().map(BasketCommand::from).collect::<Vec<_>>())
+            }
+            Batch::Confirm(ids) => self.apply_prefetched(
+                ids,
+                |it, item| it.orders.prefetch_ids(item),
+                |it, id, texts| it.older().confirm(id.to_native(), texts),
+            ),
+            Batch::ConfirmVersion(items) => self.apply_with_texts(items, |it, item, texts| {
+                it.older().confirm_version(item.0.to_native(), item.1.to_native(), texts)
+            }),
+            Batch::Resolve(ids) => self.apply_prefetched(
+                ids,
+                |it, item| it.orders.prefetch_ids(item),
+                |it, id, texts| it.older().resolve(id.to_native(), texts),
+            ),
+            Batch::MoveHold(items) => self.apply_with_texts(items, |it, item, texts| {
+                it.older().move_hold(&read_item(item), texts)
+            }),
+            Batch::PutTier(items) => {
+                self.apply_each(items, |it, item| it.older().put_tier(&read_item(item)))
+            }
+
             // Batches without commands.
             Batch::Texts(texts) => {
                 self.entry.later_texts = texts;
@@ -306,35 +297,42 @@ impl<'a> EntryApplier<'_, 'a> {
     }
 
     fn apply_holds(&mut self, items: &[CartCommand]) -> u32 {
-        let mut scratch = HoldScratch { basket: Vec::new(), demand: take(&mut self.entry.demand) };
-        let prefetch = |applier: &Self, next: &[CartCommand]| {
-            applier.limit_check().prefetch_baskets(next, |it| &it.item);
-            if applier.lists.has_waiting_carts() {
-                applier.prefetch_lists(next);
-            }
-            if next.first().is_some_and(|it| it.terms.names_lines()) {
-                applier.rooms.prefetch_holders(next);
-            }
-        };
-        self.apply_runs(items, CartCommand::shared, prefetch, |applier, items, texts| {
-            let fits = applier.journal().check_event_limit();
+        let mut demand = take(&mut self.entry.demand);
+        self.apply_runs(items, CartCommand::shared, Self::prefetch_holds, |it, items, texts| {
+            let fits = it.journal().check_event_limit();
             match fits.and_then(|()| HoldRequest::decode(items, texts)) {
-                Ok(request) => applier.purchases().hold(&request, &mut scratch),
-                Err(refusal) => applier.checkout().answer_items(&refusal, items.len()),
+                Ok(request) if items[0].is_hold() => it.purchases().hold(&request, &mut demand),
+                Ok(request) => it.older().apply_cart(&request, &mut demand),
+                Err(refusal) => it.checkout().answer_items(&refusal, items.len()),
             }
         });
-        scratch.demand.forget_cart();
-        self.entry.demand = scratch.demand;
+        demand.forget_cart();
+        self.entry.demand = demand;
         items.len() as u32
+    }
+
+    fn apply_sale_command(&mut self, command: &SaleCommand) -> Decision {
+        match self.planning().find_sale(command)? {
+            Some(sale) if self.drops.has(sale.id) => self.planning().command_drop(sale, command),
+            stored => self.older().command_sale(stored, command),
+        }
+    }
+
+    fn apply_reserves<T>(&mut self, items: &[T], decode: impl Fn(&T) -> ReserveCommand) -> u32 {
+        self.apply_prefetched(
+            items,
+            |it, next| {
+                it.limit_check().prefetch_portions(next.iter().map(|item| (&decode(item)).into()))
+            },
+            |it, item, texts| it.older().reserve(&decode(item), texts),
+        )
     }
 
     fn apply_baskets(&mut self, items: &[BasketCommand]) -> u32 {
         let mut demand = take(&mut self.entry.demand);
-        let prefetch = |it: &Self, next: &[_]| it.limit_check().prefetch_baskets(next, |item| item);
-        self.apply_runs(items, BasketCommand::shared, prefetch, |applier, items, texts| {
-            let mut checkout = applier.checkout();
-            let result = checkout.reserve_basket(items, texts, &mut demand);
-            checkout.answer_basket(&items[0], result, &demand);
+        let no_prefetch = |_: &Self, _: &[_]| ();
+        self.apply_runs(items, BasketCommand::shared, no_prefetch, |it, items, texts| {
+            it.older().reserve_basket(items, texts, &mut demand);
         });
         self.entry.demand = demand;
         items.len() as u32

@@ -19,9 +19,7 @@ use crate::borders::Ledger;
 use crate::rules::rooms::{HolderNews, JoinRules, PlaceGivers};
 use crate::state::catalogue::{LedgerSale, ProductState, ProductTiers};
 use crate::state::limits::PaddedUsers;
-use crate::views::book::IdLookup;
 use crate::views::shelf::{JointUnits, ProductDeal};
-use crate::vocabulary::command::{BasketCommand, ReserveCommand};
 use crate::vocabulary::effect::LineVisit;
 use crate::vocabulary::settings::LedgerSettings;
 
@@ -42,8 +40,6 @@ macro_rules! forward {
 }
 
 forward! { to book():
-    fn look_up_basket(items: &[BasketCommand], texts: &[TextFields<'_>]) -> IdLookup;
-    fn look_up_id(command: &ReserveCommand, texts: TextFields<'_>) -> IdLookup;
     fn has_due_holds() -> bool;
     fn return_terms(product: ProductId) -> Answer;
     fn reservation_texts(id: ReservationId) -> TextFields<'_>;
@@ -62,7 +58,6 @@ forward! { to drops:
 forward! { to limit_check():
     fn padded_users() -> Option<Arc<PaddedUsers>>;
     fn sale_units(sale: u64, user: u64) -> u64;
-    fn prefetch_reserves(commands: impl Iterator<Item = ReserveCommand> + Clone);
 }
 
 forward! { to limits:

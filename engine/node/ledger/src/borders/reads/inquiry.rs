@@ -1,18 +1,18 @@
-//! Tells staff which answer a reserve would get. It passes a basket of one item to the rule, and
-//! changes nothing.
+//! Tells staff which answer a hold of one item would get. It changes nothing.
 
-use sluice_protocol::ProductId;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
 use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{ProductId, RefusedField};
 
 use crate::borders::Ledger;
 use crate::rules::admission::{AdmissionView, LedgerView, check_units};
 use crate::state::catalogue::NO_SALE;
 use crate::views::demand::{BasketDemand, ProductDemand};
-use crate::vocabulary::command::{ReserveCommand, TicketVerdict};
+use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::formats::Rules;
-use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ToAnswer};
+use crate::vocabulary::new_order::NewOrder;
+use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ToAnswer, check_quantity, ensure};
 
 impl Ledger {
     /// Judges a purchase as if the user had a valid ticket. `None` if holds must expire first.
@@ -32,17 +32,15 @@ impl Ledger {
             reply
         };
         let quantity = item.quantity();
-        let command =
-            ReserveCommand { id: 1, product: product.0, user, quantity, ticket, hold_ms: None };
-        if let Err(invalid) = command.check_fields(false) {
+        let has_product = ensure(product.0 != 0, Refusal::missing(RefusedField::Product));
+        if let Err(invalid) = has_product.and_then(|()| check_quantity(quantity.into(), 1)) {
             return Some(reply(Err(invalid), product));
         }
         let mut demand = BasketDemand::default();
         demand.deals.extend(item.asks_deal().then_some(product.0));
-        let items = [command.into()];
-        if let Err(whole) =
-            self.market().assess_basket((&items, &[]), &[], &Rules::LATEST, &mut demand)
-        {
+        demand.begin(std::iter::once((product.0, quantity, ticket)));
+        let order = &NewOrder::new(0, 1, user);
+        if let Err(whole) = self.market().assess_order(order, &[], &Rules::LATEST, &mut demand) {
             return Some(reply(Err(whole), product));
         }
 
@@ -78,7 +76,7 @@ impl Ledger {
         Some(reply.with_line_fault(line_fault))
     }
 
-    /// The checks that a basket meets after it has passed the rule.
+    /// The checks that a hold meets after it has passed the rule.
     fn verdict_after_rule(&self, demand: &BasketDemand) -> Decision {
         demand.products.iter().try_for_each(|it| self.market().check_lag(it.product))?;
         if self.orders.len() as usize + demand.portions().len()

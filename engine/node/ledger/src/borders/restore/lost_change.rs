@@ -147,8 +147,8 @@ impl EntryApplier<'_, '_> {
             }
             Definition::Tier(tier) => {
                 let tier = PutTierItem::new(product, tier.tier, tier.terms());
-                let slot = self.warehouse().check_tier(&tier)?;
-                Ok(slot.is_some_and(|slot| self.warehouse().store_tier(slot, &tier) != 0))
+                let slot = self.older().check_tier(&tier)?;
+                Ok(slot.is_some_and(|slot| self.older().store_tier(slot, &tier) != 0))
             }
             Definition::ReturnTerms(terms) => {
                 let period_ms = terms.period_ms();
@@ -331,7 +331,7 @@ impl EntryApplier<'_, '_> {
             return Ok(has_changed);
         }
         self.leave_sale(product)?;
-        Ok(self.planning().add_product(id, product)?.has_changed())
+        Ok(self.older().add_product(id, product)?.has_changed())
     }
 
     /// Returns the id of the sale, and whether it has changed.
@@ -350,7 +350,7 @@ impl EntryApplier<'_, '_> {
         if definition.limit() == old_limit {
             return Ok((id, has_changed));
         }
-        self.planning().set_sale_limit(sale, definition.limit())?;
+        self.older().set_sale_limit(sale, definition.limit())?;
         Ok((id, true))
     }
 

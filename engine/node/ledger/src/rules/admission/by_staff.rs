@@ -2,7 +2,6 @@
 //! limits. `docs/reference/deals.md` has the rules. Nothing here changes the ledger.
 
 use sluice_protocol::deal::Binding;
-use sluice_protocol::text::BuyerKey;
 
 use super::Market;
 use super::ledger_view::LedgerView;
@@ -11,21 +10,19 @@ use crate::state::catalogue::{NO_ROUND, ProductState};
 use crate::views::demand::{
     BasketDemand, OldPortion, ProductDemand, RequestSoFar, TierOffer, units_where,
 };
-use crate::vocabulary::command::BasketCommand;
+use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::Refusal;
 
 impl Market<'_> {
-    /// Like [`Self::assess_basket`]. The order belongs to no round and no tier.
+    /// Like [`Self::assess_order`]. The order belongs to no round and no tier.
     pub(crate) fn assess_staff_order(
         &self,
-        (items, keys): (&[BasketCommand], &[BuyerKey]),
+        order: &NewOrder<'_>,
         old: &[OldPortion],
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
         let limits = self.limit_check();
-        let user = items[0].reserve.user;
-        let reserves = items.iter().map(|item| &item.reserve);
-        demand.begin(reserves.map(|reserve| (reserve.product, reserve.quantity, reserve.ticket)));
+        let NewOrder { user, keys, .. } = *order;
         limits.find_products(demand, true);
         demand.check_quantities()?;
         limits.collect_keys(demand, user, keys, &[])?;

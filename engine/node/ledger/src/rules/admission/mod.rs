@@ -1,7 +1,7 @@
 //! Admission: whether a user may have units.
 //!
-//! [`check_item`] is the only list of the checks. It decides one item. A basket or a change calls
-//! it for each ordered product, and a reserve is a basket of one item.
+//! [`check_item`] is the only list of the checks. It decides one item. An order calls it for each
+//! ordered product.
 //!
 //! The rule reads two things. A [`ProductDemand`](crate::demand::ProductDemand) says what the
 //! request wants of a product, and what the product offers. An [`AdmissionView`] looks up the rest,
@@ -13,19 +13,19 @@
 //! | the replica, before the log | the ledger | it proposes the request |
 //! | the ledger, in a log entry | the ledger | it expires due holds, and checks again |
 //!
-//! - `rule`: the checks, in their order; `ledger_view`: the ledger as a view, and a reserve
-//! - `basket`: the demand of a cart, a basket or a change; `late`: that of a late payment
+//! - `rule`: the checks, in their order; `ledger_view`: the ledger as a view
+//! - `order`: the demand of a hold or an exchange; `late`: that of a late payment
 //! - `by_staff`: that of an order by staff; `list_entry`: that of a cart that wants to wait
 //! - `lists`: when a list comes before other buyers
 //!
 //! The caller has already checked that the id has no outcome. So no check can hide one.
 
-mod basket;
 mod by_staff;
 mod late;
 mod ledger_view;
 mod list_entry;
 mod lists;
+mod order;
 mod rule;
 
 use crate::borrower::borrower;
@@ -34,7 +34,7 @@ use crate::views::limit_check::LimitCheck;
 use crate::views::shelf::Shelf;
 
 pub(crate) use self::late::{LateGoods, LateRounds, LostGoods};
-pub(crate) use self::ledger_view::{LedgerView, Promises};
+pub(crate) use self::ledger_view::LedgerView;
 pub(crate) use self::rule::check_units;
 pub use rule::{AdmissionView, NO_COMPONENTS, check_basket, check_item};
 

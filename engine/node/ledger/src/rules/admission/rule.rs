@@ -1,7 +1,7 @@
 //! The checks of admission, in the order of "Order of the checks" in `docs/internals/protocol.md`.
 //!
 //! Nothing here changes anything, or allocates. The functions are inlined into each caller, so a
-//! reserve pays for no components, and a net thread for no check whose facts its view lacks.
+//! net thread pays for no check whose facts its view lacks.
 
 use std::iter::{self, Empty};
 

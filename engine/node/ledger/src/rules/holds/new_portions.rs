@@ -9,18 +9,19 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationState, Texts, UserId};
 
 use super::Holds;
+use crate::rules::journal::TextSource;
 use crate::state::catalogue::{is_of_drop, own_tier};
-use crate::state::records::{IdPayload, OutcomeRecord};
+use crate::state::records::{IdPayload, IdUse, OutcomeRecord};
 use crate::views::demand::{BasketDemand, OldPortion};
-use crate::vocabulary::command::BasketCommand;
 use crate::vocabulary::effect::LedgerChange;
+use crate::vocabulary::new_order::NewOrder;
 
 impl Holds<'_, '_> {
     /// Cancels the old portions and holds the new ones. Returns the slot of the first. A shortfall
     /// is paid last, so that the hold can keep the units that it had.
     pub(crate) fn replace_portions(
         &mut self,
-        first: &BasketCommand,
+        order: &NewOrder<'_>,
         texts: TextFields<'_>,
         demand: &BasketDemand,
         terms: &HoldTerms,
@@ -35,12 +36,12 @@ impl Holds<'_, '_> {
         for portion in old {
             self.end_portion(portion.slot, change, self.log.at_ms());
         }
-        let head = self.insert_portions(first, TextFields { note, ..texts }, demand, terms, None);
+        let head = self.insert_portions(order, TextFields { note, ..texts }, demand, terms, None);
         let records = &mut self.orders;
-        let anchor = records.find(first.reserve.id).expect("a change has found its hold");
+        let anchor = records.find(order.id).expect("a change has found its hold");
         records.set_anchor(anchor, head);
-        let has_other_buyer = self.log.rules().payments_keep_users
-            && records.get(old[0].slot).user != first.reserve.user;
+        let has_other_buyer =
+            self.log.rules().payments_keep_users && records.get(old[0].slot).user != order.user;
         records.inherit_notices(old[0].slot, head, has_other_buyer);
         old.iter().for_each(|portion| self.pay_shortfall(portion.product));
         head
@@ -49,15 +50,14 @@ impl Holds<'_, '_> {
     /// Holds the units of all portions, and returns the slot of the first.
     pub(crate) fn insert_portions(
         &mut self,
-        first: &BasketCommand,
+        order: &NewOrder<'_>,
         texts: TextFields<'_>,
         demand: &BasketDemand,
         terms: &HoldTerms,
         part_of: Option<ReplacementKind>,
     ) -> u32 {
-        let order = first.reserve.id.into();
-        let user = first.reserve.user;
-        let version = first.version;
+        let NewOrder { user, version, .. } = *order;
+        let order = order.id.into();
         let portions = demand.portions().len() as u16;
         let deadline_ms = terms.deadline_ms;
         let mut link = take(&mut self.entry.link_buffer);
@@ -77,7 +77,7 @@ impl Holds<'_, '_> {
             let is_queued = version == 1 && product.queues_holds_of(terms.length_ms);
 
             let payload =
-                IdPayload { id: id.0, product: product.id, quantity, ..(&first.reserve).into() };
+                IdPayload { kind: IdUse::Reserve, id: id.0, product: product.id, user, quantity };
             let state = ReservationState::Held;
             let sequence = self.log.sequence() + 1;
             let mut record =
@@ -96,17 +96,25 @@ impl Holds<'_, '_> {
             let own = TextFields { product: &[], id: name, keys: &demand.keys, ..texts };
             let own = with_ledger_texts(own, &mut link, label, reference);
             let payment = if demand.is_by_staff { texts.payment } else { own.payment };
-            self.store_texts(slot, TextFields { payment, ..own });
+            let own = TextFields { payment, ..own };
+            self.store_texts(slot, own);
             self.add_key_units(slot, quantity.into());
             let is_first = !is_component && part_of.is_none();
             self.count_hold(slot, wanted.round, wanted.begins_hold && is_first);
             self.schedule_hold(product_slot, slot, terms.length_ms, is_queued);
-            self.journal().emit_about(LedgerChange::Reserved { deadline_ms }, slot);
+            let fields = (UserId(user), quantity.into(), id);
+            let source = TextSource::Buyer(&own.for_clients());
+            self.journal().emit(
+                LedgerChange::Reserved { deadline_ms },
+                product_slot,
+                fields,
+                source,
+            );
             self.entry.effects.on_known_id(id, true);
             head.get_or_insert(slot);
         }
         self.entry.link_buffer = link;
-        let head = head.expect("a basket has a portion");
+        let head = head.expect("an order has a portion");
         if demand.products.iter().any(|wanted| wanted.tier != 0) {
             self.journal().announce_tiers(head);
         }

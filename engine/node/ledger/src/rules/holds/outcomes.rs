@@ -39,19 +39,8 @@ impl Holds<'_, '_> {
         }
     }
 
-    pub(crate) fn resolve(&mut self, id: u128, texts: &TextFields<'_>) -> Decision {
-        self.journal().check_id(id, texts)?;
-        let current = self.find_current(id);
-        let stock_change = current.filter(|(_, record)| record.kind().is_stock_change());
-        match stock_change.or_else(|| self.orders.find_folded(id)).or(current) {
-            Some((slot, paid)) if paid.has_state(Confirmed) => Err(self.orders.already_sold(slot)),
-            Some((slot, record)) => self.pin_outcome(slot, &record),
-            None => self.insert_tombstone(id, texts),
-        }
-    }
-
     /// Stores a tombstone for an unknown id, so that the id cannot be used later.
-    fn insert_tombstone(&mut self, id: u128, texts: &TextFields<'_>) -> Decision {
+    pub(crate) fn insert_tombstone(&mut self, id: u128, texts: &TextFields<'_>) -> Decision {
         self.book().check_id_time(id)?;
         ensure(self.book().has_tombstone_capacity(), Refusal::Full)?;
         let tombstone = OutcomeRecord::tombstone(id, self.log.at_ms());
@@ -64,7 +53,7 @@ impl Holds<'_, '_> {
     /// Returns the outcome for a cancel or a resolve. If the outcome is a refusal, this method pins
     /// it. Otherwise the ledger could evict the refusal, and a delayed reserve request with this id
     /// could then take units. The answer is `Full` if there is no space for another tombstone.
-    fn pin_outcome(&mut self, slot: u32, record: &OutcomeRecord) -> Decision {
+    pub(crate) fn pin_outcome(&mut self, slot: u32, record: &OutcomeRecord) -> Decision {
         mutant!(RefusalNotPinned => return Err(self.book().earlier_outcome(record)));
         if record.is_evictable() {
             ensure(self.book().has_tombstone_capacity(), Refusal::Full)?;

@@ -1,4 +1,4 @@
-//! Orders: reservations of several portions. `docs/reference/checkout.md` has their rules.
+//! Orders, which have one or more portions. `docs/reference/checkout.md` has their rules.
 //!
 //! A *portion* is what an order has of one product. The protocol calls it a line. Each portion is
 //! an ordinary record, whose fifth text links it to its order. The ids of the other portions follow
@@ -6,18 +6,15 @@
 //! After a change, the record with the id of the order is its *anchor*: it is cancelled, is in no
 //! list, and points to the head.
 //!
-//! - `new_hold`: admits and stores the hold of a cart or a basket
-//! - `basket`, `reserve`: the requests that name their own ids; `confirm`: sells such an order
-//! - `changes`: moves and extends a hold
+//! - `new_hold`: admits and stores an order; `payment_checks`: its keys, when it is paid
+//! - `changes`: renews and extends a hold
 //! - `returns`: takes sold units back; `sold_order`: checks them against their order
 //! - `replacements`: exchanges, transfers and orders by staff
 
-mod basket;
 mod changes;
-mod confirm;
 mod new_hold;
+mod payment_checks;
 mod replacements;
-mod reserve;
 mod returns;
 mod sold_order;
 
@@ -31,7 +28,7 @@ use crate::views::book::OrderBook;
 use crate::views::limit_check::LimitCheck;
 use crate::views::shelf::Shelf;
 
-pub(crate) use self::new_hold::BasketFailure;
+pub(crate) use self::new_hold::OrderRefusal;
 pub(crate) use self::returns::RunRefusal;
 
 borrower! {

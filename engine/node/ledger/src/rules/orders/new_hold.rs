@@ -1,11 +1,11 @@
-//! The steps that the hold of a cart shares with a basket: `admit_basket`, `check_new_portions`,
-//! and then `store_basket`, which is the first to change anything.
+//! The steps by which each order takes its units: `admit_order`, `check_new_portions`, and then
+//! `store_order`, which is the first to change anything.
 //!
 //! If due holds may have caused a refusal, admission expires those of all products, because each
 //! can count towards the limit of a sale. If too many are due for one entry, the answer is `Busy`.
 
 use sluice_protocol::InvalidCause;
-use sluice_protocol::text::{BuyerKey, TextFields};
+use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::TicketFault;
 
 use super::Checkout;
@@ -13,30 +13,30 @@ use crate::rules::admission::Market;
 use crate::rules::holds::HoldTerms;
 use crate::state::catalogue::{LedgerProduct, NO_SALE};
 use crate::views::demand::{BasketDemand, LentTicket, OldPortion, ProductDemand, ticket_units};
-use crate::vocabulary::command::BasketCommand;
+use crate::vocabulary::new_order::{NewOrder, WantedItem};
 use crate::vocabulary::outcome::{Outcome, Refusal, ToAnswer, ensure};
 
 impl Checkout<'_, '_> {
-    /// A new basket has the strictest terms of its ordered products. Refuses if it
-    /// names a hold time that one of them does not allow.
+    /// A new hold has the strictest terms of its ordered products. Refuses if it names a hold time
+    /// that one of them does not allow.
     pub(crate) fn new_hold_terms(
         &self,
-        first: &BasketCommand,
+        own_ms: Option<u32>,
         demand: &BasketDemand,
     ) -> Result<HoldTerms, Refusal> {
         let ordered = demand.ordered().iter();
-        let length_ms = match first.own_hold_ms() {
+        let length_ms = match own_ms {
             Some(own_ms) => {
                 let strictest =
                     ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max(it.round));
-                let strictest = strictest.expect("a basket has an item");
+                let strictest = strictest.expect("an order has an item");
                 self.stock.check_hold_time(strictest.known_slot(), strictest.round, own_ms)?;
                 own_ms
             }
             None => {
                 let hold_times =
                     ordered.map(|wanted| self.product_of(wanted).hold_ms_in(wanted.round));
-                hold_times.min().expect("a basket has an item")
+                hold_times.min().expect("an order has an item")
             }
         };
         Ok(HoldTerms {
@@ -97,17 +97,19 @@ impl Checkout<'_, '_> {
         self.stock.get(wanted.known_slot())
     }
 
-    /// Decides a basket or a change. The refusals of its items are in `demand`. The error is the
-    /// answer if it fails as a whole.
+    /// Decides an order with these items. Their refusals are in `demand`. The error is the answer
+    /// if it fails as a whole.
     #[inline]
-    pub(crate) fn admit_basket(
+    pub(crate) fn admit_order(
         &mut self,
-        request: (&[BasketCommand], &[BuyerKey]),
+        order: &NewOrder<'_>,
+        items: &(impl Iterator<Item = WantedItem> + Clone),
         old: &[OldPortion],
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
         self.admit(demand, |market, demand| {
-            market.assess_basket(request, old, market.log.rules(), demand)
+            demand.begin(items.clone());
+            market.assess_order(order, old, market.log.rules(), demand)
         })
     }
 
@@ -133,27 +135,22 @@ impl Checkout<'_, '_> {
         }
     }
 
-    /// Answers each item of the basket or the cart with this first item.
-    #[inline]
-    pub(crate) fn answer_basket(
+    /// Answers each of the `count` items of a refused order.
+    pub(crate) fn answer_refused_order(
         &mut self,
-        first: &BasketCommand,
-        result: Result<impl ToAnswer, BasketFailure>,
+        refusal: OrderRefusal,
+        count: usize,
         demand: &BasketDemand,
     ) {
-        let count = first.item_count.into();
-        match result {
-            Ok(outcome) => self.answer_items(&outcome, count),
-            Err(BasketFailure::Whole(refusal)) => self.answer_items(&refusal, count),
-            Err(BasketFailure::Items(_)) => {
+        match refusal {
+            OrderRefusal::Whole(refusal) => self.answer_items(&refusal, count),
+            OrderRefusal::Items(_) => {
                 demand.refused_items().for_each(|item| self.answer_items(&item, 1));
             }
-            Err(BasketFailure::HoldTime(_)) => {
+            OrderRefusal::HoldTime { hold_ms, .. } => {
                 let items = demand.answers(|nth| {
                     let wanted = &demand.products[nth];
-                    self.stock
-                        .check_hold_time(wanted.known_slot(), wanted.round, first.hold_ms)
-                        .err()
+                    self.stock.check_hold_time(wanted.known_slot(), wanted.round, hold_ms).err()
                 });
                 items.collect::<Vec<_>>().iter().for_each(|item| self.answer_items(item, 1));
             }
@@ -165,36 +162,43 @@ impl Checkout<'_, '_> {
         (0..count).for_each(|_| self.entry.effects.on_answer(answer));
     }
 
-    /// Holds a basket that has passed all checks, and uses its tickets. Returns the slot of the new
+    /// Holds an order that has passed all checks, and uses its tickets. Returns the slot of the new
     /// head, and the outcome.
-    pub(crate) fn store_basket(
+    pub(crate) fn store_order(
         &mut self,
-        first: &BasketCommand,
+        order: &NewOrder<'_>,
         texts: TextFields<'_>,
         demand: &BasketDemand,
         terms: &HoldTerms,
         old: &[OldPortion],
     ) -> (u32, Outcome) {
         let head = if old.is_empty() {
-            self.holds().insert_portions(first, texts, demand, terms, None)
+            self.holds().insert_portions(order, texts, demand, terms, None)
         } else {
-            self.holds().replace_portions(first, texts, demand, terms, old)
+            self.holds().replace_portions(order, texts, demand, terms, old)
         };
-        for sale in demand.products.iter().map(|product| product.sale) {
-            if sale != NO_SALE && self.rooms.has_rooms() && ticket_units(demand, old, sale) > 0 {
-                let holder = LentTicket::holder_in(&demand.lent_tickets, sale, first.reserve.user);
-                if holder != first.reserve.user && self.rooms.ticket_tier(sale, holder).is_some() {
-                    self.journal().announce_ticket_move(sale, holder, holder);
-                }
-                if self.rooms.use_ticket(sale, holder) {
-                    self.reception().report_used_ticket(sale, holder);
-                    self.reception().report_used_ticket(sale, first.reserve.user);
-                }
-            }
+        if self.rooms.has_rooms() {
+            self.use_tickets(order.user, old, demand);
         }
         let sequence = self.orders.get(head).sequence;
-        let is_forgotten_early = self.book().may_be_forgotten_early(first.reserve.id);
+        let is_forgotten_early = self.book().may_be_forgotten_early(order.id);
         (head, Outcome::Reserved { sequence, deadline_ms: terms.deadline_ms, is_forgotten_early })
+    }
+
+    fn use_tickets(&mut self, user: u64, old: &[OldPortion], demand: &BasketDemand) {
+        for sale in demand.products.iter().map(|product| product.sale) {
+            if sale == NO_SALE || ticket_units(demand, old, sale) == 0 {
+                continue;
+            }
+            let holder = LentTicket::holder_in(&demand.lent_tickets, sale, user);
+            if holder != user && self.rooms.ticket_tier(sale, holder).is_some() {
+                self.journal().announce_ticket_move(sale, holder, holder);
+            }
+            if self.rooms.use_ticket(sale, holder) {
+                self.reception().report_used_ticket(sale, holder);
+                self.reception().report_used_ticket(sale, user);
+            }
+        }
     }
 
     /// Whether a user would get the tier with which another one has come through a room. That one
@@ -215,20 +219,30 @@ impl Checkout<'_, '_> {
             && with_tier.any(|it| self.drops.room_terms(it.sale).is_some() && is_of_other(it.sale))
     }
 
-    /// The last checks of a basket whose units are available. Their refusals are not stored.
+    /// The last checks of an order whose units are available. Their refusals are not stored.
+    #[inline]
     pub(crate) fn check_new_portions(
         &self,
-        items: &[BasketCommand],
+        order: &NewOrder<'_>,
         old: &[OldPortion],
         demand: &BasketDemand,
-    ) -> Result<HoldTerms, BasketFailure> {
-        let first = &items[0];
-        if old.first().is_some_and(|it| self.orders.is_offer_to_other(it.slot, first.reserve.user))
-        {
-            return Err(Refusal::invalid(InvalidCause::WaitingUser, 0).into());
+    ) -> Result<HoldTerms, OrderRefusal> {
+        self.check_precedence(order.user, old, demand)?;
+        self.check_time_and_space(order, old, demand)
+    }
+
+    /// Refuses if the units are meant for another buyer, or must wait for an order system.
+    pub(crate) fn check_precedence(
+        &self,
+        user: u64,
+        old: &[OldPortion],
+        demand: &BasketDemand,
+    ) -> Result<(), Refusal> {
+        if old.first().is_some_and(|it| self.orders.is_offer_to_other(it.slot, user)) {
+            return Err(Refusal::invalid(InvalidCause::WaitingUser, 0));
         }
-        if self.rooms.has_rooms() && self.passes_tier_on(first.reserve.user, old, demand) {
-            return Err(Refusal::BadTicket { fault: TicketFault::WrongUser }.into());
+        if self.rooms.has_rooms() && self.passes_tier_on(user, old, demand) {
+            return Err(Refusal::BadTicket { fault: TicketFault::WrongUser });
         }
         for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
             self.market().check_lag(wanted.product)?;
@@ -236,36 +250,41 @@ impl Checkout<'_, '_> {
         if self.lists.has_waiting_carts() {
             self.market().spare_waiting_carts(demand)?;
         }
-        for item in demand.ordered().iter().filter(|it| self.rooms.has_rooms() && it.needs_ticket())
-        {
-            let holder = LentTicket::holder_in(&demand.lent_tickets, item.sale, first.reserve.user);
+        if !self.rooms.has_rooms() {
+            return Ok(());
+        }
+        for item in demand.ordered().iter().filter(|it| it.needs_ticket()) {
+            let holder = LentTicket::holder_in(&demand.lent_tickets, item.sale, user);
+            let ticket = (holder, item.ticket_units);
             let parts = demand.products.iter().map(|it| ((it.known_slot(), it.tier), it.growth()));
-            self.room_check().spare_admitted_buyers(
-                item.sale,
-                (holder, item.ticket_units),
-                parts,
-            )?;
+            self.room_check().spare_admitted_buyers(item.sale, ticket, parts)?;
         }
-        if first.confirms && self.sales.has_key_limits() {
-            self.limit_check().check_required_keys(demand)?;
-        }
+        Ok(())
+    }
+
+    /// Returns the terms of the hold, if its products allow them and the ledger can store it.
+    pub(crate) fn check_time_and_space(
+        &self,
+        order: &NewOrder<'_>,
+        old: &[OldPortion],
+        demand: &BasketDemand,
+    ) -> Result<HoldTerms, OrderRefusal> {
         let terms = match old.first() {
-            None => self.new_hold_terms(first, demand).map_err(BasketFailure::HoldTime)?,
+            None => self.new_hold_terms(order.hold_ms, demand).map_err(|first| {
+                let hold_ms = order.hold_ms.expect("products allow their own hold times");
+                OrderRefusal::HoldTime { first, hold_ms }
+            })?,
             Some(head) => self.changed_hold_terms(head.slot, demand)?,
         };
-        self.book().check_portion_ids(first.reserve.id, first.version, demand.portions().len())?;
-        let is_single_use = items.iter().any(|item| self.book().is_single_use(item.reserve.ticket));
+        self.book().check_portion_ids(order.id, order.version, demand.portions().len())?;
         if old.is_empty() {
-            self.book().check_new_hold(first.reserve.id, is_single_use)?;
+            self.book().check_new_hold(order.id, order.has_single_use_ticket)?;
         }
         // Only the units of an unlimited product can exceed what a unit count can have.
         let has_keys = !demand.keys.is_empty();
         let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0 || has_keys);
         for wanted in growing.filter(|wanted| self.is_unlimited(wanted)) {
-            ensure(
-                self.limit_check().can_count(first.reserve.user, demand, wanted),
-                Refusal::Full,
-            )?;
+            ensure(self.limit_check().can_count(order.user, demand, wanted), Refusal::Full)?;
         }
         ensure(self.book().has_capacity_for(demand.records()), Refusal::Full)?;
         Ok(terms)
@@ -276,37 +295,40 @@ impl Checkout<'_, '_> {
         self.stock.get(wanted.known_slot()).is_unlimited()
     }
 
-    /// Reports the units that the portions have taken, except those of the first `skipped`
-    /// portions.
-    pub(crate) fn report_taken(&mut self, demand: &BasketDemand, skipped: usize) {
-        for (wanted, units, _) in demand.portions().skip(skipped) {
-            if !self.is_unlimited(wanted) {
-                self.entry.effects.on_available_change(wanted.product.into(), -i64::from(units));
-            }
+    /// Reports the units that the portions have taken.
+    pub(crate) fn report_taken(&mut self, demand: &BasketDemand) {
+        demand.portions().for_each(|(wanted, units, _)| self.report_taken_units(wanted, units));
+    }
+
+    #[inline]
+    pub(crate) fn report_taken_units(&mut self, wanted: &ProductDemand, units: u32) {
+        if !self.is_unlimited(wanted) {
+            self.entry.effects.on_available_change(wanted.product.into(), -i64::from(units));
         }
     }
 }
 
-/// Why a basket has taken no units.
+/// Why an order has taken no units.
 #[derive(Clone, Copy)]
-pub(crate) enum BasketFailure {
+pub(crate) enum OrderRefusal {
     /// The refusal of all items.
     Whole(Refusal),
     /// The reason of the first failed item. The demand knows the others.
     Items(Refusal),
-    /// The basket names a hold time that some of its products do not allow.
-    HoldTime(Refusal),
+    /// The order names a hold time that some of its products do not allow.
+    HoldTime { first: Refusal, hold_ms: u32 },
 }
 
-impl BasketFailure {
+impl OrderRefusal {
     /// The refusal of a request that has only one.
-    pub(super) fn refusal(self) -> Refusal {
-        let (Self::Whole(refusal) | Self::Items(refusal) | Self::HoldTime(refusal)) = self;
+    pub(crate) fn refusal(self) -> Refusal {
+        let (Self::Whole(refusal) | Self::Items(refusal) | Self::HoldTime { first: refusal, .. }) =
+            self;
         refusal
     }
 }
 
-impl From<Refusal> for BasketFailure {
+impl From<Refusal> for OrderRefusal {
     fn from(refusal: Refusal) -> Self {
         Self::Whole(refusal)
     }

@@ -18,14 +18,15 @@ use sluice_protocol::text::{BuyerKey, ReservationKey, TextFields, is_staff_reaso
 use sluice_protocol::{InvalidCause, RefusedField, Texts};
 
 use super::Checkout;
-use super::new_hold::BasketFailure;
+use super::new_hold::OrderRefusal;
 use super::returns::RunRefusal;
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan};
 use crate::rules::holds::HoldTerms;
 use crate::state::catalogue::is_of_drop;
 use crate::state::records::IdUse;
 use crate::views::demand::{BasketDemand, OldPortion, ProductDemand};
-use crate::vocabulary::command::{BasketCommand, item_without_ticket, texts_of};
+use crate::vocabulary::command::{TicketVerdict, texts_of};
+use crate::vocabulary::new_order::{NewOrder, WantedItem};
 use crate::vocabulary::outcome::{Outcome, Refusal, RefusedItem, ensure};
 
 /// An exchange or a transfer whose fields are valid.
@@ -59,6 +60,11 @@ impl ReplaceRequest<'_> {
 
     fn owner(&self, old_owner: u64) -> u64 {
         self.first.recipient().map_or(old_owner, |user| user.0)
+    }
+
+    fn new_order<'k>(&self, plan: &ReturnPlan, keys: &'k [BuyerKey]) -> NewOrder<'k> {
+        let order = NewOrder::new(self.id(), 1, self.owner(plan.order.user));
+        NewOrder { keys, is_sold_at_once: true, ..order }
     }
 }
 
@@ -94,18 +100,21 @@ impl Checkout<'_, '_> {
             let failures = plan.demand.answers(|nth| plan.failures[nth]);
             return Err(refuse_items(items, 0, request.old_units.len(), failures, refusal));
         }
-        let basket = new_items(&request, &plan);
+        let wanted = new_items(&request, &plan);
         let mut old = self.returned_portions(&request, &plan);
-        let grown_limits = self.limits_of_grown_sales(&request, &basket, &old);
+        let grown_limits = self.limits_of_grown_sales(&request, &wanted, &old);
         let mut keys = own.keys.to_vec();
         if request.is_by_staff() || grown_limits.iter().any(KeyLimit::renews) {
             self.leave_old_periods(&mut old, &mut keys);
         }
         let mut demand = BasketDemand::default();
         demand.ignores_closing = request.first.is_after_closing();
-        let admit =
-            if request.is_by_staff() { Self::admit_staff_order } else { Self::admit_basket };
-        if let Err(reason) = admit(self, (&basket, &keys), &old, &mut demand) {
+        let order = &request.new_order(&plan, &keys);
+        let admission = match request.is_by_staff() {
+            true => self.admit_staff_order(order, &wanted, &old, &mut demand),
+            false => self.admit_order(order, &wanted.iter().copied(), &old, &mut demand),
+        };
+        if let Err(reason) = admission {
             return Err(self.refuse_return((request.id(), request.texts.id), reason).into());
         }
         if let Some((_, refusal)) = demand.first_failure() {
@@ -115,12 +124,11 @@ impl Checkout<'_, '_> {
             return Err(refuse_items(items, request.old_items, named, failures, refusal));
         }
         self.limit_check().check_keys_for(grown_limits.iter(), &demand.keys)?;
-        let terms =
-            self.check_new_portions(&basket, &[], &demand).map_err(BasketFailure::refusal)?;
+        let terms = self.check_new_portions(order, &[], &demand).map_err(OrderRefusal::refusal)?;
         self.book().check_portion_ids(request.return_id.id().0, 1, plan.portions().len())?;
         let records = plan.records(request.first.line.keeps_limit()) + demand.records();
         ensure(self.book().has_capacity_for(records), Refusal::Full)?;
-        Ok(self.execute_replacement(&request, &plan, &basket[0], &demand, &terms))
+        Ok(self.execute_replacement(&request, &plan, order, &demand, &terms))
     }
 
     fn plan_old_order(&mut self, request: &ReplaceRequest<'_>) -> Result<ReturnPlan, Refusal> {
@@ -143,7 +151,7 @@ impl Checkout<'_, '_> {
         &mut self,
         request: &ReplaceRequest<'_>,
         plan: &ReturnPlan,
-        first: &BasketCommand,
+        order: &NewOrder<'_>,
         demand: &BasketDemand,
         terms: &HoldTerms,
     ) -> Outcome {
@@ -160,8 +168,8 @@ impl Checkout<'_, '_> {
         let outcome = self.record_return(&item, request.return_name(), plan, is_whole, Some(kind));
         let TextFields { id, payment, .. } = request.texts;
         let texts = TextFields { id, user, note, payment, ..TextFields::NONE };
-        let head = self.holds().insert_portions(first, texts, demand, terms, Some(kind));
-        self.report_taken(demand, 0);
+        let head = self.holds().insert_portions(order, texts, demand, terms, Some(kind));
+        self.report_taken(demand);
         if let Some(sold) = sale.filter(|_| !request.is_by_staff()) {
             let sold = Texts::from(self.orders.texts().get(sold));
             self.orders.mark_as_paid(head, sold.fields().payment_text().expect("it is paid"));
@@ -284,7 +292,7 @@ impl Checkout<'_, '_> {
     fn limits_of_grown_sales(
         &self,
         request: &ReplaceRequest<'_>,
-        basket: &[BasketCommand],
+        wanted: &[WantedItem],
         old: &[OldPortion],
     ) -> Vec<KeyLimit> {
         if !self.log.rules().exchanges_need_keys
@@ -294,9 +302,7 @@ impl Checkout<'_, '_> {
             return Vec::new();
         }
         let mut demand = BasketDemand::default();
-        demand.begin(
-            basket.iter().map(|it| (it.reserve.product, it.reserve.quantity, it.reserve.ticket)),
-        );
+        demand.begin(wanted.iter().copied());
         self.limit_check().find_products(&mut demand, true);
         self.shelf().choose_rounds(&mut demand, old);
         let mut limits = Vec::new();
@@ -337,24 +343,22 @@ impl Checkout<'_, '_> {
         let are_new = items.iter().all(ReplaceItem::is_new_line);
         ensure(are_new && !named.is_empty() && own.keys.is_empty(), invalid)?;
         self.check_staff_order_id((id, own.id), user, &named)?;
-        let basket: Vec<_> = named
-            .iter()
-            .map(|(product, _, units)| item_without_ticket(id, *product, user, *units))
-            .collect();
+        let order = &NewOrder { is_sold_at_once: true, ..NewOrder::new(id, 1, user) };
         let mut demand = BasketDemand::default();
-        if let Err(refusal) = self.admit_staff_order((&basket, &[]), &[], &mut demand) {
+        if let Err(refusal) =
+            self.admit_staff_order(order, &without_tickets(&named), &[], &mut demand)
+        {
             return Err(self.refuse_return((id, own.id), refusal).into());
         }
         if let Some((_, refusal)) = demand.first_failure() {
             self.refuse_return((id, own.id), refusal);
             return Err(RunRefusal::Items(demand.refused_items().collect()));
         }
-        let terms =
-            self.check_new_portions(&basket, &[], &demand).map_err(BasketFailure::refusal)?;
+        let terms = self.check_new_portions(order, &[], &demand).map_err(OrderRefusal::refusal)?;
         let texts =
             TextFields { id: own.id, user: own.user, payment: own.payment, ..TextFields::NONE };
-        let head = self.holds().insert_portions(&basket[0], texts, &demand, &terms, None);
-        self.report_taken(&demand, 0);
+        let head = self.holds().insert_portions(order, texts, &demand, &terms, None);
+        self.report_taken(&demand);
         self.holds().confirm_held_order(head, None).expect("a shortfall leaves no free unit");
         Ok(Outcome::Done { sequence: self.orders.get(head).sequence })
     }
@@ -383,29 +387,33 @@ impl Checkout<'_, '_> {
             .map_or_else(|| self.book().check_id_time(id), |it| Err(self.earlier_refusal(it)))
     }
 
-    /// Like [`Self::admit_basket`], for an order or an exchange by staff.
+    /// Like [`Self::admit_order`], for an order or an exchange by staff.
     fn admit_staff_order(
         &mut self,
-        request: (&[BasketCommand], &[BuyerKey]),
+        order: &NewOrder<'_>,
+        items: &[WantedItem],
         old: &[OldPortion],
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
         demand.is_by_staff = true;
-        self.admit(demand, |market, demand| market.assess_staff_order(request, old, demand))
+        self.admit(demand, |market, demand| {
+            demand.begin(items.iter().copied());
+            market.assess_staff_order(order, old, demand)
+        })
     }
 }
 
 /// The items of the new order: those of the request, or else those that come back.
-fn new_items(request: &ReplaceRequest<'_>, plan: &ReturnPlan) -> Vec<BasketCommand> {
-    let user = request.owner(plan.order.user);
-    let item = |product, quantity| item_without_ticket(request.id(), product, user, quantity);
-    match &*request.new_units {
-        [] => {
-            let named = plan.demand.portions().filter(|(_, _, is_component)| !is_component);
-            named.map(|(wanted, units, _)| item(wanted.product, units)).collect()
-        }
-        named => named.iter().map(|(product, _, quantity)| item(*product, *quantity)).collect(),
+fn new_items(request: &ReplaceRequest<'_>, plan: &ReturnPlan) -> Vec<WantedItem> {
+    if !request.new_units.is_empty() {
+        return without_tickets(&request.new_units);
     }
+    let named = plan.demand.portions().filter(|(_, _, is_component)| !is_component);
+    named.map(|(wanted, units, _)| (wanted.product, units, TicketVerdict::Absent)).collect()
+}
+
+fn without_tickets(named: &NamedUnits<'_>) -> Vec<WantedItem> {
+    named.iter().map(|(product, _, units)| (*product, *units, TicketVerdict::Absent)).collect()
 }
 
 /// The refusals of all items. The `named` items from the position `first` on have `failures`, and

@@ -1,6 +1,6 @@
 //! The commands of the staff about who may buy, and when.
 //!
-//! - `sales`: sales, their keys and their limits; `rooms`: their waiting rooms
+//! - `sales`: the keys, limits and events of sales; `rooms`: their waiting rooms
 //! - `drops`: sales with quotas and rounds; `bans`: bans users, and cancels their holds
 
 mod bans;
@@ -22,7 +22,7 @@ pub(crate) use self::drops::change_checks::fault_of;
 pub(crate) use self::drops::lost_rounds::LostRounds;
 
 borrower! {
-    /// Creates, changes and removes sales, drops and their rooms.
+    /// Creates, changes and removes drops and their rooms.
     Planning<'e> as planning changes [log, stock, orders, deadlines, sales, drops, limits, lists, rooms]
         reads [groups]
         calls [Shelf, LimitCheck, OrderBook, Journal, Offering, Holds, RoomCheck, Reception, Warehouse]

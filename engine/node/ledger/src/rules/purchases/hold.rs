@@ -10,43 +10,30 @@ use sluice_protocol::payment::REASON_RELEASED;
 use super::Purchases;
 use super::hold_plan::{HoldStep, already_held, plan_hold};
 use super::hold_request::HoldRequest;
-use super::older_carts::stamped;
+use super::stamps::stamped;
 use super::tags::check_tag;
 use super::tickets::{
-    TICKET_RECORDS, add_lent_tickets, add_turn_end, check_lines, judge_single_use,
+    SingleUse, TICKET_RECORDS, add_turn_end, check_lines, judge_single_use, lent_ticket,
 };
 use crate::rules::admission::Market;
-use crate::rules::orders::BasketFailure;
+use crate::rules::holds::HoldTerms;
+use crate::rules::orders::OrderRefusal;
 use crate::state::catalogue::Stock;
 use crate::state::records::{CartOrder, CartOrderId, CartRow, FoundCart, Orders};
-use crate::views::demand::{BasketDemand, DemandingCart};
+use crate::views::demand::{BasketDemand, DemandingCart, OldPortion};
 use crate::views::purchase::Purchase;
-use crate::vocabulary::command::{BasketCommand, NamedItem};
+use crate::vocabulary::command::NamedItem;
 use crate::vocabulary::fault::mutant;
+use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::{CartOutcome, Outcome, Refusal, ToAnswer, ensure};
 
-/// The memory that all holds of a batch reuse.
-pub(crate) struct HoldScratch {
-    pub(crate) basket: Vec<BasketCommand>,
-    pub(crate) demand: BasketDemand,
-}
-
 impl Purchases<'_, '_> {
-    /// Decides a hold, and answers each of its items.
-    pub(crate) fn hold(&mut self, request: &HoldRequest<'_>, scratch: &mut HoldScratch) {
-        match self.decide_hold(request, scratch) {
-            Ok(outcome) if request.is_purchase && self.drops.were_used() => {
-                let answer = outcome.to_answer(self.log.at());
-                for item in request.named_items() {
-                    let round = outcome.hold.map(|it| round_of(item, it, self.orders, self.stock));
-                    if let Some(round @ [_, ..]) = round {
-                        self.entry.effects.on_answer_round(round);
-                    }
-                    self.entry.effects.on_answer(answer);
-                }
-            }
-            result => {
-                self.checkout().answer_basket(&request.items[0].item, result, &scratch.demand);
+    /// Decides a hold, and answers each of its items. All holds of a batch reuse `demand`.
+    pub(crate) fn hold(&mut self, request: &HoldRequest<'_>, demand: &mut BasketDemand) {
+        match self.decide_hold(request, demand) {
+            Ok(outcome) => self.answer_hold(request, &outcome),
+            Err(refusal) => {
+                self.checkout().answer_refused_order(refusal, request.items.len(), demand)
             }
         }
     }
@@ -54,43 +41,132 @@ impl Purchases<'_, '_> {
     fn decide_hold(
         &mut self,
         request: &HoldRequest<'_>,
-        scratch: &mut HoldScratch,
-    ) -> Result<CartOutcome, BasketFailure> {
+        demand: &mut BasketDemand,
+    ) -> Result<CartOutcome, OrderRefusal> {
         let cart = self.current_cart(|orders| request.find_cart(orders))?;
-        if request.confirms {
-            return Ok(self.confirm_cart(request, &cart)?);
-        }
         if request.attempt.is_some_and(|attempt| self.orders.has_given_up(attempt)) {
             return Err(Refusal::AttemptGivenUp.into());
         }
+        let plan = plan_hold(request, &self.book(), &cart);
         let waiting = self.lists.find(cart.row.key);
-        check_tag(&self.market(), &self.book(), request, &cart, waiting)?;
+        check_tag(&self.market(), request, &cart, waiting, &plan)?;
         if (waiting.is_some() || request.waits)
-            && let Some(outcome) = self.apply_wait(request, &cart, waiting, &mut scratch.demand)?
+            && let Some(outcome) = self.apply_wait(request, &cart, waiting, &plan, demand)?
         {
             return Ok(outcome);
         }
-        let mut outcome = match plan_hold(request, &self.book(), &cart)? {
+        let mut outcome = match plan? {
             HoldStep::Unchanged(outcome) => outcome,
             HoldStep::Keep(order) => self.keep_hold(request, &cart, order)?,
             HoldStep::Release => self.release_hold(request, &cart)?,
             HoldStep::Take { id, version } => {
-                request.write_basket(id.id, version, &mut scratch.basket);
-                self.take_units(request, &cart, id, scratch)?
+                self.take_units(request, &cart, id, version, demand)?
             }
         };
         if let Some(slot) = waiting {
             self.withdraw_after(slot, &mut outcome);
         }
         if self.rooms.has_rooms() {
-            add_turn_end(&mut outcome, request, &self.room_check(), &cart);
+            add_turn_end(&mut outcome, &self.room_check(), &cart);
         }
         Ok(outcome)
     }
 
+    /// Makes the items this version of an order, in place of the one that is held.
+    fn take_units(
+        &mut self,
+        request: &HoldRequest<'_>,
+        cart: &FoundCart<'_>,
+        id: &CartOrderId<'_>,
+        version: u16,
+        demand: &mut BasketDemand,
+    ) -> Result<CartOutcome, OrderRefusal> {
+        let order = &request.new_order(id.id, version);
+        let old = self.market().old_portions(order);
+        describe_purchase(request, &self.market(), cart, demand);
+        let (terms, ticket) = self.admit_hold(request, cart, order, &old, demand)?;
+        let terms = terms.of_purchase(cart.row.key, id.number);
+
+        let texts = request.texts_for(&id.text);
+        let (head, held) = self.checkout().store_order(order, texts, demand, &terms, &old);
+        self.checkout().report_taken(demand);
+        let row = self.next_row(request, cart, id.number, true);
+        if cart.has_row {
+            self.orders.update_cart(cart, row);
+        } else {
+            self.orders.add_cart_row(head, row);
+        }
+        if id.number > 1 {
+            self.orders.follow_in_cart(cart.last_head().filter(|_| old.is_empty()), head);
+        }
+        self.use_turns_and_ticket(id.id, ticket, demand);
+        Ok(CartOutcome::new(Ok(held), id.number, version, row.revision).with_hold(head))
+    }
+
+    /// All checks of a hold that takes units. `demand` knows its cart, and gets its items.
+    #[inline]
+    pub(crate) fn admit_hold(
+        &mut self,
+        request: &HoldRequest<'_>,
+        cart: &FoundCart<'_>,
+        order: &NewOrder<'_>,
+        old: &[OldPortion],
+        demand: &mut BasketDemand,
+    ) -> Result<(HoldTerms, SingleUse), OrderRefusal> {
+        self.limit_check().check_secret(request.keys)?;
+        check_lines(request, self.rooms)?;
+        let ticket = judge_single_use(request, self.orders, order);
+        let items = request.wanted_items(ticket == SingleUse::Spent);
+        self.checkout().admit_order(order, &items, old, demand)?;
+        if let Some((_, refusal)) = demand.first_failure() {
+            mutant!(RefusedCartChanged if !old.is_empty() => self.holds().cancel_hold(old[0].slot, 0));
+            return Err(OrderRefusal::Items(refusal));
+        }
+        let has_single_use_ticket = items.clone().any(|(_, _, it)| self.book().is_single_use(it));
+        let order = &NewOrder { has_single_use_ticket, ..*order };
+        let terms = self.checkout().check_new_portions(order, old, demand)?;
+        let ticket_records = if let SingleUse::First(_) = ticket { TICKET_RECORDS } else { 0 };
+        let records = demand.records() + usize::from(!cart.has_row) + ticket_records;
+        ensure(self.book().has_capacity_for(records), Refusal::Full)?;
+        Ok((terms, ticket))
+    }
+
+    /// Call it when the order with this id has got its hold, and its cart the new row.
+    #[inline]
+    pub(crate) fn use_turns_and_ticket(
+        &mut self,
+        id: u128,
+        ticket: SingleUse,
+        demand: &BasketDemand,
+    ) {
+        if let Some(cart) = demand.cart {
+            if !cart.is_continued {
+                self.rooms.end_turns_of(cart.key);
+            }
+            self.reception().begin_turns(cart.key, demand);
+        }
+        if let SingleUse::First(ticket_id) = ticket {
+            self.use_up_ticket(ticket_id, id);
+            self.journal().announce_ticket_use(ticket_id, id);
+        }
+    }
+
+    /// In a drop, the answer to each held item names its round.
+    fn answer_hold(&mut self, request: &HoldRequest<'_>, outcome: &CartOutcome) {
+        let answer = outcome.to_answer(self.log.at());
+        let head = outcome.hold.filter(|_| self.drops.were_used());
+        for item in request.named_items() {
+            let round = head.map(|head| round_of(item, head, self.orders, self.stock));
+            if let Some(round @ [_, ..]) = round {
+                self.entry.effects.on_answer_round(round);
+            }
+            self.entry.effects.on_answer(answer);
+        }
+    }
+
     /// Finds a cart. Ends its hold first, if this is due or revoked.
     #[inline]
-    pub(super) fn current_cart<'a>(
+    pub(crate) fn current_cart<'a>(
         &mut self,
         find: impl Fn(&Orders) -> Result<FoundCart<'a>, Refusal>,
     ) -> Result<FoundCart<'a>, Refusal> {
@@ -101,65 +177,7 @@ impl Purchases<'_, '_> {
         }
     }
 
-    /// Holds the items of the basket in `scratch`, in place of those that the order has.
-    fn take_units(
-        &mut self,
-        request: &HoldRequest<'_>,
-        cart: &FoundCart<'_>,
-        id: &CartOrderId<'_>,
-        HoldScratch { basket, demand }: &mut HoldScratch,
-    ) -> Result<CartOutcome, BasketFailure> {
-        let old = self.market().old_portions(&basket[0]);
-        let is_change = !old.is_empty();
-        self.limit_check().check_secret(request.keys)?;
-        check_lines(request, self.rooms)?;
-        let new_ticket = request.ticket_id.filter(|it| judge_single_use(self.orders, *it, basket));
-        describe_cart(request, &self.market(), cart, demand);
-        self.checkout().admit_basket((basket, request.keys), &old, demand)?;
-        if let Some((_, refusal)) = demand.first_failure() {
-            mutant!(RefusedCartChanged if is_change => self.holds().cancel_hold(old[0].slot, 0));
-            return Err(BasketFailure::Items(refusal));
-        }
-        let mut terms = self.checkout().check_new_portions(basket, &old, demand)?;
-        let ended = cart.last_head().filter(|_| !is_change);
-        if request.is_purchase || ended.is_some_and(|it| self.orders.mark(it).is_some()) {
-            terms = terms.of_purchase(cart.row.key, id.number);
-        }
-        let records = demand.records() + usize::from(!cart.has_row);
-        let ticket_records = new_ticket.map_or(0, |_| TICKET_RECORDS);
-        ensure(self.book().has_capacity_for(records + ticket_records), Refusal::Full)?;
-
-        if let Some(sold) = cart.head_if(Confirmed) {
-            self.orders.hide_effect(cart.row.key, self.orders.get(sold).time_ms);
-        }
-        let texts = request.texts_for(&id.text);
-        let mut checkout = self.checkout();
-        let (head, reserved) = checkout.store_basket(&basket[0], texts, demand, &terms, &old);
-        checkout.report_taken(demand, 0);
-        let row = self.next_row(request, cart, id.number, true);
-        if request.is_purchase && !cart.has_row {
-            self.orders.add_cart_row(head, row);
-        } else {
-            self.orders.update_cart(cart, row);
-        }
-        if id.number > 1 {
-            self.orders.follow_in_cart(ended, head);
-        }
-        if let Some(cart) = demand.cart {
-            if !cart.is_continued {
-                self.rooms.end_turns_of(cart.key);
-            }
-            self.reception().begin_turns(cart.key, demand);
-        }
-        if let Some(ticket_id) = new_ticket {
-            self.use_up_ticket(ticket_id, id.id);
-            self.journal().announce_ticket_use(ticket_id, id.id);
-        }
-        Ok(CartOutcome::new(Ok(reserved), id.number, basket[0].version, row.revision)
-            .with_hold(head))
-    }
-
-    fn keep_hold(
+    pub(crate) fn keep_hold(
         &mut self,
         request: &HoldRequest<'_>,
         cart: &FoundCart<'_>,
@@ -172,7 +190,7 @@ impl Purchases<'_, '_> {
         Ok(CartOutcome { revision: row.revision, ..held })
     }
 
-    fn release_hold(
+    pub(crate) fn release_hold(
         &mut self,
         request: &HoldRequest<'_>,
         cart: &FoundCart<'_>,
@@ -215,7 +233,7 @@ impl Purchases<'_, '_> {
     }
 
     /// The row of a cart that has accepted a request. Its revision counts the changes.
-    fn next_row(
+    pub(crate) fn next_row(
         &self,
         request: &HoldRequest<'_>,
         cart: &FoundCart<'_>,
@@ -231,23 +249,30 @@ impl Purchases<'_, '_> {
 
 /// Tells a demand which items ask for the deal, and what the rooms must know about its cart.
 #[inline]
-pub(super) fn describe_cart(
+pub(super) fn describe_purchase(
     request: &HoldRequest<'_>,
     market: &Market<'_>,
     cart: &FoundCart<'_>,
     demand: &mut BasketDemand,
 ) {
     demand.forget_cart();
-    demand.is_purchase = request.is_purchase;
+    demand.is_purchase = true;
     let asking = request.items.iter().filter(|it| it.terms.asks_deal());
     demand.deals.extend(asking.map(|it| it.item.reserve.product));
     if market.rooms.has_rooms() {
-        let is_continued = cart.last.as_ref().is_some_and(|order| order.state != Confirmed);
-        let user = request.items[0].item.reserve.user;
-        let changes_user = cart.last_head().is_some_and(|it| market.orders.get(it).user != user);
-        demand.cart = Some(DemandingCart { key: cart.row.key, is_continued, changes_user });
-        add_lent_tickets(request, market, demand);
+        demand.cart = Some(demanding_cart(request, market.orders, cart));
+        demand.lent_tickets.extend(request.items.iter().filter_map(|it| lent_ticket(market, it)));
     }
+}
+
+pub(crate) fn demanding_cart(
+    request: &HoldRequest<'_>,
+    orders: &Orders,
+    cart: &FoundCart<'_>,
+) -> DemandingCart {
+    let is_continued = cart.last.as_ref().is_some_and(|order| order.state != Confirmed);
+    let changes_user = cart.last_head().is_some_and(|it| orders.get(it).user != request.user);
+    DemandingCart { key: cart.row.key, is_continued, changes_user }
 }
 
 /// The label that the hold with this head has for an item. It is empty outside drops.
@@ -257,6 +282,9 @@ pub(super) fn round_of<'o>(
     orders: &'o Orders,
     stock: &Stock,
 ) -> &'o [u8] {
+    if orders.portion(head).is_plain() {
+        return orders.texts().get(head).round;
+    }
     let own = orders.order(head).ordered_portions().find(|portion| {
         let product = stock.get(portion.row.product);
         product.id == number || (!name.is_empty() && product.name() == name)

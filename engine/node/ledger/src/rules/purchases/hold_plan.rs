@@ -1,14 +1,15 @@
 //! Compares a request with its cart. Nothing here changes the state.
 
 use super::hold_request::HoldRequest;
-use super::older_carts::{OlderCart, judge_older_cart};
+use super::stamps::compare_stamp;
 use crate::state::records::{CartOrder, CartOrderId, FoundCart};
 use crate::views::book::OrderBook;
 use crate::views::purchase::Purchase;
 use crate::vocabulary::outcome::{CartOutcome, Refusal};
 
 /// What makes the hold of a cart equal to a request.
-pub(super) enum HoldStep<'a> {
+#[derive(Clone, Copy)]
+pub(crate) enum HoldStep<'a> {
     /// Nothing: the cart stays as it is.
     Unchanged(CartOutcome),
     /// The hold is right. Only the row of the cart changes.
@@ -19,6 +20,9 @@ pub(super) enum HoldStep<'a> {
     Take { id: &'a CartOrderId<'a>, version: u16 },
 }
 
+/// The step of a request, or the refusal that it gets if nothing else answers it before.
+pub(crate) type HoldPlan<'a> = Result<HoldStep<'a>, Refusal>;
+
 /// Says what a request must do with a cart whose hold is not due. It changes nothing, so the
 /// replica uses it too, for the answers that need no log entry.
 #[inline]
@@ -26,19 +30,35 @@ pub(super) fn plan_hold<'a>(
     request: &HoldRequest<'_>,
     book: &OrderBook<'_>,
     cart: &'a FoundCart<'a>,
-) -> Result<HoldStep<'a>, Refusal> {
+) -> HoldPlan<'a> {
     let purchase = Purchase::of(book, cart);
-    if let Some(sold) = purchase.sale().filter(|_| request.is_purchase) {
-        return Ok(HoldStep::Unchanged(purchase.outcome(Err(book.orders.too_late(sold)))));
+    let unchanged = |refusal| Ok(HoldStep::Unchanged(purchase.outcome(Err(refusal))));
+    if let Some(sold) = purchase.sale() {
+        return unchanged(book.orders.too_late(sold));
     }
-    // A repeat also gives the cart another tag, or the late copy of a change could undo it.
-    let mut is_row_current = cart.has_row && request.tag.is_none();
-    if !request.is_purchase || request.stamp.value != 0 {
-        match judge_older_cart(request, purchase) {
-            OlderCart::Answered(outcome) => return Ok(HoldStep::Unchanged(outcome)),
-            OlderCart::Open { has_stamp } => is_row_current = has_stamp,
-        }
-    }
+    let is_row_current = match compare_stamp(request, purchase) {
+        Err(outdated) => return unchanged(outdated),
+        Ok(Some(is_repeat)) => is_repeat,
+        // A repeat also gives the cart another tag, or the late copy of a change could undo it.
+        Ok(None) => cart.has_row && request.tag.is_none(),
+    };
+    plan_items(request, book, cart, is_row_current, |head| {
+        request.note == book.orders.texts().get(head).note
+            && purchase.has_sound_reference()
+            && has_wanted_terms(request, book, head)
+    })
+}
+
+/// Compares the items, for a request that may change its cart. `may_stay` says whether the hold
+/// with this head is right in all but its user, its items and its keys.
+#[inline]
+pub(crate) fn plan_items<'a>(
+    request: &HoldRequest<'_>,
+    book: &OrderBook<'_>,
+    cart: &'a FoundCart<'a>,
+    is_row_current: bool,
+    may_stay: impl FnOnce(u32) -> bool,
+) -> HoldPlan<'a> {
     if request.is_empty() {
         return Ok(HoldStep::Release);
     }
@@ -47,31 +67,19 @@ pub(super) fn plan_hold<'a>(
         return Ok(HoldStep::Take { id: next, version: 1 });
     }
     let hold = cart.last.as_ref().expect("a hold keeps the cart");
-    if !holds_all_of(request, purchase, hold.head) {
+    // A request without keys keeps those of the hold.
+    let has_key = |key| book.orders.texts().get(hold.head).keys.contains(key);
+    if !(may_stay(hold.head)
+        && request.matches(book, hold.head)
+        && request.keys.iter().all(has_key))
+    {
         book.stock.check_numbers(request.named_items())?;
         return Ok(HoldStep::Take { id: &hold.id, version: book.unused_version(hold.head)? });
     }
     Ok(match is_row_current {
-        true => HoldStep::Unchanged(already_held(purchase, hold.head)),
+        true => HoldStep::Unchanged(already_held(Purchase::of(book, cart), hold.head)),
         false => HoldStep::Keep(hold),
     })
-}
-
-/// A request without keys keeps those of the hold. Outside purchases, so it is with the note.
-fn holds_all_of(request: &HoldRequest<'_>, purchase: Purchase<'_>, head: u32) -> bool {
-    let book = purchase.book;
-    let stored = book.orders.texts().get(head);
-    let is_current = match request.is_purchase {
-        true => {
-            request.note == stored.note
-                && purchase.has_sound_reference()
-                && has_wanted_terms(request, book, head)
-        }
-        false => request.note.is_empty() || request.note == stored.note,
-    };
-    is_current
-        && request.matches(book, head)
-        && request.keys.iter().all(|key| stored.keys.contains(key))
 }
 
 /// Whether a hold has each product on the terms that its item wants: the deal, or the usual ones.

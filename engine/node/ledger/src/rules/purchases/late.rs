@@ -19,7 +19,7 @@ use crate::rules::admission::{LateGoods, LateRounds};
 use crate::state::records::FoundCart;
 use crate::views::demand::BasketDemand;
 use crate::views::purchase::Purchase;
-use crate::vocabulary::command::{BasketCommand, item_without_ticket};
+use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::{Refusal, ensure};
 
 /// Goods that have passed admission.
@@ -193,18 +193,18 @@ impl Purchases<'_, '_> {
         let records = demand.records() + usize::from(!cart.has_row);
         ensure(self.book().has_capacity_for(records), Refusal::Full)?;
 
-        let first = BasketCommand { version, ..item_without_ticket(id.id, 0, user, 0) };
-        let terms = self.checkout().new_hold_terms(&first, demand)?;
+        let order = &NewOrder::new(id.id, version, user);
+        let terms = self.checkout().new_hold_terms(None, demand)?;
         let terms = terms.of_purchase(cart.row.key, id.number);
         let texts = TextFields { id: &id.text, ..texts };
         let head = match cart.head_if(Held) {
             Some(hold) => {
                 let old = self.limit_check().held_portions(hold, user);
-                self.holds().replace_portions(&first, texts, demand, &terms, &old)
+                self.holds().replace_portions(order, texts, demand, &terms, &old)
             }
-            None => self.holds().insert_portions(&first, texts, demand, &terms, None),
+            None => self.holds().insert_portions(order, texts, demand, &terms, None),
         };
-        self.checkout().report_taken(demand, 0);
+        self.checkout().report_taken(demand);
         let row = cart.row.for_order(id.number, self.log.at_ms());
         self.orders.update_cart(cart, row);
         if version == 1 {

@@ -201,7 +201,7 @@ impl Purchases<'_, '_> {
         let change = LedgerChange::Joined { line_id: detail };
         let round = self.lists.list(cart.list).state.label.clone();
         let texts = TextFields { round: &round, ..own };
-        self.journal().emit(change, product, fields, TextSource::WaitingCart(&texts))
+        self.journal().emit(change, product, fields, TextSource::Buyer(&texts))
     }
 
     /// A retired product has had its last event.

@@ -48,7 +48,7 @@ impl Purchases<'_, '_> {
             let texts = TextFields { id, order: &[], ..stored.fields() };
             let change = LedgerChange::Joined { line_id: ListStep::Offered.detail(hold.time_ms) };
             let fields = (UserId(hold.user), hold.quantity.into(), ReservationId(0));
-            self.journal().emit(change, hold.product, fields, TextSource::WaitingCart(&texts));
+            self.journal().emit(change, hold.product, fields, TextSource::Buyer(&texts));
         }
     }
 }

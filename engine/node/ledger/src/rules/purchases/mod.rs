@@ -5,12 +5,12 @@
 //! - `foresight`: says what a hold would do
 //! - `settle`: sold, refund or unknown; `late`: a payment whose hold has ended or changed
 //! - `notice`: keeps the goods while a payment is under way; `returns`: takes sold units back
-//! - `tickets`: what a hold needs of tickets and turns; `tags`: tells a late copy from a new call
+//! - `tickets`: what a hold needs of tickets and turns
+//! - `tags`, `stamps`: tell a late copy from a new call
 //! - `waiting`: a cart that waits, and its offer; `lists`: which cart is next
 //! - `offer_time`: keeps the offers that nobody can answer
 //! - `listed`: a payment from a provider's list, after a restore; `lost_hold`: takes its goods
 //!   again; `lost_offers`: the offers whose events a restore has lost
-//! - `older_carts`: the clocks and revisions of older carts, and of a purchase with a revision
 
 mod foresight;
 mod hold;
@@ -23,9 +23,9 @@ mod lost_hold;
 mod lost_offers;
 mod notice;
 mod offer_time;
-mod older_carts;
 mod returns;
 mod settle;
+mod stamps;
 mod tags;
 mod tickets;
 mod waiting;
@@ -41,10 +41,14 @@ use crate::views::limit_check::LimitCheck;
 use crate::views::shelf::Shelf;
 
 pub(crate) use self::foresight::{ForeseenHold, foresee_hold};
-pub(crate) use self::hold::HoldScratch;
+pub(crate) use self::hold::demanding_cart;
+pub(crate) use self::hold_plan::{HoldPlan, HoldStep, plan_items};
 pub(crate) use self::hold_request::HoldRequest;
 pub(crate) use self::listed::{ListedPayment, ListedStep};
 pub(crate) use self::settle::{NoSale, SettleRequest};
+pub(crate) use self::stamps::compare_stamp;
+pub(crate) use self::tags::check_tag;
+pub(crate) use self::tickets::lent_ticket;
 
 borrower! {
     /// Decides the requests for carts and their payments.

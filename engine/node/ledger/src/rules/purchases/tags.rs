@@ -9,23 +9,22 @@ use std::hash::Hasher;
 use siphasher::sip::SipHasher13;
 use sluice_protocol::ReservationState::Held;
 
-use super::hold_plan::{HoldStep, plan_hold};
+use super::hold_plan::{HoldPlan, HoldStep};
 use super::hold_request::HoldRequest;
 use super::waiting::waits_with_all_of;
 use crate::rules::admission::Market;
 use crate::state::lists::WaitingCart;
 use crate::state::records::FoundCart;
-use crate::views::book::OrderBook;
 use crate::vocabulary::outcome::{Refusal, ensure};
 
 /// `stored` is the slot that the cart has in the lists.
 #[inline]
-pub(super) fn check_tag(
+pub(crate) fn check_tag(
     market: &Market<'_>,
-    book: &OrderBook<'_>,
     request: &HoldRequest<'_>,
     cart: &FoundCart<'_>,
     stored: Option<u32>,
+    plan: &HoldPlan<'_>,
 ) -> Result<(), Refusal> {
     let Some(named) = request.tag else { return Ok(()) };
     let tag = tag_of(cart, stored.map(|slot| market.lists.get(slot)));
@@ -34,7 +33,7 @@ pub(super) fn check_tag(
     }
     let changes_cart = match stored.filter(|slot| market.still_waits(*slot, cart)) {
         Some(slot) => !(request.waits && waits_with_all_of(market, slot, request)),
-        None => match plan_hold(request, book, cart)? {
+        None => match (*plan)? {
             HoldStep::Unchanged(_) | HoldStep::Keep(_) => false,
             HoldStep::Release => cart.head_if(Held).is_some(),
             HoldStep::Take { .. } => true,

@@ -2,19 +2,19 @@
 //!
 //! A single-use ticket names an id, but the orders of a cart have ids of their own. So the hold
 //! that uses such a ticket leaves two tombstones. One has the ticket's id, and stops each other
-//! cart and each reserve. The other is its *receipt*, which lets this order change.
+//! order. The other is its *receipt*, which lets this order change.
 
 use sluice_protocol::ReservationId;
 use sluice_protocol::definition::TicketUse;
-use sluice_protocol::ticket::TicketFault;
 
 use super::Purchases;
 use super::hold_request::HoldRequest;
 use crate::rules::admission::Market;
 use crate::rules::rooms::{RoomCheck, Rooms};
 use crate::state::records::{FoundCart, Orders, OutcomeRecord};
-use crate::views::demand::{BasketDemand, LentTicket};
-use crate::vocabulary::command::{BasketCommand, CartCommand, TicketVerdict};
+use crate::views::demand::LentTicket;
+use crate::vocabulary::command::{CartCommand, TicketVerdict};
+use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::{CartOutcome, EarlierOutcome, Refusal, ensure};
 
 /// The records that the first use of a ticket adds.
@@ -53,71 +53,56 @@ pub(super) fn check_lines(request: &HoldRequest<'_>, rooms: &Rooms) -> Result<()
     ensure(lines.all(|line| rooms.is_present(line)), Refusal::StaleLine)
 }
 
-/// Makes a ticket invalid for these items if something else than their order has used it.
-/// Returns whether they would be its first use.
-pub(crate) fn judge_single_use(
-    orders: &Orders,
-    ticket_id: u128,
-    basket: &mut [BasketCommand],
-) -> bool {
-    if !basket.iter().any(is_single_use) {
-        return false;
-    }
-    if !may_be_used(orders, ticket_id) {
-        return true;
-    }
-    let receipt = orders.find(receipt_id(ticket_id, basket[0].reserve.id));
-    if basket[0].version == 1 || receipt.is_none() {
-        for item in basket.iter_mut().filter(|item| is_single_use(item)) {
-            item.reserve.ticket = TicketVerdict::Invalid(TicketFault::WrongReservation as u8);
-        }
-    }
-    false
+/// What the single-use ticket of a request means for one version of an order.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum SingleUse {
+    /// The request has none, or it is that of this order.
+    Nothing,
+    /// The order would be the first to use the ticket with this id.
+    First(u128),
+    /// Something else than the order has used it.
+    Spent,
 }
 
-/// Gives a demand the tickets that rooms have given to other users, such as the visitor before the
-/// login.
-pub(super) fn add_lent_tickets(
+#[inline]
+pub(super) fn judge_single_use(
     request: &HoldRequest<'_>,
-    market: &Market<'_>,
-    demand: &mut BasketDemand,
-) {
-    let is_signed = |item: &BasketCommand| matches!(item.reserve.ticket, TicketVerdict::Valid(_));
-    let lent = |CartCommand { item, terms }: &CartCommand| {
-        let holder = terms.ticket_holder;
-        if holder == item.reserve.user {
-            return None;
-        }
-        let product = market.stock.get(market.stock.find(item.reserve.product)?);
-        let is_usual = product.has_usual_orders() && !terms.asks_deal();
-        let sale = if is_usual { product.sale() } else { product.selling_sale() };
-        let has_ticket = |user| market.rooms.ticket_tier(sale, user).is_some();
-        let is_usable = is_signed(item) && has_ticket(holder);
-        // Such a ticket buys nothing, but it explains the refusal.
-        let is_spent =
-            || market.rooms.has_given_turn(sale, holder) && !has_ticket(item.reserve.user);
-        (is_usable || is_spent()).then_some(LentTicket { sale, holder })
-    };
-    // Only a purchase can have the tickets of several rooms.
-    if request.is_purchase {
-        demand.lent_tickets.extend(request.items.iter().filter_map(lent));
-    } else {
-        demand
-            .lent_tickets
-            .extend(request.items.iter().find(|it| is_signed(&it.item)).and_then(lent));
+    orders: &Orders,
+    order: &NewOrder<'_>,
+) -> SingleUse {
+    let is_single_use = |(_, _, ticket)| matches!(ticket, TicketVerdict::SingleUse(_));
+    let ticket_id = request.ticket_id.filter(|_| request.wanted_items(false).any(is_single_use));
+    let Some(ticket_id) = ticket_id else { return SingleUse::Nothing };
+    if !may_be_used(orders, ticket_id) {
+        return SingleUse::First(ticket_id);
     }
+    let is_own = order.version > 1 && orders.find(receipt_id(ticket_id, order.id)).is_some();
+    if is_own { SingleUse::Nothing } else { SingleUse::Spent }
+}
+
+/// The ticket for an item, if a room has given it to another user, such as the visitor before the
+/// login.
+pub(crate) fn lent_ticket(market: &Market<'_>, command: &CartCommand) -> Option<LentTicket> {
+    let CartCommand { item, terms } = command;
+    let holder = terms.ticket_holder;
+    if holder == item.reserve.user {
+        return None;
+    }
+    let product = market.stock.get(market.stock.find(item.reserve.product)?);
+    let is_usual = product.has_usual_orders() && !terms.asks_deal();
+    let sale = if is_usual { product.sale() } else { product.selling_sale() };
+    let has_ticket = |user| market.rooms.ticket_tier(sale, user).is_some();
+    let is_usable = matches!(item.reserve.ticket, TicketVerdict::Valid(_)) && has_ticket(holder);
+    // Such a ticket buys nothing, but it explains the refusal.
+    let is_spent = || market.rooms.has_given_turn(sale, holder) && !has_ticket(item.reserve.user);
+    (is_usable || is_spent()).then_some(LentTicket { sale, holder })
 }
 
 /// Adds the end of its turn to the outcome of a purchase that is held or released.
-pub(super) fn add_turn_end(
-    outcome: &mut CartOutcome,
-    request: &HoldRequest<'_>,
-    rooms: &RoomCheck<'_>,
-    cart: &FoundCart<'_>,
-) {
+pub(super) fn add_turn_end(outcome: &mut CartOutcome, rooms: &RoomCheck<'_>, cart: &FoundCart<'_>) {
     let is_done =
         matches!(outcome.decision, Ok(_) | Err(Refusal::Already(EarlierOutcome::Held { .. })));
-    if is_done && request.is_purchase {
+    if is_done {
         outcome.turn_ends_ms = rooms.turn_ends_ms(cart.row.key);
     }
 }
@@ -126,10 +111,6 @@ pub(super) fn add_turn_end(
 fn may_be_used(orders: &Orders, ticket_id: u128) -> bool {
     orders.find_lasting(ticket_id, |_| true).is_some()
         || ReservationId(ticket_id).created_ms().is_none_or(|ms| ms < orders.horizon().timed_ms)
-}
-
-fn is_single_use(item: &BasketCommand) -> bool {
-    matches!(item.reserve.ticket, TicketVerdict::SingleUse(_))
 }
 
 /// It has the ticket's time, so forgetting it casts no doubt on ids without a time. It never equals

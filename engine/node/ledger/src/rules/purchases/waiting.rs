@@ -5,15 +5,14 @@ use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{InvalidCause, Texts};
 
 use super::Purchases;
-use super::hold_plan::{HoldStep, plan_hold};
+use super::hold_plan::{HoldPlan, HoldStep};
 use super::hold_request::HoldRequest;
-use super::older_carts::{outdated_in_list, row_while_waiting};
+use super::stamps::{outdated_in_list, row_while_waiting};
 use crate::rules::admission::Market;
 use crate::state::lists::{UNRANKED, WaitingCart};
 use crate::state::records::{CartOrderId, CartRow, FoundCart};
-use crate::views::book::OrderBook;
 use crate::views::demand::BasketDemand;
-use crate::vocabulary::command::item_without_ticket;
+use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::{CartOutcome, Outcome, Refusal, ensure};
 
 /// What a request does in the lists.
@@ -30,15 +29,16 @@ pub(crate) enum WaitPlan {
 impl Purchases<'_, '_> {
     /// `None` if the request is an ordinary one.
     #[inline(never)]
-    pub(super) fn apply_wait(
+    pub(crate) fn apply_wait(
         &mut self,
         request: &HoldRequest<'_>,
         cart: &FoundCart<'_>,
         stored: Option<u32>,
+        hold: &HoldPlan<'_>,
         demand: &mut BasketDemand,
     ) -> Result<Option<CartOutcome>, Refusal> {
         let plan = loop {
-            match plan_wait(&self.market(), &self.book(), request, cart, stored, demand) {
+            match plan_wait(&self.market(), request, cart, stored, hold, demand) {
                 Err(refusal) if refusal.is_limit() && self.book().has_due_holds() => {
                     self.holds().expire_due_for_command()?;
                 }
@@ -72,7 +72,7 @@ impl Purchases<'_, '_> {
 
     /// Ends the wait of the cart in this slot, if an ordinary request has held or released it.
     #[inline(never)]
-    pub(super) fn withdraw_after(&mut self, slot: u32, outcome: &mut CartOutcome) {
+    pub(crate) fn withdraw_after(&mut self, slot: u32, outcome: &mut CartOutcome) {
         if let Ok(done) = &mut outcome.decision {
             let sequence = self.end_wait(slot, ListStep::Withdrawn);
             if let Outcome::CartWasEmpty = done {
@@ -148,14 +148,14 @@ impl Purchases<'_, '_> {
         let own = *self.lists.get(slot);
         let now_ms = self.log.at_ms();
         let answer_ms = self.market().answer_ms(self.lists.round_of(&own), own.product);
-        let first = item_without_ticket(id.id, 0, own.user, 0);
-        let terms = self.checkout().new_hold_terms(&first, demand)?;
+        let order = &NewOrder::new(id.id, 1, own.user);
+        let terms = self.checkout().new_hold_terms(None, demand)?;
         let terms = terms.lasting(now_ms, answer_ms.expect("the cart fits"));
         let terms = terms.of_purchase(own.key, id.number);
         let stored = Texts::from(self.lists.texts_of(slot));
         let texts = TextFields { id: &id.text, ..stored.fields() };
-        let head = self.holds().insert_portions(&first, texts, demand, &terms, None);
-        self.checkout().report_taken(demand, 0);
+        let head = self.holds().insert_portions(order, texts, demand, &terms, None);
+        self.checkout().report_taken(demand);
         let revision = cart.row.revision.saturating_add(1);
         let row = CartRow { revision, ..cart.row.for_order(id.number, now_ms) };
         self.orders.update_cart(cart, row_while_waiting(row, &own));
@@ -174,10 +174,10 @@ impl Purchases<'_, '_> {
 /// `stored` is the slot that the cart has in the lists.
 pub(crate) fn plan_wait(
     market: &Market<'_>,
-    book: &OrderBook<'_>,
     request: &HoldRequest<'_>,
     cart: &FoundCart<'_>,
     stored: Option<u32>,
+    hold: &HoldPlan<'_>,
     demand: &mut BasketDemand,
 ) -> Result<WaitPlan, Refusal> {
     let stamp = request.stamp;
@@ -189,10 +189,7 @@ pub(crate) fn plan_wait(
     {
         return Ok(WaitPlan::Unchanged(outdated));
     }
-    if !request.waits
-        || cart.next.is_none()
-        || !matches!(plan_hold(request, book, cart)?, HoldStep::Take { .. })
-    {
+    if !request.waits || cart.next.is_none() || !matches!((*hold)?, HoldStep::Take { .. }) {
         return Ok(WaitPlan::Usual);
     }
     let wanted = request.items[0].item.reserve;

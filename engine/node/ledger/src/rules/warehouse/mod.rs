@@ -1,18 +1,18 @@
 //! The commands of the staff for products and their stock.
 //!
-//! - `products`: put, restock, write-off, seal and retire; `terms`: tiers and components
+//! - `products`: put, restock, write-off, seal and retire; `components`: the parts of a bundle
 //! - `count`: sets the unsold units; `stock_target`: sets the stock with a restock or a write-off
 //! - `delivery`: adds units once for each id, however old it is
 //! - `imported_buyers`: units that users have bought in another system
 //! - `drop_products`: what the change of a drop does to its products
 
+mod components;
 mod count;
 mod delivery;
 mod drop_products;
 mod imported_buyers;
 mod products;
 mod stock_target;
-mod terms;
 
 use crate::borrower::borrower;
 use crate::rules::holds::Holds;

@@ -85,6 +85,12 @@ impl Orders {
             true => CartOrderId { number, id, text: text.into() },
             false => CartOrderId::new(name, number),
         };
+        // Most carts are new, and one search shows that they have neither a row nor an order.
+        if named_number == 1 && !self.may_know(id) {
+            let row = CartRow { key: id, number: 1, ..CartRow::default() };
+            let next = Some(CartOrderId { number: 1, id, text: text.into() });
+            return Ok(FoundCart { name: name.into(), row, has_row: false, last: None, next });
+        }
         let key = id_of(1).id;
         let stored = self.cart_row(key);
         let row = stored.unwrap_or(CartRow { key, number: named_number, ..CartRow::default() });

@@ -1,47 +1,14 @@
 //! The answer to a request whose id already has an outcome.
-//!
-//! This answer changes nothing. So the replica can give it without a log entry, like the answer to
-//! a query, and a script that repeats a successful request does not fill the log.
 
+use sluice_protocol::ReservationState;
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState};
 
 use super::OrderBook;
 use crate::state::records::{IdPayload, IdUse, OutcomeRecord};
-use crate::vocabulary::command::{ReserveCommand, TicketVerdict};
-use crate::vocabulary::outcome::{EarlierOutcome, Refusal, ToAnswer};
-
-/// What the ledger knows about the id of a reserve command.
-pub enum IdLookup {
-    /// The id has no outcome, and the ledger cannot have forgotten one.
-    Unused,
-    /// The id has an outcome, or is too old. A log entry would give the same answer.
-    Outcome(Answer),
-    /// The id has a hold that is due or revoked. A log entry must end the hold first.
-    EndingHold,
-}
+use crate::vocabulary::outcome::{EarlierOutcome, Refusal};
 
 impl OrderBook<'_> {
-    /// Looks up the id of a reserve command whose fields are valid.
-    pub(crate) fn look_up_id(&self, command: &ReserveCommand, texts: TextFields<'_>) -> IdLookup {
-        let id = command.id;
-        let answer = |refusal: Refusal| IdLookup::Outcome(refusal.to_answer(self.log.position()));
-        if self.orders.has_folded_orders()
-            && self.orders.may_know(id)
-            && let Some(refusal) = self.folded_outcome(&[(*command).into()], &[texts])
-        {
-            return answer(refusal);
-        }
-        let Some(slot) = self.orders.find(id) else {
-            return self.too_old_answer(id.into()).map_or(IdLookup::Unused, answer);
-        };
-        if self.limit_check().is_ending(self.orders.head_of(slot)) {
-            return IdLookup::EndingHold;
-        }
-        answer(self.outcome_of_repeat(slot, &IdPayload::from(command), texts))
-    }
-
     /// The answer to a request whose id has the record in this slot: its outcome, or `IdConflict`.
     /// The note is not compared.
     pub(crate) fn outcome_of_repeat(
@@ -51,14 +18,6 @@ impl OrderBook<'_> {
         texts: TextFields<'_>,
     ) -> Refusal {
         let record = self.orders.get(slot);
-        if record.is_in_order() && payload.kind == IdUse::Reserve {
-            let IdPayload { id, product, user, quantity, .. } = *payload;
-            let ticket = TicketVerdict::Absent;
-            let item = ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into();
-            let refusal =
-                self.orders.find(id).and_then(|it| self.order_outcome(it, &[item], &[texts]));
-            return refusal.expect("the id has an outcome, and version 1 is no change");
-        }
         let outcome_applies = if record.has_state(ReservationState::Tombstone) {
             !self.orders.belongs_to_other_text(payload.id, texts.id)
         } else {

@@ -14,35 +14,50 @@ use sluice_protocol::basket::line_id;
 
 use super::LimitCheck;
 use crate::containers::{NO_ROW, PREFETCH_BATCH, prefetch_all};
-use crate::vocabulary::command::{ArchivedCancelCommand, BasketCommand, ReserveCommand};
+use crate::vocabulary::command::{ArchivedCancelCommand, CartCommand, ReserveCommand};
+
+/// What the memory that a later command needs depends on.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ComingPortion {
+    id: u128,
+    product: u64,
+    user: u64,
+}
+
+impl From<&ReserveCommand> for ComingPortion {
+    #[inline]
+    fn from(item: &ReserveCommand) -> Self {
+        Self { id: item.id, product: item.product, user: item.user }
+    }
+}
 
 impl LimitCheck<'_> {
-    /// Prefetches the memory for reserve commands: the entries of their ids in the id table, and
-    /// the bans and unit counts of their users.
-    pub(crate) fn prefetch_reserves(&self, commands: impl Iterator<Item = ReserveCommand> + Clone) {
-        self.orders.prefetch(commands.clone().map(|command| command.id));
-        self.limits.bans().prefetch(commands.clone().map(|command| command.user));
-        // Consecutive commands usually reserve the same product, so its slot is reused.
+    /// Prefetches the entries of their ids in the id table, and the bans and unit counts of their
+    /// users.
+    pub(crate) fn prefetch_portions(&self, portions: impl Iterator<Item = ComingPortion> + Clone) {
+        self.orders.prefetch(portions.clone().map(|it| it.id));
+        self.limits.bans().prefetch(portions.clone().map(|it| it.user));
+        // Consecutive holds usually want the same product, so its slot is reused.
         let mut product = 0;
         let mut slot = NO_ROW;
 
-        let hashes = commands.clone().map(|command| {
-            if command.product != product {
-                product = command.product;
-                slot = self.stock.find(command.product).unwrap_or(NO_ROW);
+        let hashes = portions.clone().map(|it| {
+            if it.product != product {
+                product = it.product;
+                slot = self.stock.find(it.product).unwrap_or(NO_ROW);
             }
-            self.limits.unit_counts().hash(command.user, slot)
+            self.limits.unit_counts().hash(it.user, slot)
         });
         prefetch_all(hashes, |hash| self.limits.unit_counts().prefetch(hash));
         // Most products of a rush are in one sale or round, so the last stands for all.
         if slot != NO_ROW {
-            self.prefetch_sums(slot, commands.map(|command| command.user));
+            self.prefetch_sums(slot, portions.map(|it| it.user));
         }
     }
 
-    /// Prefetches the units of users or keys in the sale or the round of a product.
+    /// Prefetches the units of users in the sale or the round of a product.
     #[inline]
-    pub(crate) fn prefetch_sums(&self, slot: u32, holders: impl Iterator<Item = u64> + Clone) {
+    fn prefetch_sums(&self, slot: u32, holders: impl Iterator<Item = u64> + Clone) {
         let product = self.stock.get(slot);
         if let Some(offer) = &product.offer() {
             self.limits.tallies().prefetch(offer.round, holders.clone());
@@ -68,16 +83,16 @@ impl LimitCheck<'_> {
         self.prefetch_unit_counts(self.orders.iter_list(first).take(PREFETCH_BATCH));
     }
 
-    /// Prefetches for the items of baskets, of which each usually becomes one portion.
-    pub(crate) fn prefetch_baskets<T>(&self, items: &[T], item_of: impl Fn(&T) -> &BasketCommand) {
-        let mut commands = [item_of(&items[0]).reserve; PREFETCH_BATCH];
-        let mut portion = 0;
-        for (command, item) in commands.iter_mut().zip(items.iter().map(item_of)) {
-            let id = line_id(item.reserve.id.into(), item.version, portion + 1).0;
-            *command = ReserveCommand { id, ..item.reserve };
-            portion = if portion + 1 < item.item_count.into() { portion + 1 } else { 0 };
+    /// Prefetches for the items of carts, of which each usually becomes one portion.
+    pub(crate) fn prefetch_carts(&self, items: &[CartCommand]) {
+        let mut portions = [ComingPortion::default(); PREFETCH_BATCH];
+        let mut number = 0;
+        for (portion, CartCommand { item, .. }) in portions.iter_mut().zip(items) {
+            let id = line_id(item.reserve.id.into(), 1, number + 1).0;
+            *portion = ComingPortion { id, ..(&item.reserve).into() };
+            number = if number + 1 < item.item_count.into() { number + 1 } else { 0 };
         }
-        self.prefetch_reserves(commands.iter().take(items.len()).copied());
+        self.prefetch_portions(portions.iter().take(items.len()).copied());
     }
 
     /// Prefetches what changes when the records from `first` on are freed.

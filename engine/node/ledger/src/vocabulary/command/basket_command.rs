@@ -5,7 +5,6 @@ use sluice_protocol::basket::line_id;
 use sluice_protocol::text::TextFields;
 
 use super::ReserveCommand;
-use super::access_command::TicketVerdict;
 
 /// One item of a basket. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,16 +33,6 @@ impl BasketCommand {
     #[inline]
     pub fn refusal_id(&self) -> u128 {
         line_id(self.reserve.id.into(), self.version, 1).0
-    }
-
-    /// The hold time that the request names. `None` = the shortest one of the products.
-    #[inline]
-    pub(crate) fn own_hold_ms(&self) -> Option<u32> {
-        match self.hold_ms {
-            // A reserve that is decided like a basket has its own field.
-            0 => self.reserve.hold_ms,
-            hold_ms => Some(hold_ms),
-        }
     }
 }
 
@@ -79,17 +68,6 @@ pub(crate) fn named_portions<T>(portions: &[T], is_component: impl Fn(&T) -> boo
         Some(last) => &portions[..=last],
         None => portions,
     }
-}
-
-/// An item that the ledger derives from an order.
-pub(crate) fn item_without_ticket(
-    id: u128,
-    product: u64,
-    user: u64,
-    quantity: u32,
-) -> BasketCommand {
-    let ticket = TicketVerdict::Absent;
-    ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
 }
 
 /// The number and the name of an item's product, and its quantity.

@@ -170,6 +170,12 @@ impl CartCommand {
         command
     }
 
+    /// Whether it is the hold of a purchase. All other commands for carts are in older entries.
+    #[inline]
+    pub(crate) fn is_hold(&self) -> bool {
+        self.terms.is_purchase() && !self.item.confirms
+    }
+
     /// What all items of a cart have in common.
     #[inline]
     pub fn shared(&self) -> (u8, impl PartialEq + use<>) {

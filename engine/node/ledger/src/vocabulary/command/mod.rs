@@ -48,9 +48,7 @@ use thiserror::Error;
 
 use crate::vocabulary::formats::Formats;
 
-pub(crate) use self::basket_command::{
-    NamedItem, item_without_ticket, named_items, named_portions, texts_of,
-};
+pub(crate) use self::basket_command::{NamedItem, named_items, named_portions, texts_of};
 pub(crate) use self::cart_command::CartPlace;
 pub(crate) use self::fields::check_ids;
 pub(crate) use self::group_command::{ArchivedAckCommand, ArchivedNakCommand};
@@ -137,7 +135,7 @@ pub enum CommandBatch {
     Claim(Vec<ClaimCommand>),
     /// The disk of the proposer is nearly full or too slow, so it refuses claims and reservations.
     /// The lines pause until an entry comes without this batch. It has no commands, and is the
-    /// last batch of its entry. No entry before [`Formats::BUYER_PROTECTION_FROM`] contains it.
+    /// last batch of its entry.
     PauseLines,
     /// Refusals for the next leader. They are no commands, and do not change the ledger.
     HandOver(Box<HandedRefusals>),
@@ -365,7 +363,8 @@ impl EntryPayload {
         self.encode_as(FORMAT)
     }
 
-    /// Encodes the payload in a format that this build reads.
+    /// Encodes the payload with this format number, which selects the rules that apply it. All
+    /// formats have the same layout.
     pub fn encode_as(&self, format: u8) -> Vec<u8> {
         if self.batches.iter().any(CommandBatch::has_longer_form) {
             let batches = self.batches.iter().map(CommandBatch::to_stored).collect();

@@ -18,16 +18,12 @@ use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
 const IS_DROP: Refusal = Refusal::Invalid { cause: InvalidCause::SaleIsDrop, value: 0 };
 
 impl Planning<'_, '_> {
-    /// `None` if the command is the same as for any sale.
-    pub(crate) fn command_drop(
-        &mut self,
-        sale: &LedgerSale,
-        command: &SaleCommand,
-    ) -> Option<Decision> {
+    pub(crate) fn command_drop(&mut self, sale: LedgerSale, command: &SaleCommand) -> Decision {
         let now_ms = self.log.at_ms();
-        Some(match command {
-            SaleCommand::AddKey(_) | SaleCommand::RemoveKey(_) => return None,
-            SaleCommand::Put(item) => self.put_drop_settings(sale, item),
+        match command {
+            SaleCommand::AddKey(item) => self.add_key(sale, item),
+            SaleCommand::RemoveKey(item) => Ok(self.remove_key(sale, item)),
+            SaleCommand::Put(item) => self.put_drop_settings(&sale, item),
             SaleCommand::SetLimit(item) if item.limit() > SALE_USER_LIMIT_MAX => {
                 Err(Refusal::invalid(InvalidCause::SaleUserLimit, item.limit().into()))
             }
@@ -38,11 +34,11 @@ impl Planning<'_, '_> {
                     calendar.opens_ms = NEVER;
                 }
             }),
-            SaleCommand::Remove(_) => self.remove_unused_drop(sale),
+            SaleCommand::Remove(_) => self.remove_unused_drop(&sale),
             SaleCommand::Open(_) | SaleCommand::AddProduct(_) | SaleCommand::RemoveProduct(_) => {
                 Err(IS_DROP)
             }
-        })
+        }
     }
 
     pub(crate) fn put_drop_room(&mut self, sale: u64, item: &PutLineItem) -> Decision {

@@ -16,8 +16,10 @@ use sluice_protocol::ReservationState::Held;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationId, UserId};
 
-use super::Checkout;
-use crate::rules::admission::{Market, Promises};
+use super::OlderCommands;
+use super::admission::{Promises, check_reserve};
+use super::repeat::{folded_outcome, outcome_of_reserve};
+use crate::rules::admission::Market;
 use crate::rules::journal::TextSource;
 use crate::state::catalogue::NO_ROUND;
 use crate::state::records::{IdPayload, OutcomeRecord};
@@ -26,9 +28,7 @@ use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal};
 
-impl Checkout<'_, '_> {
-    // The copy for reserves without a hold time then has no code for one.
-    #[inline(always)]
+impl OlderCommands<'_, '_> {
     pub(crate) fn reserve(&mut self, command: &ReserveCommand, texts: &TextFields<'_>) -> Decision {
         let ReserveCommand { id, product, ticket, hold_ms, .. } = *command;
         let payload = IdPayload::from(command);
@@ -56,24 +56,25 @@ impl Checkout<'_, '_> {
         self.hold_units(&payload, product_slot, ticket.tier(), hold_ms, texts)
     }
 
-    /// Like `Holds::check_request`, and also finds a folded order. A new id needs one search.
-    #[inline(always)]
+    /// Like `Holds::check_request`, and also finds a folded order.
     fn check_before_product(
         &mut self,
         command: &ReserveCommand,
         texts: &TextFields<'_>,
     ) -> Result<(), Refusal> {
-        if self.orders.may_know(command.id) {
-            let folded = self.book().folded_outcome(&[(*command).into()], &[*texts]);
-            return folded
-                .map_or_else(|| self.holds().check_request(&IdPayload::from(command), texts), Err);
+        if self.orders.may_know(command.id)
+            && let Some(refusal) = folded_outcome(&self.book(), &[(*command).into()], &[*texts])
+        {
+            return Err(refusal);
         }
         command.check_fields(!texts.product.is_empty())?;
+        if let Some((slot, _)) = self.holds().find_current(command.id) {
+            return Err(outcome_of_reserve(&self.book(), slot, command, *texts));
+        }
         self.book().check_id_time(command.id)
     }
 
     /// Holds the units. The caller has already checked that this is allowed.
-    #[inline]
     fn hold_units(
         &mut self,
         payload: &IdPayload,
@@ -117,35 +118,29 @@ impl Checkout<'_, '_> {
 
     /// Whether a refusal must not be stored, because an early click would then use up a single-use
     /// ticket. Its buyer cannot choose another id.
-    pub(crate) fn spares_ticket(&self, ticket: TicketVerdict, refusal: Refusal) -> bool {
+    pub(super) fn spares_ticket(&self, ticket: TicketVerdict, refusal: Refusal) -> bool {
         matches!(refusal, Refusal::NotOpen { .. } | Refusal::Paused)
             && self.book().is_single_use(ticket)
     }
 
     /// In formats 1 and 2, the promises of a room are the last check of a reserve, and no hold
     /// expires for them.
-    #[inline(never)]
-    pub(crate) fn admit_with_promises_last(
+    fn admit_with_promises_last(
         &mut self,
         command: &ReserveCommand,
         slot: u32,
     ) -> Result<(), Refusal> {
-        self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Skipped))?;
-        self.market().check_reserve(command, slot, Promises::Checked)
+        self.sweep_product(slot, |it| check_reserve(it, command, slot, Promises::Skipped))?;
+        check_reserve(&self.market(), command, slot, Promises::Checked)
     }
 
     /// Admits a reserve of the product in this slot, which is not compound.
-    #[inline(always)]
-    pub(crate) fn admit_reserve(
-        &mut self,
-        command: &ReserveCommand,
-        slot: u32,
-    ) -> Result<(), Refusal> {
+    fn admit_reserve(&mut self, command: &ReserveCommand, slot: u32) -> Result<(), Refusal> {
         mutant!(QueueingBeforeStock => self.market().check_lag(command.product)?);
         if !self.log.rules().one_admission && self.rooms.has_rooms() {
             self.admit_with_promises_last(command, slot)?;
         } else {
-            self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Checked))?;
+            self.sweep_product(slot, |it| check_reserve(it, command, slot, Promises::Checked))?;
         }
         if self.rooms.has_rooms() {
             let sale = self.stock.get(slot).sale();
@@ -160,8 +155,7 @@ impl Checkout<'_, '_> {
     }
 
     /// Expires due holds of one product until `check` passes, or until its refusal is certain.
-    #[inline(always)]
-    pub(crate) fn sweep_product(
+    pub(super) fn sweep_product(
         &mut self,
         slot: u32,
         check: impl Fn(&Market<'_>) -> Result<(), Refusal>,

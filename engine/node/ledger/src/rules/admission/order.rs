@@ -1,48 +1,44 @@
-//! Fills the demand of a basket, a change or an expired order from the ledger, and passes it to the
-//! rule. Nothing here changes the ledger.
+//! Fills the demand of an order from the ledger, and passes it to the rule. Nothing here changes
+//! the ledger.
 
 use std::collections::BTreeSet;
 
 use sluice_protocol::deal::Binding;
-use sluice_protocol::text::BuyerKey;
 
 use super::Market;
 use super::ledger_view::LedgerView;
-use super::rule::{NO_COMPONENTS, check_basket, check_units};
+use super::rule::check_basket;
 use crate::state::catalogue::{NO_SALE, ProductState, is_of_drop};
-use crate::state::records::OutcomeRecord;
 use crate::views::demand::{
     BasketDemand, LimitScope, OldPortion, ProductDemand, RequestSoFar, ticket_units, units_where,
 };
-use crate::vocabulary::command::{BasketCommand, TicketVerdict};
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::formats::Rules;
+use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::Refusal;
 
 impl Market<'_> {
-    /// The portions that a basket replaces. Empty unless it is a change.
+    /// The portions that an order replaces. Empty unless it is a change.
     #[inline]
-    pub(crate) fn old_portions(&self, first: &BasketCommand) -> Vec<OldPortion> {
-        if first.version == 1 {
+    pub(crate) fn old_portions(&self, order: &NewOrder<'_>) -> Vec<OldPortion> {
+        if order.version == 1 {
             return Vec::new();
         }
-        let slot = self.orders.find(first.reserve.id).expect("a change has found its hold");
-        self.limit_check().held_portions(self.orders.head_of(slot), first.reserve.user)
+        let slot = self.orders.find(order.id).expect("a change has found its hold");
+        self.limit_check().held_portions(self.orders.head_of(slot), order.user)
     }
 
-    /// Decides a basket or a change under these rules. The refusals of its items are in
-    /// `demand`. The error is the answer if it fails as a whole.
-    pub(crate) fn assess_basket(
+    /// Decides an order under these rules. `demand` has begun with its items, and gets their
+    /// refusals. The error is the answer if it fails as a whole.
+    pub(crate) fn assess_order(
         &self,
-        (items, keys): (&[BasketCommand], &[BuyerKey]),
+        order: &NewOrder<'_>,
         old: &[OldPortion],
         rules: &Rules,
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
         let limits = self.limit_check();
-        let user = items[0].reserve.user;
-        let reserves = items.iter().map(|item| &item.reserve);
-        demand.begin(reserves.map(|reserve| (reserve.product, reserve.quantity, reserve.ticket)));
+        let NewOrder { user, keys, .. } = *order;
         limits.find_products(demand, true);
         self.shelf().choose_rounds(demand, old);
         demand.check_quantities()?;
@@ -60,7 +56,7 @@ impl Market<'_> {
             limits.collect_keys(demand, user, keys, &earlier)?;
             key_refusals = limits.key_refusals(demand, user, old);
         }
-        if !items[0].confirms && !old.iter().any(|portion| portion.is_paid) {
+        if !order.is_sold_at_once {
             for wanted in demand.products.iter().filter(|wanted| wanted.begins_hold) {
                 let unpaid = limits.unpaid_refusal(wanted, user);
                 key_refusals.extend(unpaid.map(|it| (wanted.scope(), it)));
@@ -93,33 +89,8 @@ impl Market<'_> {
         Ok(())
     }
 
-    /// Decides whether an expired order can have its units again. Each of its portions is an item,
-    /// also a component. The refusals are in `demand`.
-    pub(crate) fn assess_expired_order(
-        &self,
-        head: u32,
-        portions: &[OutcomeRecord],
-        demand: &mut BasketDemand,
-    ) {
-        demand.begin(portions.iter().map(|portion| {
-            let ticket = TicketVerdict::Valid(portion.tier());
-            (self.stock.get(portion.product).id, portion.quantity, ticket)
-        }));
-        self.limit_check().find_products(demand, false);
-        self.limit_check().keep_rounds(demand, head);
-        demand.keys.extend(self.orders.keys_of(head));
-        let key_refusals = &self.limit_check().key_refusals(demand, portions[0].user, &[]);
-        let view = LedgerView { key_refusals, ..LedgerView::of_user(self, portions[0].user) };
-        for nth in 0..demand.products.len() {
-            demand.products[nth].tier = demand.products[nth].ticket.tier();
-            self.add_offer(demand, nth, portions[0].user, &[]);
-            let item = &mut demand.products[nth];
-            item.refusal = check_units(&view, item, NO_COMPONENTS).err();
-        }
-    }
-
     /// Sets the offer of a known product, whose tier is set, and the units that it replaces.
-    pub(super) fn add_offer(
+    pub(crate) fn add_offer(
         &self,
         demand: &mut BasketDemand,
         nth: usize,
@@ -223,7 +194,7 @@ impl Market<'_> {
     }
 }
 
-/// The tier in which a basket takes the units of the known product at this position.
+/// The tier in which an order takes the units of the known product at this position.
 fn tier_of(demand: &BasketDemand, nth: usize, old: &[OldPortion], rules: &Rules) -> u8 {
     let wanted = &demand.products[nth];
     // Set-aside units return to the tier of their hold, so only this tier can keep them.
