@@ -118,6 +118,23 @@ impl TextList {
         })
     }
 
+    /// A list in which the items with these ascending indexes have the entries from `first` on.
+    #[must_use]
+    pub fn spread(&self, first: usize, indexes: &[u16]) -> Self {
+        let start = |nth: usize| self.starts.get(nth).map_or(self.bytes.len(), |it| *it as usize);
+        let bytes = Vec::with_capacity(start(first + indexes.len()) - start(first));
+        let mut list = Self { bytes, starts: Vec::with_capacity(indexes.len()) };
+        for (nth, index) in (first..).zip(indexes) {
+            let entry = &self.bytes[start(nth)..start(nth + 1)];
+            if entry.len() > LENGTHS_LEN {
+                list.pad_to((*index).into());
+                list.starts.push(list.bytes.len() as u32);
+                list.bytes.extend_from_slice(entry);
+            }
+        }
+        list
+    }
+
     /// Moves the entries to a list without spare memory. This one keeps its memory for the next.
     pub fn take_exact(&mut self) -> Self {
         let taken = self.clone();
@@ -220,6 +237,13 @@ mod tests {
             let mut expected = Vec::new();
             indexes.iter().for_each(|index| items[usize::from(*index)].encode(&mut expected));
             assert_eq!(list.encoded(&indexes).collect::<Vec<_>>().concat(), expected);
+            for first in 0..items.len() {
+                let mut spread = TextList::new();
+                for (index, texts) in indexes.iter().zip(&items[first..]) {
+                    spread.set((*index).into(), *texts);
+                }
+                assert_eq!(list.spread(first, &indexes), spread);
+            }
         }
         let mut twice = list.clone();
         twice.append(items.len(), &list);

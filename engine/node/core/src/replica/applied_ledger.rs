@@ -205,11 +205,7 @@ impl AppliedLedger {
                     ReplyItems::with_texts(answers, own.map(|nth| texts.get(nth)).collect())
                 }
                 ReplicaOperation::Commands(CommandBatch::Cart(_)) if !texts.is_empty() => {
-                    let mut rounds = TextList::new();
-                    for (item_index, nth) in request.item_indexes.iter().zip(own) {
-                        rounds.set((*item_index).into(), texts.get(nth));
-                    }
-                    request.rounds.merge(rounds);
+                    request.rounds.merge(texts.spread(own.start, &request.item_indexes));
                     ReplyItems::Answers(answers.to_vec())
                 }
                 _ => ReplyItems::Answers(answers.to_vec()),
