@@ -36,13 +36,13 @@ mod put {
             t 5000
             put p1 stock=10 = Done #2
             group orders kinds=4 required=2 session=500 = Group 1 from 0
-            reserve r1 p1 u1 1 = Queueing
+            hold c1 p1 u1 1 = Queueing
             group orders session=600 keep exists = Group 1 from 0
             wants orders #2 = false
-            reserve r1 p1 u1 1 = Queueing
+            hold c1 p1 u1 1 = Queueing
             group orders required=0 keep exists = Group 1 from 0
             wants orders #2 = false
-            reserve r1 p1 u1 1 = Reserved #3 until 6000
+            hold c1 p1 u1 1 = Reserved #3 until 6000
             group orders longest=999 keep = Invalid RetryDelayMs 999 in 1000..86400000"
         is_refused_if_it_requires_a_group_that_does_not_exist: "
             group orders attempts=1 keep exists = UnknownGroup
@@ -377,46 +377,46 @@ mod dead_letters {
         cancel_a_held_reservation_if_the_settings_say_so: "
             t 5000
             put p1 stock=10 = Done #2
-            reserve r1 p1 u1 3 ; reserve r2 p1 u1 1 = Reserved #3 until 6000 ; Reserved #4 until 6000
-            confirm r2 = Confirmed #5
+            hold c1 p1 u1 3 ; hold c2 p1 u1 1 = Reserved #3 until 6000 ; Reserved #4 until 6000
+            settle c2 = Confirmed #5
             group orders attempts=1 cancel=9 = Group 1 from 0
             join orders m1 = Joined 1 epoch 1 partitions ffffffffffffffff
             nak g1 m1 e1 #2 ; nak g1 m1 e1 #3 ; nak g1 m1 e1 #4 ; nak g1 m1 e1 #5 = Parked 1 ; Parked 1 ; Parked 1 ; Parked 1
-            read r1 = Cancelled #6 p1 u1 3 ended 5000 reason 9
-            read r2 = Confirmed #5 p1 u1 1 ended 5000
+            read c1 = Cancelled #6 p1 u1 3 ended 5000 reason 9
+            read c2 = Confirmed #5 p1 u1 1 ended 5000
             product p1 = stock 10 free 9 held 0 sold 1"
         cancel_nothing_by_default: "
             t 5000
             put p1 stock=10 = Done #2
-            reserve r1 p1 u1 3 = Reserved #3 until 6000
+            hold c1 p1 u1 3 = Reserved #3 until 6000
             group orders attempts=1 = Group 1 from 0
             join orders m1 = Joined 1 epoch 1 partitions ffffffffffffffff
             nak g1 m1 e1 #3 = Parked 1
-            read r1 = Held #3 p1 u1 3 until 6000
+            read c1 = Held #3 p1 u1 3 until 6000
             group orders attempts=1 cancel=0 = Group 1 from 0
             redrive g1 #3 ; nak g1 m1 e1 #3 = Done ; Parked 2
-            read r1 = Cancelled #4 p1 u1 3 ended 5000"
+            read c1 = Cancelled #4 p1 u1 3 ended 5000"
         do_not_cancel_an_ended_reservation: "
             t 5000
             put p1 stock=10 = Done #2
-            reserve r1 p1 u1 3 = Reserved #3 until 6000
+            hold c1 p1 u1 3 = Reserved #3 until 6000
             group orders attempts=1 cancel=9 = Group 1 from 0
             join orders m1 = Joined 1 epoch 1 partitions ffffffffffffffff
             t 6000
             nak g1 m1 e1 #3 = Parked 1
-            read r1 = Expired #4 p1 u1 3 ended 6000"
+            read c1 = Expired #4 p1 u1 3 ended 6000"
         do_not_cancel_a_later_reservation_with_the_same_id: "
             settings retention=500
             t 5000
             put p1 stock=10 = Done #2
-            reserve r1 p1 u1 3 ; cancel r1 = Reserved #3 until 6000 ; Cancelled #4
+            hold c1 p1 u1 3 ; cancel c1 = Reserved #3 until 6000 ; Cancelled #4
             group orders attempts=1 cancel=9 = Group 1 from 0
             join orders m1 = Joined 1 epoch 1 partitions ffffffffffffffff
             t 5500
             time
-            reserve r1 p1 u1 3 = Reserved #5 until 6500
+            hold c1 p1 u1 3 = Reserved #5 until 6500
             nak g1 m1 e1 #3 = Parked 1
-            read r1 = Held #5 p1 u1 3 until 6500"
+            read c1 = Held #5 p1 u1 3 until 6500"
     }
 }
 
@@ -429,53 +429,53 @@ mod queueing {
             put p1 stock=10 = Done #2
             group orders required=3 = Group 1 from 0
             join orders m1 = Joined 1 epoch 1 partitions ffffffffffffffff
-            reserve r1 p1 u1 1 ; reserve r2 p1 u1 1 = Reserved #3 until 6000 ; Queueing
-            read r2 = none
+            hold c1 p1 u1 1 ; hold c2 p1 u1 1 = Reserved #3 until 6000 ; Queueing
+            read c2 = none
             product p1 = stock 10 free 9 held 1 sold 0
-            reserve r1 p1 u1 1 = Already Held #3 until 6000
+            hold c1 p1 u1 1 = Already Held #3 until 6000
             ack g1 m1 e1 all #1 = Done
-            reserve r2 p1 u1 1 = Reserved #4 until 6000
-            reserve r3 p1 u1 1 = Queueing"
+            hold c2 p1 u1 1 = Reserved #4 until 6000
+            hold c3 p1 u1 1 = Queueing"
         is_answered_while_one_partition_lags: "
             t 5000
             put p1 stock=10 = Done #2
             group orders required=2 = Group 1 from 0
             join orders m1 = Joined 1 epoch 1 partitions ffffffffffffffff
             ack g1 m1 e1 p1 #2 = Done
-            reserve r1 p1 u1 1 = Queueing"
+            hold c1 p1 u1 1 = Queueing"
         is_answered_while_any_group_lags_too_much: "
             t 5000
             put p1 stock=10 = Done #2
             group mails required=1 after=1 = Group 1 from 1
             group orders required=2 after=0 = Group 2 from 0
             group points after=0 = Group 3 from 0
-            reserve r1 p1 u1 1 = Queueing
+            hold c1 p1 u1 1 = Queueing
             remove orders = Done
-            reserve r1 p1 u1 1 = Queueing
+            hold c1 p1 u1 1 = Queueing
             remove mails = Done
-            reserve r1 p1 u1 1 = Reserved #3 until 6000"
+            hold c1 p1 u1 1 = Reserved #3 until 6000"
         applies_only_to_the_products_of_the_group: "
             t 5000
             put p1 stock=10 ; put p2 stock=10 = Done #2 ; Done #4
             group orders required=1 products=2 = Group 1 from 0
-            reserve r1 p1 u1 1 ; reserve r2 p2 u1 1 = Reserved #5 until 6000 ; Queueing
+            hold c1 p1 u1 1 ; hold c2 p2 u1 1 = Reserved #5 until 6000 ; Queueing
             group orders products=2 = Group 1 from 0
-            reserve r2 p2 u1 1 = Reserved #6 until 6000"
+            hold c2 p2 u1 1 = Reserved #6 until 6000"
         comes_after_all_refusals: "
             t 5000
             put p1 stock=0 ; put p2 stock=1 opens=6000 ; put p3 stock=1 closes=5000 = Done #1 ; Done #3 ; Done #5
             put p4 stock=9 limit=1 ; put p5 stock=0 = Done #7 ; Done #8
             seal p5 = Done #9
             group orders required=1 = Group 1 from 0
-            reserve r1 p1 u1 1 ; reserve r2 p2 u1 1 ; reserve r3 p3 u1 1 = Insufficient free 0 held 0 back 0 ; NotOpen 6000 in 1000 ; Closed 5000
-            reserve r4 p4 u1 2 ; reserve r5 p5 u1 1 ; reserve r6 p6 u1 1 = LimitReached 0 of 1 ; SoldOut ; UnknownProduct
-            reserve r7 p4 u1 1 = Queueing"
+            hold c1 p1 u1 1 ; hold c2 p2 u1 1 ; hold c3 p3 u1 1 = Insufficient free 0 held 0 back 0 ; NotOpen 6000 in 1000 ; Closed 5000
+            hold c4 p4 u1 2 ; hold c5 p5 u1 1 ; hold c6 p6 u1 1 = LimitReached 0 of 1 ; SoldOut ; UnknownProduct
+            hold c7 p4 u1 1 = Queueing"
         does_not_delay_a_late_confirmation: "
             t 5000
             put p1 stock=10 = Done #2
-            reserve r1 p1 u1 1 = Reserved #3 until 6000
+            hold c1 p1 u1 1 = Reserved #3 until 6000
             group orders required=1 = Group 1 from 0
             t 6000
-            confirm r1 = Confirmed #5"
+            settle c1 = Confirmed #5"
     }
 }

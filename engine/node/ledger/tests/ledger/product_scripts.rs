@@ -29,22 +29,22 @@ mod put {
             put p1 stock=10 limit=1 = Done #3
             put p1 limit=2 = Done #4
             put p1 limit=2 = Done #0
-            reserve r1 p1 u1 3 = LimitReached 0 of 2"
+            hold c1 p1 u1 3 = LimitReached 0 of 2"
         keeps_the_terms_that_it_does_not_name: "
             t 5000
             put p1 stock=10 limit=2 hold=500 closes=9000 = Done #2
             put p1 stock=10 hold=700 keep = Done #3
-            reserve r1 p1 u1 3 = LimitReached 0 of 2
-            reserve r2 p1 u1 1 = Reserved #4 until 5700
+            hold c1 p1 u1 3 = LimitReached 0 of 2
+            hold c2 p1 u1 1 = Reserved #4 until 5700
             put p1 limit=1 keep ; put p1 keep = Done #5 ; Done #0
-            reserve r3 p1 u1 1 = LimitReached 1 of 1
+            hold c3 p1 u1 1 = LimitReached 1 of 1
             put p1 opens=9500 keep = Invalid ClosesMs 9000 in 9501..max
             t 9000
-            reserve r4 p1 u2 1 = Closed 9000"
+            hold c4 p1 u2 1 = Closed 9000"
         that_keeps_terms_gives_a_new_product_the_default_terms: "
             t 5000
             put p1 stock=10 keep = Done #2
-            reserve r1 p1 u1 3 = Reserved #3 until 6000"
+            hold c1 p1 u1 3 = Reserved #3 until 6000"
         with_another_stock_is_refused_before_its_terms_are_checked: "
             put p1 stock=10 = Done #2
             put p1 stock=11 hold=0 = StockDiffers 10"
@@ -82,21 +82,21 @@ mod put {
         with_another_hold_time_does_not_change_existing_holds: "
             t 5000
             put p1 stock=10 hold=1000 = Done #2
-            reserve r1 p1 u1 1 = Reserved #3 until 6000
+            hold c1 p1 u1 1 = Reserved #3 until 6000
             put p1 hold=10 = Done #4
-            reserve r2 p1 u1 1 = Reserved #5 until 5010
+            hold c2 p1 u1 1 = Reserved #5 until 5010
             put p1 hold=1000 = Done #6
-            reserve r3 p1 u1 1 = Reserved #7 until 6000
+            hold c3 p1 u1 1 = Reserved #7 until 6000
             due = 5010
             t 5010
             time
-            read r2 = Expired #8 p1 u1 1 ended 5010
-            read r1 = Held #3 p1 u1 1 until 6000
+            read c2 = Expired #8 p1 u1 1 ended 5010
+            read c1 = Held #3 p1 u1 1 until 6000
             due = 6000
             t 6000
             time
-            read r1 = Expired #9 p1 u1 1 ended 6000
-            read r3 = Expired #10 p1 u1 1 ended 6000"
+            read c1 = Expired #9 p1 u1 1 ended 6000
+            read c3 = Expired #10 p1 u1 1 ended 6000"
     }
 }
 
@@ -150,7 +150,7 @@ mod stock {
         that_is_held_cannot_be_written_off: "
             t 5000
             put p1 stock=10 = Done #2
-            reserve r1 p1 u1 7 = Reserved #3 until 6000
+            hold c1 p1 u1 7 = Reserved #3 until 6000
             writeoff r2 p1 4 = Insufficient free 3 held 7 back 6000
             writeoff r2 p1 4 = Already Refused Insufficient
             writeoff r3 p1 3 = Done #4
@@ -165,14 +165,14 @@ mod stock {
         of_an_unlimited_product_counts_held_and_sold_units: "
             t 5000
             put p1 stock=0 unlimited limit=5 = Done #1
-            reserve r1 p1 u1 5 ; reserve r2 p1 u1 1 = Reserved #2 until 6000 ; LimitReached 5 of 5
-            confirm r1 = Confirmed #3
+            hold c1 p1 u1 5 ; hold c2 p1 u1 1 = Reserved #2 until 6000 ; LimitReached 5 of 5
+            settle c1 = Confirmed #3
             product p1 = stock 0 free 0 held 0 sold 5
-            reserve r3 p1 u2 3 = Reserved #4 until 6000
+            hold c3 p1 u2 3 = Reserved #4 until 6000
             t 6000
             time
             seal p1 = Done #6
-            reserve r4 p1 u2 1 = Reserved #7 until 7000
+            hold c4 p1 u2 1 = Reserved #7 until 7000
             product p1 = stock 0 free 0 held 1 sold 5 sealed"
     }
 }
@@ -195,8 +195,8 @@ mod time {
         ends_no_hold_in_a_grace_period: "
             t 5000
             put p1 stock=2 = Done #2
-            reserve r1 p1 u1 1 = Reserved #3 until 6000
-            reserve r2 p1 u2 1 = Reserved #4 until 6000
+            hold c1 p1 u1 1 = Reserved #3 until 6000
+            hold c2 p1 u2 1 = Reserved #4 until 6000
             t 90000
             time grace=500
             due = 90500
@@ -204,24 +204,24 @@ mod time {
             time grace=500
             reload
             t 90998
-            confirm r1 = Confirmed #5
+            settle c1 = Confirmed #5
             product p1 = stock 2 free 0 held 1 sold 1
             t 90999
             time
-            read r2 = Expired #6 p1 u2 1 ended 6000"
+            read c2 = Expired #6 p1 u2 1 ended 6000"
         does_not_overflow: "
             t 18446744073709551615
             put p1 stock=2 = Done #2
-            reserve r1 p1 u1 1 = Reserved #3 until 18446744073709551615
-            read r1 = Expired #4 p1 u1 1 ended 18446744073709551615
+            hold c1 p1 u1 1 = Reserved #3 until 18446744073709551615
+            read c1 = Expired #4 p1 u1 1 ended 18446744073709551615
             due = never"
         expires_due_holds_in_the_same_entry: "
             t 5000
             put p1 stock=2 = Done #2
-            reserve r1 p1 u1 1 = Reserved #3 until 6000
+            hold c1 p1 u1 1 = Reserved #3 until 6000
             t 6000
             time
-            read r1 = Expired #4 p1 u1 1 ended 6000
+            read c1 = Expired #4 p1 u1 1 ended 6000
             product p1 = stock 2 free 2 held 0 sold 0
             due = never"
         forgets_ended_records_after_the_retention: "
@@ -249,11 +249,11 @@ mod time {
             settings retention=500
             t 5000
             put p1 stock=9 = Done #2
-            reserve r1 p1 u1 1 = Reserved #3 until 6000
+            hold c1 p1 u1 1 = Reserved #3 until 6000
             t 6100
-            confirm r1 = Confirmed #5
+            settle c1 = Confirmed #5
             t 6599
             time
-            read r1 = Confirmed #5 p1 u1 1 ended 6100"
+            read c1 = Confirmed #5 p1 u1 1 ended 6100"
     }
 }

@@ -3,14 +3,15 @@
 //! ```text
 //! settings records=3 retention=1000        must be the first line
 //! t 5000                                   the proposer's time of the following entries
-//! reserve r1 p1 u1 2 = Reserved #3 until 6000
-//! confirm r1 ; confirm r1 = Confirmed #4 ; Already Confirmed #4        two commands in one entry
-//! extend r1 6500 = Reserved #3 until 6500  a reserve can name its hold time with `for=500`
+//! hold c1 p1 u1 2 = Reserved #3 until 6000  `+ p2 1` adds an item, and `for=500` a hold time
+//! extend c1 6500 = Reserved #3 until 6500
+//! settle c1 ; cancel c1 = Confirmed #4 ; AlreadyConfirmed #4        two commands in one entry
+//! reserve r1 p1 u1 2 ; confirm r1          the commands of older entries
 //! format 1                                 the format of the following entries
 //! time                                     an entry without commands
 //! time grace=500                           the same after an outage: it starts a grace period
 //! product p1 = stock 10 free 8 held 0 sold 2
-//! read r1 = Confirmed #4 p1 u1 2 ended 5000
+//! read c1 = Confirmed #4 p1 u1 2 ended 5000
 //! cancel t5000 = Tombstone                 an id that contains the time 5000
 //! raise n9 = Done #3                       raise the limit to 9 records, of which 3 are used
 //! units p1 u1 = 2
@@ -24,16 +25,17 @@
 //! `late=0` forbids late confirms, and `late=1` allows them. `age=3000` sets the maximum age of
 //! holds. `final r1` says whether a read reports the state of an id as final.
 //!
-//! The text after ` = ` is the expected result. `r1` is a reservation id, `p1` a product, and `u1`
-//! a user. `#n` is the sequence of an event, and `#0` means that there was no event. In an answer,
-//! `back 6000` is the earliest time at which held units can return, and `before 5001` says that the
-//! ledger may have forgotten ids from before this time.
+//! The text after ` = ` is the expected result. `c1` is a cart or its first order, `r1` any other
+//! id, `p1` a product, and `u1` a user. `#n` is the sequence of an event, and `#0` means that there
+//! was no event. In an answer, `back 6000` is the earliest time at which held units can return, and
+//! `before 5001` says that the ledger may have forgotten ids from before this time.
 //!
 //! The command `t` alone does not move ledger time: the next entry does. `script/group_commands.rs`
 //! describes the commands of consumer groups, and `script/access_commands.rs` those of sales, tiers
 //! and bans.
 
 mod access_commands;
+mod cart_commands;
 mod group_commands;
 
 use sluice_ledger::command::{
@@ -41,6 +43,7 @@ use sluice_ledger::command::{
     StockChangeCommand,
 };
 use sluice_ledger::settings::LedgerSettings;
+use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
 use crate::ledger_support::ObservedLedger;
@@ -90,7 +93,7 @@ pub(crate) fn run(name: &str, script: &str) {
                 String::new()
             }
             "product" => product(observed, parse_number(words[1])),
-            "read" => read(observed, parse_number(words[1])),
+            "read" => read(observed, parse_id(words[1])),
             "units" => {
                 let (product, user) = (parse_number(words[1]), parse_number(words[2]));
                 observed.ledger.user_units(ProductId(product), UserId(user)).to_string()
@@ -100,7 +103,7 @@ pub(crate) fn run(name: &str, script: &str) {
                 .next_time_entry_ms()
                 .map_or("never".to_owned(), |due| due.to_string()),
             "final" => {
-                let id = ReservationId(parse_number(words[1]).into());
+                let id = parse_id(words[1]);
                 observed.ledger.reservation_reply(id).answer.is_final().to_string()
             }
             "now" => observed.ledger.now_ms().to_string(),
@@ -115,13 +118,23 @@ pub(crate) fn run(name: &str, script: &str) {
     }
 }
 
-/// Applies one entry with these commands, and returns their answers as text.
+/// Applies one entry with these commands, and returns their answers as text. The first item of a
+/// hold stands for all.
 fn apply_commands(observed: &mut ObservedLedger, time_ms: u64, commands: &str) -> String {
-    let batches = commands.split(';').map(|command| parse_command(observed, command)).collect();
+    let mut batches = Vec::new();
+    let mut first_answers = Vec::new();
+    for command in commands.split(';') {
+        first_answers.push(batches.iter().map(CommandBatch::len).sum::<usize>());
+        let batch = parse_command(observed, command);
+        batches.extend(cart_commands::texts_for(command, batch.len()));
+        batches.push(batch);
+    }
     let answers = observed.apply(time_ms, batches).answers;
-    let answers = commands.split(';').zip(&answers).map(|(command, answer)| {
+    let answers = commands.split(';').zip(first_answers).map(|(command, nth)| {
+        let answer = &answers[nth];
         let word = command.split_whitespace().next().unwrap();
-        group_commands::render(word, answer)
+        cart_commands::render(word, answer)
+            .or_else(|| group_commands::render(word, answer))
             .or_else(|| access_commands::render(command, answer))
             .unwrap_or_else(|| render(answer))
     });
@@ -154,18 +167,23 @@ fn parse_number(word: &str) -> u64 {
     word[1..].parse().unwrap()
 }
 
+fn parse_id(word: &str) -> ReservationId {
+    match word.as_bytes()[0] {
+        b'c' => cart_order_id(word, 1).id(),
+        b't' => ReservationId::with_time(parse_number(word), 0),
+        _ => ReservationId(parse_number(word).into()),
+    }
+}
+
 fn parse_command(observed: &ObservedLedger, command: &str) -> CommandBatch {
     let words: Vec<&str> = command.split_whitespace().collect();
-    let batch = group_commands::parse_command(observed, &words);
+    let batch = cart_commands::parse_command(observed, &words)
+        .or_else(|| group_commands::parse_command(observed, &words));
     if let Some(batch) = batch.or_else(|| access_commands::parse_command(&words)) {
         return batch;
     }
     let number = parse_number(words[1]);
-    let id = if words[1].starts_with('t') {
-        ReservationId::with_time(number, 0).0
-    } else {
-        number.into()
-    };
+    let id = parse_id(words[1]).0;
     let quantity = |at: usize| words[at].parse().unwrap();
     let change =
         || StockChangeCommand { id, product: parse_number(words[2]), quantity: quantity(3) };
@@ -278,8 +296,8 @@ fn product(observed: &ObservedLedger, product: u64) -> String {
     format!("stock {} free {} held {} sold {}{sealed}", view.stock, view.free, view.held, view.sold)
 }
 
-fn read(observed: &ObservedLedger, id: u64) -> String {
-    let Some((state, view)) = observed.ledger.reservation(ReservationId(u128::from(id))) else {
+fn read(observed: &ObservedLedger, id: ReservationId) -> String {
+    let Some((state, view)) = observed.ledger.reservation(id) else {
         return "none".to_owned();
     };
     let mut text = format!(
