@@ -35,7 +35,7 @@ impl ModelApplier<'_> {
         }
         let mut sale = match (self.state.access.sales.get(&name), command) {
             (Some(sale), _) => sale.clone(),
-            (None, SaleCommand::Put(_)) => new_sale(name),
+            (None, SaleCommand::Put(_)) if self.format < 7 => new_sale(name),
             (None, _) => return Err(Answer::status_only(self.at, Status::UnknownSale)),
         };
         if sale.is_drop && !matches!(command, SaleCommand::AddKey(_) | SaleCommand::RemoveKey(_)) {

@@ -23,7 +23,8 @@ impl RandomShop {
         let limit = limit.keeping_count(self.one_in(2));
         let limit = KeyLimitItem::new(name, limit.required(self.one_in(3)), 0);
         let sale = Batch::Sales(vec![put, member(1), member(3), member(4)]);
-        self.pair.apply(0, vec![sale, Batch::SetKeyLimit(vec![limit])]);
+        self.pair.apply(0, vec![sale]);
+        self.pair.apply(0, vec![Batch::SetKeyLimit(vec![limit])]);
     }
 
     /// The keys of one request.

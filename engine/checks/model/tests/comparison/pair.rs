@@ -2,7 +2,7 @@
 
 use sluice_ledger::Ledger;
 use sluice_ledger::command::log_entry::{EntryKind, LogEntry};
-use sluice_ledger::command::{CommandBatch, EntryPayload};
+use sluice_ledger::command::{CommandBatch, EntryPayload, SaleCommand};
 use sluice_ledger::effect::{DiscardEffects, EffectSink, LedgerEvent};
 use sluice_ledger::formats::Formats;
 use sluice_ledger::hash_key::HashKey;
@@ -167,6 +167,11 @@ impl LedgerAndModel {
         self.history.steps.push(BackupStep::Restore);
     }
 
+    fn only_stores_sale(&self, batches: &[CommandBatch]) -> bool {
+        let [CommandBatch::Sales(commands)] = batches else { return false };
+        matches!(commands[..], [SaleCommand::Put(item), ..] if self.ledger.sale_named(item.name).is_none())
+    }
+
     fn load_image(&mut self) -> Ledger {
         let digest = self.ledger.digest();
         let sections: Vec<_> = self.ledger.freeze().sections().collect();
@@ -199,6 +204,8 @@ impl LedgerAndModel {
         if batches.iter().any(|batch| batch.format_min() > format) {
             batches.clear();
         }
+        // Only an earlier release can have stored a sale.
+        let format = if self.only_stores_sale(&batches) { OLDER_FORMAT } else { format };
         let proposer_time_ms = self.now_ms() + later_ms;
         let payload = EntryPayload { proposer_term: 1, proposer_time_ms, grace_ms: 0, batches };
         let (index, last_event) = (self.ledger.index() + 1, self.ledger.sequence());

@@ -21,7 +21,7 @@ use sluice_protocol::{
     Answer, FrameKind, FrameType, ProductId, RefusedField, ReservationState, Status, UserId,
 };
 
-use crate::ledger_support::commands::{entry_at, put_command, reserve_command};
+use crate::ledger_support::commands::{SALES_FORMAT, entry_at, put_command, reserve_command};
 use crate::ledger_support::sale_with_line::wish_command;
 use crate::ledger_support::{ObservedLedger, TERM, fix_checksum, load, sections};
 
@@ -161,6 +161,20 @@ fn bans_are_found_after_others_are_removed() {
     assert_eq!(image.digest(), digest, "a frozen image must not change");
 }
 
+#[test]
+fn a_put_changes_a_stored_sale_but_creates_none_since_format_7() {
+    let mut observed = ObservedLedger::in_format(SETTINGS, SALES_FORMAT);
+    observed.expect(CommandBatch::Sales(vec![put_sale("a")]), Status::Done);
+    let change = SaleChange { opens_ms: Some(5), ..SaleChange::default() };
+    let puts = ["a", "b"].map(|text| SaleCommand::Put(PutSaleItem::new(name(text), change)));
+    let entry = entry_at(1000, vec![CommandBatch::Sales(puts.into())]);
+    let (_, effects) = observed.apply_bytes(&entry.encode_as(SALES_FORMAT + 1), &entry.batches);
+    let statuses: Vec<_> = effects.answers.iter().map(|it| it.status().unwrap()).collect();
+    assert_eq!(statuses, [Status::Done, Status::UnknownSale]);
+    assert_eq!(observed.ledger.sale_named(name("a")).unwrap().settings().opens_ms, 5);
+    assert!(observed.ledger.sale_named(name("b")).is_none());
+}
+
 /// A ledger with a sale, a key, a tier with a hold, and a ban. Its image has one section of each
 /// kind: header, sales, products, records, bans and groups.
 fn ledger_with_rules(secret: KeySecret) -> Ledger {
@@ -199,14 +213,14 @@ fn the_digest_depends_on_the_fingerprint_of_a_key() {
 #[test]
 fn an_image_without_its_sales_or_bans_is_refused() {
     let original = sections(&mut ledger_with_rules(SECRET));
-    assert_eq!(original.len(), 7);
+    assert_eq!(original.len(), 6);
     let read = |sections: &[Vec<u8>]| {
         let mut reader = LedgerImageReader::begin(&sections[0])?;
         sections[1..].iter().try_for_each(|section| reader.read_section(section, |_, _| ()))?;
         reader.finish()
     };
     assert_eq!(read(&original), Ok(()));
-    for at in [1, 5] {
+    for at in [1, 4] {
         let (mut missing, mut doubled) = (original.clone(), original.clone());
         missing.remove(at);
         doubled.insert(at, original[at].clone());

@@ -6,6 +6,7 @@ use sluice_ledger::command::{
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::basket::line_id;
 use sluice_protocol::returns::RETURN_PERIOD_MS_DEFAULT;
+use sluice_protocol::stock::CountItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationId, ReservationState, Status};
 
@@ -136,4 +137,21 @@ fn a_later_limit_counts_the_folded_orders() {
     shop.expect(Batch::PutProduct(vec![limited]), Status::Done);
     shop.reload();
     shop.expect(Batch::Reserve(vec![reserve_command(2, 1, ADA, 1)]), Status::LimitReached);
+}
+
+/// The bug: such a product refused each moment but the present one, until it sold again.
+#[test]
+fn a_count_can_name_a_moment_after_the_upgrade_although_format_1_has_folded_all_sales() {
+    let mut shop = shop(1);
+    shop.expect(Batch::Reserve(vec![reserve_command(1, 1, ADA, 1)]), Status::Reserved);
+    shop.expect(confirm(), Status::Confirmed);
+    shop.wait(SETTINGS.retention_ms + 100);
+    let folded_ms = shop.ledger.now_ms();
+    shop.format = FORMAT;
+    shop.wait(500);
+    let count = |id: u128, taken_ms| {
+        Batch::SetCount(vec![CountItem::new(id.into(), 1.into(), 3, taken_ms)])
+    };
+    shop.expect(count(2, folded_ms), Status::WrongPhase);
+    shop.expect(count(3, folded_ms + 1), Status::Done);
 }

@@ -90,6 +90,7 @@ mod sale {
             sale add a p1 ; sale add a p2 ; sale remove a = Done #5 ; Done #6 ; SaleInUse 2
             retire p1 ; sale remove a = Done #7 ; SaleInUse 1
             retire p2 ; sale drop a p2 ; sale add a p2 = Done #8 ; Done #0 ; Retired
+            format 6
             sale remove a ; sale put a = Changed ; Changed
             reload
             sales = a unscheduled keys [] products []

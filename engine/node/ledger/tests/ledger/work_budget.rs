@@ -19,7 +19,7 @@ use sluice_protocol::drops::{
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
 use sluice_protocol::ticket::KeySecret;
 
-use crate::ledger_support::commands::{TERM, entry_at, put_command, reserve_command};
+use crate::ledger_support::commands::{TERM, encode_for, entry_at, put_command, reserve_command};
 use crate::ledger_support::{RecordedEffects, apply_unobserved, load, sections};
 
 const RETENTION_MS: u64 = 1000;
@@ -71,7 +71,7 @@ impl TwoReplicas {
     }
 
     fn apply(&mut self, batches: impl Into<Vec<Batch>>) -> Vec<Status> {
-        let entry = entry_at(self.now_ms, batches.into()).encode_as(self.format);
+        let entry = encode_for(&self.ledger, &entry_at(self.now_ms, batches.into()), self.format);
         let [effects, of_other] = [&mut self.ledger, &mut self.other].map(|ledger| {
             let mut effects = RecordedEffects::default();
             ledger.apply(ledger.index() + 1, TERM, &entry, &mut effects).unwrap();

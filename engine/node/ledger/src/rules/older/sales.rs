@@ -24,7 +24,7 @@ impl OlderCommands<'_, '_> {
     ) -> Decision {
         let Some(mut sale) = stored else {
             return match command {
-                SaleCommand::Put(item) => self.create_sale(item),
+                SaleCommand::Put(item) if !self.log.rules().no_new_sales => self.create_sale(item),
                 _ => Err(Refusal::UnknownSale),
             };
         };

@@ -150,6 +150,8 @@ rules! {
     marks_failed_payments: 7,
     /// The limits of a drop count the imported buyers of its products.
     imports_into_drops: 7,
+    /// A put changes a stored sale or a drop, and creates no sale.
+    no_new_sales: 7,
 }
 
 impl Rules {

@@ -1,9 +1,10 @@
 //! Commands and entries with the usual values. A test names only the fields that matter to it, so a
 //! new field of a command needs one line here.
 
+use sluice_ledger::Ledger;
 use sluice_ledger::command::{
     CommandBatch, ConsumerGroupCommand, EntryPayload, GroupByName, NakCommand, PutGroupCommand,
-    PutProductCommand, ReserveCommand, StoredGroupSettings, TicketVerdict,
+    PutProductCommand, ReserveCommand, SaleCommand, StoredGroupSettings, TicketVerdict,
 };
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::GroupSettings;
@@ -16,6 +17,19 @@ pub(crate) const TERM: u64 = 7;
 /// An entry of [`TERM`] that starts no grace period.
 pub(crate) fn entry_at(time_ms: u64, batches: Vec<CommandBatch>) -> EntryPayload {
     EntryPayload { proposer_term: TERM, proposer_time_ms: time_ms, grace_ms: 0, batches }
+}
+
+/// The last format in which a put creates a sale.
+pub(crate) const SALES_FORMAT: u8 = 6;
+
+/// Encodes the next entry of a ledger in this format. An entry that creates a sale gets at most
+/// [`SALES_FORMAT`], because only an earlier release can have stored one.
+pub(crate) fn encode_for(ledger: &Ledger, entry: &EntryPayload, format: u8) -> Vec<u8> {
+    let is_new = |command: &SaleCommand| matches!(command, SaleCommand::Put(item) if ledger.sale_named(item.name).is_none());
+    let creates_sale =
+        |batch: &CommandBatch| matches!(batch, CommandBatch::Sales(all) if all.iter().any(is_new));
+    let is_older = entry.batches.iter().any(creates_sale);
+    entry.encode_as(if is_older { format.min(SALES_FORMAT) } else { format })
 }
 
 /// Creates a product that is always open, and has no limit for each user.

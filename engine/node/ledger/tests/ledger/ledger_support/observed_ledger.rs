@@ -8,7 +8,7 @@ use sluice_ledger::{ApplyResult, Ledger};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::{Answer, ClusterId, Status};
 
-use super::commands::{TERM, entry_at};
+use super::commands::{TERM, encode_for, entry_at};
 use super::effect_check::EffectCheck;
 use super::images::{load, sections};
 use super::model_check::ModelCheck;
@@ -71,7 +71,8 @@ impl ObservedLedger {
         batches: Vec<CommandBatch>,
     ) -> RecordedEffects {
         let payload = EntryPayload { grace_ms, ..entry_at(time_ms, batches) };
-        let (result, effects) = self.apply_bytes(&payload.encode_as(self.format), &payload.batches);
+        let data = encode_for(&self.ledger, &payload, self.format);
+        let (result, effects) = self.apply_bytes(&data, &payload.batches);
         assert_eq!(result, ApplyResult { voided: false, commands: effects.answers.len() as u32 });
         effects
     }
@@ -140,7 +141,7 @@ impl ObservedLedger {
     }
 
     /// Applies the next entry, which executes `batches`, and runs all checks.
-    fn apply_bytes(
+    pub(crate) fn apply_bytes(
         &mut self,
         data: &[u8],
         batches: &[CommandBatch],
@@ -173,7 +174,7 @@ pub(crate) fn apply_unobserved(
     time_ms: u64,
     batches: Vec<CommandBatch>,
 ) -> RecordedEffects {
-    let entry = entry_at(time_ms, batches).encode();
+    let entry = encode_for(ledger, &entry_at(time_ms, batches), FORMAT);
     let mut effects = RecordedEffects::default();
     ledger.apply(ledger.index() + 1, TERM, &entry, &mut effects).unwrap();
     effects
