@@ -88,7 +88,7 @@ impl TestDrop {
 
 /// A cart without items.
 pub fn cart(name: &str, user: impl Into<UserKey>) -> Cart {
-    Cart::new(name, user).one_purchase(true)
+    Cart::new(name, user)
 }
 
 /// A cart with one item, and with a name that no other cart has.

@@ -160,7 +160,6 @@ impl AuditLog {
         let calls = self.calls(cart);
         // Each call has a higher revision, and so stops the delayed requests of earlier ones.
         Cart::new(cart_name(&link), buyer_name(link.buyer))
-            .one_purchase(true)
             .revision(u64::from(calls.holds) + u64::from(calls.emptyings))
     }
 }

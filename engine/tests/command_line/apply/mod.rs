@@ -66,7 +66,7 @@ fn buy(shop: &TestShop, items: &str, user: &str, outcome: &str) {
 
 /// Holds units in a new cart. `None` if that is refused.
 pub async fn try_hold(client: &Client, product: &str, units: u32) -> Option<Reference> {
-    let cart = Cart::new(next_cart(), "ada").one_purchase(true).item(product, units);
+    let cart = Cart::new(next_cart(), "ada").item(product, units);
     let result = client.hold_cart(&cart).await.unwrap();
     result.reference.filter(|_| result.is_reserved())
 }

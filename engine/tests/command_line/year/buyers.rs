@@ -214,7 +214,6 @@ impl BookedOrder {
 
     fn cart(&self, edit: &OrderEdit) -> Cart {
         let mut cart = Cart::new(format!("cart-{}", self.order.number), self.order.user)
-            .one_purchase(true)
             .items(edit.items.iter().map(|(product, units)| (sku(*product), *units)))
             .with_keys([self.card()]);
         if let Some(ticket) = edit.ticket {

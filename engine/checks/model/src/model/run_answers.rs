@@ -1,7 +1,7 @@
 //! Decides whether the answers to a hold or a return are correct. All of them must come from one
 //! run in the log, or from the state at one index.
 
-use sluice_ledger::command::{BasketCommand, FORMAT, ReserveCommand, TicketVerdict};
+use sluice_ledger::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::line_id;
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::response::LedgerPosition;
@@ -101,12 +101,12 @@ impl Timeline {
             Err(invalid) => return self.check_all_equal(answers, invalid),
         };
         cart.last.iter().try_for_each(|order| self.check_not_ending(order.first(), at))?;
-        match shop.cart_action(&request, &cart, FORMAT) {
+        match shop.cart_action(&request, &cart) {
             CartAction::Answer(answer) => self.check_all_equal(answers, answer),
             CartAction::Hold => match shop.basket_of_cart(&request, &cart) {
                 Ok(items) => {
                     self.check_unlogged_refusal(hold, &items, answers, ticket_items, |items| {
-                        OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
+                        OrderPlan::of_cart(shop, &request, &cart, items)
                     })
                 }
                 Err(invalid) => self.check_all_equal(answers, invalid),
@@ -183,7 +183,7 @@ impl Timeline {
         // A net thread leaves a ban to the log if it may have ended. It can still give the other
         // refusals that apply.
         let plan = match answers[0].status() {
-            Some(Status::Banned) => plan.and_then(|it| it.unless_banned(shop, FORMAT)),
+            Some(Status::Banned) => plan.and_then(|it| it.unless_banned(shop)),
             _ => plan,
         };
         let mut plan = match plan {

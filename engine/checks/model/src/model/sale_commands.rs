@@ -35,7 +35,7 @@ impl ModelApplier<'_> {
         }
         let mut sale = match (self.state.access.sales.get(&name), command) {
             (Some(sale), _) => sale.clone(),
-            (None, SaleCommand::Put(_)) => new_sale(name),
+            (None, SaleCommand::Put(_)) if self.format < 7 => new_sale(name),
             (None, _) => return Err(Answer::status_only(self.at, Status::UnknownSale)),
         };
         if sale.is_drop && !matches!(command, SaleCommand::AddKey(_) | SaleCommand::RemoveKey(_)) {
@@ -104,8 +104,7 @@ impl ModelApplier<'_> {
         let products = sale.products.iter().filter(|id| !self.state.products[*id].retired);
         let tiers = products.flat_map(|id| self.state.tiers(*id));
         let early_ms = tiers.map(|tier| tier.terms.early_ms).max().unwrap_or(0);
-        self.protects_buyers()
-            && early_ms > 0
+        early_ms > 0
             && opens_ms != NOT_SCHEDULED
             && (opens_ms.saturating_sub(early_ms)..=opens_ms).contains(&now_ms)
     }

@@ -341,7 +341,7 @@ impl ClusterHarness {
 pub async fn pay_twice(client: &Client) {
     let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
     assert!(client.put_product("PAID-TWICE", 1, terms).await.unwrap().is_done());
-    let cart = Cart::new("cart-4000000000", "payer").items([("PAID-TWICE", 1)]).one_purchase(true);
+    let cart = Cart::new("cart-4000000000", "payer").items([("PAID-TWICE", 1)]);
     // An earlier sale of the same test has paid it already.
     let Some(reference) = client.hold_cart(&cart).await.unwrap().reference else { return };
     for (payment, buys) in [("first", true), ("second", false)] {

@@ -273,7 +273,6 @@ impl Call {
         let text = |name: &str| self.fields.get(name).and_then(Value::as_str);
         let deals = self.fields["items"].as_array().unwrap().iter().filter(|it| it["deal"] == true);
         let cart = Cart::new(self.text("cart"), self.text("user"))
-            .one_purchase(true)
             .wait(self.flag("wait") == Some(true))
             .with_deals(deals.map(|item| item["product"].as_str().unwrap()))
             .items(self.items("items"))

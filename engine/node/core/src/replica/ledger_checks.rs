@@ -7,7 +7,6 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, Status};
 
 use super::unpaid_holds::UnpaidHolds;
-use crate::formats::Formats;
 use crate::gate::{Gate, LentTokens};
 use crate::ledger::command::{CartCommand, CommandBatch, SaleCommand};
 use crate::ledger::demand::BasketDemand;
@@ -86,9 +85,7 @@ impl LedgerCheck<'_> {
         tokens: &mut LentTokens,
         rounds: &mut TextList,
     ) -> Result<Vec<Answer>, Answer> {
-        // The proposal waits until all members know this kind of cart.
-        let is_too_new = self.ledger.format_min() < Formats::PAYMENTS_FROM;
-        if is_too_new || !self.ledger.answers_for_folded_orders() {
+        if !self.ledger.answers_for_folded_orders() {
             return Ok(Vec::new());
         }
         let texts: Vec<TextFields<'_>> =

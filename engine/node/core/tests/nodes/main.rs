@@ -24,6 +24,7 @@ mod large_drops;
 mod membership;
 mod memory;
 mod names;
+mod older_nodes;
 mod payments;
 mod peer_messages;
 mod publish_order;

@@ -260,7 +260,7 @@ fn stock_change(product: &str, units: u32, purpose: &str, number: u64) -> StockC
 }
 
 fn new_cart(number: u64, user: u64) -> Cart {
-    Cart::new(format!("cart-{number}"), user).one_purchase(true)
+    Cart::new(format!("cart-{number}"), user)
 }
 
 /// Returns the answer to the hold.

@@ -1,13 +1,14 @@
 //! A ledger that is checked after each entry.
 
 use sluice_ledger::command::{CommandBatch, EntryPayload, FORMAT};
+use sluice_ledger::formats::Formats;
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
 use sluice_ledger::{ApplyResult, Ledger};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::{Answer, ClusterId, Status};
 
-use super::commands::{TERM, entry_at};
+use super::commands::{TERM, encode_for, entry_at};
 use super::effect_check::EffectCheck;
 use super::images::{load, sections};
 use super::model_check::ModelCheck;
@@ -50,6 +51,13 @@ impl ObservedLedger {
         Self { model_check: Some(ModelCheck::new(settings)), ..Self::new(settings, 1) }
     }
 
+    /// An empty ledger whose entries have this format. The model knows only the written formats.
+    pub(crate) fn in_format(settings: LedgerSettings, format: u8) -> Self {
+        let model_check =
+            (format >= Formats::OLDEST_WRITTEN.entries).then(|| ModelCheck::new(settings));
+        Self { format, model_check, ..Self::new(settings, 1) }
+    }
+
     /// Applies an entry that was proposed at this time.
     pub(crate) fn apply(&mut self, time_ms: u64, batches: Vec<CommandBatch>) -> RecordedEffects {
         self.apply_with_grace(time_ms, 0, batches)
@@ -63,7 +71,8 @@ impl ObservedLedger {
         batches: Vec<CommandBatch>,
     ) -> RecordedEffects {
         let payload = EntryPayload { grace_ms, ..entry_at(time_ms, batches) };
-        let (result, effects) = self.apply_bytes(&payload.encode_as(self.format), &payload.batches);
+        let data = encode_for(&self.ledger, &payload, self.format);
+        let (result, effects) = self.apply_bytes(&data, &payload.batches);
         assert_eq!(result, ApplyResult { voided: false, commands: effects.answers.len() as u32 });
         effects
     }
@@ -132,7 +141,7 @@ impl ObservedLedger {
     }
 
     /// Applies the next entry, which executes `batches`, and runs all checks.
-    fn apply_bytes(
+    pub(crate) fn apply_bytes(
         &mut self,
         data: &[u8],
         batches: &[CommandBatch],
@@ -165,7 +174,7 @@ pub(crate) fn apply_unobserved(
     time_ms: u64,
     batches: Vec<CommandBatch>,
 ) -> RecordedEffects {
-    let entry = entry_at(time_ms, batches).encode();
+    let entry = encode_for(ledger, &entry_at(time_ms, batches), FORMAT);
     let mut effects = RecordedEffects::default();
     ledger.apply(ledger.index() + 1, TERM, &entry, &mut effects).unwrap();
     effects
