@@ -43,7 +43,7 @@ pub struct StatementDetails {
     /// The products whose returns the node may have forgotten, with the sequence of their
     /// retirement.
     pub retired: BTreeMap<ProductId, u64>,
-    /// The purchase records, by sequence, if the request had `purchases=true` or `version=3`.
+    /// The purchase records, by sequence, if the request had `version=4`.
     pub purchases: Vec<StatementPurchase>,
     /// Whether the statement has version 3 or later, whose texts include the buyer keys.
     pub has_keys: bool,

@@ -135,13 +135,7 @@ impl StatementWriter {
         Self::in_version(header, 2)
     }
 
-    /// Starts a statement of version 3. Earlier ones have no keys.
-    #[doc(hidden)]
-    pub fn with_keys(header: &StatementHeader) -> Self {
-        Self::in_version(header, 3)
-    }
-
-    /// Starts a statement of version 4. Only such a statement may get payments and refunds.
+    /// Starts a statement of version 4. Only such a statement may get keys, payments and refunds.
     #[doc(hidden)]
     pub fn with_payments(header: &StatementHeader) -> Self {
         Self::in_version(header, 4)

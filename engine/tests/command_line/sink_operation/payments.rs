@@ -85,9 +85,9 @@ fn older_tables_get_the_payments_and_a_catch_up_reads_them(store: &OrderStore) {
     assert_eq!((exit, &summary["refunds"]["equal"]), (0, &json!(2)), "{summary}");
     assert_rows(&lost, &paid);
     sink.stop();
-    // A released program reads version 3, and would take a reference for damage.
+    // A reader of version 2 would take a reference for damage.
     let replayed = format!("version=4&at={}", summary["sequence"].as_u64().unwrap() - 1);
-    let found = ["version=3", "version=4", &replayed].map(|query| in_statement(&lost, query));
+    let found = ["version=2", "version=4", &replayed].map(|query| in_statement(&lost, query));
     assert_eq!(found, [(0, 0), (7, 2), (7, 2)]);
 
     // Each of the two tables then has one of the refunds.

@@ -93,10 +93,10 @@ fn check_repairs(site: &SinkShop<'_>) {
     }
 }
 
-/// A released program reads version 2, and would take a round for damage.
+/// A reader of version 2 would take a round for damage.
 fn check_statements(site: &SinkShop<'_>) {
-    for (version, expected) in [(2, 0), (3, 5)] {
-        let url = format!("{}/statement?version={version}&purchases=true", site.node.ops);
+    for (version, expected) in [(2, 0), (4, 5)] {
+        let url = format!("{}/statement?version={version}", site.node.ops);
         let body =
             Command::new("curl").args(["-sf", "--noproxy", "*", &url]).output().unwrap().stdout;
         let mut all = Vec::new();

@@ -51,8 +51,8 @@ pub struct DetailedStatement {
 }
 
 impl DetailedStatement {
-    /// Reads the response to `/statement?version=2`. With version 3, keys, reasons and forgotten
-    /// users are compared too, and with version 4 payments.
+    /// Reads the response to `/statement?version=2`. With version 4, keys, reasons, forgotten users
+    /// and payments are compared too.
     ///
     /// # Errors
     /// As [`read_detailed_statement`].

@@ -41,16 +41,9 @@ const BUILD_TIME_MAX: Duration = Duration::from_secs(600);
 const RETRY_AFTER_SECONDS: u32 = 1;
 
 /// What a statement of version 2 contains.
-const VERSION_2: StatementParts = StatementParts {
-    has_counts: true,
-    has_texts: true,
-    has_purchases: false,
-    has_keys: false,
-    has_payments: false,
-};
-const VERSION_3: StatementParts =
-    StatementParts { has_purchases: true, has_keys: true, ..VERSION_2 };
-const VERSION_4: StatementParts = StatementParts { has_payments: true, ..VERSION_3 };
+const VERSION_2: StatementParts =
+    StatementParts { has_counts: true, has_texts: true, is_complete: false };
+const VERSION_4: StatementParts = StatementParts { is_complete: true, ..VERSION_2 };
 
 /// The builder of stock statements. It is empty until the node has loaded its state.
 pub(super) type StatementBuilderSlot = Arc<OnceLock<Arc<StatementBuilder>>>;
@@ -89,14 +82,13 @@ pub(super) async fn statement(
 }
 
 /// Parses `at=…&wait_ms=…`, with `product=…&counts=…` for a digest, or with
-/// `version=…&purchases=…` for a statement.
+/// `version=…` for a statement.
 fn parse_query(
     query: &str,
     is_digest: bool,
 ) -> Result<(StatementRequest, Option<ProductKey>), String> {
     let mut request = StatementRequest::default();
     let mut product = None;
-    let mut has_purchases = false;
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         let expected = |what: &str| format!("parameter {name} must be {what}, not {value:?}");
@@ -116,28 +108,20 @@ fn parse_query(
             ("counts", true) => {
                 request.parts.has_counts = value.parse().map_err(|_| expected("true or false"))?;
             }
-            ("purchases", false) => {
-                has_purchases = value.parse().map_err(|_| expected("true or false"))?;
-            }
             ("version", false) => match value {
                 "1" => request.parts = StatementParts::default(),
                 "2" => request.parts = VERSION_2,
-                "3" => request.parts = VERSION_3,
                 "4" => request.parts = VERSION_4,
-                _ => return Err(expected("1, 2, 3 or 4")),
+                _ => return Err(expected("1, 2 or 4")),
             },
             _ => {
                 return Err(format!(
                     "unknown parameter {name:?}: use at and wait_ms, for a digest also product and \
-                     counts, and for a statement also version and purchases"
+                     counts, and for a statement also version"
                 ));
             }
         }
     }
-    if has_purchases && !request.parts.has_texts {
-        return Err("parameter purchases needs version=2".to_owned());
-    }
-    request.parts.has_purchases |= has_purchases;
     Ok((request, product))
 }
 
@@ -260,8 +244,7 @@ fn write_statement(
     pieces: &PieceSender,
 ) -> Result<(), StatementError> {
     let mut writer = match parts {
-        StatementParts { has_payments: true, .. } => StatementWriter::with_payments(&source.header),
-        StatementParts { has_keys: true, .. } => StatementWriter::with_keys(&source.header),
+        StatementParts { is_complete: true, .. } => StatementWriter::with_payments(&source.header),
         StatementParts { has_texts: true, .. } => StatementWriter::detailed(&source.header),
         _ => StatementWriter::new(&source.header),
     };

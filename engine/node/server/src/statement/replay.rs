@@ -26,11 +26,8 @@ pub(crate) struct StatementParts {
     pub(crate) has_counts: bool,
     /// Whether reservations have their texts, and returns are listed.
     pub(crate) has_texts: bool,
-    pub(crate) has_purchases: bool,
-    /// Whether texts have keys and rounds, which readers of version 2 may not know.
-    pub(crate) has_keys: bool,
-    /// Whether texts have references and payments, and refunds are listed.
-    pub(crate) has_payments: bool,
+    /// Whether texts have keys, rounds and payments, and folded records and refunds are listed.
+    pub(crate) is_complete: bool,
 }
 
 /// Pass it the events after the base state, then the rows of this state, and call [`Self::finish`].
@@ -83,7 +80,7 @@ impl DetailsReplay {
         } else if event.kind == EventType::Returned {
             *self.details.returned.entry(product).or_default() += quantity;
             self.list_return(event, texts);
-        } else if event.kind == EventType::TermsChanged && self.parts.has_payments {
+        } else if event.kind == EventType::TermsChanged && self.parts.is_complete {
             self.details.refunds.extend(StatementRefund::from_event(event, &texts.into()));
         } else if event.stand_in().kind.has_reservation() && self.parts.has_texts {
             let own = TextFields { product: &[], ..texts };
@@ -140,7 +137,7 @@ impl DetailsReplay {
         row: &ImageFoldedPortion,
         texts: TextFields<'_>,
     ) -> Option<StatementPurchase> {
-        if !self.parts.has_purchases {
+        if !self.parts.is_complete {
             return None;
         }
         let is_forgotten = self.forgettings.covers_user(row.user, row.sequence);
@@ -156,11 +153,7 @@ impl DetailsReplay {
         item.is_first = row.is_first;
         item.is_drawn = row.is_component;
         item.texts = TextFields { product: self.name(row.product), ..texts }.into();
-        if self.parts.has_keys {
-            return Some(item);
-        }
-        self.details.purchases.push(item);
-        None
+        Some(item)
     }
 
     /// `None` unless the statement lists refunds.
@@ -212,7 +205,6 @@ impl DetailsReplay {
             }
         }
         self.details.returns.sort_unstable_by_key(|line| line.sequence);
-        self.details.purchases.sort_unstable_by_key(|item| item.sequence);
         self.details.counts.sort_unstable_by_key(|count| count.sequence);
         let from_base = self.details.counts.partition_point(|count| count.shortfall.is_none());
         read_shortfalls(&mut self.details.counts[..from_base], events);
@@ -220,9 +212,11 @@ impl DetailsReplay {
     }
 
     fn selected<'a>(&self, texts: TextFields<'a>) -> TextFields<'a> {
-        let payment = if self.parts.has_payments { texts.for_clients().payment } else { &[] };
-        let texts = TextFields { payment, ..texts };
-        if self.parts.has_keys { texts } else { TextFields { round: &[], ..texts.without_keys() } }
+        if self.parts.is_complete {
+            TextFields { payment: texts.for_clients().payment, ..texts }
+        } else {
+            TextFields { payment: &[], round: &[], ..texts.without_keys() }
+        }
     }
 
     fn list_return(&mut self, event: &Event, texts: TextFields<'_>) {
