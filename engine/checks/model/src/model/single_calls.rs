@@ -1,7 +1,7 @@
 //! Answers one call without a log entry, for the search for an order of the calls. The state is
 //! unnumbered, and the applier comes from [`ModelApplier::at_time`].
 
-use sluice_ledger::command::{FORMAT, TicketVerdict};
+use sluice_ledger::command::TicketVerdict;
 use sluice_protocol::basket::line_id;
 use sluice_protocol::payment::Reference;
 use sluice_protocol::response::ReservationReply;
@@ -65,19 +65,19 @@ impl ModelApplier<'_> {
         let (shop, commands) = (self.shop(), hold.commands(verdict));
         let request = SentCart::new(&commands, commands.iter().map(|it| it.item).collect(), texts);
         let cart = shop.find_cart(&request).ok()?;
-        match shop.cart_action(&request, &cart, FORMAT) {
+        match shop.cart_action(&request, &cart) {
             // Only the log knows whether the attempt has been given up.
             CartAction::Answer(answer) => return Some(vec![answer]),
             CartAction::Hold if !hold.is_retry() => {}
             _ => return None,
         }
         let mut items = shop.basket_of_cart(&request, &cart).ok()?;
-        let plan = OrderPlan::of_cart(shop, &request, &cart, &mut items, FORMAT).ok()?;
+        let plan = OrderPlan::of_cart(shop, &request, &cart, &mut items).ok()?;
         let mut refusals = Vec::from_iter(plan.refusals(shop, &items).map(|all| all[0]));
         if let [item] = &items[..] {
             refusals.extend(refusals_of_only_item(shop, &plan, item));
         }
-        refusals.extend(plan.unless_banned(shop, FORMAT).err());
+        refusals.extend(plan.unless_banned(shop).err());
         let faults = TicketFault::ALL.iter().filter(|_| hold.ticket.is_some());
         refusals.extend(faults.map(|fault| Answer::bad_ticket(self.at, *fault)));
         Some(refusals)
