@@ -120,8 +120,8 @@ fn reencode(kind: FrameType, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
         FrameType::Welcome => Welcome::decode(body).map(|it| encoded(|out| it.encode(out))),
         FrameType::Fault => ProtocolFault::decode(body).map(|it| encoded(|out| it.encode(out))),
         FrameType::Request(operation) => reencode_request(operation, body),
-        _ => {
-            let FrameType::Reply(operation) = kind else { panic!("{kind:?} is retired") };
+        FrameType::Retired(_) | FrameType::RetiredReply(_) => panic!("{kind:?} is retired"),
+        FrameType::Reply(operation) => {
             read_reply(operation, body);
             Ok(body.to_vec())
         }

@@ -285,11 +285,8 @@ impl<'a> ObservedSession<'a> {
                 }
                 Ok(SessionEvent::Hello { name, .. }) => ClientMessage::Hello(name),
                 Ok(SessionEvent::Ping) => ClientMessage::Ping(self.expect_pong()),
-                Ok(event) => {
-                    let SessionEvent::Request { correlation, budget_ms, items, texts } = event
-                    else {
-                        panic!("no stream causes {event:?}")
-                    };
+                Ok(SessionEvent::Retired { request, .. }) => panic!("no stream has {request:?}"),
+                Ok(SessionEvent::Request { correlation, budget_ms, items, texts }) => {
                     let texts = (0..items.len()).map(|index| texts.get(index));
                     let kind = items.operation() as u8;
                     self.unanswered.push((kind, correlation, items.len() as u16));

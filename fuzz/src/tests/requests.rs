@@ -32,10 +32,6 @@ fn card() -> [BuyerKey; 1] {
     ["card:5f0c2a91-83d1e07b64aa19c2".parse().unwrap()]
 }
 
-fn operations() -> impl Iterator<Item = Operation> {
-    Operation::ALL.iter().copied().filter(|it| !reference::is_retired(*it as u8))
-}
-
 /// A hello, a hold without and one with a ticket, a notice and a settle.
 pub(super) fn purchase_frames() -> Vec<Vec<u8>> {
     let order = cart_order_id("cart", 1);
@@ -77,7 +73,7 @@ fn a_session_and_the_reference_accept_a_purchase() {
 
 #[test]
 fn the_reference_and_the_parser_agree_about_each_bit_of_each_item() {
-    for operation in operations() {
+    for &operation in Operation::ALL {
         let item_len = operation.declaration().item_len;
         // Larger items have long fields without rules.
         for bit in 0..8 * item_len.min(256) {
@@ -109,7 +105,7 @@ fn the_reference_and_the_parser_agree_about_each_text_of_each_request_and_reply(
         TextFields { payment: &[0xff; 29], ..NONE },
         TextFields { trace: Some(&TraceParent::from_wire([1; 25])), ..NONE },
     ];
-    for operation in operations().filter(|it| *it != Operation::Ping) {
+    for operation in Operation::ALL.iter().copied().filter(|it| *it != Operation::Ping) {
         for kind in [Request(operation), FrameType::Reply(operation)] {
             for texts in all {
                 let item = vec![0; kind.item_len().unwrap()];

@@ -65,7 +65,7 @@ fn concurrent_takes_returns_and_debits_lose_no_token() {
         for round in 0..100_000_u32 {
             let units = (round * 7 + stripe as u32) % 13 + 1;
             if tokens.try_take(stripe, units) {
-                // Every third reservation is undone. Its tokens return through the stripe of
+                // Every third hold is undone. Its tokens return through the stripe of
                 // another thread.
                 if round.is_multiple_of(3) {
                     tokens.put_back(stripe + 1, u64::from(units));

@@ -336,9 +336,9 @@ fn a_write_off_that_overtakes_holds_in_flight_oversells_nothing() {
     let second = node.send_holds(&items);
     node.run_until_idle();
     assert_eq!(status(node.answers(first)[0]), Status::Done);
-    let reserved =
+    let held =
         node.answers(second).into_iter().filter(|answer| status(*answer) == Status::Reserved);
-    assert_eq!(reserved.count(), 2);
+    assert_eq!(held.count(), 2);
     assert_eq!((node.free(1), node.tokens(1)), (0, 0));
     node.restock(200, 1, 4);
     assert_eq!(

@@ -9,6 +9,7 @@ use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
 use sluice_protocol::header::{HEADER_LEN, Header, complete_frame};
 use sluice_protocol::limits::REQUEST_BODY_MAX;
 use sluice_protocol::operation::Operation::{self, HoldPurchase, Ping};
+use sluice_protocol::retired::{RETIRED_REQUESTS, RetiredRequest};
 use sluice_protocol::text::TEXTS_LEN_MAX;
 use sluice_protocol::{
     Answer, ClusterId, FaultCode, FrameType, NodeId, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX,
@@ -67,10 +68,10 @@ fn events(session: &mut ServerSession, bytes: &[u8]) -> Vec<String> {
             }
             Ok(SessionEvent::Ping) => seen.push("ping".into()),
             Ok(SessionEvent::Hello { name, .. }) => seen.push(format!("hello {name}")),
-            Ok(event) => {
-                let SessionEvent::Request { correlation, items, .. } = event else {
-                    panic!("no frame here causes {event:?}")
-                };
+            Ok(SessionEvent::Retired { request, items }) => {
+                seen.push(format!("retired {} of {items}", request.name()))
+            }
+            Ok(SessionEvent::Request { correlation, items, .. }) => {
                 seen.push(format!("{:?} #{correlation} of {}", items.operation(), items.len()));
             }
             Err(fault) => {
@@ -167,10 +168,10 @@ fn protocol_violations_end_with_one_fault_frame() {
     let reply = frame(Reply(Ping), VERSION, 0, 0, b"");
     let cases: &[(&[&[u8]], FaultCode)] = &[
         (&[b"GET / HTTP/1.1\r\nHost: x\r\n\r\n........"], FaultCode::BadMagic),
-        (&[&frame(Request(Ping), VERSION, 0, 0, b"")], FaultCode::HelloExpected),
+        (&[&holds(1, 1)], FaultCode::HelloExpected),
         (&[&hello(), &hello()], FaultCode::HelloRepeated),
         (&[&hello_with(VERSION + 1, VERSION + 2)], FaultCode::NoCommonVersion),
-        (&[&hello_with(0, 0)], FaultCode::NoCommonVersion),
+        (&[&hello_with(1, OLDEST_VERSION - 1)], FaultCode::NoCommonVersion),
         (&[&hello_with(VERSION, OLDEST_VERSION)], FaultCode::NoCommonVersion),
         (&[&hello_with(1, OLDEST_VERSION), &holds(1, 1)], FaultCode::BadVersion),
         (&[&hello(), &frame(Request(Ping), OLDEST_VERSION, 0, 0, b"")], FaultCode::BadVersion),
@@ -200,6 +201,24 @@ fn protocol_violations_end_with_one_fault_frame() {
         session.close(FaultCode::ShuttingDown);
         assert!(outgoing_frames(&mut session).is_empty(), "a fault must be the last frame");
     }
+}
+
+#[test]
+fn a_retired_request_is_answered_at_once_and_the_holds_beside_it_go_on() {
+    let mut session = session(1);
+    events(&mut session, &hello_with(1, OLDEST_VERSION));
+    for (number, item_len, name) in RETIRED_REQUESTS {
+        let request = RetiredRequest::from_byte(number).unwrap();
+        let items = vec![0; 2 * usize::from(item_len)];
+        let bytes = frame(FrameType::Retired(request), OLDEST_VERSION, 2, 7, &items);
+        assert_eq!(events(&mut session, &bytes), [format!("retired {name} of 2")]);
+        let answers = [Answer::retired_request(); 2].as_bytes().to_vec();
+        assert_eq!(outgoing_frames(&mut session), [(FrameType::RetiredReply(request), 7, answers)]);
+        assert_eq!(session.buffer_usage().replies, 0);
+    }
+    let item = cart(1, 1, 2, 3).to_item();
+    let hold = frame(Request(HoldPurchase), OLDEST_VERSION, 1, 8, item.as_bytes());
+    assert_eq!(events(&mut session, &hold), ["HoldPurchase #8 of 1", "full"]);
 }
 
 #[test]

@@ -1,16 +1,19 @@
-//! A leader writes only what all members know. Here one member still runs release 0.1.3.
+//! A leader writes only what all members know. Here one member, or a client, still runs release
+//! 0.1.3.
 
 use sluice_core::formats::Formats;
 use sluice_core::replica::peer::{Envelope, PeerHello, PeerMessage};
 use sluice_core::session::RequestItems;
 use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::cart::{CartStamp, attempt_id};
 use sluice_protocol::payment::PurchaseReturnItem;
+use sluice_protocol::request::ReservationIdItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{ReservationId, Status};
+use sluice_protocol::{Answer, ReservationId, Status};
 
-use crate::support::carts::{cart, order_id, reference};
+use crate::support::carts::{CartLine, cart, order_id, reference};
 use crate::support::cluster::TestCluster;
-use crate::support::{TestDisk, status};
+use crate::support::{TERMS, TestDisk, TestNode, status};
 
 /// Node 3 has said that it reads format 6, and is down. Returns the cluster and its leader.
 fn mixed_cluster() -> (TestCluster, u64) {
@@ -66,4 +69,17 @@ fn the_log_ignores_the_tag_of_a_cart_until_all_members_know_tags() {
     upgrade_last_node(&mut cluster);
     assert_eq!(hold(&mut cluster, 3), Status::IdConflict);
     cluster.assert_replicas_equal();
+}
+
+#[test]
+fn a_client_can_give_up_the_attempt_of_a_hold_and_no_other_id() {
+    let mut node = TestNode::new();
+    node.put(1, 1, TERMS);
+    let items = [order_id(1), attempt_id(5)].map(ReservationIdItem::new);
+    let answers = node.request(RequestItems::GiveUpAttempt(&items));
+    assert_eq!((answers[0], status(answers[1])), (Answer::retired_request(), Status::Tombstone));
+    let attempt = |number| [CartLine { stamp: CartStamp::Attempt(number), ..cart(1, 1, 7, 1) }];
+    let late = node.hold_all(&attempt(5))[0];
+    assert_eq!((node.free(1), node.tokens(1)), (1, 1), "{late:?}");
+    assert_eq!(status(node.hold_all(&attempt(6))[0]), Status::Reserved);
 }
