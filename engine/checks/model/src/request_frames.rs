@@ -42,7 +42,7 @@ impl RecordedRequest {
             Self::ListReservations(item) => encode(R::ListReservations(&item)),
             Self::Confirm(item) => encode(R::Confirm(&[item])),
             Self::Cancel(item) => encode(R::Cancel(&[item])),
-            Self::GiveUpAttempt(item) => encode(R::Resolve(&[item])),
+            Self::GiveUpAttempt(item) => encode(R::GiveUpAttempt(&[item])),
             Self::PutProduct(item) => encode(R::PutProduct(&[item])),
             Self::Restock(item) => encode(R::Restock(&[item])),
             Self::WriteOff(item) => encode(R::WriteOff(&[item])),

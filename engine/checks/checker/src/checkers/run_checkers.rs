@@ -12,7 +12,7 @@ use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{CallHistory, CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::model::{AnswerSource, Timeline};
 use sluice_model::violation::Violation;
-use sluice_protocol::{ProductId, ReservationId, ReservationState};
+use sluice_protocol::{ProductId, ReservationId, ReservationState, Texts};
 
 use super::claim::Claim;
 use super::replicas::AppliedEntries;
@@ -43,7 +43,7 @@ pub(crate) struct RunCheckers {
     pub(crate) replicas: replicas::ReplicaChecker,
     pub(crate) raft: raft::RaftChecker,
     /// The first hold of each cart.
-    first_holds: BTreeMap<ReservationId, RecordedHold>,
+    first_holds: BTreeMap<ReservationId, (RecordedHold, Texts)>,
     retention_ms: u64,
     payment_checks: u64,
 }
@@ -90,19 +90,22 @@ impl RunCheckers {
                 self.time.on_extension(item.id().0, item.deadline_ms())
             }
             RecordedRequest::TakeOver(item) => self.allow_any_deadline(item.id().0),
-            request => self.follow_cart(&request),
+            request => self.follow_cart(&request, &call.texts),
         }
         self.history.record_call(call)
     }
 
     /// Says what a request may do to the orders of its cart.
-    fn follow_cart(&mut self, request: &RecordedRequest) {
+    fn follow_cart(&mut self, request: &RecordedRequest, texts: &Texts) {
         if let Some(hold) = request.hold() {
-            self.first_holds.entry(hold.id).or_insert(*hold);
+            self.first_holds.entry(hold.id).or_insert_with(|| (*hold, texts.clone()));
         }
-        let Some(&first) = request.cart().and_then(|cart| self.first_holds.get(&cart)) else {
+        let Some((first, first_texts)) = request.cart().and_then(|it| self.first_holds.get(&it))
+        else {
             return;
         };
+        let (first, old, new) = (*first, first_texts.fields(), texts.fields());
+        let has_other_texts = (old.note, old.keys) != (new.note, new.keys);
         for number in 1..=FOLLOWED_ORDERS {
             let order = RecordedHold::order_key(first.cart, number).id().0;
             self.outcome.on_request(order);
@@ -111,15 +114,14 @@ impl RunCheckers {
                 // An offer lasts longer while nobody can answer it.
                 RecordedRequest::Hold(hold) if hold.waits => self.allow_any_deadline(order),
                 RecordedRequest::Hold(hold)
-                    if hold.deals | first.deals != 0 || !hold.has_goods_of(&first) =>
+                    if hold.deals | first.deals != 0
+                        || !hold.has_goods_of(&first)
+                        || has_other_texts =>
                 {
                     self.outcome.on_change(order);
                     self.time.on_change(order);
                 }
-                // Another stamp or a refund gives the hold a new reference.
-                RecordedRequest::Hold(hold) if hold.stamp != first.stamp => {
-                    self.outcome.on_change(order);
-                }
+                // A refund gives the hold a new reference.
                 RecordedRequest::Settle(_) => self.outcome.on_change(order),
                 _ => {}
             }

@@ -49,7 +49,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
 
         R::HoldPurchase(items) => holds(items, texts, |item| (*item, None)),
         R::HoldPurchaseWithTicket(items) => holds(items, texts, |it| (it.line, Some(it.ticket))),
-        R::Resolve(items) => each(items, texts, Call::GiveUpAttempt),
+        R::GiveUpAttempt(items) => each(items, texts, Call::GiveUpAttempt),
         R::AnnouncePayment(items) => each(items, texts, Call::AnnouncePayment),
         R::Settle(items) => each(items, texts, Call::Settle),
         R::ReturnPurchase(items) => runs(
@@ -162,22 +162,6 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::RecordCatalogue(_) => one(Call::RecordCatalogue),
         R::TakeOver(items) => each(items, texts, Call::TakeOver),
         R::Resume(item) => one(Call::Resume(*item)),
-
-        // Only programs of earlier releases send these.
-        R::Reserve(_)
-        | R::ReserveWithTicket(_)
-        | R::ReserveFor(_)
-        | R::ReserveBasket(_)
-        | R::ReserveBasketWithTicket(_)
-        | R::HoldCart(_)
-        | R::HoldCartWithTicket(_)
-        | R::ConfirmCart(_)
-        | R::ConfirmVersion(_)
-        | R::MoveHold(_)
-        | R::AddSaleProduct(_)
-        | R::SetSaleLimit(_)
-        | R::PutTier(_)
-        | R::LockSale(_) => return None,
 
         // None of these changes the ledger.
         R::QueryRestore(_)

@@ -15,7 +15,7 @@ use sluice_protocol::request::{
 use sluice_protocol::{Answer, ProductId, ReservationId, Status};
 
 use crate::scripted::run::{
-    NODES, ScriptedRun, TERMS, batches_of, hold, order, reply_to, retry, settle,
+    NODES, ScriptedRun, TERMS, batches_of, hold, order, query, reply_to, retry, settle,
 };
 
 struct RandomClients {
@@ -235,6 +235,20 @@ fn a_refusal_of_the_log_can_be_repeated_without_it() {
     assert_eq!(refusal, run.shortage(1));
     run.receive(copy, refusal).unwrap();
     run.finish().unwrap();
+}
+
+/// A cart gets another user, and its first user then pays the older reference.
+#[test]
+fn the_search_sells_to_the_user_of_a_reference() {
+    let mut run =
+        ScriptedRun::with(CheckerSetup { searches_order: true, ..CheckerSetup::new(&NODES) });
+    run.put(1, 4, TERMS);
+    let held = run.hold(1, 1, 7, 1);
+    run.hold(1, 1, 8, 1);
+    assert_eq!(run.pay(1, held).status(), Some(Status::Confirmed));
+    let call = run.send(query(1));
+    run.receive_reply(call, RecordedReply::Reservation(run.read_order(1))).unwrap();
+    assert_eq!(run.checkers.finish().unwrap().checks["search"], 1);
 }
 
 proptest! {

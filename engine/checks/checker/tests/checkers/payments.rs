@@ -6,6 +6,7 @@ use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
 use sluice_protocol::Answer;
 use sluice_protocol::event::EventType;
 use sluice_protocol::payment::{Reference, SettleItem};
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
 
 use crate::scripted::ScriptedLog;
@@ -81,6 +82,18 @@ fn random_payments_keep_the_invariant() {
             panic!("seed {seed}\nviolation: {violation}");
         }
     }
+}
+
+#[test]
+fn only_a_replacement_may_sell_a_paid_reference_again() {
+    let mut run = PaymentRun::random(1);
+    let nth = run.log.events.iter().position(|it| it.0.kind == EventType::Confirmed).unwrap();
+    let mut transfer = run.log.events[nth].clone();
+    transfer.0.detail += ReplacementKind::Transfer.detail();
+    run.log.events.push(transfer.clone());
+    run.check().unwrap();
+    run.log.events.insert(nth, transfer);
+    assert_found(run.check(), "payments");
 }
 
 #[test]

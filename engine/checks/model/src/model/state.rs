@@ -177,9 +177,9 @@ impl ModelState {
     }
 
     /// The empty state for the search for an order of the calls. Events are not numbered, so that
-    /// different orders of the same calls can lead to equal states.
+    /// different orders of the same calls can lead to equal states. It has the newest format.
     pub fn unnumbered(settings: LedgerSettings) -> Self {
-        Self { assigns_numbers: false, ..Self::new(settings) }
+        Self { assigns_numbers: false, has_safe_defaults: true, ..Self::new(settings) }
     }
 
     /// Adds an ended id to the order in which outcomes are forgotten. Returns its position.

@@ -15,23 +15,6 @@ use sluice_protocol::operation::{Effect, Operation};
 
 pub use self::paths::{PATHS, Path};
 
-/// The requests that only programs of earlier releases send.
-const RETIRED_REQUESTS: [Operation; 13] = [
-    Operation::Reserve,
-    Operation::ReserveWithTicket,
-    Operation::ReserveFor,
-    Operation::ReserveBasket,
-    Operation::ReserveBasketWithTicket,
-    Operation::HoldCart,
-    Operation::HoldCartWithTicket,
-    Operation::ConfirmCart,
-    Operation::ConfirmVersion,
-    Operation::MoveHold,
-    Operation::AddSaleProduct,
-    Operation::SetSaleLimit,
-    Operation::PutTier,
-];
-
 /// Only the commands of stored logs cause these cases. The model's test `comparison` requires them.
 const STORED_CASES: [CheckoutCase; 11] = [
     CheckoutCase::ConfirmedAtOnce,
@@ -99,7 +82,7 @@ impl Coverage {
 
     /// Returns each request that the protocol declares as a write, with its count.
     pub fn writes(&self) -> impl Iterator<Item = (Operation, u64)> {
-        let all = Operation::ALL.iter().copied().filter(|it| !RETIRED_REQUESTS.contains(it));
+        let all = Operation::ALL.iter().copied();
         let writes = all.filter(|it| matches!(it.declaration().effect, Effect::Write(_)));
         writes.map(|operation| (operation, self.requests.get(&operation).copied().unwrap_or(0)))
     }

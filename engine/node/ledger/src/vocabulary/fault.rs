@@ -178,7 +178,7 @@ mutants! {
     /// Units keep returning although requests wait long, so these requests queue for them.
     ReturnsNeverPause = "returns_never_pause", Occurred;
     /// A retry is refused without the log, although an earlier attempt may still take units.
-    RetryAnsweredWithoutLog = "retry_answered_without_log", Proves("outcome");
+    RetryAnsweredWithoutLog = "retry_answered_without_log", Proves("linearizability");
     /// A request is refused without a ReadIndex, so "sold out" from a deposed leader may be stale.
     RefusalWithoutReadIndex = "refusal_without_read_index", Proves("linearizability");
     /// A ticket with a wrong signature is accepted.
