@@ -6,9 +6,9 @@ use std::cell::Cell;
 use futures_util::future::join_all;
 use sluice_client::payments::SettleOutcome;
 use sluice_client::{
-    BuyerKey, Client, Error, KeyLimit, ProductId, RefundCause, Replacement, ReservationKey,
+    BuyerKey, Cart, Client, Error, KeyLimit, ProductId, RefundCause, Replacement, ReservationKey,
 };
-use sluice_testkit::buying::{HeldCart, TestDrop, cart, hold};
+use sluice_testkit::buying::{HeldCart, TestDrop, hold};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::{http_request, until};
 
@@ -68,7 +68,7 @@ fn each_node_tells_a_transfer_a_refused_card_and_a_join_after_the_leader_has_die
         let client = harness.client().await;
         open_drop(&client).await;
         for user in ["ann", "bob"] {
-            let held = hold(&client, &cart(user, user).item(SIZES[0], LIMIT)).await;
+            let held = hold(&client, &Cart::new(user, user).item(SIZES[0], LIMIT)).await;
             assert_eq!(pay(&client, &held, 1).await.unwrap().is_none(), user == "bob");
         }
         let transfer = Replacement::transfer("ann#1", "bob");
@@ -121,8 +121,8 @@ async fn pay(client: &Client, held: &HeldCart, card: u64) -> Result<Option<Reser
 async fn use_card(client: &Client, card: u64) -> Result<(), Error> {
     let buy = async |nth: u32| {
         let name = format!("cart-{}", card * u64::from(ACCOUNTS_PER_CARD) + u64::from(nth));
-        hold(client, &cart(&name, "guest").item(SIZES[0], 1)).await;
-        let of_account = cart(&name, format!("account-{card}-{nth}")).item(SIZES[0], 1);
+        hold(client, &Cart::new(&name, "guest").item(SIZES[0], 1)).await;
+        let of_account = Cart::new(&name, format!("account-{card}-{nth}")).item(SIZES[0], 1);
         pay(client, &hold(client, &of_account).await, card).await
     };
     let results: Result<Vec<_>, _> =

@@ -11,7 +11,7 @@ use std::time::Duration;
 use sluice_checker::recorded_run::ClientEvent;
 use sluice_checker::recorded_run::frames::calls_in;
 use sluice_client::{
-    BanTerms, Client, Count, Error, GroupSettings, KeySecret, LineChange, Lookup, ProductId,
+    BanTerms, Cart, Client, Count, Error, GroupSettings, KeySecret, LineChange, Lookup, ProductId,
     ProductPut, ProductTerms, Return, SaleChange, Start, UserId,
 };
 use sluice_model::log_command::CommandKind;
@@ -23,7 +23,7 @@ use sluice_protocol::operation::{Effect, Operation, RequestItems};
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_testkit::TestServer;
-use sluice_testkit::buying::{TestDrop, cart, hold, new_cart, pay};
+use sluice_testkit::buying::{TestDrop, hold, new_cart, pay};
 use sluice_testkit::harness::{run, seed};
 
 use crate::evidence::{check_and_report, start_checked, stop_for_evidence};
@@ -155,7 +155,7 @@ async fn check_out(client: &Client) -> Result<(), Error> {
     let of_staff = hold(client, &new_cart("SHOE", "cem", 1)).await;
     assert!(client.confirm_order(&of_staff.order).await?.is_confirmed());
 
-    let of_ann = || cart("cart-1", "ann").item("SHOE", 1);
+    let of_ann = || Cart::new("cart-1", "ann").item("SHOE", 1);
     let carts = [of_ann().with_note("gift"), new_cart("SHOE", "eve", 1).item("SET", 99)];
     let (first, second) = tokio::join!(client.hold_cart(&carts[0]), client.hold_cart(&carts[1]));
     assert!(first?.is_reserved() && !second?.is_reserved());

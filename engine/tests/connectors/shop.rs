@@ -7,12 +7,12 @@ use std::sync::LazyLock;
 use serde_json::{Value, json};
 use sluice_client::shop::{ReleaseResult, Settlement};
 use sluice_client::{
-    BuyerKey, Client, ExtendOutcome, GroupSettings, ProductTerms, ReplaceOutcome, Replacement,
-    Return, Shop, Start, TraceParent,
+    BuyerKey, Cart, Client, ExtendOutcome, GroupSettings, ProductTerms, ReplaceOutcome,
+    Replacement, Return, Shop, Start, TraceParent,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
-use sluice_testkit::buying::{cart, hold};
+use sluice_testkit::buying::hold;
 use sluice_testkit::command::{json_lines, succeed};
 use sluice_testkit::launch::cluster_launch;
 use sluice_testkit::{TIMEOUT, http_request, memory_dir, wait_until};
@@ -194,14 +194,15 @@ async fn visit(client: &Client, number: u64) {
         _ => (vec![(sku(0), 2), (sku(1), 1)], ""),
     };
     let name = cart_name(number);
-    let cart_of = |user: &str, items: &[_]| cart(&name, user).items(items.to_vec()).with_note(note);
+    let cart_of =
+        |user: &str, items: &[_]| Cart::new(&name, user).items(items.to_vec()).with_note(note);
     let shop = Shop::new(client.clone());
     let mut held = hold(&client, &cart_of(user, &items)).await;
     let order = &*held.order.to_string();
     match habit {
         0 | 1 => return,
         3 => {
-            let released = shop.release(cart(&name, user)).await.unwrap();
+            let released = shop.release(Cart::new(&name, user)).await.unwrap();
             return assert!(matches!(released, ReleaseResult::Released { .. }), "{released:?}");
         }
         4 => held = hold(&client, &cart_of(user, &[(sku(1), 1), (sku(2), 3)])).await,

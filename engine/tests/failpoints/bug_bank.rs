@@ -59,10 +59,7 @@ const WAITING: &str = "drops::lists::waiting_carts_follow_the_model_through_imag
 
 /// Each mutant, and the check that finds it. The order is that of `fault.rs`.
 const BANK: &[(&str, BugCheck)] = &[
-    (
-        "refuse_before_sweep",
-        Test("ledger", "known_bugs::an_unconfirmed_unit_becomes_available_again"),
-    ),
+    ("refuse_before_sweep", Test("ledger", "known_bugs::an_unpaid_unit_becomes_available_again")),
     (
         "limit_not_released",
         Test("ledger", "known_bugs::the_limit_does_not_outlive_a_cancelled_or_expired_order"),

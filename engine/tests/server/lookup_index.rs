@@ -1,9 +1,9 @@
 //! The setting `node.lookup_index` changes the memory of a node, and no result of a lookup.
 
 use serde_json::Value;
-use sluice_client::{Client, Lookup, ProductTerms, ReservationState};
+use sluice_client::{Cart, Client, Lookup, ProductTerms, ReservationState};
 use sluice_server::http_client;
-use sluice_testkit::buying::{cart, hold, hold_all, pay};
+use sluice_testkit::buying::{hold, hold_all, pay};
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
 /// They fill three blocks of the index.
@@ -14,7 +14,7 @@ async fn sell_and_look_up(server: &TestServer) -> (Vec<Vec<String>>, u64) {
     let client = Client::connect(&server.url()).await.unwrap().with_deadline(TIMEOUT);
     let terms = ProductTerms { hold_ms: 3_600_000, ..ProductTerms::default() };
     assert!(client.put_product("SNK-42", ORDERS, terms).await.unwrap().is_done());
-    let order = |n| cart(&format!("n{n}"), format!("user {}", n % 1000)).item("SNK-42", 1);
+    let order = |n| Cart::new(format!("n{n}"), format!("user {}", n % 1000)).item("SNK-42", 1);
     // With more records, the size of the hash tables depends on the random key of the node.
     hold(&client, &order(0)).await;
     let ledger = || {

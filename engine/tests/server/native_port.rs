@@ -11,7 +11,7 @@ use sluice_client::{
     new_key_secret, new_reservation_id,
 };
 use sluice_protocol::drops::OfferTerms;
-use sluice_testkit::buying::{TestDrop, buy, cart, hold, hold_all, new_cart};
+use sluice_testkit::buying::{TestDrop, buy, hold, hold_all, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, TestServer};
 
@@ -56,7 +56,7 @@ async fn next_moment(client: &Client) -> u64 {
 #[test]
 fn each_event_of_an_order_has_its_texts_and_its_note() {
     with_product(5, async |client| {
-        buy(&client, &cart("2026-000123", "ada").item(SKU, 1).with_note(*b"\xff\0")).await;
+        buy(&client, &Cart::new("2026-000123", "ada").item(SKU, 1).with_note(*b"\xff\0")).await;
         let mut tail = client.tail(Start::Beginning).await.unwrap();
         let read = tail.next_true_events(Duration::ZERO).await.unwrap();
         let texts: Vec<_> = read
@@ -91,7 +91,7 @@ fn a_text_shares_no_outcome_with_its_hash() {
         assert_eq!(client.order("A-1").await.unwrap(), None);
 
         // A consumer that knows only the hash can still end the hold.
-        hold(&client, &cart("A-2", "ada").item(SKU, 1)).await;
+        hold(&client, &Cart::new("A-2", "ada").item(SKU, 1)).await;
         assert!(client.cancel(ReservationKey::from("A-2#1").id(), 1).await.unwrap().is_released());
         assert_eq!(counters(&client).await, [5, 4, 0, 1, 0]);
     });
@@ -122,7 +122,7 @@ fn a_search_for_products_takes_names_exactly() {
 #[test]
 fn an_old_count_sells_no_unit_twice() {
     with_product(10, async |client| {
-        let sell = async |name, units| buy(&client, &cart(name, "ada").item(SKU, units)).await;
+        let sell = async |name, units| buy(&client, &Cart::new(name, "ada").item(SKU, units)).await;
         sell("before", 1).await;
         let moment_ms = next_moment(&client).await;
         sell("after", 2).await;
@@ -147,7 +147,7 @@ fn a_batch_of_long_texts_is_held_and_listed() {
         let product = client.product_id(SKU).await.unwrap().unwrap();
         let cart_of = |n: u64| match n % 3 {
             0 => new_cart(product, n, 1),
-            _ => cart(&format!("{n:_>122}"), format!("{:é>63}", n % 2))
+            _ => Cart::new(format!("{n:_>122}"), format!("{:é>63}", n % 2))
                 .item(SKU, 1)
                 .with_note([b'n'; 256]),
         };

@@ -8,12 +8,12 @@ use serde_json::json;
 use sluice_client::statement::encoding::read_detailed_statement;
 use sluice_client::statement::{StatementDetails, StatementReturn};
 use sluice_client::{
-    Client, Count, Event, EventType, PaymentState, ProductId, ProductPut, ProductTerms,
+    Cart, Client, Count, Event, EventType, PaymentState, ProductId, ProductPut, ProductTerms,
     ReservationId, RetireOutcome, Start, Texts, TraceParent,
 };
 use sluice_server::node::Node;
 use sluice_server::statement::digest::product_parameter;
-use sluice_testkit::buying::{cart, hold, new_cart};
+use sluice_testkit::buying::{hold, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::sample_checkout;
 
@@ -43,7 +43,7 @@ async fn hold_and_count(client: &Client) {
     assert!(client.put_product(7_u64, 5, ProductTerms::default()).await.unwrap().is_done());
     hold(client, &new_cart(7_u64, 1_u64, 1)).await;
     for number in 0..5 {
-        let order = cart(&format!("2026/{number}"), format!("{number:x>128}")).item(SKU, 1);
+        let order = Cart::new(format!("2026/{number}"), format!("{number:x>128}")).item(SKU, 1);
         hold(client, &order.with_note(vec![0xff; 64 * number])).await;
     }
     // This moment is not that of its event.

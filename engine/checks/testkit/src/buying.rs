@@ -86,15 +86,10 @@ impl TestDrop {
     }
 }
 
-/// A cart without items.
-pub fn cart(name: &str, user: impl Into<UserKey>) -> Cart {
-    Cart::new(name, user)
-}
-
 /// A cart with one item, and with a name that no other cart has.
 pub fn new_cart(product: impl Into<ProductKey>, user: impl Into<UserKey>, quantity: u32) -> Cart {
     // The checkers know a cart by the number in its name.
-    cart(&format!("cart-{}", fastrand::u64(..)), user).item(product, quantity)
+    Cart::new(format!("cart-{}", fastrand::u64(..)), user).item(product, quantity)
 }
 
 /// Holds a cart.

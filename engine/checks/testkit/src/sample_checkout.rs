@@ -1,9 +1,9 @@
 //! A short checkout with each kind of event that carts and returns cause. Each function panics if
 //! the server refuses a step.
 
-use sluice_client::{Client, ExtendOutcome, ProductTerms, Return};
+use sluice_client::{Cart, Client, ExtendOutcome, ProductTerms, Return};
 
-use crate::buying::{cart, hold};
+use crate::buying::hold;
 
 /// Creates the products that are missing, and leaves 7 reservations:
 ///
@@ -23,10 +23,10 @@ pub async fn sell(client: &Client) {
         assert!(put.expect(ANSWERS).is_done());
     }
     assert!(client.set_draws("SET", &[("9".into(), 2)]).await.expect(ANSWERS).is_done());
-    let of_ann = || cart("A-1", "ann").with_note("gift");
+    let of_ann = || Cart::new("A-1", "ann").with_note("gift");
     hold(client, &of_ann().item("SHOE-42", 1)).await;
     let held = hold(client, &of_ann().items([("SHOE-43", 2), ("SET", 1), ("33", 1)])).await;
-    hold(client, &cart("B-1", "5").items([("SHOE-42", 1), ("9", 1)])).await;
+    hold(client, &Cart::new("B-1", "5").items([("SHOE-42", 1), ("9", 1)])).await;
     let extended = client.extend_order(&held.order, held.deadline_ms + 1_000).await;
     assert!(matches!(extended, Ok(ExtendOutcome::Held { .. })), "{extended:?}");
     let paid = client.settle_payment(held.reference, "pay-A-1", &[], false).await.expect(ANSWERS);

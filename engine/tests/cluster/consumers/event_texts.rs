@@ -4,8 +4,8 @@
 use std::fs;
 use std::time::Duration;
 
-use sluice_client::{Client, ProductTerms, Start};
-use sluice_testkit::buying::{cart, hold_all};
+use sluice_client::{Cart, Client, ProductTerms, Start};
+use sluice_testkit::buying::hold_all;
 use sluice_testkit::event_reader::{events_dir, read_without_gaps, segments};
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 
@@ -49,7 +49,7 @@ fn texts_survive_a_restart_and_come_from_other_nodes_when_they_are_lost() {
         let _ = client.put_product(SKU, ORDERS as u64, ProductTerms::default()).await.unwrap();
         let expected: Vec<_> = (0..ORDERS).map(texts_of).collect();
         let order = |(product, user, id, note): &OrderTexts| {
-            cart(id.trim_end_matches("#1"), user).item(product, 1).with_note(&**note)
+            Cart::new(id.trim_end_matches("#1"), user).item(product, 1).with_note(&**note)
         };
         for part in expected.chunks(1_000) {
             let orders: Vec<_> = part.iter().map(order).collect();

@@ -11,9 +11,8 @@ use std::time::Duration;
 use fastrand::Rng;
 use sluice_audit::buyer_name;
 use sluice_client::{
-    Client, ProductTerms, ReservationId, ReservationState, StockChange, TermsChange,
+    Cart, Client, ProductTerms, ReservationId, ReservationState, StockChange, TermsChange,
 };
-use sluice_testkit::buying::cart;
 use sluice_testkit::harness::checkout::customer::Customer;
 use sluice_testkit::harness::checkout::log::{CheckoutLog, StepCounts};
 use sluice_testkit::harness::checkout::offers::create_drop;
@@ -169,7 +168,7 @@ impl ScriptedClient {
             return self.change_stock(id, product, quantity).await;
         }
         let name = format!("cart-{}", (id.0 >> 64) as u64 ^ id.0 as u64);
-        let empty = cart(&name, buyer_name(self.rng.u64(..1000)));
+        let empty = Cart::new(&name, buyer_name(self.rng.u64(..1000)));
         let filled = empty.clone().item(product, quantity).revision(1);
         let Some(reference) = self.client.hold_cart(&filled).await.ok()?.reference else {
             return Some(());

@@ -14,7 +14,6 @@ use sluice_protocol::cart::split_cart_order_id;
 use super::log::{CheckoutLog, StepAnswer, StepEvent, StepResult};
 use super::offers::{ABANDONED_HOLD_MS, HOLD_MS, LIMIT};
 use super::order::{EditStamp, OrderContents, OrderStep};
-use crate::buying;
 
 /// The reason code in cancel requests. Its value does not matter.
 const REASON: u32 = 5;
@@ -47,14 +46,14 @@ pub async fn send_step(
 pub fn to_cart(order: &str, step: &OrderStep) -> Cart {
     let (name, _) = split_cart_order_id(order.as_bytes()).expect("it is the order of a cart");
     let filled = |OrderContents { user, note, items }: &OrderContents| {
-        buying::cart(name, user.as_str()).with_note(note.clone()).items(items.clone())
+        Cart::new(name, user.as_str()).with_note(note.clone()).items(items.clone())
     };
     let (cart, stamp) = match step {
         OrderStep::Cart { stamp, contents } => (filled(contents), stamp),
         OrderStep::Abandon { stamp, contents } => {
             (filled(contents).hold_for(Duration::from_millis(ABANDONED_HOLD_MS.into())), stamp)
         }
-        OrderStep::Empty { stamp, user } => (buying::cart(name, user.as_str()), stamp),
+        OrderStep::Empty { stamp, user } => (Cart::new(name, user.as_str()), stamp),
         other => panic!("{other:?} names no cart"),
     };
     match *stamp {
