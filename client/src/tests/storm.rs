@@ -75,7 +75,7 @@ async fn run_caller(client: Client, caller: u64) -> CallResults {
         } else {
             let cart = cart(caller + CALLERS * results.len() as u64);
             let result = client.hold_cart(&cart).await;
-            results.push((cart.first_id(), result.map(|it| it.is_done())));
+            results.push((cart.first_id(), result.map(|it| it.is_reserved())));
         }
         let _ = client.product(7).await;
         sleep(Duration::from_millis(50)).await;

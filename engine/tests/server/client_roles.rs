@@ -412,7 +412,7 @@ fn a_waiting_statement_ends_when_its_account_has_lost_the_permission() {
 async fn a_backup_follows_the_events_and_changes_no_stock() {
     let server = ServerWithAccounts::start();
     let backup = server.client("backup").await;
-    assert!(backup.record_catalogue().await.unwrap());
+    backup.record_catalogue().await.unwrap();
     assert!(backup.restore_status().await.unwrap().is_none());
     assert_forbidden(backup.put_product(1, 5, TERMS).await, FrameKind::PutProduct);
     let _created = server.client("admin").await.put_product(1, 5, TERMS).await.unwrap();

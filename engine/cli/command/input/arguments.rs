@@ -11,9 +11,7 @@ use clap::{Arg, Command};
 use sluice_client::{ProductKey, ReservationId, ReservationKey, SaleName, Ticket, UserKey};
 use sluice_input::{InputError, read_count, read_id, read_path, trim};
 use sluice_protocol::group::GroupName;
-use sluice_protocol::limits::{
-    BASKET_VERSION_MAX, GROUP_NAME_MAX, NOTE_MAX, QUANTITY_MAX, SALE_NAME_MAX, STOCK_MAX,
-};
+use sluice_protocol::limits::{GROUP_NAME_MAX, NOTE_MAX, QUANTITY_MAX, SALE_NAME_MAX, STOCK_MAX};
 use sluice_server::config::address::split_host_and_port;
 
 use crate::command::output::printer;

@@ -5,7 +5,7 @@
 
 use clap::Args;
 use serde_json::json;
-use sluice_client::{Client, Error};
+use sluice_client::Client;
 use sluice_protocol::old_nodes::{OldNodeReply, OldNodeState, UNKNOWN_NODES};
 
 use crate::command::output::{CommandError, CommandOutput, ShellCommand};

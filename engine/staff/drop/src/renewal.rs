@@ -4,7 +4,6 @@
 use std::iter::successors;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use sluice_client::Renewal;
 use sluice_input::{quote, read_duration};
 use sluice_protocol::drops::Packed;
@@ -106,10 +105,6 @@ impl RenewalRule {
     }
 }
 
-pub(crate) fn machine_ms() -> u64 {
-    Timestamp::now().as_millisecond().cast_unsigned()
-}
-
 /// Reads a duration that periods can have, in milliseconds.
 pub(crate) fn read_period(text: &str) -> Option<u64> {
     Some(Renewal::new("", read_duration(text).ok()?, [1])?.period_ms().into())
@@ -155,6 +150,8 @@ pub(crate) fn is_same_series(stored: &Renewal, new: &Renewal, from_ms: u64) -> b
 
 #[cfg(test)]
 mod tests {
+    use jiff::Timestamp;
+
     use super::*;
 
     fn period_at(text: &str, zone: &str, time: &str) -> [String; 2] {

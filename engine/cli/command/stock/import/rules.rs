@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, CountEffect, Error, FrameKind, Product, ProductId, ProductTerms, TermsChange,
+    Client, CountEffect, FrameKind, Product, ProductId, ProductTerms, TermsChange,
 };
 use sluice_protocol::stock::CountItem;
 use sluice_stock_file::FILE_PRODUCTS_MAX;
