@@ -7,6 +7,7 @@ use sluice_access::role::Role;
 use sluice_client::Client;
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_protocol::restore::ResumeItem;
+use sluice_server::http_client;
 use sluice_testkit::cluster_security::ClusterSecurity;
 use sluice_testkit::harness::run;
 use sluice_testkit::{TIMEOUT, until};
