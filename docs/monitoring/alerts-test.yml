@@ -165,9 +165,9 @@ tests:
   - name: SluiceIdsAreTooOld
     interval: 1m
     input_series:
-      - series: 'sluice_answers_total{job="sluice-bad",instance="a",kind="reserve",status="too_old"}'
+      - series: 'sluice_answers_total{job="sluice-bad",instance="a",kind="restock",status="too_old"}'
         values: '0x8 60x30'
-      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="reserve",status="too_old"}'
+      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="restock",status="too_old"}'
         values: '7x40'
       - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="query_reservation",status="too_old"}'
         values: '0+5x40'
@@ -421,11 +421,11 @@ tests:
   - name: SluiceOutcomesAreUnknown
     interval: 1m
     input_series:
-      - series: 'sluice_answers_total{job="sluice-bad",instance="a",kind="reserve",status="outcome_unknown"}'
+      - series: 'sluice_answers_total{job="sluice-bad",instance="a",kind="hold_purchase",status="outcome_unknown"}'
         values: '0+5x40'
-      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="reserve",status="outcome_unknown"}'
+      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="hold_purchase",status="outcome_unknown"}'
         values: '7x40'
-      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="reserve",status="reserved"}'
+      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="hold_purchase",status="reserved"}'
         values: '0+5x40'
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="SluiceOutcomesAreUnknown",alertstate="firing"})

@@ -141,13 +141,13 @@ groups:
       - alert: SluiceIdsAreTooOld
         expr: |
           sum by (job) (
-            increase(sluice_answers_total{kind=~"reserve.*",status="too_old"}[5m])
+            increase(sluice_answers_total{kind!~"query_.*",status="too_old"}[5m])
           ) > 0
         labels:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.job }} rejects purchases because their ids are too old. Check the clocks of
+            {{ $labels.job }} rejects requests because their ids are too old. Check the clocks of
             the application servers.
           runbook: docs/operate/trouble.md#a-clock-is-wrong
 

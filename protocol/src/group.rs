@@ -48,7 +48,7 @@ pub struct GroupSettings {
     /// The maximum number of unacknowledged events that the server keeps for the group. If the
     /// group lags by more, retention may delete its oldest events. 0 = no limit.
     pub backlog_max: u64,
-    /// If the group lags by this number of events or more, reserve requests for its products are
+    /// If the group lags by this number of events or more, holds for its products are
     /// answered with `Queueing`. 0 disables the check.
     pub admission_lag_max: u64,
 }
@@ -213,7 +213,7 @@ layouts! {
         },
         /// The most unacknowledged events that are stored. 0 = no limit.
         backlog_max: U64,
-        /// The lag from which reserve requests get `Queueing`. 0 = never.
+        /// The lag from which holds get `Queueing`. 0 = never.
         admission_lag_max: U64,
         /// Eight selected ids. 0 = unused, and all 0 = every product.
         products: [U64; GROUP_PRODUCTS_MAX],

@@ -49,7 +49,7 @@ macro_rules! causes {
 causes! {
     /// A cart or a return has no items or too many, or its items do not belong together.
     Items = (Limit, 1, BASKET_LINES_MAX as u64);
-    /// The version of a basket is out of range.
+    /// The version of an order is out of range.
     Version = (Limit, 1, BASKET_VERSION_MAX.into());
     /// The items of an exchange or a transfer do not have the form that it needs.
     ReplacementItems = (Limit, 0, 0);

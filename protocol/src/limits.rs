@@ -48,10 +48,10 @@ limits! {
     /// The fewest bytes of the secret with which a shop hashes buyer keys.
     pub const KEY_SECRET_MIN: usize = 16;
 
-    /// The most lines in the request for a basket or a return.
+    /// The most lines in the request for a cart or a return.
     pub const BASKET_LINES_MAX: usize = 100;
 
-    /// The highest version of a basket.
+    /// The highest version of an order.
     pub const BASKET_VERSION_MAX: u16 = 1000;
 
     /// The most products on which one product can draw.

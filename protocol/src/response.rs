@@ -39,7 +39,7 @@ layouts! {
         flags: [u8; 2] {
             /// The state is `Expired`, and no late confirm can succeed.
             const FLAG_FINAL_EXPIRY: u8 = 1;
-            /// This item of a basket or of a return is a cause of its refusal.
+            /// This item of a cart or of a return is a cause of its refusal.
             const FLAG_FAILED_LINE: u8 = 2;
             /// The answer is about a return, and the ledger has no record of its order.
             const FLAG_UNVERIFIED: u8 = 4;

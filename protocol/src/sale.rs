@@ -58,11 +58,11 @@ pub struct SaleSettings {
     pub opens_ms: u64,
     /// When the sale closes. 0 = never.
     pub closes_ms: u64,
-    /// Whether a reserve request without a ticket is refused.
+    /// Whether a hold without a ticket is refused.
     pub requires_ticket: bool,
-    /// The limit for the reserve requests of each user.
+    /// The limit for the holds of each user.
     pub user_rate: RateLimit,
-    /// The limit for the reserve requests of all users together.
+    /// The limit for the holds of all users together.
     pub sale_rate: RateLimit,
 }
 

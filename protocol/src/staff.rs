@@ -13,7 +13,7 @@ use crate::ticket::TicketFault;
 use crate::wire_type::layouts;
 use crate::{ProductId, Status, UserId};
 
-/// The most items of QueryPurchase in one frame. Each costs the replica as much as a basket.
+/// The most items of QueryPurchase in one frame. Each costs the replica as much as a hold.
 pub const PURCHASES_MAX: usize = 64;
 
 /// The most refusals that a leader keeps of one user.

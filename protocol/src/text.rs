@@ -120,7 +120,7 @@ impl Texts {
         self.fields().keys.iter().copied().filter(|key| key.period_start_ms().is_none())
     }
 
-    /// The order of a line of a basket, or of a return. `None` for a reservation that has only ever
+    /// The order to which a line or a return belongs. `None` for a reservation that has only ever
     /// had one line.
     pub fn order(&self) -> Option<OrderPart> {
         let (link, name) = self.fields().link()?;
@@ -200,18 +200,18 @@ impl fmt::Debug for Texts {
     }
 }
 
-/// Where a line belongs. A consumer has a whole basket or return when it has `lines` events with
+/// Where a line belongs. A consumer has a whole cart or return when it has `lines` events with
 /// the same difference between their sequence and their `line`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OrderPart {
-    /// The id of the basket. For a return, that of the order whose units come back.
+    /// The id of the order. For a return, that of the order whose units come back.
     pub id: ReservationKey,
     /// The version of the order: 1, or that of its last change. 0 if it is folded.
     pub version: u16,
-    /// The number of this line in its basket or return, from 1.
+    /// The number of this line in its cart or return, from 1.
     pub line: u16,
-    /// The lines of the basket or the return, with the drawn ones.
+    /// The lines of the cart or the return, with the drawn ones.
     pub lines: u16,
     /// Whether the line has the units that other lines draw on.
     pub is_drawn: bool,

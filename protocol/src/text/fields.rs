@@ -231,7 +231,7 @@ impl<'a> TextFields<'a> {
         (fields, rest)
     }
 
-    /// The link of a line of a basket or of a return, and the name of its order.
+    /// The link of a line of a cart or of a return, and the name of its order.
     #[inline]
     pub fn link(&self) -> Option<(OrderLink, &'a [u8])> {
         OrderLink::split(self.order)

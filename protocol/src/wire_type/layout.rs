@@ -81,7 +81,7 @@ impl WireField {
         Self { form, ..self }
     }
 
-    /// Each reserve request is checked, so this must be inlined: `self` is a constant, and only the
+    /// Each hold is checked, so this must be inlined: `self` is a constant, and only the
     /// test of the reserved bytes remains.
     #[inline(always)]
     pub(crate) fn check(&self, value: &impl WireType, start: usize) -> Result<(), DecodeError> {

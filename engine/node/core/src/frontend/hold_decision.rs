@@ -273,8 +273,8 @@ impl HoldDecider<'_> {
         scratch.demand.deals.clear();
         let asking = self.hold.commands.iter().filter(|command| command.terms.asks_deal());
         scratch.demand.deals.extend(asking.map(|command| command.item.reserve.product));
-        let reserves = self.hold.commands.iter().map(|command| &command.item.reserve);
-        scratch.demand.begin(reserves.map(|it| (it.product, it.quantity, TicketVerdict::Absent)));
+        let items = self.hold.commands.iter().map(|command| &command.item.reserve);
+        scratch.demand.begin(items.map(|it| (it.product, it.quantity, TicketVerdict::Absent)));
         while let Some(wanted) = scratch.demand.products.get(scratch.seen.len()) {
             let nth = scratch.seen.len();
             let product = scratch.products.read(gate, wanted.product, wanted.asks_deal);

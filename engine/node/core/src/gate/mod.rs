@@ -112,7 +112,7 @@ impl ProductGate {
         self.of_deal.get().filter(|_| is_deal).unwrap_or_else(|| self.lender())
     }
 
-    /// The gate from which a basket borrows its tokens.
+    /// The gate from which a hold borrows its tokens.
     #[inline]
     pub fn lender(self: &Arc<Self>) -> &Arc<Self> {
         self.of_quota.get().unwrap_or(self)

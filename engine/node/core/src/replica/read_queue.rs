@@ -48,7 +48,7 @@ impl ReadQueue {
         self.waiting.drain(..count).collect()
     }
 
-    /// Removes and returns the reserve requests that wait for a check against the ledger
+    /// Removes and returns the holds that wait for a check against the ledger
     /// (`CheckThenPropose`). Only a leader can handle them. Queries stay in the queue.
     pub(super) fn take_ledger_checks(&mut self) -> Vec<Box<ReplicaRequest>> {
         let is_ledger_check = |read: &QueuedRead| {

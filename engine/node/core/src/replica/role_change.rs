@@ -32,7 +32,7 @@ impl Replica {
         self.snapshot_transfers.cancel_outgoing();
         self.members.abandon_proposed();
         self.read_indexes.abandon();
-        // Reject the reserve requests that wait for a check against the ledger. Queries stay in the
+        // Reject the holds that wait for a check against the ledger. Queries stay in the
         // queue, because a node that does not lead can answer them too.
         self.reject_ledger_checks(actions);
         let read_indexes = &self.applied.published().read_indexes;

@@ -65,7 +65,7 @@ impl UnpaidHolds {
         answers: &[Answer],
     ) -> TextFields<'l> {
         let is_at_limit = |answer: &Answer| answer.status() == Some(Status::LimitReached);
-        if !is_at_limit(&answers[0]) || !items[0].terms.is_purchase() {
+        if !is_at_limit(&answers[0]) {
             return TextFields::NONE;
         }
         let (hash, shard) = self.place_of(UserId(items[0].item.reserve.user));

@@ -81,7 +81,7 @@ impl EncodeMetric for RoleCell {
 
 impl EncodeMetric for AnswerCounts {
     /// Exports only the pairs of request kind and status that have occurred, because most pairs are
-    /// impossible. The answers to reserve requests are always exported, so that a monitoring system
+    /// impossible. The answers to holds are always exported, so that a monitoring system
     /// can compute their rates before the first sale.
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result {
         for &kind in Operation::ALL {

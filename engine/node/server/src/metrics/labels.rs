@@ -48,7 +48,7 @@ label! {
 }
 
 label! {
-    /// What happened to the first attempt of a reserve request that the gate did not admit at once.
+    /// What happened to the first attempt of a hold that the gate did not admit at once.
     GateOutcome as "outcome" {
         /// Refused from committed state, without the log.
         Refused,
@@ -62,7 +62,7 @@ label! {
 }
 
 label! {
-    /// Why the user of a reserve request was not allowed to buy.
+    /// Why the user of a hold was not allowed to buy.
     RejectionReason as "reason" {
         /// The sale requires a ticket, and the request had none.
         TicketMissing,

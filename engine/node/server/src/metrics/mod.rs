@@ -176,13 +176,13 @@ metrics! {
     frame_items: SizeHistogram = "sluice_frame_items",
     /// Answers sent, by request kind and status.
     answers: AnswerCounts = "sluice_answers",
-    /// Reserve requests, joins and claims that were rejected because of a ticket, a place, a ban or
+    /// Holds, joins and claims that were rejected because of a ticket, a place, a ban or
     /// a rate limit, by reason.
     rejections: RejectionCounts = "sluice_rejections",
     /// Time from the arrival of a frame to its reply, counted once per item.
     request_duration: DurationHistogram = "sluice_request_duration_seconds",
 
-    /// Reserve requests that were sent to the replica to be proposed.
+    /// Holds that were sent to the replica to be proposed.
     gate_admitted: Counter = "sluice_gate_admitted",
     /// First attempts that the gate did not admit at once, by outcome.
     gate_not_admitted: Family<GateOutcome, Counter> = "sluice_gate_not_admitted",

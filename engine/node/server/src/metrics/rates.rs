@@ -36,7 +36,7 @@ pub struct RateStats {
     pub reserved_per_second: f64,
     /// Reservations refused. Temporary answers such as `Busy` do not count.
     pub refused_per_second: f64,
-    /// Reserve requests that have reached a rate limit.
+    /// Holds that have reached a rate limit.
     pub limited_per_second: f64,
 }
 

@@ -74,7 +74,7 @@ stats! {
         queues: BTreeMap<String, u64> = queues(metrics);
         /// The number of answers since the start, by request kind and status. Zeros are omitted.
         answers: BTreeMap<String, BTreeMap<String, u64>> = answers(&metrics.answers);
-        /// The number of reserve requests since the start that were rejected because of a ticket, a
+        /// The number of holds since the start that were rejected because of a ticket, a
         /// ban or a rate limit, by reason. Zeros are omitted.
         rejections: BTreeMap<String, u64> = rejections(metrics);
         /// Latencies.

@@ -173,7 +173,7 @@ impl ClientConnection {
     }
 
     /// Ends the connection without a fault. This is no error: the client will connect again and
-    /// resolve its requests.
+    /// repeat its requests.
     pub(super) fn abort(&mut self) {
         self.is_aborted = true;
     }
