@@ -337,3 +337,8 @@ fn settings_are_read_as_people_write_them() {
     let error = load("limits.connections_max = 16.000", &[]).unwrap_err().to_string();
     assert!(error.contains("16.000") && error.contains("unclear"), "{error}");
 }
+
+#[test]
+fn a_file_with_the_retired_settings_of_0_1_3_is_valid() {
+    load("[limits]\nrefusals_remembered = 3000000\nid_age_max = \"30s\"\n", &[]).unwrap();
+}

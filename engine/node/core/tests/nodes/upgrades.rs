@@ -8,6 +8,7 @@ use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::{CartStamp, attempt_id};
 use sluice_protocol::payment::PurchaseReturnItem;
 use sluice_protocol::request::ReservationIdItem;
+use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationId, Status};
 
@@ -82,4 +83,12 @@ fn a_client_can_give_up_the_attempt_of_a_hold_and_no_other_id() {
     let late = node.hold_all(&attempt(5))[0];
     assert_eq!((node.free(1), node.tokens(1)), (1, 1), "{late:?}");
     assert_eq!(status(node.hold_all(&attempt(6))[0]), Status::Reserved);
+}
+
+#[test]
+fn a_put_of_an_older_client_creates_no_sale() {
+    let mut node = TestNode::new();
+    let put = PutSaleItem::new(SaleName::new("launch").unwrap(), SaleChange::default());
+    assert_eq!(status(node.request(RequestItems::PutSale(&put))[0]), Status::UnknownSale);
+    assert!(node.replica.ledger().sale_named(put.name).is_none());
 }
