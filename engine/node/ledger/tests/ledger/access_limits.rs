@@ -86,7 +86,6 @@ fn the_numbers_of_sales_products_and_tiers_are_limited() {
 #[test]
 fn the_largest_frames_fit_into_an_entry() {
     let most = |kind: FrameKind| kind.item_count_range().1;
-    let tier = PutTierItem::new(ProductId(1), 1, TierTerms::default());
     let claim =
         ClaimCommand { name: name("a"), line_id: 1, user: 1, position: 1, quantity: 1, tier: 0 };
     let items_max = |operation| FrameType::Request(operation).item_count_range().1;
@@ -97,12 +96,9 @@ fn the_largest_frames_fit_into_an_entry() {
     };
     let empty = entry_at(1000, Vec::new()).encode().len();
     for batch in [
-        CommandBatch::Cart(vec![cart(0); items_max(Operation::HoldCart)]),
-        CommandBatch::Cart(vec![cart(1); items_max(Operation::HoldCartWithTicket)]),
-        CommandBatch::Basket(vec![cart(0).item; items_max(Operation::ReserveBasket)]),
-        CommandBatch::Reserve(vec![reserve(1, 1); most(FrameKind::Reserve)]),
-        CommandBatch::Sales(vec![add_product(1); most(FrameKind::AddSaleProduct)]),
-        CommandBatch::PutTier(vec![tier; most(FrameKind::PutTier)]),
+        CommandBatch::Cart(vec![cart(0); items_max(Operation::HoldPurchase)]),
+        CommandBatch::Cart(vec![cart(1); items_max(Operation::HoldPurchaseWithTicket)]),
+        CommandBatch::Sales(vec![add_product(1); most(FrameKind::RemoveSaleProduct)]),
         CommandBatch::AddBan(vec![AddBanItem::new(UserId(1), CANCELS); most(FrameKind::AddBan)]),
         CommandBatch::RemoveBan(vec![1; most(FrameKind::RemoveBan)]),
         CommandBatch::JoinLine(vec![

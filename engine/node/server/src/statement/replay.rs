@@ -130,8 +130,8 @@ impl DetailsReplay {
         }
     }
 
-    /// Its product must have been added. Returns the item if it must be written at once: version 3
-    /// does not sort them, so that a node needs no memory for them.
+    /// Its product must have been added. Returns the item if the statement has it. It is written at
+    /// once and unsorted, so that a node needs no memory for it.
     pub(super) fn add_purchase(
         &mut self,
         row: &ImageFoldedPortion,
