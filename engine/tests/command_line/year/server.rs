@@ -63,7 +63,7 @@ impl YearServer {
     }
 
     pub async fn back_up(&mut self) {
-        assert!(self.client.record_catalogue().await.unwrap());
+        self.client.record_catalogue().await.unwrap();
         self.take_snapshot();
         let sequence = self.node.read(Ledger::sequence);
         let sections = self.snapshot.clone();

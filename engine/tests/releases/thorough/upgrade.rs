@@ -30,7 +30,7 @@ fn a_selling_cluster_upgrades_node_by_node() {
         let harness = ClusterHarness::start_with_binary(old.clone(), seed(), &FLAGS, &[]).await;
         let client = harness.client().await;
         let consumer = RecordingConsumer::start(client.consume("orders")).await;
-        let callers = RunningCallers::start(&harness, 0).await;
+        let callers = RunningCallers::start(&harness).await;
         let mut upgrade = Upgrade { harness, callers };
 
         // An old leader with a new follower, and then a new leader with old followers.
