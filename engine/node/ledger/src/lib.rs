@@ -33,7 +33,7 @@ pub use borders::Ledger;
 pub use borders::entry::ApplyResult;
 pub use borders::image::{self, Image, ImageError};
 pub use borders::reads::{
-    BusiestProducts, CartCheck, HOLD_AGE_BOUNDS_MS, HoldAges, IdLookup, LedgerMemory, LedgerTotals,
+    BusiestProducts, CartCheck, HOLD_AGE_BOUNDS_MS, HoldAges, LedgerMemory, LedgerTotals,
     key_reader,
 };
 pub use containers::{bulk_load, hash_key, join, prefetch_batch};

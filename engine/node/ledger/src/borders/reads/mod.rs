@@ -13,13 +13,11 @@ mod inquiry;
 pub mod key_reader;
 mod lists;
 mod lookup;
-mod older;
 mod operators;
 mod unpaid;
 mod view;
 mod without_log;
 
-pub use self::older::IdLookup;
 pub use self::operators::{BusiestProducts, HOLD_AGE_BOUNDS_MS, HoldAges};
 pub use self::view::{LedgerMemory, LedgerTotals};
 pub use self::without_log::CartCheck;

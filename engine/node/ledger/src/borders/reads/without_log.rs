@@ -31,7 +31,7 @@ pub enum CartCheck<'a> {
 impl Ledger {
     /// The certain refusal of an order, or that of its first item that fails. `None` if the log has
     /// to decide. `demand` has begun with the items, and `clock_ms` is the ledger clock.
-    pub(super) fn refusal_of_order(
+    fn refusal_of_order(
         &self,
         order: &NewOrder<'_>,
         clock_ms: u64,

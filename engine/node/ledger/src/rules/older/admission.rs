@@ -9,7 +9,7 @@ use crate::vocabulary::outcome::Refusal;
 
 /// Whether a check of a reserve protects the units that a room has promised.
 #[derive(Clone, Copy)]
-pub(crate) enum Promises {
+pub(super) enum Promises {
     Checked,
     /// The caller checks them afterwards, as formats 1 and 2 do.
     Skipped,
@@ -41,7 +41,7 @@ pub(super) fn assess_expired_order(
 }
 
 /// Decides a reserve of the product in this slot, which is not compound.
-pub(crate) fn check_reserve(
+pub(super) fn check_reserve(
     market: &Market<'_>,
     command: &ReserveCommand,
     slot: u32,

@@ -140,7 +140,7 @@ impl OlderCommands<'_, '_> {
     }
 }
 
-pub(crate) fn basket_order<'a>(
+fn basket_order<'a>(
     book: &OrderBook<'_>,
     items: &[BasketCommand],
     keys: &'a [BuyerKey],
@@ -156,6 +156,6 @@ pub(crate) fn basket_order<'a>(
     }
 }
 
-pub(crate) fn basket_items(items: &[BasketCommand]) -> impl Iterator<Item = WantedItem> + Clone {
+fn basket_items(items: &[BasketCommand]) -> impl Iterator<Item = WantedItem> + Clone {
     items.iter().map(|it| (it.reserve.product, it.reserve.quantity, it.reserve.ticket))
 }

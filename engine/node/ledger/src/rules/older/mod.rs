@@ -7,12 +7,12 @@
 //! - `carts`: carts without references; `confirm`: sells any of these; `admission`: their checks
 //! - `by_id`: moves and resolves; `sales`, `tiers`: what came before drops
 
-pub(crate) mod admission;
-pub(crate) mod basket;
+mod admission;
+mod basket;
 mod by_id;
 mod carts;
 mod confirm;
-pub(crate) mod repeat;
+mod repeat;
 mod reserve;
 mod sales;
 mod tiers;

@@ -13,7 +13,7 @@ use crate::vocabulary::fault::mutant;
 use crate::vocabulary::outcome::Refusal;
 
 /// The outcome of a reserve whose id has the record in this slot.
-pub(crate) fn outcome_of_reserve(
+pub(super) fn outcome_of_reserve(
     book: &OrderBook<'_>,
     slot: u32,
     command: &ReserveCommand,
@@ -28,7 +28,7 @@ pub(crate) fn outcome_of_reserve(
 }
 
 /// The outcome of a basket whose id has the record in this slot. `None` for a new change.
-pub(crate) fn order_outcome(
+pub(super) fn order_outcome(
     book: &OrderBook<'_>,
     slot: u32,
     items: &[BasketCommand],
@@ -66,7 +66,7 @@ pub(crate) fn order_outcome(
 }
 
 /// The outcome of a reserve, a basket or a change that means a folded order.
-pub(crate) fn folded_outcome(
+pub(super) fn folded_outcome(
     book: &OrderBook<'_>,
     items: &[BasketCommand],
     texts: &[TextFields<'_>],

@@ -13,8 +13,6 @@ use crate::views::shelf::Shelf;
 
 pub(crate) use self::rounds::keeps_count_of;
 
-pub(crate) use self::prefetch::ComingPortion;
-
 borrower! {
     /// Says in which round an order counts, and what its buyer may still have.
     LimitCheck as limit_check reads [log, stock, orders, sales, drops, limits] calls [Shelf]

@@ -11,12 +11,7 @@ use super::cart_command::{CartCommand, CartPlace};
 use crate::vocabulary::outcome::{Refusal, ToAnswer, check_quantity, ensure};
 
 impl ReserveCommand {
-    /// The answer if no state allows this reserve. `has_name`: a name stands for its product.
-    #[inline]
-    pub fn invalid_answer(&self, has_name: bool, at: LedgerPosition) -> Option<Answer> {
-        Some(self.check_fields(has_name).err()?.to_answer(at))
-    }
-
+    /// `has_name`: a name stands for its product.
     #[inline]
     pub(crate) fn check_fields(&self, has_name: bool) -> Result<(), Refusal> {
         check_ids(self.id, self.product, has_name)?;
@@ -25,12 +20,6 @@ impl ReserveCommand {
 }
 
 impl BasketCommand {
-    /// The answer to its basket, if no state allows this item.
-    #[inline]
-    pub fn invalid_answer(&self, has_name: bool, at: LedgerPosition) -> Option<Answer> {
-        Some(self.check_fields(has_name).err()?.to_answer(at))
-    }
-
     #[inline]
     pub(crate) fn check_fields(&self, has_name: bool) -> Result<(), Refusal> {
         ensure(self.reserve.id != 0, Refusal::missing(RefusedField::Reservation))?;
