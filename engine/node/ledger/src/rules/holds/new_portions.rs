@@ -2,11 +2,12 @@
 
 use std::mem::take;
 
+use sluice_protocol::ReservationState::Held;
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
 use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{ReservationState, Texts, UserId};
+use sluice_protocol::{Texts, UserId};
 
 use super::Holds;
 use crate::rules::journal::TextSource;
@@ -78,10 +79,9 @@ impl Holds<'_, '_> {
 
             let payload =
                 IdPayload { kind: IdUse::Reserve, id: id.0, product: product.id, user, quantity };
-            let state = ReservationState::Held;
             let sequence = self.log.sequence() + 1;
             let mut record =
-                OutcomeRecord::new(&payload, state, product_slot, sequence, deadline_ms)
+                OutcomeRecord::new(&payload, Held, product_slot, sequence, deadline_ms)
                     .with_tier(wanted.tier, set_aside_units);
             record.is_final = u8::from(!terms.allows_late_confirm);
             link.clear();
@@ -102,14 +102,10 @@ impl Holds<'_, '_> {
             let is_first = !is_component && part_of.is_none();
             self.count_hold(slot, wanted.round, wanted.begins_hold && is_first);
             self.schedule_hold(product_slot, slot, terms.length_ms, is_queued);
+            let change = LedgerChange::Reserved { deadline_ms };
             let fields = (UserId(user), quantity.into(), id);
             let source = TextSource::Buyer(&own.for_clients());
-            self.journal().emit(
-                LedgerChange::Reserved { deadline_ms },
-                product_slot,
-                fields,
-                source,
-            );
+            self.journal().emit(change, product_slot, fields, source);
             self.entry.effects.on_known_id(id, true);
             head.get_or_insert(slot);
         }
