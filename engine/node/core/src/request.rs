@@ -347,12 +347,6 @@ impl ReplicaRequest {
         }
     }
 
-    /// The texts of its commands, in their order. Nothing if its frame has no texts.
-    pub fn command_texts(&self) -> impl Iterator<Item = TextFields<'_>> {
-        let indexes = if self.texts.is_empty() { &[] } else { &self.item_indexes[..] };
-        indexes.iter().map(|item_index| self.texts.get(*item_index))
-    }
-
     /// The same as encoded entries. Those of neighbouring items are one slice.
     pub(crate) fn encoded_texts(&self) -> impl Iterator<Item = &[u8]> {
         self.texts.0.iter().flat_map(|list| list.encoded(&self.item_indexes))
