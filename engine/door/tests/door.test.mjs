@@ -103,7 +103,7 @@ it("shows the place and the wait", LIMIT, async (test) => {
   await waitUntil("the wait shrinks", async () => (await figure(page, "Likely wait")) === "2 min");
   await inspect(page, "door-waiting");
   room.phase = "paused";
-  await sees(page, "The line is paused");
+  await sees(page, "The waiting room is paused");
   assert.equal(await page.getByText("Likely wait", { exact: true }).count(), 0);
   room.phase = "off";
   await sees(page, "One moment");
@@ -263,7 +263,7 @@ it("explains a browser without JavaScript, a form without a turn, and a loop", L
   await button(page, "Buy").click();
   await sees(page, "Please wait for your turn");
   await inspect(page, "door-form");
-  await page.getByRole("link", { name: "Go to the line" }).click();
+  await page.getByRole("link", { name: "Go to the waiting room" }).click();
   await page.waitForURL(`${door.url}/shoe`);
 
   await page.goto(`${door.url}/checkout/broken`, { waitUntil: "commit" });
@@ -330,7 +330,7 @@ it("follows a drop through a trial, a pause and a presale to the public start", 
   await sluice("drop pause drop --message <b>Soon</b>");
   await reads(guest, "<b>Soon</b>");
   await sluice("drop postpone drop --until +90m");
-  await sees(ada, "The line is paused");
+  await sees(ada, "The waiting room is paused");
   await inspect(ada, "door-paused");
   await sluice("drop resume drop");
   await hold(sluice, ada);

@@ -60,7 +60,7 @@ it("says when the list opens, and then joins by itself", LIMIT, async (test) => 
   const page = await visit("/checkout");
   await page.addInitScript(`Object.defineProperty(navigator, "languages", { value: ["en-US@posix"] })`);
   await page.reload();
-  assert.match(await figure(page, "The line opens"), /Jan 14/);
+  assert.match(await figure(page, "The waiting room opens"), /Jan 14/);
   await inspect(page, "door-list-later");
   await sluice("drop postpone drop --until +30m");
   await sees(page, "The sale opens soon");

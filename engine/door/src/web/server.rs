@@ -326,9 +326,9 @@ fn metrics_of(door: &Door) -> String {
     let guarding = rules.rooms.iter().map(|room| (&*room.sale, room.is_guarding(now_ms)));
     let rooms = room_gauge("room_guarding", "1 if the rules of the room need a badge.", guarding);
     door.metrics.to_text(&[
-        ("doors", "The doors of the sale that this one knows.", door.pace.doors().into()),
+        ("doors", "The doors of the drop that this one knows.", door.pace.doors().into()),
         ("banned_addresses", "The addresses that have a ban now.", banned as u64),
-        ("cluster_away", "1 if the last read of the sale has failed.", is_away.into()),
+        ("cluster_away", "1 if the last read of the drop has failed.", is_away.into()),
         ("shop_down", "1 if the probes of this door find the shop down.", is_shop_down.into()),
         ("rules_stale", "1 if the door cannot use the changed rules.", is_stale.into()),
     ]) + &rooms

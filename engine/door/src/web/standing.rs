@@ -278,6 +278,6 @@ pub(super) fn too_many_requests(wait: Duration) -> DoorResponse {
 }
 
 pub(super) fn unavailable() -> DoorResponse {
-    let why = "The line is paused. Repeat the request.";
+    let why = "The waiting room is paused. Repeat the request.";
     error(StatusCode::SERVICE_UNAVAILABLE, "unavailable", why).with_retry_after(CALLED_PAUSE)
 }

@@ -132,7 +132,7 @@ export class History {
       sold_out: wasSoldOut,
       choice_gone: wasSoldOut,
     };
-    const isTrueMessage = ["", this.message, "The line is paused"].includes(message);
+    const isTrueMessage = ["", this.message, "The waiting room is paused"].includes(message);
     if (!wasTrue[state] || !isTrueMessage || Number(ahead) > others + 1) {
       this.fail(`${buyer.name} reads something false: ${title}`);
     }
