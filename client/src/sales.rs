@@ -192,7 +192,7 @@ impl Client {
 /// Checks the name of a sale.
 pub(crate) fn parse_sale_name(name: &str) -> Result<SaleName, Error> {
     SaleName::new(name).ok_or_else(|| Error::InvalidSetting {
-        setting: "name of a sale",
+        setting: "name of a drop",
         got: format!("{name:?}"),
         allowed: "1 to 32 characters: a-z, 0-9, '-', '_' and '.'",
     })

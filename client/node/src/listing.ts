@@ -12,7 +12,7 @@ export interface Paging {
 
 /** A list for `for await`. Each loop starts at its beginning, and fetches a page when it is needed. */
 export interface Listing<T> extends AsyncIterable<T> {
-  /** After a page of reservations: those that ended before this time may be missing. */
+  /** After a page of orders: those that ended before this time may be missing. */
   readonly remembersFromMs: number | undefined;
   /** Fetches all pages. */
   toArray(): Promise<T[]>;

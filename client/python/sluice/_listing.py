@@ -16,7 +16,7 @@ class Pages[R: Record, Page]:
     ) -> None:
         """`read` fetches the page that `fields` asks for."""
         self.remembers_from_ms: int | None = None
-        """After a page of reservations: those that ended before this time may be missing."""
+        """After a page of orders: those that ended before this time may be missing."""
         self._record, self._entries, self._cursor = record, entries, cursor
         self._fields, self._read = fields, read
         self._unread: deque[R] = deque()

@@ -407,8 +407,7 @@ fn parse_entry(bytes: &[u8; RECORD_LEN]) -> Result<StatementEntry, StatementInte
         product: ProductId(record.product.get()),
         user: UserId(record.user.get()),
         quantity: record.quantity.get(),
-        state: state
-            .ok_or(StatementIntegrityError::Damaged("a reservation has an invalid state"))?,
+        state: state.ok_or(StatementIntegrityError::Damaged("an order has an invalid state"))?,
         sequence: record.sequence.get(),
         detail: record.detail.get(),
     })

@@ -41,7 +41,7 @@ pub enum StatementIntegrityError {
     /// reservations, or its reservations have more units than its stock, or it has reservations but
     /// does not exist.
     #[error(
-        "the units of product {product} differ from the sum of its reservations: request the \
+        "the units of product {product} differ from the sum of its orders: request the \
          statement from another node, and report this"
     )]
     Unbalanced {

@@ -57,7 +57,7 @@ fn a_drop_replaces_only_a_sale_without_buyers() {
 
     shop.older(|log| log.put_sale("new", SaleChange::default()));
     let applied = shop.open_drop("new", "products.CAP.stock = 1");
-    assert!(applied["warnings"].to_string().contains("replaces the sale"), "{applied}");
+    assert!(applied["warnings"].to_string().contains("replaces the stored sale"), "{applied}");
     shop.buy("B CAP --user ada");
 }
 

@@ -14,7 +14,7 @@ use crate::ticket::{Ticket, TicketFault};
 
 outcomes! {
     /// The result of a request that changes the settings or the keys of a sale, or removes it.
-    #[must_use = "only Done means that the sale is as requested"]
+    #[must_use = "only Done means that the drop is as requested"]
     SaleOutcome {
         /// The sale is as requested.
         Done { changed: bool, at: LedgerPosition } = (Done, _) => success(Is::Done);
@@ -36,7 +36,7 @@ outcomes! {
         UnknownSale { at: LedgerPosition } = (UnknownSale, _) => refusal(Is::UnknownSale);
         /// The name belongs to a sale. Nothing was done.
         NotADrop { at: LedgerPosition } = (WrongPhase, _) => refusal(Is::WrongPhase)
-            .detail("Only a drop can be called off. Close this sale instead.");
+            .detail("Only a drop can be called off. End a stored sale with `sluice drop end`.");
     }
 
     /// The result of removing a product from a sale.
@@ -64,7 +64,7 @@ outcomes! {
     }
 
     /// The result of a request that creates, changes or removes a line.
-    #[must_use = "only Done means that the line is as requested"]
+    #[must_use = "only Done means that the waiting room is as requested"]
     LineOutcome {
         /// The line is as requested.
         Done { changed: bool, at: LedgerPosition } = (Done, _) => success(Is::Done);
@@ -103,7 +103,7 @@ outcomes! {
     }
 
     /// The result of presenting a place.
-    #[must_use = "the user needs the ticket to reserve units"]
+    #[must_use = "the user needs the ticket to hold units"]
     ClaimOutcome {
         /// It is the user's turn. The ticket allows one reservation of up to `units` units. These
         /// are fewer than the user has asked for if the stock or the user's limit allows no more.
@@ -141,7 +141,7 @@ outcomes! {
     }
 
     /// The result of binding a ticket to a user.
-    #[must_use = "the user needs the new ticket to reserve units"]
+    #[must_use = "the user needs the new ticket to hold units"]
     BindTicketOutcome {
         /// The user has a valid ticket of the line, for one reservation of up to `units` units.
         Admitted { ticket: Ticket, units: u32, at: LedgerPosition } = (Done, _)
@@ -163,7 +163,7 @@ outcomes! {
     }
 
     /// The result of giving a ticket back.
-    #[must_use = "only Done means that the line promises nothing to the place"]
+    #[must_use = "only Done means that the waiting room promises nothing to the place"]
     LeaveLineOutcome {
         /// The place has no unused ticket and no claim any more. A reservation stays.
         Done { changed: bool, at: LedgerPosition } = (Done, _) => success(Is::Done);

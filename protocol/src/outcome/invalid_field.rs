@@ -56,7 +56,8 @@ impl InvalidField {
                 format!("An empty bucket must fill within one day. Use a burst of at most {high}.")
             }
             RefusedField::KeySecret => {
-                "A secret must be random bytes, and the two keys of a line must differ.".to_owned()
+                "A secret must be random bytes, and the two keys of a waiting room must differ."
+                    .to_owned()
             }
             RefusedField::SaleKeys => format!("A drop has at most {high} keys. Remove an old key."),
             RefusedField::SaleProducts => {
@@ -70,8 +71,8 @@ impl InvalidField {
                 set-aside units are held or sold."
             ),
             RefusedField::LineTiers => format!(
-                "A line has at most {high} different tiers until all nodes are upgraded. Use one \
-                that it has."
+                "A waiting room has at most {high} different tiers until all nodes are upgraded. \
+                Use one that it has."
             ),
             RefusedField::BeaconSource => "The room has announced no beacon. Announce one before \
                 the early list closes."
@@ -204,10 +205,10 @@ impl InvalidField {
             }
             CartOrders => format!("The cart has had {high} holds. Give it a new name."),
             TooManyMoves => {
-                "The hold has moved too often. Cancel it, and reserve with a new id.".to_owned()
+                "The cart has changed too often. Release it, and use a new name.".to_owned()
             }
             StateFilter | OrderState => {
-                "The state must be held, confirmed, cancelled or expired.".to_owned()
+                "The state must be `held`, `confirmed` (sold), `cancelled` or `expired`.".to_owned()
             }
             MemberOfPool => {
                 "The group is a pool, which has workers and no members. Use another name."
@@ -219,7 +220,7 @@ impl InvalidField {
             SaleIsDrop => "Change the times, the products and the draws of a drop \
                 with `sluice apply`, `sluice drop` or the console."
                 .to_owned(),
-            RestoredSale => "The event would give its sale invalid settings.".to_owned(),
+            RestoredSale => "The event would give its drop invalid settings.".to_owned(),
         })
     }
 }

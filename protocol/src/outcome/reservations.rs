@@ -67,7 +67,7 @@ outcomes! {
         UnknownReservation { at: LedgerPosition } = (UnknownReservation, _)
             => refusal(Is::UnknownReservation).detail(
                 "Nothing is held or sold under this id. If its hold has ended long ago, hold the \
-                 items again and confirm that hold, or refund the payment."
+                 items again and settle the payment with the new reference, or refund it."
             );
         /// The id belongs to a stock change.
         IdConflict { at: LedgerPosition } = (IdConflict, _) | (Already, State::Applied)

@@ -30,7 +30,7 @@ const RELEASED: &[(InvalidCause, RefusedField, [u64; 2], &str, &str)] = &[
     (HoldAge { low: 50 }, HoldMs, [50, 1_209_600_000], "hold_ms", "cannot last"),
     (HoldTimeForProduct { high: 50 }, HoldMs, [1, 50], "hold_ms", "age of a hold, 50 ms"),
     (ReturnPeriod, RetentionMs, [0, 315_360_000_000], "retention_ms", "return period"),
-    (TooManyMoves, Sequence, [1, 65_535], "sequence", "moved too often"),
+    (TooManyMoves, Sequence, [1, 65_535], "sequence", "changed too often"),
     (CartName, Reservation, [1, 122], "reservation", "name of a cart"),
     (CartOrders, Reservation, [1, 65_534], "reservation", "a new name"),
     (PaymentId, Reservation, [1, 200], "reservation", "a payment"),

@@ -89,7 +89,7 @@ fn memory_comment(limit: MemoryLimit) -> String {
     let [whole, ledger] = [limit.bytes, limit.ledger_bytes].map(|bytes| bytes >> 20);
     format!(
         "\n# The memory limit is {whole} MiB. `--memory-max off` switches it off.\n\
-        # Reservations get `Full` when the ledger needs {ledger} MiB.\n"
+        # New holds get `Full` when the ledger needs {ledger} MiB.\n"
     )
 }
 

@@ -9,7 +9,7 @@ use super::restore_output::missing_from;
 use super::uncounted::uncounted;
 use crate::command::output::CommandOutput;
 
-const DECIDE: &str = "Repeat the changes of products, draws, limits, sales and bans since the \
+const DECIDE: &str = "Repeat the changes of products, draws, limits, drops and bans since the \
     backup. Close each product that was retired, and seal or retire it after the pause. Then add \
     --accept-catalogue to `sluice resume`.";
 
@@ -179,6 +179,6 @@ pub(super) async fn refusal(
     // No record shows whether it has ended with its cluster, or long before.
     Ok(Some(CommandOutput::refusal("catalogue_not_accepted", missing_from(&status)).note(
         "The catalogue is as it was at the time above, when the record ends. If products, limits, \
-         sales or bans were changed after that, repeat these changes. Then add --accept-catalogue.",
+         drops or bans were changed after that, repeat these changes. Then add --accept-catalogue.",
     )))
 }

@@ -20,7 +20,7 @@ use crate::command::server_client::ServerArgs;
 
 /// The end of `sluice product count --help`.
 const EXAMPLES: &str = "\
-Holds stay. If they exceed the count, the product has a shortfall, and a confirm
+Holds stay. If they exceed the count, the product has a shortfall, and a payment
 beyond the count cancels its hold.
 
 Examples:

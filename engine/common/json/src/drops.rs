@@ -34,13 +34,13 @@ views! {
         /// The most units for one of them. 0 = only `sale_limit` applies.
         #[serde(skip_serializing_if = "Option::is_none")]
         per_user_limit: Option<u32> = Some(found.per_user_limit),
-        /// The most units that one user may have of all products of its sale or drop. 0 = no limit.
+        /// The most units that one user may have of all products of its drop. 0 = no limit.
         #[serde(skip_serializing_if = "Option::is_none")]
         sale_limit: Option<u32> = Some(found.sale_limit),
         /// The drop whose terms these are.
         #[serde(skip_serializing_if = "Option::is_none")]
         drop: Option<String> = found.sale.filter(|_| found.is_drop).map(|it| it.to_string()),
-        /// Otherwise its sale, if it has one.
+        /// Otherwise its stored sale, if it has one.
         #[serde(skip_serializing_if = "Option::is_none")]
         sale: Option<String> = found.sale.filter(|_| !found.is_drop).map(|it| it.to_string()),
         /// The drop, if it sells through a waiting room. Only `available` has it.
@@ -118,9 +118,9 @@ views! {
         closes_ms: u64 = slot.closes_ms,
     }
 
-    /// The public state of a drop or a sale. A CDN may serve it to all users, so it shows no trial.
+    /// The public state of a drop. A CDN may serve it to all users, so it shows no trial.
     DropStateJson from |found: &DropState| {
-        /// The name of the drop or the sale.
+        /// The name of the drop.
         drop: String = found.name.to_string(),
         /// `unscheduled`, `scheduled`, `presale`, `open`, `paused`, `closed` or `called_off`.
         state: &'static str = found.phase.name(),

@@ -30,7 +30,7 @@ pub struct EventJson {
     /// The name or the number of the user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<NumberOrText>,
-    /// The id of a reservation or of a stock change. The first stock of a product has none.
+    /// The id of an ordered item or of a stock change. The first stock of a product has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// A number of units.
@@ -39,10 +39,10 @@ pub struct EventJson {
     /// When the hold expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
-    /// The code with which the reservation was cancelled.
+    /// The code with which the hold was cancelled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<u32>,
-    /// The id of the line that the user has joined. With `cart`, it names no line.
+    /// The id of the draw that the user has joined. With `cart`, it is not that of a waiting room.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line_id: Option<u64>,
     /// `product`, always as a string.
@@ -53,10 +53,10 @@ pub struct EventJson {
     /// `line_id`, always as a string.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line_id_str: Option<String>,
-    /// The note of the reservation, if it is UTF-8.
+    /// The note of the order, if it is UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// The note of the reservation in base64, if it is not UTF-8.
+    /// The note of the order in base64, if it is not UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note_base64: Option<String>,
     /// `shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
@@ -110,10 +110,10 @@ pub struct EventJson {
     /// it, and after a transfer nothing must be shipped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub part_of: Option<&'static str>,
-    /// The buyer keys of the reservation.
+    /// The buyer keys of the order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keys: Option<Vec<String>>,
-    /// The periods in which the reservation counts towards limits that renew. The catch-up after a
+    /// The periods in which the order counts towards limits that renew. The catch-up after a
     /// restore needs them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub periods: Option<String>,

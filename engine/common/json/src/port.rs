@@ -21,7 +21,7 @@ pub struct ProductPageJson {
     pub next: Option<u64>,
 }
 
-/// What a read of one reservation has besides its report.
+/// What a read of one ordered item has besides its report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ProductNumberJson {
     /// The number that the ledger has given to a product with a name.

@@ -58,9 +58,10 @@ views! {
         returned: u64 = product.returned,
         /// The number of products on which it draws. They may allow fewer units than `free`.
         draw_count: u32 = product.draws,
-        /// The most units that one user may have of all products of its sale. 0 = no limit.
+        /// The most units that one user may have of all products of its stored sale. 0 = no limit.
         sale_limit: u32 = product.sale_limit,
-        /// What a new order meets instead, while a drop offers the product or its sale is paused.
+        /// What a new order meets instead, while a drop offers the product or its stored sale is
+        /// paused.
         #[serde(skip_serializing_if = "Option::is_none")]
         offer: Option<AvailableJson> = None,
     }
@@ -120,9 +121,9 @@ views! {
         items: Vec<OrderItemJson> = order.items.iter().map(Into::into).collect(),
     }
 
-    /// A reservation in the result of a lookup.
+    /// An ordered item in the result of a lookup.
     ReservationJson from |found: &NamedReservation| {
-        /// The id of the reservation: a text, or 32 hexadecimal digits.
+        /// The id of the item: a text, or 32 hexadecimal digits.
         id: String = found.id_key().to_string(),
         /// Its status, and its other fields.
         #[serde(flatten)]
@@ -134,14 +135,14 @@ views! {
         product_number: Option<u64> = product_number(found),
     }
 
-    /// A page of reservations.
+    /// A page of ordered items.
     ReservationPageJson from |page: &ReservationPage| {
-        /// The reservations, in no particular order.
+        /// The items, in no particular order.
         reservations: Vec<ReservationJson> = page.reservations.iter().map(Into::into).collect(),
         /// The cursor of the next page. Only without it is the list complete.
         #[serde(skip_serializing_if = "Option::is_none")]
         next: Option<u32> = page.next,
-        /// Ended reservations that began before this time may be missing. 0 = none is missing.
+        /// Ended orders that began before this time may be missing. 0 = none is missing.
         remembers_from_ms: u64 = page.remembers_from_ms,
         /// True if space was short, so that paid orders may be missing within their return period.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -166,15 +167,15 @@ views! {
         fingerprint: String = format!("{:016x}", key.fingerprint),
     }
 
-    /// A sale with its settings and its keys.
+    /// A drop or a stored sale with its settings and its keys.
     SaleJson from |sale: &Sale| {
-        /// The name of the sale.
+        /// The name of the drop.
         sale: String = sale.name.to_string(),
         /// When selling starts. 2^64 - 1 = not scheduled.
         opens_ms: u64 = sale.settings.opens_ms,
         /// When selling ends. 0 = never.
         closes_ms: u64 = sale.settings.closes_ms,
-        /// Whether each reservation needs a ticket.
+        /// Whether each hold needs a ticket.
         requires_ticket: bool = sale.settings.requires_ticket,
         /// The limit for each user.
         user_rate: RateJson = (&sale.settings.user_rate).into(),
@@ -190,11 +191,11 @@ views! {
         per_user_limit: u32 = sale.per_user_limit,
     }
 
-    /// The progress of one tier in a line.
+    /// The progress of one tier in a waiting room.
     LineTierJson from |progress: &TierProgress| {
         /// The tier. 0 = users without a tier.
         tier: u8 = progress.tier,
-        /// The line has passed all positions below this one.
+        /// The waiting room has passed all positions below this one.
         passed_below: i64 = count(progress.passed_below),
         /// Users with a position below this one should claim now.
         called_below: i64 = count(progress.called_below),
@@ -204,13 +205,14 @@ views! {
         turnout_ppm: u32 = progress.turnout_ppm,
     }
 
-    /// The public state of a line. A CDN may serve it to all users, so it contains no secret.
+    /// The public state of a waiting room. A CDN may serve it to all users, so it contains no
+    /// secret.
     LineJson from |line: &Line| {
-        /// The name of the sale.
+        /// The name of the drop.
         sale: String = line.state.name.to_string(),
-        /// The id of the line.
+        /// The id of the draw.
         line_id: u64 = line.state.id,
-        /// What the line is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`,
+        /// What the waiting room is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`,
         /// `all_taken`, `no_stock` or `closed`.
         phase: &'static str = line.state.phase.name(),
         /// The ledger time.
@@ -262,7 +264,7 @@ views! {
         applicants: i64 = count(line.state.applicants),
         /// The valid, unused tickets.
         tickets: i64 = count(line.state.tickets),
-        /// All tickets that the line has issued.
+        /// All tickets that the waiting room has issued in this draw.
         issued: i64 = count(line.state.issued),
         /// The tickets that have held units.
         used: i64 = count(line.state.used),
@@ -271,7 +273,7 @@ views! {
         /// The time for which an absent user keeps the place.
         #[serde(skip_serializing_if = "Option::is_none")]
         absence_ms: Option<u32> = None,
-        /// Why the line stands still: `paused`, `shop_down` or `held_up`.
+        /// Why the waiting room stands still: `paused`, `shop_down` or `held_up`.
         #[serde(skip_serializing_if = "Option::is_none")]
         standstill: Option<&'static str> = None,
     }

@@ -107,7 +107,7 @@ pub enum SchemaError {
     },
     /// An event needs columns or a table that are missing, and the sink cannot add them.
     #[error(
-        "the sink cannot make room for a text, a count, a basket, a return, a drop or a payment: \
+        "the sink cannot make room for a text, a count, a cart, a return, a drop or a payment: \
          {}. No event is lost. Run this as the owner of {table}, and start the sink again: {sql}",
         error_text(.source)
     )]

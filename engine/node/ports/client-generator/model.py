@@ -81,7 +81,7 @@ class Model:
 COMMON_FIELDS = [
     Field("status", "status", True, "The outcome."),
     Field("ok", "bool", True, "Whether the call has got what it asked for."),
-    Field("id", "text", True, "The id of the reservation or the return. Empty if there is none."),
+    Field("id", "text", True, "The id of the order or the return. Empty if there is none."),
 ]
 PAGE_SIZE = Field("page_size", "int", False, "How many entries one request fetches.")
 

@@ -117,7 +117,7 @@ impl ProductFamilies {
             match self.indexes.get(&variant.parent).map(|index| &self.parents[*index]) {
                 Some(parent) if is_shared(parent) => {
                     let name = quote(&variant.parent);
-                    let cause = format!("a variant that shares the stock of {name}: reserve that");
+                    let cause = format!("a variant that shares the stock of {name}: sell that");
                     causes.insert(variant.record, cause);
                 }
                 Some(parent) if parent.has_count && *count == Ok(None) => {

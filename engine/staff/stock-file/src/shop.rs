@@ -257,7 +257,7 @@ impl ShopRules {
         match &self.tracking[..] {
             _ if self.is_kind(row, "rule image video") => RowRule::Skip("a detail of a product"),
             "byproduct" | "product" if !is_product => {
-                RowRule::Skip("a variant that shares the stock of its product: reserve that")
+                RowRule::Skip("a variant that shares the stock of its product: sell that")
             }
             "byoption" | "variant" if is_product => RowRule::Skip(PARENT),
             "none" if matches!(cell, "" | "0") => RowRule::Unlimited,

@@ -324,7 +324,7 @@ impl JudgedPurchase<'_> {
             (None, None) if self.sale.is_none() => format!(
                 "{product} is closed outside drops, until staff open it with `sluice product open`."
             ),
-            (None, None) => format!("The sale of {product} is paused, or has no start yet."),
+            (None, None) => format!("Selling {product} is paused, or has no start yet."),
             (None, Some(time)) => format!("The sale of {product} begins at {time}."),
         };
         let testers = self.status.as_ref().map_or(&[][..], |status| &status.testers);

@@ -80,7 +80,7 @@ fn cause_of(refusal: &RefusalReply) -> &'static str {
             "the order would have exceeded the customer's limit for a period, or for all slots"
         }
         Some(Status::LimitReached) => "the order would have exceeded the limit for each customer",
-        Some(Status::NotOpen) if refusal.has(RefusalReply::OF_DROP) => "staff had paused the sale",
+        Some(Status::NotOpen) if refusal.has(RefusalReply::OF_DROP) => "staff had paused the drop",
         Some(Status::NotOpen) => "the product was not on sale yet",
         Some(Status::Closed) => "the product was no longer on sale",
         Some(Status::Banned) => "the customer was banned",

@@ -103,7 +103,7 @@ fn tell_step(row: &VisitReply, all: &[VisitReply], words: &SupportWords<'_>) -> 
             "Waits for the draw, which has no time yet.".into()
         }
         AwaitsDraw => format!("Waits for the draw at {}.", words.time(number)),
-        Waits if number <= 1 => "Is waiting near the front of the line.".into(),
+        Waits if number <= 1 => "Is waiting, and is among the next.".into(),
         Waits => format!("Is waiting, with about {number} places ahead."),
         IsCalled => "Is being called, and the waiting page has not answered yet.".into(),
         HasClaimed => "Has answered the call, and waits for a ticket.".into(),
@@ -117,8 +117,8 @@ fn tell_step(row: &VisitReply, all: &[VisitReply], words: &SupportWords<'_>) -> 
                 .into()
         }
         IsPassed => {
-            "The line has passed this place, and no ticket is known. A customer without an \
-                     order has missed the turn, and must join again."
+            "The waiting room has passed this place, and no ticket is known. A customer without \
+             an order has missed the turn, and must join again."
                 .into()
         }
         LineEnded if has_ended_turn || has_step(all, GotTicket) => {

@@ -38,8 +38,8 @@ const LOSSLESS_STEPS: &str = "The new cluster sells nothing yet. Start this node
 const EVENTS_NOTE: &str = "The folder also has the events since this backup. The catch-up command \
     above gives them to the restored cluster.";
 
-const LEFT_OUT_NOTE: &str = "The sales without secrets admit nobody who needs a ticket, until you \
-    run `sluice drop key add` or `sluice door on`.";
+const LEFT_OUT_NOTE: &str = "The drops and stored sales without secrets admit nobody who needs a \
+    ticket, until you run `sluice drop key add` or `sluice door on`.";
 
 const DROPS_NOTE: &str = "The drops without secrets admit nobody, until you apply their files \
     again after the catch-up. Their buyers must then join again.";
@@ -62,7 +62,7 @@ pub struct RestoreArgs {
     /// A file, a folder for its newest backup, or - for standard input
     #[arg(value_name = "BACKUP")]
     backup: PathBuf,
-    /// Give up the ticket keys and the lines, because the key of the backup is lost
+    /// Give up the ticket keys and the waiting rooms, because the key of the backup is lost
     #[arg(long)]
     without_secrets: bool,
     /// Apply the log after the backup only up to the entry before this one

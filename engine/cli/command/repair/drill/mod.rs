@@ -53,7 +53,7 @@ pub struct DrillArgs {
     /// File with the key that has encrypted the secrets in the backup
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     backup_key_file: Option<PathBuf>,
-    /// Leave out the ticket keys and the lines, because the key of the backup is not at hand
+    /// Leave out the ticket keys and the waiting rooms, because the backup's key is not at hand
     #[arg(long)]
     without_secrets: bool,
     /// Continue although the data is from a later time than the clock of this machine

@@ -10,8 +10,8 @@ use crate::command::repair::uncounted::uncounted;
 const NO_RECORD_NOTE: &str = "Only the backup was tested. To rehearse the catch-up too, add \
     --postgres, --mysql, --payments, --messages, --nats or --orders.";
 
-const SECRETS_NOTE: &str = "The keys of tickets and lines have not come back. After a real \
-    restore, their sales would admit nobody until you set them again.";
+const SECRETS_NOTE: &str = "The keys of tickets and waiting rooms have not come back. After a \
+    real restore, their drops would admit nobody until you set them again.";
 
 const DROPS_NOTE: &str = "After a real restore, the drops without secrets would admit nobody until \
     you apply their files again.";

@@ -112,7 +112,7 @@ impl ResumeRisks {
         let [uncounted, held] =
             [self.uncounted_units, self.held_units].map(|it| count_of(it, "unit"));
         let products = count_of(self.limited_products.len() as u64, "product");
-        let sales = count_of(self.limited_sales.len() as u64, "sale");
+        let sales = count_of(self.limited_sales.len() as u64, "drop");
         let lost = count_of(self.lost_units, "order");
         let more = match self.unlimited_products {
             0 => "if there was a restock",
@@ -122,10 +122,8 @@ impl ResumeRisks {
             format!("Without a catch-up, the orders of up to {missing} are missing:"),
             format!("- Up to {uncounted} without a new count can be sold twice."),
             format!("- Buyers can exceed the limits of {products} and {sales}."),
-            format!("- Holds of {held} may be paid. They expire unless you confirm them."),
-            format!(
-                "- The ids of up to {lost} would be accepted and confirmed again, and more {more}."
-            ),
+            format!("- Holds of {held} may be paid. They expire unless you settle the payments."),
+            format!("- The ids of up to {lost} would be held and sold again, and more {more}."),
         ]
     }
 

@@ -65,7 +65,7 @@ impl TurnInput {
 /// A pause.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct PauseInput {
-    /// The name of the drop or the sale.
+    /// The name of the drop.
     drop: SaleValue,
     message: Option<MessageValue>,
 }

@@ -89,7 +89,7 @@ pub struct ClaimInput {
     quantity: Or<QuantityValue, 1>,
     /// The wanted products. The units of the ticket are the first ones of this list.
     items: Option<ListValue<ItemInput, 1, WISH_ITEMS_MAX>>,
-    /// Whether the user waits until the line has all items.
+    /// Whether the user waits until the waiting room has all items.
     all: Option<FlagValue>,
 }
 
@@ -142,7 +142,7 @@ impl ClaimInput {
 /// A user who takes over the ticket of a visitor.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct BindTicketInput {
-    /// The ticket of a line. It names the sale.
+    /// The ticket of a waiting room. It names the drop.
     pub(super) ticket: Box<TicketValue>,
     /// The number of the user, or a name of up to 128 bytes.
     pub user: UserValue,

@@ -10,7 +10,7 @@ use super::values::{
     AnyCount, CountValue, InputValue, IsCsvValue, Or, ProductValue, StateValue, UserValue,
 };
 
-/// Selects a page of reservations.
+/// Selects a page of ordered items.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct LookupInput<User, Product, Related> {
     user: User,
@@ -18,7 +18,7 @@ pub struct LookupInput<User, Product, Related> {
     state: Option<StateValue>,
     /// The field `next` of the previous page.
     cursor: Or<AnyCount, 0>,
-    /// The most reservations to return.
+    /// The most items to list.
     limit: Or<CountValue<1, 1000>, 100>,
     format: Option<IsCsvValue>,
     /// Only the products that share a limit for each user with this one.

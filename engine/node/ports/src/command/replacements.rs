@@ -29,7 +29,7 @@ pub struct ExchangeInput {
     pub(super) user: Option<UserValue>,
     /// Whether the old units leave the stock, instead of being sold again.
     write_off: Option<FlagValue>,
-    /// Whether the new items may be of a sale that has closed.
+    /// Whether the new items may be of a drop that has closed.
     after_closing: Option<FlagValue>,
     pub(super) staff_reason: Option<StaffReasonValue>,
     pub(super) keys: Option<KeysValue>,

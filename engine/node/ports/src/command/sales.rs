@@ -117,7 +117,7 @@ pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) 
     let ticket = match key.filter(|key| key.fingerprint() == wanted.fingerprint) {
         Some(key) => key.sign(&claims),
         None => client.sign_ticket(wanted.id, &claims).await?.ok_or_else(|| {
-            let detail = "the keys of the sale have just changed: send the same request again";
+            let detail = "the keys of the drop have just changed: send the same request again";
             AdapterReply::error(ReportStatus::Unavailable, detail)
         })?,
     };

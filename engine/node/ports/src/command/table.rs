@@ -103,7 +103,7 @@ with_consumer_rows! { |context, client, it|
             [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
         trace it.traceparent;
         call it.send(client).await?;
-    /// List the reservations of a user
+    /// List the ordered items of a user
     ListUserReservations(UserLookupInput): Sends(Op::ListReservations);
         http "GET /v1/users/{user}/reservations?product&state&cursor&limit&format&limit_of"
             => LOOKUP;
@@ -221,13 +221,13 @@ with_consumer_rows! { |context, client, it|
         call ReplyView::ReturnTerms(
             (&client.return_terms(&it.product.0).await?.ok_or(UnknownProduct)?).into()
         );
-    /// List the reservations of a product
+    /// List the ordered items of a product
     ListProductReservations(LookupInput<(), ProductValue, ()>): Sends(Op::ListReservations);
         http "GET /v1/products/{product}/reservations?state&cursor&limit&format" => LOOKUP;
         redis "PRODUCT product RESERVATIONS [STATE state] [CURSOR cursor] [LIMIT limit]";
         call it.look_up(client).await?;
 
-    /// Read the state of a drop or a sale, with its current and next slot, from the node's cache
+    /// Read the state of a drop, with its current and next slot, from the node's cache
     ShowDrop(DropInput): Sends(Op::ReadDrop);
         http "GET /v1/drops/{drop}" =>
             ReplyShape { delivery: Cacheable, ..view::<DropStateJson>() };
@@ -248,12 +248,12 @@ with_consumer_rows! { |context, client, it|
     ApplyDrop(Box<DropFileInput>): Sends(Op::CommitDrop);
         http "POST /v1/drop-files" => view::<DropPlanJson>();
         call it.send(client).await?;
-    /// Stop the new orders of a drop or a sale
+    /// Stop the new orders of a drop
     PauseDrop(PauseInput): Sends(Op::SteerSale);
         http "POST /v1/drops/{drop}/pause" => CHANGED;
         redis "DROP drop PAUSE [MESSAGE message]";
         call it.send(client).await?;
-    /// End the pause of a drop or a sale
+    /// End the pause of a drop
     ResumeDrop(DropInput): Sends(Op::SteerSale);
         http "POST /v1/drops/{drop}/resume" => CHANGED;
         redis "DROP drop RESUME";
@@ -304,7 +304,7 @@ with_consumer_rows! { |context, client, it|
         call client.remove_bans(&[client.stored_user(&it.user.0).await?.id()])
             .await.remove(0)?.report();
 
-    /// Add a user to the line of a waiting room
+    /// Add a user to a waiting room
     JoinLine(JoinLineInput): Sends(Op::JoinLine);
         http "POST /v1/sales/{sale}/line/join" => PLACE;
         redis "JOIN sale user [TIER tier] [TRACEPARENT traceparent]";
@@ -321,7 +321,7 @@ with_consumer_rows! { |context, client, it|
             [ALL all]";
         subject WaitingUser(it.user.0.id());
         call claim_ticket(context, it).await?;
-    /// Move the unused ticket of a line to a user, and return the ticket of this user
+    /// Move the unused ticket of a waiting room to a user, and return the ticket of this user
     BindTicket(BindTicketInput): Sends(Op::BindTicket);
         http "POST /v1/tickets/bind" => report(&["ticket", "units", "latest_ms"], &[]);
         redis "BIND ticket user";
@@ -337,13 +337,13 @@ with_consumer_rows! { |context, client, it|
         redis "LEAVE sale user place";
         subject WaitingUser(it.user.0.id());
         call client.leave_line(it.sale.as_str(), &it.user.0, &it.place.get()).await?.report();
-    /// Read the public state of a line from the cache of the node
+    /// Read the public state of a waiting room from the cache of the node
     ShowLine(SaleInput): Sends(Op::QueryLine);
         http "GET /v1/sales/{sale}/line"
             => ReplyShape { delivery: Cacheable, ..view::<LineJson>() };
         redis "LINE sale SHOW";
         call ReplyView::Line(read_line(context, &it.sale, None).await?.ok_or(UnknownLine)?);
-    /// Read the public state of one line of a drop, also that of a later draw
+    /// Read the public state of one draw of a waiting room, also of a later one
     ShowLineById(LineIdInput): Sends(Op::QueryLine);
         http "GET /v1/sales/{sale}/lines/{line_id}"
             => ReplyShape { delivery: Cacheable, ..view::<LineJson>() };
@@ -351,7 +351,7 @@ with_consumer_rows! { |context, client, it|
         call ReplyView::Line(
             read_line(context, &it.sale, Some(it.line_id.get())).await?.ok_or(UnknownLine)?
         );
-    /// Pass the value of the announced beacon to a line
+    /// Pass the value of the announced beacon to a waiting room
     PutBeaconValue(BeaconValueInput): Sends(Op::PutBeaconValue);
         http "PUT /v1/sales/{sale}/line/beacon-value" => CHANGED;
         redis "LINE sale BEACONVALUE value";

@@ -177,7 +177,7 @@ values! {
     SaleValue(SaleName) = name(SaleName::new);
     /// The name of the consumer group.
     GroupValue(GroupName) = name(GroupName::new);
-    /// Only the reservations in this state. `held` and `reserved` are the same.
+    /// Only the items in this state. `reserved` is the same as `held`, and `confirmed` means sold.
     StateValue(ReservationState) = STATE_RULE;
     /// The format of the response. Default: `json`.
     IsCsvValue(bool) = ChoiceRule(&[("json", false), ("csv", true)]);

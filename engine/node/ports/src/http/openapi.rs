@@ -36,7 +36,7 @@ const PROBLEM_STATUSES: [(&str, &str); 9] = [
     ("400", "The request is malformed. Nothing was done."),
     ("401", "The token is missing or unknown. Nothing was done."),
     ("403", "The account, the host or the origin is not allowed. Nothing was done."),
-    ("404", "The product, the order, the drop, the line or the group does not exist."),
+    ("404", "The product, the order, the drop, the waiting room or the group does not exist."),
     ("409", "The engine has refused the request. `code` says why."),
     ("413", "The body is too large. Nothing was done."),
     ("415", "The header Content-Type is not application/json. Nothing was done."),

@@ -95,8 +95,8 @@ sections! {
     /// The limits of the whole cluster, which stores them in its data. A node that starts with a
     /// higher value raises them, as `sluice limits` does. They cannot be lowered.
     cluster: ClusterConfig {
-        /// Maximum number of remembered reservations, restocks and write-offs. Beyond it, requests
-        /// with new ids are answered with `Full`.
+        /// Maximum number of remembered items of orders, restocks and write-offs. Beyond it,
+        /// requests with new ids are answered with `Full`.
         records_max: u32 = "records-max", "16000000", SettingKind::count(1_000, RECORDS_MAX as u64);
         /// How long the outcome of an id is remembered after it has ended.
         outcome_retention: Duration = "outcome-retention", "24h", SettingKind::duration(SECOND, RETENTION_MS_MAX);
@@ -118,7 +118,7 @@ sections! {
         /// that the system allows.
         io: IoChoice = "io", "auto", SettingKind::Io;
         /// Keep an index for the lookups by user and by product, which needs 4 bytes for each
-        /// reservation. Without it, a lookup reads all records in short steps.
+        /// item of an order. Without it, a lookup reads all records in short steps.
         lookup_index: bool = "lookup-index", "true", SettingKind::Bool;
         /// Listen on addresses other than loopback, although there is no TLS. The network can then
         /// read and change tokens and requests.
@@ -215,7 +215,7 @@ sections! {
         /// Maximum number of open connections of the client port, the Redis port and the HTTP port
         /// together. Further connections are rejected, except those of operators.
         connections_max: usize = "connections-max", "16000", SettingKind::count(1, 1_000_000);
-        /// Memory that a member of the cluster may use, or `off`. Reservations get `Full` when a
+        /// Memory that a member of the cluster may use, or `off`. New holds get `Full` when a
         /// new ledger needs a fifth of it. `auto` is the limit of the cgroup, if there is one.
         memory_max: MemoryChoice = "memory-max", "auto", SettingKind::Memory;
         /// Maximum unanswered frames of one connection. Beyond it, the server stops reading from
@@ -269,10 +269,10 @@ sections! {
         write_on_net_thread: bool = "write-on-net-thread", "true", SettingKind::Bool;
         /// Maximum time to open the log. If it takes longer, the log is treated as damaged.
         open_timeout: Duration = "log-open-timeout", "2m", SettingKind::duration(SECOND, HOUR);
-        /// Minimum free disk space for reservations and product changes. The space below it is kept
-        /// for confirms and cancels.
+        /// Minimum free disk space for holds and product changes. The space below it is kept
+        /// for payments and cancels.
         disk_free_min: u64 = "disk-free-min", "256MiB", SettingKind::size(0, TIB);
-        /// Minimum free disk space for confirms, cancels and acknowledgements. The space below it
+        /// Minimum free disk space for payments, cancels and acknowledgements. The space below it
         /// is kept for operators who remove, move or limit consumer groups. A value above half of
         /// `disk-free-min` is reduced to this half.
         disk_free_confirm_min: u64 = "disk-free-confirm-min", "64MiB", SettingKind::size(0, TIB);
@@ -283,7 +283,7 @@ sections! {
 
     /// What the leader does after an outage, which is a time of more than 10 s without a commit.
     time: TimeConfig {
-        /// How long no hold expires after an outage, so that shops can confirm paid reservations.
+        /// How long no hold expires after an outage, so that shops can settle their payments.
         outage_grace: Duration = "outage-grace", "1m", SettingKind::duration(0, DAY);
         /// Maximum wait for NTP if the system clock differs from ledger time by more than a minute,
         /// and no other voters confirm it.
@@ -315,8 +315,8 @@ sections! {
 
     /// The files of `sluice backup`.
     backup: BackupConfig {
-        /// File with a random key that encrypts the keys of tickets and lines in a backup. Without
-        /// it, a backup leaves them out.
+        /// File with a random key that encrypts the keys of tickets and waiting rooms in a backup.
+        /// Without it, a backup leaves them out.
         key_file: Option<PathBuf> = "backup-key-file", "off", SettingKind::FileOrOff;
     }
 

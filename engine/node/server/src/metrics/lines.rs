@@ -29,7 +29,7 @@ impl LinesCell {
         let pauses = published.as_ref().map(|published| published.pauses()).unwrap_or_default();
         series! {
             encoder, for (name, is_paused) in pauses.iter() => [("sale", name.as_str())];
-            /// 1 if staff have paused the sale or the drop. One that has closed is not listed.
+            /// 1 if staff have paused the drop. One that has closed is not listed.
             "sluice_sale_paused": Gauge = u64::from(*is_paused);
         }
         let lines = published.map(|published| published.line_views()).unwrap_or_default();
@@ -41,25 +41,25 @@ impl LinesCell {
             "sluice_line_late_joins": Counter = line.late_joins;
             /// Estimated different users in the early list.
             "sluice_line_crowd": Gauge = line.crowd;
-            /// Estimated places that the line has not passed.
+            /// Estimated places that the waiting room has not passed.
             "sluice_line_places_waiting": Gauge = waiting(line);
             /// Applicants of the current wave.
             "sluice_line_applicants": Gauge = line.applicants;
             /// Valid, unused tickets.
             "sluice_line_tickets": Gauge = line.tickets;
-            /// Tickets that the line has issued.
+            /// Tickets that the waiting room has issued.
             "sluice_line_tickets_issued": Counter = line.issued;
-            /// Tickets that have reserved units.
+            /// Tickets that were used for a hold.
             "sluice_line_tickets_used": Counter = line.used;
-            /// When the beacon publishes the value that the line lacks, in seconds since 1970.
-            /// 0 = none.
+            /// When the beacon publishes the value that the waiting room lacks, in seconds since
+            /// 1970. 0 = none.
             "sluice_line_beacon_awaited_time_seconds": Gauge = awaited_beacon_seconds(line);
         }
         let phases = lines.iter().flat_map(|line| repeat(line).zip(LinePhase::ALL));
         series! {
             encoder, for (line, phase) in phases
                 => [("sale", line.name.as_str()), ("phase", phase.name())];
-            /// Phase of the line: 1 for the current phase, 0 for the others.
+            /// Phase of the waiting room: 1 for the current phase, 0 for the others.
             "sluice_line_phase": Gauge = u64::from(*phase == line.phase);
         }
         Ok(())

@@ -207,7 +207,7 @@ metrics! {
     log_disk_bytes: UnsignedGauge = "sluice_log_disk_bytes",
     /// Free space in the file system of the data directory.
     disk_free_bytes: UnsignedGauge = "sluice_disk_free_bytes",
-    /// 1 on a leader that stops reservations, because it or a majority lacks disk space.
+    /// 1 on a leader that stops new holds, because it or a majority lacks disk space.
     stopped_by_disks: UnsignedGauge = "sluice_stopped_by_disks",
     /// First log index that is still stored.
     log_first_index: UnsignedGauge = "sluice_log_first_index",
@@ -332,15 +332,15 @@ const TOTALS_METRICS: [TotalsMetric; 12] = [
     ("sluice_ledger_products", "Products in the ledger.", |t| t.products as i64),
     (
         "sluice_ledger_records",
-        "Reservations, restocks, write-offs, tombstones and buyer totals.",
+        "Ordered items, restocks, write-offs, tombstones and buyer totals.",
         |t| t.records as i64,
     ),
-    ("sluice_ledger_sales", "Sales in the ledger.", |t| t.sales as i64),
+    ("sluice_ledger_sales", "Drops and stored sales in the ledger.", |t| t.sales as i64),
     ("sluice_ledger_bans", "Bans that the ledger stores.", |t| t.bans as i64),
     ("sluice_ledger_stock_units", "Units added, less the units written off.", |t| t.stock as i64),
-    ("sluice_ledger_free_units", "Units that can be reserved.", |t| t.free as i64),
-    ("sluice_ledger_held_units", "Units held by unconfirmed reservations.", |t| t.held as i64),
-    ("sluice_ledger_sold_units", "Units of confirmed reservations.", |t| t.sold as i64),
+    ("sluice_ledger_free_units", "Units that can be held.", |t| t.free as i64),
+    ("sluice_ledger_held_units", "Units that are held, and not yet sold.", |t| t.held as i64),
+    ("sluice_ledger_sold_units", "Units that are sold.", |t| t.sold as i64),
     ("sluice_ledger_shortfall_units", "Held units that counts have not found.", |t| {
         t.shortfall as i64
     }),

@@ -47,9 +47,9 @@ fn report_purchases(shared: &NodeShared, totals: &LedgerTotals) {
     let before = shared.metrics.purchases_forgotten_early.set(totals.folded_forgotten_early);
     if before == 0 && totals.folded_forgotten_early > 0 {
         tracing::warn!(
-            "the ledger needs its space for new reservations, and forgets sold orders within their \
-            return period, so their returns will be unverified. Raise `sluice limits --records-max` \
-            or `limits.memory_max`, or shorten periods with `sluice product returns`"
+            "the ledger needs its space for new holds, and forgets sold orders within their return \
+            period, so their returns will be unverified. Raise `sluice limits --records-max` or \
+            `limits.memory_max`, or shorten periods with `sluice product returns`"
         );
     }
 }

@@ -43,8 +43,9 @@ pub enum StatementError {
     },
     /// Too many reservations changed between the nearest earlier state and the requested sequence.
     #[error(
-        "more than {CHANGED_RESERVATIONS_MAX} reservations, or fewer with long texts, changed between \
-         sequence {base} and {at}: request a sequence nearer to a snapshot, or the current one"
+        "more than {CHANGED_RESERVATIONS_MAX} items of orders, or fewer with long texts, changed \
+         between sequence {base} and {at}: request a sequence nearer to a snapshot, or the current \
+         one"
     )]
     TooManyChanges {
         /// The requested sequence.

@@ -224,8 +224,8 @@ impl DropPlan {
             self.changes.push(drop.remark("gets a new secret for its draws"));
         }
         if self.replaces_sale() {
-            let text = "replaces the sale of this name, with all its settings. The products of that \
-                sale are then sold only in drops";
+            let text = "replaces the stored sale of this name, with all its settings. The \
+                products of that sale are then sold only in drops";
             self.warnings.push(drop.remark(text));
         }
         if self.before.is_paused() {

@@ -102,8 +102,8 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "open_before_drop",
-        message: "Anybody can buy it outside the drop, without the drop's limits, unless a sale \
-            keeps it closed. To sell it only in drops, use `sluice product close`.",
+        message: "Anybody can buy it outside the drop, without the drop's limits, unless a stored \
+            sale keeps it closed. To sell it only in drops, use `sluice product close`.",
         applies: |it| it.is_open_outside && !it.product.is_capacity,
     },
     ReadinessRule {

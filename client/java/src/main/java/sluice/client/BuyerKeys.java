@@ -8,7 +8,7 @@ import java.util.regex.Pattern;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/** Hashes cards and addresses into buyer keys, by which a sale can limit units. */
+/** Hashes cards and addresses into buyer keys, by which a drop can limit units. */
 public final class BuyerKeys {
     private static final int SECRET_BYTES_MIN = 16;
     private static final Pattern KIND = Pattern.compile("[a-z0-9_]{1,8}");

@@ -50,7 +50,7 @@ public final class Listing<T> implements Iterable<T> {
         return new Listing<>(new Page<>(List.copyOf(entries), null));
     }
 
-    /** After a page of reservations: those that ended before this time may be missing. Else null. */
+    /** After a page of orders: those that ended before this time may be missing. Else null. */
     public Long remembersFromMs() {
         return remembersFromMs;
     }
