@@ -14,8 +14,8 @@ use tokio_postgres::{Client, Row, Transaction};
 
 use crate::connect::{DrivenClient, HostSearch};
 use crate::connection::begin;
-use crate::first_release_tables;
 use crate::handler::{EventHandler, EventHandlerError};
+use crate::older::first_release_tables;
 use crate::orders::OrdersTable;
 use crate::schema::{SchemaError, TableName};
 use crate::sink_failure::{connect_failure, failure, handler_failure, schema_failure};

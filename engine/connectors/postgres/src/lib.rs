@@ -40,8 +40,6 @@
 //! - [`orders`]: the event handler of this crate, which writes one row for each reservation, and
 //!   one for each count and each item of a return
 //! - [`EventHandler`], [`EventHandlerError`]: for your own event handlers
-//! - [`snapshot`]: reads the sink's tables as of one moment, for audits
-//! - [`reconcile`]: compares the table of orders with a stock statement of the server
 //! - [`SinkTables`], [`TableName`], [`SchemaError`]: the sink's own tables, and how tables are
 //!   named and created
 //!
@@ -57,11 +55,11 @@
 //! - `handler`: the interface of event handlers
 //! - [`orders`]: the event handler of this crate
 //! - `tables`: the sink's own tables
-//! - [`snapshot`]: reads these tables
+//! - `snapshot`: reads these tables
 //! - `error`, `sink_failure`: which failures skip an event, are retried, or end the sink
 //! - `connection`: starts transactions
-//! - [`reconcile`]: compares the table of orders with the server
-//! - `first_release_tables`: converts the tables of the first release
+//! - `reconcile`: the statements that compare the table of orders with the server, and repair it
+//! - `older`: converts the tables of the first release
 //! - `database`: the statements that the main loop in [`sluice_sink`] runs
 //! - `sink`: the settings
 
@@ -70,18 +68,19 @@ mod connection;
 mod connection_string;
 mod database;
 mod error;
-mod first_release_tables;
 mod handler;
+mod older;
 pub mod orders;
 mod parameters;
 mod passfile;
 mod postgres_error;
+#[doc(hidden)]
 pub mod reconcile;
 mod schema;
 mod simple_certificate;
 mod sink;
 mod sink_failure;
-pub mod snapshot;
+mod snapshot;
 mod tables;
 mod target;
 mod tls;

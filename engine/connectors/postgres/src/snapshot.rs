@@ -9,16 +9,13 @@
 //! Deliberately not here: what the tables should contain.
 
 use std::collections::BTreeMap;
-use std::pin::Pin;
 
+use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
-use futures_util::{Stream, StreamExt};
 use sluice_client::statement::StatementReturn;
 use sluice_client::{ClusterId, ReservationId, Texts};
-use sluice_protocol::event::PARTITIONS;
-use sluice_sink::reconcile::ComparisonError;
 use sluice_sink::reconcile::database::SavedProgress;
-pub use sluice_sink::reconcile::{MissingEvents, SkippedEvent};
+use sluice_sink::reconcile::{MissingEvents, SkippedEvent};
 use thiserror::Error;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
@@ -27,7 +24,7 @@ use tokio_postgres::{Client, IsolationLevel, Row, RowStream, Transaction};
 use crate::orders::customers::has_key_column;
 use crate::orders::payments::{selected_payment, with_payment};
 use crate::orders::rounds::{selected_round, with_round};
-use crate::orders::texts::{TEXT_COLUMNS, has_text_columns, stores_unicode, texts_from_row};
+use crate::orders::texts::{TEXT_COLUMNS, stores_unicode, texts_from_row};
 use crate::orders::{COLUMNS, Order, order_from_row, returns};
 use crate::postgres_error::error_text;
 use crate::schema::{SchemaError, TableName};
@@ -53,12 +50,6 @@ pub enum DatabaseReadError {
     /// A table does not have the expected columns.
     #[error(transparent)]
     Schema(SchemaError),
-    /// No sink has ever used this group name in this database.
-    #[error("{}", ComparisonError::NoData { group: group.clone() })]
-    UnknownGroup {
-        /// The name of the group.
-        group: String,
-    },
 }
 
 impl From<SchemaError> for DatabaseReadError {
@@ -68,53 +59,6 @@ impl From<SchemaError> for DatabaseReadError {
             error => Self::Schema(error),
         }
     }
-}
-
-/// The sink's tables as of one moment. Create it with [`read_snapshot`]. Its transaction ends when
-/// it is dropped.
-pub struct DatabaseSnapshot<'a> {
-    transaction: Transaction<'a>,
-    orders: TableName,
-    /// The cluster whose events the sink has stored.
-    pub cluster: ClusterId,
-    /// For each partition: the sink started after this sequence.
-    /// [`sluice_protocol::event::partition_of`] returns the partition of a product.
-    pub began_after: [u64; PARTITIONS as usize],
-    /// For each partition: all events after `began_after` and up to this sequence have been
-    /// processed.
-    pub done_through: [u64; PARTITIONS as usize],
-    /// The skipped events that have not taken effect, sorted by sequence.
-    pub skipped: Vec<SkippedEvent>,
-    /// The events that the sink never received.
-    pub gaps: Vec<MissingEvents>,
-}
-
-/// Starts to read the tables of a group. The client is borrowed until the snapshot is dropped.
-///
-/// # Errors
-/// [`DatabaseReadError::UnknownGroup`] if the group has no rows in this database, and the other
-/// variants of [`DatabaseReadError`].
-pub async fn read_snapshot<'a>(
-    client: &'a mut Client,
-    tables: &SinkTables,
-    orders: &TableName,
-    group: &str,
-) -> Result<DatabaseSnapshot<'a>, DatabaseReadError> {
-    let transaction = begin_snapshot(client).await?;
-    let Some(cluster) = read_groups(&transaction, tables).await?.remove(group) else {
-        return Err(DatabaseReadError::UnknownGroup { group: group.to_owned() });
-    };
-    let SavedProgress { cursors, skipped, gaps, .. } =
-        read_progress(&transaction, tables, group).await?;
-    Ok(DatabaseSnapshot {
-        transaction,
-        orders: orders.clone(),
-        cluster,
-        began_after: cursors.began_after,
-        done_through: cursors.done_through,
-        skipped,
-        gaps,
-    })
 }
 
 pub(crate) async fn begin_snapshot(
@@ -176,37 +120,13 @@ pub(crate) async fn read_progress(
     Ok(SavedProgress { cursors, skipped, gaps, is_replica, is_unicode })
 }
 
-impl DatabaseSnapshot<'_> {
-    /// Returns all orders, sorted by reservation id.
-    ///
-    /// # Errors
-    /// [`DatabaseReadError::Postgres`], [`DatabaseReadError::Schema`].
-    pub async fn orders(&self) -> Result<OrderStream, DatabaseReadError> {
-        let has_texts = has_text_columns(&self.transaction, &self.orders).await?;
-        select_orders(&self.transaction, &self.orders, has_texts, "ORDER BY reservation").await
-    }
-
-    /// Returns the rows of the table of returns, sorted by sequence.
-    ///
-    /// # Errors
-    /// [`DatabaseReadError::Postgres`], [`DatabaseReadError::Schema`].
-    pub async fn returns(
-        &self,
-    ) -> Result<
-        impl Stream<Item = Result<StatementReturn, DatabaseReadError>> + use<>,
-        DatabaseReadError,
-    > {
-        select_returns(&self.transaction, &self.orders, "ORDER BY sequence").await
-    }
-}
-
 /// `clauses` is the end of the query.
 pub(crate) async fn select_orders(
     transaction: &Transaction<'_>,
     orders: &TableName,
     has_texts: bool,
     clauses: &str,
-) -> Result<OrderStream, DatabaseReadError> {
+) -> Result<BoxStream<'static, Result<(Order, Texts), DatabaseReadError>>, DatabaseReadError> {
     let keys = if has_key_column(transaction, orders).await? { KEY_COLUMN } else { "NULL::text" };
     let payment = selected_payment(transaction, orders).await?;
     let round = selected_round(transaction, orders).await?;
@@ -217,7 +137,8 @@ pub(crate) async fn select_orders(
     };
     let rows =
         query(transaction, &format!("SELECT {COLUMNS}{texts} FROM {orders} {clauses}")).await?;
-    Ok(OrderStream { rows: Box::pin(rows), table: orders.clone(), has_texts })
+    let table = orders.clone();
+    Ok(rows.map(move |row| read_order(&row?, &table, has_texts)).boxed())
 }
 
 pub(crate) async fn select_returns(
@@ -250,54 +171,18 @@ async fn query(
     transaction.query_typed_raw(select, no_parameters).await
 }
 
-/// The rows of the table of orders, in the order of their ids. PostgreSQL sends them while they are
-/// read.
-pub struct OrderStream {
-    rows: Pin<Box<RowStream>>,
-    table: TableName,
+fn read_order(
+    row: &Row,
+    table: &TableName,
     has_texts: bool,
-}
-
-impl OrderStream {
-    /// Returns the next order, or `None` after the last one.
-    ///
-    /// # Errors
-    /// [`DatabaseReadError::Postgres`], or [`DatabaseReadError::Damaged`] if another program has
-    /// written an invalid row.
-    pub async fn next(&mut self) -> Option<Result<Order, DatabaseReadError>> {
-        let row = self.rows.next().await?;
-        Some(self.read(row))
+) -> Result<(Order, Texts), DatabaseReadError> {
+    let order = order_from_row(row)
+        .map_err(|why| DatabaseReadError::Damaged { table: table.clone(), why })?;
+    if !has_texts {
+        return Ok((order, Texts::default()));
     }
-
-    /// Like [`Self::next`], with its errors, and with the names and the note of the order.
-    pub async fn next_with_texts(&mut self) -> Option<Result<(Order, Texts), DatabaseReadError>> {
-        let row = self.rows.next().await?;
-        Some(row.map_err(Into::into).and_then(|row| {
-            if !self.has_texts {
-                return Ok((self.read(Ok(row))?, Texts::default()));
-            }
-            let first = COLUMNS.split(',').count() + 1;
-            let texts = with_payment(with_round(texts_from_row(&row, first)?, &row)?, &row)?;
-            let keys: Option<String> = row.try_get(first - 1)?;
-            let order = self.read(Ok(row))?;
-            Ok((order, with_stored_keys(texts, order.user, keys.as_deref())))
-        }))
-    }
-
-    fn read(&self, row: Result<Row, tokio_postgres::Error>) -> Result<Order, DatabaseReadError> {
-        order_from_row(&row?)
-            .map_err(|why| DatabaseReadError::Damaged { table: self.table.clone(), why })
-    }
-}
-
-impl Stream for OrderStream {
-    type Item = Result<Order, DatabaseReadError>;
-
-    fn poll_next(
-        mut self: Pin<&mut Self>,
-        context: &mut std::task::Context<'_>,
-    ) -> std::task::Poll<Option<Self::Item>> {
-        let next = self.rows.as_mut().poll_next(context);
-        next.map(|row| row.map(|row| self.read(row)))
-    }
+    let first = COLUMNS.split(',').count() + 1;
+    let texts = with_payment(with_round(texts_from_row(row, first)?, row)?, row)?;
+    let keys: Option<String> = row.try_get(first - 1)?;
+    Ok((order, with_stored_keys(texts, order.user, keys.as_deref())))
 }

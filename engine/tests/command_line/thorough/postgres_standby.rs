@@ -6,11 +6,13 @@ use std::time::Duration;
 use sluice_client::statement::encoding::read_statement;
 use sluice_client::{Cart, Client, GroupSettings, ProductTerms, Start};
 use sluice_postgres::orders::TABLE_DEFAULT;
-use sluice_postgres::reconcile::{
-    ComparisonError, ReconcileError, Reconciliation, StockStatement, TableRepair,
-};
-use sluice_postgres::{GROUP_DEFAULT, PostgresTarget, SinkTables, TableName};
+use sluice_postgres::reconcile::PostgresOrders;
+use sluice_postgres::{GROUP_DEFAULT, PostgresTarget, Shard, SinkTables, TableName};
 use sluice_server::http_client::get_streaming;
+use sluice_sink::reconcile::reconciliation::compare;
+use sluice_sink::reconcile::repair::RepairPlan;
+use sluice_sink::reconcile::session::OrderDatabase;
+use sluice_sink::reconcile::{ComparisonError, StatementTexts, StockStatement};
 use sluice_testkit::command::{CommandResult, run_sluice, run_sluice_text};
 use sluice_testkit::command_process::CommandProcess;
 use sluice_testkit::harness::run;
@@ -228,23 +230,23 @@ fn reconcile_ends_if_the_database_is_silent_or_ahead_but_not_by_its_statement_ti
         let stranger = format!("host={} user=stranger", shop.primary.host());
         assert_eq!(shop.reconcile(&stranger, &[]).code_and_outcome(), (2, "database_refused"));
 
-        let reconciliation = Reconciliation {
-            client: shop.client.clone(),
-            group: GROUP_DEFAULT.to_owned(),
-            tables: SinkTables::default(),
-            orders: TableName::new(TABLE_DEFAULT),
-        };
         let target: PostgresTarget = database.parse().unwrap();
         let (locker, short) = (target.connect().await.unwrap(), Duration::from_millis(200));
         locker.batch_execute("BEGIN; LOCK sluice_cursors").await.unwrap();
-        let mut db = sendable(target.connect()).await.unwrap();
-        let compared =
-            reconciliation.compare_within(&mut db, shop.statement(), short, short, |_| {});
-        let error = sendable(compared).await.unwrap_err();
-        assert!(matches!(error, ReconcileError::Other(ComparisonError::DatabaseSilent { .. })));
-        let mut db = sendable(target.connect()).await.unwrap();
-        let written =
-            TableRepair::default().write_within(&reconciliation, &mut db, &[0; 64], short);
+        let connect = async || {
+            let db = sendable(target.connect()).await.unwrap();
+            let orders = TableName::new(TABLE_DEFAULT);
+            let tables = Box::new(PostgresOrders { db, tables: SinkTables::default(), orders });
+            let group = GROUP_DEFAULT.to_owned();
+            OrderDatabase { tables, shard: Shard::WHOLE, group, timeout: short }
+        };
+        let databases = &mut [connect().await];
+        let compared = compare(&shop.client, databases, shop.statement().into(), short, |_, _| {});
+        let error = sendable(compared).await.err();
+        assert!(matches!(error, Some(ComparisonError::DatabaseSilent { .. })));
+        let (plan, texts) = (RepairPlan::default(), StatementTexts::default());
+        let mut db = connect().await;
+        let written = plan.write(&shop.client, &mut db, &[0; 64], &texts, || ());
         assert!(sendable(written).await.is_err());
         locker.batch_execute("COMMIT").await.unwrap();
 

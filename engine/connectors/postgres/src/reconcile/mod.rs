@@ -1,26 +1,20 @@
-//! Compares the table of orders with a stock statement of the server, and reports each order that
-//! is missing, extra or different. [`sluice_sink::reconcile`] describes how.
+//! The statements with which `sluice reconcile` and `sluice catch-up` read and repair the tables.
+//! [`sluice_sink::reconcile`] describes the comparison.
 //!
-//! - [`Reconciliation`]: what to compare, and the comparison itself
-//! - [`Finding`], [`ReconcileReport`]: the results
-//! - [`DetailedStatement`], [`ReturnsReport`]: also compare baskets and returns
-//! - [`TableRepair`]: writes missing and different rows, on request
-//! - [`ReconcileError`]: why the comparison failed
+//! - `error`: why a statement failed
 //! - `statements`: the SQL
 //! - `live_sink`: finds a sink that uses the tables
-//!
-//! Orders in several databases need the command `sluice reconcile`.
 
 mod error;
 mod live_sink;
-mod reconciliation;
 mod statements;
 
+use std::time::Duration;
+
 pub use error::ReconcileError;
-pub use reconciliation::{DATABASE_TIMEOUT_DEFAULT, Reconciliation, TableRepair};
-pub use sluice_sink::reconcile::{
-    ComparisonError, DetailedStatement, Difference, Finding, FoldedComparison, ProductComparison,
-    ReconcileReport, RepairCounts, ReturnFinding, ReturnsReport, StockStatement,
-};
-#[doc(hidden)]
 pub use statements::PostgresOrders;
+
+pub use crate::snapshot::DatabaseReadError;
+
+/// How long a comparison and a repair wait for each answer of the database.
+pub const DATABASE_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);

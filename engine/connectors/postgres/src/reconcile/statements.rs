@@ -7,7 +7,7 @@ use std::borrow::BorrowMut;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
+use futures_util::{Stream, StreamExt, TryFutureExt, TryStreamExt};
 use sluice_client::statement::{StatementRefund, StatementReturn};
 use sluice_client::{ClusterId, ReservationId, Texts};
 use sluice_protocol::restore::rows::SavedChange;
@@ -148,10 +148,7 @@ impl OrderTransaction for PostgresOrderTransaction<'_> {
     }
 
     fn orders<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, (Order, Texts)> {
-        rows(async move {
-            let orders = select_orders(&self.db, self.orders, self.has_texts, clauses).await?;
-            Ok(stream::unfold(orders, |mut it| async { Some((it.next_with_texts().await?, it)) }))
-        })
+        rows(select_orders(&self.db, self.orders, self.has_texts, clauses))
     }
 
     fn returns<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, StatementReturn> {

@@ -5,15 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use sluice_client::{Client, DeadLetterOutcome, EventKind, EventView};
-use sluice_postgres::snapshot::read_snapshot;
 use sluice_postgres::tokio_postgres::{self, Transaction};
-use sluice_postgres::{
-    BATCH_DEFAULT, EventHandler, EventHandlerError, PostgresSink, SinkTables, TableName,
-};
+use sluice_postgres::{BATCH_DEFAULT, EventHandler, EventHandlerError, PostgresSink};
 use sluice_protocol::event::partition_of;
 use sluice_testkit::until;
 
-use crate::fixture::{GROUP, SinkFixture, append_to_audit_table, create_audit_table, start};
+use crate::fixture::{
+    GROUP, SinkFixture, append_to_audit_table, create_audit_table, saved_progress, start,
+};
 
 /// The user whose reservations the handler refuses.
 const REFUSED_USER: u64 = 666_666;
@@ -99,12 +98,9 @@ impl RefusalFixture {
 
     /// Returns the sequences of the skipped events, and the cursor of the product's partition.
     async fn skipped_and_cursor(&self, product: u64) -> (Vec<u64>, u64) {
-        let mut client = self.shop.connect().await;
-        let table = TableName::new("sluice_orders");
-        let snapshot =
-            read_snapshot(&mut client, &SinkTables::default(), &table, GROUP).await.unwrap();
-        let skipped = snapshot.skipped.iter().map(|skipped| skipped.sequence).collect();
-        (skipped, snapshot.done_through[partition_of(product.into()) as usize])
+        let saved = saved_progress(self.shop.connect().await).await;
+        let skipped = saved.skipped.iter().map(|skipped| skipped.sequence).collect();
+        (skipped, saved.cursors.done_through[partition_of(product.into()) as usize])
     }
 
     async fn dead_letter_sequences(&self) -> Vec<u64> {

@@ -7,12 +7,15 @@ use sluice_client::statement::encoding::StatementHeader;
 use sluice_client::statement::{StatementDelta, StatementMerger};
 use sluice_client::{Client, Event, EventKind, EventType, EventView, Start};
 use sluice_postgres::orders::{CAUSE_REUSED_ID, OrdersTable};
-use sluice_postgres::reconcile::{Reconciliation, StockStatement, TableRepair};
-use sluice_postgres::{EventHandler, EventHandlerError, PostgresTarget, SinkTables};
+use sluice_postgres::{EventHandler, EventHandlerError, PostgresTarget, Shard};
 use sluice_protocol::NodeId;
-use sluice_testkit::PostgresServer;
+use sluice_sink::reconcile::reconciliation::compare;
+use sluice_sink::reconcile::repair::RepairPlan;
+use sluice_sink::reconcile::session::OrderDatabase;
+use sluice_sink::reconcile::{StatementTexts, StockStatement};
+use sluice_testkit::{PostgresServer, TIMEOUT};
 
-use crate::fixture::{GROUP, SinkFixture, start};
+use crate::fixture::{GROUP, SinkFixture, saved_tables, start};
 
 /// An event of the id 1. Its time in seconds equals its sequence.
 fn event(sequence: u64, kind: EventType, deadline_s: u64) -> Event {
@@ -113,13 +116,11 @@ mod thorough {
         shop.wait_until_caught_up().await;
         running_sink.stop().await;
         let first_ms = shop.orders().await[&id].deadline_ms.unwrap();
-        let reconciliation = Reconciliation {
-            client: shop.client.clone(),
-            group: GROUP.to_owned(),
-            tables: SinkTables::default(),
-            orders: OrdersTable::default().table().clone(),
-        };
-        let mut db = shop.connect().await;
+        let tables = Box::new(saved_tables(shop.connect().await));
+        let group = GROUP.to_owned();
+        let databases =
+            &mut [OrderDatabase { tables, shard: Shard::WHOLE, group, timeout: TIMEOUT }];
+        let db = shop.connect().await;
         for (extension_ms, in_table_ms, is_equal) in [
             (0, 0, true),
             (0, -1, false),
@@ -134,17 +135,20 @@ mod thorough {
             db.batch_execute(&format!("UPDATE sluice_orders SET deadline = {deadline}"))
                 .await
                 .unwrap();
-            let (statement, mut repair) =
-                (statement(&shop.client, extension_ms).await, TableRepair::default());
+            let statement = statement(&shop.client, extension_ms).await.into();
+            let mut repair = RepairPlan::default();
             let compared =
-                reconciliation.compare(&mut db, statement, |finding| repair.add(finding));
-            let report = compared.await.unwrap();
+                compare(&shop.client, databases, statement, TIMEOUT, |_, it| repair.add(it));
+            let report = compared.await.unwrap().orders;
             assert_eq!(
                 report.is_equal(),
                 is_equal,
                 "{extension_ms} ms, {in_table_ms} ms in the table"
             );
-            repair.write(&reconciliation, &mut db, &report.cursors).await.unwrap();
+            let texts = StatementTexts::default();
+            let written =
+                repair.write(&shop.client, &mut databases[0], &report.cursors, &texts, || ());
+            written.await.unwrap();
             let repaired_ms = if is_equal { deadline_ms } else { first_ms + extension_ms };
             assert_eq!(shop.orders().await[&id].deadline_ms, Some(repaired_ms));
         }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use futures_util::StreamExt;
 use futures_util::future::join_all;
 use sluice_client::shop::{HoldResult, Settlement};
 use sluice_client::{
@@ -14,7 +15,7 @@ use sluice_client::{
     ReservationId, ReservationState, Shop,
 };
 use sluice_postgres::orders::{Order, OrderState, OrdersTable, TABLE_DEFAULT};
-use sluice_postgres::snapshot::read_snapshot;
+use sluice_postgres::reconcile::PostgresOrders;
 use sluice_postgres::tokio_postgres::types::Type;
 use sluice_postgres::tokio_postgres::{self, Transaction};
 use sluice_postgres::{
@@ -22,6 +23,7 @@ use sluice_postgres::{
     SinkNotice, SinkTables, TableName,
 };
 use sluice_protocol::event::partition_of;
+use sluice_sink::reconcile::database::{SavedOrders, SavedProgress};
 use sluice_testkit::TestServer;
 use sluice_testkit::{BackgroundTask, PostgresServer, TIMEOUT, until};
 
@@ -144,14 +146,12 @@ impl SinkFixture {
 
     /// Reads all orders from the database.
     pub(crate) async fn orders(&self) -> HashMap<ReservationId, Order> {
-        let mut client = self.connect().await;
-        let table = TableName::new(TABLE_DEFAULT);
-        let snapshot =
-            read_snapshot(&mut client, &SinkTables::default(), &table, GROUP).await.unwrap();
-        let mut stream = snapshot.orders().await.unwrap();
+        let mut tables = saved_tables(self.connect().await);
+        let mut sql = tables.read(TIMEOUT).await.unwrap();
+        let mut stream = sql.orders("ORDER BY reservation");
         let (mut orders, mut before) = (HashMap::new(), None);
         while let Some(order) = stream.next().await {
-            let order = order.unwrap();
+            let (order, _) = order.unwrap();
             assert!(before < Some(order.reservation), "orders are sorted by id");
             before = Some(order.reservation);
             orders.insert(order.reservation, order);
@@ -360,4 +360,15 @@ pub(crate) fn start<E: EventHandler + 'static>(
     sink: PostgresSink<E>,
 ) -> BackgroundTask<SinkCounts, PostgresSinkError> {
     BackgroundTask::start(|shutdown| sink.run(shutdown.requested()))
+}
+
+/// The default tables, as `sluice reconcile` reads them.
+pub(crate) fn saved_tables(db: tokio_postgres::Client) -> PostgresOrders<tokio_postgres::Client> {
+    PostgresOrders { db, tables: SinkTables::default(), orders: TableName::new(TABLE_DEFAULT) }
+}
+
+pub(crate) async fn saved_progress(db: tokio_postgres::Client) -> SavedProgress {
+    let mut tables = saved_tables(db);
+    let mut sql = tables.read(TIMEOUT).await.unwrap();
+    sql.progress(GROUP).await.unwrap()
 }

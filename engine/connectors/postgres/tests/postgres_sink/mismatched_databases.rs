@@ -3,13 +3,12 @@
 
 use sluice_client::{Client, Consumer, ConsumerMessage, GroupSettings, Start};
 use sluice_postgres::orders::OrdersTable;
-use sluice_postgres::snapshot::read_snapshot;
 use sluice_postgres::{PostgresSink, PostgresSinkError, SchemaError, SinkTables, TableName};
 use sluice_protocol::event::partition_of;
 use sluice_testkit::TestServer;
 use sluice_testkit::until;
 
-use crate::fixture::{EXPIRING_PRODUCT, GROUP, PRODUCTS, SinkFixture, start};
+use crate::fixture::{EXPIRING_PRODUCT, GROUP, PRODUCTS, SinkFixture, saved_progress, start};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
@@ -202,11 +201,8 @@ async fn a_group_created_in_advance_starts_at_its_cursor_and_one_in_use_is_refus
     shop.sell(40).await;
     shop.assert_orders_match().await;
     running_sink.stop().await;
-    let mut db = shop.connect().await;
-    let table = TableName::new("sluice_orders");
-    let snapshot = read_snapshot(&mut db, &SinkTables::default(), &table, GROUP).await.unwrap();
-    assert_eq!(snapshot.began_after, [began_after; 64]);
-    drop(snapshot);
+    let saved = saved_progress(shop.connect().await).await;
+    assert_eq!(saved.cursors.began_after, [began_after; 64]);
     // Move the group to a position before its start. It would now deliver events that the database
     // counts as applied, so the sink must refuse to run.
     assert!(shop.client.seek_group(GROUP, began_after - 1).await.unwrap().is_done());

@@ -6,12 +6,14 @@
 use std::time::Duration;
 
 use sluice_client::{Client, GroupSettings, ProductTerms};
-use sluice_postgres::snapshot::{MissingEvents, read_snapshot};
-use sluice_postgres::{PostgresSink, SinkTables, TableName, tokio_postgres};
+use sluice_postgres::{PostgresSink, tokio_postgres};
+use sluice_sink::reconcile::MissingEvents;
 use sluice_testkit::TestServer;
 use sluice_testkit::{PostgresServer, until};
 
-use crate::fixture::{AuditedOrdersTable, EXPIRING_PRODUCT, GROUP, PRODUCTS, sell, start};
+use crate::fixture::{
+    AuditedOrdersTable, EXPIRING_PRODUCT, GROUP, PRODUCTS, saved_progress, sell, start,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql; and --features sluice-engine/failpoints"]
@@ -64,7 +66,7 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
     let counts = second.stop().await;
     // If a check of the database finds that the record is lost, it reports the same gap again.
     assert!((1..=2).contains(&counts.gaps), "{counts:?}");
-    let (mut db, connection) = postgres
+    let (db, connection) = postgres
         .url()
         .parse::<tokio_postgres::Config>()
         .unwrap()
@@ -72,8 +74,7 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
         .await
         .unwrap();
     tokio::spawn(connection);
-    let table = TableName::new("sluice_orders");
-    let snapshot = read_snapshot(&mut db, &SinkTables::default(), &table, GROUP).await.unwrap();
-    let [MissingEvents { from, to }] = snapshot.gaps[..] else { panic!("{:?}", snapshot.gaps) };
+    let saved = saved_progress(db).await;
+    let [MissingEvents { from, to }] = saved.gaps[..] else { panic!("{:?}", saved.gaps) };
     assert!(from > 1 && from <= to && to >= 100, "{from} to {to}");
 }
