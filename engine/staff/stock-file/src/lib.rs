@@ -6,7 +6,7 @@
 //! - `table`: rows and cells, which `delimited` reads from text and `workbook` from xlsx
 //! - `archive`: the parts of an xlsx, within the limit for its unpacked size
 //! - `xml`: the elements and texts of such a part
-//! - `number_format`: how a sheet shows a product; `unformatted`: the product of its bare value
+//! - `number_format`: how a sheet shows a product; `older`: the product of its bare value
 //! - `words`: the words for sums, for units that are not for sale, and for terms
 //! - `header`: the names of the columns; `meaning`: what their numbers are; `columns`: several
 //! - `layout`: finds the header, and the columns with products, counts and locations
@@ -37,6 +37,7 @@ mod locations;
 mod meaning;
 mod moment;
 mod number_format;
+mod older;
 pub mod orders;
 mod reader;
 mod records;
@@ -47,7 +48,6 @@ mod sums;
 mod table;
 mod titles;
 mod totals;
-mod unformatted;
 mod value;
 mod verdict;
 mod words;

@@ -7,13 +7,13 @@ use sluice_protocol::ProductKey;
 
 use crate::header::column_choices;
 use crate::meaning::{ColumnMeaning, doubt_counts};
+use crate::older::unformatted::forget_shared;
 use crate::records::StockRecords;
 use crate::shop::ShopFormat;
 use crate::stock::{RowRemarks, StockFile, StockFileError, StockOptions, UnclearRows};
 use crate::sums::{check_last_row, check_locations};
 use crate::table::quote_all;
 use crate::totals::{StockTotals, add_up, name_of};
-use crate::unformatted::forget_shared;
 use crate::value::parse_product;
 
 pub(crate) fn judge(

@@ -13,7 +13,7 @@
 //! - `event_fetches`: fetches that wait for events
 //! - `pool_requests`: the requests of the workers of pools
 //! - `staff_requests`: the requests of the console
-//! - `padded_users`: users with leading zeros, in a ledger that is older than names
+//! - `older`: what only a ledger of an earlier release needs
 //! - `pending_frames`: frames that wait for answers
 //! - `operations`: what the frontend does with each kind of request
 //! - [`mod@fair_queue`]: connections that wait for capacity, and their order
@@ -53,8 +53,8 @@ mod join_requests;
 mod line_requests;
 mod load;
 mod memory_limit;
+mod older;
 mod operations;
-mod padded_users;
 mod pending_frames;
 mod pool_requests;
 mod published_view;

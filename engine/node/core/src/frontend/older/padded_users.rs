@@ -9,8 +9,8 @@ use sluice_protocol::operation::{Effect, Operation};
 use sluice_protocol::text::{TextFields, TextKinds, TextList};
 use sluice_protocol::wire_type::WireForm;
 
-use super::Frontend;
-use super::pending_frames::NewFrame;
+use crate::frontend::Frontend;
+use crate::frontend::pending_frames::NewFrame;
 use crate::ledger::PaddedUsers;
 use crate::published::PublishedState;
 use crate::request::FrameTexts;
@@ -19,7 +19,12 @@ use crate::time::Moment;
 
 impl Frontend {
     /// Like [`Frontend::route`], for a frame with texts.
-    pub(super) fn route_texts(&mut self, frame: NewFrame, request: RequestItems<'_>, now: Moment) {
+    pub(in crate::frontend) fn route_texts(
+        &mut self,
+        frame: NewFrame,
+        request: RequestItems<'_>,
+        now: Moment,
+    ) {
         let replaced = match self.published.padded_users.load().as_deref() {
             Some(padded) => with_numbers(padded, request, &frame.texts),
             None => None,
@@ -33,7 +38,7 @@ impl Frontend {
 impl PublishedState {
     /// Whether `given` is this user, or the hash of a text that means this user.
     #[inline]
-    pub(super) fn is_same_user(&self, given: UserId, user: UserId) -> bool {
+    pub(in crate::frontend) fn is_same_user(&self, given: UserId, user: UserId) -> bool {
         given == user
             || self.padded_users.load().as_ref().is_some_and(|it| it.is_spelling_of(given, user))
     }
