@@ -27,7 +27,7 @@ use crate::fault::mutant;
 use crate::gate::{Gate, LentTokens, Tokens};
 use crate::ledger::admission::check_basket;
 use crate::ledger::command::TicketVerdict;
-use crate::ledger::demand::{BasketDemand, ProductDemand};
+use crate::ledger::demand::{CartDemand, ProductDemand};
 use crate::ledger::outcome::{Refusal, ToAnswer};
 
 /// In a cluster, each refused hold keeps its attempt while it waits for the ReadIndex.
@@ -52,7 +52,7 @@ pub(super) enum HoldDecision {
 /// The memory that the decisions of one net thread reuse while its gate is open.
 #[derive(Debug, Default)]
 pub(super) struct HoldScratch {
-    pub(super) demand: BasketDemand,
+    pub(super) demand: CartDemand,
     pub(super) products: ProductCache,
     /// In the order of the demand. `None` for an unknown product.
     pub(super) seen: Vec<Option<SeenProduct>>,

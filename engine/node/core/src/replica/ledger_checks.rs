@@ -9,7 +9,7 @@ use sluice_protocol::{Answer, Status};
 use super::unpaid_holds::UnpaidHolds;
 use crate::gate::{Gate, LentTokens};
 use crate::ledger::command::{CartCommand, CommandBatch, SaleCommand};
-use crate::ledger::demand::BasketDemand;
+use crate::ledger::demand::CartDemand;
 use crate::ledger::{CartCheck, Ledger};
 use crate::request::{ReplicaOperation, ReplicaRequest};
 
@@ -31,7 +31,7 @@ impl LedgerCheck<'_> {
         let mut answers = Vec::with_capacity(request.len());
         let mut tokens = LentTokens::default();
         let mut rounds = TextList::new();
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         let ReplicaOperation::CheckThenPropose(batch) = &request.operation else {
             unreachable!("the caller answers other operations")
         };
@@ -81,7 +81,7 @@ impl LedgerCheck<'_> {
         request: &ReplicaRequest,
         start: u16,
         items: &[CartCommand],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
         tokens: &mut LentTokens,
         rounds: &mut TextList,
     ) -> Result<Vec<Answer>, Answer> {
@@ -111,7 +111,7 @@ impl LedgerCheck<'_> {
     }
 
     /// Takes one token of each sale with an ordered product.
-    fn take_sale_tokens(&self, demand: &BasketDemand, user: u64) -> Result<(), Answer> {
+    fn take_sale_tokens(&self, demand: &CartDemand, user: u64) -> Result<(), Answer> {
         let ordered = demand.ordered();
         for (nth, wanted) in ordered.iter().enumerate() {
             if ordered[..nth].iter().all(|earlier| earlier.sale != wanted.sale) {
@@ -122,7 +122,7 @@ impl LedgerCheck<'_> {
     }
 
     /// The ledger has allowed the hold, so it continues if tokens are missing.
-    fn take_gate_tokens(&self, demand: &BasketDemand, tokens: &mut LentTokens) {
+    fn take_gate_tokens(&self, demand: &CartDemand, tokens: &mut LentTokens) {
         let wanted = demand.products.iter().filter_map(|wanted| {
             let more = wanted.growth().try_into().ok()?;
             let product = wanted.product.into();

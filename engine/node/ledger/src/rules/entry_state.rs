@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use sluice_protocol::text::TraceParent;
 
 use crate::state::applied_log::AppliedLog;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::effect::EffectSink;
 use crate::vocabulary::work_budget::WorkBudget;
 
@@ -21,7 +21,7 @@ pub(crate) struct EntryState<'a> {
     /// The encoded texts of the later commands in its batch. Only the dispatch reads them.
     pub(crate) later_texts: &'a [u8],
     /// Memory that all orders of the entry reuse.
-    pub(crate) demand: BasketDemand,
+    pub(crate) demand: CartDemand,
     pub(crate) link_buffer: Vec<u8>,
     /// The number of events that bans have caused.
     pub(crate) ban_events: u32,
@@ -39,7 +39,7 @@ impl<'a> EntryState<'a> {
             changed_sales: BTreeSet::new(),
             trace: None,
             later_texts: &[],
-            demand: BasketDemand::default(),
+            demand: CartDemand::default(),
             link_buffer: Vec::new(),
             ban_events: 0,
             list_turns: 0,

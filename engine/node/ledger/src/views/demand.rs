@@ -114,10 +114,10 @@ pub(crate) struct TurnUse {
     pub(crate) covered: u32,
 }
 
-/// The demand of one basket. Add all items, then the components, and then fill in what each product
-/// offers. A value can serve one basket after another without allocating.
+/// The demand of one cart. Add all items, then the components, and then fill in what each product
+/// offers. A value can serve one cart after another without allocating.
 #[derive(Debug, Default)]
-pub struct BasketDemand {
+pub struct CartDemand {
     /// The ordered products come first. The other fields contain positions in this list.
     pub products: Vec<ProductDemand>,
     /// The number of ordered products.
@@ -306,7 +306,7 @@ impl LentTicket {
     }
 }
 
-impl BasketDemand {
+impl CartDemand {
     /// Starts a basket with these products, quantities and verdicts.
     #[inline]
     pub fn begin(&mut self, items: impl Iterator<Item = (u64, u32, TicketVerdict)>) {
@@ -549,7 +549,7 @@ impl RequestSoFar {
 
     /// The old portions are given back, and the earlier products are taken. The later ones have
     /// what they can always keep, so their growth is checked when their turn comes.
-    pub(crate) fn before(demand: &BasketDemand, nth: usize, old: &[OldPortion]) -> Self {
+    pub(crate) fn before(demand: &CartDemand, nth: usize, old: &[OldPortion]) -> Self {
         let given_back = old.iter().map(|portion| {
             let units = -portion.units.cast_signed();
             UnitChange {
@@ -616,7 +616,7 @@ pub(crate) fn free_units<'a>(
 }
 
 /// The ordered units in a sale that a ticket must cover.
-pub(crate) fn ticket_units(demand: &BasketDemand, old: &[OldPortion], sale: u64) -> u32 {
+pub(crate) fn ticket_units(demand: &CartDemand, old: &[OldPortion], sale: u64) -> u32 {
     if let Some(turn) = demand.turn_in(sale) {
         return turn.covered;
     }
@@ -627,7 +627,7 @@ pub(crate) fn ticket_units(demand: &BasketDemand, old: &[OldPortion], sale: u64)
 /// The further ordered units in a round. `leaves` says which old portions no longer count.
 #[inline]
 pub(crate) fn round_growth(
-    demand: &BasketDemand,
+    demand: &CartDemand,
     round: u32,
     old: &[OldPortion],
     leaves: impl Fn(&OldPortion) -> bool,

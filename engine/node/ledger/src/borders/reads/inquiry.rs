@@ -8,7 +8,7 @@ use sluice_protocol::{ProductId, RefusedField};
 use crate::borders::Ledger;
 use crate::rules::admission::{AdmissionView, LedgerView, check_units};
 use crate::state::catalogue::NO_SALE;
-use crate::views::demand::{BasketDemand, ProductDemand};
+use crate::views::demand::{CartDemand, ProductDemand};
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::formats::Rules;
 use crate::vocabulary::new_order::NewOrder;
@@ -36,7 +36,7 @@ impl Ledger {
         if let Err(invalid) = has_product.and_then(|()| check_quantity(quantity.into(), 1)) {
             return Some(reply(Err(invalid), product));
         }
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         demand.deals.extend(item.asks_deal().then_some(product.0));
         demand.begin(std::iter::once((product.0, quantity, ticket)));
         let order = &NewOrder::new(0, 1, user);
@@ -77,7 +77,7 @@ impl Ledger {
     }
 
     /// The checks that a hold meets after it has passed the rule.
-    fn verdict_after_rule(&self, demand: &BasketDemand) -> Decision {
+    fn verdict_after_rule(&self, demand: &CartDemand) -> Decision {
         demand.products.iter().try_for_each(|it| self.market().check_lag(it.product))?;
         if self.orders.len() as usize + demand.portions().len()
             > self.log.settings().records_max as usize

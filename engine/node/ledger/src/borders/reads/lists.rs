@@ -11,7 +11,7 @@ use sluice_protocol::{Answer, ReservationId};
 
 use crate::borders::Ledger;
 use crate::state::lists::CartList;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 
 /// Before the draw, a read looks for the carts of a product among this many of the oldest.
 const SEARCHED_CARTS_MAX: usize = 65_536;
@@ -101,7 +101,7 @@ impl Ledger {
         let obstacle = obstacle.or(is_held_up.then_some(ListObstacle::HeldUp));
         let own_obstacle = |slot| {
             let (units, _) = list.queues.of_product(slot).next()?;
-            self.market().check_next(list, (slot, units), &mut BasketDemand::default()).err()
+            self.market().check_next(list, (slot, units), &mut CartDemand::default()).err()
         };
         let offers = &self.drops.get(state.sale).expect("a list ends with its drop").offers;
         let sums = list.queues.sums().iter().filter(|(slot, _)| offers.contains_key(slot));

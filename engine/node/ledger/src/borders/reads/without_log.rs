@@ -9,7 +9,7 @@ use sluice_protocol::ticket::TicketFault;
 
 use crate::borders::Ledger;
 use crate::rules::purchases::{ForeseenHold, HoldRequest, foresee_hold};
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::command::CartCommand;
 use crate::vocabulary::formats::Rules;
 use crate::vocabulary::new_order::NewOrder;
@@ -35,7 +35,7 @@ impl Ledger {
         &self,
         order: &NewOrder<'_>,
         clock_ms: u64,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Option<Answer> {
         let outlasts_clock = |answer| self.outlasts_clock(answer, order.user, clock_ms);
         let old = self.market().old_portions(order);
@@ -77,7 +77,7 @@ impl Ledger {
         items: &[CartCommand],
         texts: &[TextFields<'_>],
         clock_ms: u64,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> CartCheck<'_> {
         let at = self.position();
         let request = HoldRequest::decode(items, texts).expect("the request was checked");

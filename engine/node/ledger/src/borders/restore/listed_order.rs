@@ -21,7 +21,7 @@ use crate::borders::EntryApplier;
 use crate::rules::planning::LostRounds;
 use crate::state::catalogue::LedgerProduct;
 use crate::state::records::CartOrderId;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::views::purchase::Purchase;
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
@@ -141,7 +141,7 @@ impl EntryApplier<'_, '_> {
         for item in run {
             self.stock.find_product(item.product().0)?;
         }
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         demand.begin(run.iter().map(|it| (it.product().0, it.quantity(), TicketVerdict::Absent)));
         self.limit_check().find_products(&mut demand, true);
         demand.check_quantities()?;

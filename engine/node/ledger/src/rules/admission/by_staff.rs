@@ -8,7 +8,7 @@ use super::ledger_view::LedgerView;
 use super::rule::check_basket;
 use crate::state::catalogue::{NO_ROUND, ProductState};
 use crate::views::demand::{
-    BasketDemand, OldPortion, ProductDemand, RequestSoFar, TierOffer, units_where,
+    CartDemand, OldPortion, ProductDemand, RequestSoFar, TierOffer, units_where,
 };
 use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::Refusal;
@@ -19,7 +19,7 @@ impl Market<'_> {
         &self,
         order: &NewOrder<'_>,
         old: &[OldPortion],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         let limits = self.limit_check();
         let NewOrder { user, keys, .. } = *order;

@@ -9,7 +9,7 @@ use super::Market;
 use super::ledger_view::LedgerView;
 use super::rule::check_units;
 use crate::state::catalogue::NO_ROUND;
-use crate::views::demand::{BasketDemand, OldPortion};
+use crate::views::demand::{CartDemand, OldPortion};
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::outcome::Refusal;
 
@@ -64,7 +64,7 @@ impl Market<'_> {
         &self,
         goods: LateGoods,
         keys: &[BuyerKey],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         let limits = self.limit_check();
         limits.key_ban(keys).map_or(Ok(()), Err)?;
@@ -107,7 +107,7 @@ impl Market<'_> {
         goods: &LostGoods,
         tier: u8,
         replaced: Option<u32>,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         let limits = self.limit_check();
         demand.begin(goods.items.iter().map(|(id, units)| (*id, *units, TicketVerdict::Absent)));
@@ -125,7 +125,7 @@ impl Market<'_> {
         Ok(())
     }
 
-    fn check_late_units(&self, demand: &mut BasketDemand, user: u64, old: &[OldPortion]) {
+    fn check_late_units(&self, demand: &mut CartDemand, user: u64, old: &[OldPortion]) {
         let key_refusals = &self.limit_check().key_refusals(demand, user, old);
         (0..demand.products.len()).for_each(|nth| self.add_offer(demand, nth, user, old));
         let view = LedgerView { key_refusals, ..LedgerView::of_user(self, user) };

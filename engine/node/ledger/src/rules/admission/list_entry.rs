@@ -10,7 +10,7 @@ use super::Market;
 use super::ledger_view::LedgerView;
 use super::rule::check_units;
 use crate::state::lists::{CartList, ListState, WaitingCart};
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::outcome::{Refusal, ensure};
 
@@ -22,7 +22,7 @@ impl Market<'_> {
         cart: WaitingCart,
         keys: &[BuyerKey],
         earlier: Option<u32>,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<WaitingCart, Refusal> {
         let list = self.list_for(&cart, earlier)?;
         let ListState { id, round, .. } = list.state;
@@ -88,7 +88,7 @@ impl Market<'_> {
         &self,
         list: &ListState,
         cart: &WaitingCart,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         if !self.sells_by_ticket(list)
             || self.check_fit(list.round, (cart.product, cart.quantity), demand).is_err()
@@ -107,7 +107,7 @@ impl Market<'_> {
         list: &CartList,
         user: u64,
         earlier: Option<u32>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> Result<u8, Refusal> {
         let is_free =
             |holder| self.lists.find_lot(list, holder).is_none_or(|it| Some(it) == earlier);
@@ -129,7 +129,7 @@ impl Market<'_> {
         round: u32,
         slot: u32,
         units: u32,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         demand.forget_cart();
         demand.begin(std::iter::once((self.stock.get(slot).id, units, TicketVerdict::Absent)));
@@ -151,7 +151,7 @@ impl Market<'_> {
         user: u64,
         given: &[BuyerKey],
         kept: &[BuyerKey],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         let limits = self.limit_check();
         limits.collect_keys(demand, user, given, kept)?;

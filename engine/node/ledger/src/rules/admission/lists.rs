@@ -7,14 +7,14 @@ use sluice_protocol::drops::{ListObstacle, ListTerms};
 use super::Market;
 use crate::state::lists::{CartList, ListState, QueueKey};
 use crate::state::records::{FoundCart, OutcomeRecord};
-use crate::views::demand::{BasketDemand, ProductDemand};
+use crate::views::demand::{CartDemand, ProductDemand};
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::outcome::{Refusal, ensure};
 
 impl Market<'_> {
     /// Defers a request for further units of a round whose list has an offer to make.
     #[inline(never)]
-    pub(crate) fn spare_waiting_carts(&self, demand: &BasketDemand) -> Result<(), Refusal> {
+    pub(crate) fn spare_waiting_carts(&self, demand: &CartDemand) -> Result<(), Refusal> {
         mutant!(NewcomerPassesList => return Ok(()));
         let mut growing = demand.products.iter().filter(|it| it.growth() > 0);
         ensure(!growing.any(|it| self.claiming_list(it.round).is_some()), Refusal::EntryExhausted)
@@ -53,7 +53,7 @@ impl Market<'_> {
     /// The list of a round, if it is not ordered yet, or one of its carts is next.
     pub(super) fn claiming_list(&self, round: u32) -> Option<&CartList> {
         let list = self.lists.started(round, self.drops, self.log.now_ms())?;
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         let fits = |key| self.check_next(list, key, &mut demand).is_ok();
         (!list.is_ordered() || self.likely_queues(list).any(fits)).then_some(list)
     }
@@ -70,7 +70,7 @@ impl Market<'_> {
         &self,
         list: &CartList,
         key: QueueKey,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), ListObstacle> {
         let ListState { sale, round, .. } = list.state;
         self.check_fit(round, key, demand)?;
@@ -88,7 +88,7 @@ impl Market<'_> {
         &self,
         round: u32,
         (slot, units): QueueKey,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), ListObstacle> {
         self.answer_ms(round, slot).ok_or(ListObstacle::TooLate)?;
         let offer = self.stock.get(slot).offer().filter(|offer| offer.round == round);

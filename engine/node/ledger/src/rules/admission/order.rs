@@ -10,7 +10,7 @@ use super::ledger_view::LedgerView;
 use super::rule::check_basket;
 use crate::state::catalogue::{NO_SALE, ProductState, is_of_drop};
 use crate::views::demand::{
-    BasketDemand, LimitScope, OldPortion, ProductDemand, RequestSoFar, ticket_units, units_where,
+    CartDemand, LimitScope, OldPortion, ProductDemand, RequestSoFar, ticket_units, units_where,
 };
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::formats::Rules;
@@ -35,7 +35,7 @@ impl Market<'_> {
         order: &NewOrder<'_>,
         old: &[OldPortion],
         rules: &Rules,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         let limits = self.limit_check();
         let NewOrder { user, keys, .. } = *order;
@@ -92,7 +92,7 @@ impl Market<'_> {
     /// Sets the offer of a known product, whose tier is set, and the units that it replaces.
     pub(crate) fn add_offer(
         &self,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
         nth: usize,
         user: u64,
         old: &[OldPortion],
@@ -133,7 +133,7 @@ impl Market<'_> {
     fn share_units(
         &self,
         state: &mut ProductState,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         nth: usize,
         old: &[OldPortion],
     ) {
@@ -160,7 +160,7 @@ impl Market<'_> {
     /// Withholds the units that the rooms of the ordered products have promised. Returns the sales
     /// in which the request uses a ticket, so that the rule checks their promises.
     #[inline(never)]
-    fn protect_rooms(&self, demand: &mut BasketDemand, old: &[OldPortion]) -> Vec<u64> {
+    fn protect_rooms(&self, demand: &mut CartDemand, old: &[OldPortion]) -> Vec<u64> {
         let sales: BTreeSet<u64> = demand.ordered().iter().map(|wanted| wanted.sale).collect();
         let mut ticket_sales = Vec::new();
         for sale in sales.into_iter().filter(|sale| *sale != NO_SALE) {
@@ -174,7 +174,7 @@ impl Market<'_> {
     }
 
     /// To a turn, and to a change without a ticket, the units that are promised count as held.
-    fn withhold_promised_units(&self, demand: &mut BasketDemand, sale: u64, holder: Option<u64>) {
+    fn withhold_promised_units(&self, demand: &mut CartDemand, sale: u64, holder: Option<u64>) {
         for wanted in &mut demand.products {
             let ProductDemand { slot: Some(slot), offer: Some(offer), .. } = wanted else {
                 continue;
@@ -195,7 +195,7 @@ impl Market<'_> {
 }
 
 /// The tier in which an order takes the units of the known product at this position.
-fn tier_of(demand: &BasketDemand, nth: usize, old: &[OldPortion], rules: &Rules) -> u8 {
+fn tier_of(demand: &CartDemand, nth: usize, old: &[OldPortion], rules: &Rules) -> u8 {
     let wanted = &demand.products[nth];
     // Set-aside units return to the tier of their hold, so only this tier can keep them.
     let mut old = old.iter().filter(|portion| portion.round == wanted.round);

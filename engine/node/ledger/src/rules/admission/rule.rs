@@ -10,7 +10,7 @@ use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::TicketFault;
 
 use crate::state::catalogue::{ProductState, is_of_drop};
-use crate::views::demand::{BasketDemand, ProductDemand, WantedComponent, free_units};
+use crate::views::demand::{CartDemand, ProductDemand, WantedComponent, free_units};
 use crate::vocabulary::outcome::{Refusal, check_limit};
 
 /// The components of a product that is no bundle.
@@ -113,7 +113,7 @@ fn is_foreign(source: &ProductDemand, bundle: &ProductDemand) -> bool {
 /// # Errors
 /// The refusal `Banned`, which concerns the whole basket.
 #[inline]
-pub fn check_basket(view: &impl AdmissionView, demand: &mut BasketDemand) -> Result<(), Refusal> {
+pub fn check_basket(view: &impl AdmissionView, demand: &mut CartDemand) -> Result<(), Refusal> {
     for nth in 0..demand.ordered().len() {
         let refusal = check_item(view, &demand.products[nth], demand.components_of(nth)).err();
         if let Some(banned @ Refusal::Banned { .. }) = refusal {

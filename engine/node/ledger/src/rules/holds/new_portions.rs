@@ -13,7 +13,7 @@ use super::Holds;
 use crate::rules::journal::TextSource;
 use crate::state::catalogue::{is_of_drop, own_tier};
 use crate::state::records::{IdPayload, IdUse, OutcomeRecord};
-use crate::views::demand::{BasketDemand, OldPortion};
+use crate::views::demand::{CartDemand, OldPortion};
 use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::new_order::NewOrder;
 
@@ -24,7 +24,7 @@ impl Holds<'_, '_> {
         &mut self,
         order: &NewOrder<'_>,
         texts: TextFields<'_>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         terms: &HoldTerms,
         old: &[OldPortion],
     ) -> u32 {
@@ -53,7 +53,7 @@ impl Holds<'_, '_> {
         &mut self,
         order: &NewOrder<'_>,
         texts: TextFields<'_>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         terms: &HoldTerms,
         part_of: Option<ReplacementKind>,
     ) -> u32 {

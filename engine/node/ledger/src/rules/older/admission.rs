@@ -3,7 +3,7 @@
 
 use crate::rules::admission::{LedgerView, Market, NO_COMPONENTS, check_item, check_units};
 use crate::state::records::OutcomeRecord;
-use crate::views::demand::{BasketDemand, ProductDemand};
+use crate::views::demand::{CartDemand, ProductDemand};
 use crate::vocabulary::command::{ReserveCommand, TicketVerdict};
 use crate::vocabulary::outcome::Refusal;
 
@@ -21,7 +21,7 @@ pub(super) fn assess_expired_order(
     market: &Market<'_>,
     head: u32,
     portions: &[OutcomeRecord],
-    demand: &mut BasketDemand,
+    demand: &mut CartDemand,
 ) {
     demand.begin(portions.iter().map(|portion| {
         let ticket = TicketVerdict::Valid(portion.tier());

@@ -11,7 +11,7 @@ use super::repeat::{folded_outcome, order_outcome};
 use crate::rules::orders::OrderRefusal;
 use crate::state::records::IdPayload;
 use crate::views::book::OrderBook;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::command::{BasketCommand, ReserveCommand, named_items, texts_of};
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::new_order::{NewOrder, WantedItem};
@@ -42,7 +42,7 @@ impl OlderCommands<'_, '_> {
         &mut self,
         items: &[BasketCommand],
         texts: &[TextFields<'_>],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) {
         match self.decide_basket(items, texts, demand) {
             Ok(outcome) => self.checkout().answer_items(&outcome, items.len()),
@@ -54,7 +54,7 @@ impl OlderCommands<'_, '_> {
         &mut self,
         items: &[BasketCommand],
         texts: &[TextFields<'_>],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<Outcome, OrderRefusal> {
         self.journal().check_event_limit()?;
         for (nth, item) in items.iter().enumerate() {
@@ -99,7 +99,7 @@ impl OlderCommands<'_, '_> {
         &mut self,
         items: &[BasketCommand],
         texts: &[TextFields<'_>],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(u32, Outcome), OrderRefusal> {
         let order = &basket_order(&self.book(), items, texts_of(texts, 0).keys);
         let old = self.market().old_portions(order);

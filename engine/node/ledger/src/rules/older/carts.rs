@@ -15,14 +15,14 @@ use crate::rules::purchases::{
 };
 use crate::state::records::{CartOrderId, FoundCart, OutcomeRecord};
 use crate::views::book::OrderBook;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::views::purchase::Purchase;
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::outcome::{CartOutcome, Refusal};
 
 impl OlderCommands<'_, '_> {
     /// Holds or confirms a cart, and answers each of its items.
-    pub(crate) fn apply_cart(&mut self, request: &HoldRequest<'_>, demand: &mut BasketDemand) {
+    pub(crate) fn apply_cart(&mut self, request: &HoldRequest<'_>, demand: &mut CartDemand) {
         let count = request.items.len();
         match self.decide_cart(request, demand) {
             Ok(outcome) => self.checkout().answer_items(&outcome, count),
@@ -33,7 +33,7 @@ impl OlderCommands<'_, '_> {
     fn decide_cart(
         &mut self,
         request: &HoldRequest<'_>,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<CartOutcome, OrderRefusal> {
         let cart = self.purchases().current_cart(|orders| request.find_cart(orders))?;
         if request.items[0].item.confirms {
@@ -70,7 +70,7 @@ impl OlderCommands<'_, '_> {
         cart: &FoundCart<'_>,
         id: &CartOrderId<'_>,
         version: u16,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<CartOutcome, OrderRefusal> {
         let order = &request.new_order(id.id, version);
         let old = self.market().old_portions(order);

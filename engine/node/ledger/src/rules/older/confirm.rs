@@ -14,7 +14,7 @@ use super::admission::{assess_expired_order, check_expired_hold};
 use crate::rules::holds::OrderPayment;
 use crate::state::catalogue::is_of_drop;
 use crate::state::records::OutcomeRecord;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::outcome::{Decision, Refusal, ensure};
 
 impl OlderCommands<'_, '_> {
@@ -79,7 +79,7 @@ impl OlderCommands<'_, '_> {
         if portions.iter().any(|portion| !self.stock.get(portion.product).can_resell(portion)) {
             return Err(Refusal::Retired);
         }
-        let demand = &mut BasketDemand::default();
+        let demand = &mut CartDemand::default();
         self.checkout().admit(demand, |market, demand| {
             assess_expired_order(market, head, portions, demand);
             Ok(())

@@ -13,7 +13,7 @@ use sluice_protocol::text::TextFields;
 
 use super::Checkout;
 use super::new_hold::OrderRefusal;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::new_order::NewOrder;
@@ -28,7 +28,7 @@ impl Checkout<'_, '_> {
         let items: Vec<_> = portions
             .map(|it| (self.stock.get(it.row.product).id, it.row.quantity, TicketVerdict::Absent))
             .collect();
-        let demand = &mut BasketDemand::default();
+        let demand = &mut CartDemand::default();
         let old = self.market().old_portions(order);
         self.admit_order(order, &items.iter().copied(), &old, demand)?;
         demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;

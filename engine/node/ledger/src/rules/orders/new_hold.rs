@@ -12,7 +12,7 @@ use super::Checkout;
 use crate::rules::admission::Market;
 use crate::rules::holds::HoldTerms;
 use crate::state::catalogue::{LedgerProduct, NO_SALE};
-use crate::views::demand::{BasketDemand, LentTicket, OldPortion, ProductDemand, ticket_units};
+use crate::views::demand::{CartDemand, LentTicket, OldPortion, ProductDemand, ticket_units};
 use crate::vocabulary::new_order::{NewOrder, WantedItem};
 use crate::vocabulary::outcome::{Outcome, Refusal, ToAnswer, ensure};
 
@@ -22,7 +22,7 @@ impl Checkout<'_, '_> {
     pub(crate) fn new_hold_terms(
         &self,
         own_ms: Option<u32>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> Result<HoldTerms, Refusal> {
         let ordered = demand.ordered().iter();
         let length_ms = match own_ms {
@@ -53,7 +53,7 @@ impl Checkout<'_, '_> {
     pub(super) fn changed_hold_terms(
         &self,
         slot: u32,
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> Result<HoldTerms, Refusal> {
         let head = self.orders.get(slot);
         let kept = HoldTerms {
@@ -89,7 +89,7 @@ impl Checkout<'_, '_> {
         })
     }
 
-    fn allows_late_confirm(&self, demand: &BasketDemand) -> bool {
+    fn allows_late_confirm(&self, demand: &CartDemand) -> bool {
         demand.ordered().iter().all(|wanted| self.limit_check().allows_late_confirm_of(wanted))
     }
 
@@ -105,7 +105,7 @@ impl Checkout<'_, '_> {
         order: &NewOrder<'_>,
         items: &(impl Iterator<Item = WantedItem> + Clone),
         old: &[OldPortion],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         self.admit(demand, |market, demand| {
             demand.begin(items.clone());
@@ -118,8 +118,8 @@ impl Checkout<'_, '_> {
     #[inline]
     pub(crate) fn admit(
         &mut self,
-        demand: &mut BasketDemand,
-        assess: impl Fn(&Market<'_>, &mut BasketDemand) -> Result<(), Refusal>,
+        demand: &mut CartDemand,
+        assess: impl Fn(&Market<'_>, &mut CartDemand) -> Result<(), Refusal>,
     ) -> Result<(), Refusal> {
         loop {
             assess(&self.market(), demand)?;
@@ -140,7 +140,7 @@ impl Checkout<'_, '_> {
         &mut self,
         refusal: OrderRefusal,
         count: usize,
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) {
         match refusal {
             OrderRefusal::Whole(refusal) => self.answer_items(&refusal, count),
@@ -168,7 +168,7 @@ impl Checkout<'_, '_> {
         &mut self,
         order: &NewOrder<'_>,
         texts: TextFields<'_>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         terms: &HoldTerms,
         old: &[OldPortion],
     ) -> (u32, Outcome) {
@@ -185,7 +185,7 @@ impl Checkout<'_, '_> {
         (head, Outcome::Reserved { sequence, deadline_ms: terms.deadline_ms, is_forgotten_early })
     }
 
-    fn use_tickets(&mut self, user: u64, old: &[OldPortion], demand: &BasketDemand) {
+    fn use_tickets(&mut self, user: u64, old: &[OldPortion], demand: &CartDemand) {
         for sale in demand.products.iter().map(|product| product.sale) {
             if sale == NO_SALE || ticket_units(demand, old, sale) == 0 {
                 continue;
@@ -204,7 +204,7 @@ impl Checkout<'_, '_> {
     /// Whether a user would get the tier with which another one has come through a room. That one
     /// could join again, and so buy without a limit.
     #[inline(never)]
-    fn passes_tier_on(&self, user: u64, old: &[OldPortion], demand: &BasketDemand) -> bool {
+    fn passes_tier_on(&self, user: u64, old: &[OldPortion], demand: &CartDemand) -> bool {
         let is_of_other = |sale| match old.iter().find(|portion| portion.sale == sale) {
             Some(portion) => self.orders.get(portion.slot).user != user,
             None => {
@@ -225,7 +225,7 @@ impl Checkout<'_, '_> {
         &self,
         order: &NewOrder<'_>,
         old: &[OldPortion],
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> Result<HoldTerms, OrderRefusal> {
         self.check_precedence(order.user, old, demand)?;
         self.check_time_and_space(order, old, demand)
@@ -236,7 +236,7 @@ impl Checkout<'_, '_> {
         &self,
         user: u64,
         old: &[OldPortion],
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> Result<(), Refusal> {
         if old.first().is_some_and(|it| self.orders.is_offer_to_other(it.slot, user)) {
             return Err(Refusal::invalid(InvalidCause::WaitingUser, 0));
@@ -267,7 +267,7 @@ impl Checkout<'_, '_> {
         &self,
         order: &NewOrder<'_>,
         old: &[OldPortion],
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> Result<HoldTerms, OrderRefusal> {
         let terms = match old.first() {
             None => self.new_hold_terms(order.hold_ms, demand).map_err(|first| {
@@ -296,7 +296,7 @@ impl Checkout<'_, '_> {
     }
 
     /// Reports the units that the portions have taken.
-    pub(crate) fn report_taken(&mut self, demand: &BasketDemand) {
+    pub(crate) fn report_taken(&mut self, demand: &CartDemand) {
         demand.portions().for_each(|(wanted, units, _)| self.report_taken_units(wanted, units));
     }
 

@@ -14,7 +14,7 @@ use sluice_protocol::{Status, UserId};
 
 use super::Checkout;
 use crate::state::records::{IdPayload, IdUse, OutcomeRecord};
-use crate::views::demand::{BasketDemand, ProductDemand};
+use crate::views::demand::{CartDemand, ProductDemand};
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::outcome::{Refusal, ToAnswer, ensure};
@@ -58,7 +58,7 @@ impl Checkout<'_, '_> {
     fn check_and_store_keys(
         &mut self,
         head: u32,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
         given: &[BuyerKey],
     ) -> Result<(), Refusal> {
         let user = self.orders.get(head).user;
@@ -104,7 +104,7 @@ impl Checkout<'_, '_> {
     fn refusal_of_keys(
         &mut self,
         head: u32,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         given: &[BuyerKey],
     ) -> Result<Option<Refusal>, Refusal> {
         if let Some(banned) = self.limit_check().key_ban(given) {

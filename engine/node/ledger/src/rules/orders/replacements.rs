@@ -24,7 +24,7 @@ use super::sold_order::{Evidence, NamedUnits, ReturnPlan};
 use crate::rules::holds::HoldTerms;
 use crate::state::catalogue::is_of_drop;
 use crate::state::records::IdUse;
-use crate::views::demand::{BasketDemand, OldPortion, ProductDemand};
+use crate::views::demand::{CartDemand, OldPortion, ProductDemand};
 use crate::vocabulary::command::{TicketVerdict, texts_of};
 use crate::vocabulary::new_order::{NewOrder, WantedItem};
 use crate::vocabulary::outcome::{Outcome, Refusal, RefusedItem, ensure};
@@ -107,7 +107,7 @@ impl Checkout<'_, '_> {
         if request.is_by_staff() || grown_limits.iter().any(KeyLimit::renews) {
             self.leave_old_periods(&mut old, &mut keys);
         }
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         demand.ignores_closing = request.first.is_after_closing();
         let order = &request.new_order(&plan, &keys);
         let admission = match request.is_by_staff() {
@@ -152,7 +152,7 @@ impl Checkout<'_, '_> {
         request: &ReplaceRequest<'_>,
         plan: &ReturnPlan,
         order: &NewOrder<'_>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         terms: &HoldTerms,
     ) -> Outcome {
         let item = request.return_item();
@@ -301,7 +301,7 @@ impl Checkout<'_, '_> {
         {
             return Vec::new();
         }
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         demand.begin(wanted.iter().copied());
         self.limit_check().find_products(&mut demand, true);
         self.shelf().choose_rounds(&mut demand, old);
@@ -344,7 +344,7 @@ impl Checkout<'_, '_> {
         ensure(are_new && !named.is_empty() && own.keys.is_empty(), invalid)?;
         self.check_staff_order_id((id, own.id), user, &named)?;
         let order = &NewOrder { is_sold_at_once: true, ..NewOrder::new(id, 1, user) };
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         if let Err(refusal) =
             self.admit_staff_order(order, &without_tickets(&named), &[], &mut demand)
         {
@@ -393,7 +393,7 @@ impl Checkout<'_, '_> {
         order: &NewOrder<'_>,
         items: &[WantedItem],
         old: &[OldPortion],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(), Refusal> {
         demand.is_by_staff = true;
         self.admit(demand, |market, demand| {

@@ -16,7 +16,7 @@ use super::Checkout;
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan, SoldPortion};
 use crate::rules::journal::TextSource;
 use crate::state::records::{IdPayload, IdUse, OutcomeRecord};
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::command::texts_of;
 use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::outcome::{IdDoubt, Outcome, Refusal, RefusedItem, check_quantity, ensure};
@@ -220,7 +220,7 @@ impl Checkout<'_, '_> {
         &mut self,
         item: &ReturnItem,
         name: &[u8],
-        demand: &BasketDemand,
+        demand: &CartDemand,
         part_of: Option<ReplacementKind>,
     ) {
         for ((wanted, quantity, _), portion) in demand.portions().zip(1..) {

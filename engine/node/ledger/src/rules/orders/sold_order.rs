@@ -12,7 +12,7 @@ use sluice_protocol::text::TextFields;
 use super::Checkout;
 use crate::state::catalogue::LedgerProduct;
 use crate::state::records::{OutcomeRecord, Portion};
-use crate::views::demand::{BasketDemand, ProductDemand};
+use crate::views::demand::{CartDemand, ProductDemand};
 use crate::vocabulary::command::{NamedItem, TicketVerdict};
 use crate::vocabulary::outcome::{IdDoubt, Refusal};
 
@@ -75,7 +75,7 @@ impl SoldOrder {
 /// A return as one order would take it.
 pub(super) struct ReturnPlan {
     pub(super) order: SoldOrder,
-    pub(super) demand: BasketDemand,
+    pub(super) demand: CartDemand,
     /// The named products that are parts of a bundle. They come back from the components of the
     /// order. Their portions are the first, which tells them from the components of named bundles.
     parts: Vec<u64>,
@@ -162,7 +162,7 @@ impl Checkout<'_, '_> {
         plan
     }
 
-    fn returned_demand(&self, order: &SoldOrder, named: &NamedUnits<'_>) -> BasketDemand {
+    fn returned_demand(&self, order: &SoldOrder, named: &NamedUnits<'_>) -> CartDemand {
         let ordered = order.portions.iter().filter(|portion| !portion.is_component);
         let bought = ordered.map(|portion| (self.stock.get(portion.product), portion.units));
         // A name means the product that the order has bought, even if it has a new one since.
@@ -176,7 +176,7 @@ impl Checkout<'_, '_> {
             _ => named.iter().map(as_bought).collect(),
         };
         let items = items.into_iter().filter(|(_, units)| *units > 0);
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         demand.begin(items.map(|(product, units)| (product, units, TicketVerdict::Absent)));
         self.limit_check().find_products(&mut demand, true);
         demand

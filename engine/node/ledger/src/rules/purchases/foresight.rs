@@ -8,7 +8,7 @@ use super::tickets::{SingleUse, add_turn_end, check_lines, judge_single_use};
 use super::waiting::{WaitPlan, plan_wait};
 use crate::rules::admission::Market;
 use crate::views::book::OrderBook;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::views::purchase::Purchase;
 use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::{CartOutcome, Refusal};
@@ -31,7 +31,7 @@ pub(crate) fn foresee_hold<'a, 'r>(
     request: &HoldRequest<'r>,
     market: Market<'_>,
     book: OrderBook<'a>,
-    demand: &mut BasketDemand,
+    demand: &mut CartDemand,
 ) -> ForeseenHold<'a, 'r> {
     let cart = match request.find_cart(book.orders) {
         Ok(cart) => cart,

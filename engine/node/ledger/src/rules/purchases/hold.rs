@@ -20,7 +20,7 @@ use crate::rules::holds::HoldTerms;
 use crate::rules::orders::OrderRefusal;
 use crate::state::catalogue::Stock;
 use crate::state::records::{CartOrder, CartOrderId, CartRow, FoundCart, Orders};
-use crate::views::demand::{BasketDemand, DemandingCart, OldPortion};
+use crate::views::demand::{CartDemand, DemandingCart, OldPortion};
 use crate::views::purchase::Purchase;
 use crate::vocabulary::command::NamedItem;
 use crate::vocabulary::fault::mutant;
@@ -29,7 +29,7 @@ use crate::vocabulary::outcome::{CartOutcome, Outcome, Refusal, ToAnswer, ensure
 
 impl Purchases<'_, '_> {
     /// Decides a hold, and answers each of its items. All holds of a batch reuse `demand`.
-    pub(crate) fn hold(&mut self, request: &HoldRequest<'_>, demand: &mut BasketDemand) {
+    pub(crate) fn hold(&mut self, request: &HoldRequest<'_>, demand: &mut CartDemand) {
         match self.decide_hold(request, demand) {
             Ok(outcome) => self.answer_hold(request, &outcome),
             Err(refusal) => {
@@ -41,7 +41,7 @@ impl Purchases<'_, '_> {
     fn decide_hold(
         &mut self,
         request: &HoldRequest<'_>,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<CartOutcome, OrderRefusal> {
         let cart = self.current_cart(|orders| request.find_cart(orders))?;
         if request.attempt.is_some_and(|attempt| self.orders.has_given_up(attempt)) {
@@ -79,7 +79,7 @@ impl Purchases<'_, '_> {
         cart: &FoundCart<'_>,
         id: &CartOrderId<'_>,
         version: u16,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<CartOutcome, OrderRefusal> {
         let order = &request.new_order(id.id, version);
         let old = self.market().old_portions(order);
@@ -111,7 +111,7 @@ impl Purchases<'_, '_> {
         cart: &FoundCart<'_>,
         order: &NewOrder<'_>,
         old: &[OldPortion],
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<(HoldTerms, SingleUse), OrderRefusal> {
         self.limit_check().check_secret(request.keys)?;
         check_lines(request, self.rooms)?;
@@ -137,7 +137,7 @@ impl Purchases<'_, '_> {
         &mut self,
         id: u128,
         ticket: SingleUse,
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) {
         if let Some(cart) = demand.cart {
             if !cart.is_continued {
@@ -253,7 +253,7 @@ pub(super) fn describe_purchase(
     request: &HoldRequest<'_>,
     market: &Market<'_>,
     cart: &FoundCart<'_>,
-    demand: &mut BasketDemand,
+    demand: &mut CartDemand,
 ) {
     demand.forget_cart();
     demand.is_purchase = true;

@@ -17,7 +17,7 @@ use super::Purchases;
 use super::settle::{NoSale, SettleRequest};
 use crate::rules::admission::{LateGoods, LateRounds};
 use crate::state::records::FoundCart;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::views::purchase::Purchase;
 use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::{Refusal, ensure};
@@ -25,7 +25,7 @@ use crate::vocabulary::outcome::{Refusal, ensure};
 /// Goods that have passed admission.
 pub(super) struct LatePlan {
     goods: LateGoods,
-    pub(super) demand: BasketDemand,
+    pub(super) demand: CartDemand,
 }
 
 impl Purchases<'_, '_> {
@@ -120,8 +120,8 @@ impl Purchases<'_, '_> {
         ensure(is_on_sale, RefundCause::SoldOut)
     }
 
-    fn admit_late(&mut self, goods: LateGoods, keys: &[BuyerKey]) -> Result<BasketDemand, NoSale> {
-        let mut demand = BasketDemand::default();
+    fn admit_late(&mut self, goods: LateGoods, keys: &[BuyerKey]) -> Result<CartDemand, NoSale> {
+        let mut demand = CartDemand::default();
         self.checkout()
             .admit(&mut demand, |it, demand| it.assess_late_goods(goods, keys, demand))?;
         ensure(self.are_paid_goods(goods.head, &demand), RefundCause::SoldOut)?;
@@ -146,7 +146,7 @@ impl Purchases<'_, '_> {
 
     /// After a restore, a bundle can have other components than its hold. But with fewer places
     /// of a capacity, it is still what the buyer has paid for.
-    fn are_paid_goods(&self, head: u32, demand: &BasketDemand) -> bool {
+    fn are_paid_goods(&self, head: u32, demand: &CartDemand) -> bool {
         let is_good = |it: &(u32, u32)| !self.stock.get(it.0).is_capacity();
         let was_held =
             |(slot, units)| self.held_units(head).any(|it| it.0 == slot && it.1 >= units);
@@ -177,7 +177,7 @@ impl Purchases<'_, '_> {
         &mut self,
         user: u64,
         texts: TextFields<'_>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         cart: &FoundCart<'_>,
     ) -> Result<u32, NoSale> {
         // A cart that has used up its ids can take no further hold.
@@ -215,6 +215,6 @@ impl Purchases<'_, '_> {
     }
 }
 
-fn admitted_units(demand: &BasketDemand) -> impl Iterator<Item = (u32, u32)> {
+fn admitted_units(demand: &CartDemand) -> impl Iterator<Item = (u32, u32)> {
     demand.portions().map(|(wanted, units, _)| (wanted.known_slot(), units))
 }

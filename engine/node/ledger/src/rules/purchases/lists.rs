@@ -13,7 +13,7 @@ use sluice_protocol::{ReservationId, Texts, UserId};
 use super::Purchases;
 use crate::rules::journal::TextSource;
 use crate::state::lists::WaitingCart;
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::settings::{
@@ -95,7 +95,7 @@ impl Purchases<'_, '_> {
         let mut fronts: BTreeSet<_> =
             self.market().likely_queues(list).filter_map(with_position).collect();
         mutant!(LargeCartBlocksList if fronts.len() < list.queues.keys().count() => return true);
-        let mut demand = BasketDemand::default();
+        let mut demand = CartDemand::default();
         while let Some((_, key)) = fronts.pop_first() {
             // An offer frees no units, so this queue will not fit after the others either.
             if self.market().check_next(self.lists.list(id), key, &mut demand).is_err() {

@@ -16,7 +16,7 @@ use super::settle::NoSale;
 use crate::rules::admission::LostGoods;
 use crate::state::catalogue::{NO_ROUND, NO_SALE};
 use crate::state::records::{CartOrderId, FoundCart};
-use crate::views::demand::{BasketDemand, ProductDemand};
+use crate::views::demand::{CartDemand, ProductDemand};
 use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::outcome::{Refusal, ensure};
 
@@ -27,7 +27,7 @@ impl Purchases<'_, '_> {
         goods: &LostGoods,
         cart: &FoundCart<'_>,
         ends_rivals: bool,
-    ) -> Result<BasketDemand, NoSale> {
+    ) -> Result<CartDemand, NoSale> {
         ensure(!cart.name.is_empty(), RefundCause::TooLate)?;
         let own = cart.head_if(Held);
         let tiers = self.tiers_for(goods);
@@ -56,7 +56,7 @@ impl Purchases<'_, '_> {
         &mut self,
         listed: ListedPayment<'_>,
         sells: bool,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         mut cart: FoundCart<'_>,
     ) -> Result<u32, NoSale> {
         let ListedPayment { head, payment, user_text, .. } = listed;
@@ -84,7 +84,7 @@ impl Purchases<'_, '_> {
         Ok(hold)
     }
 
-    fn check_counters(&self, user: u64, demand: BasketDemand) -> Result<BasketDemand, NoSale> {
+    fn check_counters(&self, user: u64, demand: CartDemand) -> Result<CartDemand, NoSale> {
         for wanted in &demand.products {
             ensure(self.stock.get(wanted.known_slot()).shortfall() == 0, RefundCause::SoldOut)?;
             ensure(self.limit_check().can_count(user, &demand, wanted), Refusal::Full)?;
@@ -103,8 +103,8 @@ impl Purchases<'_, '_> {
         goods: &LostGoods,
         tier: u8,
         own: Option<u32>,
-    ) -> Result<BasketDemand, Refusal> {
-        let mut demand = BasketDemand::default();
+    ) -> Result<CartDemand, Refusal> {
+        let mut demand = CartDemand::default();
         self.checkout().admit(&mut demand, |market, demand| {
             market.assess_lost_goods(goods, tier, own, demand)
         })?;
@@ -113,7 +113,7 @@ impl Purchases<'_, '_> {
 
     /// The head of a hold that stands in the way of a refused demand. `None` if the end of all
     /// holds would not help.
-    fn rival_of(&self, user: u64, demand: &BasketDemand, own: Option<u32>) -> Option<u32> {
+    fn rival_of(&self, user: u64, demand: &CartDemand, own: Option<u32>) -> Option<u32> {
         let mut lacking = None;
         for (nth, item) in demand.ordered().iter().enumerate() {
             let (component, is_own_limit) = match item.refusal {

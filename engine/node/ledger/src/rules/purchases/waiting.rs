@@ -11,7 +11,7 @@ use super::stamps::{outdated_in_list, row_while_waiting};
 use crate::rules::admission::Market;
 use crate::state::lists::{UNRANKED, WaitingCart};
 use crate::state::records::{CartOrderId, CartRow, FoundCart};
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::new_order::NewOrder;
 use crate::vocabulary::outcome::{CartOutcome, Outcome, Refusal, ensure};
 
@@ -35,7 +35,7 @@ impl Purchases<'_, '_> {
         cart: &FoundCart<'_>,
         stored: Option<u32>,
         hold: &HoldPlan<'_>,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<Option<CartOutcome>, Refusal> {
         let plan = loop {
             match plan_wait(&self.market(), request, cart, stored, hold, demand) {
@@ -90,11 +90,7 @@ impl Purchases<'_, '_> {
 
     /// Makes the offer for the cart in this slot, or else removes the cart. The demand has its
     /// units, which are free. After an error, it is still the turn of this cart.
-    pub(crate) fn give_turn(
-        &mut self,
-        slot: u32,
-        demand: &mut BasketDemand,
-    ) -> Result<(), Refusal> {
+    pub(crate) fn give_turn(&mut self, slot: u32, demand: &mut CartDemand) -> Result<(), Refusal> {
         demand.products.iter().try_for_each(|it| self.market().check_lag(it.product))?;
         let cart = self.orders.named_cart(self.lists.get(slot).key, self.lists.texts_of(slot).id);
         let Ok(cart) = cart else {
@@ -119,7 +115,7 @@ impl Purchases<'_, '_> {
         &self,
         slot: u32,
         cart: &'a FoundCart<'a>,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
     ) -> Result<&'a CartOrderId<'a>, ListStep> {
         let user = self.lists.get(slot).user;
         let id = cart.next.as_ref().filter(|_| self.market().still_waits(slot, cart));
@@ -141,7 +137,7 @@ impl Purchases<'_, '_> {
         slot: u32,
         cart: &FoundCart<'_>,
         id: &CartOrderId<'_>,
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> Result<(), Refusal> {
         let records = demand.records() + usize::from(!cart.has_row);
         ensure(self.book().has_capacity_for(records), Refusal::Full)?;
@@ -178,7 +174,7 @@ pub(crate) fn plan_wait(
     cart: &FoundCart<'_>,
     stored: Option<u32>,
     hold: &HoldPlan<'_>,
-    demand: &mut BasketDemand,
+    demand: &mut CartDemand,
 ) -> Result<WaitPlan, Refusal> {
     let stamp = request.stamp;
     let earlier = stored.filter(|slot| market.still_waits(*slot, cart));

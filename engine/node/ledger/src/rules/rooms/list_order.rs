@@ -15,7 +15,7 @@ use super::room::LedgerRoom;
 use super::supply::SaleSupply;
 use crate::state::drops::LedgerDrop;
 use crate::state::lists::{CartList, ListState, QueueKey, place_in_room};
-use crate::views::demand::BasketDemand;
+use crate::views::demand::CartDemand;
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::settings::CARTS_PER_WAVE_MAX;
 
@@ -46,7 +46,7 @@ impl<'p> RoomCheck<'p> {
         &self,
         list: &ListState,
         position: u64,
-        demand: &BasketDemand,
+        demand: &CartDemand,
     ) -> bool {
         mutant!(ListPassesVisitors => return self.has_promised(list.sale, demand));
         let place = place_in_room(position);

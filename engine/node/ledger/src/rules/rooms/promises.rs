@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::RoomCheck;
 use super::room::LedgerRoom;
 use crate::state::records::OutcomeRecord;
-use crate::views::demand::{BasketDemand, ProductDemand, RequestSoFar};
+use crate::views::demand::{CartDemand, ProductDemand, RequestSoFar};
 use crate::vocabulary::outcome::{Refusal, ensure};
 
 /// For each product id: its slot and the tier of the order, and the units that the order takes.
@@ -41,13 +41,13 @@ impl RoomCheck<'_> {
     }
 
     /// Whether the room of a sale needs units of this demand, which has no ticket.
-    pub(crate) fn has_promised(&self, sale: u64, demand: &BasketDemand) -> bool {
+    pub(crate) fn has_promised(&self, sale: u64, demand: &CartDemand) -> bool {
         let room = self.rooms.present.get(&sale).filter(|room| self.keeps_promises(room));
         room.is_some_and(|room| self.needs_units(room, &self.taken_by(demand), None))
     }
 
     /// The same for its tickets and applicants alone, without the users who only wish for units.
-    pub(super) fn has_promised_to_admitted(&self, sale: u64, demand: &BasketDemand) -> bool {
+    pub(super) fn has_promised_to_admitted(&self, sale: u64, demand: &CartDemand) -> bool {
         let room = self.rooms.present.get(&sale).filter(|room| self.keeps_promises(room));
         room.filter(|room| !room.admissions.is_empty()).is_some_and(|room| {
             let taken = self.taken_by(demand);
@@ -57,7 +57,7 @@ impl RoomCheck<'_> {
         })
     }
 
-    fn taken_by(&self, demand: &BasketDemand) -> TakenUnits {
+    fn taken_by(&self, demand: &CartDemand) -> TakenUnits {
         let parts =
             demand.products.iter().map(|it| (it.product, ((it.known_slot(), 0), it.units())));
         parts.filter(|(_, ((slot, _), _))| !self.stock.get(*slot).sells_unlimited()).collect()

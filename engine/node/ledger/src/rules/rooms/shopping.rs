@@ -14,7 +14,7 @@ use super::promises::TakenUnits;
 use super::room::LedgerRoom;
 use super::{Reception, RoomCheck, Rooms};
 use crate::views::demand::{
-    BasketDemand, LentTicket, OldPortion, ProductDemand, TurnUse, free_units, ticket_units,
+    CartDemand, LentTicket, OldPortion, ProductDemand, TurnUse, free_units, ticket_units,
 };
 use crate::vocabulary::command::TicketVerdict;
 use crate::vocabulary::effect::LedgerChange;
@@ -94,7 +94,7 @@ impl RoomCheck<'_> {
 
     /// Finds the turns that a cart has, or that its tickets begin. The rounds are chosen already.
     #[inline(never)]
-    pub(crate) fn find_turns(&self, demand: &mut BasketDemand, user: u64, old: &[OldPortion]) {
+    pub(crate) fn find_turns(&self, demand: &mut CartDemand, user: u64, old: &[OldPortion]) {
         let Some(cart) = demand.cart else { return };
         for nth in 0..demand.ordered().len() {
             let ProductDemand { sale, ticket: verdict, .. } = demand.products[nth];
@@ -131,7 +131,7 @@ impl RoomCheck<'_> {
 
     /// Refuses an item if the units beyond a ticket are promised to others. The rule has run.
     #[inline(never)]
-    pub(crate) fn protect_promises(&self, demand: &mut BasketDemand) {
+    pub(crate) fn protect_promises(&self, demand: &mut CartDemand) {
         mutant!(TurnTakesPromisedUnits => return);
         for TurnUse { sale, further, covered, .. } in demand.turns.clone() {
             let room = &self.rooms.present[&sale];
@@ -199,7 +199,7 @@ impl RoomCheck<'_> {
 
 impl Reception<'_, '_> {
     /// Gives a cart the turns of the tickets that its new hold has used.
-    pub(crate) fn begin_turns(&mut self, cart: u128, demand: &BasketDemand) {
+    pub(crate) fn begin_turns(&mut self, cart: u128, demand: &CartDemand) {
         for turn in demand.turns.iter().filter(|turn| turn.covered > 0) {
             let begun = TurnBegun::new(cart.into(), turn.holder.into(), turn.tier);
             self.begin_turn(turn.sale, &begun);

@@ -11,7 +11,7 @@ use sluice_protocol::{InvalidCause, ReservationState, UserId, UserKey};
 use super::LimitCheck;
 use crate::state::limits::{HASH_MIN, PaddedUsers, key_holder};
 use crate::state::records::IdUse;
-use crate::views::demand::{BasketDemand, LimitScope, OldPortion, ProductDemand};
+use crate::views::demand::{CartDemand, LimitScope, OldPortion, ProductDemand};
 use crate::vocabulary::outcome::{Refusal, check_limit, ensure};
 
 impl LimitCheck<'_> {
@@ -39,12 +39,12 @@ impl LimitCheck<'_> {
     /// kinds that the order had `earlier`, and those of periods.
     pub(crate) fn collect_keys(
         &self,
-        demand: &mut BasketDemand,
+        demand: &mut CartDemand,
         user: u64,
         given: &[BuyerKey],
         earlier: &[BuyerKey],
     ) -> Result<(), Refusal> {
-        let BasketDemand { keys, products, .. } = demand;
+        let CartDemand { keys, products, .. } = demand;
         let is_kept = |key: &&BuyerKey| {
             key.period_start_ms().is_none() && given.iter().all(|new| new.kind != key.kind)
         };
@@ -79,7 +79,7 @@ impl LimitCheck<'_> {
     /// The refusal for each sale and round of a demand in which its keys would have too many units.
     pub(crate) fn key_refusals(
         &self,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         user: u64,
         old: &[OldPortion],
     ) -> Vec<(LimitScope, Refusal)> {
@@ -96,7 +96,7 @@ impl LimitCheck<'_> {
 
     pub(crate) fn check_keys(
         &self,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         sale: u64,
         user: u64,
         old: &[OldPortion],
@@ -124,7 +124,7 @@ impl LimitCheck<'_> {
     }
 
     /// Refuses if a sale of the demand requires a kind of key that it lacks.
-    pub(crate) fn check_required_keys(&self, demand: &BasketDemand) -> Result<(), Refusal> {
+    pub(crate) fn check_required_keys(&self, demand: &CartDemand) -> Result<(), Refusal> {
         let limits = demand.products.iter().flat_map(|wanted| self.key_limits_for(wanted));
         self.check_keys_for(limits, &demand.keys)
     }
@@ -140,7 +140,7 @@ impl LimitCheck<'_> {
     }
 
     /// Whether a limit of a sale of this demand renews between ledger time and the ledger clock.
-    pub(crate) fn renews_until(&self, demand: &BasketDemand, clock_ms: u64) -> bool {
+    pub(crate) fn renews_until(&self, demand: &CartDemand, clock_ms: u64) -> bool {
         let limits = demand.products.iter().flat_map(|wanted| self.key_limits_for(wanted));
         let mut periods = limits.filter_map(|limit| limit.renewal.period_at(self.log.now_ms()));
         periods.any(|(_, end_ms)| end_ms <= clock_ms)
@@ -175,12 +175,7 @@ impl LimitCheck<'_> {
     }
 
     /// Whether the unit counts of a user and of the keys of a demand can count one of its products.
-    pub(crate) fn can_count(
-        &self,
-        user: u64,
-        demand: &BasketDemand,
-        wanted: &ProductDemand,
-    ) -> bool {
+    pub(crate) fn can_count(&self, user: u64, demand: &CartDemand, wanted: &ProductDemand) -> bool {
         self.limits.unit_counts().can_add(user, wanted.known_slot(), wanted.units())
             && self.limits.can_add_key_units(&demand.keys, wanted.known_slot(), wanted.units())
     }

@@ -8,7 +8,7 @@ use super::LimitCheck;
 use crate::state::catalogue::{LedgerProduct, NO_ROUND};
 use crate::state::records::Portion;
 use crate::views::demand::{
-    BasketDemand, LimitScope, OldPortion, ProductDemand, TierOffer, round_growth, units_where,
+    CartDemand, LimitScope, OldPortion, ProductDemand, TierOffer, round_growth, units_where,
 };
 use crate::vocabulary::outcome::Refusal;
 
@@ -83,7 +83,7 @@ impl LimitCheck<'_> {
     pub(crate) fn growth_in(
         &self,
         scope: LimitScope,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         old: &[OldPortion],
         leaves: impl Fn(&OldPortion) -> bool,
     ) -> u64 {
@@ -98,7 +98,7 @@ impl LimitCheck<'_> {
     pub(crate) fn check_keys_in(
         &self,
         scope: LimitScope,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         user: u64,
         old: &[OldPortion],
     ) -> Result<(), Refusal> {
@@ -133,7 +133,7 @@ impl LimitCheck<'_> {
     }
 
     /// Sets the slot and the sale of each product, and may add its components.
-    pub(crate) fn find_products(&self, demand: &mut BasketDemand, adds_components: bool) {
+    pub(crate) fn find_products(&self, demand: &mut CartDemand, adds_components: bool) {
         let mut nth = 0;
         while let Some(wanted) = demand.products.get_mut(nth) {
             wanted.slot = self.stock.find(wanted.product);
@@ -152,7 +152,7 @@ impl LimitCheck<'_> {
     /// portions no longer count.
     pub(crate) fn sale_growth(
         &self,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         sale: u64,
         old: &[OldPortion],
         leaves: impl Fn(&OldPortion) -> bool,
@@ -206,7 +206,7 @@ impl LimitCheck<'_> {
     }
 
     /// Like `Shelf::choose_rounds`, for a demand whose items are the portions of an order.
-    pub(crate) fn keep_rounds(&self, demand: &mut BasketDemand, head: u32) {
+    pub(crate) fn keep_rounds(&self, demand: &mut CartDemand, head: u32) {
         if self.drops.is_empty() {
             return;
         }

@@ -10,7 +10,7 @@ use sluice_protocol::{DropRound, UserId};
 use super::LimitCheck;
 use crate::state::catalogue::NO_ROUND;
 use crate::state::limits::key_holder;
-use crate::views::demand::{BasketDemand, OldPortion, ProductDemand, round_growth, units_where};
+use crate::views::demand::{CartDemand, OldPortion, ProductDemand, round_growth, units_where};
 use crate::vocabulary::outcome::{Refusal, check_limit};
 
 impl<'p> LimitCheck<'p> {
@@ -28,7 +28,7 @@ impl<'p> LimitCheck<'p> {
     #[inline]
     pub(crate) fn keys_to_pass<'k>(
         &self,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         old: &[OldPortion],
         keys: &'k [BuyerKey],
     ) -> Cow<'k, [BuyerKey]> {
@@ -55,7 +55,7 @@ impl<'p> LimitCheck<'p> {
     /// Refuses if a key of the demand would have too many units, or its user in all slots.
     pub(crate) fn check_keys_in_round(
         &self,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         round: u32,
         user: u64,
         old: &[OldPortion],
@@ -103,7 +103,7 @@ impl<'p> LimitCheck<'p> {
     /// says which old portions no longer count. A trial counts only its own orders.
     pub(super) fn check_all_slots(
         &self,
-        demand: &BasketDemand,
+        demand: &CartDemand,
         round: u32,
         holder: u64,
         limit: u32,

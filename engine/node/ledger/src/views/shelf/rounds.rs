@@ -10,7 +10,7 @@ use sluice_protocol::InvalidCause;
 
 use super::Shelf;
 use crate::state::catalogue::{NO_ROUND, NO_SALE, ProductOffer};
-use crate::views::demand::{BasketDemand, OldPortion, ProductDemand, TierOffer, units_where};
+use crate::views::demand::{CartDemand, OldPortion, ProductDemand, TierOffer, units_where};
 use crate::vocabulary::fault::mutant;
 use crate::vocabulary::outcome::{Refusal, ensure};
 
@@ -28,7 +28,7 @@ impl<'p> Shelf<'p> {
 
     /// Sets the round and the sale of each known product of a demand.
     #[inline]
-    pub(crate) fn choose_rounds(&self, demand: &mut BasketDemand, old: &[OldPortion]) {
+    pub(crate) fn choose_rounds(&self, demand: &mut CartDemand, old: &[OldPortion]) {
         if self.drops.is_empty() {
             return;
         }
@@ -54,7 +54,7 @@ impl<'p> Shelf<'p> {
 
     /// The round and the sale of a product that its request has not had on these terms.
     #[inline]
-    fn new_round(&self, demand: &BasketDemand, nth: usize) -> Option<(u32, u64)> {
+    fn new_round(&self, demand: &CartDemand, nth: usize) -> Option<(u32, u64)> {
         let wanted = &demand.products[nth];
         if wanted.asks_deal {
             return self
@@ -77,7 +77,7 @@ impl<'p> Shelf<'p> {
     /// Whether a purchase wants a product on other terms than it holds it. A component follows its
     /// bundles.
     #[inline]
-    fn changes_terms(&self, demand: &BasketDemand, nth: usize, old: &[OldPortion]) -> bool {
+    fn changes_terms(&self, demand: &CartDemand, nth: usize, old: &[OldPortion]) -> bool {
         let wanted = &demand.products[nth];
         let held = old.iter().find(|it| demand.is_purchase && Some(it.product) == wanted.slot);
         held.is_some_and(|held| {
@@ -93,7 +93,7 @@ impl<'p> Shelf<'p> {
     }
 
     /// Refuses if a bundle and another item need one product, and only one of them has the deal.
-    pub(crate) fn check_one_set_of_terms(&self, demand: &BasketDemand) -> Result<(), Refusal> {
+    pub(crate) fn check_one_set_of_terms(&self, demand: &CartDemand) -> Result<(), Refusal> {
         let parts = demand.products.iter().enumerate().filter(|(_, it)| it.as_component > 0);
         for (nth, part) in parts {
             let is_deal = |round| {
