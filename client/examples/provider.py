@@ -107,9 +107,7 @@ class Provider(ThreadingHTTPServer):
     def refund(self, payment: Form) -> Form:
         if payment["state"] != "paid":
             raise ValueError(f"this payment is {payment['state']}, and cannot be refunded")
-        # The tutorial of an earlier release reads a refunded payment again, and expects `paid`.
-        if "reference" in payment:
-            payment["state"] = "refunded"
+        payment["state"] = "refunded"
         self.refunds.append(payment)
         return payment
 

@@ -139,9 +139,7 @@ impl<'a> OpsClient<'a> {
 }
 
 fn response_error(address: &str, status: u16, body: &Json) -> CommandError {
-    let why = body["error"]
-        .as_str()
-        .unwrap_or("the response contains no reason; the node may run an older version");
+    let why = body["error"].as_str().unwrap_or("the response contains no reason");
     let (exit, code) = match (body["code"].as_str(), status) {
         (Some("not_reached"), _) => (Exit::Unavailable, "not_reached"),
         (Some("not_found"), _) => (Exit::Refused, "not_found"),

@@ -108,8 +108,7 @@ impl OutcomeDetails {
                 .returnable(self.still_sold_units)
                 .detail(detail);
         }
-        // A server of 856d6e24 marks a first answer only as folded.
-        if report.is_success && (self.is_unverified || report.folded == Some(true)) {
+        if report.is_success && self.is_unverified {
             return report.unverified(true).detail(UNVERIFIED);
         }
         report

@@ -192,8 +192,7 @@ function problemsOf({ stats, reports, isConnected, hasLeader, leaderError }) {
   if (ledger.undrawn_raffles > 0) {
     warn(`Nobody can buy in ${plural(ledger.undrawn_raffles, "drop")}, because the raffle is not drawn.`);
   }
-  // The leader of an older release sends no warnings.
-  stats.warnings?.forEach(warn);
+  stats.warnings.forEach(warn);
   if (ledger.warning) warn(ledger.warning);
   if (node.reload_errors > 0) warn(`Node ${node.node} cannot reload its accounts or TLS files.`);
   for (const member of stats.cluster.members.filter(isUnreachable)) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, Error, SaleName, Standstill};
-use sluice_protocol::door::{CHECKS_JOINS, HAS_CAPTCHA, HAS_LOGIN_PAGE};
+use sluice_protocol::door::{HAS_CAPTCHA, HAS_LOGIN_PAGE};
 use sluice_protocol::drops::{AddedRoom, DoorCensus};
 
 use crate::catalogue::read_status;
@@ -37,15 +37,6 @@ const DOOR_RULES: &[ReadinessRule<RoomDoors>] = &[
         code: "no_door",
         message: NO_DOOR,
         applies: |it| it.count() == 0 && !it.expects_door(),
-    },
-    ReadinessRule {
-        severity: Fault,
-        code: "older_door",
-        message: "A door runs an older release, which cannot enforce `login`, `captcha`, \
-            `list_opens` or `lots_per_address`. Nobody can join through it. Upgrade it.",
-        applies: |it| {
-            it.room.restricts_joins() && it.census.abilities.iter().any(|it| it & CHECKS_JOINS == 0)
-        },
     },
     ReadinessRule {
         severity: Fault,
@@ -123,6 +114,6 @@ impl RoomDoors {
     }
 
     fn has_door_without(&self, abilities: u8) -> bool {
-        self.census.abilities.iter().any(|it| it & (CHECKS_JOINS | abilities) == CHECKS_JOINS)
+        self.census.abilities.iter().any(|it| it & abilities == 0)
     }
 }
