@@ -33,8 +33,8 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{
-    Answer, ClusterId, FrameKind, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX, ProductId,
-    Status, UserKey,
+    Answer, ClusterId, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX, ProductId, Status,
+    UserKey,
 };
 use sluice_testkit::raw_client::{TERMS, frame};
 use zerocopy::IntoBytes;
@@ -187,7 +187,7 @@ fn hold_carts(frame_len: u64, holds: u64) {
     let mut hello = Vec::new();
     Hello { version_min: 1, version_max: PROTOCOL_VERSION_MAX, name: "shop", credentials: &[] }
         .encode(&mut hello);
-    let mut node = MemoryNode::start(&frame(FrameKind::Hello, 0, 0, &hello));
+    let mut node = MemoryNode::start(&frame(FrameType::Hello, 0, 0, &hello));
     let terms = ProductTerms { per_user_limit: 1, ..TERMS };
     let product = PutProductItem::new(ProductId(1), Some(1 << 30), terms);
     node.receive(&newest_frame(Operation::PutProduct, 1, product.as_bytes()));
@@ -228,7 +228,7 @@ fn start_with_drop(quota: u64) -> MemoryNode {
     let mut hello = Vec::new();
     Hello { version_min: 1, version_max: PROTOCOL_VERSION_MAX, name: "shop", credentials: &[] }
         .encode(&mut hello);
-    let mut node = MemoryNode::start(&frame(FrameKind::Hello, 0, 0, &hello));
+    let mut node = MemoryNode::start(&frame(FrameType::Hello, 0, 0, &hello));
     let mut product = PutProductItem::new(ProductId(0), Some(1 << 30), TERMS).as_bytes().to_vec();
     TextFields { product: SKU.as_bytes(), ..TextFields::NONE }.encode(&mut product);
     node.call(&newest_frame(Operation::PutProduct, 1, &product));

@@ -11,7 +11,7 @@ use crate::call::CallReply;
 use crate::client::Client;
 use crate::client::retry_loop::{NoFinalAnswer, outcome_about};
 use crate::error::Error;
-use crate::outcome::{CartOutcome, CartResult, FailedItem, Itemised};
+use crate::outcome::{CartResult, FailedItem, Itemised};
 use crate::request::{Cart, HoldCall};
 use crate::retry_policy::{Attempts, Idempotency};
 
@@ -22,7 +22,7 @@ impl Client {
     /// # Errors
     /// After [`Error::Unanswered`] the reply was lost: repeat the call. After any other error
     /// nothing was done.
-    pub async fn hold_cart(&self, cart: &Cart) -> Result<CartResult<CartOutcome>, Error> {
+    pub async fn hold_cart(&self, cart: &Cart) -> Result<CartResult, Error> {
         cart.check()?;
         let reply = if cart.stamp == CartStamp::None && !cart.is_passed_on {
             self.hold_in_attempts(cart).await?
@@ -100,7 +100,7 @@ impl Client {
 /// # Errors
 /// The error of a call with these answers.
 #[inline]
-pub fn cart_result(cart: &Cart, answers: &[Answer]) -> Result<CartResult<CartOutcome>, Error> {
+pub fn cart_result(cart: &Cart, answers: &[Answer]) -> Result<CartResult, Error> {
     let first = *answers.first().ok_or(Error::Unanswered)?;
     let id = cart.first_id();
     let items = cart.items.iter().map(|(product, quantity)| (product, *quantity));

@@ -6,21 +6,12 @@
 
 use sluice_protocol::limits::{GROUP_MEMBERS_MAX, GROUPS_MAX};
 use sluice_protocol::operation::{Operation, Role};
-use sluice_protocol::{Answer, ClusterId, FaultCode, FrameKind, ReservationId, Status};
+use sluice_protocol::{Answer, ClusterId, FaultCode, ReservationId, Status};
 use thiserror::Error;
 
 use crate::server_failure::{ServerAttempt, ServerFailure, format_attempts};
 use crate::url::UrlError;
 use crate::utc::Utc;
-
-/// [`Error::Forbidden`] can name only the frozen kinds of version 1, and none of their requests
-/// needs the roles of these. So the reply to a similar request stands for them.
-const LATER_ROLES: [(Operation, FrameKind); 4] = [
-    (Operation::Return, FrameKind::RestockReply),
-    (Operation::QueryCart, FrameKind::QueryReservationReply),
-    (Operation::QueryBinding, FrameKind::ListGroupsReply),
-    (Operation::SignTicket, FrameKind::AddSaleKeyReply),
-];
 
 /// Why a call has no final answer.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -70,9 +61,8 @@ pub enum Error {
         needed_roles(*.request)
     )]
     Forbidden {
-        /// The kind of the request. One call can send requests of several kinds. For a request that
-        /// version 1 of the protocol lacks, this is a kind that stands for the same roles.
-        request: FrameKind,
+        /// The kind of the request. One call can send requests of several kinds.
+        request: Operation,
     },
     /// The server was overloaded until the deadline, or its [disk is nearly
     /// full](Error::is_disk_full). Nothing was done.
@@ -272,43 +262,25 @@ impl Error {
     }
 
     /// Says which limit has caused [`Error::Full`] for a request of this kind, and what helps.
-    pub fn full_explanation(request: FrameKind) -> String {
-        const RAISE: &str = "raise `sluice limits --records-max`, or the memory if `sluice status` \
-            asks for it, and send the same request again";
+    pub fn full_explanation(request: Operation) -> String {
         match request {
-            FrameKind::PutProduct => "the product has holds with too many different hold times, \
+            Operation::PutProduct => "the product has holds with too many different hold times, \
                 so wait until some have ended; or, for a new product, the cluster has its maximum \
                 of products, so use another cluster; or `sluice status` asks for more memory"
                 .to_owned(),
-            FrameKind::PutGroup => {
+            Operation::PutGroup => {
                 format!("the cluster has its maximum of {GROUPS_MAX} consumer groups: remove one")
             }
-            FrameKind::Join => format!(
+            Operation::Join => format!(
                 "the group has its maximum of {GROUP_MEMBERS_MAX} members: let one leave, or wait \
                 until the session of a silent one ends"
             ),
-            FrameKind::AddBan => {
-                format!("the cluster has no space for another ban: remove bans, or {RAISE}")
-            }
-            FrameKind::Cancel => format!(
-                "the cluster has no space for another tombstone, because they may use only half \
-                of the records: {RAISE}"
-            ),
-            _ => format!("the cluster has no space for another record: {RAISE}"),
+            _ => records_full_text(request),
         }
     }
 
     pub(crate) fn forbidden(operation: Operation) -> Self {
-        let roles = operation.declaration().roles;
-        if let Some((_, kind)) = LATER_ROLES.iter().find(|(it, _)| it.declaration().roles == roles)
-        {
-            return Self::Forbidden { request: *kind };
-        }
-        let similar = Operation::ALL.iter().filter(|other| other.declaration().roles == roles);
-        let mut candidates = std::iter::once(&operation).chain(similar);
-        let released = candidates.find_map(|candidate| FrameKind::from_byte(*candidate as u8).ok());
-        // A PutProduct needs the role `operate`, which allows each request.
-        Self::Forbidden { request: released.unwrap_or(FrameKind::PutProduct) }
+        Self::Forbidden { request: operation }
     }
 
     /// Returns the id if its outcome is unknown.
@@ -317,6 +289,22 @@ impl Error {
             Self::Unresolved { id } => Some(*id),
             _ => None,
         }
+    }
+}
+
+/// Explains [`Error::Full`] for a request that the limit of records has refused.
+fn records_full_text(request: Operation) -> String {
+    const RAISE: &str = "raise `sluice limits --records-max`, or the memory if `sluice status` \
+        asks for it, and send the same request again";
+    match request {
+        Operation::AddBan => {
+            format!("the cluster has no space for another ban: remove bans, or {RAISE}")
+        }
+        Operation::Cancel => format!(
+            "the cluster has no space for another tombstone, because they may use only half of \
+            the records: {RAISE}"
+        ),
+        _ => format!("the cluster has no space for another record: {RAISE}"),
     }
 }
 
@@ -344,11 +332,9 @@ fn busy_text(retry_after_ms: u32) -> String {
 }
 
 /// Names the roles that usually allow a request. The server does not say which one is missing.
-fn needed_roles(request: FrameKind) -> String {
-    let later = LATER_ROLES.iter().find(|(_, kind)| *kind == request).map(|(it, _)| *it);
-    let declared =
-        later.or(Operation::from_byte(request as u8)).map(|request| request.declaration().roles);
-    let roles = declared.filter(|roles| !roles.is_empty()).unwrap_or(&[Role::Operate]);
+fn needed_roles(request: Operation) -> String {
+    let declared = request.declaration().roles;
+    let roles = if declared.is_empty() { &[Role::Operate] } else { declared };
     let describe = |role: &Role| match role {
         Role::Consume => "the role consume with this group (* if the request names none)".into(),
         role => format!("the role {role}"),
@@ -439,8 +425,6 @@ mod tests {
     fn a_forbidden_request_names_its_roles() {
         for operation in Operation::ALL {
             let (error, declared) = (Error::forbidden(*operation), operation.declaration());
-            let Error::Forbidden { request } = error else { panic!("{error}") };
-            assert!(declared.since > 1 || request as u8 == *operation as u8, "{operation:?}");
             for role in declared.roles {
                 assert!(error.to_string().contains(&format!("the role {role}")), "{error}");
             }

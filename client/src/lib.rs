@@ -231,6 +231,7 @@ pub use sluice_protocol::line::{
     PlaceClaims, RoomStatus, Standstill, TierProgress, TurnStage, WaitEstimate, WaitStage,
     WishObstacle,
 };
+pub use sluice_protocol::operation::Operation;
 pub use sluice_protocol::payment::{
     PaymentState, Reference, ReferenceError, RefundCause, RefundDue, UnknownCause,
 };
@@ -249,9 +250,9 @@ pub use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, 
 pub use sluice_protocol::tier::TierTerms;
 pub use sluice_protocol::waiting::{ListEvent, ListStep};
 pub use sluice_protocol::{
-    ClusterId, DropRound, FaultCode, FrameKind, IdError, InvalidCause, Name, NodeId, OrderPart,
-    ProductId, ProductKey, RefusedField, ReservationId, ReservationKey, ReservationState, Status,
-    TextError, Texts, TraceParent, TraceParentError, UserId, UserKey,
+    ClusterId, DropRound, FaultCode, IdError, InvalidCause, Name, NodeId, OrderPart, ProductId,
+    ProductKey, RefusedField, ReservationId, ReservationKey, ReservationState, Status, TextError,
+    Texts, TraceParent, TraceParentError, UserId, UserKey,
 };
 pub use tail::{Tail, TailBatch, TailEvents};
 pub use ticket_issuer::{TicketIssuer, new_key_secret};

@@ -130,8 +130,8 @@ impl ClientSession {
         reply_grace: Duration,
     ) -> Result<Option<(Self, WelcomeInfo)>, ServerFailure> {
         let handshake_failure = |text: String| ServerFailure::Handshake(text);
-        let Some(header) = parse_frame(inbound, PROTOCOL_VERSION_MAX)
-            .map_err(|error| handshake_failure(error.to_string()))?
+        let Some(header) =
+            parse_frame(inbound).map_err(|error| handshake_failure(error.to_string()))?
         else {
             return Ok(None);
         };
@@ -367,9 +367,7 @@ impl ClientSession {
         inbound: &mut BytesMut,
         now: Instant,
     ) -> Result<(), ServerFailure> {
-        while let Some(header) =
-            parse_frame(inbound, self.limits.version).map_err(protocol_failure)?
-        {
+        while let Some(header) = parse_frame(inbound).map_err(protocol_failure)? {
             self.handle_reply(header, &inbound[HEADER_LEN..header.frame_len()], now)?;
             inbound.advance(header.frame_len());
             self.has_received = true;
@@ -452,8 +450,8 @@ fn known_node(node: NodeId) -> Option<NodeId> {
 
 /// Returns the header of the first frame in `inbound`, or `None` if the frame is not complete.
 /// Fails if the header or the body is invalid, or if the frame is a request.
-fn parse_frame(inbound: &BytesMut, version: u8) -> Result<Option<Header>, DecodeError> {
-    let Some(header) = Header::parse(inbound, version)? else { return Ok(None) };
+fn parse_frame(inbound: &BytesMut) -> Result<Option<Header>, DecodeError> {
+    let Some(header) = Header::parse(inbound)? else { return Ok(None) };
     if header.kind.is_request() {
         return Err(DecodeError::BadKind { got: header.kind.byte() });
     }

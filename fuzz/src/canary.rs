@@ -6,9 +6,9 @@
 //! must contain a certain 32-bit number at the right position. Random inputs will not do this, but
 //! a fuzzer that traces comparisons finds such a frame soon.
 
+use sluice_protocol::FrameType;
 use sluice_protocol::header::Header;
 use sluice_protocol::operation::Operation;
-use sluice_protocol::{FrameType, PROTOCOL_VERSION_MAX};
 
 use crate::reference;
 
@@ -28,7 +28,7 @@ pub fn target(data: &[u8]) {
         header[12..16].fill(0);
     }
     reference::correct_header(&mut bytes);
-    let Ok(Some(header)) = Header::parse(&bytes, PROTOCOL_VERSION_MAX) else { return };
+    let Ok(Some(header)) = Header::parse(&bytes) else { return };
     if header.kind != FrameType::Request(Operation::Confirm) || header.check_body(&bytes).is_err() {
         return;
     }

@@ -18,7 +18,7 @@ use sluice_protocol::response::{
     ReservationView,
 };
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{DecodeError, FrameType, PROTOCOL_VERSION_MAX};
+use sluice_protocol::{DecodeError, FrameType};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use crate::{allocations, reference};
@@ -38,8 +38,7 @@ pub fn target(data: &[u8]) {
     if bytes.get(8).is_some_and(|kind| reference::is_retired(*kind)) {
         return;
     }
-    let (header, allocated) =
-        allocations::allocated_by(|| Header::parse(&bytes, PROTOCOL_VERSION_MAX));
+    let (header, allocated) = allocations::allocated_by(|| Header::parse(&bytes));
     assert_eq!(allocated, 0, "parsing a header does not allocate");
     let expected = reference::parse_header(&bytes);
     assert_eq!(header.as_ref().err().map(fault_code), expected.as_ref().err().copied());

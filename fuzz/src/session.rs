@@ -116,7 +116,7 @@ fn encode_frame(
 ) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     frame.extend_from_slice(body);
-    let kind = FrameType::from_byte(kind, VERSION).expect("the documented kinds exist in the code");
+    let kind = FrameType::from_byte(kind).expect("the documented kinds exist in the code");
     complete_frame(&mut frame, kind, version, count, budget_ms, correlation);
     frame
 }

@@ -165,16 +165,12 @@ impl CartItem {
         self.flags & FLAG_WAIT != 0
     }
 
-    /// Removes its tag and the number of its attempt, as far as this version lacks them.
+    /// Removes its tag if this version of the protocol lacks tags.
     #[doc(hidden)]
     pub fn fit_to_version(&mut self, version: u8) {
         if let (CartStamp::Tagged { attempt, .. }, ..7) = (self.stamp(), version) {
             self.revision = u64::from(attempt).into();
             self.flags = self.flags & !FLAG_TAGGED | FLAG_ATTEMPT;
-        }
-        if version < 6 && self.flags & FLAG_ATTEMPT != 0 {
-            self.revision = 0.into();
-            self.flags &= !FLAG_ATTEMPT;
         }
     }
 

@@ -1,7 +1,7 @@
 //! The header of a frame, and the checks of a frame before its body is decoded.
 //!
-//! [`FrameHeader::parse`] checks, in this order: magic, reserved bytes, kind, and the limit of the
-//! length. After the body has arrived, [`FrameHeader::check_body`] checks the checksum, the count,
+//! [`Header::parse`] checks, in this order: magic, reserved bytes, kind, and the limit of the
+//! length. After the body has arrived, [`Header::check_body`] checks the checksum, the count,
 //! the length against the count, and the budget.
 //!
 //! The caller checks that the frame has the connection's protocol version, and that a frame of this
@@ -11,7 +11,7 @@ use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::error::DecodeError;
-use crate::frame_kind::{FrameKind, FrameType};
+use crate::frame_kind::FrameType;
 use crate::limits::{BUDGET_MS_MAX, TEXT_REQUEST_BODY_MAX};
 use crate::text::{TextKinds, TextList};
 use crate::wire_type::{WireForm, WireType, layouts};
@@ -52,12 +52,12 @@ layouts! {
 
 const _: () = assert!(size_of::<RawHeader>() == HEADER_LEN);
 
-/// A header whose magic, reserved bytes, kind and length are valid. [`FrameHeader::check_body`]
+/// A header whose magic, reserved bytes, kind and length are valid. [`Header::check_body`]
 /// checks the checksum, the count, the body length and the budget. The caller checks the version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FrameHeader {
+pub struct Header {
     /// The kind of the frame.
-    pub kind: FrameKind,
+    pub kind: FrameType,
     /// The protocol version. 0 in hello, welcome and fault.
     pub version: u8,
     /// The number of items in the body.
@@ -69,71 +69,18 @@ pub struct FrameHeader {
     /// The length of the body in bytes.
     pub length: u32,
     checksum: u32,
-}
-
-impl FrameHeader {
-    /// Decodes the header at the start of `bytes`. Returns `None` if there are fewer than
-    /// [`HEADER_LEN`] bytes.
-    ///
-    /// # Errors
-    /// The magic, the kind, the reserved bytes or the length are invalid.
-    pub fn parse(bytes: &[u8]) -> Result<Option<Self>, DecodeError> {
-        let Some(header) = Header::parse(bytes, 1)? else { return Ok(None) };
-        let Header { kind, version, count, budget_ms, correlation, length, checksum, .. } = header;
-        let kind = FrameKind::from_byte(kind.byte())?;
-        Ok(Some(Self { kind, version, count, budget_ms, correlation, length, checksum }))
-    }
-
-    /// Checks a complete frame, header and body, against this header.
-    ///
-    /// # Errors
-    /// The checksum, the count, the length of the body or the budget are invalid. They are checked
-    /// in this order.
-    ///
-    /// # Panics
-    /// If `frame` is not exactly this header and its body. The caller must use
-    /// [`FrameHeader::frame_len`].
-    pub fn check_body(&self, frame: &[u8]) -> Result<(), DecodeError> {
-        let Self { kind, version, count, budget_ms, correlation, length, checksum } = *self;
-        let kind = kind.into();
-        Header {
-            kind,
-            version,
-            count,
-            budget_ms,
-            correlation,
-            length,
-            checksum,
-            texts: TextKinds::NONE,
-        }
-        .check_body(frame)
-    }
-
-    /// The length of header and body in bytes.
-    pub fn frame_len(&self) -> usize {
-        HEADER_LEN + self.length as usize
-    }
-}
-
-/// A header of any version of the protocol. Its fields and methods are those of [`FrameHeader`].
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Header {
-    pub kind: FrameType,
-    pub version: u8,
-    pub count: u16,
-    pub budget_ms: u32,
-    pub correlation: u64,
-    pub length: u32,
-    checksum: u32,
     /// The texts that may follow the items.
     texts: TextKinds,
 }
 
 impl Header {
-    /// Accepts the kinds of frames that this `version` of the protocol has.
+    /// Decodes the header at the start of `bytes`. Returns `None` if there are fewer than
+    /// [`HEADER_LEN`] bytes.
+    ///
+    /// # Errors
+    /// The magic, the kind, the reserved bytes or the length are invalid.
     #[inline]
-    pub fn parse(bytes: &[u8], version: u8) -> Result<Option<Self>, DecodeError> {
+    pub fn parse(bytes: &[u8]) -> Result<Option<Self>, DecodeError> {
         let Ok((raw, _)) = RawHeader::ref_from_prefix(bytes) else {
             return Ok(None);
         };
@@ -143,9 +90,9 @@ impl Header {
         if let Some(at) = raw.reserved.as_bytes().iter().position(|byte| *byte != 0) {
             return Err(DecodeError::ReservedNotZero { offset: 24 + at as u32 });
         }
-        let kind = FrameType::from_byte(raw.kind, version)?;
+        let kind = FrameType::from_byte(raw.kind)?;
         let got = raw.length.get();
-        let limit = kind.body_len_max_in(version) as u32;
+        let limit = kind.body_len_max_with_texts() as u32;
         if got > limit {
             return Err(DecodeError::BodyTooLong { got, limit });
         }
@@ -157,10 +104,19 @@ impl Header {
             correlation: raw.correlation.get(),
             length: raw.length.get(),
             checksum: raw.checksum.get(),
-            texts: kind.texts(version),
+            texts: kind.texts(),
         }))
     }
 
+    /// Checks a complete frame, header and body, against this header.
+    ///
+    /// # Errors
+    /// The checksum, the count, the length of the body or the budget are invalid. They are checked
+    /// in this order.
+    ///
+    /// # Panics
+    /// If `frame` is not exactly this header and its body. The caller must use
+    /// [`Header::frame_len`].
     pub fn check_body(&self, frame: &[u8]) -> Result<(), DecodeError> {
         assert_eq!(frame.len(), self.frame_len(), "the caller passes exactly one frame");
         let computed = checksum(&frame[..CHECKSUM_OFFSET], &frame[HEADER_LEN..]);
@@ -189,6 +145,10 @@ impl Header {
     }
 
     /// Splits a checked body into its items and their texts.
+    ///
+    /// # Errors
+    /// The texts are invalid, or this kind of request may not have them.
+    #[doc(hidden)]
     #[inline]
     pub fn split_body<'a>(&self, body: &'a [u8]) -> Result<(&'a [u8], TextList), DecodeError> {
         let count = usize::from(self.count);
@@ -201,6 +161,7 @@ impl Header {
         Ok((items, texts))
     }
 
+    /// The length of header and body in bytes.
     #[inline]
     pub fn frame_len(&self) -> usize {
         HEADER_LEN + self.length as usize
@@ -221,19 +182,6 @@ fn checksum(head: &[u8], body: &[u8]) -> u32 {
 ///
 /// # Panics
 /// If `frame` is shorter than a header, or if the body is longer than its kind allows.
-pub fn write_header(
-    frame: &mut [u8],
-    kind: FrameKind,
-    version: u8,
-    count: u16,
-    budget_ms: u32,
-    correlation: u64,
-) {
-    complete_frame(frame, kind.into(), version, count, budget_ms, correlation);
-}
-
-/// Like [`write_header`], for a frame of any version.
-#[doc(hidden)]
 pub fn complete_frame(
     frame: &mut [u8],
     kind: FrameType,
@@ -243,7 +191,7 @@ pub fn complete_frame(
     correlation: u64,
 ) {
     let length = frame.len().checked_sub(HEADER_LEN).expect("the buffer has space for the header");
-    let length_max = kind.body_len_max_in(version);
+    let length_max = kind.body_len_max_with_texts();
     assert!(length <= length_max, "a body of {length} bytes is too long for {kind:?}");
     let (head, body) = frame.split_at_mut(HEADER_LEN);
     let raw = RawHeader {

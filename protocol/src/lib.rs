@@ -3,13 +3,13 @@
 //! `docs/internals/protocol.md` has the rules for other languages. `docs/internals/frames.md` has
 //! the bytes, and is generated from this crate. Every message is a frame. A frame has a [`header`]
 //! of 32 bytes and a body, which usually consists of items of a fixed size. All integers are
-//! little-endian, and all reserved bytes are zero. The [`FrameKind`] of a frame determines the type
+//! little-endian, and all reserved bytes are zero. The [`FrameType`] of a frame determines the type
 //! of its items. A reply has the same correlation number as its request, and contains the answers
 //! in the order of the request's items.
 //!
 //! The modules:
 //! - [`header`]: the frame header, and the checks before memory is allocated for the body;
-//!   [`FrameKind`] lists the kinds of frames
+//!   [`FrameType`] lists the kinds of frames
 //! - [`ids`]: the ids of products, users, reservations, nodes and clusters
 //! - [`text`]: the names that a shop gives them, and notes
 //! - [`limits`]: every limit of the protocol
@@ -108,10 +108,8 @@ pub mod waiting;
 pub mod wire_type;
 
 pub use error::{DecodeError, FaultCode};
-pub use frame_kind::FrameKind;
-#[doc(hidden)]
 pub use frame_kind::FrameType;
-pub use header::{FrameHeader, HEADER_LEN};
+pub use header::HEADER_LEN;
 pub use ids::{ClusterId, IdError, NodeId, ProductId, ReservationId, UserId};
 pub use invalid_cause::InvalidCause;
 pub use response::{Answer, RefusedField, ReservationState, Status};

@@ -14,8 +14,7 @@ mod record;
 
 pub use self::details::ExistingStock;
 pub use self::record::{
-    PRODUCT_REPLY_LEN, ProductRecord, ProductReply, ProductView, RESERVATION_REPLY_LEN,
-    ReservationRecord, ReservationReply, ReservationView,
+    ProductRecord, ProductReply, ProductView, ReservationRecord, ReservationReply, ReservationView,
 };
 pub use crate::status::{RefusedField, ReservationState, Status};
 use crate::wire_type::layouts;

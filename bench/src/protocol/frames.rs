@@ -7,8 +7,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use sluice_protocol::handshake::{Hello, ProtocolFault};
-use sluice_protocol::header::{Header, write_header};
-use sluice_protocol::{Answer, DecodeError, FrameKind, HEADER_LEN, PROTOCOL_VERSION_MAX, response};
+use sluice_protocol::header::{Header, complete_frame};
+use sluice_protocol::{Answer, DecodeError, FrameType, HEADER_LEN, PROTOCOL_VERSION_MAX, response};
 
 use super::ReceivedAnswers;
 use crate::error::BenchError;
@@ -26,7 +26,7 @@ pub(crate) fn send_hello(stream: &mut TcpStream) -> Result<(), BenchError> {
     let mut hello = vec![0; HEADER_LEN];
     Hello { version_min: version, version_max: version, name: "sluice-bench", credentials: &[] }
         .encode(&mut hello);
-    write_header(&mut hello, FrameKind::Hello, NO_VERSION, 0, 0, 0);
+    complete_frame(&mut hello, FrameType::Hello, NO_VERSION, 0, 0, 0);
     stream.write_all(&hello).map_err(BenchError::io("sending the hello frame"))?;
     read_frame(stream)
 }
@@ -39,7 +39,7 @@ pub(crate) fn read_answer_frames(
     mut on_frame: impl FnMut(&[Answer]),
 ) -> Result<usize, BenchError> {
     let mut consumed = 0;
-    while let Some(header) = Header::parse(&bytes[consumed..], PROTOCOL_VERSION_MAX)? {
+    while let Some(header) = Header::parse(&bytes[consumed..])? {
         let Some(frame) = bytes[consumed..].get(..header.frame_len()) else { break };
         check_reply(&header, frame)?;
         // Texts can follow the answers, such as the drop of a purchase.
@@ -64,7 +64,7 @@ pub(crate) fn append_empty_header(out: &mut Vec<u8>) -> usize {
 /// fault.
 fn check_reply(header: &Header, frame: &[u8]) -> Result<(), BenchError> {
     header.check_body(frame)?;
-    if header.kind == FrameKind::Fault.into() {
+    if header.kind == FrameType::Fault {
         let fault = ProtocolFault::decode(&frame[HEADER_LEN..])?;
         return Err(BenchError::Protocol(format!(
             "the server closed the connection with fault {}: {}",
@@ -84,7 +84,7 @@ fn read_frame(stream: &mut TcpStream) -> Result<(), BenchError> {
     let mut bytes = Vec::new();
     let mut chunk = vec![0; READ_BYTES];
     loop {
-        if let Some(header) = Header::parse(&bytes, PROTOCOL_VERSION_MAX)?
+        if let Some(header) = Header::parse(&bytes)?
             && bytes.len() >= header.frame_len()
         {
             return check_reply(&header, &bytes);

@@ -9,7 +9,7 @@ use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, TermsChange,
 };
 use sluice_protocol::response::ReservationReply;
-use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationState};
+use sluice_protocol::{ProductId, ProductKey, ReservationId};
 
 use super::Client;
 use crate::call::{CallReply, CallRequest};
@@ -96,15 +96,6 @@ impl Client {
             }
         }
         Ok(found)
-    }
-
-    /// Returns whether the hold of this id has expired, and no late confirm can succeed.
-    ///
-    /// # Errors
-    /// As [`Client::reservation`].
-    pub async fn is_expiry_final(&self, id: ReservationId) -> Result<bool, Error> {
-        let found = self.reservation(id).await?;
-        Ok(found.is_some_and(|found| found.state == ReservationState::Expired && found.is_final))
     }
 
     /// Returns a product, or `None` if it does not exist.

@@ -42,8 +42,6 @@ pub struct ConsumerBuilder {
     group_name: String,
     start: Start,
     group_settings: Option<GroupSettings>,
-    /// Whether `group_settings` replace the settings of an existing group.
-    changes_group: bool,
     window: usize,
     ack_interval: Duration,
     redeliver_after: Duration,
@@ -60,7 +58,6 @@ impl Client {
             group_name: name.into(),
             start: Start::Beginning,
             group_settings: None,
-            changes_group: false,
             window: WINDOW_DEFAULT,
             ack_interval: ACK_INTERVAL_DEFAULT,
             redeliver_after: REDELIVER_AFTER_DEFAULT,
@@ -79,16 +76,9 @@ impl ConsumerBuilder {
     }
 
     /// Specifies the settings of the group if it does not exist yet. An existing group keeps its
-    /// settings, unless [`ConsumerBuilder::change_settings`] is called.
+    /// settings; [`Client::change_group`] changes them.
     pub fn settings(mut self, settings: GroupSettings) -> Self {
         self.group_settings = Some(settings);
-        self
-    }
-
-    /// Replaces the settings of an existing group with those of [`ConsumerBuilder::settings`]. This
-    /// affects all members.
-    pub fn change_settings(mut self) -> Self {
-        self.changes_group = true;
         self
     }
 
@@ -141,27 +131,19 @@ impl ConsumerBuilder {
     }
 
     /// Creates the group if it does not exist, without joining it, and returns it. The role
-    /// `consume` is sufficient, unless the settings replace existing ones, limit the admission or
-    /// cancel reservations.
+    /// `consume` is sufficient, unless the settings limit the admission or cancel holds.
     ///
     /// # Errors
     /// [`ConsumeError::Call`] if a request failed. [`ConsumeError::InvalidGroupSettings`] if the
     /// settings of the group are invalid. [`ConsumeError::UnknownGroup`] if the group was removed
     /// at the same time.
     pub async fn create_group(&self) -> Result<Group, ConsumeError> {
-        if !self.changes_group
-            && let Some(group) = self.client.group(&self.group_name).await?
-        {
+        if let Some(group) = self.client.group(&self.group_name).await? {
             return unless_pool(group);
         }
         let settings = self.group_settings.unwrap_or_default();
-        let outcome = if self.changes_group {
-            self.client.put_group(&self.group_name, self.start, &settings).await
-        } else {
-            // Another consumer may have created the group in the meantime. Then its settings
-            // remain.
-            self.client.create_group(&self.group_name, self.start, &settings).await
-        };
+        // Another consumer may have created the group in the meantime. Then its settings remain.
+        let outcome = self.client.create_group(&self.group_name, self.start, &settings).await;
         let group = match outcome? {
             GroupOutcome::Invalid(invalid) => {
                 return Err(ConsumeError::InvalidGroupSettings(invalid));

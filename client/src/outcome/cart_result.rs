@@ -7,6 +7,7 @@ use sluice_protocol::report::{CartItemReport, Report, ReportStatus};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{DropRound, ReservationKey};
 
+use super::CartOutcome;
 use super::buyer_message::{for_buyer, for_entrant};
 use super::itemised::{FailedItem, add_failed_items, as_named};
 use crate::{Cart, ProductKey};
@@ -29,11 +30,11 @@ pub struct ShownItem {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "the request may have been refused"]
 #[non_exhaustive]
-pub struct CartResult<O> {
+pub struct CartResult {
     /// The outcome of the whole request.
-    pub outcome: O,
+    pub outcome: CartOutcome,
     /// Each item that has caused a refusal. Items without units have no number.
-    pub failed_items: Vec<FailedItem<O>>,
+    pub failed_items: Vec<FailedItem<CartOutcome>>,
     /// The id of the cart's order, such as `cart-7#2`. For an empty or a waiting cart, that of
     /// its next order. `None` if the items or the keys were refused.
     pub order: Option<ReservationKey>,
@@ -62,7 +63,7 @@ pub struct CartResult<O> {
     pub(crate) waits: bool,
 }
 
-impl<O: Outcome> CartResult<O> {
+impl CartResult {
     /// Sets the items, or the cart that is in the way. `texts` gives those of each answer.
     #[doc(hidden)]
     #[inline]
@@ -112,10 +113,10 @@ impl<O: Outcome> CartResult<O> {
     }
 }
 
-impl<O> std::ops::Deref for CartResult<O> {
-    type Target = O;
+impl std::ops::Deref for CartResult {
+    type Target = CartOutcome;
 
-    fn deref(&self) -> &O {
+    fn deref(&self) -> &CartOutcome {
         &self.outcome
     }
 }

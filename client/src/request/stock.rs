@@ -75,11 +75,6 @@ impl StockChange {
         self
     }
 
-    /// Returns the id of the change.
-    pub fn change_id(&self) -> ReservationId {
-        self.id
-    }
-
     /// Returns the product whose stock changes. 0 if the request has its name.
     pub fn product(&self) -> ProductId {
         self.product

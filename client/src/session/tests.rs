@@ -91,7 +91,7 @@ impl SessionFixture {
         let mut out = Vec::new();
         self.session.write_calls(&mut self.send_queues, self.now, &mut out);
         let mut frames = Vec::new();
-        while let Some(header) = Header::parse(&out, PROTOCOL_VERSION_MAX).unwrap() {
+        while let Some(header) = Header::parse(&out).unwrap() {
             let rest = out.split_off(header.frame_len());
             header.check_body(&out).unwrap();
             frames.push((header, out.split_off(HEADER_LEN)));
@@ -431,7 +431,7 @@ fn any_frame() -> impl Strategy<Value = Vec<u8>> {
     (kind, body, prop_oneof![Just(0), 6..9_u8], 0..6_u16, any::<u32>(), 0..4_u64, 0..4_u64)
         .prop_map(|(kind, body, version, count, budget_ms, written, entry)| {
             let mut frame = vec![0; HEADER_LEN];
-            frame.extend_from_slice(&body[..body.len().min(kind.body_len_max_in(version))]);
+            frame.extend_from_slice(&body[..body.len().min(kind.body_len_max_with_texts())]);
             complete_frame(
                 &mut frame,
                 kind,

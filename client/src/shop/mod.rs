@@ -157,7 +157,7 @@ impl Shop {
         self.client.read_cart(cart).await.map(ShownCart::new)
     }
 
-    async fn hold_result(&self, result: CartResult<CartOutcome>) -> Result<HoldResult, Error> {
+    async fn hold_result(&self, result: CartResult) -> Result<HoldResult, Error> {
         Ok(match result.outcome {
             CartOutcome::Reserved { deadline_ms, .. } => {
                 let (reference, order) =

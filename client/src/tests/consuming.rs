@@ -82,13 +82,6 @@ async fn start_and_settings_apply_only_to_a_new_group() {
         consumer_builder(&client).settings(GroupSettings::default()).open().await.unwrap();
     assert_eq!(ack_events(&mut consumer, 1).await, [4], "the group continues at its position");
     assert_eq!(cluster.group().settings, settings);
-    let _changed = consumer_builder(&client)
-        .settings(GroupSettings::default())
-        .change_settings()
-        .open()
-        .await
-        .unwrap();
-    assert_eq!(cluster.group().settings, GroupSettings::default());
 }
 
 #[tokio::test(start_paused = true)]

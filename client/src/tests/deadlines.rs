@@ -78,7 +78,8 @@ type CallResult = (ReservationId, Result<bool, Error>);
 /// A hold, a restock and a batch of counts, at once.
 async fn send_changes(client: Client) -> Vec<CallResult> {
     let cart = cart(1);
-    let restock = StockChange::new(7, 1);
+    let restock_id = new_reservation_id();
+    let restock = StockChange::new(7, 1).with_new_id(restock_id);
     let counts = [Count::new(7, 2), Count::new(8, 3)];
     let (held, restocked, counted) = tokio::join!(
         client.hold_cart(&cart),
@@ -87,7 +88,7 @@ async fn send_changes(client: Client) -> Vec<CallResult> {
     );
     let mut results = vec![
         (cart.first_id(), held.map(|it| it.is_reserved())),
-        (restock.change_id(), restocked.map(|it| it.is_done())),
+        (restock_id, restocked.map(|it| it.is_done())),
     ];
     for (count, result) in counts.iter().zip(counted) {
         results.push((count.count_id(), result.map(|it| it.is_done())));

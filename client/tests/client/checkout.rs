@@ -12,7 +12,7 @@ use sluice_client::{
 use sluice_protocol::drops::OfferTerms;
 use sluice_protocol::header::{Header, complete_frame};
 use sluice_protocol::operation::{Operation, RequestItems};
-use sluice_protocol::{Answer, FrameType, HEADER_LEN, PROTOCOL_VERSION_MAX};
+use sluice_protocol::{Answer, FrameType, HEADER_LEN};
 use sluice_testkit::TestServer;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, frame_len};
 use tokio::task::JoinSet;
@@ -47,7 +47,7 @@ impl ProxyHooks for ScriptHooks {
     }
 
     fn on_request(&mut self, request: &[u8]) -> ProxyAction {
-        let header = Header::parse(request, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let header = Header::parse(request).unwrap().unwrap();
         let kind = match header.kind {
             FrameType::Request(kind) if kind != Operation::Ping => kind,
             _ => return ProxyAction::Pass,
@@ -70,7 +70,7 @@ impl ProxyHooks for ScriptHooks {
     }
 
     fn on_reply(&mut self, reply: &[u8]) -> ProxyAction {
-        let header = Header::parse(reply, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let header = Header::parse(reply).unwrap().unwrap();
         match header.kind {
             FrameType::Reply(kind) if self.hidden.remove(&header.correlation) => {
                 ProxyAction::Replace(reply_of(&header, kind, Answer::outcome_unknown()))
@@ -119,7 +119,7 @@ fn cart(revision: u64, items: &[(&str, u32)]) -> Cart {
     Cart::new("A", "ada").revision(revision).items(items.iter().copied())
 }
 
-async fn hold(client: &Client, cart: Cart) -> CartResult<CartOutcome> {
+async fn hold(client: &Client, cart: Cart) -> CartResult {
     client.hold_cart(&cart).await.unwrap()
 }
 
@@ -127,7 +127,7 @@ async fn hold(client: &Client, cart: Cart) -> CartResult<CartOutcome> {
 async fn hold_all(
     client: &Client,
     carts: impl IntoIterator<Item = Cart>,
-) -> Vec<Result<CartResult<CartOutcome>, Error>> {
+) -> Vec<Result<CartResult, Error>> {
     let mut calls = JoinSet::new();
     for (nth, cart) in carts.into_iter().enumerate() {
         let client = client.clone();

@@ -13,13 +13,14 @@ use sluice_client::{
     Start, Status, TailBatch, Ticket, TicketFault, TicketIssuer, UserId, WaitStage, new_key_secret,
 };
 use sluice_protocol::drops::{OfferTerms, RoomTerms};
-use sluice_protocol::header::write_header;
+use sluice_protocol::header::complete_frame;
 use sluice_protocol::limits::BUDGET_MS_MAX;
 use sluice_protocol::line::{ClaimItem, LINE_KEY_ID, SignedReply, order};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::response::parse_items;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketKey;
-use sluice_protocol::{Answer, FrameKind, PROTOCOL_VERSION_MAX};
+use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX};
 use sluice_testkit::raw_client::{RawClient, TIMEOUT, frame};
 use sluice_testkit::{TestServer, until};
 use zerocopy::{FromZeros, IntoBytes};
@@ -131,11 +132,12 @@ impl ServerWithLine {
     /// Sends all claims in one frame.
     pub(crate) fn claim_in_one_frame(&self, items: &[ClaimItem]) -> Vec<SignedReply> {
         let mut raw = RawClient::with_handshake(self.server.address());
-        let mut bytes = frame(FrameKind::ClaimTicket, items.len(), 1, items.as_bytes());
+        let mut bytes =
+            frame(FrameType::Request(Operation::ClaimTicket), items.len(), 1, items.as_bytes());
         // The default budget is too short for a machine that stalls.
-        write_header(
+        complete_frame(
             &mut bytes,
-            FrameKind::ClaimTicket,
+            FrameType::Request(Operation::ClaimTicket),
             PROTOCOL_VERSION_MAX,
             items.len() as u16,
             BUDGET_MS_MAX,

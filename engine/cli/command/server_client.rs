@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::LocalBoxFuture;
-use sluice_client::{Client, Error, FrameKind, ReservationId};
+use sluice_client::{Client, Error, Operation, ReservationId};
 use sluice_protocol::report::FORGOTTEN_EARLY;
 use tokio::runtime::Runtime;
 
@@ -71,7 +71,7 @@ impl ServerArgs {
             still be. Repeat the command until it has an answer";
         let result = self.connect_and_run(request);
         let result = result
-            .map_err(|error| error.reworded(UNRESOLVED, advice).naming_limit(FrameKind::Cancel));
+            .map_err(|error| error.reworded(UNRESOLVED, advice).naming_limit(Operation::Cancel));
         printer::print_result(result, self.json)
     }
 

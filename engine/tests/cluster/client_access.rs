@@ -13,8 +13,8 @@ use sluice_access::token::AccessToken;
 use sluice_client::connector::{Connector, TcpConnector, Transport};
 use sluice_client::{Builder, Client, ClientTls, KeySecret, ServerAddress};
 use sluice_protocol::handshake::Hello;
-use sluice_protocol::header::{FrameHeader, HEADER_LEN, write_header};
-use sluice_protocol::{FrameKind, PROTOCOL_VERSION_MAX};
+use sluice_protocol::header::{HEADER_LEN, Header, complete_frame};
+use sluice_protocol::{FrameType, PROTOCOL_VERSION_MAX};
 use sluice_testkit::buying::{TestDrop, hold, new_cart};
 use sluice_testkit::command::{expect_exit, sluice_command};
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
@@ -120,7 +120,7 @@ async fn try_connect(
     transport.writer.write_all(hello).await.ok()?;
     transport.writer.flush().await.ok()?;
     transport.reader.read_exact(&mut header).await.ok()?;
-    (FrameHeader::parse(&header).unwrap().unwrap().kind == FrameKind::Welcome).then_some(transport)
+    (Header::parse(&header).unwrap().unwrap().kind == FrameType::Welcome).then_some(transport)
 }
 
 /// Connects all clients at once, and keeps them connected until the last one has its welcome.
@@ -129,7 +129,7 @@ async fn connect_crowd(tls: ClientTls, address: ServerAddress, token: String) {
     let version = PROTOCOL_VERSION_MAX;
     Hello { version_min: version, version_max: version, name: "crowd", credentials }
         .encode(&mut hello);
-    write_header(&mut hello, FrameKind::Hello, 0, 0, 0, 0);
+    complete_frame(&mut hello, FrameType::Hello, 0, 0, 0, 0);
     let (connector, mut clients) = (Arc::new(TcpConnector { tls: Some(tls) }), JoinSet::new());
     for _ in 0..CROWD {
         let (connector, address, hello) = (Arc::clone(&connector), address.clone(), hello.clone());

@@ -18,9 +18,9 @@ use std::time::Instant;
 use sluice_checker::recorded_run::ClientEvent;
 use sluice_checker::recorded_run::frames::{FrameCall, calls_in, replies_in};
 use sluice_model::history::{CallId, RecordedCall, RecordedRequest};
+use sluice_protocol::FrameType;
 use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::operation::{Operation, RequestItems};
-use sluice_protocol::{FrameType, PROTOCOL_VERSION_MAX};
 use sluice_testkit::fixed_address;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, frame_len};
 
@@ -121,7 +121,7 @@ impl ProxyHooks for RecordingHooks {
 
     fn on_request(&mut self, frame: &[u8]) -> ProxyAction {
         let mut record = lock(&self.record);
-        let header = Header::parse(frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let header = Header::parse(frame).unwrap().unwrap();
         let FrameType::Request(operation) = header.kind else { return ProxyAction::Pass };
         let (items, texts) = header.split_body(&frame[HEADER_LEN..]).unwrap();
         let Some(calls) = calls_in(RequestItems::parse(operation, items).unwrap(), &texts) else {
@@ -149,7 +149,7 @@ impl ProxyHooks for RecordingHooks {
 
     fn on_reply(&mut self, frame: &[u8]) -> ProxyAction {
         let mut record = lock(&self.record);
-        let header = Header::parse(frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let header = Header::parse(frame).unwrap().unwrap();
         let FrameType::Reply(operation) = header.kind else { return ProxyAction::Pass };
         let Some(open) = self.open.remove(&header.correlation) else { return ProxyAction::Pass };
         let (rows, _) = header.split_body(&frame[HEADER_LEN..]).unwrap();

@@ -17,7 +17,7 @@ use sluice_protocol::consumer_request::{AckItem, FetchItem, MemberItem, NakItem}
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::handshake::{Hello, ProtocolFault};
 use sluice_protocol::operation::Operation;
-use sluice_protocol::{FaultCode, FrameKind, FrameType, PROTOCOL_VERSION_MAX, Status};
+use sluice_protocol::{FaultCode, FrameType, PROTOCOL_VERSION_MAX, Status};
 use sluice_server::http_client::OpsCredentials;
 use sluice_testkit::buying::{hold, new_cart};
 use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, hold_frame, hold_item};
@@ -108,7 +108,8 @@ fn documented_roles() -> BTreeMap<&'static str, &'static str> {
     let lines = include_str!("../../../docs/internals/frames.md").lines();
     let rows = lines.filter(|line| line.starts_with("| 0x"));
     let cells = rows.map(|row| row.split(" | ").collect::<Vec<_>>());
-    cells.map(|cells| (cells[1], cells[6])).collect()
+    // A retired request has no roles.
+    cells.filter_map(|cells| Some((cells[1], *cells.get(5)?))).collect()
 }
 
 /// A frame with one item. It names the group `orders` if it can, and all its other bytes are zero.
@@ -133,7 +134,7 @@ fn minimal_frame(kind: Operation, group_id: u32) -> Vec<u8> {
 }
 
 #[track_caller]
-fn assert_forbidden<T: Debug>(result: Result<T, Error>, request: FrameKind) {
+fn assert_forbidden<T: Debug>(result: Result<T, Error>, request: Operation) {
     assert_eq!(result.unwrap_err(), Error::Forbidden { request });
 }
 
@@ -243,7 +244,7 @@ async fn each_item_of_an_ack_or_a_nak_must_name_an_allowed_group() {
 
 #[tokio::test]
 async fn the_client_reports_a_forbidden_call_of_any_shape_as_forbidden() {
-    use FrameKind as K;
+    use Operation as K;
     let server = ServerWithAccounts::start();
     server.create_group("orders").await;
     let group = server.client("admin").await.group("orders").await.unwrap().unwrap();
@@ -285,12 +286,12 @@ async fn a_consumer_needs_only_the_role_consume_and_gets_only_its_groups() {
     let _ = admin.put_product(1, 10, TERMS).await.unwrap();
     let forbidden = |request| ConsumeError::Call(Error::Forbidden { request });
     let other_group = client.consume("mails").open().await;
-    assert_eq!(other_group.err(), Some(forbidden(FrameKind::ListGroups)));
+    assert_eq!(other_group.err(), Some(forbidden(Operation::ListGroups)));
     let stops_sale = GroupSettings { admission_lag_max: 1, ..GroupSettings::default() };
     let cancels = GroupSettings { dead_letter_cancel_reason: Some(1), ..GroupSettings::default() };
     for settings in [stops_sale, cancels] {
         let result = client.create_group("orders", Start::End, &settings).await;
-        assert_forbidden(result, FrameKind::PutGroup);
+        assert_forbidden(result, Operation::PutGroup);
     }
     let mut consumer = client.consume("orders").start(Start::End).open().await.unwrap();
     let held = hold(&shop, &new_cart(1, 7, 1)).await;
@@ -300,10 +301,10 @@ async fn a_consumer_needs_only_the_role_consume_and_gets_only_its_groups() {
     let reservation = shop.reservation(held.id).await.unwrap().unwrap();
     let position = shop.queue_position("orders", &reservation).await.unwrap().unwrap();
     assert_eq!(position.cursor, reservation.sequence);
-    assert_forbidden(shop.groups().await, FrameKind::ListGroups);
-    assert_forbidden(client.groups().await, FrameKind::ListGroups);
+    assert_forbidden(shop.groups().await, Operation::ListGroups);
+    assert_forbidden(client.groups().await, Operation::ListGroups);
     let mut tail = client.tail(Start::Beginning).await.unwrap();
-    assert_forbidden(tail.next(TIMEOUT).await, FrameKind::Fetch);
+    assert_forbidden(tail.next(TIMEOUT).await, Operation::Fetch);
     let mut tail = server.client("archive").await.tail(Start::Beginning).await.unwrap();
     tail.next(TIMEOUT).await.unwrap();
     assert_eq!(tail.last_sequence(), reservation.sequence);
@@ -316,7 +317,7 @@ async fn a_consumer_needs_only_the_role_consume_and_gets_only_its_groups() {
 
     let mut consumer = client.consume("orders").start(Start::End).open().await.unwrap();
     server.change("orders", |account| account.groups = vec!["bills".to_owned()]);
-    assert_eq!(next_error(&mut consumer).await, forbidden(FrameKind::Fetch));
+    assert_eq!(next_error(&mut consumer).await, forbidden(Operation::Fetch));
     assert!(timeout(TIMEOUT, consumer.next()).await.unwrap().is_none());
 }
 
@@ -414,7 +415,7 @@ async fn a_backup_follows_the_events_and_changes_no_stock() {
     let backup = server.client("backup").await;
     backup.record_catalogue().await.unwrap();
     assert!(backup.restore_status().await.unwrap().is_none());
-    assert_forbidden(backup.put_product(1, 5, TERMS).await, FrameKind::PutProduct);
+    assert_forbidden(backup.put_product(1, 5, TERMS).await, Operation::PutProduct);
     let _created = server.client("admin").await.put_product(1, 5, TERMS).await.unwrap();
     let mut tail = backup.tail(Start::After(0)).await.unwrap();
     assert!(!tail.next_true_events(TIMEOUT).await.unwrap().events.is_empty());

@@ -14,7 +14,7 @@ use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::limits::ITEMS_MAX;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
-use sluice_protocol::{FaultCode, FrameType, PROTOCOL_VERSION_MAX, ProductId};
+use sluice_protocol::{FaultCode, FrameType, ProductId};
 use sluice_testkit::buying::{hold_all, new_cart};
 use sluice_testkit::harness::run;
 use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, hello};
@@ -90,7 +90,7 @@ impl RawTlsClient {
     fn receive(&mut self) -> (Header, Vec<u8>) {
         let mut frame = vec![0; HEADER_LEN];
         self.0.read_exact(&mut frame).unwrap();
-        let header = Header::parse(&frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let header = Header::parse(&frame).unwrap().unwrap();
         frame.resize(header.frame_len(), 0);
         self.0.read_exact(&mut frame[HEADER_LEN..]).unwrap();
         header.check_body(&frame).unwrap();

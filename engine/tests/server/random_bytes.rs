@@ -18,7 +18,7 @@ use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::limits::FRAMES_IN_FLIGHT_MAX;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
-use sluice_protocol::{ClusterId, FrameType, NodeId, PROTOCOL_VERSION_MAX, ProductId};
+use sluice_protocol::{ClusterId, FrameType, NodeId, ProductId};
 use sluice_testkit::raw_client::{
     HOLDS_MAX, RawClient, TERMS, frame, hello, hold_frame, hold_item,
 };
@@ -100,7 +100,7 @@ impl ClientScript {
 /// Parses the complete frames. A reset of the connection can cut the last one.
 fn parse_replies(mut bytes: &[u8]) -> ReceivedReplies {
     let mut replies = ReceivedReplies::default();
-    while let Some(header) = Header::parse(bytes, PROTOCOL_VERSION_MAX).unwrap()
+    while let Some(header) = Header::parse(bytes).unwrap()
         && let Some((frame, rest)) = bytes.split_at_checked(header.frame_len())
     {
         assert_eq!(replies.fault, None, "a fault is the last frame");

@@ -1,7 +1,7 @@
 //! The columns of the table of requests, and the macro that turns the table into types.
 //!
 //! ```text
-//! Name = number, since version: items, most items => row of the reply, rows; [roles], effect;
+//! Name = number: items, most items => row of the reply, rows; [roles], effect;
 //! …, effect, texts of an item => texts of a row;
 //! ```
 
@@ -21,8 +21,6 @@ use crate::wire_type::{WireForm, WireType};
 pub struct Declaration {
     /// What the request does, for people.
     pub help: &'static str,
-    /// The first version of the protocol that has the request.
-    pub since: u8,
     /// The layout of its items.
     pub item_form: WireForm,
     /// The size of one item in bytes. 0 if the request has no items.
@@ -50,12 +48,6 @@ impl Declaration {
     pub const fn row_count_range(&self) -> (usize, usize) {
         match self.reply {
             ReplyLength::Each if self.item_len == 0 => (0, 0),
-            // Version 1 does not lower the limit of a reply to what fits into its request.
-            ReplyLength::Each
-                if self.since == 1 && (self.items_max + 1) * self.item_len > REQUEST_BODY_MAX =>
-            {
-                (1, ITEMS_MAX)
-            }
             ReplyLength::Each => (1, self.items_max),
             ReplyLength::Page(rows_max) => (0, rows_max),
             ReplyLength::Delivery => (1, ITEMS_MAX),
@@ -261,7 +253,7 @@ pub(super) const fn fit_into_body(items: usize, item_len: usize) -> usize {
 macro_rules! operations {
     ($(
         #[doc = $help:literal]
-        $name:ident = $number:literal, since $since:literal: $body:ty, $items_max:expr
+        $name:ident = $number:literal: $body:ty, $items_max:expr
             => $row:ty, $reply:expr; $roles:expr, $effect:expr
             $(, texts $item_texts:ident => $row_texts:ident)?;
     )*) => {
@@ -294,7 +286,6 @@ macro_rules! operations {
                 match self {
                     $(Self::$name => const { &Declaration {
                         help: $help.trim_ascii_start(),
-                        since: $since,
                         item_form: <$body>::ITEM_FORM,
                         item_len: <$body>::ITEM_LEN,
                         items_max: fit_into_body($items_max, <$body>::ITEM_LEN),

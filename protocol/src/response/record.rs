@@ -28,9 +28,6 @@ layouts! {
     }
 }
 
-/// The size of one item in the reply to a reservation query, in bytes.
-pub const RESERVATION_REPLY_LEN: usize = size_of::<Answer>() + size_of::<ReservationRecord>();
-
 /// The decoded fields of a [`ReservationRecord`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ReservationView {
@@ -121,9 +118,6 @@ layouts! {
         earliest_return_ms: U64,
     }
 }
-
-/// The size of one item in the reply to a product query, in bytes.
-pub const PRODUCT_REPLY_LEN: usize = size_of::<Answer>() + size_of::<ProductRecord>();
 
 impl ProductRecord {
     /// Adds whether the product allows late confirms. A [`ProductView`] does not contain this.

@@ -270,7 +270,7 @@ impl<'a> TextFields<'a> {
     fn has_valid_keys(&self, allowed: TextKinds) -> bool {
         allowed.0 & TextKinds::KEYS != 0
             && self.keys.iter().all(|key| !key.kind.as_str().is_empty())
-            && (allowed.contains(TextKinds::STORED.in_version(3))
+            && (allowed.contains(TextKinds::STORED_WITH_KEYS)
                 || BuyerKey::are_of_one_order(self.keys))
     }
 

@@ -25,24 +25,12 @@ impl TextKinds {
     pub const STORED: Self = Self(31 | Self::KEYS | Self::ROUND | Self::PAYMENT);
     /// What an event can have.
     pub const ALL: Self = Self(Self::STORED.0 | Self::TRACE);
+    /// The five texts and the keys, which each set for stored texts has.
+    pub(super) const STORED_WITH_KEYS: Self = Self(31 | Self::KEYS);
     const TRACE: u16 = 32;
     pub(super) const KEYS: u16 = 64;
     pub(super) const ROUND: u16 = 128;
     pub(super) const PAYMENT: u16 = 256;
-
-    /// This set in a version of the protocol that has texts.
-    pub fn in_version(self, version: u8) -> Self {
-        let keys = if version < self.keys_since() { Self::KEYS } else { 0 };
-        let round = if version < 4 { Self::ROUND } else { 0 };
-        let payment = if version < 5 { Self::PAYMENT } else { 0 };
-        let note = if version < 6 && self == Self::PURCHASE_RETURN { Self::NOTE.0 } else { 0 };
-        Self(self.0 & !(keys | round | payment | note))
-    }
-
-    /// The first version of the protocol in which this set can have keys.
-    pub fn keys_since(self) -> u8 {
-        if self == Self::REPLACEMENT { 4 } else { 3 }
-    }
 
     /// Whether a request with these texts takes the trace of its caller. A nak does not: it returns
     /// that of its event.

@@ -1,6 +1,5 @@
 //! The list of texts that follows the items.
 
-use std::borrow::Cow;
 use std::fmt;
 
 use super::fields::{LENGTHS_LEN, TextFields};
@@ -67,33 +66,6 @@ impl TextList {
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.starts.is_empty()
-    }
-
-    /// Whether any item has buyer keys.
-    pub fn has_keys(&self) -> bool {
-        (0..self.starts.len()).any(|index| !self.get(index).keys.is_empty())
-    }
-
-    /// The list for a reader that knows no buyer keys.
-    #[must_use]
-    pub fn without_keys(&self) -> Self {
-        self.in_version(2).into_owned()
-    }
-
-    /// The list for a reader of this version of the protocol.
-    pub fn in_version(&self, version: u8) -> Cow<'_, Self> {
-        let known = TextKinds::ALL.in_version(version);
-        let entries = (0..self.starts.len()).map(|index| self.get(index));
-        if known == TextKinds::ALL || entries.clone().all(|texts| texts.has_only(known)) {
-            return Cow::Borrowed(self);
-        }
-        let older = entries.map(|texts| TextFields {
-            keys: if known.0 & TextKinds::KEYS == 0 { &[] } else { texts.keys },
-            round: if known.0 & TextKinds::ROUND == 0 { &[] } else { texts.round },
-            payment: &[],
-            ..texts
-        });
-        Cow::Owned(older.collect())
     }
 
     /// The size of the entries in bytes, up to the last that has a text.

@@ -54,11 +54,6 @@ impl TraceParent {
         Self(bytes)
     }
 
-    #[doc(hidden)]
-    pub const fn to_wire(self) -> [u8; 25] {
-        self.0
-    }
-
     pub(super) fn has_ids(&self) -> bool {
         self.0[..16] != [0; 16] && self.0[16..24] != [0; 8]
     }

@@ -125,10 +125,10 @@ fn a_change_is_packed_as_the_protocol_page_says() {
 }
 
 #[test]
-fn an_order_names_its_round_from_version_4_on() {
+fn an_order_names_its_round() {
     assert_eq!(DropRound::new(name(), 4, true).to_text(), bytes(10, &[(0, 4), (8, 1), (9, b'd')]));
-    let texts = |version| FrameType::Reply(Operation::QueryReservation).texts(version);
-    assert_eq!([3, 4].map(|it| texts(it).names().any(|name| name == "round")), [false, true]);
+    let texts = FrameType::Reply(Operation::QueryReservation).texts();
+    assert!(texts.names().any(|name| name == "round"));
 }
 
 #[test]

@@ -17,11 +17,11 @@ mod lines_bytes;
 mod purchase;
 mod sale;
 
-use sluice_protocol::header::{HEADER_LEN, Header, write_header};
+use sluice_protocol::FrameType::Reply;
+use sluice_protocol::header::{HEADER_LEN, Header, complete_frame};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{
-    FrameKind, FrameType, PROTOCOL_VERSION_MAX, ProductId, ReservationId, UserId,
-};
+use sluice_protocol::{FrameType, PROTOCOL_VERSION_MAX, ProductId, ReservationId, UserId};
 use zerocopy::{Immutable, IntoBytes};
 
 use crate::page;
@@ -48,7 +48,7 @@ fn at(index: u64) -> LedgerPosition {
 }
 
 fn frame(
-    kind: FrameKind,
+    kind: FrameType,
     version: u8,
     count: u16,
     budget_ms: u32,
@@ -57,11 +57,11 @@ fn frame(
 ) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     frame.extend_from_slice(body);
-    write_header(&mut frame, kind, version, count, budget_ms, correlation);
+    complete_frame(&mut frame, kind, version, count, budget_ms, correlation);
     frame
 }
 
-fn encode<T: IntoBytes + Immutable>(kind: FrameKind, correlation: u64, items: &[T]) -> Vec<u8> {
+fn encode<T: IntoBytes + Immutable>(kind: FrameType, correlation: u64, items: &[T]) -> Vec<u8> {
     frame(kind, PROTOCOL_VERSION_MAX, items.len() as u16, 0, correlation, items.as_bytes())
 }
 
@@ -248,20 +248,10 @@ fn the_documentation_shows_the_golden_bytes() {
 }
 
 #[test]
-fn every_kind_has_a_golden_frame() {
-    for kind in FrameKind::ALL {
-        assert!(
-            all().any(|(name, _)| golden(name)[8] == kind as u8),
-            "no golden frame of kind {kind:?}"
-        );
-    }
-}
-
-#[test]
 fn golden_frames_pass_every_check() {
     for (name, _) in all() {
         let frame = golden(name);
-        let header = Header::parse(&frame, PROTOCOL_VERSION_MAX).expect(name).expect(name);
+        let header = Header::parse(&frame).expect(name).expect(name);
         assert_eq!(header.frame_len(), frame.len(), "{name}");
         header.check_body(&frame).expect(name);
         let handshake =
@@ -274,15 +264,12 @@ fn golden_frames_pass_every_check() {
 fn a_reply_has_the_correlation_and_count_of_its_request() {
     for (name, _) in all() {
         let Some(request_name) = name.strip_suffix("-reply") else { continue };
-        let request = Header::parse(&golden(request_name), PROTOCOL_VERSION_MAX).unwrap().unwrap();
-        let reply = Header::parse(&golden(name), PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let request = Header::parse(&golden(request_name)).unwrap().unwrap();
+        let reply = Header::parse(&golden(name)).unwrap().unwrap();
         assert_eq!(reply.kind.byte(), request.kind.byte() | 0x80, "{name}");
         assert_eq!(reply.correlation, request.correlation, "{name}");
         // The reply to a fetch contains its header and all events.
-        assert!(
-            reply.count == request.count || reply.kind == FrameKind::FetchReply.into(),
-            "{name}"
-        );
+        assert!(reply.count == request.count || reply.kind == Reply(Operation::Fetch), "{name}");
         assert_eq!(reply.budget_ms, 0, "{name}");
     }
 }

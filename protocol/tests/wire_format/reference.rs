@@ -90,7 +90,6 @@ fn requests() -> String {
         row(&[
             &format!("{:#04x}", kind.byte()),
             &format!("{operation:?}"),
-            &declared.since.to_string(),
             &link(declared.item_form),
             &count,
             &reply,
@@ -104,7 +103,7 @@ fn requests() -> String {
     section(
         "## Requests",
         text,
-        "kind|request|version|item|count|reply|roles|effect|texts of an item|of a row|meaning",
+        "kind|request|item|count|reply|roles|effect|texts of an item|of a row|meaning",
         rows,
     )
 }

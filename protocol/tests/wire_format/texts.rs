@@ -1,5 +1,6 @@
 //! The bytes of texts and the numbers of names. They are written by hand, and must not change.
 
+use sluice_protocol::PROTOCOL_VERSION_MAX;
 use sluice_protocol::basket::{OrderLink, line_id};
 use sluice_protocol::header::{Header, complete_frame};
 use sluice_protocol::limits::TEXT_REQUEST_BODY_MAX;
@@ -11,16 +12,18 @@ use sluice_protocol::{
 };
 
 /// Parses a frame with `count` items of zeros, and these bytes after them.
-fn parse(
-    operation: Operation,
-    version: u8,
-    count: usize,
-    texts: &[u8],
-) -> Result<TextList, DecodeError> {
+fn parse(operation: Operation, count: usize, texts: &[u8]) -> Result<TextList, DecodeError> {
     let mut frame = vec![0; HEADER_LEN + count * operation.declaration().item_len];
     frame.extend_from_slice(texts);
-    complete_frame(&mut frame, FrameType::Request(operation), version, count as u16, 0, 1);
-    let header = Header::parse(&frame, version)?.expect("the frame has a whole header");
+    complete_frame(
+        &mut frame,
+        FrameType::Request(operation),
+        PROTOCOL_VERSION_MAX,
+        count as u16,
+        0,
+        1,
+    );
+    let header = Header::parse(&frame)?.expect("the frame has a whole header");
     header.check_body(&frame)?;
     Ok(header.split_body(&frame[HEADER_LEN..])?.1)
 }
@@ -28,7 +31,7 @@ fn parse(
 #[test]
 fn each_item_has_one_entry() {
     let bytes = b"\0\0\0\0\0\x03\x02\x01\x02\0SKUme7\xff\0\0\0\0\0\0";
-    let list = parse(Operation::HoldPurchase, 7, 3, bytes).unwrap();
+    let list = parse(Operation::HoldPurchase, 3, bytes).unwrap();
     let texts =
         TextFields { product: b"SKU", user: b"me", id: b"7", note: b"\xff\0", ..TextFields::NONE };
     assert_eq!([0, 1, 2].map(|item| list.get(item)), [TextFields::NONE, texts, TextFields::NONE]);
@@ -36,18 +39,16 @@ fn each_item_has_one_entry() {
     list.encode(3, &mut encoded);
     assert_eq!(encoded, bytes);
     for count in [2, 4] {
-        assert_eq!(parse(Operation::HoldPurchase, 7, count, bytes), Err(DecodeError::BadText));
+        assert_eq!(parse(Operation::HoldPurchase, count, bytes), Err(DecodeError::BadText));
     }
 }
 
 #[test]
-fn a_request_has_only_its_declared_texts_and_only_in_version_2() {
+fn a_request_has_only_its_declared_texts() {
     let id = b"\0\0\x01\0\0x";
-    assert!(parse(Operation::Confirm, 2, 1, id).is_ok());
-    assert_eq!(parse(Operation::QueryProduct, 2, 1, id), Err(DecodeError::BadText));
-    for (operation, version) in [(Operation::Confirm, 1), (Operation::Seal, 2)] {
-        assert!(matches!(parse(operation, version, 1, id), Err(DecodeError::BadLength { .. })));
-    }
+    assert!(parse(Operation::Confirm, 1, id).is_ok());
+    assert_eq!(parse(Operation::QueryProduct, 1, id), Err(DecodeError::BadText));
+    assert!(matches!(parse(Operation::Seal, 1, id), Err(DecodeError::BadLength { .. })));
 }
 
 #[test]
@@ -65,12 +66,12 @@ fn a_text_that_cannot_be_a_name_is_a_fault() {
         let mut bytes = Vec::new();
         texts.encode(&mut bytes);
         assert_eq!(
-            parse(Operation::HoldPurchase, 7, 1, &bytes),
+            parse(Operation::HoldPurchase, 1, &bytes),
             Err(DecodeError::BadText),
             "{texts:?}"
         );
     }
-    let too_long = parse(Operation::HoldPurchase, 7, 1, &vec![0; TEXT_REQUEST_BODY_MAX]);
+    let too_long = parse(Operation::HoldPurchase, 1, &vec![0; TEXT_REQUEST_BODY_MAX]);
     assert!(matches!(too_long, Err(DecodeError::BodyTooLong { .. })));
 }
 
@@ -102,19 +103,19 @@ fn the_numbers_of_texts_are_the_documented_hashes() {
 fn the_highest_bit_of_the_last_length_announces_the_order() {
     let link = b"\xa1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x02\0\x03\0\x04\x01\x01\0";
     let bytes = [&b"\0\0\x01\0\x80R\x1b"[..], link, b"A-2"].concat();
-    let list = parse(Operation::Return, 2, 1, &bytes).unwrap();
+    let list = parse(Operation::Return, 1, &bytes).unwrap();
     let expected = OrderLink::new(ReservationId(0xa1), 2, 3, 260, true);
     assert_eq!((list.get(0).id, list.get(0).link()), (&b"R"[..], Some((expected, &b"A-2"[..]))));
     let mut encoded = Vec::new();
     list.encode(1, &mut encoded);
     assert_eq!(encoded, bytes);
-    assert_eq!(parse(Operation::HoldPurchase, 7, 1, &bytes), Err(DecodeError::BadText));
-    assert_eq!(parse(Operation::Return, 2, 1, &bytes[..6]), Err(DecodeError::BadText));
+    assert_eq!(parse(Operation::HoldPurchase, 1, &bytes), Err(DecodeError::BadText));
+    assert_eq!(parse(Operation::Return, 1, &bytes[..6]), Err(DecodeError::BadText));
 
     // With 56 bytes, the name has 32 hexadecimal digits, so it belongs into the item.
     let is_valid = |len: &u8| {
         let bytes = [vec![0, 0, 0, 0, 0x80, *len], vec![b'a'; (*len).into()]].concat();
-        parse(Operation::Return, 2, 1, &bytes).is_ok()
+        parse(Operation::Return, 1, &bytes).is_ok()
     };
     assert!((0..=255).filter(is_valid).eq((24..56).chain(57..=152)));
 }
@@ -134,15 +135,15 @@ fn the_ids_of_lines_are_the_documented_hashes() {
 fn bit_14_of_the_last_length_announces_the_trace() {
     let bytes = b"\0\0\x01\0\x40R0123456789:;<=>?@ABCDEFG\x01";
     let text = "00-303132333435363738393a3b3c3d3e3f-4041424344454647-01";
-    let list = parse(Operation::Confirm, 2, 1, bytes).unwrap();
+    let list = parse(Operation::Confirm, 1, bytes).unwrap();
     assert_eq!(Texts::from(list.get(0)).traceparent().unwrap().to_string(), text);
     let mut encoded = Vec::new();
     TextFields { id: b"R", trace: Some(&text.parse().unwrap()), ..TextFields::NONE }
         .encode(&mut encoded);
     assert_eq!(encoded, bytes);
-    assert_eq!(parse(Operation::Confirm, 2, 1, &bytes[..30]), Err(DecodeError::BadText));
-    assert_eq!(parse(Operation::Restock, 2, 1, bytes), Err(DecodeError::BadText));
-    let zeros = parse(Operation::Confirm, 2, 1, &[&bytes[..6], &[0; 25]].concat()).unwrap();
+    assert_eq!(parse(Operation::Confirm, 1, &bytes[..30]), Err(DecodeError::BadText));
+    assert_eq!(parse(Operation::Restock, 1, bytes), Err(DecodeError::BadText));
+    let zeros = parse(Operation::Confirm, 1, &[&bytes[..6], &[0; 25]].concat()).unwrap();
     assert_eq!(Texts::from(zeros.get(0)).traceparent(), None);
 }
 

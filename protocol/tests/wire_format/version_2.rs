@@ -26,7 +26,6 @@ fn bytes_of(fields: &[(u128, usize)]) -> Vec<u8> {
 
 fn assert_bytes(items: RequestItems<'_>, kind: u8, fields: &[(u128, usize)]) {
     assert_eq!((items.operation() as u8, items.bytes()), (kind, &bytes_of(fields)[..]));
-    assert_eq!(items.operation().declaration().since, 2);
 }
 
 #[test]

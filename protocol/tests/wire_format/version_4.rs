@@ -1,12 +1,12 @@
 //! The bytes that version 4 adds. They are written by hand, and must not change.
 
 use sluice_protocol::cart::{CartItem, CartStamp, TicketCartItem, split_cart_order_id};
-use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::stock::SetStockItem;
 use sluice_protocol::ticket::Ticket;
-use sluice_protocol::{Answer, FrameType, ProductId, ReservationId, Status, UserId};
+use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 use zerocopy::IntoBytes;
 
 /// Zeros, except at these positions.
@@ -18,7 +18,6 @@ pub(crate) fn bytes(len: usize, set: &[(usize, u8)]) -> Vec<u8> {
 
 pub(crate) fn check(request: RequestItems<'_>, kind: u8, bytes: &[u8]) {
     assert_eq!((request.operation() as u8, request.bytes()), (kind, bytes));
-    assert_eq!(request.operation().declaration().since, 4);
 }
 
 #[test]
@@ -49,12 +48,6 @@ fn the_answers_have_their_bytes() {
     check(Answer::stock_set(at, Status::Insufficient, 9, 8), &[(0, 16), (1, 7), (24, 9), (32, 8)]);
     check(Answer::done(at, 0).with_folded(), &[(0, 7), (2, 16)]);
     check(Answer::done(at, 0).with_forgotten_early(), &[(0, 7), (2, 32)]);
-}
-
-#[test]
-fn an_exchange_has_keys_from_version_4_on() {
-    let texts = |version| FrameType::Request(Operation::ReplaceOrder).texts(version);
-    assert_eq!([3, 4].map(|it| texts(it).names().any(|name| name == "keys")), [false, true]);
 }
 
 #[test]

@@ -32,7 +32,6 @@ fn around_reference(before: &[u8], after: &[u8]) -> Vec<u8> {
 
 fn check(request: RequestItems<'_>, kind: u8, bytes: &[u8]) {
     assert_eq!((request.operation() as u8, request.bytes()), (kind, bytes));
-    assert_eq!(request.operation().declaration().since, 5);
 }
 
 #[test]
@@ -76,20 +75,14 @@ fn a_reference_has_its_documented_text_and_no_changed_one_is_read() {
 }
 
 #[test]
-fn only_version_5_has_the_text_of_a_payment() {
+fn the_text_of_a_payment_has_its_bytes() {
     let payment = PaymentText { reference: reference(), id: b"pi" }.to_text();
     let list =
         TextList::from_iter([TextFields { id: b"c", payment: &payment, ..TextFields::NONE }]);
-    for version in 2..=5 {
-        let mut encoded = Vec::new();
-        list.in_version(version).encode(1, &mut encoded);
-        let expected = match version {
-            5 => around_reference(&[0, 0, 1, 0, 8, b'c', 31], &[2, b'p', b'i']),
-            _ => vec![0, 0, 1, 0, 0, b'c'],
-        };
-        assert_eq!(encoded, expected);
-        assert_eq!(list.check(TextKinds::ALL.in_version(version)).is_ok(), version == 5);
-    }
+    let mut encoded = Vec::new();
+    list.encode(1, &mut encoded);
+    assert_eq!(encoded, around_reference(&[0, 0, 1, 0, 8, b'c', 31], &[2, b'p', b'i']));
+    assert!(list.check(TextKinds::ALL).is_ok());
     assert!(list.check(TextKinds::REQUEST).is_err(), "only the ledger chooses a reference");
     assert_eq!(TEXTS_LEN_MAX, 1329);
 }

@@ -8,7 +8,7 @@ use super::*;
 #[test]
 fn the_client_sends_a_valid_hello() {
     let frame = hello("shop", "");
-    let header = Header::parse(&frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+    let header = Header::parse(&frame).unwrap().unwrap();
     header.check_body(&frame).unwrap();
     let hello = Hello::decode(&frame[HEADER_LEN..]).unwrap();
     assert_eq!((header.kind, header.version), (FrameType::Hello, 0));

@@ -71,7 +71,7 @@ fn the_reply_to_a_ping_of_the_session_ends_the_silence() {
     fixture.now += Duration::from_millis(10);
     let mut out = Vec::new();
     fixture.session.write_ping(fixture.now, &mut out);
-    let header = Header::parse(&out, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+    let header = Header::parse(&out).unwrap().unwrap();
     assert_eq!(
         (header.kind, header.count, out.len()),
         (FrameType::Request(Operation::Ping), 0, HEADER_LEN)

@@ -108,7 +108,7 @@ fn a_ping_does_not_restart_the_silence_while_a_fetch_is_unanswered() {
     assert_eq!(fixture.session.silent_since(), Some(fetched_at + LONG_POLL_WAIT));
     fixture.receive(&delivery(fetch_correlation, 1..1)).unwrap();
     assert_eq!(fixture.session.silent_since(), Some(fixture.now), "the ping is unanswered");
-    let ping_correlation = Header::parse(&out, PROTOCOL_VERSION_MAX).unwrap().unwrap().correlation;
+    let ping_correlation = Header::parse(&out).unwrap().unwrap().correlation;
     fixture
         .receive(&reply(FrameType::Reply(Operation::Ping), ping_correlation, &[0_u8; 0]))
         .unwrap();

@@ -47,8 +47,7 @@ pub struct RawHold {
 }
 
 /// Encodes a frame with a valid header.
-pub fn frame(kind: impl Into<FrameType>, count: usize, correlation: u64, body: &[u8]) -> Vec<u8> {
-    let kind = kind.into();
+pub fn frame(kind: FrameType, count: usize, correlation: u64, body: &[u8]) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     frame.extend_from_slice(body);
     let version = if kind == FrameType::Hello { 0 } else { PROTOCOL_VERSION_MAX };
@@ -158,7 +157,7 @@ impl RawClient {
     pub fn receive(&mut self) -> (Header, Vec<u8>) {
         let mut frame = vec![0; HEADER_LEN];
         self.stream.read_exact(&mut frame).unwrap();
-        let header = Header::parse(&frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let header = Header::parse(&frame).unwrap().unwrap();
         frame.resize(header.frame_len(), 0);
         self.stream.read_exact(&mut frame[HEADER_LEN..]).unwrap();
         (header, frame.split_off(HEADER_LEN))

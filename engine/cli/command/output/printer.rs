@@ -7,7 +7,7 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::Once;
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Error, FrameKind, ReservationKey};
+use sluice_client::{Error, Operation, ReservationKey};
 use sluice_input::is_unprintable;
 use sluice_json::released;
 
@@ -103,7 +103,7 @@ impl CommandError {
 
     /// If a table of the ledger is full, names the limit that this kind of request has reached.
     #[must_use]
-    pub(crate) fn naming_limit(self, request: FrameKind) -> Self {
+    pub(crate) fn naming_limit(self, request: Operation) -> Self {
         self.reworded("full", format!("nothing was done: {}", Error::full_explanation(request)))
     }
 

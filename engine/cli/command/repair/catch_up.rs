@@ -3,7 +3,7 @@
 //! Deliberately not here: the steps of a catch-up ([`sluice_sink::reconcile::catch_up`]).
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Client, FrameKind, ReservationKey, RestoreStatus, Status};
+use sluice_client::{Client, Operation, ReservationKey, RestoreStatus, Status};
 use sluice_sink::reconcile::catch_up::{CatchUpError, CatchUpReport, catch_up, finish, take_over};
 use sluice_sink::reconcile::catch_up_report::CatalogueDoubt;
 use sluice_sink::reconcile::record::Record;
@@ -67,13 +67,13 @@ async fn complete(
             // The other records end before the list, so they can lack changes of that time too.
             report.doubts.insert(CatalogueDoubt::OnlyOrders);
         }
-        listed = Some(result.map_err(|error| error.naming_limit(FrameKind::Restock))?);
+        listed = Some(result.map_err(|error| error.naming_limit(Operation::Restock))?);
     }
     let mut payments = None;
     if let Some(list) = saved.payments.filter(|_| !status.is_selling()) {
         let decided = last_instant::decide_payments(&list, client, &status, &mut report).await;
         payments =
-            Some(decided.map_err(|it| CommandError::from(it).naming_limit(FrameKind::Restock))?);
+            Some(decided.map_err(|it| CommandError::from(it).naming_limit(Operation::Restock))?);
     }
     let status = match finish(client, &report).await {
         Ok(status) => status,
@@ -109,7 +109,7 @@ pub(super) fn failure(error: CatchUpError) -> Result<CommandOutput, CommandError
             Ok(CommandOutput::refusal("missing_products", json!({})).table("products", rows).note(
                 "Nothing was changed. The backup lacks these products, and the record does not \
                  describe them. Create each with its first stock, its terms, its draws and its \
-                 sale, and run the command again.",
+                 drop, and run the command again.",
             ))
         }
         CatchUpError::NotRestored => Err(not_restored()),
@@ -126,7 +126,7 @@ pub(super) fn failure(error: CatchUpError) -> Result<CommandOutput, CommandError
             Err(CommandError::new(Exit::Unavailable, "moved", message))
         }
         CatchUpError::Server(error) => {
-            Err(CommandError::from(error).naming_limit(FrameKind::Restock))
+            Err(CommandError::from(error).naming_limit(Operation::Restock))
         }
         CatchUpError::Database(shard, error) => Err(in_shard(shard, error)),
     }

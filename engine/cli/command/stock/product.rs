@@ -7,7 +7,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, FrameKind, Product, ProductKey, ProductPut, ProductTerms, TermsChange,
+    Client, Operation, Product, ProductKey, ProductPut, ProductTerms, TermsChange,
 };
 use sluice_json::refusals::with_drop_terms;
 use sluice_json::views::{DrawListJson, ProductJson};
@@ -77,7 +77,7 @@ pub enum ProductCommand {
     Returns(ProductReturnsArgs),
     /// Enter the counts or the delivery of a stock file
     Import(Box<ProductImportArgs>),
-    /// Take over the stock and the buyers of a sale that runs in Redis
+    /// Take over the stock and the buyers of a drop that runs in Redis
     ImportRedis(Box<RedisImportArgs>),
     /// Write the stock of all products as CSV
     Export(ProductExportArgs),
@@ -95,7 +95,7 @@ impl ProductCommand {
     pub(crate) fn run(&self) -> Exit {
         match self {
             Self::Put(args) => args.remote.run(async |client| {
-                args.put(&client).await.map_err(|error| error.naming_limit(FrameKind::PutProduct))
+                args.put(&client).await.map_err(|error| error.naming_limit(Operation::PutProduct))
             }),
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.product).await),
             Self::Open(args) => {

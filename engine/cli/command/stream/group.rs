@@ -72,7 +72,7 @@ impl GroupCommand {
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.name).await),
             Self::Create(args) => args.remote.run(async |client| {
                 let result = args.create(&client).await;
-                result.map_err(|error| error.naming_limit(sluice_client::FrameKind::PutGroup))
+                result.map_err(|error| error.naming_limit(sluice_client::Operation::PutGroup))
             }),
             Self::Seek(args) => args.remote.run(async |client| args.seek(&client).await),
             Self::Rebind(args) => args.remote.run(async |client| args.rebind(&client).await),

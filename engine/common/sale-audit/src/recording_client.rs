@@ -184,7 +184,7 @@ impl RecordingClient {
     fn record_cart_answer(
         &self,
         cart: RequestIndex,
-        result: &CartResult<CartOutcome>,
+        result: &CartResult,
         claim: OutcomeClaim,
         at: LedgerPosition,
     ) -> OutcomeClaim {
@@ -212,7 +212,7 @@ fn number_in(order: &ReservationKey) -> Option<u16> {
 }
 
 /// The number of the order that an answer is about.
-fn order_number(result: &CartResult<CartOutcome>) -> Option<u16> {
+fn order_number(result: &CartResult) -> Option<u16> {
     let named = number_in(result.order.as_ref()?)?;
     // An emptied cart names its next order.
     let is_next = matches!(result.outcome, CartOutcome::Emptied { .. });

@@ -244,7 +244,7 @@ impl ServerSession {
     /// The cost of the request that the next call of [`ServerSession::next_event`] would return.
     /// `None` if it would not return a request.
     pub fn next_request_cost(&self) -> Option<RequestCost> {
-        let header = Header::parse(&self.inbound, self.version).ok().flatten()?;
+        let header = Header::parse(&self.inbound).ok().flatten()?;
         let FrameType::Request(operation) = header.kind else { return None };
         let (low, high) = header.kind.item_count_range();
         let items = usize::from(header.count);
@@ -417,7 +417,7 @@ impl ServerSession {
     }
 
     fn next_header(&mut self) -> Result<Option<Header>, SessionFault> {
-        let Some(header) = Header::parse(&self.inbound, self.version)? else { return Ok(None) };
+        let Some(header) = Header::parse(&self.inbound)? else { return Ok(None) };
         // Check the header before the body has arrived. Otherwise, the server would wait for up to
         // 64 KiB before it rejects an invalid frame.
         if !header.kind.is_request() {

@@ -11,8 +11,9 @@ use sluice_client::shop::{HoldResult, RefusalReason, Settlement};
 use sluice_client::{Cart, Client, Reference, Shop};
 use sluice_launcher::ServerProcess;
 use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ReservationIdItem;
-use sluice_protocol::{Answer, FrameKind, ReservationId, ReservationState, Status};
+use sluice_protocol::{Answer, FrameType, ReservationId, ReservationState, Status};
 use sluice_testkit::command::succeed;
 use sluice_testkit::harness::{ClusterHarness, ServerHarness, run, seed};
 use sluice_testkit::isolation::{IsolatedResource, run_isolated};
@@ -74,7 +75,7 @@ async fn pay(nodes: &[&ServerProcess], references: &[Reference]) {
 /// Returns the first status.
 async fn cancel(nodes: &[&ServerProcess], ids: impl Iterator<Item = ReservationId>) -> Status {
     let items: Vec<_> = ids.map(ReservationIdItem::new).collect();
-    let bytes = frame(FrameKind::Cancel, items.len(), 1, items.as_bytes());
+    let bytes = frame(FrameType::Request(Operation::Cancel), items.len(), 1, items.as_bytes());
     send(nodes, &bytes).await[0].status().unwrap()
 }
 

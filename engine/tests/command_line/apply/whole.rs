@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
-use sluice_protocol::PROTOCOL_VERSION_MAX;
 use sluice_protocol::header::Header;
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, frame_len};
 
@@ -28,7 +27,7 @@ impl ProxyHooks for CommitGate {
     }
 
     fn on_request(&mut self, request: &[u8]) -> ProxyAction {
-        let header = Header::parse(request, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let header = Header::parse(request).unwrap().unwrap();
         let is_commit = format!("{:?}", header.kind).contains("CommitDrop");
         if !is_commit || self.commits.fetch_add(1, Ordering::Relaxed) == 0 {
             return ProxyAction::Pass;

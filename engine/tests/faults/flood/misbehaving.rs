@@ -4,11 +4,11 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 
 use sluice_protocol::handshake::ProtocolFault;
-use sluice_protocol::header::{FrameHeader, HEADER_LEN};
+use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::limits::{ITEMS_MAX, REQUEST_BODY_MAX};
 use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
-use sluice_protocol::{FaultCode, FrameKind, FrameType, PROTOCOL_VERSION_MAX, ProductId};
+use sluice_protocol::{FaultCode, FrameType, PROTOCOL_VERSION_MAX, ProductId};
 use sluice_testkit::raw_client::{HOLDS_MAX, RawClient, frame, hello, hold_frame, hold_item};
 use zerocopy::IntoBytes;
 
@@ -89,7 +89,8 @@ pub(crate) struct NonReadingClient {
 pub(crate) fn connect_non_reading(address: SocketAddr, count: usize) -> Vec<NonReadingClient> {
     let reads: Vec<ProductIdItem> =
         (0..ITEMS_MAX).map(|_| ProductIdItem::new(ProductId(PRODUCT))).collect();
-    let query = frame(FrameKind::QueryProduct, reads.len(), 9, reads.as_bytes());
+    let query =
+        frame(FrameType::Request(Operation::QueryProduct), reads.len(), 9, reads.as_bytes());
     let all = (0..count).map(|_| NonReadingClient {
         raw: RawClient::connect_with_small_buffer(address),
         query: query.clone(),
@@ -162,7 +163,7 @@ pub(crate) fn malformed_frames() -> Vec<(bool, Vec<u8>, FaultCode)> {
         (true, changed(HEADER_LEN, &[0xff]), FaultCode::BadChecksum),
         (true, sealed(changed(HEADER_LEN + 37, &[1])), FaultCode::ReservedNotZero),
         (true, hello(), FaultCode::HelloRepeated),
-        (false, frame(FrameKind::Ping, 0, 1, &[]), FaultCode::HelloExpected),
+        (false, frame(FrameType::Request(Operation::Ping), 0, 1, &[]), FaultCode::HelloExpected),
         (
             false,
             b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03 a client that speaks TLS".to_vec(),
@@ -200,7 +201,7 @@ pub(crate) fn send_malformed_frames(address: SocketAddr, count: usize) -> Vec<Fa
 pub(crate) fn received_fault(raw: &mut RawClient, code: FaultCode) -> bool {
     let mut bytes = Vec::new();
     let _: std::io::Result<usize> = raw.stream.read_to_end(&mut bytes);
-    let Ok(Some(header)) = FrameHeader::parse(&bytes) else { return false };
-    header.kind == FrameKind::Fault
+    let Ok(Some(header)) = Header::parse(&bytes) else { return false };
+    header.kind == FrameType::Fault
         && ProtocolFault::decode(&bytes[HEADER_LEN..]).is_ok_and(|fault| fault.code == code as u16)
 }

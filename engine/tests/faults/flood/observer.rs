@@ -4,9 +4,10 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Instant;
 
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::response::{ProductReply, ProductView, parse_items};
-use sluice_protocol::{FaultCode, FrameKind, ProductId};
+use sluice_protocol::{FaultCode, FrameType, ProductId};
 use sluice_server::http_client;
 use sluice_testkit::process::ServingProcess;
 use sluice_testkit::raw_client::{RawClient, TIMEOUT, frame};
@@ -111,7 +112,7 @@ impl ServerObserver {
     pub(crate) fn audit(&self, bought: BoughtUnits) {
         let mut raw = RawClient::with_handshake(self.address);
         raw.send(&frame(
-            FrameKind::QueryProduct,
+            FrameType::Request(Operation::QueryProduct),
             1,
             5,
             ProductIdItem::new(ProductId(PRODUCT)).as_bytes(),

@@ -13,7 +13,7 @@ use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::payment::Reference;
 use sluice_protocol::request::{PutProductItem, StockChangeItem};
 use sluice_protocol::text::TextList;
-use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX, ProductId, ReservationId};
+use sluice_protocol::{Answer, FrameType, ProductId, ReservationId};
 use sluice_testkit::harness::checkout::order::{EditStamp, OrderContents, OrderStep};
 use zerocopy::FromBytes;
 
@@ -77,7 +77,7 @@ impl TrafficReader {
         let known_len = all.len();
         all.extend_from_slice(bytes);
         let mut valid_len = 0;
-        while let Ok(Some(header)) = Header::parse(&all[valid_len..], PROTOCOL_VERSION_MAX) {
+        while let Ok(Some(header)) = Header::parse(&all[valid_len..]) {
             let frame = all.get(valid_len..valid_len + header.frame_len());
             let Some(frame) = frame.filter(|frame| header.check_body(frame).is_ok()) else { break };
             valid_len += frame.len();
@@ -138,7 +138,7 @@ fn is_recorded(operation: Operation) -> bool {
 
 /// Removes and returns the first complete frame.
 fn take_frame(bytes: &mut Vec<u8>) -> Option<(Header, Vec<u8>)> {
-    let header = Header::parse(bytes, PROTOCOL_VERSION_MAX).unwrap()?;
+    let header = Header::parse(bytes).unwrap()?;
     let len = header.frame_len();
     if bytes.len() < len {
         return None;

@@ -2,6 +2,7 @@
 //! it. This file has the frames as values. `access_bytes.rs` has their bytes.
 
 use sluice_protocol::ban::{AddBanItem, BanReply, BanTerms, BanView, ListBansItem, UserIdItem};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::{self, ProductIdItem, ProductTerms, PutProductItem, RequestItem};
 use sluice_protocol::response::{self, LedgerPosition, ProductReply, ProductView};
 use sluice_protocol::sale::{
@@ -9,7 +10,7 @@ use sluice_protocol::sale::{
     SaleProductItem, SaleReply, SaleSettings, SaleView,
 };
 use sluice_protocol::tier::{TierReply, TierTerms, TierView};
-use sluice_protocol::{Answer, FrameKind, ProductId, UserId};
+use sluice_protocol::{Answer, FrameType, ProductId, UserId};
 use zerocopy::{Immutable, IntoBytes};
 
 use super::{BEN, HOLD_MS, NOON, body_of, encode};
@@ -46,13 +47,14 @@ pub(super) struct Exchanges {
 }
 
 impl Exchanges {
-    pub(super) fn add<T, R>(&mut self, name: &str, kind: FrameKind, items: &[T], replies: &[R])
+    pub(super) fn add<T, R>(&mut self, name: &str, kind: Operation, items: &[T], replies: &[R])
     where
         T: IntoBytes + Immutable,
         R: IntoBytes + Immutable,
     {
-        let reply = encode(kind.reply_kind(), self.correlation, replies);
-        self.frames.push((name.to_owned(), encode(kind, self.correlation, items)));
+        let reply = encode(FrameType::Reply(kind), self.correlation, replies);
+        self.frames
+            .push((name.to_owned(), encode(FrameType::Request(kind), self.correlation, items)));
         self.frames.push((format!("{name}-reply"), reply));
         self.correlation += 1;
     }
@@ -68,26 +70,26 @@ pub(super) fn example_frames() -> Vec<(String, Vec<u8>)> {
 
 fn prepare(session: &mut Exchanges) {
     let product = PutProductItem::new(BOOTS, Some(10), BOOTS_TERMS);
-    session.add("put-second-product", FrameKind::PutProduct, &[product], &[done(23, 12)]);
+    session.add("put-second-product", Operation::PutProduct, &[product], &[done(23, 12)]);
     let sale = PutSaleItem::new(launch(), CHANGE);
-    session.add("put-sale", FrameKind::PutSale, &[sale], &[changed(24)]);
+    session.add("put-sale", Operation::PutSale, &[sale], &[changed(24)]);
     let key = SaleKeyItem::new(launch(), KEY_ID, tickets::secret());
-    session.add("add-sale-key", FrameKind::AddSaleKey, &[key], &[changed(25)]);
+    session.add("add-sale-key", Operation::AddSaleKey, &[key], &[changed(25)]);
     session.correlation = 38;
-    session.add("add-ban", FrameKind::AddBan, &[AddBanItem::new(BEN, BAN)], &[changed(28)]);
-    session.add("open-sale", FrameKind::OpenSale, &[launch()], &[changed(29)]);
+    session.add("add-ban", Operation::AddBan, &[AddBanItem::new(BEN, BAN)], &[changed(28)]);
+    session.add("open-sale", Operation::OpenSale, &[launch()], &[changed(29)]);
 }
 
 fn close_and_read(session: &mut Exchanges) {
     session.correlation = 42;
     let tier = TierReply::new(done(31, 0), Some((BOOTS, tier_view())));
-    session.add("list-tiers", FrameKind::ListTiers, &[ProductIdItem::new(BOOTS)], &[tier]);
+    session.add("list-tiers", Operation::ListTiers, &[ProductIdItem::new(BOOTS)], &[tier]);
     let ban = BanReply::new(done(31, 0), Some(ban_view()));
-    session.add("list-bans", FrameKind::ListBans, &[ListBansItem::new(UserId(0), 100)], &[ban]);
-    session.add("close-sale", FrameKind::CloseSale, &[launch()], &[changed(32)]);
+    session.add("list-bans", Operation::ListBans, &[ListBansItem::new(UserId(0), 100)], &[ban]);
+    session.add("close-sale", Operation::CloseSale, &[launch()], &[changed(32)]);
     let page = |name| [SalePageItem::new(name, ProductId(0), 100)];
     let sale = SaleReply::new(done(32, 0), Some(&sale_view()));
-    session.add("list-sales", FrameKind::ListSales, &page(SaleName::NONE), &[sale]);
+    session.add("list-sales", Operation::ListSales, &page(SaleName::NONE), &[sale]);
     let boots = ProductView {
         product: BOOTS,
         stock: 10,
@@ -100,18 +102,18 @@ fn close_and_read(session: &mut Exchanges) {
         earliest_return_ms: deadline_ms(30),
     };
     let boots = ProductReply::from((done(32, 0), Some(boots)));
-    session.add("list-sale-products", FrameKind::ListSaleProducts, &page(launch()), &[boots]);
+    session.add("list-sale-products", Operation::ListSaleProducts, &page(launch()), &[boots]);
 }
 
 fn remove(session: &mut Exchanges) {
-    session.add("remove-ban", FrameKind::RemoveBan, &[UserIdItem::new(BEN)], &[changed(33)]);
+    session.add("remove-ban", Operation::RemoveBan, &[UserIdItem::new(BEN)], &[changed(33)]);
     let key = SaleKeyItem::without_secret(launch(), KEY_ID);
-    session.add("remove-sale-key", FrameKind::RemoveSaleKey, &[key], &[changed(34)]);
+    session.add("remove-sale-key", Operation::RemoveSaleKey, &[key], &[changed(34)]);
     let in_use = Answer::sale_in_use(at(35), 1);
-    session.add("remove-sale", FrameKind::RemoveSale, &[launch()], &[in_use]);
+    session.add("remove-sale", Operation::RemoveSale, &[launch()], &[in_use]);
     let product = SaleProductItem::new(launch(), BOOTS);
-    session.add("remove-sale-product", FrameKind::RemoveSaleProduct, &[product], &[done(36, 17)]);
-    session.add("remove-sale-again", FrameKind::RemoveSale, &[launch()], &[changed(37)]);
+    session.add("remove-sale-product", Operation::RemoveSaleProduct, &[product], &[done(36, 17)]);
+    session.add("remove-sale-again", Operation::RemoveSale, &[launch()], &[changed(37)]);
 }
 
 fn launch() -> SaleName {

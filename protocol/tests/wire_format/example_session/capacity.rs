@@ -1,9 +1,11 @@
 //! A part of the example session: the shop retires its product, and raises a limit.
 
+use sluice_protocol::Answer;
+use sluice_protocol::FrameType::{Reply, Request};
 use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{Answer, FrameKind};
 
 use super::{NOON, SHOES, encode};
 
@@ -11,13 +13,13 @@ pub(super) fn example_frames() -> Vec<(&'static str, Vec<u8>)> {
     let at = |index| LedgerPosition { index, time_ms: NOON + 500 + index };
     let limits = Answer::limits(at(22), 5, 20_000_000, 86_400_000);
     vec![
-        ("retire", encode(FrameKind::Retire, 31, &[ProductIdItem::new(SHOES)])),
-        ("retire-reply", encode(FrameKind::RetireReply, 31, &[Answer::done(at(21), 10)])),
+        ("retire", encode(Request(Operation::Retire), 31, &[ProductIdItem::new(SHOES)])),
+        ("retire-reply", encode(Reply(Operation::Retire), 31, &[Answer::done(at(21), 10)])),
         (
             "raise-limits",
-            encode(FrameKind::RaiseLimits, 32, &[RaiseLimitsItem::new(20_000_000, 0)]),
+            encode(Request(Operation::RaiseLimits), 32, &[RaiseLimitsItem::new(20_000_000, 0)]),
         ),
-        ("raise-limits-reply", encode(FrameKind::RaiseLimitsReply, 32, &[limits])),
+        ("raise-limits-reply", encode(Reply(Operation::RaiseLimits), 32, &[limits])),
     ]
 }
 

@@ -3,7 +3,7 @@
 //!
 //! Deliberately not here: the sale, and the properties of all frames (`example_session.rs`).
 
-use sluice_protocol::FrameKind;
+use sluice_protocol::FrameType::{Reply, Request};
 use sluice_protocol::consumer_request::{
     AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem, QueryStreamItem,
 };
@@ -15,6 +15,7 @@ use sluice_protocol::group::{
     GroupName, GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem,
 };
 use sluice_protocol::limits::GROUP_PRODUCTS_MAX;
+use sluice_protocol::operation::Operation::*;
 use sluice_protocol::request;
 use sluice_protocol::response::{self, Answer, LedgerPosition, Status};
 use sluice_protocol::{PROTOCOL_VERSION_MAX, ProductId, ReservationId, UserId};
@@ -86,14 +87,7 @@ fn header(at: LedgerPosition, last_redrive: u64) -> DeliveryHeader {
 
 fn delivery(correlation: u64, header: DeliveryHeader, events: &[EventRecord]) -> Vec<u8> {
     let body = [header.as_bytes(), events.as_bytes()].concat();
-    frame(
-        FrameKind::FetchReply,
-        PROTOCOL_VERSION_MAX,
-        1 + events.len() as u16,
-        0,
-        correlation,
-        &body,
-    )
+    frame(Reply(Fetch), PROTOCOL_VERSION_MAX, 1 + events.len() as u16, 0, correlation, &body)
 }
 
 fn nak() -> NakItem {
@@ -138,53 +132,42 @@ fn reading() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         (
             "put-group",
-            encode(FrameKind::PutGroup, 14, &[PutGroupItem::new(orders(), 4, &settings())]),
+            encode(Request(PutGroup), 14, &[PutGroupItem::new(orders(), 4, &settings())]),
         ),
         (
             "put-group-reply",
-            encode(FrameKind::PutGroupReply, 14, &[Answer::group_info(at(11), GROUP, 4, 0)]),
+            encode(Reply(PutGroup), 14, &[Answer::group_info(at(11), GROUP, 4, 0)]),
         ),
-        ("query-stream", encode(FrameKind::QueryStream, 15, &[QueryStreamItem::new(NOON + 5)])),
+        ("query-stream", encode(Request(QueryStream), 15, &[QueryStreamItem::new(NOON + 5)])),
         (
             "query-stream-reply",
-            encode(FrameKind::QueryStreamReply, 15, &[Answer::delivery(at(11), 1, 9, 5)]),
+            encode(Reply(QueryStream), 15, &[Answer::delivery(at(11), 1, 9, 5)]),
         ),
-        ("join", encode(FrameKind::Join, 16, &[JoinOrSeekItem::new(orders(), MEMBER)])),
+        ("join", encode(Request(Join), 16, &[JoinOrSeekItem::new(orders(), MEMBER)])),
         (
             "join-reply",
-            encode(
-                FrameKind::JoinReply,
-                16,
-                &[Answer::group_info(at(12), GROUP, EPOCH, ALL_PARTITIONS)],
-            ),
+            encode(Reply(Join), 16, &[Answer::group_info(at(12), GROUP, EPOCH, ALL_PARTITIONS)]),
         ),
         (
             "query-queue-position",
             encode(
-                FrameKind::QueryQueuePosition,
+                Request(QueryQueuePosition),
                 17,
                 &[DeadLetterItem::queue_position(GROUP, 6, SHOES)],
             ),
         ),
         (
             "query-queue-position-reply",
-            encode(
-                FrameKind::QueryQueuePositionReply,
-                17,
-                &[Answer::queue_position(at(12), 1, 0, 4)],
-            ),
+            encode(Reply(QueryQueuePosition), 17, &[Answer::queue_position(at(12), 1, 0, 4)]),
         ),
-        ("fetch", encode(FrameKind::Fetch, 18, &[fetch])),
+        ("fetch", encode(Request(Fetch), 18, &[fetch])),
         ("fetch-reply", delivery(18, header(at(12), 0), &events)),
-        (
-            "ack",
-            encode(FrameKind::Ack, 19, &[AckItem::new(member_item(), EPOCH, ALL_PARTITIONS, 5)]),
-        ),
-        ("ack-reply", encode(FrameKind::AckReply, 19, &[Answer::done(at(13), 0)])),
-        ("nak", encode(FrameKind::Nak, 20, &[nak()])),
-        ("nak-reply", encode(FrameKind::NakReply, 20, &[retried()])),
-        ("nak-again", encode(FrameKind::Nak, 21, &[nak()])),
-        ("nak-again-reply", encode(FrameKind::NakReply, 21, &[Answer::parked(delayed(15), 2)])),
+        ("ack", encode(Request(Ack), 19, &[AckItem::new(member_item(), EPOCH, ALL_PARTITIONS, 5)])),
+        ("ack-reply", encode(Reply(Ack), 19, &[Answer::done(at(13), 0)])),
+        ("nak", encode(Request(Nak), 20, &[nak()])),
+        ("nak-reply", encode(Reply(Nak), 20, &[retried()])),
+        ("nak-again", encode(Request(Nak), 21, &[nak()])),
+        ("nak-again-reply", encode(Reply(Nak), 21, &[Answer::parked(delayed(15), 2)])),
     ]
 }
 
@@ -203,31 +186,28 @@ fn managing() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         (
             "list-dead-letters",
-            encode(FrameKind::ListDeadLetters, 22, &[DeadLetterItem::page(GROUP, 0, 100)]),
+            encode(Request(ListDeadLetters), 22, &[DeadLetterItem::page(GROUP, 0, 100)]),
         ),
-        ("list-dead-letters-reply", encode(FrameKind::ListDeadLettersReply, 22, &[dead_letter()])),
-        ("list-groups", encode(FrameKind::ListGroups, 23, &[GroupNameItem::new(GroupName::NONE)])),
-        ("list-groups-reply", encode(FrameKind::ListGroupsReply, 23, &[group_reply])),
-        ("list-members", encode(FrameKind::ListMembers, 24, &[GroupNameItem::new(orders())])),
-        ("list-members-reply", encode(FrameKind::ListMembersReply, 24, &[member_reply()])),
-        ("redrive", encode(FrameKind::Redrive, 25, &[DeadLetterItem::new(GROUP, 6)])),
-        ("redrive-reply", encode(FrameKind::RedriveReply, 25, &[done(16)])),
-        ("fetch-redriven", encode(FrameKind::Fetch, 26, &[fetch])),
+        ("list-dead-letters-reply", encode(Reply(ListDeadLetters), 22, &[dead_letter()])),
+        ("list-groups", encode(Request(ListGroups), 23, &[GroupNameItem::new(GroupName::NONE)])),
+        ("list-groups-reply", encode(Reply(ListGroups), 23, &[group_reply])),
+        ("list-members", encode(Request(ListMembers), 24, &[GroupNameItem::new(orders())])),
+        ("list-members-reply", encode(Reply(ListMembers), 24, &[member_reply()])),
+        ("redrive", encode(Request(Redrive), 25, &[DeadLetterItem::new(GROUP, 6)])),
+        ("redrive-reply", encode(Reply(Redrive), 25, &[done(16)])),
+        ("fetch-redriven", encode(Request(Fetch), 26, &[fetch])),
         ("fetch-redriven-reply", delivery(26, header(delayed(16), 1), &[redriven])),
-        (
-            "drop-dead-letter",
-            encode(FrameKind::DropDeadLetter, 27, &[DeadLetterItem::new(GROUP, 6)]),
-        ),
-        ("drop-dead-letter-reply", encode(FrameKind::DropDeadLetterReply, 27, &[done(17)])),
-        ("seek-group", encode(FrameKind::SeekGroup, 28, &[JoinOrSeekItem::new(orders(), 4)])),
+        ("drop-dead-letter", encode(Request(DropDeadLetter), 27, &[DeadLetterItem::new(GROUP, 6)])),
+        ("drop-dead-letter-reply", encode(Reply(DropDeadLetter), 27, &[done(17)])),
+        ("seek-group", encode(Request(SeekGroup), 28, &[JoinOrSeekItem::new(orders(), 4)])),
         (
             "seek-group-reply",
-            encode(FrameKind::SeekGroupReply, 28, &[Answer::group_info(delayed(18), GROUP, 4, 0)]),
+            encode(Reply(SeekGroup), 28, &[Answer::group_info(delayed(18), GROUP, 4, 0)]),
         ),
-        ("leave", encode(FrameKind::Leave, 29, &[member_item()])),
-        ("leave-reply", encode(FrameKind::LeaveReply, 29, &[done(19)])),
-        ("remove-group", encode(FrameKind::RemoveGroup, 30, &[GroupNameItem::new(orders())])),
-        ("remove-group-reply", encode(FrameKind::RemoveGroupReply, 30, &[done(20)])),
+        ("leave", encode(Request(Leave), 29, &[member_item()])),
+        ("leave-reply", encode(Reply(Leave), 29, &[done(19)])),
+        ("remove-group", encode(Request(RemoveGroup), 30, &[GroupNameItem::new(orders())])),
+        ("remove-group-reply", encode(Reply(RemoveGroup), 30, &[done(20)])),
     ]
 }
 

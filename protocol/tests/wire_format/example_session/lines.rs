@@ -1,16 +1,17 @@
 //! The last part of the example: a user joins a line, waits, and gets a ticket. This file has the
 //! frames as values. `lines_bytes.rs` has their bytes.
 
+use sluice_protocol::Answer;
 use sluice_protocol::line::order::{self, Bytes32, EARLY_END};
 use sluice_protocol::line::{
     Beacon, BeaconSource, BeaconValueItem, ClaimItem, FULL_TURNOUT_PPM, JoinLineItem, LINE_KEY_ID,
     LineAnnouncement, LineChange, LinePhase, LineReply, LineSettings, LineView, Place, PlaceClaims,
     PlaceTextError, PutLineItem, SignedReply, TierProgress, WaitStage,
 };
+use sluice_protocol::operation::Operation;
 use sluice_protocol::response::{self, LedgerPosition};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketKey};
-use sluice_protocol::{Answer, FrameKind};
 use zerocopy::{FromBytes, IntoBytes};
 
 use super::access::{Exchanges, first_item};
@@ -32,25 +33,25 @@ pub(super) fn example_frames() -> Vec<(String, Vec<u8>)> {
     let mut session = Exchanges { frames: Vec::new(), correlation: 52 };
     let changed =
         |index, time_ms| [Answer::done_without_event(LedgerPosition { index, time_ms }, true)];
-    session.add("put-line", FrameKind::PutLine, &[put(change())], &changed(40, NOON + 540));
+    session.add("put-line", Operation::PutLine, &[put(change())], &changed(40, NOON + 540));
     let joined = SignedReply::with_place(Answer::joined_line(JOINED, LINE_ID, 1, false), place());
     let join = JoinLineItem::new(sale(), ANNA, 0);
-    session.add("join-line", FrameKind::JoinLine, &[join], &[joined]);
+    session.add("join-line", Operation::JoinLine, &[join], &[joined]);
     let value = [BeaconValueItem { name: sale(), value: beacon_value() }];
     let answer = changed(130, NOON + 90_500);
-    session.add("put-beacon-value", FrameKind::PutBeaconValue, &value, &answer);
+    session.add("put-beacon-value", Operation::PutBeaconValue, &value, &answer);
 
     let claim = [ClaimItem::new(sale(), ANNA, 2, place())];
     let waiting = SignedReply::from(Answer::waiting_in_line(WaitStage::Applicant, 0, 10_000));
-    session.add("claim-ticket", FrameKind::ClaimTicket, &claim, &[waiting]);
+    session.add("claim-ticket", Operation::ClaimTicket, &claim, &[waiting]);
     let done = Answer::done(LedgerPosition { index: 170, time_ms: START_MS + 1000 }, 0);
     let line = LineReply::new(done, Some(&view()));
-    session.add("query-line", FrameKind::QueryLine, &[sale()], &[line]);
+    session.add("query-line", Operation::QueryLine, &[sale()], &[line]);
     let admitted = Answer::admitted(WAVE_END, LINE_ID, 0, 2, LATEST_MS);
     let admitted = SignedReply::with_ticket(admitted, ticket());
-    session.add("claim-ticket-again", FrameKind::ClaimTicket, &claim, &[admitted]);
+    session.add("claim-ticket-again", Operation::ClaimTicket, &claim, &[admitted]);
     let answer = changed(181, WAVE_END.time_ms + 1);
-    session.add("remove-line", FrameKind::RemoveLine, &[sale()], &answer);
+    session.add("remove-line", Operation::RemoveLine, &[sale()], &answer);
     session.frames
 }
 

@@ -1,8 +1,10 @@
 //! The first half of the example: a shop connects, creates a product, sells it, and changes its
 //! stock. This file has the frames as values. `example_session.rs` has their bytes.
 
+use sluice_protocol::FrameType::{Reply, Request};
 use sluice_protocol::cart::attempt_id;
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::{
     self, ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem,
     StockChangeItem,
@@ -11,7 +13,7 @@ use sluice_protocol::response::{
     self, Answer, LedgerPosition, ProductRecord, ProductReply, ProductView, ReservationReply,
     ReservationState, ReservationView, Status,
 };
-use sluice_protocol::{ClusterId, FaultCode, FrameKind, NodeId, PROTOCOL_VERSION_MAX, ProductId};
+use sluice_protocol::{ClusterId, FaultCode, FrameType, NodeId, PROTOCOL_VERSION_MAX, ProductId};
 
 use super::{
     ANNA, ANNAS, CLEOS, DAMAGE, DELIVERY, HOLD_MS, NOON, SHOES, at, body_of, encode, frame,
@@ -61,11 +63,11 @@ pub(super) fn greetings() -> Vec<(&'static str, Vec<u8>)> {
     welcome().encode(&mut welcome_body);
     fault().encode(&mut fault_body);
     vec![
-        ("hello", frame(FrameKind::Hello, 0, 0, 0, 0, &hello_body)),
-        ("welcome", frame(FrameKind::Welcome, 0, 0, 0, 0, &welcome_body)),
-        ("ping", frame(FrameKind::Ping, PROTOCOL_VERSION_MAX, 0, 0, 1, &[])),
-        ("pong", frame(FrameKind::Pong, PROTOCOL_VERSION_MAX, 0, 0, 1, &[])),
-        ("fault", frame(FrameKind::Fault, 0, 0, 0, 0, &fault_body)),
+        ("hello", frame(FrameType::Hello, 0, 0, 0, 0, &hello_body)),
+        ("welcome", frame(FrameType::Welcome, 0, 0, 0, 0, &welcome_body)),
+        ("ping", frame(Request(Operation::Ping), PROTOCOL_VERSION_MAX, 0, 0, 1, &[])),
+        ("pong", frame(Reply(Operation::Ping), PROTOCOL_VERSION_MAX, 0, 0, 1, &[])),
+        ("fault", frame(FrameType::Fault, 0, 0, 0, 0, &fault_body)),
     ]
 }
 
@@ -95,33 +97,47 @@ pub(super) fn sale() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         (
             "put-product",
-            encode(FrameKind::PutProduct, 2, &[PutProductItem::new(SHOES, Some(3), terms())]),
+            encode(
+                Request(Operation::PutProduct),
+                2,
+                &[PutProductItem::new(SHOES, Some(3), terms())],
+            ),
         ),
-        ("put-product-reply", encode(FrameKind::PutProductReply, 2, &[Answer::done(at(2), 2)])),
-        ("confirm", encode(FrameKind::Confirm, 5, &[ReservationIdItem::new(ANNAS)])),
-        ("confirm-reply", encode(FrameKind::ConfirmReply, 5, &[Answer::confirmed(at(5), 5)])),
-        ("cancel", encode(FrameKind::Cancel, 6, &[ReservationIdItem::with_reason(CLEOS, 17)])),
-        ("cancel-reply", encode(FrameKind::CancelReply, 6, &[Answer::cancelled(at(6), 6)])),
+        ("put-product-reply", encode(Reply(Operation::PutProduct), 2, &[Answer::done(at(2), 2)])),
+        ("confirm", encode(Request(Operation::Confirm), 5, &[ReservationIdItem::new(ANNAS)])),
+        ("confirm-reply", encode(Reply(Operation::Confirm), 5, &[Answer::confirmed(at(5), 5)])),
+        (
+            "cancel",
+            encode(Request(Operation::Cancel), 6, &[ReservationIdItem::with_reason(CLEOS, 17)]),
+        ),
+        ("cancel-reply", encode(Reply(Operation::Cancel), 6, &[Answer::cancelled(at(6), 6)])),
         (
             "give-up-attempt",
-            encode(FrameKind::GiveUpAttempt, 7, &[ReservationIdItem::new(attempt_id(0xb2))]),
+            encode(
+                Request(Operation::GiveUpAttempt),
+                7,
+                &[ReservationIdItem::new(attempt_id(0xb2))],
+            ),
         ),
         (
             "give-up-attempt-reply",
-            encode(FrameKind::GiveUpAttemptReply, 7, &[Answer::tombstone(at(7))]),
+            encode(Reply(Operation::GiveUpAttempt), 7, &[Answer::tombstone(at(7))]),
         ),
         (
             "query-reservation",
-            encode(FrameKind::QueryReservation, 8, &[ReservationIdItem::new(ANNAS)]),
+            encode(Request(Operation::QueryReservation), 8, &[ReservationIdItem::new(ANNAS)]),
         ),
         (
             "query-reservation-reply",
-            encode(FrameKind::QueryReservationReply, 8, &[read_reservation()]),
+            encode(Reply(Operation::QueryReservation), 8, &[read_reservation()]),
         ),
-        ("query-product", encode(FrameKind::QueryProduct, 9, &[ProductIdItem::new(SHOES)])),
+        (
+            "query-product",
+            encode(Request(Operation::QueryProduct), 9, &[ProductIdItem::new(SHOES)]),
+        ),
         (
             "query-product-reply",
-            encode(FrameKind::QueryProductReply, 9, &[read_product(at(7), shoes(3, 2, false))]),
+            encode(Reply(Operation::QueryProduct), 9, &[read_product(at(7), shoes(3, 2, false))]),
         ),
     ]
 }
@@ -139,19 +155,29 @@ fn read_product(at: LedgerPosition, view: ProductView) -> ProductReply {
 
 pub(super) fn stock_keeping() -> Vec<(&'static str, Vec<u8>)> {
     vec![
-        ("restock", encode(FrameKind::Restock, 10, &[StockChangeItem::new(DELIVERY, SHOES, 5)])),
-        ("restock-reply", encode(FrameKind::RestockReply, 10, &[Answer::done(at(8), 7)])),
-        ("write-off", encode(FrameKind::WriteOff, 11, &[StockChangeItem::new(DAMAGE, SHOES, 7)])),
-        ("write-off-reply", encode(FrameKind::WriteOffReply, 11, &[Answer::done(at(9), 8)])),
-        ("seal", encode(FrameKind::Seal, 12, &[ProductIdItem::new(SHOES)])),
-        ("seal-reply", encode(FrameKind::SealReply, 12, &[Answer::done(at(10), 9)])),
+        (
+            "restock",
+            encode(Request(Operation::Restock), 10, &[StockChangeItem::new(DELIVERY, SHOES, 5)]),
+        ),
+        ("restock-reply", encode(Reply(Operation::Restock), 10, &[Answer::done(at(8), 7)])),
+        (
+            "write-off",
+            encode(Request(Operation::WriteOff), 11, &[StockChangeItem::new(DAMAGE, SHOES, 7)]),
+        ),
+        ("write-off-reply", encode(Reply(Operation::WriteOff), 11, &[Answer::done(at(9), 8)])),
+        ("seal", encode(Request(Operation::Seal), 12, &[ProductIdItem::new(SHOES)])),
+        ("seal-reply", encode(Reply(Operation::Seal), 12, &[Answer::done(at(10), 9)])),
         (
             "list-products",
-            encode(FrameKind::ListProducts, 13, &[ListProductsItem::new(ProductId(0), 100)]),
+            encode(
+                Request(Operation::ListProducts),
+                13,
+                &[ListProductsItem::new(ProductId(0), 100)],
+            ),
         ),
         (
             "list-products-reply",
-            encode(FrameKind::ListProductsReply, 13, &[read_product(at(10), shoes(1, 0, true))]),
+            encode(Reply(Operation::ListProducts), 13, &[read_product(at(10), shoes(1, 0, true))]),
         ),
     ]
 }

@@ -4,47 +4,49 @@
 //! Deliberately not here: signatures (`tickets.rs`), and names and numbers that only the ledger
 //! refuses.
 
+use sluice_protocol::FrameType::{Reply, Request};
 use sluice_protocol::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
 use sluice_protocol::cart::{CartItem, TicketCartItem};
 use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_NAME_MAX};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::parse_items;
 use sluice_protocol::response::{self, ProductReply};
 use sluice_protocol::sale::{
     PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply,
 };
 use sluice_protocol::tier::{PutTierItem, TierReply};
-use sluice_protocol::{DecodeError, FrameKind};
+use sluice_protocol::{DecodeError, FrameType};
 
 use super::assert_truncated_is_rejected;
 use super::consumers::{self, assert_only_reserved_rejected, parse_rows};
 
 /// Reads the body according to the kind of the frame, and calls the accessors that interpret its
 /// bytes. It passes all other kinds to [`consumers::read`].
-pub(super) fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
+pub(super) fn read(kind: FrameType, body: &[u8]) -> Result<(), DecodeError> {
     match kind {
-        FrameKind::PutSale => {
+        Request(Operation::PutSale) => {
             for item in parse_items::<PutSaleItem>(body)? {
                 assert_eq!(PutSaleItem::new(item.name, item.change()).change(), item.change());
             }
         }
-        FrameKind::OpenSale | FrameKind::CloseSale | FrameKind::RemoveSale => {
+        Request(Operation::OpenSale | Operation::CloseSale | Operation::RemoveSale) => {
             for name in parse_items::<SaleName>(body)? {
                 assert_eq!(name.is_valid(), SaleName::new(name.as_str()) == Some(*name));
             }
         }
-        FrameKind::ListSalesReply => {
+        Reply(Operation::ListSales) => {
             for view in parse_rows::<SaleReply>(body).iter().map(SaleReply::view) {
                 assert!(view.keys.len() <= SALE_KEYS_MAX);
                 assert!(view.name.as_str().len() <= SALE_NAME_MAX);
             }
         }
-        FrameKind::ListTiersReply => {
+        Reply(Operation::ListTiers) => {
             for view in parse_rows::<TierReply>(body).iter().map(TierReply::view) {
                 assert!(view.free(0) <= view.terms.set_aside);
             }
         }
-        FrameKind::ListBansReply => drop(parse_rows::<BanReply>(body)),
-        FrameKind::ListSaleProductsReply => drop(parse_rows::<ProductReply>(body)),
+        Reply(Operation::ListBans) => drop(parse_rows::<BanReply>(body)),
+        Reply(Operation::ListSaleProducts) => drop(parse_rows::<ProductReply>(body)),
         _ => return consumers::read(kind, body),
     }
     Ok(())

@@ -4,6 +4,7 @@
 //! Deliberately not here: headers, counts and lengths, which `malformed.rs` tests for all kinds of
 //! frames; and names and numbers that only the ledger refuses.
 
+use sluice_protocol::FrameType::{Reply, Request};
 use sluice_protocol::consumer_request::{
     AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem, QueryStreamItem,
 };
@@ -12,60 +13,58 @@ use sluice_protocol::consumer_response::{
 };
 use sluice_protocol::event::{EventRecord, partition_of};
 use sluice_protocol::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::{self, RequestItem};
 use sluice_protocol::response::{self, Answer};
-use sluice_protocol::{DecodeError, FrameKind, FrameType};
+use sluice_protocol::{DecodeError, FrameType};
 use zerocopy::FromBytes;
 
 use super::assert_truncated_is_rejected;
 
 /// Reads the body according to the kind of the frame, and calls the accessors of the items. Any
-/// other request is parsed by its declaration, and any other reply as a list of [`Answer`]s.
-pub(super) fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
+/// other request is parsed by its declaration, and a reply of [`Answer`]s as their list.
+pub(super) fn read(kind: FrameType, body: &[u8]) -> Result<(), DecodeError> {
     match kind {
-        FrameKind::PutGroup => {
+        Request(Operation::PutGroup) => {
             let items = request::parse_items::<PutGroupItem>(body)?;
             items.iter().for_each(|item| {
                 drop((item.name().to_string(), item.name().is_valid(), item.settings()));
             });
         }
-        FrameKind::RemoveGroup | FrameKind::ListGroups | FrameKind::ListMembers => {
+        Request(Operation::RemoveGroup | Operation::ListGroups | Operation::ListMembers) => {
             let items = request::parse_items::<GroupNameItem>(body)?;
             items.iter().for_each(|item| drop((item.name().to_string(), item.name().is_valid())));
         }
-        FrameKind::Nak => request::parse_items::<NakItem>(body)?
+        Request(Operation::Nak) => request::parse_items::<NakItem>(body)?
             .iter()
             .for_each(|item| call_accessors(&item.event)),
-        FrameKind::ListDeadLetters
-        | FrameKind::Redrive
-        | FrameKind::DropDeadLetter
-        | FrameKind::QueryQueuePosition => {
+        Request(Operation::ListDeadLetters | Operation::Redrive)
+        | Request(Operation::DropDeadLetter | Operation::QueryQueuePosition) => {
             let items = request::parse_items::<DeadLetterItem>(body)?;
             assert!(items.iter().all(|item| partition_of(item.product()) < u64::BITS));
         }
-        FrameKind::ListGroupsReply => {
+        Reply(Operation::ListGroups) => {
             for item in parse_rows::<GroupReply>(body) {
                 assert!(GroupView::from(item.record).name.as_str().len() <= 32);
             }
         }
-        FrameKind::ListMembersReply => drop(parse_rows::<MemberReply>(body)),
-        FrameKind::ListDeadLettersReply => {
+        Reply(Operation::ListMembers) => drop(parse_rows::<MemberReply>(body)),
+        Reply(Operation::ListDeadLetters) => {
             parse_rows::<DeadLetterReply>(body).iter().for_each(|item| call_accessors(&item.event));
         }
-        FrameKind::FetchReply => {
+        Reply(Operation::Fetch) => {
             // The header check has rejected frames without items.
             let Ok((_, events)) = DeliveryHeader::ref_from_prefix(body) else { return Ok(()) };
             parse_rows::<EventRecord>(events).iter().for_each(call_accessors);
         }
-        _ => match kind.into() {
-            FrameType::Request(operation) => {
-                for item in body.chunks(operation.declaration().item_len) {
-                    RequestItems::parse(operation, item)?;
-                }
+        Request(operation) => {
+            for item in body.chunks(operation.declaration().item_len) {
+                RequestItems::parse(operation, item)?;
             }
-            _ => drop(parse_rows::<Answer>(body)),
-        },
+        }
+        _ if kind.item_len() == Some(size_of::<Answer>()) => drop(parse_rows::<Answer>(body)),
+        _ => {}
     }
     Ok(())
 }

@@ -3,38 +3,40 @@
 //!
 //! Deliberately not here: numbers that only the ledger refuses.
 
+use sluice_protocol::FrameType::{Reply, Request};
 use sluice_protocol::limits::LINE_TIERS_MAX;
 use sluice_protocol::line::{
     BeaconValueItem, ClaimItem, JoinLineItem, LinePhase, LineReply, PutLineItem, SignedReply,
 };
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::parse_items;
-use sluice_protocol::{DecodeError, FrameKind};
+use sluice_protocol::{DecodeError, FrameType};
 
 use super::consumers::{assert_only_reserved_rejected, parse_rows};
 use super::{access, assert_truncated_is_rejected};
 
 /// Reads the body according to the kind of the frame, and calls the accessors that interpret its
 /// bytes. It passes all other kinds to [`access::read`].
-pub(super) fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
+pub(super) fn read(kind: FrameType, body: &[u8]) -> Result<(), DecodeError> {
     match kind {
-        FrameKind::PutLine => {
+        Request(Operation::PutLine) => {
             for item in parse_items::<PutLineItem>(body)? {
                 let (name, change) = (item.name, item.change());
                 let again = PutLineItem::new(name, change, item.signing_key, item.ordering_key);
                 assert_eq!(again.change(), change);
             }
         }
-        FrameKind::ClaimTicket => {
+        Request(Operation::ClaimTicket) => {
             for item in parse_items::<ClaimItem>(body)? {
                 drop((format!("{item:?}"), item.place.is_well_formed()));
             }
         }
-        FrameKind::QueryLineReply => {
+        Reply(Operation::QueryLine) => {
             for view in parse_rows::<LineReply>(body).iter().filter_map(LineReply::view) {
                 assert!(view.tiers.len() <= LINE_TIERS_MAX);
             }
         }
-        FrameKind::JoinLineReply | FrameKind::ClaimTicketReply => {
+        Reply(Operation::JoinLine | Operation::ClaimTicket) => {
             for reply in parse_rows::<SignedReply>(body) {
                 let _ =
                     (reply.place().claims(), reply.ticket().claims(), reply.answer.wait_stage());

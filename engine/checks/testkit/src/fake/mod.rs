@@ -341,7 +341,7 @@ async fn listen(listener: TcpListener, server: Arc<FakeServerState>) {
 async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> Option<(Header, Vec<u8>)> {
     let mut bytes = vec![0; HEADER_LEN];
     stream.read_exact(&mut bytes).await.ok()?;
-    let header = Header::parse(&bytes, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+    let header = Header::parse(&bytes).unwrap().unwrap();
     bytes.resize(header.frame_len(), 0);
     stream.read_exact(&mut bytes[HEADER_LEN..]).await.ok()?;
     header.check_body(&bytes).unwrap();

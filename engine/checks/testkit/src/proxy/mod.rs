@@ -12,7 +12,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-use sluice_protocol::PROTOCOL_VERSION_MAX;
 use sluice_protocol::header::Header;
 
 use self::connection::ProxyConnection;
@@ -168,7 +167,7 @@ impl ProxyRoute {
 /// # Panics
 /// If the bytes do not start with a frame.
 pub fn frame_len(bytes: &[u8]) -> Option<usize> {
-    let header = Header::parse(bytes, PROTOCOL_VERSION_MAX).expect("the header is valid")?;
+    let header = Header::parse(bytes).expect("the header is valid")?;
     Some(header.frame_len())
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, CountEffect, FrameKind, Product, ProductId, ProductTerms, TermsChange,
+    Client, CountEffect, Operation, Product, ProductId, ProductTerms, TermsChange,
 };
 use sluice_protocol::stock::CountItem;
 use sluice_stock_file::FILE_PRODUCTS_MAX;
@@ -111,7 +111,7 @@ pub(super) async fn check_room(
     // No product has the number 0. But a leader that is short of memory refuses the request.
     match client.preview_counts(&[CountItem::preview(ProductId(0), 0, 0)]).await.remove(0) {
         Ok(_) => check_ledger_size(client, new_products).await,
-        Err(error) => Err(CommandError::from(error).naming_limit(FrameKind::Restock)),
+        Err(error) => Err(CommandError::from(error).naming_limit(Operation::Restock)),
     }
 }
 

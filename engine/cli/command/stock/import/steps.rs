@@ -5,7 +5,7 @@
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, Count, CountEffect, Error, FrameKind, ProductId, ProductKey, ProductPut,
+    Client, Count, CountEffect, Error, Operation, ProductId, ProductKey, ProductPut,
 };
 use sluice_stock_file::{RowRemarks, StockRow};
 
@@ -56,9 +56,9 @@ pub(super) async fn apply(
             OpenStep { row, known, units, effect, id, is_refused: false }
         });
         let mut open: Vec<OpenStep<'_>> = open.collect();
-        sender.create(&mut open).await.map_err(at_limit(FrameKind::PutProduct))?;
+        sender.create(&mut open).await.map_err(at_limit(Operation::PutProduct))?;
         sender.set_terms(&mut open).await?;
-        sender.set_counts(&mut open, attempt).await.map_err(at_limit(FrameKind::Restock))?;
+        sender.set_counts(&mut open, attempt).await.map_err(at_limit(Operation::Restock))?;
         progress.advance(open.len());
     }
     Ok(sender.result)
@@ -144,7 +144,7 @@ fn select<'a, 'b>(
 }
 
 /// The usual messages concern one request, and their advice does not fit an import.
-pub(super) fn at_limit(request: FrameKind) -> impl Fn(Error) -> CommandError {
+pub(super) fn at_limit(request: Operation) -> impl Fn(Error) -> CommandError {
     move |error| match error {
         Error::Unresolved { .. } => Error::Unanswered.into(),
         error => CommandError::from(error).reworded("full", Error::full_explanation(request)),

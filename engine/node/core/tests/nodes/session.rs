@@ -87,7 +87,7 @@ fn outgoing_frames(session: &mut ServerSession) -> Vec<(FrameType, u64, Vec<u8>)
     let mut frames = Vec::new();
     let mut bytes = session.outgoing();
     let all = bytes.len();
-    while let Some(header) = Header::parse(bytes, VERSION).expect("a valid header") {
+    while let Some(header) = Header::parse(bytes).expect("a valid header") {
         let (frame, rest) = bytes.split_at(header.frame_len());
         header.check_body(frame).expect("a valid body");
         frames.push((header.kind, header.correlation, frame[HEADER_LEN..].to_vec()));
@@ -366,7 +366,7 @@ fn reply_body(version: u8, operation: Operation, reply: &ReplyItems) -> Vec<u8> 
     let seen = events(&mut session, &[hello_with(1, version), request].concat());
     assert_eq!(seen[1], format!("{operation:?} #7 of 1"));
     session.send_reply(operation, 7, reply);
-    let header = Header::parse(session.outgoing(), version).unwrap().unwrap();
+    let header = Header::parse(session.outgoing()).unwrap().unwrap();
     header.check_body(session.outgoing()).unwrap();
     assert_eq!((header.kind, header.version), (Reply(operation), version));
     assert_eq!(session.in_flight_cost(), RequestCost::default());
@@ -390,7 +390,7 @@ fn the_row_of_each_refusal_is_its_answer_and_zeros() {
     for &operation in Operation::ALL.iter().filter(|operation| **operation != Ping) {
         let mut row = Answer::busy(1).as_bytes().to_vec();
         row.resize(operation.declaration().row_len, 0);
-        for version in operation.declaration().since.max(OLDEST_VERSION)..=VERSION {
+        for version in OLDEST_VERSION..=VERSION {
             let refusal = ReplyItems::Answers(vec![Answer::busy(1)]);
             assert_eq!(reply_body(version, operation, &refusal), row, "{operation:?}");
         }

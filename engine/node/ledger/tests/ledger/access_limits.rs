@@ -18,7 +18,7 @@ use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SaleName, Sale
 use sluice_protocol::ticket::{KeySecret, TicketKey};
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{
-    Answer, FrameKind, FrameType, ProductId, RefusedField, ReservationState, Status, UserId,
+    Answer, FrameType, ProductId, RefusedField, ReservationState, Status, UserId,
 };
 
 use crate::ledger_support::commands::{SALES_FORMAT, entry_at, put_command, reserve_command};
@@ -85,7 +85,7 @@ fn the_numbers_of_sales_products_and_tiers_are_limited() {
 
 #[test]
 fn the_largest_frames_fit_into_an_entry() {
-    let most = |kind: FrameKind| kind.item_count_range().1;
+    let most = |kind: Operation| kind.declaration().items_max;
     let claim =
         ClaimCommand { name: name("a"), line_id: 1, user: 1, position: 1, quantity: 1, tier: 0 };
     let items_max = |operation| FrameType::Request(operation).item_count_range().1;
@@ -98,15 +98,15 @@ fn the_largest_frames_fit_into_an_entry() {
     for batch in [
         CommandBatch::Cart(vec![cart(0); items_max(Operation::HoldPurchase)]),
         CommandBatch::Cart(vec![cart(1); items_max(Operation::HoldPurchaseWithTicket)]),
-        CommandBatch::Sales(vec![add_product(1); most(FrameKind::RemoveSaleProduct)]),
-        CommandBatch::AddBan(vec![AddBanItem::new(UserId(1), CANCELS); most(FrameKind::AddBan)]),
-        CommandBatch::RemoveBan(vec![1; most(FrameKind::RemoveBan)]),
+        CommandBatch::Sales(vec![add_product(1); most(Operation::RemoveSaleProduct)]),
+        CommandBatch::AddBan(vec![AddBanItem::new(UserId(1), CANCELS); most(Operation::AddBan)]),
+        CommandBatch::RemoveBan(vec![1; most(Operation::RemoveBan)]),
         CommandBatch::JoinLine(vec![
             JoinLineItem::new(name("a"), UserId(1), 0);
-            most(FrameKind::JoinLine)
+            most(Operation::JoinLine)
         ]),
-        CommandBatch::Claim(vec![claim; most(FrameKind::ClaimTicket)]),
-        CommandBatch::Wish(vec![wish_command(claim, &[]); most(FrameKind::ClaimTicket)]),
+        CommandBatch::Claim(vec![claim; most(Operation::ClaimTicket)]),
+        CommandBatch::Wish(vec![wish_command(claim, &[]); most(Operation::ClaimTicket)]),
     ] {
         let predicted_len = empty + batch.encoded_len();
         assert_eq!(entry_at(1000, vec![batch]).encode().len(), predicted_len);

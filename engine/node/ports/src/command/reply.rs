@@ -19,7 +19,7 @@ use sluice_json::views::{
 };
 use sluice_protocol::operation::Operation;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
-use sluice_protocol::{Answer, FrameKind, RefusedField};
+use sluice_protocol::{Answer, RefusedField};
 use sluice_support::PurchaseExplanation;
 
 use super::drop_plan::DropPlanJson;
@@ -147,8 +147,7 @@ impl AdapterReply {
         // Products and groups are never forgotten, so waiting does not help.
         let is_permanent = matches!(operation, Operation::PutProduct | Operation::PutGroup);
         let status = if is_permanent { ReportStatus::Full } else { ReportStatus::Unavailable };
-        let request = FrameKind::from_byte(operation as u8).unwrap_or(FrameKind::Restock);
-        let detail = Error::full_explanation(request);
+        let detail = Error::full_explanation(operation);
         match operation {
             // A buyer waits for this answer.
             Operation::HoldPurchase => for_buyer(refusal(ReportStatus::Full).detail(detail)).into(),

@@ -76,7 +76,7 @@ pub(super) async fn probe_client_port(address: &str) -> io::Result<Occupant> {
     let not_sluice = |_| io::Error::other("another program answers");
     let mut head = [0; HEADER_LEN];
     stream.read_exact(&mut head).await?;
-    let header = Header::parse(&head, version).map_err(not_sluice)?.expect("the header is whole");
+    let header = Header::parse(&head).map_err(not_sluice)?.expect("the header is whole");
     let mut body = vec![0; header.length as usize];
     stream.read_exact(&mut body).await?;
     if header.kind == FrameType::Welcome {

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use futures_util::future::try_join_all;
 use sluice_client::{
-    Client, Error, FrameKind, Product, ProductAvailability, ProductId, ProductKey, ReservationKey,
+    Client, Error, Operation, Product, ProductAvailability, ProductId, ProductKey, ReservationKey,
     ReservationState, UserId,
 };
 use sluice_protocol::limits::ITEMS_MAX;
@@ -123,7 +123,7 @@ impl MovePlan<'_> {
         // memory is short.
         let probe = [BuyerItem::new(ProductId(0), UserId(0), 0, 0)];
         let result = client.import_buyers(&probe).await.remove(0);
-        result.map(drop).map_err(|error| CommandError::from(error).naming_limit(FrameKind::Restock))
+        result.map(drop).map_err(|error| CommandError::from(error).naming_limit(Operation::Restock))
     }
 
     pub(super) fn restock_id(&self, product: ProductId) -> ReservationKey {

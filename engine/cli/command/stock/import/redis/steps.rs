@@ -3,7 +3,7 @@
 
 use futures_util::future::join_all;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, Error, FrameKind, ProductId, ProductPut, StockChange, UserId};
+use sluice_client::{Client, Error, Operation, ProductId, ProductPut, StockChange, UserId};
 use sluice_protocol::Status;
 use sluice_protocol::limits::ITEMS_MAX;
 use sluice_protocol::stock::BuyerItem;
@@ -76,7 +76,7 @@ impl LoadedProducts<'_> {
                 let change = StockChange::new(id, step.units).with_key(plan.restock_id(id));
                 client.restock_with(change)
             });
-            check_all(&steps, join_all(restocks).await, FrameKind::Restock)?;
+            check_all(&steps, join_all(restocks).await, Operation::Restock)?;
             progress.advance(steps.len());
         }
         Ok(())
@@ -97,7 +97,7 @@ async fn put_products<'a>(
             Some(known) => ProductPut::existing(known.id).terms(plan.terms.0),
             None => ProductPut::new(&step.product, 0).terms(plan.terms.0),
         });
-        check_all(steps, client.put_products(&Vec::from_iter(puts)).await, FrameKind::PutProduct)?;
+        check_all(steps, client.put_products(&Vec::from_iter(puts)).await, Operation::PutProduct)?;
         let keys = Vec::from_iter(steps.iter().map(|step| step.product.clone()));
         for product in client.find_products(&keys).await? {
             let product = product.ok_or(Error::Unanswered)?;
@@ -116,7 +116,7 @@ async fn send_buyers(client: &Client, items: &mut Vec<BuyerItem>) -> Result<usiz
     while !items.is_empty() {
         let results = client.import_buyers(items).await;
         for (item, result) in std::mem::take(items).into_iter().zip(results) {
-            let answer = result.map_err(at_limit(FrameKind::Restock))?;
+            let answer = result.map_err(at_limit(Operation::Restock))?;
             if answer.status() != Some(Status::Done) {
                 let message = "another import or an operator has changed the products meanwhile: \
                     repeat the command to see their state";
@@ -132,7 +132,7 @@ async fn send_buyers(client: &Client, items: &mut Vec<BuyerItem>) -> Result<usiz
 fn check_all<O: Outcome>(
     steps: &[&MoveStep],
     results: Vec<Result<O, Error>>,
-    request: FrameKind,
+    request: Operation,
 ) -> Result<(), CommandError> {
     for (step, result) in steps.iter().zip(results) {
         let report = result.map_err(at_limit(request))?.report();

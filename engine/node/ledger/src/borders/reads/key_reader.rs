@@ -129,12 +129,6 @@ impl KeyReader {
         self.prefetch(&self.keys.tallies, holders.map(|holder| tally_key(scope, holder)));
     }
 
-    /// Does the same for [`Self::may_contain_sale_buyer`].
-    #[inline]
-    pub fn prefetch_sale_buyers(&self, sale: u64, users: impl Iterator<Item = u64>) {
-        self.prefetch(&self.keys.sale_buyers, users.map(|user| (user, sum_key(sale))));
-    }
-
     /// Does the same for [`Self::may_contain_buyer`].
     #[inline]
     pub fn prefetch_buyers(&self, slot: u32, users: impl Iterator<Item = u64>) {

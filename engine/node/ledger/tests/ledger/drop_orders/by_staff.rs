@@ -124,7 +124,7 @@ fn staff_pass_the_line_and_leave_exactly_the_promised_units() {
 }
 
 #[test]
-fn no_request_of_a_buyer_can_give_an_order_the_mark_and_older_readers_get_none() {
+fn no_request_of_a_buyer_can_give_an_order_the_mark() {
     let texts =
         TextList::from_iter([TextFields { payment: &staff_mark("a gift"), ..TextFields::NONE }]);
     let with_mark =
@@ -134,5 +134,4 @@ fn no_request_of_a_buyer_can_give_an_order_the_mark_and_older_readers_get_none()
     // A consumer returns the texts of an event with it. For a replacement with the mark, each port
     // demands `operate`.
     assert_eq!(of_others, [&Operation::ReplaceOrder, &Operation::Nak]);
-    assert!(texts.in_version(4).is_empty());
 }
