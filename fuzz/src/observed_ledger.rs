@@ -212,8 +212,8 @@ impl ObservedLedger {
             .any(|nth| effects.event_texts.get(nth).link().is_some())
             || payload.batches.iter().any(|batch| is_basket(batch) || is_payment(batch));
         let check_counts = |status: Status, is_change: fn(LedgerChange) -> bool| {
-            // An order has one answer for each item, and one event for each line. A payment can hold
-            // and cancel too.
+            // An order has one answer for each item, and one event for each line. A payment can
+            // hold and cancel too.
             if has_lines {
                 return;
             }

@@ -160,10 +160,7 @@ impl HoldDecider<'_> {
         if self.take_tokens(gate) || self.hold.is_retry {
             return Ok(HoldDecision::Propose);
         }
-        mutant!(GateRefuses => {
-            let state = self.scratch.demand.products[0].known_offer().state;
-            return Ok(self.refuse(state.shortage_answer(at)));
-        });
+        mutant!(GateRefuses => return Ok(self.refuse(Answer::insufficient(at, 0, 0, 0))));
         Ok(HoldDecision::Defer)
     }
 

@@ -457,7 +457,6 @@ pub(super) fn reconcile_tokens(
             }
         }
     }
-    mutant!(TokenNotReturned if answers.iter().any(|it| it.status() != Some(Status::Reserved))
-        => request.lent_tokens = Default::default());
+    mutant!(TokenNotReturned if answers.iter().any(Answer::is_failed_line) => return);
     request.lent_tokens.put_back(RETURN_STRIPE);
 }

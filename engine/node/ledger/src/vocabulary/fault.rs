@@ -143,7 +143,7 @@ mutants! {
     /// A late copy of a request undoes a newer cart.
     LateCopyUndoesCart = "late_copy_undoes_cart", Occurred;
     /// A cart that is refused loses its hold.
-    RefusedCartChanged = "refused_cart_changed", Occurred;
+    RefusalEndsHold = "refused_cart_changed", Occurred;
     /// A payment buys whatever its cart holds now.
     PaymentBuysOtherGoods = "payment_buys_other_goods", Occurred, Proves("checkers::payments");
     /// A second payment for a cart is taken for a repeat of the first.

@@ -119,7 +119,7 @@ impl Purchases<'_, '_> {
         let items = request.wanted_items(ticket == SingleUse::Spent);
         self.checkout().admit_order(order, &items, old, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
-            mutant!(RefusedCartChanged if !old.is_empty() => self.holds().cancel_hold(old[0].slot, 0));
+            mutant!(RefusalEndsHold if !old.is_empty() => self.holds().cancel_hold(old[0].slot, 0));
             return Err(OrderRefusal::Items(refusal));
         }
         let has_single_use_ticket = items.clone().any(|(_, _, it)| self.book().is_single_use(it));
