@@ -23,6 +23,9 @@ use sluice_storage::recovery::load_ledger;
 use sluice_storage::snapshot::SnapshotStore;
 use sluice_storage::wal::{Backend, LogOptions, LogStore};
 
+/// The format of the entries of 0.1.3. It is the last in which a put creates a sale.
+const OLDER_FORMAT: u8 = 6;
+
 /// The log of a stopped node, with the ledger to which it leads. Each method appends entries, and
 /// panics if the ledger refuses them. Items are written as `TEE=2 CAP`.
 pub struct OlderLog {
@@ -123,7 +126,7 @@ impl OlderLog {
             index: self.ledger.index() + 1,
             term: self.term,
             kind: EntryKind::Normal,
-            data: payload.encode().into(),
+            data: payload.encode_as(OLDER_FORMAT).into(),
         };
         let mut answers = CollectedAnswers::default();
         self.ledger.apply(entry.index, entry.term, &entry.data, &mut answers).unwrap();
