@@ -36,7 +36,7 @@ export interface ExchangeOptions extends CallOptions {
   user?: Name | undefined;
   /** Whether the old units leave the stock, instead of being sold again. */
   writeOff?: boolean | undefined;
-  /** Whether the new items may be of a sale that has closed. */
+  /** Whether the new items may be of a drop that has closed. */
   afterClosing?: boolean | undefined;
   /** Why staff pass the waiting room, the times, the quota and the limits, in up to 200 bytes. */
   staffReason?: string | undefined;
@@ -63,7 +63,7 @@ export interface TransferOptions extends CallOptions {
 export interface ListUserReservationsOptions extends CallOptions {
   /** The number of the product, or its name of up to 128 bytes, such as a SKU. */
   product?: Name | undefined;
-  /** Only the reservations in this state. `held` and `reserved` are the same. */
+  /** Only the items in this state. `reserved` is the same as `held`, and `confirmed` means sold. */
   state?: string | undefined;
   /** Only the products that share a limit for each user with this one. */
   limitOf?: string | undefined;
@@ -167,7 +167,7 @@ export interface SetReturnTermsOptions extends CallOptions {
 }
 
 export interface ListProductReservationsOptions extends CallOptions {
-  /** Only the reservations in this state. `held` and `reserved` are the same. */
+  /** Only the items in this state. `reserved` is the same as `held`, and `confirmed` means sold. */
   state?: string | undefined;
   /** How many entries one request fetches. */
   pageSize?: number | undefined;
@@ -235,7 +235,7 @@ export interface ClaimOptions extends CallOptions {
   quantity?: number | undefined;
   /** The wanted products. The units of the ticket are the first ones of this list. */
   items?: readonly Item[] | undefined;
-  /** Whether the user waits until the line has all items. */
+  /** Whether the user waits until the waiting room has all items. */
   all?: boolean | undefined;
 }
 
@@ -371,7 +371,7 @@ export abstract class Calls {
   }
 
   /**
-   * List the reservations of a user.
+   * List the ordered items of a user.
    * @param user The number of the user, or a name of up to 128 bytes.
    */
   listUserReservations(user: Name, options?: ListUserReservationsOptions): Listing<Reservation> {
@@ -532,7 +532,7 @@ export abstract class Calls {
   }
 
   /**
-   * List the reservations of a product.
+   * List the ordered items of a product.
    * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
    */
   listProductReservations(product: Name, options?: ListProductReservationsOptions): Listing<Reservation> {
@@ -541,8 +541,8 @@ export abstract class Calls {
   }
 
   /**
-   * Read the state of a drop or a sale, with its current and next slot, from the node's cache.
-   * `undefined` if it does not exist.
+   * Read the state of a drop, with its current and next slot, from the node's cache. `undefined` if
+   * it does not exist.
    * @param drop The name of the drop.
    */
   showDrop(drop: string, options?: CallOptions): Promise<DropState | undefined> {
@@ -576,15 +576,15 @@ export abstract class Calls {
   }
 
   /**
-   * Stop the new orders of a drop or a sale.
-   * @param drop The name of the drop or the sale.
+   * Stop the new orders of a drop.
+   * @param drop The name of the drop.
    */
   pauseDrop(drop: string, options?: PauseDropOptions): Promise<Answer> {
     return this.call(routes.PAUSE_DROP, { drop }, options);
   }
 
   /**
-   * End the pause of a drop or a sale.
+   * End the pause of a drop.
    * @param drop The name of the drop.
    */
   resumeDrop(drop: string, options?: CallOptions): Promise<Answer> {
@@ -675,7 +675,7 @@ export abstract class Calls {
   }
 
   /**
-   * Add a user to the line of a waiting room.
+   * Add a user to a waiting room.
    * @param sale The name of the drop.
    * @param user The number of the user, or a name of up to 128 bytes.
    */
@@ -694,8 +694,8 @@ export abstract class Calls {
   }
 
   /**
-   * Move the unused ticket of a line to a user, and return the ticket of this user.
-   * @param ticket The ticket of a line. It names the sale.
+   * Move the unused ticket of a waiting room to a user, and return the ticket of this user.
+   * @param ticket The ticket of a waiting room. It names the drop.
    * @param user The number of the user, or a name of up to 128 bytes.
    */
   bindTicket(ticket: string, user: Name, options?: CallOptions): Promise<Answer> {
@@ -724,7 +724,8 @@ export abstract class Calls {
   }
 
   /**
-   * Read the public state of a line from the cache of the node. `undefined` if it does not exist.
+   * Read the public state of a waiting room from the cache of the node. `undefined` if it does not
+   * exist.
    * @param sale The name of the drop.
    */
   showLine(sale: string, options?: CallOptions): Promise<Line | undefined> {
@@ -732,8 +733,8 @@ export abstract class Calls {
   }
 
   /**
-   * Read the public state of one line of a drop, also that of a later draw. `undefined` if it does
-   * not exist.
+   * Read the public state of one draw of a waiting room, also of a later one. `undefined` if it
+   * does not exist.
    * @param sale The name of the drop.
    * @param lineId The id from the answer to a join.
    */
@@ -742,7 +743,7 @@ export abstract class Calls {
   }
 
   /**
-   * Pass the value of the announced beacon to a line.
+   * Pass the value of the announced beacon to a waiting room.
    * @param sale The name of the drop.
    * @param value The value that the beacon's source has published.
    */

@@ -49,23 +49,23 @@ export interface Order {
   readonly sequence: bigint;
   /** The name or the number of the user. */
   readonly user: string;
-  /** Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund. */
+  /** Whether no payment, cancel or expiry can change the status. If not, cancel before a refund. */
   readonly final: boolean;
   /** The id of the order to which this item, this return or this cart belongs. */
   readonly order: string;
-  /** The version of the reservation: 1, or that of its last change. */
+  /** The version of the order: 1, or that of its last change. */
   readonly version: number;
   /** When the hold expires. */
   readonly deadlineMs?: number;
   /** A code that your application defines. */
   readonly reason?: number;
-  /** The note of the reservation, if it is UTF-8. */
+  /** The note of the order, if it is UTF-8. */
   readonly note?: string;
-  /** The note of the reservation in base64, if it is not UTF-8. */
+  /** The note of the order in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
   /** Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`. */
   readonly cause?: string;
-  /** The buyer keys of the reservation. */
+  /** The buyer keys of the order. */
   readonly keys?: readonly string[];
   /** The drop that has sold the units. */
   readonly drop?: string;
@@ -83,9 +83,9 @@ export interface Order {
   readonly staffReason?: string;
 }
 
-/** A reservation in a list. */
+/** An ordered item in a list. */
 export interface Reservation {
-  /** The id of the reservation: a text, or 32 hexadecimal digits. */
+  /** The id of the item: a text, or 32 hexadecimal digits. */
   readonly id: string;
   /** The sequence of the event. 0 = nothing had to change. */
   readonly sequence?: bigint;
@@ -103,13 +103,13 @@ export interface Reservation {
   readonly user?: string;
   /** A number of units. */
   readonly quantity?: number;
-  /** Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund. */
+  /** Whether no payment, cancel or expiry can change the status. If not, cancel before a refund. */
   readonly final?: boolean;
   /** What has happened and what to do, for people. */
   readonly detail?: string;
-  /** The note of the reservation, if it is UTF-8. */
+  /** The note of the order, if it is UTF-8. */
   readonly note?: string;
-  /** The note of the reservation in base64, if it is not UTF-8. */
+  /** The note of the order in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
   /** Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`. */
   readonly cause?: string;
@@ -121,7 +121,7 @@ export interface Reservation {
   readonly itemCount?: number;
   /** Whether other items of the order draw on these units. */
   readonly drawn?: boolean;
-  /** The version of the reservation: 1, or that of its last change. */
+  /** The version of the order: 1, or that of its last change. */
   readonly version?: number;
   /** The sold units that can still come back. */
   readonly returnable?: bigint;
@@ -129,7 +129,7 @@ export interface Reservation {
   readonly returned?: bigint;
   /** True if the ledger had no record of the returned order, and so could not check its items. */
   readonly unverified?: boolean;
-  /** The buyer keys of the reservation. */
+  /** The buyer keys of the order. */
   readonly keys?: readonly string[];
   /** True if space was short, so that an order with this id may have been forgotten early. */
   readonly forgottenEarly?: boolean;
@@ -208,11 +208,11 @@ export interface Availability {
   readonly closesMs?: number;
   /** The most units for one of them. 0 = only `sale_limit` applies. */
   readonly perUserLimit?: number;
-  /** The most units that one user may have of all products of its sale or drop. 0 = no limit. */
+  /** The most units that one user may have of all products of its drop. 0 = no limit. */
   readonly saleLimit?: number;
   /** The drop whose terms these are. */
   readonly drop?: string;
-  /** Otherwise its sale, if it has one. */
+  /** Otherwise its stored sale, if it has one. */
   readonly sale?: string;
   /** The drop, if it sells through a waiting room. Only `available` has it. */
   readonly room?: string;
@@ -264,9 +264,11 @@ export interface Product {
   readonly returned: bigint;
   /** The number of products on which it draws. They may allow fewer units than `free`. */
   readonly drawCount: number;
-  /** The most units that one user may have of all products of its sale. 0 = no limit. */
+  /** The most units that one user may have of all products of its stored sale. 0 = no limit. */
   readonly saleLimit: number;
-  /** What a new order meets instead, while a drop offers the product or its sale is paused. */
+  /**
+   * What a new order meets instead, while a drop offers the product or its stored sale is paused.
+   */
   readonly offer?: Availability;
 }
 
@@ -302,9 +304,9 @@ export interface Slot {
   readonly closesMs: number;
 }
 
-/** The public state of a drop or a sale. */
+/** The public state of a drop. */
 export interface DropState {
-  /** The name of the drop or the sale. */
+  /** The name of the drop. */
   readonly drop: string;
   /** `unscheduled`, `scheduled`, `presale`, `open`, `paused`, `closed` or `called_off`. */
   readonly state: string;
@@ -453,15 +455,15 @@ export interface SaleKey {
   readonly fingerprint: string;
 }
 
-/** The settings of a sale. */
+/** The times, the rates and the ticket keys of a drop. */
 export interface Sale {
-  /** The name of the sale. */
+  /** The name of the drop. */
   readonly sale: string;
   /** When selling starts. 2^64 - 1 = not scheduled. */
   readonly opensMs: number;
   /** When selling ends. 0 = never. */
   readonly closesMs: number;
-  /** Whether each reservation needs a ticket. */
+  /** Whether each hold needs a ticket. */
   readonly requiresTicket: boolean;
   /** The limit for each user. */
   readonly userRate: Rate;
@@ -491,11 +493,11 @@ export interface Ban {
   readonly sinceMs: number;
 }
 
-/** How far a line has called the users of one tier. */
+/** How far a waiting room has called the users of one tier. */
 export interface LineTier {
   /** The tier. 0 = users without a tier. */
   readonly tier: number;
-  /** The line has passed all positions below this one. */
+  /** The waiting room has passed all positions below this one. */
   readonly passedBelow: number;
   /** Users with a position below this one should claim now. */
   readonly calledBelow: number;
@@ -505,15 +507,15 @@ export interface LineTier {
   readonly turnoutPpm: number;
 }
 
-/** The public state of a line. */
+/** The public state of a waiting room. */
 export interface Line {
-  /** The name of the sale. */
+  /** The name of the drop. */
   readonly sale: string;
-  /** The id of the line. */
+  /** The id of the draw. */
   readonly lineId: bigint;
   /**
-   * What the line is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`, `all_taken`,
-   * `no_stock` or `closed`.
+   * What the waiting room is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`,
+   * `all_taken`, `no_stock` or `closed`.
    */
   readonly phase: string;
   /** The ledger time. */
@@ -558,7 +560,7 @@ export interface Line {
   readonly applicants: number;
   /** The valid, unused tickets. */
   readonly tickets: number;
-  /** All tickets that the line has issued. */
+  /** All tickets that the waiting room has issued in this draw. */
   readonly issued: number;
   /** The tickets that have held units. */
   readonly used: number;
@@ -566,7 +568,7 @@ export interface Line {
   readonly tiers: readonly LineTier[];
   /** The time for which an absent user keeps the place. */
   readonly absenceMs?: number;
-  /** Why the line stands still: `paused`, `shop_down` or `held_up`. */
+  /** Why the waiting room stands still: `paused`, `shop_down` or `held_up`. */
   readonly standstill?: string;
 }
 
@@ -612,19 +614,19 @@ export interface Event {
   readonly product: string;
   /** The name or the number of the user. */
   readonly user?: string;
-  /** The id of a reservation or of a stock change. The first stock of a product has none. */
+  /** The id of an ordered item or of a stock change. The first stock of a product has none. */
   readonly id?: string;
   /** A number of units. */
   readonly quantity?: bigint;
   /** When the hold expires. */
   readonly deadlineMs?: number;
-  /** The code with which the reservation was cancelled. */
+  /** The code with which the hold was cancelled. */
   readonly reason?: number;
-  /** The id of the line that the user has joined. With `cart`, it names no line. */
+  /** The id of the draw that the user has joined. With `cart`, it is not that of a waiting room. */
   readonly lineId?: bigint;
-  /** The note of the reservation, if it is UTF-8. */
+  /** The note of the order, if it is UTF-8. */
   readonly note?: string;
-  /** The note of the reservation in base64, if it is not UTF-8. */
+  /** The note of the order in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
   /**
    * `shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
@@ -665,11 +667,11 @@ export interface Event {
    * after a transfer nothing must be shipped.
    */
   readonly partOf?: string;
-  /** The buyer keys of the reservation. */
+  /** The buyer keys of the order. */
   readonly keys?: readonly string[];
   /**
-   * The periods in which the reservation counts towards limits that renew. The catch-up after a
-   * restore needs them.
+   * The periods in which the order counts towards limits that renew. The catch-up after a restore
+   * needs them.
    */
   readonly periods?: string;
   /**
@@ -747,7 +749,7 @@ export interface Answer {
   readonly status: Status;
   /** Whether the call has got what it asked for. */
   readonly ok: boolean;
-  /** The id of the reservation or the return. Empty if there is none. */
+  /** The id of the order or the return. Empty if there is none. */
   readonly id: string;
   /** The sequence of the event. 0 = nothing had to change. */
   readonly sequence?: bigint;
@@ -771,7 +773,7 @@ export interface Answer {
   readonly user?: string;
   /** A number of units. */
   readonly quantity?: number;
-  /** Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund. */
+  /** Whether no payment, cancel or expiry can change the status. If not, cancel before a refund. */
   readonly final?: boolean;
   /** The units that the user may take. */
   readonly free?: bigint;
@@ -787,7 +789,7 @@ export interface Answer {
   readonly opensMs?: number;
   /** The time until selling starts, if it is scheduled. */
   readonly opensInMs?: number;
-  /** Whether the sale has an opening time. */
+  /** Whether the drop has an opening time. */
   readonly scheduled?: boolean;
   /** When selling has ended. */
   readonly closesMs?: number;
@@ -805,7 +807,7 @@ export interface Answer {
   readonly late?: boolean;
   /** The position of a late user. */
   readonly position?: number;
-  /** The id of the line. */
+  /** The id of the waiting room. */
   readonly lineId?: bigint;
   /** The tier of the place. */
   readonly tier?: number;
@@ -813,7 +815,7 @@ export interface Answer {
   readonly joinedMs?: number;
   /** An admission ticket. */
   readonly ticket?: string;
-  /** The most units that the ticket can reserve. */
+  /** The most units that the ticket can hold. */
   readonly units?: number;
   /** The earliest moment that a count can name. */
   readonly earliestMs?: number;
@@ -821,7 +823,7 @@ export interface Answer {
   readonly latestMs?: number;
   /** Why the user waits: `before_draw`, `not_called`, `applicant`, or the obstacle of a wish. */
   readonly stage?: string;
-  /** The rate limit that is reached: `user` or `sale`. */
+  /** The rate limit that is reached: `user`, or `sale` for that of the whole drop. */
   readonly scope?: string;
   /** The failed deliveries of the event. */
   readonly attempts?: number;
@@ -833,7 +835,7 @@ export interface Answer {
   readonly fault?: string;
   /** The field that is invalid. */
   readonly field?: string;
-  /** What the line is doing, such as `gathering`, `admitting` or `closed`. */
+  /** What the waiting room is doing, such as `gathering`, `admitting` or `closed`. */
   readonly phase?: string;
   /** The places ahead. An estimate while early places remain. */
   readonly ahead?: number;
@@ -859,7 +861,7 @@ export interface Answer {
   readonly lastSequence?: bigint;
   /** The id of the consumer group that has not acknowledged this event. */
   readonly groupId?: number;
-  /** The products of the sale that are not retired. */
+  /** The products of the drop that are not retired. */
   readonly products?: bigint;
   /** The number of records in the ledger. */
   readonly records?: bigint;
@@ -867,9 +869,9 @@ export interface Answer {
   readonly recordsMax?: bigint;
   /** How long the ledger remembers an outcome. */
   readonly retentionMs?: number;
-  /** The note of the reservation, if it is UTF-8. */
+  /** The note of the order, if it is UTF-8. */
   readonly note?: string;
-  /** The note of the reservation in base64, if it is not UTF-8. */
+  /** The note of the order in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
   /** Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`. */
   readonly cause?: string;
@@ -883,7 +885,7 @@ export interface Answer {
   readonly itemCount?: number;
   /** Whether other items of the order draw on these units. */
   readonly drawn?: boolean;
-  /** The version of the reservation: 1, or that of its last change. */
+  /** The version of the order: 1, or that of its last change. */
   readonly version?: number;
   /** The sold units that can still come back. */
   readonly returnable?: bigint;
@@ -891,7 +893,7 @@ export interface Answer {
   readonly returned?: bigint;
   /** In the first answer to a return, the same as `unverified`, and present if it is false. */
   readonly folded?: boolean;
-  /** The items for which the basket or the return was refused. */
+  /** The items for which the cart or the return was refused. */
   readonly failedItems?: readonly FailedItem[];
   /** True if the ledger had no record of the returned order, and so could not check its items. */
   readonly unverified?: boolean;
@@ -907,7 +909,7 @@ export interface Answer {
   readonly secretId?: string;
   /** The id of the secret with which the earlier keys were made. */
   readonly knownSecretId?: string;
-  /** The buyer keys of the reservation. */
+  /** The buyer keys of the order. */
   readonly keys?: readonly string[];
   /** The records, bans and dead letters from which texts were removed. */
   readonly erased?: bigint;
@@ -917,7 +919,7 @@ export interface Answer {
   readonly remembersFromMs?: number;
   /** True if space was short, so that an order with this id may have been forgotten early. */
   readonly forgottenEarly?: boolean;
-  /** True if staff have paused the sale or the drop. */
+  /** True if staff have paused the drop. */
   readonly paused?: boolean;
   /** A sentence for the buyer, such as what staff have said about a pause. */
   readonly message?: string;

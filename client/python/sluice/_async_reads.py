@@ -65,11 +65,12 @@ class AsyncReads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> AsyncListing[Reservation]:
-        """List the reservations of a user.
+        """List the ordered items of a user.
 
         :param user: The number of the user, or a name of up to 128 bytes.
         :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
-        :param state: Only the reservations in this state. `held` and `reserved` are the same.
+        :param state: Only the items in this state. `reserved` is the same as `held`, and
+        `confirmed` means sold.
         :param limit_of: Only the products that share a limit for each user with this one.
         :param page_size: How many entries one request fetches.
         """
@@ -174,10 +175,11 @@ class AsyncReads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> AsyncListing[Reservation]:
-        """List the reservations of a product.
+        """List the ordered items of a product.
 
         :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
-        :param state: Only the reservations in this state. `held` and `reserved` are the same.
+        :param state: Only the items in this state. `reserved` is the same as `held`, and
+        `confirmed` means sold.
         :param page_size: How many entries one request fetches.
         """
         fields: Fields = {
@@ -193,8 +195,8 @@ class AsyncReads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> DropState | None:
-        """Read the state of a drop or a sale, with its current and next slot, from the node's
-        cache. `None` if it does not exist.
+        """Read the state of a drop, with its current and next slot, from the node's cache. `None`
+        if it does not exist.
 
         :param drop: The name of the drop.
         """
@@ -323,7 +325,8 @@ class AsyncReads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Line | None:
-        """Read the public state of a line from the cache of the node. `None` if it does not exist.
+        """Read the public state of a waiting room from the cache of the node. `None` if it does not
+        exist.
 
         :param sale: The name of the drop.
         """
@@ -341,8 +344,8 @@ class AsyncReads(ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Line | None:
-        """Read the public state of one line of a drop, also that of a later draw. `None` if it does
-        not exist.
+        """Read the public state of one draw of a waiting room, also of a later one. `None` if it
+        does not exist.
 
         :param sale: The name of the drop.
         :param line_id: The id from the answer to a join.

@@ -122,7 +122,7 @@ class Calls[Result](ABC):
         :param items: What comes back. Default: all units that are left.
         :param user: The buyer. The exchange fails if the order belongs to somebody else.
         :param write_off: Whether the old units leave the stock, instead of being sold again.
-        :param after_closing: Whether the new items may be of a sale that has closed.
+        :param after_closing: Whether the new items may be of a drop that has closed.
         :param staff_reason: Why staff pass the waiting room, the times, the quota and the limits,
         in up to 200 bytes.
         :param keys: Hashes of a card or an address, with one of each kind.
@@ -490,9 +490,9 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Stop the new orders of a drop or a sale.
+        """Stop the new orders of a drop.
 
-        :param drop: The name of the drop or the sale.
+        :param drop: The name of the drop.
         :param message: What buyers are told about the pause, in up to 200 bytes.
         """
         fields: Fields = {
@@ -507,7 +507,7 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """End the pause of a drop or a sale.
+        """End the pause of a drop.
 
         :param drop: The name of the drop.
         """
@@ -674,7 +674,7 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Add a user to the line of a waiting room.
+        """Add a user to a waiting room.
 
         :param sale: The name of the drop.
         :param user: The number of the user, or a name of up to 128 bytes.
@@ -704,7 +704,7 @@ class Calls[Result](ABC):
         :param place: The signed proof of a join.
         :param quantity: The wanted units of any products, if there are no items.
         :param items: The wanted products. The units of the ticket are the first ones of this list.
-        :param all: Whether the user waits until the line has all items.
+        :param all: Whether the user waits until the waiting room has all items.
         """
         fields: Fields = {
             "sale": sale, "user": user, "place": place, "quantity": quantity, "items": items,
@@ -720,9 +720,9 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Move the unused ticket of a line to a user, and return the ticket of this user.
+        """Move the unused ticket of a waiting room to a user, and return the ticket of this user.
 
-        :param ticket: The ticket of a line. It names the sale.
+        :param ticket: The ticket of a waiting room. It names the drop.
         :param user: The number of the user, or a name of up to 128 bytes.
         """
         fields: Fields = {
@@ -780,7 +780,7 @@ class Calls[Result](ABC):
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
-        """Pass the value of the announced beacon to a line.
+        """Pass the value of the announced beacon to a waiting room.
 
         :param sale: The name of the drop.
         :param value: The value that the beacon's source has published.

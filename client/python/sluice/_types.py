@@ -59,24 +59,24 @@ class Order(Record):
     user: str = ""
     """The name or the number of the user."""
     final: bool = False
-    """Whether no confirm, cancel or expiry can change the status. If not, cancel before a
+    """Whether no payment, cancel or expiry can change the status. If not, cancel before a
     refund."""
     order: str = ""
     """The id of the order to which this item, this return or this cart belongs."""
     version: int = 0
-    """The version of the reservation: 1, or that of its last change."""
+    """The version of the order: 1, or that of its last change."""
     deadline_ms: int | None = None
     """When the hold expires."""
     reason: int | None = None
     """A code that your application defines."""
     note: str | None = None
-    """The note of the reservation, if it is UTF-8."""
+    """The note of the order, if it is UTF-8."""
     note_base64: str | None = None
-    """The note of the reservation in base64, if it is not UTF-8."""
+    """The note of the order in base64, if it is not UTF-8."""
     cause: str | None = None
     """Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`."""
     keys: tuple[str, ...] | None = None
-    """The buyer keys of the reservation."""
+    """The buyer keys of the order."""
     drop: str | None = None
     """The drop that has sold the units."""
     slot_ms: int | None = None
@@ -96,10 +96,10 @@ class Order(Record):
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Reservation(Record):
-    """A reservation in a list."""
+    """An ordered item in a list."""
 
     id: str = ""
-    """The id of the reservation: a text, or 32 hexadecimal digits."""
+    """The id of the item: a text, or 32 hexadecimal digits."""
     sequence: int | None = None
     """The sequence of the event. 0 = nothing had to change."""
     deadline_ms: int | None = None
@@ -117,14 +117,14 @@ class Reservation(Record):
     quantity: int | None = None
     """A number of units."""
     final: bool | None = None
-    """Whether no confirm, cancel or expiry can change the status. If not, cancel before a
+    """Whether no payment, cancel or expiry can change the status. If not, cancel before a
     refund."""
     detail: str | None = None
     """What has happened and what to do, for people."""
     note: str | None = None
-    """The note of the reservation, if it is UTF-8."""
+    """The note of the order, if it is UTF-8."""
     note_base64: str | None = None
-    """The note of the reservation in base64, if it is not UTF-8."""
+    """The note of the order in base64, if it is not UTF-8."""
     cause: str | None = None
     """Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`."""
     order: str | None = None
@@ -136,7 +136,7 @@ class Reservation(Record):
     drawn: bool | None = None
     """Whether other items of the order draw on these units."""
     version: int | None = None
-    """The version of the reservation: 1, or that of its last change."""
+    """The version of the order: 1, or that of its last change."""
     returnable: int | None = None
     """The sold units that can still come back."""
     returned: int | None = None
@@ -144,7 +144,7 @@ class Reservation(Record):
     unverified: bool | None = None
     """True if the ledger had no record of the returned order, and so could not check its items."""
     keys: tuple[str, ...] | None = None
-    """The buyer keys of the reservation."""
+    """The buyer keys of the order."""
     forgotten_early: bool | None = None
     """True if space was short, so that an order with this id may have been forgotten early."""
     drop: str | None = None
@@ -228,11 +228,11 @@ class Availability(Record):
     per_user_limit: int | None = None
     """The most units for one of them. 0 = only `sale_limit` applies."""
     sale_limit: int | None = None
-    """The most units that one user may have of all products of its sale or drop. 0 = no limit."""
+    """The most units that one user may have of all products of its drop. 0 = no limit."""
     drop: str | None = None
     """The drop whose terms these are."""
     sale: str | None = None
-    """Otherwise its sale, if it has one."""
+    """Otherwise its stored sale, if it has one."""
     room: str | None = None
     """The drop, if it sells through a waiting room. Only `available` has it."""
     turn_ms: int | None = None
@@ -286,9 +286,10 @@ class Product(Record):
     draw_count: int = 0
     """The number of products on which it draws. They may allow fewer units than `free`."""
     sale_limit: int = 0
-    """The most units that one user may have of all products of its sale. 0 = no limit."""
+    """The most units that one user may have of all products of its stored sale. 0 = no limit."""
     offer: Availability | None = None
-    """What a new order meets instead, while a drop offers the product or its sale is paused."""
+    """What a new order meets instead, while a drop offers the product or its stored sale is
+    paused."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -331,10 +332,10 @@ class Slot(Record):
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class DropState(Record):
-    """The public state of a drop or a sale."""
+    """The public state of a drop."""
 
     drop: str = ""
-    """The name of the drop or the sale."""
+    """The name of the drop."""
     state: str = ""
     """`unscheduled`, `scheduled`, `presale`, `open`, `paused`, `closed` or `called_off`."""
     time_ms: int = 0
@@ -502,16 +503,16 @@ class SaleKey(Record):
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Sale(Record):
-    """The settings of a sale."""
+    """The times, the rates and the ticket keys of a drop."""
 
     sale: str = ""
-    """The name of the sale."""
+    """The name of the drop."""
     opens_ms: int = 0
     """When selling starts. 2^64 - 1 = not scheduled."""
     closes_ms: int = 0
     """When selling ends. 0 = never."""
     requires_ticket: bool = False
-    """Whether each reservation needs a ticket."""
+    """Whether each hold needs a ticket."""
     user_rate: Rate = Rate(requests=0, period_ms=0, burst=0)
     """The limit for each user."""
     sale_rate: Rate = Rate(requests=0, period_ms=0, burst=0)
@@ -544,12 +545,12 @@ class Ban(Record):
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class LineTier(Record):
-    """How far a line has called the users of one tier."""
+    """How far a waiting room has called the users of one tier."""
 
     tier: int = 0
     """The tier. 0 = users without a tier."""
     passed_below: int = 0
-    """The line has passed all positions below this one."""
+    """The waiting room has passed all positions below this one."""
     called_below: int = 0
     """Users with a position below this one should claim now."""
     spare_units: int = 0
@@ -560,15 +561,15 @@ class LineTier(Record):
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Line(Record):
-    """The public state of a line."""
+    """The public state of a waiting room."""
 
     sale: str = ""
-    """The name of the sale."""
+    """The name of the drop."""
     line_id: int = 0
-    """The id of the line."""
+    """The id of the draw."""
     phase: str = ""
-    """What the line is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`, `all_taken`,
-    `no_stock` or `closed`."""
+    """What the waiting room is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`,
+    `all_taken`, `no_stock` or `closed`."""
     time_ms: int = 0
     """The ledger time."""
     start_ms: int = 0
@@ -612,7 +613,7 @@ class Line(Record):
     tickets: int = 0
     """The valid, unused tickets."""
     issued: int = 0
-    """All tickets that the line has issued."""
+    """All tickets that the waiting room has issued in this draw."""
     used: int = 0
     """The tickets that have held units."""
     tiers: tuple[LineTier, ...] = ()
@@ -620,7 +621,7 @@ class Line(Record):
     absence_ms: int | None = None
     """The time for which an absent user keeps the place."""
     standstill: str | None = None
-    """Why the line stands still: `paused`, `shop_down` or `held_up`."""
+    """Why the waiting room stands still: `paused`, `shop_down` or `held_up`."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -670,19 +671,20 @@ class Event(Record):
     user: str | None = None
     """The name or the number of the user."""
     id: str | None = None
-    """The id of a reservation or of a stock change. The first stock of a product has none."""
+    """The id of an ordered item or of a stock change. The first stock of a product has none."""
     quantity: int | None = None
     """A number of units."""
     deadline_ms: int | None = None
     """When the hold expires."""
     reason: int | None = None
-    """The code with which the reservation was cancelled."""
+    """The code with which the hold was cancelled."""
     line_id: int | None = None
-    """The id of the line that the user has joined. With `cart`, it names no line."""
+    """The id of the draw that the user has joined. With `cart`, it is not that of a waiting
+    room."""
     note: str | None = None
-    """The note of the reservation, if it is UTF-8."""
+    """The note of the order, if it is UTF-8."""
     note_base64: str | None = None
-    """The note of the reservation in base64, if it is not UTF-8."""
+    """The note of the order in base64, if it is not UTF-8."""
     cause: str | None = None
     """`shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
     version of its order follows, or `released` if the buyer has emptied the cart. In a return,
@@ -720,10 +722,10 @@ class Event(Record):
     """`exchange` or `transfer`, if this return or sale is a part of one. No money is due for it,
     and after a transfer nothing must be shipped."""
     keys: tuple[str, ...] | None = None
-    """The buyer keys of the reservation."""
+    """The buyer keys of the order."""
     periods: str | None = None
-    """The periods in which the reservation counts towards limits that renew. The catch-up after a
-    restore needs them."""
+    """The periods in which the order counts towards limits that renew. The catch-up after a restore
+    needs them."""
     forgotten_user: str | None = None
     """The name or the number of a user whom the shop has asked to forget. Erase the name, the notes
     and the keys in the earlier orders of this user."""
@@ -806,7 +808,7 @@ class Answer(Record):
     ok: bool
     """Whether the call has got what it asked for."""
     id: str
-    """The id of the reservation or the return. Empty if there is none."""
+    """The id of the order or the return. Empty if there is none."""
     sequence: int | None = None
     """The sequence of the event. 0 = nothing had to change."""
     deadline_ms: int | None = None
@@ -830,7 +832,7 @@ class Answer(Record):
     quantity: int | None = None
     """A number of units."""
     final: bool | None = None
-    """Whether no confirm, cancel or expiry can change the status. If not, cancel before a
+    """Whether no payment, cancel or expiry can change the status. If not, cancel before a
     refund."""
     free: int | None = None
     """The units that the user may take."""
@@ -847,7 +849,7 @@ class Answer(Record):
     opens_in_ms: int | None = None
     """The time until selling starts, if it is scheduled."""
     scheduled: bool | None = None
-    """Whether the sale has an opening time."""
+    """Whether the drop has an opening time."""
     closes_ms: int | None = None
     """When selling has ended."""
     stock: int | None = None
@@ -865,7 +867,7 @@ class Answer(Record):
     position: int | None = None
     """The position of a late user."""
     line_id: int | None = None
-    """The id of the line."""
+    """The id of the waiting room."""
     tier: int | None = None
     """The tier of the place."""
     joined_ms: int | None = None
@@ -873,7 +875,7 @@ class Answer(Record):
     ticket: str | None = None
     """An admission ticket."""
     units: int | None = None
-    """The most units that the ticket can reserve."""
+    """The most units that the ticket can hold."""
     earliest_ms: int | None = None
     """The earliest moment that a count can name."""
     latest_ms: int | None = None
@@ -881,7 +883,7 @@ class Answer(Record):
     stage: str | None = None
     """Why the user waits: `before_draw`, `not_called`, `applicant`, or the obstacle of a wish."""
     scope: str | None = None
-    """The rate limit that is reached: `user` or `sale`."""
+    """The rate limit that is reached: `user`, or `sale` for that of the whole drop."""
     attempts: int | None = None
     """The failed deliveries of the event."""
     retry_after_ms: int | None = None
@@ -893,7 +895,7 @@ class Answer(Record):
     field: str | None = None
     """The field that is invalid."""
     phase: str | None = None
-    """What the line is doing, such as `gathering`, `admitting` or `closed`."""
+    """What the waiting room is doing, such as `gathering`, `admitting` or `closed`."""
     ahead: int | None = None
     """The places ahead. An estimate while early places remain."""
     ahead_min: int | None = None
@@ -919,7 +921,7 @@ class Answer(Record):
     group_id: int | None = None
     """The id of the consumer group that has not acknowledged this event."""
     products: int | None = None
-    """The products of the sale that are not retired."""
+    """The products of the drop that are not retired."""
     records: int | None = None
     """The number of records in the ledger."""
     records_max: int | None = None
@@ -927,9 +929,9 @@ class Answer(Record):
     retention_ms: int | None = None
     """How long the ledger remembers an outcome."""
     note: str | None = None
-    """The note of the reservation, if it is UTF-8."""
+    """The note of the order, if it is UTF-8."""
     note_base64: str | None = None
-    """The note of the reservation in base64, if it is not UTF-8."""
+    """The note of the order in base64, if it is not UTF-8."""
     cause: str | None = None
     """Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`."""
     shortfall: int | None = None
@@ -943,7 +945,7 @@ class Answer(Record):
     drawn: bool | None = None
     """Whether other items of the order draw on these units."""
     version: int | None = None
-    """The version of the reservation: 1, or that of its last change."""
+    """The version of the order: 1, or that of its last change."""
     returnable: int | None = None
     """The sold units that can still come back."""
     returned: int | None = None
@@ -951,7 +953,7 @@ class Answer(Record):
     folded: bool | None = None
     """In the first answer to a return, the same as `unverified`, and present if it is false."""
     failed_items: tuple[FailedItem, ...] | None = None
-    """The items for which the basket or the return was refused."""
+    """The items for which the cart or the return was refused."""
     unverified: bool | None = None
     """True if the ledger had no record of the returned order, and so could not check its items."""
     drawn_product: str | None = None
@@ -967,7 +969,7 @@ class Answer(Record):
     known_secret_id: str | None = None
     """The id of the secret with which the earlier keys were made."""
     keys: tuple[str, ...] | None = None
-    """The buyer keys of the reservation."""
+    """The buyer keys of the order."""
     erased: int | None = None
     """The records, bans and dead letters from which texts were removed."""
     revision: int | None = None
@@ -977,7 +979,7 @@ class Answer(Record):
     forgotten_early: bool | None = None
     """True if space was short, so that an order with this id may have been forgotten early."""
     paused: bool | None = None
-    """True if staff have paused the sale or the drop."""
+    """True if staff have paused the drop."""
     message: str | None = None
     """A sentence for the buyer, such as what staff have said about a pause."""
     renews_ms: int | None = None

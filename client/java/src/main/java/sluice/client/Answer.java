@@ -17,7 +17,7 @@ public final class Answer extends View {
     /** Whether the call has got what it asked for. */
     public boolean ok() { return isSet("ok"); }
 
-    /** The id of the reservation or the return. Empty if there is none. */
+    /** The id of the order or the return. Empty if there is none. */
     public String id() { return text("id"); }
 
     /** The sequence of the event. 0 = nothing had to change. */
@@ -54,7 +54,7 @@ public final class Answer extends View {
     public Long quantity() { return number("quantity"); }
 
     /**
-     * Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund.
+     * Whether no payment, cancel or expiry can change the status. If not, cancel before a refund.
      */
     public Boolean isFinal() { return flag("final"); }
 
@@ -79,7 +79,7 @@ public final class Answer extends View {
     /** The time until selling starts, if it is scheduled. */
     public Long opensInMs() { return number("opens_in_ms"); }
 
-    /** Whether the sale has an opening time. */
+    /** Whether the drop has an opening time. */
     public Boolean scheduled() { return flag("scheduled"); }
 
     /** When selling has ended. */
@@ -106,7 +106,7 @@ public final class Answer extends View {
     /** The position of a late user. */
     public Long position() { return number("position"); }
 
-    /** The id of the line. */
+    /** The id of the waiting room. */
     public Long lineId() { return number("line_id"); }
 
     /** The tier of the place. */
@@ -118,7 +118,7 @@ public final class Answer extends View {
     /** An admission ticket. */
     public String ticket() { return text("ticket"); }
 
-    /** The most units that the ticket can reserve. */
+    /** The most units that the ticket can hold. */
     public Long units() { return number("units"); }
 
     /** The earliest moment that a count can name. */
@@ -133,7 +133,7 @@ public final class Answer extends View {
      */
     public String stage() { return text("stage"); }
 
-    /** The rate limit that is reached: {@code user} or {@code sale}. */
+    /** The rate limit that is reached: {@code user}, or {@code sale} for that of the whole drop. */
     public String scope() { return text("scope"); }
 
     /** The failed deliveries of the event. */
@@ -151,7 +151,10 @@ public final class Answer extends View {
     /** The field that is invalid. */
     public String field() { return text("field"); }
 
-    /** What the line is doing, such as {@code gathering}, {@code admitting} or {@code closed}. */
+    /**
+     * What the waiting room is doing, such as {@code gathering}, {@code admitting} or {@code
+     * closed}.
+     */
     public String phase() { return text("phase"); }
 
     /** The places ahead. An estimate while early places remain. */
@@ -190,7 +193,7 @@ public final class Answer extends View {
     /** The id of the consumer group that has not acknowledged this event. */
     public Long groupId() { return number("group_id"); }
 
-    /** The products of the sale that are not retired. */
+    /** The products of the drop that are not retired. */
     public Long products() { return number("products"); }
 
     /** The number of records in the ledger. */
@@ -202,10 +205,10 @@ public final class Answer extends View {
     /** How long the ledger remembers an outcome. */
     public Long retentionMs() { return number("retention_ms"); }
 
-    /** The note of the reservation, if it is UTF-8. */
+    /** The note of the order, if it is UTF-8. */
     public String note() { return text("note"); }
 
-    /** The note of the reservation in base64, if it is not UTF-8. */
+    /** The note of the order in base64, if it is not UTF-8. */
     public String noteBase64() { return text("note_base64"); }
 
     /**
@@ -229,7 +232,7 @@ public final class Answer extends View {
     /** Whether other items of the order draw on these units. */
     public Boolean drawn() { return flag("drawn"); }
 
-    /** The version of the reservation: 1, or that of its last change. */
+    /** The version of the order: 1, or that of its last change. */
     public Long version() { return number("version"); }
 
     /** The sold units that can still come back. */
@@ -243,7 +246,7 @@ public final class Answer extends View {
      */
     public Boolean folded() { return flag("folded"); }
 
-    /** The items for which the basket or the return was refused. */
+    /** The items for which the cart or the return was refused. */
     public List<FailedItem> failedItems() { return list("failed_items", FailedItem::new); }
 
     /** True if the ledger had no record of the returned order, and so could not check its items. */
@@ -267,7 +270,7 @@ public final class Answer extends View {
     /** The id of the secret with which the earlier keys were made. */
     public String knownSecretId() { return text("known_secret_id"); }
 
-    /** The buyer keys of the reservation. */
+    /** The buyer keys of the order. */
     public List<String> keys() { return texts("keys"); }
 
     /** The records, bans and dead letters from which texts were removed. */
@@ -282,7 +285,7 @@ public final class Answer extends View {
     /** True if space was short, so that an order with this id may have been forgotten early. */
     public Boolean forgottenEarly() { return flag("forgotten_early"); }
 
-    /** True if staff have paused the sale or the drop. */
+    /** True if staff have paused the drop. */
     public Boolean paused() { return flag("paused"); }
 
     /** A sentence for the buyer, such as what staff have said about a pause. */

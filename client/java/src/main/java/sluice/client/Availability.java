@@ -43,13 +43,13 @@ public final class Availability extends View {
     /** The most units for one of them. 0 = only {@code sale_limit} applies. */
     public Long perUserLimit() { return number("per_user_limit"); }
 
-    /** The most units that one user may have of all products of its sale or drop. 0 = no limit. */
+    /** The most units that one user may have of all products of its drop. 0 = no limit. */
     public Long saleLimit() { return number("sale_limit"); }
 
     /** The drop whose terms these are. */
     public String drop() { return text("drop"); }
 
-    /** Otherwise its sale, if it has one. */
+    /** Otherwise its stored sale, if it has one. */
     public String sale() { return text("sale"); }
 
     /** The drop, if it sells through a waiting room. Only {@code available} has it. */

@@ -331,7 +331,7 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether the new items may be of a sale that has closed. */
+        /** Whether the new items may be of a drop that has closed. */
         public ExchangeOptions afterClosing(boolean afterClosing) {
             fields.put("after_closing", afterClosing);
             return this;
@@ -525,14 +525,14 @@ public abstract class Calls {
     }
 
     /**
-     * List the reservations of a user.
+     * List the ordered items of a user.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public Listing<Reservation> listUserReservations(String user) {
         return listUserReservations(user, options -> {});
     }
 
-    /** List the reservations of a user. */
+    /** List the ordered items of a user. */
     public Listing<Reservation> listUserReservations(String user,
             Consumer<ListUserReservationsOptions> options) {
         var fields = ListUserReservationsOptions.of(options)
@@ -553,7 +553,10 @@ public abstract class Calls {
             return this;
         }
 
-        /** Only the reservations in this state. {@code held} and {@code reserved} are the same. */
+        /**
+         * Only the items in this state. {@code reserved} is the same as {@code held}, and {@code
+         * confirmed} means sold.
+         */
         public ListUserReservationsOptions state(String state) {
             fields.put("state", state);
             return this;
@@ -1612,14 +1615,14 @@ public abstract class Calls {
     }
 
     /**
-     * List the reservations of a product.
+     * List the ordered items of a product.
      * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
      */
     public Listing<Reservation> listProductReservations(String product) {
         return listProductReservations(product, options -> {});
     }
 
-    /** List the reservations of a product. */
+    /** List the ordered items of a product. */
     public Listing<Reservation> listProductReservations(String product,
             Consumer<ListProductReservationsOptions> options) {
         var fields = ListProductReservationsOptions.of(options)
@@ -1634,7 +1637,10 @@ public abstract class Calls {
 
         ListProductReservationsOptions() {}
 
-        /** Only the reservations in this state. {@code held} and {@code reserved} are the same. */
+        /**
+         * Only the items in this state. {@code reserved} is the same as {@code held}, and {@code
+         * confirmed} means sold.
+         */
         public ListProductReservationsOptions state(String state) {
             fields.put("state", state);
             return this;
@@ -1666,8 +1672,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the state of a drop or a sale, with its current and next slot, from the node's cache.
-     * Empty if it does not exist.
+     * Read the state of a drop, with its current and next slot, from the node's cache. Empty if it
+     * does not exist.
      * @param drop The name of the drop.
      */
     public Optional<DropState> showDrop(String drop) {
@@ -1675,8 +1681,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the state of a drop or a sale, with its current and next slot, from the node's cache.
-     * Empty if it does not exist.
+     * Read the state of a drop, with its current and next slot, from the node's cache. Empty if it
+     * does not exist.
      */
     public Optional<DropState> showDrop(String drop,
             Consumer<CallOptions> options) {
@@ -1686,8 +1692,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the state of a drop or a sale, with its current and next slot, from the node's cache.
-     * Empty if it does not exist.
+     * Read the state of a drop, with its current and next slot, from the node's cache. Empty if it
+     * does not exist.
      * @param drop The name of the drop.
      */
     public CompletableFuture<Optional<DropState>> showDropAsync(String drop) {
@@ -1695,8 +1701,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the state of a drop or a sale, with its current and next slot, from the node's cache.
-     * Empty if it does not exist.
+     * Read the state of a drop, with its current and next slot, from the node's cache. Empty if it
+     * does not exist.
      */
     public CompletableFuture<Optional<DropState>> showDropAsync(String drop,
             Consumer<CallOptions> options) {
@@ -1916,14 +1922,14 @@ public abstract class Calls {
     }
 
     /**
-     * Stop the new orders of a drop or a sale.
-     * @param drop The name of the drop or the sale.
+     * Stop the new orders of a drop.
+     * @param drop The name of the drop.
      */
     public Answer pauseDrop(String drop) {
         return pauseDrop(drop, options -> {});
     }
 
-    /** Stop the new orders of a drop or a sale. */
+    /** Stop the new orders of a drop. */
     public Answer pauseDrop(String drop,
             Consumer<PauseDropOptions> options) {
         var fields = PauseDropOptions.of(options)
@@ -1932,14 +1938,14 @@ public abstract class Calls {
     }
 
     /**
-     * Stop the new orders of a drop or a sale.
-     * @param drop The name of the drop or the sale.
+     * Stop the new orders of a drop.
+     * @param drop The name of the drop.
      */
     public CompletableFuture<Answer> pauseDropAsync(String drop) {
         return pauseDropAsync(drop, options -> {});
     }
 
-    /** Stop the new orders of a drop or a sale. */
+    /** Stop the new orders of a drop. */
     public CompletableFuture<Answer> pauseDropAsync(String drop,
             Consumer<PauseDropOptions> options) {
         var fields = PauseDropOptions.of(options)
@@ -1979,14 +1985,14 @@ public abstract class Calls {
     }
 
     /**
-     * End the pause of a drop or a sale.
+     * End the pause of a drop.
      * @param drop The name of the drop.
      */
     public Answer resumeDrop(String drop) {
         return resumeDrop(drop, options -> {});
     }
 
-    /** End the pause of a drop or a sale. */
+    /** End the pause of a drop. */
     public Answer resumeDrop(String drop,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -1995,14 +2001,14 @@ public abstract class Calls {
     }
 
     /**
-     * End the pause of a drop or a sale.
+     * End the pause of a drop.
      * @param drop The name of the drop.
      */
     public CompletableFuture<Answer> resumeDropAsync(String drop) {
         return resumeDropAsync(drop, options -> {});
     }
 
-    /** End the pause of a drop or a sale. */
+    /** End the pause of a drop. */
     public CompletableFuture<Answer> resumeDropAsync(String drop,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2451,7 +2457,7 @@ public abstract class Calls {
     }
 
     /**
-     * Add a user to the line of a waiting room.
+     * Add a user to a waiting room.
      * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
@@ -2459,7 +2465,7 @@ public abstract class Calls {
         return join(sale, user, options -> {});
     }
 
-    /** Add a user to the line of a waiting room. */
+    /** Add a user to a waiting room. */
     public Answer join(String sale, String user,
             Consumer<JoinOptions> options) {
         var fields = JoinOptions.of(options)
@@ -2468,7 +2474,7 @@ public abstract class Calls {
     }
 
     /**
-     * Add a user to the line of a waiting room.
+     * Add a user to a waiting room.
      * @param sale The name of the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
@@ -2476,7 +2482,7 @@ public abstract class Calls {
         return joinAsync(sale, user, options -> {});
     }
 
-    /** Add a user to the line of a waiting room. */
+    /** Add a user to a waiting room. */
     public CompletableFuture<Answer> joinAsync(String sale, String user,
             Consumer<JoinOptions> options) {
         var fields = JoinOptions.of(options)
@@ -2569,7 +2575,7 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether the user waits until the line has all items. */
+        /** Whether the user waits until the waiting room has all items. */
         public ClaimOptions all(boolean all) {
             fields.put("all", all);
             return this;
@@ -2595,15 +2601,15 @@ public abstract class Calls {
     }
 
     /**
-     * Move the unused ticket of a line to a user, and return the ticket of this user.
-     * @param ticket The ticket of a line. It names the sale.
+     * Move the unused ticket of a waiting room to a user, and return the ticket of this user.
+     * @param ticket The ticket of a waiting room. It names the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public Answer bindTicket(String ticket, String user) {
         return bindTicket(ticket, user, options -> {});
     }
 
-    /** Move the unused ticket of a line to a user, and return the ticket of this user. */
+    /** Move the unused ticket of a waiting room to a user, and return the ticket of this user. */
     public Answer bindTicket(String ticket, String user,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2612,15 +2618,15 @@ public abstract class Calls {
     }
 
     /**
-     * Move the unused ticket of a line to a user, and return the ticket of this user.
-     * @param ticket The ticket of a line. It names the sale.
+     * Move the unused ticket of a waiting room to a user, and return the ticket of this user.
+     * @param ticket The ticket of a waiting room. It names the drop.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public CompletableFuture<Answer> bindTicketAsync(String ticket, String user) {
         return bindTicketAsync(ticket, user, options -> {});
     }
 
-    /** Move the unused ticket of a line to a user, and return the ticket of this user. */
+    /** Move the unused ticket of a waiting room to a user, and return the ticket of this user. */
     public CompletableFuture<Answer> bindTicketAsync(String ticket, String user,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2705,14 +2711,18 @@ public abstract class Calls {
     }
 
     /**
-     * Read the public state of a line from the cache of the node. Empty if it does not exist.
+     * Read the public state of a waiting room from the cache of the node. Empty if it does not
+     * exist.
      * @param sale The name of the drop.
      */
     public Optional<Line> showLine(String sale) {
         return showLine(sale, options -> {});
     }
 
-    /** Read the public state of a line from the cache of the node. Empty if it does not exist. */
+    /**
+     * Read the public state of a waiting room from the cache of the node. Empty if it does not
+     * exist.
+     */
     public Optional<Line> showLine(String sale,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2721,14 +2731,18 @@ public abstract class Calls {
     }
 
     /**
-     * Read the public state of a line from the cache of the node. Empty if it does not exist.
+     * Read the public state of a waiting room from the cache of the node. Empty if it does not
+     * exist.
      * @param sale The name of the drop.
      */
     public CompletableFuture<Optional<Line>> showLineAsync(String sale) {
         return showLineAsync(sale, options -> {});
     }
 
-    /** Read the public state of a line from the cache of the node. Empty if it does not exist. */
+    /**
+     * Read the public state of a waiting room from the cache of the node. Empty if it does not
+     * exist.
+     */
     public CompletableFuture<Optional<Line>> showLineAsync(String sale,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2737,8 +2751,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the public state of one line of a drop, also that of a later draw. Empty if it does not
-     * exist.
+     * Read the public state of one draw of a waiting room, also of a later one. Empty if it does
+     * not exist.
      * @param sale The name of the drop.
      * @param lineId The id from the answer to a join.
      */
@@ -2747,8 +2761,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the public state of one line of a drop, also that of a later draw. Empty if it does not
-     * exist.
+     * Read the public state of one draw of a waiting room, also of a later one. Empty if it does
+     * not exist.
      */
     public Optional<Line> showLineById(String sale, long lineId,
             Consumer<CallOptions> options) {
@@ -2758,8 +2772,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the public state of one line of a drop, also that of a later draw. Empty if it does not
-     * exist.
+     * Read the public state of one draw of a waiting room, also of a later one. Empty if it does
+     * not exist.
      * @param sale The name of the drop.
      * @param lineId The id from the answer to a join.
      */
@@ -2768,8 +2782,8 @@ public abstract class Calls {
     }
 
     /**
-     * Read the public state of one line of a drop, also that of a later draw. Empty if it does not
-     * exist.
+     * Read the public state of one draw of a waiting room, also of a later one. Empty if it does
+     * not exist.
      */
     public CompletableFuture<Optional<Line>> showLineByIdAsync(String sale, long lineId,
             Consumer<CallOptions> options) {
@@ -2779,7 +2793,7 @@ public abstract class Calls {
     }
 
     /**
-     * Pass the value of the announced beacon to a line.
+     * Pass the value of the announced beacon to a waiting room.
      * @param sale The name of the drop.
      * @param value The value that the beacon's source has published.
      */
@@ -2787,7 +2801,7 @@ public abstract class Calls {
         return putBeaconValue(sale, value, options -> {});
     }
 
-    /** Pass the value of the announced beacon to a line. */
+    /** Pass the value of the announced beacon to a waiting room. */
     public Answer putBeaconValue(String sale, String value,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)
@@ -2796,7 +2810,7 @@ public abstract class Calls {
     }
 
     /**
-     * Pass the value of the announced beacon to a line.
+     * Pass the value of the announced beacon to a waiting room.
      * @param sale The name of the drop.
      * @param value The value that the beacon's source has published.
      */
@@ -2804,7 +2818,7 @@ public abstract class Calls {
         return putBeaconValueAsync(sale, value, options -> {});
     }
 
-    /** Pass the value of the announced beacon to a line. */
+    /** Pass the value of the announced beacon to a waiting room. */
     public CompletableFuture<Answer> putBeaconValueAsync(String sale, String value,
             Consumer<CallOptions> options) {
         var fields = CallOptions.of(options)

@@ -4,13 +4,13 @@ package sluice.client;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** The public state of a drop or a sale. An absent field is null, or an empty list. */
+/** The public state of a drop. An absent field is null, or an empty list. */
 public final class DropState extends View {
     DropState(Map<?, ?> fields) {
         super(fields);
     }
 
-    /** The name of the drop or the sale. */
+    /** The name of the drop. */
     public String drop() { return text("drop"); }
 
     /**

@@ -32,7 +32,7 @@ public final class Event extends View {
     /** The name or the number of the user. */
     public String user() { return text("user"); }
 
-    /** The id of a reservation or of a stock change. The first stock of a product has none. */
+    /** The id of an ordered item or of a stock change. The first stock of a product has none. */
     public String id() { return text("id"); }
 
     /** A number of units. */
@@ -41,16 +41,19 @@ public final class Event extends View {
     /** When the hold expires. */
     public Long deadlineMs() { return number("deadline_ms"); }
 
-    /** The code with which the reservation was cancelled. */
+    /** The code with which the hold was cancelled. */
     public Long reason() { return number("reason"); }
 
-    /** The id of the line that the user has joined. With {@code cart}, it names no line. */
+    /**
+     * The id of the draw that the user has joined. With {@code cart}, it is not that of a waiting
+     * room.
+     */
     public Long lineId() { return number("line_id"); }
 
-    /** The note of the reservation, if it is UTF-8. */
+    /** The note of the order, if it is UTF-8. */
     public String note() { return text("note"); }
 
-    /** The note of the reservation in base64, if it is not UTF-8. */
+    /** The note of the order in base64, if it is not UTF-8. */
     public String noteBase64() { return text("note_base64"); }
 
     /**
@@ -111,12 +114,12 @@ public final class Event extends View {
      */
     public String partOf() { return text("part_of"); }
 
-    /** The buyer keys of the reservation. */
+    /** The buyer keys of the order. */
     public List<String> keys() { return texts("keys"); }
 
     /**
-     * The periods in which the reservation counts towards limits that renew. The catch-up after a
-     * restore needs them.
+     * The periods in which the order counts towards limits that renew. The catch-up after a restore
+     * needs them.
      */
     public String periods() { return text("periods"); }
 

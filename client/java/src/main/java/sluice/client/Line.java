@@ -5,21 +5,21 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** The public state of a line. An absent field is null, or an empty list. */
+/** The public state of a waiting room. An absent field is null, or an empty list. */
 public final class Line extends View {
     Line(Map<?, ?> fields) {
         super(fields);
     }
 
-    /** The name of the sale. */
+    /** The name of the drop. */
     public String sale() { return text("sale"); }
 
-    /** The id of the line. */
+    /** The id of the draw. */
     public long lineId() { return numberOrZero("line_id"); }
 
     /**
-     * What the line is doing: {@code gathering}, {@code awaiting_draw}, {@code admitting}, {@code
-     * paused}, {@code all_taken}, {@code no_stock} or {@code closed}.
+     * What the waiting room is doing: {@code gathering}, {@code awaiting_draw}, {@code admitting},
+     * {@code paused}, {@code all_taken}, {@code no_stock} or {@code closed}.
      */
     public String phase() { return text("phase"); }
 
@@ -86,7 +86,7 @@ public final class Line extends View {
     /** The valid, unused tickets. */
     public long tickets() { return numberOrZero("tickets"); }
 
-    /** All tickets that the line has issued. */
+    /** All tickets that the waiting room has issued in this draw. */
     public long issued() { return numberOrZero("issued"); }
 
     /** The tickets that have held units. */
@@ -98,7 +98,7 @@ public final class Line extends View {
     /** The time for which an absent user keeps the place. */
     public Long absenceMs() { return number("absence_ms"); }
 
-    /** Why the line stands still: {@code paused}, {@code shop_down} or {@code held_up}. */
+    /** Why the waiting room stands still: {@code paused}, {@code shop_down} or {@code held_up}. */
     public String standstill() { return text("standstill"); }
 
     /** Starts a value of this class, for an option or for a test. */

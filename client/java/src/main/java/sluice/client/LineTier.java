@@ -4,7 +4,10 @@ package sluice.client;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** How far a line has called the users of one tier. An absent field is null, or an empty list. */
+/**
+ * How far a waiting room has called the users of one tier. An absent field is null, or an empty
+ * list.
+ */
 public final class LineTier extends View {
     LineTier(Map<?, ?> fields) {
         super(fields);
@@ -13,7 +16,7 @@ public final class LineTier extends View {
     /** The tier. 0 = users without a tier. */
     public long tier() { return numberOrZero("tier"); }
 
-    /** The line has passed all positions below this one. */
+    /** The waiting room has passed all positions below this one. */
     public long passedBelow() { return numberOrZero("passed_below"); }
 
     /** Users with a position below this one should claim now. */

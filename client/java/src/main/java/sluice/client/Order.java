@@ -23,14 +23,14 @@ public final class Order extends View {
     public String user() { return text("user"); }
 
     /**
-     * Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund.
+     * Whether no payment, cancel or expiry can change the status. If not, cancel before a refund.
      */
     public boolean isFinal() { return isSet("final"); }
 
     /** The id of the order to which this item, this return or this cart belongs. */
     public String order() { return text("order"); }
 
-    /** The version of the reservation: 1, or that of its last change. */
+    /** The version of the order: 1, or that of its last change. */
     public long version() { return numberOrZero("version"); }
 
     /** When the hold expires. */
@@ -39,10 +39,10 @@ public final class Order extends View {
     /** A code that your application defines. */
     public Long reason() { return number("reason"); }
 
-    /** The note of the reservation, if it is UTF-8. */
+    /** The note of the order, if it is UTF-8. */
     public String note() { return text("note"); }
 
-    /** The note of the reservation in base64, if it is not UTF-8. */
+    /** The note of the order in base64, if it is not UTF-8. */
     public String noteBase64() { return text("note_base64"); }
 
     /**
@@ -51,7 +51,7 @@ public final class Order extends View {
      */
     public String cause() { return text("cause"); }
 
-    /** The buyer keys of the reservation. */
+    /** The buyer keys of the order. */
     public List<String> keys() { return texts("keys"); }
 
     /** The drop that has sold the units. */

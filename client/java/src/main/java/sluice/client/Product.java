@@ -70,10 +70,12 @@ public final class Product extends View {
     /** The number of products on which it draws. They may allow fewer units than {@code free}. */
     public long drawCount() { return numberOrZero("draw_count"); }
 
-    /** The most units that one user may have of all products of its sale. 0 = no limit. */
+    /** The most units that one user may have of all products of its stored sale. 0 = no limit. */
     public long saleLimit() { return numberOrZero("sale_limit"); }
 
-    /** What a new order meets instead, while a drop offers the product or its sale is paused. */
+    /**
+     * What a new order meets instead, while a drop offers the product or its stored sale is paused.
+     */
     public Availability offer() { return record("offer", Availability::new); }
 
     /** Starts a value of this class, for an option or for a test. */

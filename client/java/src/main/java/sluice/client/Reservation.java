@@ -5,13 +5,13 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** A reservation in a list. An absent field is null, or an empty list. */
+/** An ordered item in a list. An absent field is null, or an empty list. */
 public final class Reservation extends View {
     Reservation(Map<?, ?> fields) {
         super(fields);
     }
 
-    /** The id of the reservation: a text, or 32 hexadecimal digits. */
+    /** The id of the item: a text, or 32 hexadecimal digits. */
     public String id() { return text("id"); }
 
     /** The sequence of the event. 0 = nothing had to change. */
@@ -39,17 +39,17 @@ public final class Reservation extends View {
     public Long quantity() { return number("quantity"); }
 
     /**
-     * Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund.
+     * Whether no payment, cancel or expiry can change the status. If not, cancel before a refund.
      */
     public Boolean isFinal() { return flag("final"); }
 
     /** What has happened and what to do, for people. */
     public String detail() { return text("detail"); }
 
-    /** The note of the reservation, if it is UTF-8. */
+    /** The note of the order, if it is UTF-8. */
     public String note() { return text("note"); }
 
-    /** The note of the reservation in base64, if it is not UTF-8. */
+    /** The note of the order in base64, if it is not UTF-8. */
     public String noteBase64() { return text("note_base64"); }
 
     /**
@@ -70,7 +70,7 @@ public final class Reservation extends View {
     /** Whether other items of the order draw on these units. */
     public Boolean drawn() { return flag("drawn"); }
 
-    /** The version of the reservation: 1, or that of its last change. */
+    /** The version of the order: 1, or that of its last change. */
     public Long version() { return number("version"); }
 
     /** The sold units that can still come back. */
@@ -82,7 +82,7 @@ public final class Reservation extends View {
     /** True if the ledger had no record of the returned order, and so could not check its items. */
     public Boolean unverified() { return flag("unverified"); }
 
-    /** The buyer keys of the reservation. */
+    /** The buyer keys of the order. */
     public List<String> keys() { return texts("keys"); }
 
     /** True if space was short, so that an order with this id may have been forgotten early. */

@@ -5,13 +5,15 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** The settings of a sale. An absent field is null, or an empty list. */
+/**
+ * The times, the rates and the ticket keys of a drop. An absent field is null, or an empty list.
+ */
 public final class Sale extends View {
     Sale(Map<?, ?> fields) {
         super(fields);
     }
 
-    /** The name of the sale. */
+    /** The name of the drop. */
     public String sale() { return text("sale"); }
 
     /** When selling starts. 2^64 - 1 = not scheduled. */
@@ -20,7 +22,7 @@ public final class Sale extends View {
     /** When selling ends. 0 = never. */
     public long closesMs() { return numberOrZero("closes_ms"); }
 
-    /** Whether each reservation needs a ticket. */
+    /** Whether each hold needs a ticket. */
     public boolean requiresTicket() { return isSet("requires_ticket"); }
 
     /** The limit for each user. */
