@@ -10,8 +10,9 @@ use sluice_client::{
     ProductTerms, RateLimit, RateScope, RefusedField, SaleChange, SaleOutcome, SaleProductOutcome,
     TicketFault, TicketIssuer, TierTerms, UserId, new_key_secret,
 };
-use sluice_protocol::drops::OfferTerms;
+use sluice_protocol::drops::{NEVER, OfferTerms};
 use sluice_testkit::TestServer;
+use sluice_testkit::buying::TestDrop;
 
 use crate::buying::{cart, change_drop, open_drop};
 use crate::deadlines::long_deadlines;
@@ -41,14 +42,14 @@ async fn add_key(client: &Client) -> TicketIssuer {
     TicketIssuer::new("drop", 1, &secret).unwrap()
 }
 
-/// Creates the drop `drop`, which has no date, requires tickets, and has 10 units.
+/// Creates the drop `drop`, which has no date, requires tickets, and has 10 units of
+/// a product that only drops sell.
 async fn prepare(client: &Client) -> TicketIssuer {
-    assert!(client.put_product(PRODUCT, 10, ProductTerms::default()).await.unwrap().is_done());
-    change_drop(client, "drop", |change| {
-        change.terms.needs_ticket = true;
-        change.offers.push((PRODUCT.into(), Some(OfferTerms::new(10))));
-    })
-    .await;
+    let drop = TestDrop::new("drop").product(PRODUCT, 10).terms(|terms| {
+        terms.calendar.opens_ms = NEVER;
+        terms.needs_ticket = true;
+    });
+    drop.apply(client).await;
     add_key(client).await
 }
 

@@ -13,10 +13,11 @@ use sluice_client::{
 };
 use sluice_protocol::Answer;
 use sluice_protocol::drops::{
-    DropCalendar, DropChange, DropTerms, ListTerms, NEVER, NO_QUOTA, OfferTerms, RoomTerms,
+    DropCalendar, DropChange, DropTerms, ListTerms, NEVER, OfferTerms, RoomTerms,
 };
 use sluice_protocol::operation::Operation;
 use sluice_protocol::response::LedgerPosition;
+use sluice_testkit::buying::TestDrop;
 
 use crate::buying::{change_drop, open_drop};
 use crate::checkout::{ProxyStep, start, through_proxy};
@@ -79,7 +80,7 @@ async fn a_cart_sells_once_and_stays_closed_after_its_return() {
 
 #[tokio::test]
 async fn an_offer_and_a_refusal_say_the_same_and_have_no_time_in_a_pause() {
-    let (_server, client, _) = start(&["SHOE"], 2).await;
+    let (_server, client, _) = start(&[], 0).await;
     let shop = Shop::new(client.clone());
     let check = async |reasons: [Reason; 2], words: &str, opens: Option<u64>| {
         let offer = shop.offer("SHOE").await.unwrap();
@@ -90,11 +91,11 @@ async fn an_offer_and_a_refusal_say_the_same_and_have_no_time_in_a_pause() {
         assert_eq!(([reason, refused.reason], [opens_ms, refused.opens_ms]), (reasons, [opens; 2]));
         assert!(message.contains(words) && refused.message.contains(words), "{refused:?}");
     };
-    change_drop(&client, "d", |change| {
-        change.terms.limit = 3;
-        change.offers.push(("SHOE".into(), Some(OfferTerms::new(NO_QUOTA))));
-    })
-    .await;
+    let drop = TestDrop::new("d").product("SHOE", 2).terms(|terms| {
+        terms.calendar.opens_ms = NEVER;
+        terms.limit = 3;
+    });
+    drop.apply(&client).await;
     for opens_ms in [None, Some(4_000_000_000_000)] {
         change_drop(&client, "d", |it| it.terms.calendar.opens_ms = opens_ms.unwrap_or(NEVER))
             .await;

@@ -23,8 +23,9 @@ fn a_seat_gets_no_row_and_is_not_missed(store: &OrderStore) {
         "extend {SEAT_NOTE}:1#1 --until +2h; cancel {SEAT_NOTE}:2#1;
         cart hold B hall.seats --user bob --note {SEAT_NOTE}"
     ));
-    // The door of an earlier release has taken its seats without a cart.
-    site.older(|log| log.reserve_with_note("seat", "eve", "hall.seats", SEAT_NOTE));
+    // The door of an earlier release has taken its seats without a cart, and with a UUID as the id.
+    let id = "5ea70000-0000-4000-8000-000000000001";
+    site.older(|log| log.reserve_with_note(id, "eve", "hall.seats", SEAT_NOTE));
     site.assert_equal();
     let users = format!("SELECT user_text FROM {}", site.table(""));
     assert_eq!(site.rows(&users), ["ada", "bob"]);
