@@ -11,6 +11,7 @@ use std::path::Path;
 
 use sluice_audit::InitialTerms;
 use sluice_server::http_client;
+use sluice_testkit::event_reader::segments;
 use sluice_testkit::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, read_event_files,
 };
@@ -28,12 +29,15 @@ const PRODUCTS: [InitialTerms; 2] = [
     InitialTerms { stock: 1_000_000, per_user_limit: 0, hold_ms: 600_000 },
 ];
 
-/// Changes a byte of some events in the first file of a stopped node.
+/// Changes a byte of some events in the files of a stopped node. The first event with texts begins
+/// a new file, whose rows are longer.
 fn damage(data: &Path) {
-    let path = data.join("events/0000000000000001.events");
-    let file = OpenOptions::new().read(true).write(true).open(path).unwrap();
+    let segments = segments(data);
     for sequence in DAMAGED_SEQUENCES {
-        let (mut byte, at) = ([0], 80 * sequence + 20);
+        let (first, path) = segments.iter().rfind(|(first, _)| *first <= sequence).unwrap();
+        let file = OpenOptions::new().read(true).write(true).open(path).unwrap();
+        let row_len = if path.with_extension("texts").exists() { 96 } else { 80 };
+        let (mut byte, at) = ([0], 80 + row_len * (sequence - first) + 20);
         file.read_exact_at(&mut byte, at).unwrap();
         file.write_all_at(&[byte[0] ^ 4], at).unwrap();
     }
