@@ -164,8 +164,8 @@ fn assert_same_state(mut lost: Ledger, restored: &mut Ledger, shop: usize) {
         lost.note_log();
     }
     lost.set_old_nodes(restored.old_nodes().to_vec());
-    let [lost, restored] =
-        [&mut lost, restored].map(|it| it.freeze().sections().collect::<Vec<_>>());
+    let images = [lost.freeze().upgraded(), restored.freeze()];
+    let [lost, restored] = images.map(|image| image.sections().collect::<Vec<_>>());
     let differing = lost.iter().zip(&restored).position(|(own, other)| own != other);
     assert_eq!((differing, lost.len()), (None, restored.len()), "shop {shop}");
 }
