@@ -138,8 +138,7 @@ async fn kill_apply(client: &Client, wanted: &WantedDrop, requests: u32) -> &'st
     let plan = DropPlan::read(client, wanted, &options).await.unwrap();
     {
         let mut applying = pin!(plan.apply(client, |_| {}).fuse());
-        // The first request only reads the format of the ledger.
-        for _ in 0..=requests {
+        for _ in 0..requests {
             applying.as_mut().now_or_never().transpose().unwrap();
             // A read can share a write with that request, and overtake it. A second one cannot.
             client.current_index().await.unwrap();
