@@ -17,7 +17,7 @@ use sluice_core::ledger::command::{
 use sluice_core::ledger::settings::LedgerSettings;
 
 use crate::allocations;
-use crate::observed_ledger::ObservedLedger;
+use crate::observed_ledger::{OLDER_FORMAT, ObservedLedger};
 use crate::script::{
     FIRST_NAMED_PRODUCT, ScriptCommand, ScriptLine, ScriptOrder, ScriptPurchase, ScriptRule,
 };
@@ -108,7 +108,8 @@ pub fn ledger_with_purchases() -> (ObservedLedger, Vec<Vec<u8>>) {
 pub fn prepared_ledger() -> ObservedLedger {
     let mut observed = ObservedLedger::new(LedgerSettings { records_max: 40, retention_ms: 1000 });
     for (index, (proposer_time_ms, batches)) in (1..).zip(entries()) {
-        observed.apply_batch(
+        observed.apply_batch_as(
+            OLDER_FORMAT,
             index,
             TERM,
             &EntryPayload { proposer_term: TERM, proposer_time_ms, grace_ms: 0, batches },
@@ -126,11 +127,9 @@ pub(crate) fn prepared_entries() -> Vec<Vec<u8>> {
         grace_ms: 0,
         batches,
     };
-    entries()
-        .into_iter()
-        .chain([(2300, names()), (2300, orders())])
-        .map(|entry| payload(entry).encode())
-        .collect()
+    let prepared = entries().into_iter().map(|entry| payload(entry).encode_as(OLDER_FORMAT));
+    let named = [names(), orders()].map(|batches| payload((2300, batches)).encode());
+    prepared.chain(named).collect()
 }
 
 /// Returns the entries that create the prepared ledger: the time and the commands of each.

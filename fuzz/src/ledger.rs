@@ -11,11 +11,11 @@
 
 use arbitrary::{Arbitrary, Unstructured};
 use sluice_core::hash_key::HashKey;
-use sluice_core::ledger::command::{CommandBatch, EntryPayload};
+use sluice_core::ledger::command::{CommandBatch, EntryPayload, FORMAT};
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::{Image, Ledger};
 
-use crate::observed_ledger::{ObservedLedger, Sections, load};
+use crate::observed_ledger::{OLDER_FORMAT, ObservedLedger, Sections, load};
 use crate::observed_purchases::ObservedPurchases;
 use crate::script::{
     BEGIN_MS, ScriptCommand, ScriptPurchase, ScriptSettings, ScriptStep, ScriptTime,
@@ -42,12 +42,14 @@ pub(crate) fn run(data: &[u8]) -> Option<ObservedLedger> {
     let mut run = ScriptRun {
         observed: ObservedLedger::new(script.settings.settings()),
         log: Vec::new(),
+        format: OLDER_FORMAT,
         proposer_time_ms: BEGIN_MS,
         image: None,
     };
     for step in &script.older_steps {
         run.step(step, |command, _| command.to_batches().collect());
     }
+    run.format = FORMAT;
     for step in &script.steps {
         run.step(step, ScriptPurchase::to_batches);
     }
@@ -61,6 +63,8 @@ struct ScriptRun {
     observed: ObservedLedger,
     /// The terms and bytes of all entries, starting with entry 1.
     log: Vec<(u64, Vec<u8>)>,
+    /// The format of the next entry.
+    format: u8,
     /// The time in the last entry.
     proposer_time_ms: u64,
     /// A frozen image whose sections are not encoded yet, and the digest of the ledger at the
@@ -107,7 +111,8 @@ impl ScriptRun {
             grace_ms: time.grace_ms(),
             batches,
         };
-        let data = self.observed.apply_batch(self.log.len() as u64 + 1, term, &payload);
+        let index = self.log.len() as u64 + 1;
+        let data = self.observed.apply_batch_as(self.format, index, term, &payload);
         self.log.push((term, data));
     }
 

@@ -6,7 +6,7 @@
 
 use rkyv::rancor;
 use sluice_core::hash_key::HashKey;
-use sluice_core::ledger::command::{CommandBatch, EntryError, EntryPayload};
+use sluice_core::ledger::command::{CommandBatch, EntryError, EntryPayload, FORMAT};
 use sluice_core::ledger::effect::LedgerChange;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::ledger::{ApplyResult, ImageError, Ledger};
@@ -16,6 +16,9 @@ use sluice_protocol::{Answer, ProductId, ReservationState, Status, UserId};
 use crate::observed_lines::ObservedLines;
 use crate::observed_purchases::ObservedPurchases;
 use crate::observed_state::{ObservedState, RecordedEffects};
+
+/// The last format of entries that can create a sale.
+pub const OLDER_FORMAT: u8 = 6;
 
 /// The sections of an encoded ledger.
 pub type Sections = Vec<Vec<u8>>;
@@ -144,7 +147,18 @@ impl ObservedLedger {
 
     /// Encodes and applies a valid entry. Returns its bytes.
     pub fn apply_batch(&mut self, index: u64, term: u64, payload: &EntryPayload) -> Vec<u8> {
-        let data = payload.encode();
+        self.apply_batch_as(FORMAT, index, term, payload)
+    }
+
+    /// Like [`Self::apply_batch`], with the rules of this format.
+    pub fn apply_batch_as(
+        &mut self,
+        format: u8,
+        index: u64,
+        term: u64,
+        payload: &EntryPayload,
+    ) -> Vec<u8> {
+        let data = payload.encode_as(format);
         assert_eq!(&decode(&data).expect("an encoded entry can be decoded"), payload);
         self.apply(index, term, &data).expect("an encoded entry can be applied");
         data
