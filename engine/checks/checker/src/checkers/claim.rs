@@ -56,6 +56,10 @@ impl Claim {
             Status::UnknownReservation | Status::WrongPhase if is_return => {
                 Self { state: ReservationState::Refused, refused_with: answer.status(), ..claim }
             }
+            // The answer to an extension.
+            Status::Reserved => {
+                Self { sequence: answer.sequence(), deadline_ms: answer.deadline_ms(), ..claim }
+            }
             Status::Expired => Self { sequence: answer.sequence(), is_final: true, ..claim },
             Status::Already if answer.state() == ReservationState::Refused => {
                 let is_final = matches!(call.request, RecordedRequest::Cancel(_));

@@ -53,6 +53,12 @@ impl OutcomeChecker {
         self.first_sent_ms.entry(id).or_insert(self.latest_ledger_ms);
     }
 
+    /// Records that an answer names this id. If no request has announced it, its earlier changes
+    /// are unknown. So it counts as forgotten, also when a later request names it.
+    pub(super) fn on_answer(&mut self, id: u128) {
+        self.first_sent_ms.entry(id).or_insert(0);
+    }
+
     /// Records a ledger time that a client has received.
     pub fn on_ledger_time(&mut self, time_ms: u64) {
         self.latest_ledger_ms = time_ms.max(self.latest_ledger_ms);
