@@ -297,8 +297,12 @@ async fn forged_copied_and_outdated_places_are_refused() {
     // One key signs places and tickets, so the server must tell them apart.
     let as_ticket = Ticket::from_bytes(place.as_bytes().try_into().unwrap());
     let cart = crate::buying::cart(1).with_ticket(as_ticket);
-    assert_eq!(shop.ticket_fault(cart).await, TicketFault::Malformed);
+    assert_eq!(shop.ticket_fault(cart).await, TicketFault::Missing, "a hold ignores a place");
     let ticket = shop.ticket(&place).await;
+    let mut marked_as_place = ticket.to_bytes();
+    marked_as_place[0] = place.as_bytes()[0];
+    let cart = cart_with(Ticket::from_bytes(marked_as_place), 1);
+    assert_eq!(shop.ticket_fault(cart).await, TicketFault::Malformed);
 
     assert!(shop.client.remove_line(SALE).await.unwrap().is_done());
     assert!(matches!(shop.claim(1, &place).await, ClaimOutcome::UnknownLine { .. }));

@@ -163,7 +163,11 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
     assert_eq!(drill.catch_up()["findings"], raised);
     drill.ok("product restock PHONE 5; resume --accept-risk --accept-catalogue");
     assert_eq!(products.map(|product| drill.units(product)), before);
-    assert_eq!(drill.ok("pay B-1; pay A-1")["repeated"], true);
+    let (_, paid) = drill.node.run_command("pay A-1");
+    assert!(paid["outcome"] == "returned" && paid["repeated"] == true, "{paid}");
+    // The table was incomplete, so the lost cluster may have answered this payment.
+    assert_eq!(drill.node.outcome("pay B-1"), (1, "unknown".into()));
+    assert_eq!(drill.ok("pay B-1 --anew")["order"], "B-1#1");
     drill.start_sink();
     drill.assert_equal();
 }
