@@ -27,7 +27,7 @@ mod outbound;
 use bytes::BytesMut;
 use sluice_protocol::handshake::{Hello, Welcome};
 use sluice_protocol::header::{HEADER_LEN, Header};
-use sluice_protocol::limits::{FRAMES_IN_FLIGHT_MAX, ITEMS_MAX, REQUEST_BODY_MAX};
+use sluice_protocol::limits::{FRAMES_IN_FLIGHT_MAX, ITEMS_MAX, NAME_MAX, REQUEST_BODY_MAX};
 pub use sluice_protocol::operation::RequestItems;
 use sluice_protocol::operation::{Operation, ReplyLength};
 use sluice_protocol::retired::RetiredRequest;
@@ -36,7 +36,7 @@ use sluice_protocol::{
 };
 use thiserror::Error;
 
-use sluice_protocol::text::{TEXTS_LEN_MAX, TextKinds};
+use sluice_protocol::text::{TEXTS_LEN_MAX, TextFields, TextKinds};
 
 use self::outbound::OutboundBuffer;
 use crate::request::{FrameTexts, ReplyItems};
@@ -70,9 +70,21 @@ impl RequestCost {
             ReplyLength::Each => (count, count),
             ReplyLength::Page(_) | ReplyLength::Delivery => (1, declared.row_count_range().1),
         };
-        let has_texts = declared.row_texts != TextKinds::NONE;
-        let texts_len = if has_texts { items * TEXTS_LEN_MAX } else { 0 };
+        let texts_len = items * Self::texts_len_max(declared.row_texts);
         Self { items, reply_bytes: HEADER_LEN + rows_max * declared.row_len + texts_len }
+    }
+
+    /// The bytes to set aside for the texts of one row. Too many would make holds wait for memory
+    /// that their replies never use.
+    fn texts_len_max(kinds: TextKinds) -> usize {
+        match kinds {
+            TextKinds::NONE => 0,
+            // A round is shorter than the longest name.
+            TextKinds::PRODUCT | TextKinds::USER | TextKinds::ID | TextKinds::OF_ROUND => {
+                TextFields { id: &[0; NAME_MAX], ..TextFields::NONE }.encoded_len()
+            }
+            _ => TEXTS_LEN_MAX,
+        }
     }
 }
 

@@ -50,10 +50,11 @@ impl BufferBudget {
         self.max.saturating_sub(self.used) / SHARE_DIVISOR
     }
 
-    /// The number of bytes that the caller must free by closing connections. Half of the budget is
-    /// free afterwards, so the other connections can continue.
-    pub fn excess(&self) -> usize {
-        self.used.saturating_sub(self.max / 2)
+    /// The number of bytes that the caller must free by closing connections, while a request waits
+    /// for `bytes`. The request fits afterwards, and half of the rest of the budget is free, so the
+    /// other connections can continue.
+    pub fn excess_for(&self, bytes: usize) -> usize {
+        self.used.saturating_sub(self.max.saturating_sub(bytes) / 2)
     }
 }
 
@@ -75,10 +76,10 @@ mod tests {
         }
         assert!(budget.fits(4096), "{} of {MAX} bytes are used", budget.used());
         assert!(usage.iter().all(|bytes| *bytes <= MAX / SHARE_DIVISOR));
-        assert!(budget.excess() > 0);
+        assert!(budget.excess_for(0) > 0);
         usage.iter().for_each(|bytes| budget.update(*bytes, 0));
         assert_eq!(
-            (budget.used(), budget.excess(), budget.connection_max()),
+            (budget.used(), budget.excess_for(0), budget.connection_max()),
             (0, 0, MAX / SHARE_DIVISOR)
         );
     }

@@ -7,10 +7,11 @@ use sluice_core::session::{BufferUsage, RequestCost, ServerInfo, ServerSession, 
 use sluice_protocol::FrameType::{Reply, Request};
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
 use sluice_protocol::header::{HEADER_LEN, Header, complete_frame};
-use sluice_protocol::limits::REQUEST_BODY_MAX;
+use sluice_protocol::limits::{REQUEST_BODY_MAX, SALE_NAME_MAX};
 use sluice_protocol::operation::Operation::{self, HoldPurchase, Ping};
 use sluice_protocol::retired::{RETIRED_REQUESTS, RetiredRequest};
-use sluice_protocol::text::TEXTS_LEN_MAX;
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::text::{DropRound, TEXTS_LEN_MAX, TextFields};
 use sluice_protocol::{
     Answer, ClusterId, FaultCode, FrameType, NodeId, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX,
 };
@@ -22,6 +23,9 @@ const VERSION: u8 = PROTOCOL_VERSION_MAX;
 
 /// The version of the oldest supported client, that of release 0.1.3.
 const OLDEST_VERSION: u8 = 6;
+
+/// The lengths of the texts of a row, and the longest name.
+const NAME_ENTRY_LEN: usize = 5 + 128;
 
 fn session(frames_in_flight_max: usize) -> ServerSession {
     ServerSession::new(ServerInfo { cluster: ClusterId(5), node: NodeId(1), frames_in_flight_max })
@@ -52,7 +56,7 @@ fn holds(correlation: u64, count: u16) -> Vec<u8> {
 
 /// The largest reply to this many holds, in bytes.
 fn reply_len_max(holds: usize) -> usize {
-    HEADER_LEN + holds * (size_of::<Answer>() + TEXTS_LEN_MAX)
+    HEADER_LEN + holds * (size_of::<Answer>() + NAME_ENTRY_LEN)
 }
 
 /// Passes bytes to a session, and returns a line of text for each resulting event.
@@ -191,7 +195,7 @@ fn protocol_violations_end_with_one_fault_frame() {
         assert_eq!((*kind, fault.code), (FrameType::Fault, *code as u16));
         assert!(!fault.text.is_empty());
         if *code == FaultCode::NoCommonVersion {
-            let versions = format!("{PROTOCOL_VERSION} to {PROTOCOL_VERSION_MAX}");
+            let versions = format!("versions {PROTOCOL_VERSION} and {PROTOCOL_VERSION_MAX}");
             assert!(fault.text.contains(&versions), "{}", fault.text);
         }
         assert!(
@@ -346,10 +350,17 @@ fn the_cost_of_the_next_request_is_known_in_advance() {
 }
 
 #[test]
-fn the_cost_of_a_request_includes_texts_only_if_its_rows_can_have_them() {
-    for (operation, texts_len) in
-        [(Operation::QueryReservation, TEXTS_LEN_MAX), (Operation::Cancel, 0)]
-    {
+fn the_cost_of_a_request_includes_only_the_texts_that_its_rows_can_have() {
+    let round = DropRound::new(SaleName::new(&"x".repeat(SALE_NAME_MAX)).unwrap(), 1, true);
+    let longest = TextFields { round: &round.to_text(), ..TextFields::NONE }.encoded_len();
+    assert!(longest <= NAME_ENTRY_LEN);
+    for (operation, texts_len) in [
+        (Operation::QueryReservation, TEXTS_LEN_MAX),
+        (Operation::QueryProduct, NAME_ENTRY_LEN),
+        (Operation::Settle, NAME_ENTRY_LEN),
+        (HoldPurchase, NAME_ENTRY_LEN),
+        (Operation::Cancel, 0),
+    ] {
         let (mut session, declared) = (session(1), operation.declaration());
         let request = frame(Request(operation), VERSION, 2, 7, &vec![0; 2 * declared.item_len]);
         events(&mut session, &[hello(), request].concat());

@@ -34,8 +34,9 @@ pub(super) const READ_BYTES_MAX: usize = 256 * 1024;
 /// replies.
 const BUDGET_BYTES_MIN: usize = 1 << 20;
 
-/// A request is small if its reply has at most this many bytes.
-const SMALL_REPLY_BYTES_MAX: usize = 4 * 1024;
+/// A request is small if its reply has at most this many bytes. A frame of 128 holds is small. With
+/// a lower value, a shop that sends its holds in batches would wait for slow clients.
+const SMALL_REPLY_BYTES_MAX: usize = 24 * 1024;
 
 /// The admission state of one net thread: the queue of waiting connections and the budgets for
 /// buffer memory.
@@ -175,13 +176,15 @@ impl ConnectionAdmission {
     /// the slow connections with their usage. `count` is the number of all connections.
     pub(super) fn choose_to_close(&self, slow: &[(u64, BufferUsage)], count: usize) -> Vec<u64> {
         let mut chosen = Vec::new();
-        if self.queue.front().is_some_and(|(_, cost)| !self.replies.fits(cost.reply_bytes)) {
+        if let Some((_, cost)) = self.queue.front()
+            && !self.replies.fits(cost.reply_bytes)
+        {
             let usage = slow.iter().map(|(id, usage)| (*id, usage.replies));
-            chosen.extend(largest_users(&self.replies, usage, count));
+            chosen.extend(largest_users(&self.replies, cost.reply_bytes, usage, count));
         }
         if self.paused_for_memory > 0 {
             let usage = slow.iter().map(|(id, usage)| (*id, usage.input));
-            chosen.extend(largest_users(&self.input, usage, count));
+            chosen.extend(largest_users(&self.input, 0, usage, count));
         }
         chosen
     }
@@ -200,17 +203,18 @@ impl ConnectionAdmission {
 }
 
 /// Chooses the `slow` connections to close, beginning with those that use the most bytes. It stops
-/// when the remaining connections use at most half of the budget `memory`. A connection that uses
-/// less than the average of all `count` connections is not chosen.
+/// when the remaining connections use at most half of what `needed_bytes` leave of the budget
+/// `memory`. A connection that uses less than the average of all `count` connections is not chosen.
 fn largest_users(
     memory: &BufferBudget,
+    needed_bytes: usize,
     slow: impl Iterator<Item = (u64, usize)>,
     count: usize,
 ) -> impl Iterator<Item = u64> {
     let average = memory.used() / count.max(1);
     let mut slow: Vec<_> = slow.filter(|(_, bytes)| *bytes >= average.max(1)).collect();
     slow.sort_unstable_by_key(|(_, bytes)| Reverse(*bytes));
-    let mut excess = memory.excess();
+    let mut excess = memory.excess_for(needed_bytes);
     slow.into_iter().map_while(move |(id, bytes)| {
         let is_needed = excess > 0;
         excess = excess.saturating_sub(bytes);
@@ -233,10 +237,10 @@ mod tests {
     const LARGE: RequestCost = RequestCost { items: 1024, reply_bytes: 100_000 };
     const SMALL: RequestCost = RequestCost { items: 1, reply_bytes: 100 };
 
-    #[test]
-    fn a_small_request_does_not_wait_for_the_memory_of_large_ones() {
+    /// The budget for replies is 2 MiB.
+    fn admission_and_frontend() -> (ConnectionAdmission, Frontend) {
         let config = Config::load(&ConfigArgs::default().with("limits.buffer_bytes_max", "4MiB"));
-        let mut admission = ConnectionAdmission::new(&config.unwrap().limits, 1);
+        let admission = ConnectionAdmission::new(&config.unwrap().limits, 1);
         let limits = FrontendLimits {
             requests_in_flight_max: 16,
             items_in_flight_max: 4096,
@@ -245,8 +249,25 @@ mod tests {
             budget_max_ms: 1000,
         };
         let published = PublishedState::new(NodeId(1), 1000, HashKey::new(1));
-        let frontend = Frontend::new(0, Arc::new(published), limits);
-        // The budget for replies is 2 MiB. `full` leaves space for `SMALL`, but not for `LARGE`.
+        (admission, Frontend::new(0, Arc::new(published), limits))
+    }
+
+    #[test]
+    fn slow_clients_are_closed_for_a_request_that_needs_most_of_the_budget() {
+        let (mut admission, frontend) = admission_and_frontend();
+        let (empty, slow) = (BufferUsage::default(), BufferUsage { input: 0, replies: 1_000_000 });
+        admission.update_usage(empty, slow);
+        let largest = RequestCost { items: 1024, reply_bytes: 1_500_000 };
+        assert!(admission.try_admit(2, 0, largest, &frontend).is_err());
+        assert_eq!(admission.choose_to_close(&[(1, slow)], 2), [1]);
+        admission.update_usage(slow, empty);
+        assert_eq!(admission.admit_next(&frontend), Some(2));
+    }
+
+    #[test]
+    fn a_small_request_does_not_wait_for_the_memory_of_large_ones() {
+        let (mut admission, frontend) = admission_and_frontend();
+        // `full` leaves space for `SMALL`, but not for `LARGE`.
         let (empty, full) = (BufferUsage::default(), BufferUsage { input: 0, replies: 2_090_000 });
         admission.update_usage(empty, full);
         (1..=3).for_each(|id| assert!(admission.try_admit(id, 0, LARGE, &frontend).is_err()));
