@@ -13,6 +13,7 @@ use sluice_client::{
     Client, ConsumeError, Consumer, Error, GroupName, GroupSettings, LineChange, Place, ReadFrom,
     Start, new_reservation_id,
 };
+use sluice_protocol::cart::attempt_id;
 use sluice_protocol::consumer_request::{AckItem, FetchItem, MemberItem, NakItem};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::handshake::{Hello, ProtocolFault};
@@ -126,6 +127,8 @@ fn minimal_frame(kind: Operation, group_id: u32) -> Vec<u8> {
         K::ListDeadLetters | K::Redrive | K::DropDeadLetter | K::QueryQueuePosition => {
             group_id.to_le_bytes().to_vec()
         }
+        // With the id of no attempt, it is a retired request, which nobody may send.
+        K::GiveUpAttempt => attempt_id(1).0.to_le_bytes().to_vec(),
         _ => Vec::new(),
     };
     let mut item = vec![0; FrameType::Request(kind).item_len().unwrap()];
@@ -153,22 +156,31 @@ async fn each_role_may_send_exactly_the_documented_requests() {
     let (server, documented) = (ServerWithAccounts::start(), documented_roles());
     assert_eq!(documented.len(), Operation::ALL.len());
     let group_id = server.create_group("orders").await;
+    let mut differences = Vec::new();
     // The operator comes last, because it removes the group.
     for (name, role, _) in ACCOUNTS {
         let mut raw = server.raw_client(name);
         let role = if role == Role::Backup { Role::Observe } else { role };
         for &kind in Operation::ALL.iter().filter(|it| **it != Operation::Ping) {
-            let has_role = documented[format!("{kind:?}").as_str()].contains(role.name());
-            let names_other_group = name == "mails" && kind != Operation::QueryStream
-                || name == "orders" && kind == Operation::QueryLine;
-            let is_allowed = role == Role::Operate || has_role && !names_other_group;
+            let roles = documented[format!("{kind:?}").as_str()];
+            let is_allowed = match (name, kind) {
+                _ if role == Role::Operate || roles == "any" => true,
+                ("backup", Operation::RecordCatalogue) => true,
+                ("mails", Operation::QueryStream | Operation::RecordCatalogue) => true,
+                // These name another group, or need all groups.
+                ("mails", _) | ("orders", Operation::QueryLine | Operation::ReadDrop) => false,
+                _ => roles.contains(role.name()),
+            };
             raw.send(&minimal_frame(kind, group_id));
             let (header, body) = raw.receive();
             assert_eq!(header.kind, FrameType::Reply(kind), "{name}");
             let is_forbidden = body.first() == Some(&(Status::Forbidden as u8));
-            assert_eq!(is_forbidden, !is_allowed, "{name} sent {kind:?}");
+            if is_forbidden == is_allowed {
+                differences.push(format!("{name} sent {kind:?}: forbidden = {is_forbidden}"));
+            }
         }
     }
+    assert!(differences.is_empty(), "{differences:#?}");
 }
 
 #[tokio::test]

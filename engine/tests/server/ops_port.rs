@@ -311,7 +311,7 @@ fn the_statistics_are_one_json_object() {
     );
     assert_eq!(stats.node.cluster, format!("{:032x}", 7));
     assert_eq!((stats.ledger.free, stats.ledger.conservation_error), (7, 1));
-    assert_eq!(stats.answers["reserve"]["reserved"], 2);
+    assert_eq!(stats.answers["hold_purchase"]["reserved"], 2);
     assert_eq!((stats.rejections["user_rate"], stats.rejections.len()), (2, 5));
     assert_eq!((stats.ledger.sales, stats.ledger.bans), (3, 4));
     assert_eq!(stats.latency.fsync.count, 1);

@@ -11,6 +11,7 @@ use sluice_client::{
     Cart, Client, Count, Event, EventType, PaymentState, ProductId, ProductPut, ProductTerms,
     ReservationId, RetireOutcome, Start, Texts, TraceParent,
 };
+use sluice_protocol::text::TextFields;
 use sluice_server::node::Node;
 use sluice_server::statement::digest::product_parameter;
 use sluice_testkit::buying::{hold, new_cart};
@@ -99,7 +100,8 @@ async fn check_every_sequence(node: &Node, client: &Client) -> Vec<u64> {
     let (mut names, mut reservations, mut counts) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     let (mut shortfalls, mut returns, mut returned) = (Vec::new(), Vec::new(), BTreeMap::new());
     for (event, texts) in events {
-        let texts = Texts::from(texts.fields().without_trace());
+        // Only version 4 has the reference of a hold.
+        let texts = Texts::from(TextFields { payment: &[], ..texts.fields().without_trace() });
         let Event { id, product, sequence, quantity, .. } = event;
         names.extend(texts.product().map(|name| (product, name.to_owned())));
         if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {

@@ -151,7 +151,7 @@ pub(crate) fn malformed_frames() -> Vec<(bool, Vec<u8>, FaultCode)> {
         (true, changed(0, b"GET "), FaultCode::BadMagic),
         (true, changed(4, &too_long), FaultCode::BodyTooLong),
         (true, changed(4, &u32::MAX.to_le_bytes()), FaultCode::BodyTooLong),
-        (true, changed(8, &[0x77]), FaultCode::BadKind),
+        (true, changed(8, &[0x7f]), FaultCode::BadKind),
         (true, changed(8, &[FrameType::Reply(Operation::HoldPurchase).byte()]), FaultCode::BadKind),
         (true, sealed(changed(9, &[PROTOCOL_VERSION_MAX - 1])), FaultCode::BadVersion),
         (true, sealed(changed(10, &0_u16.to_le_bytes())), FaultCode::BadCount),

@@ -266,7 +266,7 @@ fn a_group_selects_returns_and_a_dead_letter_keeps_its_order() {
     let [_, first, _, _, last] = &batch["events"].as_array().unwrap()[..] else {
         panic!("{batch}")
     };
-    let expected = json!(["returned", "A-1", 4, 4, true, false, first["sequence"]]);
+    let expected = json!(["returned", "A-1#1", 4, 4, true, false, first["sequence"]]);
     assert_eq!((fields(last), &first["id"]), (expected.clone(), &json!("R-2")));
 
     let body =

@@ -79,6 +79,8 @@ fn all_threads_answer_polls_and_early_claims_from_one_cache() {
     let joined = shop.succeeds(&join(DROP, "1"), "joined");
     let state = format!("done line_id={} early_joins=1", &joined["line_id"]);
 
+    // Applying the file of the drop reads the line without the cache.
+    let earlier_reads = engine_answers(&shop.server, "query_line");
     let started = Instant::now();
     for _ in 0..50 {
         let mut redis = RedisPort::new(connect_redis(&shop));
@@ -92,7 +94,8 @@ fn all_threads_answer_polls_and_early_claims_from_one_cache() {
     let answers = |kind| repeat_until(|| engine_answers(&shop.server, kind), |count| *count != 0);
     assert_eq!(answers("claim_ticket"), 1);
     // A slower machine only raises this bound.
-    let reads = answers("query_line");
+    let reads = answers("query_line") - earlier_reads;
+    assert_ne!(reads, 0);
     assert!(u128::from(reads) <= 1 + started.elapsed().as_millis() / 250, "{reads} reads");
 
     let http = &shop.operator;
