@@ -4,15 +4,16 @@
 //!
 //! Deliberately not here: whether a run ends after a violation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::settings::LedgerSettings;
+use sluice_model::access_operation::AccessOperation;
 use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{CallHistory, CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::model::{AnswerSource, Timeline};
 use sluice_model::violation::Violation;
-use sluice_protocol::{ProductId, ReservationId, ReservationState, Texts};
+use sluice_protocol::{ProductId, ReservationId, ReservationState, Texts, UserId};
 
 use super::claim::Claim;
 use super::replicas::AppliedEntries;
@@ -44,6 +45,8 @@ pub(crate) struct RunCheckers {
     pub(crate) raft: raft::RaftChecker,
     /// The first hold of each cart.
     first_holds: BTreeMap<ReservationId, (RecordedHold, Texts)>,
+    /// The users whom a client has asked to forget. The request may apply at any later time.
+    forgotten_users: BTreeSet<UserId>,
     retention_ms: u64,
     payment_checks: u64,
 }
@@ -64,6 +67,7 @@ impl RunCheckers {
             replicas: replicas::ReplicaChecker::new(settings, digest_every),
             raft: raft::RaftChecker::default(),
             first_holds: BTreeMap::new(),
+            forgotten_users: BTreeSet::new(),
             retention_ms: settings.retention_ms,
             payment_checks: 0,
         }
@@ -89,7 +93,12 @@ impl RunCheckers {
             RecordedRequest::Extend(item) => {
                 self.time.on_extension(item.id().0, item.deadline_ms())
             }
-            RecordedRequest::TakeOver(item) => self.allow_any_deadline(item.id().0),
+            RecordedRequest::TakeOver(item) => {
+                // The retention time of a listed order begins here, before any hold of its cart.
+                self.outcome.on_request(item.id().0);
+                self.allow_any_deadline(item.id().0);
+            }
+            RecordedRequest::Access(AccessOperation::Forget(item)) => self.forget_user(item.user()),
             request => self.follow_cart(&request, &call.texts),
         }
         self.history.record_call(call)
@@ -106,6 +115,7 @@ impl RunCheckers {
         };
         let (first, old, new) = (*first, first_texts.fields(), texts.fields());
         let has_other_texts = (old.note, old.keys) != (new.note, new.keys);
+        let may_be_erased = self.forgotten_users.contains(&first.user) && has_note_or_key(texts);
         for number in 1..=FOLLOWED_ORDERS {
             let order = RecordedHold::order_key(first.cart, number).id().0;
             self.outcome.on_request(order);
@@ -121,9 +131,22 @@ impl RunCheckers {
                     self.outcome.on_change(order);
                     self.time.on_change(order);
                 }
+                RecordedRequest::Hold(_) if may_be_erased => self.outcome.on_change(order),
                 // A refund gives the hold a new reference.
                 RecordedRequest::Settle(_) => self.outcome.on_change(order),
                 _ => {}
+            }
+        }
+    }
+
+    /// Forgetting erases the note and the keys of a hold. A repeat that brings them back is a
+    /// change, and it may be in flight already.
+    fn forget_user(&mut self, user: UserId) {
+        self.forgotten_users.insert(user);
+        let holds = self.first_holds.values();
+        for (hold, _) in holds.filter(|(hold, texts)| hold.user == user && has_note_or_key(texts)) {
+            for number in 1..=FOLLOWED_ORDERS {
+                self.outcome.on_change(RecordedHold::order_key(hold.cart, number).id().0);
             }
         }
     }
@@ -156,6 +179,7 @@ impl RunCheckers {
             self.outcome.on_ledger_time(answer.as_of().time_ms);
         }
         if let Some((reservation_id, claim)) = Claim::from_reply(call, reply, source) {
+            self.outcome.on_answer(reservation_id);
             violations.extend(self.outcome.check_claim(reservation_id, claim).err());
             if !self.outcome.may_be_forgotten(reservation_id, claim.at.time_ms) {
                 violations.extend(self.time.check_claim(reservation_id, &claim).err());
@@ -250,4 +274,9 @@ impl RunCheckers {
         .into();
         counts
     }
+}
+
+fn has_note_or_key(texts: &Texts) -> bool {
+    let fields = texts.fields();
+    !fields.note.is_empty() || !fields.keys.is_empty()
 }

@@ -145,7 +145,10 @@ impl TimeChecker {
                 let mut pair = [first, promise];
                 pair.sort_by_key(|promise| (promise.at.index, promise.deadline_ms));
                 self.promises.insert(id, pair[1]);
-                if !self.may_move(id, pair[0].deadline_ms, pair[1].deadline_ms) {
+                let [from_ms, to_ms] = pair.map(|promise| promise.deadline_ms);
+                let may_be_reversed =
+                    first.at.index == promise.at.index && self.may_move(id, to_ms, from_ms);
+                if !self.may_move(id, from_ms, to_ms) && !may_be_reversed {
                     return violation!(
                         "time",
                         "the deadline of {id:032x} was {} ({:?}), and then {} ({:?})",

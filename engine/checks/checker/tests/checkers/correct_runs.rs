@@ -237,6 +237,20 @@ fn a_refusal_of_the_log_can_be_repeated_without_it() {
     run.finish().unwrap();
 }
 
+#[test]
+fn a_change_can_shorten_a_hold_in_the_entry_that_begins_it() {
+    let mut run = ScriptedRun::new();
+    run.put(1, 4, TERMS);
+    run.put(2, 4, ProductTerms { hold_ms: 20, ..TERMS });
+    let requests = [hold(1, 1, 7, 1), hold(1, 2, 7, 1)];
+    let calls = requests.map(|request| run.send(request));
+    let answers = run.commit(requests.iter().flat_map(batches_of).collect());
+    assert!(answers[1].deadline_ms() < answers[0].deadline_ms());
+    for (call, answer) in calls.into_iter().zip(answers) {
+        run.receive(call, answer).unwrap();
+    }
+}
+
 /// A cart gets another user, and its first user then pays the older reference.
 #[test]
 fn the_search_sells_to_the_user_of_a_reference() {

@@ -1,9 +1,13 @@
 //! Tests of the checkers for holds: their refusals without the log, and the orders that they name.
 
+use sluice_model::access_operation::AccessOperation;
+use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::RecordedRequest;
+use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::DrawsItem;
+use sluice_protocol::hold::ExtendItem;
 use sluice_protocol::limits::QUANTITY_MAX;
-use sluice_protocol::{Answer, ProductId, RefusedField};
+use sluice_protocol::{Answer, ProductId, RefusedField, UserId};
 
 use crate::scripted::run::{CheckResult, ScriptedRun, TERMS, assert_found, hold};
 
@@ -55,4 +59,36 @@ fn a_paid_cart_must_not_be_refused() {
     run.pay(1, held);
     let shortage = run.shortage(1);
     assert_found(refuse(run, 1, shortage), "linearizability");
+}
+
+#[test]
+fn a_repeat_that_brings_a_forgotten_note_back_gets_a_new_reference() {
+    let forget = RecordedRequest::Access(AccessOperation::Forget(UserIdItem::new(UserId(7))));
+    // The request to forget is sent before the hold, before its repeat, or after both.
+    for position in 0..3 {
+        let run = &mut ScriptedRun::new();
+        run.put(1, 1, TERMS);
+        let mut forgetting = (position == 0).then(|| run.send(forget));
+        let first = run.send_with_note(hold(1, 1, 7, 1), b"gift");
+        let held = run.commit_call(first);
+        forgetting = forgetting.or_else(|| (position == 1).then(|| run.send(forget)));
+        let repeat = run.send_with_note(hold(1, 1, 7, 1), b"gift");
+        let forgetting = forgetting.unwrap_or_else(|| run.send(forget));
+        run.commit_call(forgetting);
+        assert_ne!(run.commit_call(repeat).sequence(), held.sequence());
+    }
+}
+
+#[test]
+fn each_order_of_a_cart_may_be_extended_and_then_changed() {
+    let run = &mut ScriptedRun::new();
+    run.put(1, 2, TERMS);
+    for number in 1..=8 {
+        let held = run.hold(1, 1, 7, 1);
+        assert_eq!(held.cart().unwrap().number, number);
+        let order = RecordedHold::order_key(1, number).id();
+        run.execute(RecordedRequest::Extend(ExtendItem::new(order, held.deadline_ms() + 1)));
+        assert_ne!(run.hold(1, 1, 7, 2).sequence(), held.sequence());
+        run.execute(RecordedRequest::Hold(RecordedHold::new(1, UserId(7), &[])));
+    }
 }

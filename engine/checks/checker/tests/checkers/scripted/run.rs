@@ -46,7 +46,7 @@ pub(crate) struct ScriptedRun {
     pub(crate) others: BTreeMap<u64, Ledger>,
     pub(crate) now_us: u64,
     pub(crate) client: u32,
-    requests: Vec<RecordedRequest>,
+    requests: Vec<(RecordedRequest, Texts)>,
 }
 
 pub(crate) type CheckResult = Result<(), Violation>;
@@ -150,14 +150,23 @@ impl ScriptedRun {
     }
 
     pub(crate) fn send(&mut self, request: RecordedRequest) -> CallId {
+        self.send_call(call_of(request, 0))
+    }
+
+    pub(crate) fn send_with_note(&mut self, request: RecordedRequest, note: &[u8]) -> CallId {
+        let call = call_of(request, 0);
+        let texts = TextFields { note, ..call.texts.fields() }.into();
+        self.send_call(RecordedCall { texts, ..call })
+    }
+
+    fn send_call(&mut self, call: RecordedCall) -> CallId {
         self.now_us += 10;
-        let sent_us = self.now_us;
-        self.requests.push(request);
-        self.checkers.on_request(RecordedCall { client: self.client, ..call_of(request, sent_us) })
+        self.requests.push((call.request, call.texts.clone()));
+        self.checkers.on_request(RecordedCall { client: self.client, sent_us: self.now_us, ..call })
     }
 
     pub(crate) fn receive(&mut self, call: CallId, answer: Answer) -> CheckResult {
-        let reply = reply_to(&self.requests[call.0 as usize], answer);
+        let reply = reply_to(&self.requests[call.0 as usize].0, answer);
         self.receive_reply(call, reply)
     }
 
@@ -169,7 +178,13 @@ impl ScriptedRun {
     /// Sends a request, commits it in its own entry, and receives the answer.
     pub(crate) fn execute(&mut self, request: RecordedRequest) -> Answer {
         let call = self.send(request);
-        let answer = self.commit(batches_of(&request))[0];
+        self.commit_call(call)
+    }
+
+    /// Commits a request that was sent in its own entry, and receives the answer.
+    pub(crate) fn commit_call(&mut self, call: CallId) -> Answer {
+        let (request, texts) = &self.requests[call.0 as usize];
+        let answer = self.commit(batches_with_texts(request, valid_verdict(request), texts))[0];
         self.receive(call, answer).expect("a correct answer must be accepted");
         answer
     }
@@ -326,16 +341,27 @@ pub(crate) fn reply_to(request: &RecordedRequest, answer: Answer) -> RecordedRep
 
 /// The batches that the log has for a request with one item. Each ticket counts as valid.
 pub(crate) fn batches_of(request: &RecordedRequest) -> Vec<CommandBatch> {
-    let with_ticket = request.hold().filter(|hold| hold.ticket.is_some());
-    let verdict = with_ticket.map_or(TicketVerdict::Absent, |it| TicketVerdict::Valid(it.tier()));
-    batches_with_verdict(request, verdict)
+    batches_with_verdict(request, valid_verdict(request))
 }
 
 pub(crate) fn batches_with_verdict(
     request: &RecordedRequest,
     verdict: TicketVerdict,
 ) -> Vec<CommandBatch> {
-    let (texts, mut batches) = (call_of(*request, 0).texts, Vec::new());
+    batches_with_texts(request, verdict, &call_of(*request, 0).texts)
+}
+
+fn valid_verdict(request: &RecordedRequest) -> TicketVerdict {
+    let with_ticket = request.hold().filter(|hold| hold.ticket.is_some());
+    with_ticket.map_or(TicketVerdict::Absent, |it| TicketVerdict::Valid(it.tier()))
+}
+
+fn batches_with_texts(
+    request: &RecordedRequest,
+    verdict: TicketVerdict,
+    texts: &Texts,
+) -> Vec<CommandBatch> {
+    let mut batches = Vec::new();
     if !texts.fields().is_empty() {
         let mut bytes = Vec::new();
         texts.fields().encode(&mut bytes);
