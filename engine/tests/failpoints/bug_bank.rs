@@ -57,21 +57,25 @@ const LISTS: &str = "drops::lists::no_unit_is_free_for_a_waiting_cart_and_each_w
 /// The test that compares waiting carts with the model.
 const WAITING: &str = "drops::lists::waiting_carts_follow_the_model_through_images_and_restores";
 
+/// The test that replays the logs of earlier releases.
+const RECORDED: &str =
+    "recorded_logs::logs_of_the_released_formats_keep_their_effects_digests_and_images";
+
 /// Each mutant, and the check that finds it. The order is that of `fault.rs`.
 const BANK: &[(&str, BugCheck)] = &[
-    ("refuse_before_sweep", Test("ledger", "known_bugs::an_unpaid_unit_becomes_available_again")),
+    (
+        "refuse_before_sweep",
+        Test(
+            "ledger",
+            "reservation_scripts::reserve::sweeps_due_holds_before_it_refuses_for_stock",
+        ),
+    ),
     (
         "limit_not_released",
         Test("ledger", "known_bugs::the_limit_does_not_outlive_a_cancelled_or_expired_order"),
     ),
     ("limit_not_released", Checker("cluster", SALE, "linearizability")),
-    (
-        "expired_hold_confirmed",
-        Test(
-            "ledger",
-            "known_bugs::a_payment_that_was_refused_buys_nothing_when_it_is_delivered_again",
-        ),
-    ),
+    ("expired_hold_confirmed", Test("ledger", "late_confirms::an_expiry_is_final_after_a_cancel")),
     (
         "restock_forgotten",
         Test("ledger", "known_bugs::stock_that_was_added_is_not_added_again_by_a_retry"),
@@ -82,7 +86,7 @@ const BANK: &[(&str, BugCheck)] = &[
         "refusal_not_pinned",
         Test("ledger", "retention_scripts::a_cancelled_or_resolved_refusal_is_not_evicted"),
     ),
-    ("queueing_before_stock", Test("ledger", "group_scripts::queueing::comes_after_all_refusals")),
+    ("queueing_before_stock", Test("ledger", RECORDED)),
     ("terms_reset", Test("ledger", "product_scripts::put::keeps_the_terms_that_it_does_not_name")),
     ("terms_reset", Test("ledger", "group_scripts::put::keeps_the_settings_that_it_does_not_name")),
     ("half_basket", Test("ledger", SHOPS)),
@@ -106,10 +110,7 @@ const BANK: &[(&str, BugCheck)] = &[
     ("lookup_skips_row", Test("ledger", TEXTS)),
     ("time_goes_back", Test("ledger", "product_scripts::time::never_goes_back")),
     ("round_keeps_buyers", Simulator),
-    (
-        "forgotten_drop_used",
-        Test("comparison", "drops::found_bugs::a_command_that_removes_an_overdue_drop_is_done"),
-    ),
+    ("forgotten_drop_used", Test("ledger", RECORDED)),
     ("quota_ignores_holds", Simulator),
     (
         "shared_quota_per_item",
@@ -148,7 +149,13 @@ const BANK: &[(&str, BugCheck)] = &[
     ("refusal_without_read_index", Simulator),
     ("signature_unchecked", Simulator),
     ("sale_rate_ignored", Simulator),
-    ("line_keeps_old_start", Simulator),
+    (
+        "line_keeps_old_start",
+        Test(
+            "ledger",
+            "line_draw::the_entry_that_moves_the_start_of_the_sale_moves_that_of_the_line",
+        ),
+    ),
     (
         "line_rate_ignores_set_aside",
         Test(
