@@ -131,6 +131,9 @@ impl ModelApplier<'_> {
             (request.terms.is_purchase() || had_reference).then_some((cart.key, cart.number));
         if let Some(refusals) = self.refuse_cart(&plan, &items)? {
             self.note(CheckoutCase::CartRefused, cart.is_kept);
+            let is_key_limit =
+                |it: &Answer| it.status() == Some(Status::LimitReached) && it.key_kind().is_some();
+            self.note(CheckoutCase::KeyLimitReached, refusals.iter().any(is_key_limit));
             return Ok(refusals);
         }
         let shared = match self.shared_record(&plan, &items) {

@@ -68,7 +68,7 @@ cases! {
     Exchanged,
     /// Sold units have got another owner.
     Transferred,
-    /// A basket was refused because of a key, or of a limit that renews.
+    /// A basket or a cart was refused because of a key, or of a limit that renews.
     KeyLimitReached,
     /// A confirm has given keys to its order.
     KeysWithConfirm,

@@ -177,8 +177,8 @@ paths! {
     TicketMissing = "ticket: missing", true;
     /// A ticket was malformed.
     TicketMalformed = "ticket: malformed", true;
-    /// A ticket named another drop.
-    TicketWrongSale = "ticket: wrong sale", true;
+    /// A ticket named another drop. A hold ignores such a ticket, so it counts as missing.
+    TicketWrongSale = "ticket: wrong sale", false;
     /// A ticket named another user.
     TicketWrongUser = "ticket: wrong user", true;
     /// A ticket named another id.
@@ -217,8 +217,8 @@ paths! {
     SetAsideRefused = "tier: refused because of set-aside units", true;
     /// A sealed product was not sold out only because units were set aside.
     OnlySetAsideLeft = "tier: sealed, only set-aside units left", true;
-    /// A client read the tiers of a product.
-    TiersListed = "tier: tiers listed", true;
+    /// A client read the tiers of a product. Only stored logs give a product tiers of its own.
+    TiersListed = "tier: tiers listed", false;
 
     /// A user entered the early list of a line.
     JoinedEarly = "line: joined early", true;

@@ -60,6 +60,11 @@ pub(super) fn draw_jobs(plan: &RunPlan, count: usize, fault_times_us: &[u64]) ->
         let steps = draw_change(plan, &mut random, begins_us);
         jobs.push(ClientJob::with_steps(client, begins_us, steps));
     }
+    if plan.mode != RunMode::Small {
+        // A drop refuses this. The random jobs send it too rarely for a short run.
+        let open = sale_request(SaleCommand::Open(sale_names()[0]));
+        jobs.push(ClientJob::with_steps(0, plan.span_us / 2, vec![(0, open)]));
+    }
     jobs
 }
 

@@ -82,17 +82,19 @@ impl Buyer<'_> {
         }
     }
 
-    /// The user is banned after a hold, then repeats it and pays. The user also tries to buy during
-    /// the ban and after it.
+    /// The user is banned after a hold or a sale, then repeats the hold and pays. The user also
+    /// tries to buy during the ban and after it.
     fn buy_and_get_banned(&mut self, hold: RecordedHold) {
         let longest_us = self.longest_delay_us();
         let [ban_us, retry_us, unban_us] =
             [100, 100, 100_000].map(|shortest_us| self.random.log_uniform(shortest_us, longest_us));
         let ban = add_ban(&mut self.random, hold.user, self.at_us + ban_us);
         let payment = blank_payment(hold.id);
-        let steps =
-            [(0, Hold(hold)), (ban_us, ban), (retry_us, Hold(hold)), (0, payment), (0, Hold(hold))];
-        self.add_job(0, steps.into());
+        let mut steps = vec![(0, Hold(hold))];
+        // A ban cancels each hold, so only a sale is still an outcome during it.
+        steps.extend(self.random.chance(1, 3).then_some((0, payment)));
+        steps.extend([(ban_us, ban), (retry_us, Hold(hold)), (0, payment), (0, Hold(hold))]);
+        self.add_job(0, steps);
         self.add_job(ban_us + unban_us, vec![(0, remove_ban(hold.user))]);
         for after_us in [ban_us + unban_us / 2, ban_us + 2 * unban_us] {
             let other = self.draw_hold(hold.user);

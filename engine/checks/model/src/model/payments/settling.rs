@@ -10,7 +10,7 @@ use sluice_protocol::{Answer, InvalidCause, Status};
 use super::endings::refund_id;
 use super::references::ReferredCart;
 use crate::model::applier::ModelApplier;
-use crate::model::checkout_case::PaymentCase;
+use crate::model::checkout_case::{CheckoutCase, PaymentCase};
 use crate::model::shop_state::{StoredLine, ordered};
 
 /// Why a payment does not get its goods.
@@ -115,6 +115,7 @@ impl ModelApplier<'_> {
     fn ready_hold(&mut self, hold: &[StoredLine]) -> Result<Vec<StoredLine>, PaymentFailure> {
         self.take_keys_of_confirm(hold)?;
         if !self.units_exist(hold) {
+            self.note(CheckoutCase::LinesBeyondCount, hold.len() > 1);
             self.end_hold(hold[0].0, Cancelled, REASON_SHORTFALL);
             return Err(PaymentFailure::Refund(RefundCause::Cancelled));
         }
