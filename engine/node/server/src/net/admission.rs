@@ -38,6 +38,14 @@ const BUDGET_BYTES_MIN: usize = 1 << 20;
 /// a lower value, a shop that sends its holds in batches would wait for slow clients.
 const SMALL_REPLY_BYTES_MAX: usize = 24 * 1024;
 
+/// How many bytes a connection may always buffer, even if memory is short. This is enough for a
+/// request with one item.
+const INPUT_SHARE_BYTES_MIN: usize = 4 * 1024;
+
+/// The same for a connection whose requests are small: enough for 128 holds with their names. If
+/// the thread stopped reading within such a frame, it would close the connection as slow.
+const SMALL_INPUT_SHARE_BYTES_MIN: usize = 24 * 1024;
+
 /// The admission state of one net thread: the queue of waiting connections and the budgets for
 /// buffer memory.
 pub(super) struct ConnectionAdmission {
@@ -47,6 +55,9 @@ pub(super) struct ConnectionAdmission {
     small_requests: BTreeMap<FairQueueKey, (u64, RequestCost)>,
     /// The budget for received bytes of incomplete frames, and of frames that wait.
     input: BufferBudget,
+    /// From this usage of `input` on, small requests get no larger share. So they exceed the budget
+    /// by at most a half.
+    small_input_bytes_max: usize,
     /// The budget for unsent replies, and for the replies to requests in flight.
     replies: BufferBudget,
     /// How connections are read. [`Self::update_input_mode`] changes it.
@@ -68,6 +79,7 @@ impl ConnectionAdmission {
             queue: FairQueue::default(),
             small_requests: BTreeMap::new(),
             input: BufferBudget::new(bytes_max),
+            small_input_bytes_max: bytes_max + bytes_max / 2,
             replies: BufferBudget::new(bytes_max),
             input_mode: InputMode::Notify,
             paused_for_memory: 0,
@@ -76,9 +88,16 @@ impl ConnectionAdmission {
         }
     }
 
-    /// The buffer memory that one connection may use now.
-    pub(super) fn share(&self) -> BufferUsage {
-        BufferUsage { input: self.input.connection_max(), replies: self.replies.connection_max() }
+    /// How many received bytes one connection may buffer now.
+    pub(super) fn input_share(&self, sends_small_requests: bool) -> usize {
+        let is_preferred = sends_small_requests && self.input.used() < self.small_input_bytes_max;
+        let min = if is_preferred { SMALL_INPUT_SHARE_BYTES_MIN } else { INPUT_SHARE_BYTES_MIN };
+        self.input.connection_max().max(min)
+    }
+
+    /// How many bytes the replies of one connection may use now.
+    pub(super) fn reply_share(&self) -> usize {
+        self.replies.connection_max()
     }
 
     /// How the driver handles the input of connections that are not paused.
@@ -135,7 +154,7 @@ impl ConnectionAdmission {
             return Ok(());
         }
         let key = self.queue.push(connection, in_flight, cost);
-        if cost.reply_bytes <= SMALL_REPLY_BYTES_MAX {
+        if is_small(cost) {
             self.small_requests.insert(key, (connection, cost));
         }
         Err(key)
@@ -202,6 +221,11 @@ impl ConnectionAdmission {
     }
 }
 
+/// Whether a request comes first while memory is short.
+pub(super) fn is_small(cost: RequestCost) -> bool {
+    cost.reply_bytes <= SMALL_REPLY_BYTES_MAX
+}
+
 /// Chooses the `slow` connections to close, beginning with those that use the most bytes. It stops
 /// when the remaining connections use at most half of what `needed_bytes` leave of the budget
 /// `memory`. A connection that uses less than the average of all `count` connections is not chosen.
@@ -250,6 +274,17 @@ mod tests {
         };
         let published = PublishedState::new(NodeId(1), 1000, HashKey::new(1));
         (admission, Frontend::new(0, Arc::new(published), limits))
+    }
+
+    #[test]
+    fn small_requests_may_exceed_the_input_budget_by_a_half() {
+        let (mut admission, _) = admission_and_frontend();
+        let usage = |input| BufferUsage { input, replies: 0 };
+        admission.update_usage(usage(0), usage(2 << 20));
+        assert_eq!(admission.input_share(false), INPUT_SHARE_BYTES_MIN);
+        assert_eq!(admission.input_share(true), SMALL_INPUT_SHARE_BYTES_MIN);
+        admission.update_usage(usage(2 << 20), usage(3 << 20));
+        assert_eq!(admission.input_share(true), INPUT_SHARE_BYTES_MIN);
     }
 
     #[test]

@@ -14,7 +14,7 @@ use sluice_protocol::operation::Operation;
 use sluice_protocol::{Answer, FaultCode, NodeId};
 use sluice_storage::failpoint::{self, Point};
 
-use super::admission::{ConnectionAdmission, READ_BYTES_MAX};
+use super::admission::{ConnectionAdmission, READ_BYTES_MAX, is_small};
 use super::requests::RequestExchange;
 use super::session::ConnectionSession;
 use super::stall::ReplyStall;
@@ -22,10 +22,6 @@ use crate::config::LimitsConfig;
 use crate::metrics::labels::FaultLabel;
 use crate::peers::with_cluster;
 use crate::spare_connections::SpareConnection;
-
-/// How many bytes a connection may always buffer, even if memory is short. This is enough for a
-/// request with one item.
-const INPUT_SHARE_BYTES_MIN: usize = 4 * 1024;
 
 /// How long a client may need for one frame or for reading its replies before the connection counts
 /// as slow. If memory is short, the thread closes slow connections.
@@ -68,6 +64,8 @@ pub(super) struct ClientConnection {
     /// The socket is not read because the buffered part of a frame uses the connection's share of
     /// the memory.
     is_paused_for_memory: bool,
+    /// Whether the last complete request was small.
+    sends_small_requests: bool,
     /// The buffer usage that was last reported to the thread's memory budgets.
     reported_usage: BufferUsage,
     opened: Instant,
@@ -107,6 +105,7 @@ impl ClientConnection {
             reply_stall: ReplyStall::default(),
             wait_reason: WaitReason::NotWaiting,
             is_paused_for_memory: false,
+            sends_small_requests: false,
             reported_usage: BufferUsage::default(),
             opened: now,
         }
@@ -295,7 +294,7 @@ impl ClientConnection {
     /// How many bytes may be read at once. If the buffered bytes already use the connection's share
     /// of the memory, the result is 0.
     fn free_input_bytes(&self, context: &NetContext) -> usize {
-        let share = context.admission.share().input.max(INPUT_SHARE_BYTES_MIN);
+        let share = context.admission.input_share(self.sends_small_requests);
         share.saturating_sub(self.session.progress().buffered).min(READ_BYTES_MAX)
     }
 
@@ -317,6 +316,7 @@ impl ClientConnection {
             if queued_since_us.is_none()
                 && let Some(cost) = self.session.next_request_cost()
             {
+                self.sends_small_requests = is_small(cost);
                 self.wait_reason = self.check_admission(context, cost);
             }
             if self.is_waiting() || !self.process_event(context, queued_since_us.take()) {
@@ -446,5 +446,5 @@ impl ClientConnection {
 
 /// How many bytes the replies of one connection may use now.
 fn reply_bytes_max(context: &NetContext) -> usize {
-    context.limits.reply_bytes_max.min(context.admission.share().replies)
+    context.limits.reply_bytes_max.min(context.admission.reply_share())
 }
