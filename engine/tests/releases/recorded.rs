@@ -96,6 +96,10 @@ pub fn bring_up_to_date(value: &mut Value) {
     if let Some(cancels_holds) = value.get_mut("cancels_holds") {
         *cancels_holds = json!(true);
     }
+    // The time of an older cart is no longer shown.
+    if let Some(fields) = value.as_object_mut() {
+        fields.remove("sent_us");
+    }
     // A settle said `sold` even if no unit was left.
     if let Some(line) = value.pointer_mut("/lines/0")
         && line["outcome"] == "sold"

@@ -127,11 +127,7 @@ impl CartHoldArgs {
     ) -> Result<CommandOutput, CommandError> {
         let fields =
             json!({ "cart": self.name, "user": stored_user_json(client, &self.user).await });
-        let mut output = CommandOutput::of("cart hold", fields, report)?;
-        if report.status == ReportStatus::Changed {
-            // Scripts of earlier releases read this field. 0 says that no request names a time.
-            output = output.json_only(json!({ "sent_us": 0 }));
-        }
+        let output = CommandOutput::of("cart hold", fields, report)?;
         if let Some(items) = &report.items {
             let rows = items.iter().map(|item| json!(item)).collect();
             return Ok(with_rounds(output.hide(&["items"]), rows));
