@@ -191,7 +191,7 @@ fn read_reply(operation: Operation, body: &[u8]) {
     match operation {
         K::Ping => {}
         K::QueryReservation | K::QueryCart | K::ListReservations => {
-            read_rows(body, read_reservation)
+            read_rows(body, read_reservation);
         }
         K::QueryProduct | K::ListProducts | K::ListSaleProducts => read_rows(body, read_product),
         K::ListSales => read_rows(body, access::read_sale),

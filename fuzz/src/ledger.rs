@@ -83,7 +83,7 @@ impl ScriptRun {
         };
         match step {
             ScriptStep::Entry { time, commands } => {
-                self.apply_entry(*time, batches(commands), TERM)
+                self.apply_entry(*time, batches(commands), TERM);
             }
             ScriptStep::OtherTerm(commands) => {
                 self.apply_entry(ScriptTime::Later(1), batches(commands), TERM + 1);

@@ -29,6 +29,7 @@ use crate::log_command::{CommandKind, LogCommand};
 
 /// The request for one item, or for one run of items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "with a box, a request could not be copied")]
 pub enum RecordedRequest {
     /// Hold a cart.
     Hold(RecordedHold),

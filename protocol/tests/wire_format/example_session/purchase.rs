@@ -25,7 +25,7 @@ pub(super) fn example_frames() -> Vec<(&'static str, Vec<u8>)> {
     let held = Answer::reserved(at(200), 40, deadline_ms).of_cart(1, 1, 1);
     let repeated =
         Answer::already(at(201), ReservationState::Held, 40, deadline_ms).of_cart(1, 1, 1);
-    let settle = SettleItem::new(held.reference_in(cart).unwrap(), false);
+    let settle = SettleItem::new(held.reference_in(cart).expect("the example is valid"), false);
     let sold = Answer::confirmed(at(202), 41);
     let none = TextFields::NONE;
     let name = TextFields { id: b"cart-7#1", ..none };

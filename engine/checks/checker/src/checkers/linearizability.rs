@@ -169,7 +169,9 @@ fn check_ticket_counts(
         })
     };
     let items = (0..hold.items.iter().count()).filter(is_valid).map(|nth| 1 << nth).sum();
-    timeline.check_unlogged_hold(hold, &call.item_texts(), answers, items).or_else(|difference| {
-        violation!("linearizability", "{answers:?} ignores the ticket of {hold:?}: {difference}")
-    })
+    let Err(difference) = timeline.check_unlogged_hold(hold, &call.item_texts(), answers, items)
+    else {
+        return Ok(());
+    };
+    violation!("linearizability", "{answers:?} ignores the ticket of {hold:?}: {difference}")
 }

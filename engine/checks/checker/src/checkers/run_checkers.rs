@@ -91,7 +91,7 @@ impl RunCheckers {
         }
         match call.request {
             RecordedRequest::Extend(item) => {
-                self.time.on_extension(item.id().0, item.deadline_ms())
+                self.time.on_extension(item.id().0, item.deadline_ms());
             }
             RecordedRequest::TakeOver(item) => {
                 // The retention time of a listed order begins here, before any hold of its cart.

@@ -73,7 +73,7 @@ fn events(session: &mut ServerSession, bytes: &[u8]) -> Vec<String> {
             Ok(SessionEvent::Ping) => seen.push("ping".into()),
             Ok(SessionEvent::Hello { name, .. }) => seen.push(format!("hello {name}")),
             Ok(SessionEvent::Retired { request, items }) => {
-                seen.push(format!("retired {} of {items}", request.name()))
+                seen.push(format!("retired {} of {items}", request.name()));
             }
             Ok(SessionEvent::Request { correlation, items, .. }) => {
                 seen.push(format!("{:?} #{correlation} of {}", items.operation(), items.len()));

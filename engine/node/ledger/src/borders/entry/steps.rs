@@ -322,7 +322,7 @@ impl<'a> EntryApplier<'_, 'a> {
         self.apply_prefetched(
             items,
             |it, next| {
-                it.limit_check().prefetch_portions(next.iter().map(|item| (&decode(item)).into()))
+                it.limit_check().prefetch_portions(next.iter().map(|item| (&decode(item)).into()));
             },
             |it, item, texts| it.older().reserve(&decode(item), texts),
         )

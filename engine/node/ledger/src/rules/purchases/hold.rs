@@ -33,7 +33,7 @@ impl Purchases<'_, '_> {
         match self.decide_hold(request, demand) {
             Ok(outcome) => self.answer_hold(request, &outcome),
             Err(refusal) => {
-                self.checkout().answer_refused_order(refusal, request.items.len(), demand)
+                self.checkout().answer_refused_order(refusal, request.items.len(), demand);
             }
         }
     }
