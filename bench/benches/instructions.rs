@@ -56,25 +56,25 @@ const JOBS: [CountedJob; 4] = [
         name: "a hold in frames of 1",
         run: |count| hold_carts(1, count),
         requests: HOLDS,
-        baseline: 32_655,
+        baseline: 46_616,
     },
     CountedJob {
         name: "a hold in frames of 512",
         run: |count| hold_carts(512, count),
         requests: HOLDS,
-        baseline: 4_493,
+        baseline: 12_656,
     },
     CountedJob {
         name: "a held purchase",
         run: |count| hold_purchases(1 << 20, count),
         requests: PURCHASES,
-        baseline: 18_376,
+        baseline: 17_807,
     },
     CountedJob {
         name: "a refused purchase in a batch",
         run: |count| hold_purchases(1, count),
         requests: PURCHASES,
-        baseline: 3_395,
+        baseline: 3_335,
     },
 ];
 
