@@ -48,8 +48,11 @@ class Crash:
         if stage not in self._ready:
             self._ready.add(stage)
             if len(self._ready) == self._scenarios:
-                await kill_leader(self._nodes)
-                self._done.set()
+                try:
+                    await kill_leader(self._nodes)
+                finally:
+                    # Otherwise the others would wait for ever.
+                    self._done.set()
         await self._done.wait()
 
 

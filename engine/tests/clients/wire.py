@@ -64,7 +64,7 @@ class Native(Port):
         return frame(0x81, welcome[:1] + b"\0" + welcome[2:])
 
     async def is_leader(self) -> bool:
-        welcome = (await self.send(frame(0x01, bytes([1, 1]) + bytes(6))))[32:]
+        welcome = (await self.send(frame(0x01, bytes([7, 7]) + bytes(6))))[32:]
         return welcome[32:40] == welcome[40:48]
 
 
