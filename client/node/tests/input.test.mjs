@@ -53,10 +53,11 @@ test("numbers of 64 bits stay exact, also in JSON", async () => {
 });
 
 test("a burst of calls that no batch can have waits for the connections that exist", async () => {
-  let connections = 0;
-  server.on("connection", () => connections++);
+  // On a slow machine, the client also replaces connections that do not open in time, and probes the node.
+  const used = new Set();
+  server.on("request", ({ method, socket }) => method === "POST" && used.add(socket));
   await Promise.all(Array.from({ length: 600 }, () => client.restock("shoe", 1)));
-  assert.ok(connections <= 256, `${connections} connections`);
+  assert.ok(used.size > 0 && used.size <= 256, `${used.size} connections`);
 });
 
 test("bad settings are named, and secrets are not", () => {

@@ -69,7 +69,6 @@ def check() -> None:
     shell("scp -rp root@db1:/var/lib/sluice-backup released-backups")
     shell(restart_services)
     wait_for("a healthy cluster", lambda: "All is well" in operate(ask_status))
-    shell("sed -i 's/--every/--log &/' production/shared/backup/backup.env")
     shell(INSTALL)
     for host in hosts:
         host.run("systemctl restart sluice-backup")
