@@ -222,7 +222,7 @@ pub use sluice_protocol::availability::ProductAvailability;
 pub use sluice_protocol::ban::BanTerms;
 pub use sluice_protocol::basket::{REASON_CHANGED, ReturnedUnits};
 pub use sluice_protocol::deal::{Binding, DealOffer};
-pub use sluice_protocol::event::{Event, EventKind, EventType, EventView};
+pub use sluice_protocol::event::{Event, EventKind};
 pub use sluice_protocol::group::{GroupName, GroupSettings, GroupSettingsChange};
 pub use sluice_protocol::key_limit::{KeyLimit, Renewal};
 pub use sluice_protocol::line::order::{Bytes32, Draw};
@@ -254,7 +254,7 @@ pub use sluice_protocol::{
     ProductKey, RefusedField, ReservationId, ReservationKey, ReservationState, Status, TextError,
     Texts, TraceParent, TraceParentError, UserId, UserKey,
 };
-pub use tail::{Tail, TailBatch, TailEvents};
+pub use tail::{Tail, TailEvents};
 pub use ticket_issuer::{TicketIssuer, new_key_secret};
 pub use tls::ClientTls;
 pub use turns::UserTurn;

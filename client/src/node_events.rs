@@ -119,7 +119,7 @@ fn decode_answer(reply: &CallReply, sequence: u64) -> Result<NodeEvents, Consume
         }
         Some(Status::Done) => {
             for (event, expected) in events.iter().zip(sequence..) {
-                if event.sequence() != expected || event.view().is_none() {
+                if event.sequence() != expected || event.event().is_none() {
                     return Err(ConsumeError::Damaged { after: expected - 1 });
                 }
             }

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
-use sluice_protocol::event::{Event, EventRecord, EventView};
+use sluice_protocol::event::{Event, EventRecord};
 use sluice_protocol::limits::{EVENTS_MAX, FETCH_WAIT_MS_MAX};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::{Status, Texts};
@@ -17,7 +17,7 @@ use crate::client::groups::Start;
 use crate::error::Error;
 
 /// A position in the event stream. Create it with [`Client::tail`] and call
-/// [`Self::next_true_events`] repeatedly.
+/// [`Self::next`] repeatedly.
 #[derive(Debug)]
 pub struct Tail {
     client: Client,
@@ -25,7 +25,7 @@ pub struct Tail {
     batch_max: usize,
 }
 
-/// The result of [`Tail::next_true_events`].
+/// The result of [`Tail::next`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TailEvents {
@@ -42,20 +42,6 @@ impl TailEvents {
     pub fn with_texts(&self) -> impl Iterator<Item = (&Event, &Texts)> {
         self.events.iter().zip(&self.texts)
     }
-}
-
-/// The result of [`Tail::next`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TailBatch {
-    /// Events in the order of their sequences, without gaps. Empty if there were no new ones.
-    Events(Vec<EventView>),
-    /// The servers have deleted these events.
-    Gap {
-        /// The first missing sequence.
-        from: u64,
-        /// The last missing sequence.
-        to: u64,
-    },
 }
 
 impl Client {
@@ -88,19 +74,6 @@ impl Tail {
         self.last_sequence
     }
 
-    /// Like [`Self::next_true_events`], with a [stand-in](Event::stand_in) for each event whose
-    /// kind [`crate::EventKind`] lacks.
-    ///
-    /// # Errors
-    /// As [`Self::next_true_events`].
-    pub async fn next(&mut self, wait: Duration) -> Result<TailBatch, Error> {
-        let TailEvents { gap, events, .. } = self.next_true_events(wait).await?;
-        Ok(match gap {
-            Some((from, to)) => TailBatch::Gap { from, to },
-            None => TailBatch::Events(events.iter().map(Event::stand_in).collect()),
-        })
-    }
-
     /// Returns the events after the current position. If there are none yet, the server waits for
     /// new events. It waits at most for the shortest of these times: `wait`, half of the client's
     /// deadline, and 30 seconds.
@@ -109,7 +82,7 @@ impl Tail {
     /// No answer arrived in time. The next call continues at the same position. The error is
     /// [`Error::Unanswered`] if the next event is damaged, or has a kind that this version does not
     /// know.
-    pub async fn next_true_events(&mut self, wait: Duration) -> Result<TailEvents, Error> {
+    pub async fn next(&mut self, wait: Duration) -> Result<TailEvents, Error> {
         let wait =
             wait.min(self.client.deadline() / 2).as_millis().min(u128::from(FETCH_WAIT_MS_MAX));
         // A fetch without a consumer group has group 0, member 0 and epoch 0.

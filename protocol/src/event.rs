@@ -24,9 +24,7 @@ pub const PARTITIONS: u32 = u64::BITS;
 
 byte_enum! {
     /// What an event reports. The arrows show how the state of the units changes.
-    ///
-    /// This enum is frozen, so a `match` needs no wildcard. [`EventType`] also has the later
-    /// kinds.
+    #[non_exhaustive]
     EventKind {
         /// free → held.
         Reserved = 1,
@@ -52,56 +50,6 @@ byte_enum! {
         /// sale that is not retired, and changes no units. With a quantity, it is about a waiting
         /// cart instead.
         Joined = 10,
-    }
-}
-
-impl EventKind {
-    /// Returns the bit of this kind in a bit mask of kinds.
-    pub fn bit(self) -> u32 {
-        1 << self as u8
-    }
-
-    /// Returns whether events of this kind name a user.
-    pub fn has_user(self) -> bool {
-        self.has_reservation() || self == Self::Joined
-    }
-
-    /// Returns whether events of this kind belong to a reservation.
-    pub fn has_reservation(self) -> bool {
-        matches!(self, Self::Reserved | Self::Confirmed | Self::Cancelled | Self::Expired)
-    }
-
-    /// Returns the bit mask of all kinds.
-    pub fn all_bits() -> u32 {
-        Self::ALL.iter().fold(0, |mask, kind| mask | kind.bit())
-    }
-}
-
-byte_enum! {
-    /// What an event reports, in the newest version of the protocol. The first ten kinds are those
-    /// of [`EventKind`].
-    #[non_exhaustive]
-    EventType {
-        /// See [`EventKind::Reserved`].
-        Reserved = 1,
-        /// See [`EventKind::Confirmed`].
-        Confirmed = 2,
-        /// See [`EventKind::Cancelled`].
-        Cancelled = 3,
-        /// See [`EventKind::Expired`].
-        Expired = 4,
-        /// See [`EventKind::Restocked`].
-        Restocked = 5,
-        /// See [`EventKind::WrittenOff`].
-        WrittenOff = 6,
-        /// See [`EventKind::TermsChanged`].
-        TermsChanged = 7,
-        /// See [`EventKind::Sealed`].
-        Sealed = 8,
-        /// See [`EventKind::Retired`].
-        Retired = 9,
-        /// See [`EventKind::Joined`].
-        Joined = 10,
         /// A hold has got a later deadline, which is in `detail`. The event has the id, the user
         /// and the quantity of the hold. No units have moved.
         Extended = 11,
@@ -115,12 +63,7 @@ byte_enum! {
     }
 }
 
-impl EventType {
-    /// The same kind in version 1. `None` if that version gets a [stand-in](Event::stand_in).
-    pub fn in_version_1(self) -> Option<EventKind> {
-        EventKind::from_byte(self as u8)
-    }
-
+impl EventKind {
     /// Returns the bit of this kind in a bit mask of kinds.
     pub fn bit(self) -> u32 {
         1 << self as u8
@@ -131,16 +74,20 @@ impl EventType {
         Self::ALL.iter().fold(0, |mask, kind| mask | kind.bit())
     }
 
+    /// The bits of the kinds after `Joined`. The stored settings of a group can lack them, and
+    /// then select them with `TermsChanged`.
+    pub fn later_bits() -> u32 {
+        Self::all_bits() & !(Self::Extended.bit() - 1)
+    }
+
     /// Returns whether events of this kind name a user.
     pub fn has_user(self) -> bool {
-        self.in_version_1().map_or(self != Self::Counted, EventKind::has_user)
+        self.has_reservation() || matches!(self, Self::Joined | Self::Extended | Self::Returned)
     }
-}
 
-impl From<EventKind> for EventType {
-    #[inline]
-    fn from(kind: EventKind) -> Self {
-        Self::from_byte(kind as u8).expect("later versions keep each kind")
+    /// Returns whether events of this kind change the state of a reservation.
+    pub fn has_reservation(self) -> bool {
+        matches!(self, Self::Reserved | Self::Confirmed | Self::Cancelled | Self::Expired)
     }
 }
 
@@ -180,7 +127,7 @@ pub fn product_in_partition(partition: u32) -> ProductId {
 
 /// The fields of an event as native numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EventView {
+pub struct Event {
     /// The number of the event in the stream. Sequences are 1, 2, 3, … without gaps.
     pub sequence: u64,
     /// The index of the log entry that caused the event.
@@ -203,49 +150,20 @@ pub struct EventView {
     pub detail: u64,
 }
 
-/// An event of any kind. Its fields are those of [`EventView`], which has only the kinds of
-/// version 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-#[allow(missing_docs, reason = "`EventView` explains the fields")]
-pub struct Event {
-    pub sequence: u64,
-    pub index: u64,
-    pub time_ms: u64,
-    pub kind: EventType,
-    pub product: ProductId,
-    pub user: UserId,
-    pub quantity: u64,
-    pub id: ReservationId,
-    pub detail: u64,
-}
-
 impl Event {
-    /// The event as version 1 has it. If that version lacks the kind, this is a *stand-in*: a
-    /// `TermsChanged` of the same product with the same sequence. It says only that something about
-    /// the product has changed, and that no units have moved.
-    pub fn stand_in(&self) -> EventView {
-        let Self { sequence, index, time_ms, product, .. } = *self;
-        let (kind, user, quantity, id, detail) = match self.kind.in_version_1() {
-            Some(kind) => (kind, self.user, self.quantity, self.id, self.detail),
-            None => (EventKind::TermsChanged, UserId(0), 0, ReservationId(0), 0),
-        };
-        EventView { sequence, index, time_ms, kind, product, user, quantity, id, detail }
-    }
-
     /// The deadline that this event gives to a hold, in ledger time.
     pub fn deadline_ms(&self) -> Option<u64> {
-        matches!(self.kind, EventType::Reserved | EventType::Extended).then_some(self.detail)
+        matches!(self.kind, EventKind::Reserved | EventKind::Extended).then_some(self.detail)
     }
 
     /// For a count: when it was taken, in ledger time, and the held units that it has not found.
     pub fn moment_and_shortfall(&self) -> Option<(u64, u64)> {
-        (self.kind == EventType::Counted).then_some((self.detail, self.user.0))
+        (self.kind == EventKind::Counted).then_some((self.detail, self.user.0))
     }
 
     /// For a return: what happens to its units.
     pub fn returned(&self) -> Option<ReturnedUnits> {
-        (self.kind == EventType::Returned).then(|| ReturnedUnits::from_detail(self.detail))
+        (self.kind == EventKind::Returned).then(|| ReturnedUnits::from_detail(self.detail))
     }
 
     /// Whether this is the return of units whose payment has failed. No money is due for it.
@@ -259,24 +177,8 @@ impl Event {
     /// For a return or a confirm: the exchange or the transfer of which it is a part. No money is
     /// due for such an event, and after a transfer nothing must be shipped.
     pub fn part_of(&self) -> Option<ReplacementKind> {
-        let has_mark = matches!(self.kind, EventType::Returned | EventType::Confirmed);
+        let has_mark = matches!(self.kind, EventKind::Returned | EventKind::Confirmed);
         ReplacementKind::from_detail(self.detail).filter(|_| has_mark)
-    }
-
-    /// Returns this event with another kind.
-    #[inline]
-    #[must_use]
-    pub fn with_kind(self, kind: EventType) -> Self {
-        Self { kind, ..self }
-    }
-}
-
-impl From<EventView> for Event {
-    #[inline]
-    fn from(view: EventView) -> Self {
-        let EventView { sequence, index, time_ms, kind, product, user, quantity, id, detail } =
-            view;
-        Self { sequence, index, time_ms, kind: kind.into(), product, user, quantity, id, detail }
     }
 }
 
@@ -303,7 +205,7 @@ layouts! {
         /// order, or 0 if it is folded. With neither, the return is unverified. `Returned` and
         /// `Confirmed`: bit 4 = part of an exchange, bit 5 = part of a transfer. Otherwise 0.
         detail: U64,
-        /// The [`EventType`].
+        /// The [`EventKind`].
         kind: u8,
         /// The known failed deliveries to the group that receives the event. 255 = 255 or more.
         attempts: u8 => u8,
@@ -322,12 +224,6 @@ layouts! {
 const CHECKSUMMED_LEN: usize = 73;
 
 const _: () = assert!(size_of::<EventRecord>() == 80);
-
-impl From<EventView> for EventRecord {
-    fn from(view: EventView) -> Self {
-        Event::from(view).into()
-    }
-}
 
 impl From<Event> for EventRecord {
     #[inline]
@@ -354,19 +250,13 @@ impl From<Event> for EventRecord {
 
 impl EventRecord {
     /// Returns the fields of the event. Returns `None` if the checksum is wrong, or if this version
-    /// does not know the kind. For a kind that version 1 lacks, returns its
-    /// [stand-in](Event::stand_in).
-    pub fn view(&self) -> Option<EventView> {
-        self.event().as_ref().map(Event::stand_in)
-    }
-
-    /// Like [`Self::view`], with the true kind.
+    /// does not know the kind.
     pub fn event(&self) -> Option<Event> {
         self.is_intact().then_some(Event {
             sequence: self.sequence(),
             index: self.index.get(),
             time_ms: self.time_ms.get(),
-            kind: EventType::from_byte(self.kind)?,
+            kind: EventKind::from_byte(self.kind)?,
             product: self.product(),
             user: UserId(self.user.get()),
             quantity: self.quantity.get(),
@@ -388,7 +278,7 @@ impl EventRecord {
     /// unknown.
     #[inline]
     pub fn kind_bit(&self) -> u32 {
-        EventType::from_byte(self.kind).map_or(0, EventType::bit)
+        EventKind::from_byte(self.kind).map_or(0, EventKind::bit)
     }
 
     /// Returns whether this event is a redriven dead letter.
@@ -416,8 +306,8 @@ mod tests {
 
     use super::*;
 
-    fn view() -> EventView {
-        EventView {
+    fn view() -> Event {
+        Event {
             sequence: 7,
             index: 9,
             time_ms: 1_000,
@@ -433,25 +323,16 @@ mod tests {
     #[test]
     fn events_round_trip_and_every_flipped_bit_is_detected() {
         let record = EventRecord::from(view());
-        assert_eq!(record.view(), Some(view()));
-        assert_eq!(record.with_delivery_state(300, true).view(), Some(view()));
+        assert_eq!(record.event(), Some(view()));
+        assert_eq!(record.with_delivery_state(300, true).event(), Some(view()));
         for bit in (0..CHECKSUMMED_LEN * 8).chain(76 * 8..80 * 8) {
             let mut bytes: [u8; EVENT_LEN] =
                 record.as_bytes().try_into().expect("a record has EVENT_LEN bytes");
             bytes[bit / 8] ^= 1 << (bit % 8);
             let changed =
                 EventRecord::read_from_bytes(&bytes).expect("a record has EVENT_LEN bytes");
-            assert_eq!(changed.view(), None, "flipped bit {bit} was not detected");
+            assert_eq!(changed.event(), None, "flipped bit {bit} was not detected");
         }
-    }
-
-    #[test]
-    fn a_view_shows_a_later_kind_as_a_change_of_terms_with_the_same_sequence() {
-        let extended = Event::from(view()).with_kind(EventType::Extended);
-        let record = EventRecord::from(extended).with_delivery_state(3, true);
-        let (kind, user, id) = (EventKind::TermsChanged, UserId(0), ReservationId(0));
-        let stand_in = EventView { kind, user, id, quantity: 0, detail: 0, ..view() };
-        assert_eq!((record.event(), record.view()), (Some(extended), Some(stand_in)));
     }
 
     #[test]

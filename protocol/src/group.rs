@@ -10,7 +10,7 @@ use std::mem::offset_of;
 use zerocopy::little_endian::{U32, U64};
 
 use crate::error::DecodeError;
-use crate::event::{EventKind, EventType};
+use crate::event::EventKind;
 use crate::ids::ProductId;
 use crate::limits::{GROUP_NAME_MAX, GROUP_PRODUCTS_MAX};
 use crate::request::RequestItem;
@@ -27,7 +27,7 @@ name_type! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupSettings {
     /// The bit mask of the kinds of events that the group receives (see
-    /// [`EventType::bit`]). 0 = all kinds.
+    /// [`EventKind::bit`]). 0 = all kinds.
     pub kinds: u32,
     /// The products whose events the group receives. Unused elements are 0. If all are 0, the group
     /// receives the events of all products.
@@ -54,14 +54,14 @@ pub struct GroupSettings {
 }
 
 impl GroupSettings {
-    /// The bit mask of the kinds that the group receives. `TermsChanged` also selects the kinds for
-    /// which it stands in, so that a group with all kinds of version 1 gets every sequence.
+    /// The bit mask of the kinds that the group receives. `TermsChanged` also selects the
+    /// [later kinds](EventKind::later_bits), so that a stored group with all kinds misses none.
     #[inline]
     pub fn selected_kinds(&self) -> u32 {
         match self.kinds {
-            0 => EventType::all_bits(),
+            0 => EventKind::all_bits(),
             kinds if kinds & EventKind::TermsChanged.bit() == 0 => kinds,
-            kinds => kinds | EventType::all_bits() & !EventKind::all_bits(),
+            kinds => kinds | EventKind::later_bits(),
         }
     }
 }

@@ -5,7 +5,7 @@
 //! only in its texts, because a sink would give these texts to an order with the same id.
 
 use crate::cart::split_cart_order_id;
-use crate::event::{Event, EventType};
+use crate::event::{Event, EventKind};
 use crate::response::LedgerPosition;
 use crate::status::byte_enum;
 use crate::{Answer, Status, Texts};
@@ -68,7 +68,7 @@ impl ListStep {
 impl Event {
     /// `None` unless this event is about a waiting cart.
     pub fn of_list<'a>(&self, texts: &'a Texts) -> Option<ListEvent<'a>> {
-        if self.kind != EventType::Joined {
+        if self.kind != EventKind::Joined {
             return None;
         }
         let (cart, _) = split_cart_order_id(texts.fields().id)?;

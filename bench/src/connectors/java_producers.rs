@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_nats::Error;
 use serde_json::{Map, Value as Json, json};
-use sluice_relay::{PayloadFormat, TrueMessage};
+use sluice_relay::{Message, PayloadFormat};
 use sluice_testkit::{KafkaCluster, RocketmqCluster};
 use tempfile::NamedTempFile;
 
@@ -14,10 +14,7 @@ use super::destination::{SOURCE, TOPIC};
 /// Runs `kafka-producer-perf-test` with `acks=all` and large batches. It cannot send keys or
 /// headers, so their bytes follow each value. Its first pass, in which Java compiles it, does not
 /// count.
-pub(super) fn to_kafka(
-    cluster: &KafkaCluster,
-    messages: &[TrueMessage],
-) -> Result<Duration, Error> {
+pub(super) fn to_kafka(cluster: &KafkaCluster, messages: &[Message]) -> Result<Duration, Error> {
     let file = write_lines(messages, |message| {
         let headers = message.headers(SOURCE).into_iter().map(|(name, value)| value + name);
         body(message) + &product(message) + &headers.collect::<String>()
@@ -41,7 +38,7 @@ pub(super) fn to_kafka(
 /// Runs the producer of `RocketmqTool.java`, which keeps the order of each product too.
 pub(super) fn to_rocketmq(
     cluster: &RocketmqCluster,
-    messages: &[TrueMessage],
+    messages: &[Message],
 ) -> Result<Duration, Error> {
     let file = write_lines(messages, |message| {
         let headers = message.headers(SOURCE).into_iter();
@@ -60,18 +57,18 @@ pub(super) fn to_rocketmq(
 }
 
 fn write_lines(
-    messages: &[TrueMessage],
-    line: impl Fn(&TrueMessage) -> String,
+    messages: &[Message],
+    line: impl Fn(&Message) -> String,
 ) -> Result<NamedTempFile, Error> {
     let mut file = BufWriter::new(NamedTempFile::new()?);
     messages.iter().try_for_each(|message| writeln!(file, "{}", line(message)))?;
     Ok(file.into_inner()?)
 }
 
-fn body(message: &TrueMessage) -> String {
-    String::from_utf8_lossy(&PayloadFormat::Json.encode_true(message)).into_owned()
+fn body(message: &Message) -> String {
+    String::from_utf8_lossy(&PayloadFormat::Json.encode(message)).into_owned()
 }
 
-pub(super) fn product(message: &TrueMessage) -> String {
-    message.event().map(|event| event.product.to_string()).unwrap_or_default()
+pub(super) fn product(message: &Message) -> String {
+    message.event().map(|(event, _)| event.product.to_string()).unwrap_or_default()
 }

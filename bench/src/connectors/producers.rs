@@ -7,7 +7,7 @@ use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::{self, stream};
 use async_nats::{Error, HeaderMap};
 use sluice_client::{Client, Start};
-use sluice_relay::{PayloadFormat, TrueMessage};
+use sluice_relay::{Message, PayloadFormat};
 
 use super::destination::{DestinationServer, SILENCE_MAX, SOURCE, TOPIC};
 use super::java_producers::{self, product};
@@ -17,12 +17,12 @@ use crate::error::BenchError;
 /// The messages without an answer of NATS or RabbitMQ. The relays have the same limit.
 const IN_FLIGHT_MAX: usize = 4_096;
 
-pub(super) async fn read_messages(client: &Client) -> Result<Vec<TrueMessage>, BenchError> {
+pub(super) async fn read_messages(client: &Client) -> Result<Vec<Message>, BenchError> {
     let last = client.stream_bounds().await?.last;
     let (mut tail, mut messages) = (client.tail(Start::Beginning).await?, Vec::new());
     while tail.last_sequence() < last {
-        let read = tail.next_true_events(Duration::from_secs(1)).await?;
-        messages.extend(read.with_texts().map(|(it, texts)| TrueMessage::new(*it, texts.clone())));
+        let read = tail.next(Duration::from_secs(1)).await?;
+        messages.extend(read.with_texts().map(|(it, texts)| Message::Event(*it, texts.clone())));
     }
     match messages.len() as u64 == last {
         true => Ok(messages),
@@ -33,7 +33,7 @@ pub(super) async fn read_messages(client: &Client) -> Result<Vec<TrueMessage>, B
 /// Returns the time until the broker has stored all messages.
 pub(super) async fn produce(
     broker: &DestinationServer,
-    messages: &[TrueMessage],
+    messages: &[Message],
 ) -> Result<Duration, Error> {
     match broker {
         DestinationServer::Rabbitmq(server) => {
@@ -45,12 +45,12 @@ pub(super) async fn produce(
     }
 }
 
-async fn to_nats(url: &str, messages: &[TrueMessage]) -> Result<Duration, Error> {
+async fn to_nats(url: &str, messages: &[Message]) -> Result<Duration, Error> {
     let mut context = jetstream::new(async_nats::connect(url).await?);
     context.set_timeout(SILENCE_MAX);
     let (name, subjects) = ("PLAIN".to_owned(), vec![format!("{TOPIC}.>")]);
     context.create_stream(stream::Config { name, subjects, ..Default::default() }).await?;
-    let prepare = |message: &TrueMessage| {
+    let prepare = |message: &Message| {
         let mut headers = HeaderMap::new();
         // In NATS, the subject has the kind.
         let own = message.headers(SOURCE).into_iter().filter(|(name, _)| *name != "Sluice-Kind");
@@ -58,7 +58,7 @@ async fn to_nats(url: &str, messages: &[TrueMessage]) -> Result<Duration, Error>
             headers.insert(name, value);
         }
         let subject = format!("{TOPIC}.{}.{}", message.kind_name(), product(message));
-        (subject, headers, PayloadFormat::Json.encode_true(message))
+        (subject, headers, PayloadFormat::Json.encode(message))
     };
     let prepared: Vec<_> = messages.iter().map(prepare).collect();
     let (began, mut in_flight) = (Instant::now(), VecDeque::<PublishAckFuture>::new());

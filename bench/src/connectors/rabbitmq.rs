@@ -10,7 +10,7 @@ use amq_protocol::protocol::AMQPClass::{Basic, Channel, Confirm, Connection};
 use amq_protocol::protocol::{basic, channel, confirm, connection};
 use amq_protocol::types::{AMQPValue, FieldTable};
 use async_nats::Error;
-use sluice_relay::{PayloadFormat, TrueMessage};
+use sluice_relay::{Message, PayloadFormat};
 use sluice_testkit::PASSWORD;
 
 use super::destination::{SILENCE_MAX, SOURCE, TOPIC};
@@ -20,7 +20,7 @@ const MESSAGES_PER_WRITE: usize = 128;
 /// Returns the time until all messages are confirmed.
 pub(super) fn publish(
     address: SocketAddr,
-    messages: &[TrueMessage],
+    messages: &[Message],
     in_flight_max: usize,
 ) -> Result<Duration, Error> {
     let batches = messages.chunks(MESSAGES_PER_WRITE);
@@ -66,10 +66,10 @@ fn open_channel(address: SocketAddr) -> Result<BufReader<TcpStream>, Error> {
     Ok(socket)
 }
 
-fn frames(message: &TrueMessage) -> [AMQPFrame; 3] {
+fn frames(message: &Message) -> [AMQPFrame; 3] {
     let (exchange, routing_key) = (TOPIC.into(), message.kind_name().into());
     let publish = basic::Publish { exchange, routing_key, mandatory: true, immediate: false };
-    let (body, mut headers) = (PayloadFormat::Json.encode_true(message), FieldTable::default());
+    let (body, mut headers) = (PayloadFormat::Json.encode(message), FieldTable::default());
     for (name, text) in message.headers(SOURCE) {
         headers.insert(name.into(), AMQPValue::LongString(text.into()));
     }

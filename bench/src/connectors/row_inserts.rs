@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use sluice_client::{Client, EventView, Start};
+use sluice_client::{Client, Event, Start};
 use sluice_mysql::mysql_async::{self, prelude::Queryable};
 use sluice_mysql::{MysqlConnection, MysqlHandler, MysqlOrders, MysqlTarget};
 use sluice_postgres::{PostgresTarget, tokio_postgres};
@@ -106,8 +106,8 @@ impl RowInserter {
         }
     }
 
-    async fn insert(&mut self, event: &EventView) -> Result<(), BenchError> {
-        let EventView { id, product, user, quantity, detail, sequence, time_ms, .. } = *event;
+    async fn insert(&mut self, event: &Event) -> Result<(), BenchError> {
+        let Event { id, product, user, quantity, detail, sequence, time_ms, .. } = *event;
         match self {
             Self::Postgres(db, [insert, _]) => {
                 let (id, state) = (id.to_string(), format!("{:?}", event.kind));

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use sluice_protocol::Texts;
-use sluice_protocol::event::{Event, EventView};
+use sluice_protocol::event::Event;
 use tokio::time::Instant;
 
 use super::delivery_states::{
@@ -34,8 +34,8 @@ pub enum ConsumerMessage {
     /// The last allowed delivery of an event failed. The event is now a dead letter, and the group
     /// continues after it.
     Parked {
-        /// The event, or its [stand-in](Event::stand_in).
-        event: EventView,
+        /// The event.
+        event: Event,
         /// The number of failed deliveries.
         attempts: u64,
     },
@@ -55,16 +55,13 @@ impl ConsumerMessage {
 #[derive(Debug)]
 pub(super) struct DeliveryBatch {
     states: Arc<DeliveryStates>,
-    /// The events of `states`, as [`Delivery::event`] lends them.
-    views: Vec<EventView>,
     /// The state of the consumer. This weak reference becomes invalid when the consumer is dropped.
     consumer: Weak<ConsumerShared>,
 }
 
 impl DeliveryBatch {
     pub(super) fn new(states: Arc<DeliveryStates>, consumer: &Arc<ConsumerShared>) -> Self {
-        let views = states.events.iter().map(|event| event.content.stand_in()).collect();
-        Self { states, views, consumer: Arc::downgrade(consumer) }
+        Self { states, consumer: Arc::downgrade(consumer) }
     }
 
     /// Returns the number of events.
@@ -103,20 +100,13 @@ impl Delivery {
         &self.batch.states.events[self.index]
     }
 
-    /// Returns the event, or its [stand-in](Event::stand_in) if [`crate::EventKind`] lacks its
-    /// kind.
-    pub fn event(&self) -> &EventView {
-        &self.batch.views[self.index]
-    }
-
-    /// Returns the event with its true kind, which can be one such as
-    /// [`Extended`](crate::EventType::Extended).
-    pub fn true_event(&self) -> &Event {
+    /// Returns the event.
+    pub fn event(&self) -> &Event {
         &self.delivery_event().content
     }
 
     /// Returns the names and the note of the event, and the [order](Texts::order) of an item of a
-    /// cart or of a return. They belong to [`Self::true_event`].
+    /// cart or of a return.
     pub fn texts(&self) -> &Texts {
         &self.delivery_event().texts
     }
@@ -176,7 +166,7 @@ impl Delivery {
 
     /// Returns the event and leaves the delivery open. Acknowledge it later with
     /// [`crate::Consumer::ack_through`].
-    pub fn defer_ack(mut self) -> EventView {
+    pub fn defer_ack(mut self) -> Event {
         self.redelivers_on_drop = false;
         *self.event()
     }

@@ -3,14 +3,14 @@
 //!
 //! ```no_run
 //! # async fn example(client: sluice_client::Client) -> Result<(), sluice_client::ConsumeError> {
-//! use sluice_client::{ConsumerMessage, EventType, Start};
+//! use sluice_client::{ConsumerMessage, EventKind, Start};
 //!
 //! let mut consumer = client.consume("orders").start(Start::Beginning).open().await?;
 //! while let Some(message) = consumer.next().await {
 //!     match message? {
 //!         ConsumerMessage::Event(delivery) => {
-//!             let event = delivery.true_event();
-//!             if event.kind == EventType::Confirmed {
+//!             let event = delivery.event();
+//!             if event.kind == EventKind::Confirmed {
 //!                 println!("ship {} of {}", event.quantity, event.product);
 //!             }
 //!             delivery.ack()?;

@@ -2,7 +2,7 @@
 
 use super::Shop;
 use crate::{
-    ConsumeError, ConsumerMessage, DropRound, Event, EventType, ListEvent, ListStep, ProductKey,
+    ConsumeError, ConsumerMessage, DropRound, Event, EventKind, ListEvent, ListStep, ProductKey,
     Reference, RefundCause, RefundDue, ReplacementKind, ReservationKey, Texts, UserKey,
 };
 
@@ -125,7 +125,7 @@ impl Shop {
                 Some(Err(ConsumeError::Call(error))) if error.is_retryable() => continue,
                 Some(Err(error)) => break error.into(),
             };
-            if let Some(event) = ShopEvent::new(delivery.true_event(), delivery.texts())
+            if let Some(event) = ShopEvent::new(delivery.event(), delivery.texts())
                 && let Err(error) = handler(event).await
             {
                 break error;
@@ -141,9 +141,9 @@ impl Shop {
 impl ShopEvent {
     fn new(event: &Event, texts: &Texts) -> Option<Self> {
         match event.kind {
-            EventType::Confirmed => OrderMovement::new(event, texts).map(Self::ItemSold),
-            EventType::Returned => OrderMovement::new(event, texts).map(Self::ItemReturned),
-            EventType::Joined => Self::of_list(event, texts),
+            EventKind::Confirmed => OrderMovement::new(event, texts).map(Self::ItemSold),
+            EventKind::Returned => OrderMovement::new(event, texts).map(Self::ItemReturned),
+            EventKind::Joined => Self::of_list(event, texts),
             _ => {
                 let RefundDue { reference, payment, cause, .. } = event.refund_due(texts)?;
                 Some(Self::RefundDue {

@@ -13,7 +13,7 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry as MapEntry;
 
-use sluice_protocol::event::{Event, EventKind, EventType, EventView};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::{ProductId, ReservationId, ReservationState};
 
 use super::entry::{ReservationParams, StatementEntry};
@@ -47,7 +47,7 @@ enum RequiredState {
 }
 
 /// Accumulates events in the order of their sequences. Pass every event to
-/// [`Self::apply_true_event`] or [`Self::skip`], and then pass the delta to a
+/// [`Self::apply`] or [`Self::skip`], and then pass the delta to a
 /// [`StatementMerger`](super::StatementMerger).
 #[derive(Clone, Debug, Default)]
 pub struct StatementDelta {
@@ -87,19 +87,7 @@ impl StatementDelta {
     /// # Errors
     /// [`StatementIntegrityError::OutOfOrder`] if it is not the next event.
     /// [`StatementIntegrityError::ContradictoryEvent`] if it contradicts earlier events.
-    pub fn apply_true_event(&mut self, event: &Event) -> Result<(), StatementIntegrityError> {
-        match event.kind {
-            EventType::Extended => self.apply_extension(event),
-            _ => self.apply(&event.stand_in()),
-        }
-    }
-
-    /// Like [`Self::apply_true_event`]. With the [stand-in](Event::stand_in) of an extension, the
-    /// hold keeps its earlier deadline. The totals and their hash are the same.
-    ///
-    /// # Errors
-    /// As [`Self::apply_true_event`].
-    pub fn apply(&mut self, event: &EventView) -> Result<(), StatementIntegrityError> {
+    pub fn apply(&mut self, event: &Event) -> Result<(), StatementIntegrityError> {
         self.skip(event.sequence)?;
         let units = i128::from(event.quantity);
         match event.kind {
@@ -117,10 +105,9 @@ impl StatementDelta {
             }
             EventKind::Restocked => self.record_stock_change(event.product, units),
             EventKind::WrittenOff => self.record_stock_change(event.product, -units),
-            EventKind::TermsChanged | EventKind::Sealed | EventKind::Retired => {
-                self.record_stock_change(event.product, 0)
-            }
+            EventKind::Extended => self.record_extension(event),
             EventKind::Joined => Ok(()),
+            _ => self.record_stock_change(event.product, 0),
         }
     }
 
@@ -153,10 +140,9 @@ impl StatementDelta {
     }
 
     /// An extension states the hold again with another deadline. The hold keeps its sequence.
-    fn apply_extension(&mut self, event: &Event) -> Result<(), StatementIntegrityError> {
-        self.skip(event.sequence)?;
+    fn record_extension(&mut self, event: &Event) -> Result<(), StatementIntegrityError> {
         let sequence = self.get(event.id).map_or(0, |change| change.latest.sequence);
-        let hold = event.with_kind(EventType::Reserved).stand_in();
+        let hold = Event { kind: EventKind::Reserved, ..*event };
         self.record_change(&hold, ReservationState::Held, RequiredState::Held)?;
         self.get_mut(event.id).expect("the change is recorded").latest.sequence = sequence;
         Ok(())
@@ -164,7 +150,7 @@ impl StatementDelta {
 
     fn record_change(
         &mut self,
-        event: &EventView,
+        event: &Event,
         state: ReservationState,
         required: RequiredState,
     ) -> Result<(), StatementIntegrityError> {

@@ -1,6 +1,5 @@
-//! What version 2 of a statement adds: names, shortfalls, counts and returns, and their records.
-//!
-//! The hash of a statement does not cover them, so it is the same in both versions.
+//! The names, shortfalls, counts and returns of a statement, and their records. The hash of a
+//! statement does not cover them.
 
 use std::collections::BTreeMap;
 
@@ -43,13 +42,9 @@ pub struct StatementDetails {
     /// The products whose returns the node may have forgotten, with the sequence of their
     /// retirement.
     pub retired: BTreeMap<ProductId, u64>,
-    /// The purchase records, by sequence, if the request had `version=4`.
+    /// The purchase records, by sequence.
     pub purchases: Vec<StatementPurchase>,
-    /// Whether the statement has version 3 or later, whose texts include the buyer keys.
-    pub has_keys: bool,
-    /// Whether the statement has version 4, whose texts include references and payments.
-    pub has_payments: bool,
-    /// The refunds that the node remembers, by sequence. Only version 4 has them.
+    /// The refunds that the node remembers, by sequence.
     pub refunds: Vec<StatementRefund>,
 }
 
@@ -59,11 +54,7 @@ impl StatementDetails {
         ProductKey::from_parts(product, self.names.get(&product).map(String::as_str))
     }
 
-    pub(super) fn of_version(version: u8) -> Self {
-        Self { has_keys: version >= 3, has_payments: version >= 4, ..Self::default() }
-    }
-
-    /// Reads a record of a kind that version 1 lacks.
+    /// Reads a record of one of these kinds.
     pub(super) fn read(
         &mut self,
         kind: u8,
@@ -236,7 +227,7 @@ impl CountRecord {
 mod tests {
     use sluice_protocol::{ClusterId, NodeId, ReservationState, UserId};
 
-    use super::super::encoding::{StatementHeader, StatementWriter, read_detailed_statement};
+    use super::super::encoding::{StatementHeader, StatementWriter, read_statement};
     use super::super::{ProductTotals, StatementEntry, StatementTotals};
     use super::*;
 
@@ -277,10 +268,10 @@ mod tests {
         let product = |id| ProductTotals { product: ProductId(id), ..Default::default() };
         let totals =
             StatementTotals { live_reservations: 0, products: vec![product(7), product(8)] };
-        let mut writer = StatementWriter::detailed(&HEADER);
-        writer.write_entry_with_texts(&ENTRY, texts);
-        writer.write_entry(&ENTRY);
-        writer.finish_with_details(&totals, &details())
+        let mut writer = StatementWriter::new(&HEADER);
+        writer.write_entry(&ENTRY, texts);
+        writer.write_entry(&ENTRY, TextFields::NONE);
+        writer.finish(&totals, &details())
     }
 
     #[test]
@@ -291,7 +282,7 @@ mod tests {
             let texts =
                 TextFields { product: name, user: name, id: name, note, ..TextFields::NONE };
             let mut found = Vec::new();
-            let read = read_detailed_statement(&encode(texts)[..], |_, texts| found.push(texts));
+            let read = read_statement(&encode(texts)[..], |_, texts| found.push(texts));
             assert_eq!((read.unwrap().2, found), (details(), vec![texts.into(), Texts::default()]));
         }
     }
@@ -302,14 +293,8 @@ mod tests {
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            assert!(read_detailed_statement(&changed[..], |_, _| {}).is_err(), "{at}");
-            assert!(read_detailed_statement(&bytes[..at], |_, _| {}).is_err(), "{at}");
+            assert!(read_statement(&changed[..], |_, _| {}).is_err(), "{at}");
+            assert!(read_statement(&bytes[..at], |_, _| {}).is_err(), "{at}");
         }
-    }
-
-    #[test]
-    fn version_1_is_not_read_as_a_statement_without_texts() {
-        let bytes = StatementWriter::new(&HEADER).finish(&StatementTotals::default());
-        assert!(read_detailed_statement(&bytes[..], |_, _| {}).is_err());
     }
 }

@@ -7,14 +7,11 @@
 //! reader detects a truncated stream and any changed bit. The reader processes one record at a time
 //! and needs no memory for the reservations.
 //!
-//! Version 2 has further kinds of records, for texts, shortfalls, counts and returns. A node writes
-//! it only on request. Version 3 has the same kinds, with buyer keys and all purchase records.
-//! Version 4 adds payments and refunds.
+//! Further kinds of records have texts, shortfalls, counts, returns, purchases and refunds.
 //!
 //! Deliberately not here: HTTP, and the computation of a statement.
 
 use std::io::{self, Read};
-use std::ops::RangeInclusive;
 
 use sluice_protocol::folded::FoldedSales;
 use sluice_protocol::payment::PaymentText;
@@ -126,29 +123,14 @@ pub struct StatementWriter {
 impl StatementWriter {
     /// Starts a statement with its header.
     pub fn new(header: &StatementHeader) -> Self {
-        Self::in_version(header, 1)
-    }
-
-    /// Starts a statement of version 2. Only such a statement may get texts and details.
-    #[doc(hidden)]
-    pub fn detailed(header: &StatementHeader) -> Self {
-        Self::in_version(header, 2)
-    }
-
-    /// Starts a statement of version 4. Only such a statement may get keys, payments and refunds.
-    #[doc(hidden)]
-    pub fn with_payments(header: &StatementHeader) -> Self {
-        Self::in_version(header, 4)
-    }
-
-    fn in_version(header: &StatementHeader, version: u8) -> Self {
         let mut writer = Self { bytes: Vec::new(), checksum: crc32fast::Hasher::new(), entries: 0 };
-        writer.write_record(&HeaderRecord::new(header, version));
+        writer.write_record(&HeaderRecord::new(header));
         writer
     }
 
-    /// Appends a reservation.
-    pub fn write_entry(&mut self, entry: &StatementEntry) {
+    /// Appends a reservation with its texts.
+    pub fn write_entry(&mut self, entry: &StatementEntry, texts: TextFields<'_>) {
+        self.write_texts(texts);
         self.entries += 1;
         self.write_record(&EntryRecord {
             id: U128::new(entry.id.0),
@@ -162,13 +144,6 @@ impl StatementWriter {
             state: entry.state as u8,
             more_reserved: [0; 6],
         });
-    }
-
-    /// Appends a reservation with its texts.
-    #[doc(hidden)]
-    pub fn write_entry_with_texts(&mut self, entry: &StatementEntry, texts: TextFields<'_>) {
-        self.write_texts(texts);
-        self.write_entry(entry);
     }
 
     /// Appends an item of a purchase record.
@@ -202,17 +177,7 @@ impl StatementWriter {
     }
 
     /// Appends the products and the trailer, and returns the content of the buffer.
-    pub fn finish(self, totals: &StatementTotals) -> Vec<u8> {
-        self.finish_with_details(totals, &StatementDetails::default())
-    }
-
-    /// Like [`Self::finish`], for version 2.
-    #[doc(hidden)]
-    pub fn finish_with_details(
-        mut self,
-        totals: &StatementTotals,
-        details: &StatementDetails,
-    ) -> Vec<u8> {
+    pub fn finish(mut self, totals: &StatementTotals, details: &StatementDetails) -> Vec<u8> {
         for product in &totals.products {
             if let Some(name) = details.names.get(&product.product) {
                 self.write_texts(TextFields { product: name.as_bytes(), ..TextFields::NONE });
@@ -289,35 +254,14 @@ impl StatementWriter {
 /// [`StatementIntegrityError::Damaged`] if the statement is truncated or was changed.
 /// [`StatementIntegrityError::Io`] if reading fails.
 pub fn read_statement(
-    source: impl Read,
-    mut on_entry: impl FnMut(StatementEntry),
-) -> Result<(StatementHeader, StatementTotals), StatementIntegrityError> {
-    let (header, totals, _) = read_versions(source, 1..=1, |entry, _| on_entry(entry))?;
-    Ok((header, totals))
-}
-
-/// Like [`read_statement`], for the response to `/statement?version=2` to `4`. Each reservation
-/// comes with its texts.
-///
-/// # Errors
-/// As [`read_statement`].
-pub fn read_detailed_statement(
-    source: impl Read,
-    on_entry: impl FnMut(StatementEntry, Texts),
-) -> Result<(StatementHeader, StatementTotals, StatementDetails), StatementIntegrityError> {
-    read_versions(source, 2..=4, on_entry)
-}
-
-fn read_versions(
     mut source: impl Read,
-    versions: RangeInclusive<u8>,
     mut on_entry: impl FnMut(StatementEntry, Texts),
 ) -> Result<(StatementHeader, StatementTotals, StatementDetails), StatementIntegrityError> {
     let mut checksum = crc32fast::Hasher::new();
     let header_bytes = read_record(&mut source)?;
     checksum.update(&header_bytes);
-    let (header, version) = parse_header(&header_bytes, versions)?;
-    let mut details = StatementDetails::of_version(version);
+    let header = parse_header(&header_bytes)?;
+    let mut details = StatementDetails::default();
     let mut texts = TextParts::default();
     let mut entries = 0_u64;
     let mut totals = StatementTotals::default();
@@ -325,7 +269,6 @@ fn read_versions(
     // reservations, listed or folded, are added here, and those of all products are subtracted, the
     // result must be 0.
     let mut hash_difference = 0_u128;
-    let has_details = version >= 2;
     loop {
         let bytes = read_record(&mut source)?;
         match bytes[KIND_AT] {
@@ -349,7 +292,7 @@ fn read_versions(
             FOLDED => {
                 hash_difference = hash_difference.wrapping_add(add_folded(&bytes, &mut totals)?);
             }
-            kind @ TEXTS..=REFUND if has_details => details.read(kind, &bytes, &mut texts)?,
+            kind @ TEXTS..=REFUND => details.read(kind, &bytes, &mut texts)?,
             TRAILER => {
                 checksum.update(&bytes[..CHECKSUM_AT]);
                 let trailer = parse::<TrailerRecord>(&bytes);

@@ -1,6 +1,6 @@
 //! One reservation in a stock statement, and its share of the statement's hash.
 
-use sluice_protocol::event::EventView;
+use sluice_protocol::event::Event;
 use sluice_protocol::folded::reservation_hash;
 use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 
@@ -30,7 +30,7 @@ pub(super) type ReservationParams = (ProductId, UserId, u32);
 
 impl StatementEntry {
     /// The reservation after this event.
-    pub(super) fn from_event(event: &EventView, state: ReservationState, quantity: u32) -> Self {
+    pub(super) fn from_event(event: &Event, state: ReservationState, quantity: u32) -> Self {
         let detail = match state {
             ReservationState::Held | ReservationState::Cancelled => event.detail,
             ReservationState::Confirmed => event.time_ms,

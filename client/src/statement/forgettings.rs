@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationId, ReservationState, UserId};
 
@@ -26,7 +26,7 @@ impl Forgettings {
     }
 
     pub fn add(&mut self, event: &Event, texts: TextFields<'_>) {
-        if event.kind == EventType::TermsChanged {
+        if event.kind == EventKind::TermsChanged {
             self.add_definition(event.sequence, texts.note);
         }
     }

@@ -1,7 +1,5 @@
 //! The first record of a statement, which also has its version.
 
-use std::ops::RangeInclusive;
-
 use sluice_protocol::{ClusterId, NodeId};
 use zerocopy::little_endian::{U64, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -10,6 +8,7 @@ use super::error::StatementIntegrityError;
 use super::record::{RECORD_LEN, parse};
 
 const MAGIC: [u8; 7] = *b"SLUSTMT";
+const VERSION_DIGIT: u8 = b'4';
 const HEADER: u8 = 1;
 
 /// Identifies a statement: the cluster, the node, and the last event that it includes.
@@ -43,10 +42,10 @@ pub(super) struct HeaderRecord {
 }
 
 impl HeaderRecord {
-    pub(super) fn new(header: &StatementHeader, version: u8) -> Self {
+    pub(super) fn new(header: &StatementHeader) -> Self {
         Self {
             magic: MAGIC,
-            version_digit: b'0' + version,
+            version_digit: VERSION_DIGIT,
             cluster: U128::new(header.cluster.0),
             node: U64::new(header.node.0),
             sequence: U64::new(header.sequence),
@@ -58,24 +57,20 @@ impl HeaderRecord {
     }
 }
 
-/// Returns the header and its version, which must be one of these.
 pub(super) fn parse_header(
     bytes: &[u8; RECORD_LEN],
-    versions: RangeInclusive<u8>,
-) -> Result<(StatementHeader, u8), StatementIntegrityError> {
+) -> Result<StatementHeader, StatementIntegrityError> {
     let record = parse::<HeaderRecord>(bytes);
-    let version = record.version_digit.wrapping_sub(b'0');
-    if record.magic != MAGIC || !versions.contains(&version) || record.kind != HEADER {
+    if record.magic != MAGIC || record.version_digit != VERSION_DIGIT || record.kind != HEADER {
         return Err(StatementIntegrityError::Damaged(
             "the header is not that of a stock statement of this version",
         ));
     }
-    let header = StatementHeader {
+    Ok(StatementHeader {
         cluster: ClusterId(record.cluster.get()),
         node: NodeId(record.node.get()),
         sequence: record.sequence.get(),
         index: record.index.get(),
         time_ms: record.time_ms.get(),
-    };
-    Ok((header, version))
+    })
 }

@@ -9,7 +9,7 @@
 //! - [`StatementEntry`]: one reservation, and its share of an order-independent hash
 //! - [`StatementDelta`]: the changes that events make to an earlier state
 //! - [`StatementMerger`]: merges the state and the changes into [`StatementTotals`]
-//! - [`StatementDetails`]: the names, shortfalls, counts and returns that version 2 adds
+//! - [`StatementDetails`]: the names, shortfalls, counts and returns
 //! - [`encoding`]: the binary encoding
 //! - [`StatementIntegrityError`]: the reason why a statement is invalid
 //!

@@ -1,4 +1,4 @@
-//! The purchase records, which version 2 of a statement has only on request.
+//! The purchase records in a statement.
 //!
 //! The sums of the folded reservations include these sales, so no total or hash counts them again.
 

@@ -1,4 +1,4 @@
-//! The refunds in version 4 of a statement. They move no units, so no total or hash has them.
+//! The refunds in a statement. They move no units, so no total or hash has them.
 
 use sluice_protocol::Texts;
 use sluice_protocol::event::Event;

@@ -1,6 +1,6 @@
-//! The returns in version 2 of a statement.
+//! The returns in a statement.
 //!
-//! The totals and the hashes ignore returns, as a reader of version 1 does. To this reader, the
+//! The totals and the hashes ignore returns. To them, the
 //! reservation stays sold, and units that go back to sale are a restock.
 
 use sluice_protocol::basket::ReturnedUnits;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use sluice_protocol::event::{Event, EventKind, EventType, EventView};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::{ClusterId, NodeId, ProductId, ReservationId, ReservationState, UserId};
 
 use super::encoding::{self, RECORD_LEN, StatementHeader, StatementWriter};
@@ -87,7 +87,7 @@ impl StockModel {
             return;
         }
         let sequence = self.events.len() as u64 + 1;
-        let event = EventView {
+        let event = Event {
             sequence,
             index: sequence * 2,
             time_ms: 500 + sequence,
@@ -98,30 +98,28 @@ impl StockModel {
             id: ReservationId(id),
             detail,
         };
-        self.events.push(event.into());
+        self.events.push(event);
         self.record_event(&event);
     }
 
     fn extend(&mut self, hold: StatementEntry, by_ms: u64) {
-        let mut event = self.events[hold.sequence as usize - 1].with_kind(EventType::Extended);
+        let mut event =
+            Event { kind: EventKind::Extended, ..self.events[hold.sequence as usize - 1] };
         (event.sequence, event.detail) = (self.events.len() as u64 + 1, hold.detail + by_ms);
         self.events.push(event);
         self.reservations.insert(hold.id.0, StatementEntry { detail: event.detail, ..hold });
     }
 
-    fn record_event(&mut self, event: &EventView) {
+    fn record_event(&mut self, event: &Event) {
         let stock = self.stock.entry(event.product.0).or_default();
         let state = match event.kind {
             EventKind::Restocked => return *stock += event.quantity,
             EventKind::WrittenOff => return *stock -= event.quantity,
-            EventKind::TermsChanged
-            | EventKind::Sealed
-            | EventKind::Retired
-            | EventKind::Joined => return,
             EventKind::Reserved => ReservationState::Held,
             EventKind::Confirmed => ReservationState::Confirmed,
             EventKind::Cancelled => ReservationState::Cancelled,
             EventKind::Expired => ReservationState::Expired,
+            _ => return,
         };
         let detail = match state {
             ReservationState::Confirmed => event.time_ms,
@@ -163,7 +161,7 @@ fn merge_events(
 ) -> Result<(BTreeMap<u128, StatementEntry>, StatementTotals), StatementIntegrityError> {
     let mut delta = StatementDelta::since(base.events.len() as u64);
     for event in events {
-        delta.apply_true_event(event)?;
+        delta.apply(event)?;
     }
     let mut merger = StatementMerger::new(delta);
     for (&product, &stock) in &base.stock {
@@ -258,20 +256,20 @@ proptest! {
         let header = header_of(model);
         let encoded = encode(&header, model);
         let mut entries = BTreeMap::new();
-        let decoded = encoding::read_statement(&encoded[..], |entry| {
+        let decoded = encoding::read_statement(&encoded[..], |entry, _| {
             entries.insert(entry.id.0, entry);
         })
         .unwrap();
-        prop_assert_eq!(&decoded, &(header, model.totals()));
+        prop_assert_eq!((decoded.0, decoded.1), (header, model.totals()));
         prop_assert_eq!(&entries, &model.reservations);
 
         let mut changed = encoded.clone();
         changed[position.index(encoded.len())] ^= 1_u8 << bit;
-        prop_assert!(encoding::read_statement(&changed[..], |_| {}).is_err(), "changed bit");
+        prop_assert!(encoding::read_statement(&changed[..], |_, _| {}).is_err(), "changed bit");
         let truncated = &encoded[..position.index(encoded.len())];
-        prop_assert!(encoding::read_statement(truncated, |_| {}).is_err(), "truncated");
+        prop_assert!(encoding::read_statement(truncated, |_, _| {}).is_err(), "truncated");
         let longer = [&encoded[..], &[0]].concat();
-        prop_assert!(encoding::read_statement(&longer[..], |_| {}).is_err(), "longer");
+        prop_assert!(encoding::read_statement(&longer[..], |_, _| {}).is_err(), "longer");
     }
 }
 
@@ -285,10 +283,10 @@ fn encode(header: &StatementHeader, model: &StockModel) -> Vec<u8> {
     let mut writer = StatementWriter::new(header);
     let mut encoded = writer.take_bytes();
     for entry in model.reservations.values() {
-        writer.write_entry(entry);
+        writer.write_entry(entry, Default::default());
         encoded.extend(writer.take_bytes());
     }
-    encoded.extend(writer.finish(&model.totals()));
+    encoded.extend(writer.finish(&model.totals(), &Default::default()));
     // The 2 additional records are the header and the trailer.
     assert_eq!(encoded.len(), (2 + model.reservations.len() + model.stock.len()) * RECORD_LEN);
     encoded

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use sluice_protocol::consumer_response::{DeadLetterReply, GroupReply, GroupView, MemberReply};
-use sluice_protocol::event::{Event, EventView};
+use sluice_protocol::event::Event;
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::response::{Answer, LedgerPosition};
 use sluice_protocol::text::{TextFields, Texts};
@@ -127,10 +127,8 @@ impl Member {
 pub struct DeadLetter {
     /// The sequence of the event. It identifies the dead letter in redrive and drop requests.
     pub sequence: u64,
-    /// `true_event`, or its [stand-in](Event::stand_in).
-    pub event: Option<EventView>,
-    /// The event, or `None` if it is damaged or has a kind that this version does not know.
-    pub true_event: Option<Event>,
+    /// The event. `None` if it is damaged, or has a kind that this version does not know.
+    pub event: Option<Event>,
     /// The number of failed deliveries. 255 means 255 or more.
     pub attempts: u8,
     /// When the event became a dead letter, in ledger milliseconds.
@@ -148,8 +146,7 @@ impl DeadLetter {
         let at = position_if_done(&reply.answer)?;
         Some(Self {
             sequence: reply.event.sequence(),
-            event: reply.event.view(),
-            true_event: reply.event.event(),
+            event: reply.event.event(),
             attempts: reply.event.attempts(),
             parked_ms: reply.parked_ms(),
             cause: reply.cause(),

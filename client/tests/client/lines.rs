@@ -10,7 +10,7 @@ use sluice_client::{
     BanTerms, Beacon, BeaconSource, Bytes32, Cart, CartOutcome, ClaimOutcome, Client, EventKind,
     JoinLineOutcome, Line, LineAnnouncement, LineChange, LineOutcome, LinePhase, NOT_SCHEDULED,
     Place, PlaceClaims, ProductId, ProductTerms, RateLimit, RefusedField, SaleChange, SaleOutcome,
-    Start, Status, TailBatch, Ticket, TicketFault, TicketIssuer, UserId, WaitStage, new_key_secret,
+    Start, Status, Ticket, TicketFault, TicketIssuer, UserId, WaitStage, new_key_secret,
 };
 use sluice_protocol::drops::{OfferTerms, RoomTerms};
 use sluice_protocol::header::complete_frame;
@@ -220,7 +220,7 @@ async fn the_published_inputs_of_the_draw_match_the_joins_and_the_commitment() {
 
     let (mut tail, mut events) = (client.tail(Start::Beginning).await.unwrap(), Vec::new());
     until("the joins", async || {
-        let TailBatch::Events(batch) = tail.next(TIMEOUT).await.unwrap() else { panic!("a gap") };
+        let batch = tail.next(TIMEOUT).await.unwrap().events;
         events.extend(batch.into_iter().filter(|event| event.kind == EventKind::Joined));
         tail.last_sequence() >= drawn.last_sequence
     })

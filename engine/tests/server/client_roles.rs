@@ -430,5 +430,5 @@ async fn a_backup_follows_the_events_and_changes_no_stock() {
     assert_forbidden(backup.put_product(1, 5, TERMS).await, Operation::PutProduct);
     let _created = server.client("admin").await.put_product(1, 5, TERMS).await.unwrap();
     let mut tail = backup.tail(Start::After(0)).await.unwrap();
-    assert!(!tail.next_true_events(TIMEOUT).await.unwrap().events.is_empty());
+    assert!(!tail.next(TIMEOUT).await.unwrap().events.is_empty());
 }

@@ -182,7 +182,7 @@ impl Twin {
         let mut tail = client.tail(Start::Beginning).await.unwrap();
         let mut events = Vec::new();
         loop {
-            let read = tail.next_true_events(Duration::ZERO).await.unwrap();
+            let read = tail.next(Duration::ZERO).await.unwrap();
             if read.events.is_empty() {
                 return events;
             }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sluice_client::{
-    BanTerms, Cart, CartOutcome, Client, ConfirmOutcome, Count, Error, EventKind, EventType,
-    ExtendOutcome, Lookup, ProductPut, ProductTerms, ReplaceOutcome, Replacement, ReservationKey,
-    ReservationState, Start, StockChange, StockChangeOutcome, TailBatch, TicketIssuer,
-    new_key_secret, new_reservation_id,
+    BanTerms, Cart, CartOutcome, Client, ConfirmOutcome, Count, Error, EventKind, ExtendOutcome,
+    Lookup, ProductPut, ProductTerms, ReplaceOutcome, Replacement, ReservationKey,
+    ReservationState, Start, StockChange, StockChangeOutcome, TicketIssuer, new_key_secret,
+    new_reservation_id,
 };
 use sluice_protocol::drops::OfferTerms;
 use sluice_testkit::buying::{TestDrop, buy, hold, hold_all, new_cart};
@@ -58,7 +58,7 @@ fn each_event_of_an_order_has_its_texts_and_its_note() {
     with_product(5, async |client| {
         buy(&client, &Cart::new("2026-000123", "ada").item(SKU, 1).with_note(*b"\xff\0")).await;
         let mut tail = client.tail(Start::Beginning).await.unwrap();
-        let read = tail.next_true_events(Duration::ZERO).await.unwrap();
+        let read = tail.next(Duration::ZERO).await.unwrap();
         let texts: Vec<_> = read
             .with_texts()
             .map(|(event, it)| (event.kind, it.product(), it.user(), it.id(), it.note()))
@@ -66,7 +66,7 @@ fn each_event_of_an_order_has_its_texts_and_its_note() {
         let of_order =
             |kind| (kind, Some(SKU), Some("ada"), Some("2026-000123#1"), Some(&b"\xff\0"[..]));
         let of_product = |kind| (kind, Some(SKU), None, None, None);
-        use EventType::{Confirmed, Reserved, Restocked, TermsChanged};
+        use EventKind::{Confirmed, Reserved, Restocked, TermsChanged};
         assert_eq!(
             texts,
             [
@@ -217,11 +217,9 @@ async fn a_buyer_with_a_ticket_names_a_hold_time_and_consumers_learn_the_new_dea
     assert!(matches!(outcome, ExtendOutcome::Held { deadline_ms, .. } if deadline_ms == later_ms));
 
     let tail = async || client.tail(Start::After(sequence)).await.unwrap();
-    let event = tail().await.next_true_events(TIMEOUT).await.unwrap().events[0];
+    let event = tail().await.next(TIMEOUT).await.unwrap().events[0];
     assert_eq!(
         (event.kind, event.id, event.deadline_ms()),
-        (EventType::Extended, id, Some(later_ms))
+        (EventKind::Extended, id, Some(later_ms))
     );
-    let Ok(TailBatch::Events(views)) = tail().await.next(TIMEOUT).await else { panic!("no event") };
-    assert_eq!((views[0].kind, views[0].sequence), (EventKind::TermsChanged, event.sequence));
 }

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
-use sluice_client::statement::encoding::read_detailed_statement;
+use sluice_client::statement::encoding::read_statement;
 use sluice_client::statement::{StatementDetails, StatementReturn};
 use sluice_client::{
-    Cart, Client, Count, Event, EventType, PaymentState, ProductId, ProductPut, ProductTerms,
+    Cart, Client, Count, Event, EventKind, PaymentState, ProductId, ProductPut, ProductTerms,
     ReservationId, RetireOutcome, Start, Texts, TraceParent,
 };
-use sluice_protocol::text::TextFields;
 use sluice_server::node::Node;
 use sluice_server::statement::digest::product_parameter;
 use sluice_testkit::buying::{hold, new_cart};
@@ -79,34 +78,33 @@ async fn true_events(client: &Client) -> Vec<(Event, Texts)> {
     let last = client.stream_bounds().await.unwrap().last;
     let (mut tail, mut events) = (client.tail(Start::After(0)).await.unwrap(), Vec::new());
     while tail.last_sequence() < last {
-        let batch = tail.next_true_events(Duration::ZERO).await.unwrap();
+        let batch = tail.next(Duration::ZERO).await.unwrap();
         events.extend(batch.with_texts().map(|(event, texts)| (*event, texts.clone())));
     }
     events
 }
 
 fn read_details(node: &Node, at: u64) -> (StatementDetails, BTreeMap<ReservationId, Texts>) {
-    let (status, body) = get(&ops_address(node), &format!("/statement?at={at}&version=2"));
+    let (status, body) = get(&ops_address(node), &format!("/statement?at={at}"));
     assert_eq!(status, 200, "{}", String::from_utf8_lossy(&body));
     let mut texts = BTreeMap::new();
-    let read = read_detailed_statement(&body[..], |entry, it| drop(texts.insert(entry.id, it)));
+    let read = read_statement(&body[..], |entry, it| drop(texts.insert(entry.id, it)));
     (read.unwrap().2, texts)
 }
 
-/// Checks both versions as of every sequence. Returns the shortfalls that occur, in their order.
+/// Checks the statement as of every sequence. Returns the shortfalls that occur, in their order.
 async fn check_every_sequence(node: &Node, client: &Client) -> Vec<u64> {
     let events = true_events(client).await;
     check_statements(&ops_address(node), &events.iter().map(|it| it.0).collect::<Vec<_>>());
     let (mut names, mut reservations, mut counts) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     let (mut shortfalls, mut returns, mut returned) = (Vec::new(), Vec::new(), BTreeMap::new());
     for (event, texts) in events {
-        // Only version 4 has the reference of a hold.
-        let texts = Texts::from(TextFields { payment: &[], ..texts.fields().without_trace() });
+        let texts = Texts::from(texts.fields().without_trace());
         let Event { id, product, sequence, quantity, .. } = event;
         names.extend(texts.product().map(|name| (product, name.to_owned())));
         if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {
             counts.push((id, product, sequence, taken_ms, quantity, Some(shortfall), texts));
-        } else if event.kind == EventType::Reserved {
+        } else if event.kind == EventKind::Reserved {
             reservations.insert(id, texts);
         } else if let Some(line) = StatementReturn::from_event(&event, &texts) {
             returns.push(line);

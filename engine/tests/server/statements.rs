@@ -10,8 +10,7 @@ use serde_json::Value;
 use sluice_client::statement::encoding::{self, StatementHeader};
 use sluice_client::statement::{ProductTotals, StatementEntry, StatementTotals};
 use sluice_client::{
-    Client, Event, EventKind, EventType, EventView, ProductId, ProductTerms, ReservationState,
-    Start, TailBatch, TermsChange,
+    Client, Event, EventKind, ProductId, ProductTerms, ReservationState, Start, TermsChange,
 };
 use sluice_server::config::Config;
 use sluice_server::http_client;
@@ -61,7 +60,7 @@ fn read_statement(
     let (status, body) = get(ops, &format!("/statement?at={at}"));
     assert_eq!(status, 200, "{}", String::from_utf8_lossy(&body));
     let mut entries = BTreeMap::new();
-    let (header, totals) = encoding::read_statement(&body[..], |entry| {
+    let (header, totals, _) = encoding::read_statement(&body[..], |entry, _| {
         assert_eq!(entries.insert(entry.id.0, entry), None, "each reservation appears once");
     })
     .unwrap();
@@ -122,15 +121,14 @@ async fn until_some<T>(mut poll: impl AsyncFnMut() -> Option<T>) -> T {
     }
 }
 
-pub async fn all_events(client: &Client) -> Vec<EventView> {
+pub async fn all_events(client: &Client) -> Vec<Event> {
     let last = client.stream_bounds().await.unwrap().last;
     let mut tail = client.tail(Start::After(0)).await.unwrap();
     let mut events = Vec::new();
     while tail.last_sequence() < last {
-        match tail.next(TIMEOUT).await.unwrap() {
-            TailBatch::Events(more) => events.extend(more),
-            TailBatch::Gap { from, to } => panic!("events {from} to {to} are missing"),
-        }
+        let read = tail.next(TIMEOUT).await.unwrap();
+        assert_eq!(read.gap, None);
+        events.extend(read.events);
     }
     events
 }
@@ -144,10 +142,9 @@ struct ComputedStatement {
 
 impl ComputedStatement {
     fn apply(&mut self, event: &Event) {
-        if event.kind == EventType::Extended {
+        if event.kind == EventKind::Extended {
             self.entries.get_mut(&event.id.0).unwrap().detail = event.detail;
         }
-        let event = event.stand_in();
         let product = self.products.entry(event.product.0).or_default();
         product.product = event.product;
         // `sell` and the sample checkout each create a product with unlimited stock.
@@ -164,14 +161,11 @@ impl ComputedStatement {
                 product.free -= units;
                 return;
             }
-            EventKind::TermsChanged
-            | EventKind::Sealed
-            | EventKind::Retired
-            | EventKind::Joined => return,
             EventKind::Reserved => ReservationState::Held,
             EventKind::Confirmed => ReservationState::Confirmed,
             EventKind::Cancelled => ReservationState::Cancelled,
             EventKind::Expired => ReservationState::Expired,
+            _ => return,
         };
         let previous = self.entries.get(&event.id.0).copied();
         if let Some(previous) = previous {

@@ -59,7 +59,7 @@ pub(super) fn read_member(row: &MemberReply) {
 
 pub(super) fn read_dead_letter(row: &DeadLetterReply) {
     read_answer(&row.answer);
-    let _ = row.event.view();
+    let _ = row.event.event();
 }
 
 pub(super) fn read_delivery(body: &[u8]) {
@@ -68,7 +68,7 @@ pub(super) fn read_delivery(body: &[u8]) {
     for bytes in events.as_chunks::<EVENT_LEN>().0 {
         let event =
             EventRecord::read_from_bytes(bytes).expect("each chunk has the length of an event");
-        let reencoded = event.view().map(|view| EventRecord::from(view).without_delivery_state());
-        assert!(reencoded.is_none_or(|reencoded| reencoded.view() == event.view()));
+        let reencoded = event.event().map(|view| EventRecord::from(view).without_delivery_state());
+        assert!(reencoded.is_none_or(|reencoded| reencoded.event() == event.event()));
     }
 }

@@ -128,12 +128,13 @@ impl<'a> TextFields<'a> {
         let has_payment = if self.payment.is_empty() { 0 } else { HAS_PAYMENT };
         let bits = has_order | has_keys | has_round | has_payment | has_trace;
         let [low, high] = (self.note.len() as u16 | bits).to_le_bytes();
-        let [product, user, id] = [self.product, self.user, self.id].map(|text| text.len() as u8);
-        out.extend_from_slice(&[product, user, id, low, high]);
-        for text in [self.product, self.user, self.id, self.note] {
-            if !text.is_empty() {
-                out.extend_from_slice(text);
-            }
+        let Self { product, user, id, note, .. } = *self;
+        out.extend_from_slice(&[product.len() as u8, user.len() as u8, id.len() as u8, low, high]);
+        out.extend_from_slice(product);
+        out.extend_from_slice(user);
+        out.extend_from_slice(id);
+        if !note.is_empty() {
+            out.extend_from_slice(note);
         }
         if has_order != 0 {
             out.push(self.order.len() as u8);

@@ -8,7 +8,7 @@ use std::{env, fs};
 
 use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::DropFault;
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::line::{LinePhase, SignedReply, TurnStage, WaitStage, WishObstacle};
 use sluice_protocol::operation::{Effect, Operation, ReplyLength};
 use sluice_protocol::outcome::{self, Outcome};
@@ -217,7 +217,7 @@ fn numbers() -> String {
         list(
             "## Kinds of events",
             "The `kind` of an [event](#eventrecord). An arrow shows how the units change.",
-            EventType::ROWS,
+            EventKind::ROWS,
         ),
         section(
             "## Fault codes",

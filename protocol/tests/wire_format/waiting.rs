@@ -2,7 +2,7 @@
 
 use sluice_protocol::definition::Definition;
 use sluice_protocol::drops::{AddedTerms, DropCalendar, DropFault, DropTerms, ListTerms, Packed};
-use sluice_protocol::event::{Event, EventKind, EventView};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::outcome::{CartOutcome, Outcome};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
@@ -57,7 +57,7 @@ fn each_answer_of_a_list_has_its_own_status_and_no_client_repeats_it() {
 
 #[test]
 fn only_a_join_that_names_a_cart_is_a_step_in_a_list() {
-    let event = Event::from(EventView {
+    let event = Event {
         sequence: 1,
         index: 1,
         time_ms: 1,
@@ -67,12 +67,12 @@ fn only_a_join_that_names_a_cart_is_a_step_in_a_list() {
         quantity: 1,
         id: 0.into(),
         detail: 0x0003_0000_0000_0009,
-    });
+    };
     let texts = Texts::from(TextFields { id: b"ada#1", ..TextFields::NONE });
     let read = event.of_list(&texts).unwrap();
     assert_eq!((read.cart, read.step, read.deadline_ms), ("ada", ListStep::Offered, Some(9)));
     assert_eq!(event.of_list(&Texts::default()), None);
-    assert_eq!(event.with_kind(EventKind::Reserved.into()).of_list(&texts), None);
+    assert_eq!(Event { kind: EventKind::Reserved, ..event }.of_list(&texts), None);
 
     let ended = Definition::WaitEnded(5.into());
     assert_eq!(ended.encode(), bytes_of("1b 0500000000000000 0000000000000000"));

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use sluice_protocol::event::{EventView, PARTITIONS, partition_of};
+use sluice_protocol::event::{Event, PARTITIONS, partition_of};
 use tokio::time::Instant;
 
 pub(crate) mod acks;
@@ -39,7 +39,7 @@ pub(crate) const PARTITION_COUNT: usize = PARTITIONS as usize;
 #[derive(Debug)]
 pub(crate) enum ConsumerNotice {
     Gap { from: u64, to: u64 },
-    Parked { event: EventView, attempts: u64 },
+    Parked { event: Event, attempts: u64 },
     Error(ConsumeError),
 }
 

@@ -180,7 +180,7 @@ impl DeliveryTracker {
         let [attempts, retry_at_ms, _] = answer.map(Answer::numbers).unwrap_or_default();
         let stage = match answer.and_then(Answer::status) {
             Some(Status::Parked) => {
-                let event = self.outstanding_mut(position).event().content.stand_in();
+                let event = self.outstanding_mut(position).event().content;
                 self.push_notice(ConsumerNotice::Parked { event, attempts });
                 None
             }

@@ -3,7 +3,7 @@
 
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::consumer_response::{DeliveryHeader, GroupReply};
-use sluice_protocol::event::{EventKind, EventRecord, EventView};
+use sluice_protocol::event::{Event, EventKind, EventRecord};
 use sluice_protocol::group::{GroupName, GroupNameItem};
 
 use super::*;
@@ -17,7 +17,7 @@ fn fetch(fixture: &mut SessionFixture) -> ReplyReceiver {
 }
 
 fn record(sequence: u64) -> EventRecord {
-    EventRecord::from(EventView {
+    EventRecord::from(Event {
         sequence,
         index: 1,
         time_ms: 2,

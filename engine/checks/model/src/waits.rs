@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use sluice_protocol::Texts;
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::waiting::ListStep;
 
 /// Returns the last event of each cart that still waits, by the name of the cart.
@@ -21,7 +21,7 @@ pub fn open_waits(events: &[(Event, Texts)]) -> Result<BTreeMap<&str, &Event>, S
     for (event, texts) in events {
         let reference = texts.reference();
         let order = reference.map(|it| (it.cart(), it.number()));
-        if let Some(own) = reference.filter(|_| event.kind == EventType::Reserved) {
+        if let Some(own) = reference.filter(|_| event.kind == EventKind::Reserved) {
             holds.entry(reference).or_insert(goods(event));
             if own.version() == 1 {
                 winners.remove(&order);

@@ -252,7 +252,7 @@ async fn consume(client: &Client, stop: &Notify, command: &Command) -> Result<()
             _ => continue,
         };
         tokio::time::sleep(command.time("handler_ms").unwrap_or_default()).await;
-        let event = to_value(&EventJson::new(delivery.true_event(), delivery.texts()));
+        let event = to_value(&EventJson::new(delivery.event(), delivery.texts()));
         // A revoked event comes again.
         let _ = if failures > 0 && event["id"] == command.0["fail_id"] {
             failures -= 1;

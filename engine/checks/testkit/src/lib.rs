@@ -31,6 +31,7 @@
 //! - [`test_both_drivers!`]: runs tests with [`basic_driver`] and with io_uring
 //! - [`copy_dir()`]: copies a data directory
 //! - [`memory_dir()`]: a temporary directory in which syncs are fast
+//! - [`memory_store`]: a log store without a disk
 //!
 //! Deliberately not here: helpers that only one test program needs, and the checkers, which most
 //! tests need not build. No binary for users may depend on this package.
@@ -65,6 +66,7 @@ mod java;
 mod kafka;
 pub mod launch;
 mod memory_dir;
+pub mod memory_store;
 mod mysql;
 mod nats;
 pub mod older;

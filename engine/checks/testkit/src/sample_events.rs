@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use sluice_core::stream::EventBlock;
-use sluice_protocol::event::{EventKind, EventRecord, EventView};
+use sluice_protocol::event::{Event, EventKind, EventRecord};
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{ClusterId, ProductId, ReservationId, UserId};
 use sluice_storage::events::{EventRetention, EventStore, StreamError};
@@ -44,11 +44,11 @@ pub fn time_ms(sequence: u64) -> u64 {
 
 /// The event with this sequence. Its fields depend only on the sequence.
 pub fn event(sequence: u64) -> EventRecord {
-    EventRecord::from(EventView {
+    EventRecord::from(Event {
         sequence,
         index: sequence / 2 + 1,
         time_ms: time_ms(sequence),
-        kind: EventKind::ALL[sequence as usize % EventKind::ALL.len()],
+        kind: EventKind::ALL[sequence as usize % EventKind::Joined as usize],
         product: ProductId(sequence % 7),
         user: UserId(sequence % 11),
         quantity: 1,

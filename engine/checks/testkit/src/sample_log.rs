@@ -6,7 +6,9 @@ use std::path::Path;
 
 use bytes::Bytes;
 use sluice_core::replica::disk::{EntryKind, HardState, LogEntry, LogStep};
-use sluice_storage::wal::{Backend, LogOptions, LogStore, MemoryDisk, RecoveredLog, StoreError};
+use sluice_storage::wal::{Backend, LogOptions, LogStore, RecoveredLog, StoreError};
+
+use crate::memory_store::MemoryDisk;
 
 /// Makes an entry whose data depends on its index and term, so that a wrong entry is always
 /// detected.

@@ -1,15 +1,15 @@
 //! Finds the consumer groups that could take the visitors of a counting room for buyers.
 
 use sluice_client::binding::StoredBinding;
-use sluice_client::{Client, Error, EventType};
+use sluice_client::{Client, Error, EventKind};
 use sluice_protocol::door::SEAT_NOTE;
 
 use crate::command::output::printer;
 use crate::command::sink::{MYSQL_LABEL, POSTGRES_LABEL};
 
 /// The kinds of events that a seat causes.
-const SEAT_KINDS: [EventType; 4] =
-    [EventType::Reserved, EventType::Extended, EventType::Cancelled, EventType::Expired];
+const SEAT_KINDS: [EventKind; 4] =
+    [EventKind::Reserved, EventKind::Extended, EventKind::Cancelled, EventKind::Expired];
 
 /// Returns the names of these groups. An account that may not read groups gets none.
 pub(super) async fn warn_about_readers(client: &Client) -> Vec<String> {

@@ -16,7 +16,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 use sluice_client::certificates::{ClientCertificate, client_config, read_authorities};
-use sluice_client::{Client, ConsumeError, EventType};
+use sluice_client::{Client, ConsumeError, EventKind};
 #[cfg(feature = "kafka")]
 use sluice_relay::kafka::KafkaDestination;
 use sluice_relay::nats::NatsTarget;
@@ -65,7 +65,7 @@ pub struct RelayArgs {
     topic: String,
     /// Send only these kinds of events, such as confirmed,returned [default: all]
     #[arg(long, value_name = "KIND,…", value_parser = parse_kind, value_delimiter = ',')]
-    kinds: Vec<EventType>,
+    kinds: Vec<EventKind>,
     /// Leave out a gap message that RabbitMQ or the webhook refuses, instead of repeating it
     #[arg(long)]
     accept_gap: bool,

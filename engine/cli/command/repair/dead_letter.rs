@@ -73,7 +73,7 @@ impl DeadLetterListArgs {
 }
 
 fn dead_letter_row(NamedDeadLetter { letter, texts, .. }: &NamedDeadLetter) -> Json {
-    let event = letter.true_event.as_ref();
+    let event = letter.event.as_ref();
     let common = json!(event.map(|event| EventJson::new(event, texts)));
     let mut row = json!({
         "sequence": letter.sequence,

@@ -196,7 +196,7 @@ impl ReconcileArgs {
             && reports.returns.is_equal()
             && reports.refunds.missing.is_empty();
         if self.repair && !is_equal {
-            let purchases = texts.purchases().unwrap_or_default();
+            let purchases = texts.purchases();
             let repair = RepairRun {
                 client,
                 reports: &reports,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use sluice_client::{
-    Client, Error, EventType, ProductKey, ReservationState, RestoreStatus, Start, Status,
+    Client, Error, EventKind, ProductKey, ReservationState, RestoreStatus, Start, Status,
 };
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::payment::PaymentText;
@@ -222,8 +222,8 @@ async fn last_restored_payment(
     let mut tail = client.tail(Start::After(end.saturating_sub(LAST_SALE_EVENTS))).await?;
     let mut last = None;
     while tail.last_sequence() < end {
-        for (event, texts) in tail.next_true_events(Duration::from_secs(1)).await?.with_texts() {
-            if event.kind == EventType::Confirmed
+        for (event, texts) in tail.next(Duration::from_secs(1)).await?.with_texts() {
+            if event.kind == EventKind::Confirmed
                 && event.sequence <= end
                 && event.time_ms + LAST_SALE_AGE_MS > status.missing_from_ms()
                 && let Some(payment) = texts.fields().payment_text().filter(|it| !it.id.is_empty())

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, Error, EventType, Group, GroupOutcome, GroupSettings, GroupSettingsChange, Member,
+    Client, Error, EventKind, Group, GroupOutcome, GroupSettings, GroupSettingsChange, Member,
     ProductId, ProductKey, Start, StreamBounds,
 };
 use sluice_json::views::GroupJson;
@@ -169,8 +169,8 @@ impl GroupCreateArgs {
         }
         let name = || json!({ "group": self.name });
         let exists = |group: &Group| CommandOutput::refusal("exists", name()).at(group.at);
-        let selects = |kind: EventType| change.kinds.is_some_and(|kinds| kinds & kind.bit() != 0);
-        let lacks_refunds = selects(EventType::Confirmed) && !selects(EventType::TermsChanged);
+        let selects = |kind: EventKind| change.kinds.is_some_and(|kinds| kinds & kind.bit() != 0);
+        let lacks_refunds = selects(EventKind::Confirmed) && !selects(EventKind::TermsChanged);
         let output = |word, outcome: GroupOutcome| {
             CommandOutput::of("group create", name(), &outcome.report())
                 .map(|output| output.named(word).note_if(lacks_refunds, NO_REFUNDS))
@@ -256,7 +256,7 @@ const ALL: &str = "all";
 
 /// Returns the bit of an event kind, or 0 for all kinds.
 fn parse_kind_or_all(text: &str) -> Result<u32, String> {
-    if text == ALL { Ok(0) } else { parse_kind(text).map(EventType::bit) }
+    if text == ALL { Ok(0) } else { parse_kind(text).map(EventKind::bit) }
 }
 
 /// Returns a product, or 0 for all products.
@@ -450,7 +450,7 @@ fn progress_fields(group: &Group, bounds: &StreamBounds, skipped: SkippedSequenc
 
 /// The settings, with the names and the words of the flags of `sluice group create`.
 async fn settings_fields(client: &Client, settings: &GroupSettings) -> Result<Json, Error> {
-    let kinds = EventType::ALL.iter().filter(|kind| settings.kinds & kind.bit() != 0);
+    let kinds = EventKind::ALL.iter().filter(|kind| settings.kinds & kind.bit() != 0);
     let products = settings.products.iter().filter(|product| product.0 != 0);
     let mut products: Vec<ProductKey> = products.map(|product| (*product).into()).collect();
     let found = match client.find_products(&products).await {

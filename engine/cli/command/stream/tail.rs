@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use sluice_client::{Client, Error, Event, EventType, ProductId, ProductKey, Start, Texts};
+use sluice_client::{Client, Error, Event, EventKind, ProductId, ProductKey, Start, Texts};
 use sluice_json::event::{EventJson, kind_names};
 use sluice_json::views::cause_of;
 use sluice_protocol::definition::Definition;
@@ -35,7 +35,7 @@ pub struct TailArgs {
     /// Print only events of these kinds: reserved, confirmed, cancelled, expired, restocked,
     /// written-off, terms-changed, sealed, retired, joined, extended, counted, returned
     #[arg(long, value_name = "KIND,…", value_parser = parse_kind, value_delimiter = ',')]
-    kind: Vec<EventType>,
+    kind: Vec<EventKind>,
     /// Maximum number of events to print [default: all]
     #[arg(long, value_name = "N", value_parser = parse_count)]
     limit: Option<u64>,
@@ -58,7 +58,7 @@ impl TailArgs {
         let number = self.product_number(client).await?;
         let mut remaining = self.limit.unwrap_or(u64::MAX);
         while remaining > 0 && tail.last_sequence() < end {
-            let batch = match tail.next_true_events(POLL_TIMEOUT).await {
+            let batch = match tail.next(POLL_TIMEOUT).await {
                 Ok(batch) => batch,
                 Err(error) if error.is_retryable() && !self.no_follow => {
                     printer::print_error(&format!("{error}; retrying"), Exit::Done);
@@ -109,9 +109,9 @@ impl TailArgs {
 }
 
 /// Parses the name of an event kind. Hyphens and underscores are equivalent.
-pub(crate) fn parse_kind(text: &str) -> Result<EventType, String> {
+pub(crate) fn parse_kind(text: &str) -> Result<EventKind, String> {
     let name = text.replace('-', "_");
-    let kind = EventType::ALL.iter().copied().find(|kind| kind.name() == name);
+    let kind = EventKind::ALL.iter().copied().find(|kind| kind.name() == name);
     kind.ok_or_else(|| {
         let kinds = kind_names().join(", ").replace('_', "-");
         format!("the kinds of events are {kinds}. Refunds have the kind terms-changed")
@@ -140,7 +140,7 @@ fn event_text(event: &Event, texts: &Texts) -> String {
     let mut text = format!("{}  {:>8}  {kind:<13}", Utc(event.time_ms), event.sequence);
     let product = printable(texts.product_key(event.product));
     text += &match event.quantity {
-        0 if event.kind != EventType::Counted => format!("  product {product}"),
+        0 if event.kind != EventKind::Counted => format!("  product {product}"),
         units => format!("  {units} of product {product}"),
     };
     let mut details = Vec::new();
@@ -151,17 +151,17 @@ fn event_text(event: &Event, texts: &Texts) -> String {
         details.push(format!("id {}", printable(texts.id_key(event.id))));
     }
     match event.kind {
-        EventType::Reserved => {
+        EventKind::Reserved => {
             let hold = HumanDuration { ms: event.detail.saturating_sub(event.time_ms) };
             details.push(format!("held for {hold}"));
         }
-        EventType::Extended => details.push(format!("until {}", Utc(event.detail))),
-        EventType::Cancelled if event.detail != 0 => {
+        EventKind::Extended => details.push(format!("until {}", Utc(event.detail))),
+        EventKind::Cancelled if event.detail != 0 => {
             let cause = cause_of(event.detail as u32);
             details.push(format!("reason {}", cause.unwrap_or(&event.detail.to_string())));
         }
-        EventType::WrittenOff if event.id.0 == 0 => details.push("pays a shortfall".to_owned()),
-        EventType::Joined => details.push(describe_join(event, texts)),
+        EventKind::WrittenOff if event.id.0 == 0 => details.push("pays a shortfall".to_owned()),
+        EventKind::Joined => details.push(describe_join(event, texts)),
         _ => {}
     }
     if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {
@@ -211,12 +211,12 @@ fn describe_join(event: &Event, texts: &Texts) -> String {
 
 #[cfg(test)]
 mod tests {
-    use sluice_client::{EventKind, EventView, ReservationId, UserId};
+    use sluice_client::{Event, EventKind, ReservationId, UserId};
 
     use super::*;
 
-    fn event(kind: EventType) -> Event {
-        let view = EventView {
+    fn event(kind: EventKind) -> Event {
+        let view = Event {
             sequence: 17,
             index: 9,
             time_ms: 1_000_000_000,
@@ -227,31 +227,31 @@ mod tests {
             id: ReservationId(0xab),
             detail: 3,
         };
-        Event::from(view).with_kind(kind)
+        Event { kind, ..view }
     }
 
     #[test]
     fn an_event_fits_the_terminal() {
         let event_text = |event: &Event| event_text(event, &Texts::default());
-        let text = event_text(&event(EventType::Cancelled));
+        let text = event_text(&event(EventKind::Cancelled));
         let id = format!("{:032x}", 0xab);
         let expected = format!(
             "1970-01-12T13:46:40.000Z        17  cancelled      2 of product 7\n    \
             user 42  id {id}  reason 3\n"
         );
         assert_eq!(text, expected);
-        let mut hold = event(EventType::Reserved);
+        let mut hold = event(EventKind::Reserved);
         hold.detail = 1_000_900_000;
         assert!(event_text(&hold).ends_with("  held for 15m 0s\n"), "{}", event_text(&hold));
-        let text = event_text(&hold.with_kind(EventType::Extended));
+        let text = event_text(&Event { kind: EventKind::Extended, ..hold });
         assert!(text.ends_with("  until 1970-01-12T14:01:40.000Z\n"), "{text}");
     }
 
     #[test]
     fn event_kinds_are_parsed_by_name() {
-        assert_eq!(parse_kind("written-off"), Ok(EventType::WrittenOff));
-        assert_eq!(parse_kind("terms_changed"), Ok(EventType::TermsChanged));
-        assert_eq!(parse_kind("extended"), Ok(EventType::Extended));
+        assert_eq!(parse_kind("written-off"), Ok(EventKind::WrittenOff));
+        assert_eq!(parse_kind("terms_changed"), Ok(EventKind::TermsChanged));
+        assert_eq!(parse_kind("extended"), Ok(EventKind::Extended));
         assert!(parse_kind("sold").unwrap_err().contains("confirmed"));
     }
 }

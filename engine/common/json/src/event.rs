@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use schemars::JsonSchema;
 use serde::Serialize;
-use sluice_client::{Event, EventType, Texts, Utc};
+use sluice_client::{Event, EventKind, Texts, Utc};
 use sluice_protocol::definition::Definition;
 use sluice_protocol::payment::CAUSE_PAYMENT_FAILED;
 use sluice_protocol::report::NumberOrText;
@@ -157,9 +157,9 @@ impl EventJson {
         let (note, note_base64) =
             if definition.is_some() { (None, None) } else { note_fields(texts) };
         let count = event.moment_and_shortfall();
-        let reason = (event.kind == EventType::Cancelled).then_some(event.detail as u32);
+        let reason = (event.kind == EventKind::Cancelled).then_some(event.detail as u32);
         let user = event.kind.has_user().then_some(event.user.0);
-        let line_id = (event.kind == EventType::Joined).then_some(event.detail);
+        let line_id = (event.kind == EventKind::Joined).then_some(event.detail);
         let wait = event.of_list(texts);
         let order = texts.order();
         let round = texts.round();
@@ -224,5 +224,5 @@ impl EventJson {
 
 /// The names of all kinds of events.
 pub fn kind_names() -> Vec<&'static str> {
-    EventType::ALL.iter().map(|kind| kind.name()).collect()
+    EventKind::ALL.iter().map(|kind| kind.name()).collect()
 }

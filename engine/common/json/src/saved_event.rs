@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Map, Value as Json};
-use sluice_client::{Event, EventKind, EventType, EventView, SaleName, Texts, TraceParent};
+use sluice_client::{Event, EventKind, SaleName, Texts, TraceParent};
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::limits::NOTE_MAX;
@@ -46,11 +46,11 @@ impl<'a> SavedEvent<'a> {
         if kind.has_user() && user.is_none() {
             return Err(missing("user"));
         }
-        let has_units = kind.has_user() && kind != EventType::Joined;
-        if (has_units || kind == EventType::Counted) && id.is_none() {
+        let has_units = kind.has_user() && kind != EventKind::Joined;
+        if (has_units || kind == EventKind::Counted) && id.is_none() {
             return Err(missing("id"));
         }
-        let view = EventView {
+        let view = Event {
             sequence: self.necessary("sequence")?,
             index: self.number("index")?.unwrap_or(0),
             time_ms: self.necessary("time_ms")?,
@@ -90,22 +90,22 @@ impl<'a> SavedEvent<'a> {
             payment: &payment,
             trace: trace.as_ref(),
         };
-        Ok((Event::from(view).with_kind(kind), texts.into()))
+        Ok((Event { kind, ..view }, texts.into()))
     }
 
-    fn kind(self) -> Result<EventType, String> {
+    fn kind(self) -> Result<EventKind, String> {
         let name = self.text("kind").unwrap_or_default();
-        let kind = EventType::ALL.iter().copied().find(|kind| kind.name() == name);
+        let kind = EventKind::ALL.iter().copied().find(|kind| kind.name() == name);
         kind.ok_or_else(|| "this release does not know the kind of the event".to_owned())
     }
 
-    fn detail(self, kind: EventType) -> Result<u64, String> {
+    fn detail(self, kind: EventKind) -> Result<u64, String> {
         match kind {
-            EventType::Reserved | EventType::Extended => self.necessary("deadline_ms"),
-            EventType::Cancelled => Ok(self.number::<u32>("reason")?.unwrap_or(0).into()),
-            EventType::Joined => self.necessary("line_id"),
-            EventType::Counted => self.necessary("taken_ms"),
-            EventType::Returned => {
+            EventKind::Reserved | EventKind::Extended => self.necessary("deadline_ms"),
+            EventKind::Cancelled => Ok(self.number::<u32>("reason")?.unwrap_or(0).into()),
+            EventKind::Joined => self.necessary("line_id"),
+            EventKind::Counted => self.necessary("taken_ms"),
+            EventKind::Returned => {
                 let mut units = ReturnedUnits::from_detail(0);
                 units.is_written_off = self.flag("written_off") == Some(true);
                 units.keeps_limit = self.flag("keeps_limit") == Some(true);
@@ -118,7 +118,7 @@ impl<'a> SavedEvent<'a> {
                 units.has_failed_payment = self.text("cause") == Some(CAUSE_PAYMENT_FAILED);
                 Ok(units.detail())
             }
-            EventType::Confirmed => Ok(self.part_of().map_or(0, ReplacementKind::detail)),
+            EventKind::Confirmed => Ok(self.part_of().map_or(0, ReplacementKind::detail)),
             _ => Ok(0),
         }
     }

@@ -4,7 +4,7 @@
 //! `cargo run -p sluice-mysql --example loyalty_points -- sluice://127.0.0.1:7400
 //! mysql://shop@127.0.0.1/shop`
 
-use sluice_client::{Client, Event, EventType, Texts};
+use sluice_client::{Client, Event, EventKind, Texts};
 use sluice_mysql::mysql_async::prelude::Queryable;
 use sluice_mysql::{
     GROUP_DEFAULT, MysqlConnection, MysqlError, MysqlHandler, MysqlOrders, MysqlSink,
@@ -34,7 +34,7 @@ impl MysqlHandler for LoyaltyPoints {
         for (event, texts) in events {
             // A drawn item repeats the units of other items.
             let is_drawn = texts.order().is_some_and(|item| item.is_drawn);
-            if event.kind == EventType::Confirmed && !is_drawn && event.part_of().is_none() {
+            if event.kind == EventKind::Confirmed && !is_drawn && event.part_of().is_none() {
                 transaction.execute(add, (event.user.0, event.quantity, event.quantity)).await?;
             }
         }

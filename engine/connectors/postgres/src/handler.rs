@@ -3,7 +3,7 @@
 
 use std::future::Future;
 
-use sluice_client::{Event, EventView, Texts};
+use sluice_client::{Event, Texts};
 use sluice_sink::orders::changes::ChangeSpan;
 use thiserror::Error;
 use tokio_postgres::{Client, Transaction};
@@ -39,7 +39,7 @@ pub trait EventHandler: Send {
     }
 
     /// Creates tables and prepares statements. The sink calls this method on each new connection,
-    /// before the first call of `apply`.
+    /// before the first events.
     ///
     /// # Errors
     /// The sink retries transient errors on another connection. All other errors stop the sink.
@@ -52,36 +52,8 @@ pub trait EventHandler: Send {
     }
 
     /// Applies events that have not taken effect yet. The events of a product arrive in their
-    /// order. A redriven dead letter arrives alone, after events that are newer than it. An
-    /// event of a kind that [`sluice_client::EventKind`] lacks arrives as its
-    /// [stand-in](Event::stand_in).
-    ///
-    /// # Errors
-    /// See [`EventHandlerError`].
-    fn apply(
-        &mut self,
-        transaction: &Transaction<'_>,
-        events: &[EventView],
-    ) -> impl Future<Output = Result<(), EventHandlerError>> + Send;
-
-    /// Like [`Self::apply`], with the true kind of each event. By default it calls `apply`.
-    /// Implement it to learn counts, returns, and the new deadline of a hold.
-    ///
-    /// # Errors
-    /// See [`EventHandlerError`].
-    fn apply_true_events(
-        &mut self,
-        transaction: &Transaction<'_>,
-        events: &[Event],
-    ) -> impl Future<Output = Result<(), EventHandlerError>> + Send {
-        async move {
-            let stand_ins: Vec<_> = events.iter().map(Event::stand_in).collect();
-            self.apply(transaction, &stand_ins).await
-        }
-    }
-
-    /// Like [`Self::apply_true_events`], with the names, the note and the order of each event. The
-    /// sink calls only this method, which by default calls `apply_true_events`.
+    /// order. A redriven dead letter arrives alone, after events that are newer than it.
+    /// Each comes with its names, its note and its order.
     ///
     /// # Errors
     /// See [`EventHandlerError`].
@@ -89,12 +61,7 @@ pub trait EventHandler: Send {
         &mut self,
         transaction: &Transaction<'_>,
         events: &[(Event, &Texts)],
-    ) -> impl Future<Output = Result<(), EventHandlerError>> + Send {
-        async move {
-            let events: Vec<_> = events.iter().map(|(event, _)| *event).collect();
-            self.apply_true_events(transaction, &events).await
-        }
-    }
+    ) -> impl Future<Output = Result<(), EventHandlerError>> + Send;
 }
 
 /// The reason why a handler could not process events.

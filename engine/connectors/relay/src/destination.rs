@@ -9,7 +9,7 @@ use std::error::Error;
 use sluice_connector_base::DestinationIdentity;
 use thiserror::Error;
 
-use crate::message::{Message, TrueMessage};
+use crate::message::Message;
 
 /// A broker that stores messages in order.
 ///
@@ -47,18 +47,6 @@ pub trait Destination {
         &mut self,
         message: &Message,
     ) -> impl Future<Output = Result<(), DestinationError>> + Send;
-
-    /// Like [`Self::publish`], with the true kind and the texts of the event. The relay calls only
-    /// this method, which by default publishes the stand-in with its numbers.
-    ///
-    /// # Errors
-    /// As [`Self::publish`].
-    fn publish_true(
-        &mut self,
-        message: &TrueMessage,
-    ) -> impl Future<Output = Result<(), DestinationError>> + Send {
-        self.publish(message.stand_in())
-    }
 
     /// Like [`Self::publish`], for events that [`crate::Relay::kinds`] has left out, if no message
     /// follows them soon. The broker must store `to`, so that [`Self::resume`] returns it.

@@ -18,17 +18,17 @@ pub(crate) fn write_event_json(event: &Event, texts: &Texts, buffer: &mut Vec<u8
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use sluice_client::{EventKind, EventView, ProductId, ReservationId, UserId};
+    use sluice_client::{Event, EventKind, ProductId, ReservationId, UserId};
 
     use super::*;
 
-    fn event_json(event: &EventView) -> serde_json::Value {
-        serde_json::from_str(&event_json_text(&Event::from(*event), &Texts::default())).unwrap()
+    fn event_json(event: &Event) -> serde_json::Value {
+        serde_json::from_str(&event_json_text(event, &Texts::default())).unwrap()
     }
 
     #[test]
     fn fields_that_do_not_apply_are_omitted() {
-        let reserved = EventView {
+        let reserved = Event {
             sequence: 17,
             index: 9,
             time_ms: 1_000_000_000,
@@ -42,8 +42,8 @@ mod tests {
         let object = event_json(&reserved);
         assert_eq!((&object["deadline_ms"], object.get("reason")), (&json!(3), None));
         assert_eq!(object["id"], format!("{:032x}", 0xab));
-        assert_eq!(event_json(&EventView { user: UserId(0), ..reserved })["user"], 0);
-        let sealed = EventView {
+        assert_eq!(event_json(&Event { user: UserId(0), ..reserved })["user"], 0);
+        let sealed = Event {
             kind: EventKind::Sealed,
             user: UserId(0),
             quantity: 0,
@@ -56,7 +56,7 @@ mod tests {
             keys,
             ["sequence", "index", "time", "time_ms", "kind", "product", "product_str"]
         );
-        let joined = event_json(&EventView { kind: EventKind::Joined, detail: 5, ..sealed });
+        let joined = event_json(&Event { kind: EventKind::Joined, detail: 5, ..sealed });
         assert_eq!([&joined["line_id"], &joined["user"]], [&json!(5), &json!(0)]);
         assert_eq!([&joined["line_id_str"], &joined["user_str"]], ["5", "0"]);
     }

@@ -229,8 +229,7 @@ async fn read_start_position(
 
 /// Returns an error if the group does not receive all events.
 pub(crate) fn check_unfiltered(name: &str, settings: &GroupSettings) -> Result<(), RelayError> {
-    let all_kinds = EventKind::all_bits();
-    let has_all_kinds = settings.kinds == 0 || settings.kinds & all_kinds == all_kinds;
+    let has_all_kinds = settings.selected_kinds() == EventKind::all_bits();
     let has_all_products = settings.products.iter().all(|product| product.0 == 0);
     if has_all_kinds && has_all_products {
         return Ok(());

@@ -38,7 +38,7 @@
 //! - [`Relay`]: the relay and its settings. `lease` ensures that one relay is active. `session`
 //!   publishes. `lease_binding` ensures that the group has one destination.
 //! - `sequence_tracker`: determines which event to publish next. `kinds`: which to leave out.
-//! - [`Destination`]: the interface that a broker must implement. It stores each [`TrueMessage`],
+//! - [`Destination`]: the interface that a broker must implement. It stores each [`Message`],
 //!   or only its [`Message`].
 //! - `kafka`: Kafka, with the feature of this name
 //! - [`nats`]: NATS JetStream
@@ -78,7 +78,7 @@ pub mod webhook;
 pub use destination::DestinationLoss;
 pub use destination::{Destination, DestinationError};
 pub use error::RelayError;
-pub use message::{Message, PayloadFormat, TrueMessage};
+pub use message::{Message, PayloadFormat};
 pub use notice::{RelayCounts, RelayNotice};
 pub use push_destination::PushDestination;
 pub use push_relay::PushRelay;

@@ -2,17 +2,17 @@
 
 use bytes::Bytes;
 use serde_json::json;
-use sluice_client::{Event, EventView, Texts};
+use sluice_client::{Event, EventKind, ReservationId, Texts, TraceParent, UserId};
 use sluice_protocol::event::EventRecord;
 use zerocopy::IntoBytes;
 
 use crate::json::event_json_text;
 
 /// A message to publish. The destination must store it directly after the message before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// An event, or its [stand-in](Event::stand_in).
-    Event(EventView),
+    /// An event with its names and its note.
+    Event(Event, Texts),
     /// The servers have deleted these events, and the destination does not have them.
     Gap {
         /// The first missing sequence.
@@ -27,56 +27,34 @@ impl Message {
     /// destination has a complete copy up to this sequence.
     pub fn sequence(&self) -> u64 {
         match self {
-            Self::Event(event) => event.sequence,
+            Self::Event(event, _) => event.sequence,
             Self::Gap { to, .. } => *to,
         }
     }
-}
 
-/// A [`Message`] together with the true kind and the texts of its event.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TrueMessage {
-    message: Message,
-    event: Option<Event>,
-    texts: Texts,
-}
-
-impl TrueMessage {
-    /// Creates the message for an event.
-    pub fn new(event: Event, texts: Texts) -> Self {
-        Self { message: Message::Event(event.stand_in()), event: Some(event), texts }
+    /// The event with its texts, or `None` for a gap.
+    pub fn event(&self) -> Option<(&Event, &Texts)> {
+        match self {
+            Self::Event(event, texts) => Some((event, texts)),
+            Self::Gap { .. } => None,
+        }
     }
 
-    /// The message for a reader that knows only the kinds of [`sluice_client::EventKind`].
-    pub fn stand_in(&self) -> &Message {
-        &self.message
-    }
-
-    /// The event, or `None` for a gap.
-    pub fn event(&self) -> Option<&Event> {
-        self.event.as_ref()
-    }
-
-    /// The names and the note of the event. A gap has none.
-    pub fn texts(&self) -> &Texts {
-        &self.texts
-    }
-
-    /// See [`Message::sequence`].
-    pub fn sequence(&self) -> u64 {
-        self.message.sequence()
+    /// The trace of the request that has caused the event.
+    pub fn traceparent(&self) -> Option<TraceParent> {
+        self.event()?.1.traceparent()
     }
 
     /// The kind of the event, or `gap`.
     pub fn kind_name(&self) -> &'static str {
-        self.event.as_ref().map_or("gap", |event| event.kind.name())
+        self.event().map_or("gap", |(event, _)| event.kind.name())
     }
 
     /// The id that all copies of this message share. `source` names the cluster.
     pub fn id(&self, source: &str) -> String {
-        match self.message {
-            Message::Event(event) => format!("{source}-{}", event.sequence),
-            Message::Gap { to, .. } => format!("{source}-gap-{to}"),
+        match self {
+            Self::Event(event, _) => format!("{source}-{}", event.sequence),
+            Self::Gap { to, .. } => format!("{source}-gap-{to}"),
         }
     }
 
@@ -93,27 +71,12 @@ impl TrueMessage {
         visit("Sluice-Source", source);
         visit("Sluice-Sequence", digits.format(self.sequence()));
         visit("Sluice-Kind", self.kind_name());
-        if let Some(event) = &self.event {
+        if let Self::Event(event, _) = self {
             visit("Sluice-Index", digits.format(event.index));
             visit("Sluice-Time", digits.format(event.time_ms));
         }
-        if let Some(trace) = self.texts.traceparent() {
+        if let Some(trace) = self.traceparent() {
             visit("traceparent", &trace.to_string());
-        }
-    }
-}
-
-impl From<Event> for TrueMessage {
-    fn from(event: Event) -> Self {
-        Self::new(event, Texts::default())
-    }
-}
-
-impl From<Message> for TrueMessage {
-    fn from(message: Message) -> Self {
-        match message {
-            Message::Event(view) => Event::from(view).into(),
-            Message::Gap { .. } => Self { message, event: None, texts: Texts::default() },
         }
     }
 }
@@ -122,14 +85,14 @@ impl From<Message> for TrueMessage {
 #[cfg(any(feature = "kafka", feature = "nats"))]
 #[derive(Clone, Debug)]
 pub(crate) enum RelayEntry {
-    Message(TrueMessage),
+    Message(Message),
     /// The sequences of events that the relay has left out.
     LeftOut(std::ops::RangeInclusive<u64>),
 }
 
 #[cfg(any(feature = "kafka", feature = "nats"))]
 impl RelayEntry {
-    pub(crate) fn message(&self) -> Option<&TrueMessage> {
+    pub(crate) fn message(&self) -> Option<&Message> {
         match self {
             Self::Message(message) => Some(message),
             Self::LeftOut(_) => None,
@@ -157,26 +120,15 @@ pub enum PayloadFormat {
 }
 
 impl PayloadFormat {
-    /// Like [`Self::encode`]. JSON has the true kind and the texts. The binary form has only the
-    /// stand-in, because its readers take another length or an unknown kind for damage.
-    pub fn encode_true(self, message: &TrueMessage) -> Bytes {
-        match (self, message.event()) {
-            (Self::Json, Some(event)) => event_json_text(event, message.texts()).into(),
-            _ => self.encode(message.stand_in()),
-        }
-    }
-
     /// Encodes the payload of a message.
     pub fn encode(self, message: &Message) -> Bytes {
         match (self, message) {
-            (Self::Json, Message::Event(event)) => {
-                event_json_text(&(*event).into(), &Texts::default()).into()
-            }
+            (Self::Json, Message::Event(event, texts)) => event_json_text(event, texts).into(),
             (Self::Json, Message::Gap { from, to }) => {
                 json!({ "gap": { "from": from, "to": to } }).to_string().into()
             }
-            (Self::Binary, Message::Event(event)) => {
-                Bytes::copy_from_slice(EventRecord::from(*event).as_bytes())
+            (Self::Binary, Message::Event(event, _)) => {
+                Bytes::copy_from_slice(EventRecord::from(binary_form(event)).as_bytes())
             }
             (Self::Binary, Message::Gap { from, to }) => {
                 Bytes::from_owner([from.to_le_bytes(), to.to_le_bytes()].concat())
@@ -185,13 +137,22 @@ impl PayloadFormat {
     }
 }
 
+/// The event as a binary payload has it. Its readers know only the kinds up to `Joined`.
+pub(crate) fn binary_form(event: &Event) -> Event {
+    if event.kind.bit() & EventKind::later_bits() == 0 {
+        return *event;
+    }
+    let (kind, user, id) = (EventKind::TermsChanged, UserId(0), ReservationId(0));
+    Event { kind, user, id, quantity: 0, detail: 0, ..*event }
+}
+
 #[cfg(test)]
 mod tests {
-    use sluice_client::{EventKind, ProductId, ReservationId, UserId};
+    use sluice_client::ProductId;
 
     use super::*;
 
-    const EVENT: EventView = EventView {
+    const EVENT: Event = Event {
         sequence: 17,
         index: 9,
         time_ms: 1_000_000_000,
@@ -205,9 +166,9 @@ mod tests {
 
     #[test]
     fn an_event_is_read_back_from_its_bytes() {
-        let bytes = PayloadFormat::Binary.encode(&Message::Event(EVENT));
+        let bytes = PayloadFormat::Binary.encode(&Message::Event(EVENT, Texts::default()));
         let record: &EventRecord = zerocopy::FromBytes::ref_from_bytes(&bytes).unwrap();
-        assert_eq!((bytes.len(), record.view()), (80, Some(EVENT)));
+        assert_eq!((bytes.len(), record.event()), (80, Some(EVENT)));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use sluice_client::Delivery;
 
 use crate::destination::DestinationError;
-use crate::message::TrueMessage;
+use crate::message::Message;
 
 /// The longest queue. It limits the memory, and the copies after a crash.
 pub(crate) const QUEUE_LEN_MAX: usize = 4_096;
@@ -20,7 +20,7 @@ pub(crate) type PushQueue = VecDeque<PushEntry>;
 
 #[derive(Debug)]
 pub(crate) struct PushEntry {
-    pub(crate) message: TrueMessage,
+    pub(crate) message: Message,
     pub(crate) state: PushState,
     /// `None` for a gap.
     pub(crate) delivery: Option<Delivery>,

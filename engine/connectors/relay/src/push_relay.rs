@@ -11,7 +11,7 @@ use std::future::ready;
 use std::pin::pin;
 use std::time::Duration;
 
-use sluice_client::{Client, Consumer, ConsumerMessage, EventType};
+use sluice_client::{Client, Consumer, ConsumerMessage, EventKind};
 use sluice_connector_base::{
     Backoff, DestinationIdentity, GroupRead, read_group, unless_stopped, with_jitter,
 };
@@ -22,7 +22,7 @@ use crate::error::RelayError;
 use crate::kinds::RelayedKinds;
 use crate::lease::{POLL_INTERVAL, check_unfiltered, join_group, read_own_group, relay_consumer};
 use crate::lease_binding::RelayBinding;
-use crate::message::{Message, TrueMessage};
+use crate::message::Message;
 use crate::notice::{RelayCounts, RelayNotice};
 use crate::push_destination::PushDestination;
 use crate::push_queue::{PushEntry, PushError, PushQueue, PushState, QUEUE_LEN_MAX};
@@ -76,7 +76,7 @@ impl PushRelay {
     }
 
     /// Sends only events of these kinds, and acknowledges the others. An empty list selects all.
-    pub fn kinds(mut self, kinds: &[EventType]) -> Self {
+    pub fn kinds(mut self, kinds: &[EventKind]) -> Self {
         self.kinds = RelayedKinds::new(kinds);
         self
     }
@@ -132,7 +132,7 @@ struct PushLoop<'a> {
     is_stopping: watch::Receiver<bool>,
     queue: PushQueue,
     /// Each with the time of its next attempt.
-    refused_gaps: Vec<(Instant, TrueMessage)>,
+    refused_gaps: Vec<(Instant, Message)>,
     gap_backoff: Backoff,
     counts: RelayCounts,
     reported: (Instant, RelayCounts),
@@ -325,7 +325,7 @@ impl PushLoop<'_> {
     fn append(&mut self, received: ConsumerMessage) {
         let (message, delivery) = match received {
             ConsumerMessage::Event(delivery) => {
-                let event = *delivery.true_event();
+                let event = *delivery.event();
                 // An operator has asked for a redriven event, whatever its kind is.
                 if !self.relay.kinds.contains(event.kind) && !delivery.is_redriven() {
                     if let Some(advice) = self.relay.kinds.missed_refund(&delivery) {
@@ -334,11 +334,11 @@ impl PushLoop<'_> {
                     let _ = delivery.ack();
                     return;
                 }
-                (TrueMessage::new(event, delivery.texts().clone()), Some(delivery))
+                (Message::Event(event, delivery.texts().clone()), Some(delivery))
             }
             ConsumerMessage::Gap { from, to } => {
                 (self.on_notice)(RelayNotice::Gap { from, to });
-                (Message::Gap { from, to }.into(), None)
+                (Message::Gap { from, to }, None)
             }
             ConsumerMessage::Parked { event, attempts } => {
                 self.counts.dead_letters += 1;
@@ -381,7 +381,7 @@ impl PushLoop<'_> {
 
     /// Acknowledges a gap that the destination has answered, or keeps it for another attempt.
     fn settle_gap(&mut self, entry: &PushEntry, consumer: &mut Consumer) {
-        let &Message::Gap { from, to } = entry.message.stand_in() else {
+        let Message::Gap { from, to } = entry.message else {
             unreachable!("each event has a delivery")
         };
         let PushState::Refused(code) = entry.state else {

@@ -6,7 +6,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use sluice_client::{Client, EventType};
+use sluice_client::{Client, EventKind};
 use sluice_connector_base::{Backoff, unless_stopped, with_jitter};
 use tokio::time::sleep;
 
@@ -72,7 +72,7 @@ impl<D: Destination> Relay<D> {
 
     /// Publishes only events of these kinds, and gaps. An empty list selects all. The other events
     /// are left out for good, also if a later relay selects their kinds.
-    pub fn kinds(mut self, kinds: &[EventType]) -> Self {
+    pub fn kinds(mut self, kinds: &[EventKind]) -> Self {
         self.kinds = RelayedKinds::new(kinds);
         self.destination.select_kinds(self.kinds.names());
         self

@@ -18,7 +18,7 @@ use crate::destination::{Destination, DestinationError};
 use crate::error::RelayError;
 use crate::kinds::RelayedKinds;
 use crate::lease::RelayLease;
-use crate::message::{Message, TrueMessage};
+use crate::message::Message;
 use crate::notice::{RelayCounts, RelayNotice};
 use crate::sequence_tracker::{EventOrder, SequenceTracker};
 
@@ -180,8 +180,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
             #[warn(clippy::wildcard_enum_match_arm)]
             match message {
                 ConsumerMessage::Event(delivery) => {
-                    let message =
-                        TrueMessage::new(*delivery.true_event(), delivery.texts().clone());
+                    let message = Message::Event(*delivery.event(), delivery.texts().clone());
                     if let Some(advice) = self.kinds.missed_refund(&delivery) {
                         on_notice(RelayNotice::Advice(&advice));
                     }
@@ -189,9 +188,9 @@ impl<'a, D: Destination> RelaySession<'a, D> {
                     self.publish_in_order(&message).await?;
                 }
                 // The event has become a dead letter of the group. This session has had its
-                // delivery, so it is a duplicate and its stand-in is not published.
+                // delivery, so it is a duplicate and is not published.
                 ConsumerMessage::Parked { event, .. } => {
-                    self.publish_in_order(&Message::Event(event).into()).await?;
+                    self.publish_in_order(&Message::Event(event, Default::default())).await?;
                 }
                 ConsumerMessage::Gap { from, to } => {
                     self.sequence_tracker.add_gap(from, to);
@@ -204,7 +203,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
                 on_notice(RelayNotice::Gap { from, to });
                 self.gaps.push(to);
                 self.left_out = None;
-                self.destination.publish_true(&Message::Gap { from, to }.into()).await?;
+                self.destination.publish(&Message::Gap { from, to }).await?;
             }
         }
         if self.counts.duplicates > duplicates_before {
@@ -229,7 +228,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
     }
 
     /// Publishes an event if it is the next one. Fails if an earlier event has not arrived.
-    async fn publish_in_order(&mut self, message: &TrueMessage) -> Result<(), RelayError> {
+    async fn publish_in_order(&mut self, message: &Message) -> Result<(), RelayError> {
         match self.sequence_tracker.accept(message.sequence()) {
             EventOrder::Next => self.publish_or_leave_out(message).await?,
             EventOrder::Duplicate => self.counts.duplicates += 1,
@@ -242,15 +241,12 @@ impl<'a, D: Destination> RelaySession<'a, D> {
         Ok(())
     }
 
-    async fn publish_or_leave_out(
-        &mut self,
-        message: &TrueMessage,
-    ) -> Result<(), DestinationError> {
+    async fn publish_or_leave_out(&mut self, message: &Message) -> Result<(), DestinationError> {
         let to = message.sequence();
-        if message.event().is_none_or(|event| self.kinds.contains(event.kind)) {
+        if message.event().is_none_or(|(event, _)| self.kinds.contains(event.kind)) {
             self.left_out = None;
             self.events.push_back(to);
-            return self.destination.publish_true(message).await;
+            return self.destination.publish(message).await;
         }
         let first = || LeftOutEvents { from: to, to, since: Instant::now() };
         let left_out = self.left_out.get_or_insert_with(first);

@@ -342,7 +342,7 @@ impl ConsistencyCheck<'_> {
         let mut result = SearchResult { lists_all: true, ..SearchResult::default() };
         let mut tail = self.sluice.tail(Start::After(unchecked.first() - 1)).await?;
         while tail.last_sequence() < unchecked.last() {
-            let read = tail.next_true_events(READ_TIMEOUT).await?;
+            let read = tail.next(READ_TIMEOUT).await?;
             // If a sink of this group has already recorded the start of the gap, it will also
             // record the rest.
             if let Some((from, to)) = read.gap
@@ -446,7 +446,7 @@ impl PartitionRanges {
         }
         let mut tail = sluice.tail(Start::After(self.first() - 1)).await?;
         while tail.last_sequence() < self.last() {
-            let read = tail.next_true_events(READ_TIMEOUT).await?;
+            let read = tail.next(READ_TIMEOUT).await?;
             if let Some((from, _)) = read.gap {
                 return Ok(Some(from));
             }

@@ -1,6 +1,6 @@
 //! Notices with which a running sink reports its progress and its retries.
 
-use sluice_client::{ConsumeError, EventView};
+use sluice_client::{ConsumeError, Event};
 
 /// One thing that happened in a running sink.
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ pub enum SinkNotice {
     /// of the group. Until then, only later events of the same partition wait.
     EventRefused {
         /// The refused event, or its [stand-in](sluice_client::Event::stand_in).
-        event: EventView,
+        event: Event,
         /// The code that is stored with a dead letter: a SQLSTATE in base 36, an error number of
         /// MySQL, or the handler's own code.
         cause: u32,
@@ -38,7 +38,7 @@ pub enum SinkNotice {
     /// An event has become a dead letter of the group, because its last allowed delivery failed.
     Parked {
         /// The event that became a dead letter.
-        event: EventView,
+        event: Event,
         /// The number of failed deliveries.
         attempts: u64,
     },

@@ -19,7 +19,7 @@ pub(crate) struct OpenDeliveries {
 
 impl OpenDeliveries {
     pub(crate) fn new(deliveries: Vec<Delivery>) -> Self {
-        let events = deliveries.iter().map(|delivery| *delivery.true_event()).collect();
+        let events = deliveries.iter().map(|delivery| *delivery.event()).collect();
         Self {
             deliveries: deliveries.into_iter().map(Some).collect(),
             events,
@@ -39,7 +39,7 @@ impl OpenDeliveries {
     /// Returns the events of these open deliveries with their texts.
     pub(crate) fn with_texts(&self, indexes: &[usize]) -> Vec<(Event, &Texts)> {
         let open = |index: &usize| self.deliveries[*index].as_ref().expect("the delivery is open");
-        indexes.iter().map(open).map(|open| (*open.true_event(), open.texts())).collect()
+        indexes.iter().map(open).map(|open| (*open.event(), open.texts())).collect()
     }
 
     /// Acknowledges these deliveries after their events were committed. If a delivery has moved to

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{ConsumeError, ConsumerMessage, Delivery, EventType, EventView};
+use sluice_client::{ConsumeError, ConsumerMessage, Delivery, Event, EventKind};
 use sluice_connector_base::GroupRead;
 
 use crate::cursors::partition_index;
@@ -25,7 +25,7 @@ pub(crate) enum ReceivedNotice {
     /// has deleted them.
     Gap(u64, u64),
     /// An event that has become a dead letter, and the number of its failed deliveries.
-    Parked(EventView, u64),
+    Parked(Event, u64),
     /// A transient error of the consumer.
     Error(ConsumeError),
 }
@@ -57,7 +57,7 @@ impl ReceivedMessages {
 
     /// How long after the start of the last transaction these messages may wait for further ones.
     pub(crate) fn gap(&self, batch_max: usize) -> Duration {
-        let is_join = |it: &Delivery| it.true_event().kind == EventType::Joined;
+        let is_join = |it: &Delivery| it.event().kind == EventKind::Joined;
         if self.len() >= batch_max || self.len() > self.deliveries.len() || self.end.is_some() {
             Duration::ZERO
         } else if self.notices.is_empty() && self.deliveries.iter().rev().all(is_join) {
@@ -103,7 +103,7 @@ impl ReceivedMessages {
     pub(crate) fn return_partitions(&mut self, partitions: u64) {
         if partitions != 0 {
             self.deliveries
-                .retain(|delivery| partitions & (1 << partition_index(delivery.true_event())) == 0);
+                .retain(|delivery| partitions & (1 << partition_index(delivery.event())) == 0);
         }
     }
 }

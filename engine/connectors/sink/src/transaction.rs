@@ -234,7 +234,7 @@ impl SinkTransaction<'_> {
             self.move_cursors(&greatest(&stored, &locked), through).await?;
         }
         for letter in &advance.dead_letters {
-            let id = letter.true_event.map_or(ReservationId(0), |event| event.id);
+            let id = letter.event.map_or(ReservationId(0), |event| event.id);
             let cause = "a dead letter of another consumer";
             self.db.record_skipped(letter.sequence, id, cause, StoredRow::Keep).await?;
         }

@@ -178,7 +178,7 @@ async fn read_events(
     let mut tail = client.tail(Start::After(0)).await?;
     let mut all = Vec::new();
     while tail.last_sequence() < last {
-        let batch = tail.next_true_events(Duration::from_secs(1)).await?;
+        let batch = tail.next(Duration::from_secs(1)).await?;
         if batch.gap.is_some() {
             return Err("old events are deleted; start a new shop".into());
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use sluice_audit::{BookedUnits, SaleAudit, SaleEvents, UnitAccount, UnitLevels};
-use sluice_client::{Event, EventType, ProductId, REASON_CHANGED, ReservationId, UserId};
+use sluice_client::{Event, EventKind, ProductId, REASON_CHANGED, ReservationId, UserId};
 
 use super::books::{ItemEvent, ShopBooks};
 use crate::database::{OrderRow, OrderStage, PaymentId, ReturnRow};
@@ -106,7 +106,7 @@ impl SaleHistory {
                 let is_late_sale = |it: &ItemEvent| {
                     it.event.id == event.id && it.payment.is_some_and(|paid| paid != own)
                 };
-                if event.kind == EventType::Reserved
+                if event.kind == EventKind::Reserved
                     && *version > 1
                     && !entry.iter().any(is_late_sale)
                 {
@@ -125,7 +125,7 @@ impl SaleHistory {
                 whole.require(order.is_whole(), || {
                     format!("order {id} is split at log index {}", event.index)
                 });
-                if (event.kind, event.detail) == (EventType::Cancelled, REASON_CHANGED.into()) {
+                if (event.kind, event.detail) == (EventKind::Cancelled, REASON_CHANGED.into()) {
                     kept.require(order.version > *version, || format!("order {id} is lost"));
                 }
             }
@@ -172,7 +172,7 @@ impl SaleHistory {
             let Event { sequence, kind, user, .. } = item.event;
             let is_covered = !uncovered.contains(&sequence);
             balance.require(is_covered, || format!("event {sequence} lacks its units"));
-            if matches!(kind, EventType::Reserved | EventType::Confirmed) {
+            if matches!(kind, EventKind::Reserved | EventKind::Confirmed) {
                 let is_within = !beyond_limit.contains(&sequence);
                 limit.require(is_within, || format!("user {user} has two pairs"));
             }
@@ -194,17 +194,17 @@ impl SaleHistory {
             _ => UnitLevels::NONE,
         };
         let change = match kind {
-            EventType::Restocked => {
+            EventKind::Restocked => {
                 self.last_restock_ms.insert(product, time_ms);
                 UnitLevels::stocked(units)
             }
-            EventType::WrittenOff => UnitLevels::stocked(-units),
-            EventType::Returned => {
+            EventKind::WrittenOff => UnitLevels::stocked(-units),
+            EventKind::Returned => {
                 self.returns.push(ReturnRow { sequence, order: item.order, product, quantity });
                 *self.orders.get_mut(&item.order)?.returned.entry(product).or_default() += quantity;
                 UnitLevels::stocked(-units) - taken_in(Some(OrderStage::Paid))
             }
-            EventType::Extended => {
+            EventKind::Extended => {
                 self.orders.get_mut(&item.order)?.deadline_ms = item.event.detail;
                 return Some(());
             }

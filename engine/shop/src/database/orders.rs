@@ -1,7 +1,7 @@
 //! The tables `orders`, `order_items` and `order_details`, each with one row for each reservation,
 //! and the table `returned_items`.
 
-use sluice_client::{EventType, ProductId, ReservationId, UserId};
+use sluice_client::{EventKind, ProductId, ReservationId, UserId};
 
 use super::pool::Database;
 use super::sql::{Sql, SqlRow};
@@ -82,12 +82,12 @@ pub enum OrderStage {
 
 impl OrderStage {
     /// Returns the state that an event of this kind causes, if it causes one.
-    pub fn after(kind: EventType) -> Option<Self> {
+    pub fn after(kind: EventKind) -> Option<Self> {
         match kind {
-            EventType::Reserved => Some(Self::Held),
-            EventType::Confirmed => Some(Self::Paid),
-            EventType::Cancelled => Some(Self::Cancelled),
-            EventType::Expired => Some(Self::Expired),
+            EventKind::Reserved => Some(Self::Held),
+            EventKind::Confirmed => Some(Self::Paid),
+            EventKind::Cancelled => Some(Self::Cancelled),
+            EventKind::Expired => Some(Self::Expired),
             _ => None,
         }
     }

@@ -61,7 +61,7 @@ pub(super) async fn follow_events(gateway: Arc<ShopGateway>) {
 async fn wake_listeners(gateway: &ShopGateway) -> Result<Infallible, Error> {
     let mut tail = gateway.engine.tail(Start::End).await?;
     loop {
-        let events = tail.next_true_events(CHECK_INTERVAL).await?.events;
+        let events = tail.next(CHECK_INTERVAL).await?.events;
         let mut listeners = gateway.listeners.lock();
         listeners.retain(|_, pages| !pages.is_closed());
         for pages in events.iter().filter_map(|event| listeners.get(&event.user)) {

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use sluice_client::statement::encoding::{StatementHeader, read_detailed_statement};
+use sluice_client::statement::encoding::{StatementHeader, read_statement};
 use sluice_client::statement::{StatementEntry, StatementTotals};
 use sluice_client::{ProductId, ReservationState, Texts};
 
@@ -77,7 +77,7 @@ impl ExpectedRows {
     pub(super) fn parse(statement: &[u8]) -> Result<Self, ShopError> {
         let mut orders = Vec::new();
         let add = |entry, texts| orders.push(expected_row(&entry, &texts));
-        let (header, totals, details) = read_detailed_statement(statement, add)?;
+        let (header, totals, details) = read_statement(statement, add)?;
         let returns = details.returns.iter().map(|item| ReturnRow {
             sequence: item.sequence,
             order: order_of(item.id, &item.texts).0,

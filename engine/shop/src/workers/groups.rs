@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{Client, ConsumerBuilder, ConsumerMessage, Delivery, EventType, GroupSettings};
+use sluice_client::{Client, ConsumerBuilder, ConsumerMessage, Delivery, EventKind, GroupSettings};
 
 use super::{messages, orders, stock_line};
 use crate::catalogue::ShopCatalogue;
@@ -114,7 +114,7 @@ impl ShopGroup {
     }
 
     fn builder(self, client: &Client, catalogue: &ShopCatalogue) -> ConsumerBuilder {
-        let kinds: &[EventType] = match self {
+        let kinds: &[EventKind] = match self {
             Self::Orders => &orders::KINDS,
             Self::Messages => &messages::KINDS,
             Self::StockLine => &stock_line::KINDS,

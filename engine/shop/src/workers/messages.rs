@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{Client, Delivery, Error, EventType};
+use sluice_client::{Client, Delivery, Error, EventKind};
 
 use super::orders::order_of;
 use crate::catalogue::ShopCatalogue;
@@ -28,8 +28,8 @@ pub const EXPIRED_MESSAGE: &str = "Your reservation has ended, because no paymen
 pub const RETURNED_MESSAGE: &str = "We have received your return, and refund its price.";
 
 /// The events that cause a message.
-pub(super) const KINDS: [EventType; 3] =
-    [EventType::Confirmed, EventType::Expired, EventType::Returned];
+pub(super) const KINDS: [EventKind; 3] =
+    [EventKind::Confirmed, EventKind::Expired, EventKind::Returned];
 
 /// The pause of the sender when the outbox is empty, or after a failure.
 const SENDER_PAUSE: Duration = Duration::from_millis(250);
@@ -44,16 +44,16 @@ pub(super) async fn process(
 ) -> Result<(), ShopError> {
     let mut entries = Vec::new();
     for delivery in deliveries {
-        let event = delivery.true_event();
+        let event = delivery.event();
         let (order, _) = order_of(event.id, delivery.texts());
         let cents = catalogue.cents(event.product, event.quantity);
         // The buyer gets one point for each euro.
         let (purpose, message, points) = match event.kind {
             // No money is due for an exchange or a transfer.
             _ if event.part_of().is_some() => continue,
-            EventType::Confirmed => ("paid", PAID_MESSAGE, cents / 100),
-            EventType::Expired => ("expired", EXPIRED_MESSAGE, 0),
-            EventType::Returned => {
+            EventKind::Confirmed => ("paid", PAID_MESSAGE, cents / 100),
+            EventKind::Expired => ("expired", EXPIRED_MESSAGE, 0),
+            EventKind::Returned => {
                 let payment = payment_of(delivery, client).await?;
                 let provider = PaymentProvider::open(settings)?;
                 provider.credit(event.id.to_string(), order, payment, cents).await?;
@@ -90,7 +90,7 @@ async fn payment_of(delivery: &Delivery, client: &Client) -> Result<PaymentId, S
     if let Some(payment) = parse(delivery.texts().payment()) {
         return Ok(payment);
     }
-    let (order, version) = order_of(delivery.true_event().id, delivery.texts());
+    let (order, version) = order_of(delivery.event().id, delivery.texts());
     let sold = match client.whole_order(order).await {
         Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => None,
         result => result?,

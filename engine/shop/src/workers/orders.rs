@@ -6,18 +6,18 @@
 //!   sequence of its last event. One statement compares the sequences and writes the row. So an
 //!   event that is repeated, replayed, or written late by a replaced worker changes nothing.
 
-use sluice_client::{Delivery, Event, EventType, ReservationId, Texts};
+use sluice_client::{Delivery, Event, EventKind, ReservationId, Texts};
 
 use crate::database::{Database, OrderDetails, OrderRow, OrderStage, ReturnRow};
 use crate::settings::ShopError;
 
 /// The events that change an order.
-pub(super) const KINDS: [EventType; 5] = [
-    EventType::Reserved,
-    EventType::Confirmed,
-    EventType::Cancelled,
-    EventType::Expired,
-    EventType::Returned,
+pub(super) const KINDS: [EventKind; 5] = [
+    EventKind::Reserved,
+    EventKind::Confirmed,
+    EventKind::Cancelled,
+    EventKind::Expired,
+    EventKind::Returned,
 ];
 
 /// Writes the orders of these events in one transaction. It needs nothing but the events.
@@ -26,12 +26,12 @@ pub(super) async fn process(deliveries: &[Delivery], database: &Database) -> Res
     let mut details = Vec::new();
     let mut returns = Vec::new();
     for delivery in deliveries {
-        let Event { id, kind, product, user, quantity, sequence, .. } = *delivery.true_event();
+        let Event { id, kind, product, user, quantity, sequence, .. } = *delivery.event();
         let (order, version) = order_of(id, delivery.texts());
         if let Some(state) = OrderStage::after(kind) {
             orders.push(OrderRow { id, order, version, product, user, quantity, state, sequence });
             details.push(details_of(delivery));
-        } else if kind == EventType::Returned {
+        } else if kind == EventKind::Returned {
             returns.push(ReturnRow { sequence, order, product, quantity });
         }
     }

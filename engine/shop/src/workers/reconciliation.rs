@@ -160,7 +160,7 @@ async fn statement_from(
     client: &Client,
     sequence: u64,
 ) -> Result<ExpectedRows, ShopError> {
-    let path = format!("/statement?version=2&at={sequence}&wait_ms={NODE_WAIT_MS}");
+    let path = format!("/statement?version=4&at={sequence}&wait_ms={NODE_WAIT_MS}");
     let response = JsonClient::new(None).send(node, &path, &[], None).await?;
     if !response.status().is_success() {
         let body = String::from_utf8_lossy(response.body());

@@ -5,20 +5,20 @@
 
 use std::collections::BTreeMap;
 
-use sluice_client::{Client, Delivery, EventType, Product};
+use sluice_client::{Client, Delivery, EventKind, Product};
 
 use crate::database::Database;
 use crate::settings::ShopError;
 
 /// The events that can change the words. `TermsChanged` also reports a new product.
-pub(super) const KINDS: [EventType; 7] = [
-    EventType::Reserved,
-    EventType::Confirmed,
-    EventType::Cancelled,
-    EventType::Expired,
-    EventType::Restocked,
-    EventType::WrittenOff,
-    EventType::TermsChanged,
+pub(super) const KINDS: [EventKind; 7] = [
+    EventKind::Reserved,
+    EventKind::Confirmed,
+    EventKind::Cancelled,
+    EventKind::Expired,
+    EventKind::Restocked,
+    EventKind::WrittenOff,
+    EventKind::TermsChanged,
 ];
 
 /// Stores words that are at least as new as these events.

@@ -3,10 +3,7 @@
 
 use serde_json::{Value, json};
 use sluice_audit::BookedUnits;
-use sluice_client::{
-    Event, EventKind, EventType, EventView, ProductId, REASON_CHANGED, ReservationId, Schedule,
-    UserId,
-};
+use sluice_client::{Event, EventKind, ProductId, REASON_CHANGED, ReservationId, Schedule, UserId};
 use sluice_shop::catalogue::Article;
 use sluice_shop::crowd::{
     Exchange, ItemEvent, ProviderCharge, ShopBooks, Trick, VisitorLog, audit,
@@ -49,7 +46,7 @@ impl AuditedSale {
             sale.answer(user, "/api/login", json!({"state": "new"}));
             sale.books.inboxes.insert(UserId(user), Inbox::default());
         }
-        sale.event(EventType::Restocked, ReservationId(0), 0);
+        sale.event(EventKind::Restocked, ReservationId(0), 0);
         let (late, paid) = (LATE.to_string(), PAID.to_string());
         sale.answer(1, "/api/order", json!({"state": "held", "order": late}));
         sale.answer(1, "/api/me", json!({"state": "expired", "order": late}));
@@ -81,12 +78,12 @@ impl AuditedSale {
         exchanges.last_mut().unwrap()
     }
 
-    fn event(&mut self, kind: EventType, id: ReservationId, user: u64) {
+    fn event(&mut self, kind: EventKind, id: ReservationId, user: u64) {
         self.step(kind, id.into(), user, &[SMALL], 0);
     }
 
     /// Adds a log entry with one event for each product, and writes their rows.
-    fn step(&mut self, kind: EventType, of: PaymentId, user: u64, cart: &[ProductId], detail: u64) {
+    fn step(&mut self, kind: EventKind, of: PaymentId, user: u64, cart: &[ProductId], detail: u64) {
         let (PaymentId { order, version }, books) = (of, &mut self.books);
         let (index, user, quantity) = (books.events.len() as u64 + 1, UserId(user), 1);
         for (&product, sequence) in cart.iter().zip(index..) {
@@ -95,10 +92,10 @@ impl AuditedSale {
                 books.orders.retain(|row| row.id != id);
                 let row = OrderRow { id, order, version, product, user, quantity, state, sequence };
                 books.orders.push(row);
-            } else if kind == EventType::Returned {
+            } else if kind == EventKind::Returned {
                 books.returns.push(ReturnRow { sequence, order, product, quantity });
             }
-            let view = EventView {
+            let view = Event {
                 sequence,
                 index,
                 time_ms: index,
@@ -109,32 +106,32 @@ impl AuditedSale {
                 id,
                 detail,
             };
-            let event = Event::from(view).with_kind(kind);
-            let payment = (kind == EventType::Confirmed).then_some(of);
+            let event = Event { kind, ..view };
+            let payment = (kind == EventKind::Confirmed).then_some(of);
             books.events.push(ItemEvent { event, order, version, payment });
         }
     }
 
     /// Adds the events and the row of an order that is paid or has expired.
     fn order(&mut self, id: ReservationId, user: u64, state: OrderStage) {
-        self.event(EventType::Reserved, id, user);
+        self.event(EventKind::Reserved, id, user);
         let is_paid = state == OrderStage::Paid;
-        self.event(if is_paid { EventType::Confirmed } else { EventType::Expired }, id, user);
+        self.event(if is_paid { EventKind::Confirmed } else { EventKind::Expired }, id, user);
     }
 
     /// User 3 gets a small pair, changes to a large one with socks, pays, and returns both.
     fn checkout(&mut self) -> &mut Self {
         let (order, cents) = (CART.to_string(), PRICE_CENTS + SOCKS_CENTS);
-        self.step(EventType::Restocked, ReservationId(0).into(), 0, &[SMALL, LARGE, SOCKS], 0);
-        self.event(EventType::Reserved, CART, 3);
+        self.step(EventKind::Restocked, ReservationId(0).into(), 0, &[SMALL, LARGE, SOCKS], 0);
+        self.event(EventKind::Reserved, CART, 3);
         self.answer(3, "/api/order", json!({"state": "held", "order": order}));
-        self.step(EventType::Cancelled, CART.into(), 3, &[SMALL], REASON_CHANGED.into());
-        self.last(EventType::Cancelled).index += 1;
+        self.step(EventKind::Cancelled, CART.into(), 3, &[SMALL], REASON_CHANGED.into());
+        self.last(EventKind::Cancelled).index += 1;
         for (kind, path, state, until_ms) in [
-            (EventType::Reserved, "/api/change", "held", 0),
-            (EventType::Extended, "/api/pay", "held", 9),
-            (EventType::Confirmed, "/api/me", "paid", 0),
-            (EventType::Returned, "/api/return", "returned", 0),
+            (EventKind::Reserved, "/api/change", "held", 0),
+            (EventKind::Extended, "/api/pay", "held", 9),
+            (EventKind::Confirmed, "/api/me", "paid", 0),
+            (EventKind::Returned, "/api/return", "returned", 0),
         ] {
             self.step(kind, CHANGED, 3, &[LARGE, SOCKS], until_ms);
             let answer = json!({
@@ -145,7 +142,7 @@ impl AuditedSale {
             self.answer(3, path, answer).request =
                 json!({"order": order, "size": "42", "socks": 1});
         }
-        self.event(EventType::WrittenOff, ReservationId(0), 0);
+        self.event(EventKind::WrittenOff, ReservationId(0), 0);
         self.payment(CHANGED, "charged", PaymentOutcome::Accepted);
         self.books.charges.get_mut(&CHANGED).unwrap().cents = cents;
         self.books.credits.insert(CART, cents);
@@ -153,7 +150,7 @@ impl AuditedSale {
         self
     }
 
-    fn last(&mut self, kind: EventType) -> &mut Event {
+    fn last(&mut self, kind: EventKind) -> &mut Event {
         &mut self.books.events.iter_mut().rfind(|item| item.event.kind == kind).unwrap().event
     }
 
@@ -168,9 +165,9 @@ impl AuditedSale {
 
     /// Adds a unit, and lets a user reserve it without paying. No answer names this order.
     fn silent_order(&mut self, user: u64) {
-        self.event(EventType::Restocked, ReservationId(0), 0);
+        self.event(EventKind::Restocked, ReservationId(0), 0);
         self.order(ReservationId(9), user, OrderStage::Expired);
-        self.event(EventType::WrittenOff, ReservationId(0), 0);
+        self.event(EventKind::WrittenOff, ReservationId(0), 0);
         self.inbox(user).messages.push(EXPIRED_MESSAGE.to_owned());
     }
 
@@ -270,7 +267,7 @@ fn wrong_stock_is_reported() {
     expect(&["oversold"], |sale| sale.order(ReservationId(9), 77, OrderStage::Expired));
     expect(&["two pairs", "explains"], |sale| sale.silent_order(2));
     expect(&["no unit is left"], |sale| {
-        sale.event(EventType::Restocked, ReservationId(0), 0);
+        sale.event(EventKind::Restocked, ReservationId(0), 0);
         *sale.units() = BookedUnits { stock: 2, free: 1, held: 0, sold: 1 };
     });
 }
@@ -312,9 +309,9 @@ fn a_run_in_which_the_crowd_gets_nothing_does_not_pass() {
 #[test]
 fn a_wrong_cart_or_change_is_reported() {
     expect(&[], |sale| _ = sale.checkout());
-    expect(&["share their state"], |sale| sale.checkout().last(EventType::Confirmed).index = 99);
-    expect(&["keeps the hold"], |sale| sale.checkout().last(EventType::Cancelled).index = 99);
-    expect(&["keeps the hold"], |sale| sale.checkout().last(EventType::Reserved).detail = 1);
+    expect(&["share their state"], |sale| sale.checkout().last(EventKind::Confirmed).index = 99);
+    expect(&["keeps the hold"], |sale| sale.checkout().last(EventKind::Cancelled).index = 99);
+    expect(&["keeps the hold"], |sale| sale.checkout().last(EventKind::Reserved).detail = 1);
     expect(&["chosen"], |sale| sale.checkout().sent("/api/order").request["socks"] = json!(1));
     expect(&["answer"], |sale| sale.checkout().sent("/api/me").answer["items"] = json!([]));
     expect(&["answer"], |sale| sale.checkout().sent("/api/me").answer["total_cents"] = json!(1));
@@ -323,7 +320,7 @@ fn a_wrong_cart_or_change_is_reported() {
         expect(rules, |sale| sale.answer(1, "/api/change", held).request["size"] = json!("42"));
     }
     expect(&["two pairs", "explains", "chosen"], |sale| {
-        use EventType::{Cancelled, Reserved, Restocked, WrittenOff};
+        use EventKind::{Cancelled, Reserved, Restocked, WrittenOff};
         for kind in [Restocked, Reserved, Cancelled, WrittenOff] {
             sale.step(kind, CART.into(), 2, &[LARGE], 0);
         }
@@ -347,7 +344,7 @@ fn a_false_shortage_is_reported() {
 #[test]
 fn a_wrong_extension_payment_or_return_is_reported() {
     expect(&["extends"], |sale| sale.checkout().sent("/api/pay").answer["until_ms"] = json!(0));
-    expect(&["answer"], |sale| sale.checkout().last(EventType::Extended).detail = 8);
+    expect(&["answer"], |sale| sale.checkout().last(EventKind::Extended).detail = 8);
     expect(&[], |sale| sale.checkout().payment(CART, "voided", PaymentOutcome::Refunded));
     expect(&["version"], |sale| sale.checkout().payment(CART, "charged", PaymentOutcome::Accepted));
     expect(&["version"], |sale| {
@@ -365,6 +362,6 @@ fn a_wrong_extension_payment_or_return_is_reported() {
     expect(&["rows"], |sale| sale.checkout().books.returns.pop());
     expect(&["message"], |sale| sale.checkout().inbox(3).points = 518);
     expect(&["oversold", "answer", "a return", "message"], |sale| {
-        sale.checkout().step(EventType::Returned, CHANGED, 3, &[SOCKS], 0);
+        sale.checkout().step(EventKind::Returned, CHANGED, 3, &[SOCKS], 0);
     });
 }

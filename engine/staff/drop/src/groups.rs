@@ -4,7 +4,7 @@ use futures_util::future::try_join_all;
 use sluice_client::binding::StoredBinding;
 use sluice_client::pool::PoolError;
 use sluice_client::{
-    Client, Error, EventType, Group, GroupSettings, GroupSettingsChange, ProductId, Start,
+    Client, Error, EventKind, Group, GroupSettings, GroupSettingsChange, ProductId, Start,
 };
 use sluice_protocol::limits::GROUPS_MAX;
 
@@ -185,7 +185,7 @@ async fn put_consent(
 }
 
 fn group_words(group: &GroupSettings, accepts_exchanges: bool) -> SettingWords {
-    let kinds = EventType::ALL.iter().filter(|kind| group.kinds & kind.bit() != 0);
+    let kinds = EventKind::ALL.iter().filter(|kind| group.kinds & kind.bit() != 0);
     let kinds: Vec<_> = kinds.map(|kind| kind.name()).collect();
     words([
         ("events", if kinds.is_empty() { "all".to_owned() } else { kinds.join(", ") }),

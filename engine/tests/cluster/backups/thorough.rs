@@ -65,8 +65,10 @@ fn a_million_holds_are_backed_up_during_a_sale() {
             let found = site.ok(&format!("restore {target} --verify"));
             let [records, sold, events] =
                 ["records", "sold", "events"].map(|it| number(&found, it));
-            assert!((total - during..=total).contains(&records), "{found}");
-            assert_eq!(events, 2 + records + sold);
+            // A cart has a record beside that of its item.
+            let carts = records / 2;
+            assert!((total - during..=total).contains(&carts), "{found}");
+            assert_eq!(events, 2 + carts + sold);
         }
         let restored = site.ok("restore b --data new");
         let hash = site.ok(&format!("digest --at {}", restored["last_sequence"]))["hash"].take();

@@ -28,7 +28,7 @@ async fn read_texts(client: &Client) -> Vec<OrderTexts> {
     let (mut tail, mut found) = (client.tail(Start::After(0)).await.unwrap(), Vec::new());
     while tail.last_sequence() < last {
         // The node answers `Busy` until it has fetched the events.
-        let Ok(batch) = tail.next_true_events(Duration::ZERO).await else { continue };
+        let Ok(batch) = tail.next(Duration::ZERO).await else { continue };
         assert_eq!(batch.gap, None);
         for (event, texts) in batch.with_texts() {
             assert_eq!(texts.product(), Some(SKU), "{event:?}");

@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use fastrand::Rng;
 use serde_json::{Value, json};
-use sluice_client::{Event, EventKind, EventType, EventView, SaleName, Texts, TraceParent};
+use sluice_client::{Event, EventKind, SaleName, Texts, TraceParent};
 use sluice_json::event::EventJson;
 use sluice_json::saved_messages::{MessageError, MessagePart, read_messages};
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
@@ -23,12 +23,12 @@ fn random_id(rng: &mut Rng) -> ReservationKey {
     random_name(rng, number).into()
 }
 
-fn random_detail(rng: &mut Rng, kind: EventType, link: Option<OrderLink>) -> u64 {
+fn random_detail(rng: &mut Rng, kind: EventKind, link: Option<OrderLink>) -> u64 {
     match kind {
-        EventType::Reserved | EventType::Extended | EventType::Counted => rng.u64(..1 << 45),
-        EventType::Joined => rng.u64(..),
-        EventType::Cancelled => rng.u32(..).into(),
-        EventType::Returned => {
+        EventKind::Reserved | EventKind::Extended | EventKind::Counted => rng.u64(..1 << 45),
+        EventKind::Joined => rng.u64(..),
+        EventKind::Cancelled => rng.u32(..).into(),
+        EventKind::Returned => {
             let mut units = ReturnedUnits::from_detail(rng.u64(..4));
             let line = link.filter(|link| link.version() > 0).map(|link| link.line());
             (units.order_line, units.is_unverified) =
@@ -40,20 +40,20 @@ fn random_detail(rng: &mut Rng, kind: EventType, link: Option<OrderLink>) -> u64
 }
 
 fn random_event(rng: &mut Rng, sequence: u64) -> (Event, Texts) {
-    let kind = EventType::ALL[rng.usize(..EventType::ALL.len())];
+    let kind = EventKind::ALL[rng.usize(..EventKind::ALL.len())];
     let [product, user] = [rng.u64(1..), rng.u64(..)].map(|it| random_name(rng, it.to_string()));
     let (product, user) = (ProductKey::from(product), UserKey::from(user));
     let user = if kind.has_user() { user } else { UserId(0).into() };
     let (id, order) = (random_id(rng), random_id(rng));
     let link = OrderLink::new(order.id(), rng.u16(..3), rng.u16(1..9), 9, rng.bool());
     let link = (kind.has_user() && rng.bool()).then_some(link);
-    let view = EventView {
+    let view = Event {
         sequence,
         index: rng.u64(..1 << 50),
         time_ms: rng.u64(..1 << 42),
         kind: EventKind::Reserved,
         product: product.text().map_or(product.id(), |_| ProductId(rng.u64(1..1 << 53))),
-        user: if kind == EventType::Counted { UserId(rng.u64(..99)) } else { user.id() },
+        user: if kind == EventKind::Counted { UserId(rng.u64(..99)) } else { user.id() },
         quantity: rng.u64(1..1 << 40),
         id: id.id(),
         detail: random_detail(rng, kind, link),
@@ -84,7 +84,7 @@ fn random_event(rng: &mut Rng, sequence: u64) -> (Event, Texts) {
         payment: &[],
         trace,
     };
-    (Event::from(view).with_kind(kind), texts.into())
+    (Event { kind, ..view }, texts.into())
 }
 
 fn parts_of(text: &[u8]) -> Result<Vec<MessagePart>, MessageError> {
@@ -203,7 +203,7 @@ fn the_events_of_the_last_release_are_read_without_loss() {
     let tail: Value = serde_json::from_str(tail).unwrap();
     let lines = tail["lines"].as_array().unwrap();
     let events = events_of(&tail["lines"].to_string());
-    assert!(events.iter().any(|(event, _)| event.kind == EventType::Returned));
+    assert!(events.iter().any(|(event, _)| event.kind == EventKind::Returned));
     assert_eq!(events.len(), lines.len());
     for ((event, texts), old) in events.iter().zip(lines) {
         let mut new = json!(EventJson::new(event, texts));
@@ -226,7 +226,7 @@ fn an_event_comes_back_if_all_its_values_are_texts() {
 #[test]
 fn each_step_of_a_waiting_cart_comes_back() {
     for (&step, cart) in ListStep::ALL.iter().zip(NAMES.iter().cycle()) {
-        let event = Event::from(EventView {
+        let event = Event {
             sequence: 3,
             index: 2,
             time_ms: 1,
@@ -236,7 +236,7 @@ fn each_step_of_a_waiting_cart_comes_back() {
             quantity: 2,
             id: ReservationId(0),
             detail: step.detail(900),
-        });
+        };
         let id = format!("{cart}#1");
         let texts = Texts::from(TextFields { id: id.as_bytes(), ..TextFields::NONE });
         let object = json!(EventJson::new(&event, &texts));

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::json;
-use sluice_client::statement::encoding::read_detailed_statement;
+use sluice_client::statement::encoding::read_statement;
 use sluice_testkit::wait_for;
 
 use super::sink_shop::{SinkShop, message_with};
@@ -63,7 +63,7 @@ fn in_statement(site: &SinkShop<'_>, query: &str) -> (usize, usize) {
     let url = format!("{}/statement?{query}", site.node.ops);
     let body = Command::new("curl").args(["-sf", "--noproxy", "*", &url]).output().unwrap().stdout;
     let mut all = Vec::new();
-    let (.., details) = read_detailed_statement(&body[..], |_, texts| all.push(texts)).unwrap();
+    let (.., details) = read_statement(&body[..], |_, texts| all.push(texts)).unwrap();
     all.extend(details.returns.into_iter().map(|item| item.texts));
     (all.iter().filter(|texts| texts.reference().is_some()).count(), details.refunds.len())
 }
@@ -85,10 +85,9 @@ fn older_tables_get_the_payments_and_a_catch_up_reads_them(store: &OrderStore) {
     assert_eq!((exit, &summary["refunds"]["equal"]), (0, &json!(2)), "{summary}");
     assert_rows(&lost, &paid);
     sink.stop();
-    // A reader of version 2 would take a reference for damage.
     let replayed = format!("version=4&at={}", summary["sequence"].as_u64().unwrap() - 1);
-    let found = ["version=2", "version=4", &replayed].map(|query| in_statement(&lost, query));
-    assert_eq!(found, [(0, 0), (7, 2), (7, 2)]);
+    let found = ["version=4", &replayed].map(|query| in_statement(&lost, query));
+    assert_eq!(found, [(7, 2), (7, 2)]);
 
     // Each of the two tables then has one of the refunds.
     let [changes, refunds] = ["_changes", "_refunds"].map(|suffix| lost.table(suffix));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sluice_client::drop_calls::DropCalls;
-use sluice_client::statement::encoding::read_detailed_statement;
+use sluice_client::statement::encoding::read_statement;
 use sluice_client::{Client, SaleName};
 use sluice_protocol::drops::{
     DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, SlotSeries, SteerAction,
@@ -93,18 +93,14 @@ fn check_repairs(site: &SinkShop<'_>) {
     }
 }
 
-/// A reader of version 2 would take a round for damage.
 fn check_statements(site: &SinkShop<'_>) {
-    for (version, expected) in [(2, 0), (4, 5)] {
-        let url = format!("{}/statement?version={version}", site.node.ops);
-        let body =
-            Command::new("curl").args(["-sf", "--noproxy", "*", &url]).output().unwrap().stdout;
-        let mut all = Vec::new();
-        let (.., details) = read_detailed_statement(&body[..], |_, texts| all.push(texts)).unwrap();
-        all.extend(details.returns.into_iter().map(|item| item.texts));
-        all.extend(details.purchases.into_iter().map(|item| item.texts));
-        assert_eq!(all.iter().filter(|texts| texts.round().is_some()).count(), expected);
-    }
+    let url = format!("{}/statement", site.node.ops);
+    let body = Command::new("curl").args(["-sf", "--noproxy", "*", &url]).output().unwrap().stdout;
+    let mut all = Vec::new();
+    let (.., details) = read_statement(&body[..], |_, texts| all.push(texts)).unwrap();
+    all.extend(details.returns.into_iter().map(|item| item.texts));
+    all.extend(details.purchases.into_iter().map(|item| item.texts));
+    assert_eq!(all.iter().filter(|texts| texts.round().is_some()).count(), 5);
 }
 
 fn check_events(site: &SinkShop<'_>, slot_ms: u64) {

@@ -91,7 +91,7 @@ impl DatabaseShop {
         let address = self.server.ops_address().to_string();
         let (_, body) = get_streaming(&address, "/statement", TIMEOUT, TIMEOUT).unwrap();
         let mut entries = Vec::new();
-        let (header, totals) = read_statement(body, |entry| entries.push(entry)).unwrap();
+        let (header, totals, _) = read_statement(body, |entry, _| entries.push(entry)).unwrap();
         StockStatement { header, totals, entries }
     }
 }

@@ -100,7 +100,7 @@ impl YearServer {
         let mut tail = self.client.tail(Start::After(backup.sequence)).await.unwrap();
         backup.sequence = self.node.read(Ledger::sequence);
         while tail.last_sequence() < backup.sequence {
-            let batch = tail.next_true_events(Duration::ZERO).await.unwrap();
+            let batch = tail.next(Duration::ZERO).await.unwrap();
             assert!(!batch.events.is_empty(), "{batch:?}");
             backup.events.extend(batch.with_texts().map(|(event, texts)| (*event, texts.clone())));
         }

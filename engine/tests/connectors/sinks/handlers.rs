@@ -4,7 +4,7 @@ use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
-use sluice_client::{Event, EventType, Texts};
+use sluice_client::{Event, EventKind, Texts};
 use sluice_mysql::{MysqlConnection, MysqlError, MysqlHandler, MysqlSink, MysqlTransaction};
 use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 use tokio::sync::Notify;
@@ -89,7 +89,7 @@ impl MysqlHandler for Mistake<'_> {
         events: &[(Event, &Texts)],
     ) -> Result<(), MysqlError> {
         LoyaltyPoints::default().apply(db, events).await?;
-        let mut sales = events.iter().filter(|(event, _)| event.kind == EventType::Confirmed);
+        let mut sales = events.iter().filter(|(event, _)| event.kind == EventKind::Confirmed);
         if sales.any(|(event, _)| event.part_of().is_none()) {
             assert_eq!(db.query::<u64>("SELECT count(*) > ? FROM loyalty", (0,)).await?, [1]);
             match self {

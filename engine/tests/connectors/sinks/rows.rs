@@ -1,9 +1,7 @@
 //! The contents of the tables.
 
 use sluice_client::shop::HoldResult;
-use sluice_client::{
-    Cart, Client, Count, Event, EventKind, EventType, EventView, ProductTerms, Shop, Texts,
-};
+use sluice_client::{Cart, Client, Count, Event, EventKind, ProductTerms, Shop, Texts};
 use sluice_mysql::{MysqlConnection, MysqlError, MysqlHandler, MysqlOrders, MysqlTransaction};
 use sluice_postgres::PostgresSink;
 use sluice_postgres::orders::OrdersTable;
@@ -101,19 +99,19 @@ pub(super) fn all_rows_are_those_of_postgres(it: &mut MysqlFixture) {
 }
 
 pub(super) fn a_unique_key_of_the_shop_never_merges_two_orders(it: &mut MysqlFixture) {
-    let first = event(1_000, EventType::Reserved);
+    let first = event(1_000, EventKind::Reserved);
     assert_eq!(apply(it, &[first]), "held 1000 1 1");
     it.db.sql(
         "ALTER TABLE sluice_orders ADD UNIQUE (product), ADD changes int NOT NULL DEFAULT 0; \
          CREATE TRIGGER own BEFORE UPDATE ON sluice_orders FOR EACH ROW SET NEW.changes = 1",
     );
-    let mut other = event(2_000, EventType::Reserved);
+    let mut other = event(2_000, EventKind::Reserved);
     other.id = 2.into();
     assert_eq!(apply(it, &[other]), "held 1000 1 1, refused with 1062");
 }
 
 pub(super) fn a_reused_id_never_overwrites_a_sold_order(it: &mut MysqlFixture) {
-    use EventType::{Cancelled, Confirmed, Extended, Reserved};
+    use EventKind::{Cancelled, Confirmed, Extended, Reserved};
     let steps: [(&[_], _); 8] = [
         (&[(2, Extended)], "held 2000 2"),
         (&[(3, Cancelled), (1, Reserved)], "cancelled 3000 2 1"),
@@ -137,8 +135,8 @@ async fn hold(client: &Client, cart: Cart) {
 }
 
 /// An event of the id 1. Its user, its time and its deadline are equal to its sequence.
-fn event(sequence: u64, kind: EventType) -> Event {
-    let view = EventView {
+fn event(sequence: u64, kind: EventKind) -> Event {
+    let view = Event {
         sequence,
         index: sequence,
         time_ms: sequence,
@@ -149,7 +147,7 @@ fn event(sequence: u64, kind: EventType) -> Event {
         id: 1.into(),
         detail: sequence,
     };
-    Event::from(view).with_kind(kind)
+    Event { kind, ..view }
 }
 
 /// Applies events that no young cluster would create. Returns the rows, and the cause of a refusal.

@@ -70,7 +70,7 @@ fn events_have_the_fields_of_the_relay_with_numbers_as_strings() {
     http.done(r#"PATCH /v1/products/1 {"hold_ms":77}"#);
     let native = with_native_client(&server, async |client| {
         let mut tail = client.tail(Start::Beginning).await.unwrap();
-        tail.next_true_events(Duration::ZERO).await.unwrap()
+        tail.next(Duration::ZERO).await.unwrap()
     });
     let expected = native.with_texts().map(|(event, texts)| {
         let mut object = json!(EventJson::new(event, texts));

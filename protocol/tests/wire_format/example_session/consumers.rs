@@ -10,7 +10,7 @@ use sluice_protocol::consumer_request::{
 use sluice_protocol::consumer_response::{
     DeadLetterReply, DeliveryHeader, GroupReply, GroupView, MemberReply,
 };
-use sluice_protocol::event::{EventKind, EventRecord, EventView};
+use sluice_protocol::event::{Event, EventKind, EventRecord};
 use sluice_protocol::group::{
     GroupName, GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem,
 };
@@ -57,23 +57,17 @@ fn settings() -> GroupSettings {
     }
 }
 
-fn event(
-    sequence: u64,
-    kind: EventKind,
-    user: UserId,
-    quantity: u64,
-    id: ReservationId,
-) -> EventView {
+fn event(sequence: u64, kind: EventKind, user: UserId, quantity: u64, id: ReservationId) -> Event {
     let LedgerPosition { index, time_ms } = at(sequence);
-    EventView { sequence, index, time_ms, kind, product: SHOES, user, quantity, id, detail: 0 }
+    Event { sequence, index, time_ms, kind, product: SHOES, user, quantity, id, detail: 0 }
 }
 
-fn annas_event() -> EventView {
+fn annas_event() -> Event {
     event(5, EventKind::Confirmed, ANNA, 1, ANNAS)
 }
 
-fn cleos_event() -> EventView {
-    EventView { detail: 17, ..event(6, EventKind::Cancelled, CLEO, 2, CLEOS) }
+fn cleos_event() -> Event {
+    Event { detail: 17, ..event(6, EventKind::Cancelled, CLEO, 2, CLEOS) }
 }
 
 fn member_item() -> MemberItem {
@@ -434,7 +428,7 @@ fn consumer_requests_decode_to_their_values() {
         (item.member, item.epoch(), item.delay_ms(), item.cause()),
         (member_item(), EPOCH, DELAY_MS, CAUSE)
     );
-    assert_eq!((item.is_permanent(), item.event.view()), (false, Some(cleos_event())));
+    assert_eq!((item.is_permanent(), item.event.event()), (false, Some(cleos_event())));
 
     let item: DeadLetterItem = one("list-dead-letters");
     assert_eq!(
@@ -456,7 +450,7 @@ fn consumer_replies_decode_to_their_values() {
         (EPOCH, ALL_PARTITIONS, 0)
     );
     let events = response::parse_items::<EventRecord>(events).unwrap();
-    let views: Vec<_> = events.iter().map(EventRecord::view).collect();
+    let views: Vec<_> = events.iter().map(EventRecord::event).collect();
     assert_eq!(views, [Some(annas_event()), Some(cleos_event())]);
 
     let body = body_of("fetch-redriven-reply");
@@ -464,7 +458,7 @@ fn consumer_replies_decode_to_their_values() {
     let again = response::parse_items::<EventRecord>(events).unwrap()[0];
     assert_eq!((header.last_redrive(), again.attempts(), again.is_redriven()), (1, 2, true));
     assert_eq!(
-        again.view(),
+        again.event(),
         Some(cleos_event()),
         "the checksum does not cover the fields about deliveries"
     );
@@ -473,7 +467,7 @@ fn consumer_replies_decode_to_their_values() {
     assert_eq!((answer.status(), answer.numbers()), (Some(Status::Parked), [2, 0, 0]));
     let letter =
         response::parse_items::<DeadLetterReply>(&body_of("list-dead-letters-reply")).unwrap()[0];
-    assert_eq!((letter.event.view(), letter.event.attempts()), (Some(cleos_event()), 2));
+    assert_eq!((letter.event.event(), letter.event.attempts()), (Some(cleos_event()), 2));
     assert_eq!(
         (letter.parked_ms(), letter.cause(), letter.redrive()),
         (delayed(15).time_ms, CAUSE, 0)

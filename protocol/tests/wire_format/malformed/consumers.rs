@@ -77,9 +77,12 @@ where
 }
 
 fn call_accessors(event: &EventRecord) {
-    assert!(event.view().is_none() || event.is_intact());
-    assert!(event.kind_bit() & !sluice_protocol::event::EventType::all_bits() == 0);
-    assert_eq!(event.with_delivery_state(300, true).without_delivery_state().view(), event.view());
+    assert!(event.event().is_none() || event.is_intact());
+    assert!(event.kind_bit() & !sluice_protocol::event::EventKind::all_bits() == 0);
+    assert_eq!(
+        event.with_delivery_state(300, true).without_delivery_state().event(),
+        event.event()
+    );
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use sluice_model::violation::Violation;
 use sluice_protocol::Texts;
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 
 use super::setup::violation;
 
@@ -33,7 +33,7 @@ pub fn check_events<'a>(events: impl Iterator<Item = &'a (Event, Texts)>) -> Res
             let Some((event, _)) = next else {
                 return violation!("orders", "line {line} is missing beside {first:?}, {link:?}");
             };
-            if event.kind == EventType::Confirmed {
+            if event.kind == EventKind::Confirmed {
                 sold.insert(event.id, event.quantity);
             } else if let Some(units) = event.returned().filter(|units| units.order_line != 0) {
                 match sold.get_mut(&line_id(link.order(), link.version(), units.order_line)) {
@@ -43,10 +43,10 @@ pub fn check_events<'a>(events: impl Iterator<Item = &'a (Event, Texts)>) -> Res
             }
         }
         let has_successor = events.peek().is_some_and(|(event, next)| {
-            (event.kind, next.order()) == (EventType::Reserved, link.order())
+            (event.kind, next.order()) == (EventKind::Reserved, link.order())
                 && next.version() > link.version()
         });
-        if (first.kind, first.detail) == (EventType::Cancelled, REASON_CHANGED.into())
+        if (first.kind, first.detail) == (EventKind::Cancelled, REASON_CHANGED.into())
             && !has_successor
         {
             return violation!("orders", "no higher version follows {first:?}, {link:?}");
@@ -57,19 +57,19 @@ pub fn check_events<'a>(events: impl Iterator<Item = &'a (Event, Texts)>) -> Res
 
 #[cfg(test)]
 mod tests {
-    use sluice_protocol::event::{EventKind, EventView};
+    use sluice_protocol::event::{Event, EventKind};
     use sluice_protocol::text::TextFields;
     use sluice_protocol::{ProductId, ReservationId, UserId};
 
     use super::*;
 
     /// The events of both lines of an order.
-    fn step(kind: EventType, version: u16) -> [(Event, Texts); 2] {
+    fn step(kind: EventKind, version: u16) -> [(Event, Texts); 2] {
         [1, 2].map(|line| {
             let (order, mut link) = (ReservationId(7), Vec::new());
             OrderLink::new(order, version, line, 2, false).write(&[], &mut link);
-            let is_return = kind == EventType::Returned;
-            let view = EventView {
+            let is_return = kind == EventKind::Returned;
+            let view = Event {
                 sequence: 0,
                 index: 1,
                 time_ms: 1,
@@ -80,16 +80,13 @@ mod tests {
                 id: line_id(order, version, line),
                 detail: if is_return { u64::from(line) << 16 } else { REASON_CHANGED.into() },
             };
-            (
-                Event::from(view).with_kind(kind),
-                TextFields { order: &link, ..TextFields::NONE }.into(),
-            )
+            (Event { kind, ..view }, TextFields { order: &link, ..TextFields::NONE }.into())
         })
     }
 
     #[test]
     fn half_a_basket_a_lost_hold_and_a_second_return_are_found() {
-        use EventType::{Cancelled, Confirmed, Reserved, Returned};
+        use EventKind::{Cancelled, Confirmed, Reserved, Returned};
         let steps = [(Reserved, 1), (Cancelled, 1), (Reserved, 3), (Confirmed, 3), (Returned, 3)];
         let events = steps.map(|(kind, version)| step(kind, version)).concat();
         check_events(events.iter()).unwrap();

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sluice_core::ledger::Ledger;
 use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::violation::Violation;
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::response::ProductView;
 use sluice_protocol::{ProductId, ReservationId, ReservationState, Status};
 
@@ -99,11 +99,11 @@ impl OversellChecker {
     /// # Errors
     /// [`Violation`]
     pub fn check_counts(&mut self, events: &[Event]) -> Result<(), Violation> {
-        let counts = events.iter().filter(|event| event.kind == EventType::Counted);
+        let counts = events.iter().filter(|event| event.kind == EventKind::Counted);
         let count_events: BTreeSet<_> = counts.clone().map(|it| (it.id, it.index)).collect();
         let added_units = |event: &Event| match event.kind {
-            EventType::Confirmed => -i128::from(event.quantity),
-            EventType::Restocked if !count_events.contains(&(event.id, event.index)) => {
+            EventKind::Confirmed => -i128::from(event.quantity),
+            EventKind::Restocked if !count_events.contains(&(event.id, event.index)) => {
                 event.quantity.into()
             }
             _ => 0,
@@ -116,7 +116,7 @@ impl OversellChecker {
             let since_moment = earlier.into_iter().filter(|event| event.time_ms > count.detail);
             let mut units =
                 (i128::from(count.quantity) + since_moment.map(added_units).sum::<i128>()).max(0);
-            for event in later.into_iter().take_while(|event| event.kind != EventType::Counted) {
+            for event in later.into_iter().take_while(|event| event.kind != EventKind::Counted) {
                 units += added_units(event);
                 if units < 0 {
                     return violation!("oversell", "{event:?} sells units beyond {count:?}");

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::violation::Violation;
 use sluice_model::waits::open_waits;
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::payment::Reference;
 use sluice_protocol::{ProductId, ReservationId, ReservationState, Status, Texts};
 
@@ -83,13 +83,13 @@ impl PaymentBooks {
         for (event, texts) in lines.iter().filter(|it| it.1.order().is_none_or(|it| !it.is_drawn)) {
             goods.add(event.product, texts, event.quantity);
         }
-        if first.kind == EventType::Reserved {
+        if first.kind == EventKind::Reserved {
             return match self.issued.insert(reference, (goods, first.time_ms)) {
                 Some(_) => violation!("payments", "{reference:?} is issued twice: {first:?}"),
                 None => Ok(()),
             };
         }
-        if first.kind != EventType::Confirmed {
+        if first.kind != EventKind::Confirmed {
             return Ok(());
         }
         // An exchange or a transfer has the payment of the order that it replaces.

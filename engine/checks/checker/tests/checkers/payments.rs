@@ -4,7 +4,7 @@ use sluice_checker::checkers::payments::check_run;
 use sluice_core::ledger::command::{CommandBatch, TicketVerdict};
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
 use sluice_protocol::Answer;
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::payment::{Reference, SettleItem};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
@@ -87,7 +87,7 @@ fn random_payments_keep_the_invariant() {
 #[test]
 fn only_a_replacement_may_sell_a_paid_reference_again() {
     let mut run = PaymentRun::random(1);
-    let nth = run.log.events.iter().position(|it| it.0.kind == EventType::Confirmed).unwrap();
+    let nth = run.log.events.iter().position(|it| it.0.kind == EventKind::Confirmed).unwrap();
     let mut transfer = run.log.events[nth].clone();
     transfer.0.detail += ReplacementKind::Transfer.detail();
     run.log.events.push(transfer.clone());
@@ -98,7 +98,7 @@ fn only_a_replacement_may_sell_a_paid_reference_again() {
 
 #[test]
 fn a_doubled_or_missing_reference_sale_or_refund_is_found() {
-    for kind in [EventType::Reserved, EventType::Confirmed, EventType::TermsChanged] {
+    for kind in [EventKind::Reserved, EventKind::Confirmed, EventKind::TermsChanged] {
         let mut run = PaymentRun::random(1);
         let nth = run.log.events.iter().rposition(|(event, _)| event.kind == kind).unwrap();
         run.log.events.insert(nth, run.log.events[nth].clone());

@@ -10,7 +10,7 @@ use sluice_core::ledger::command::{CommandBatch, TicketVerdict};
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::model::Timeline;
-use sluice_protocol::event::{Event, EventKind, EventType, EventView};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::request::{ProductTerms, PutProductItem};
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
@@ -253,9 +253,9 @@ fn the_model_has_the_sweep_limits_of_the_ledger() {
 #[test]
 fn a_sale_beyond_a_count_is_found() {
     // Each event has its position as its time, and the count of 3 units has the moment 1.
-    let check = |changes: &[(EventType, u128, u64)]| {
+    let check = |changes: &[(EventKind, u128, u64)]| {
         let event = |(&(kind, id, quantity), sequence)| {
-            let view = EventView {
+            let view = Event {
                 sequence,
                 index: 1,
                 time_ms: sequence,
@@ -266,14 +266,14 @@ fn a_sale_beyond_a_count_is_found() {
                 id: ReservationId(id),
                 detail: 1,
             };
-            Event::from(view).with_kind(kind)
+            Event { kind, ..view }
         };
         let events: Vec<_> = changes.iter().zip(1..).map(event).collect();
         OversellChecker::default().check_counts(&events)
     };
-    let (count, sale) = ((EventType::Counted, 9, 3), |units| (EventType::Confirmed, 1, units));
+    let (count, sale) = ((EventKind::Counted, 9, 3), |units| (EventKind::Confirmed, 1, units));
     check(&[sale(5), sale(1), count, sale(2)]).unwrap();
-    check(&[sale(5), sale(4), count, (EventType::Restocked, 8, 1), sale(1)]).unwrap();
+    check(&[sale(5), sale(4), count, (EventKind::Restocked, 8, 1), sale(1)]).unwrap();
     assert_found(check(&[sale(5), sale(2), count, sale(2)]), "oversell");
-    assert_found(check(&[count, (EventType::Restocked, 9, 3), sale(4)]), "oversell");
+    assert_found(check(&[count, (EventKind::Restocked, 9, 3), sale(4)]), "oversell");
 }

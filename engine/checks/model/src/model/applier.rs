@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use sluice_ledger::command::{FORMAT, ReserveCommand, TicketVerdict};
 use sluice_ledger::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN};
-use sluice_protocol::event::{Event, EventKind, EventType, EventView};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::response::{LedgerPosition, RefusedField};
 use sluice_protocol::sale::SaleName;
@@ -171,7 +171,7 @@ impl<'a> ModelApplier<'a> {
     /// Returns the sequence of the event.
     pub(super) fn record_event(
         &mut self,
-        kind: impl Into<EventType>,
+        kind: impl Into<EventKind>,
         product: u64,
         id_and_user: (u128, u64),
         mut quantity_and_detail: (u64, u64),
@@ -183,28 +183,28 @@ impl<'a> ModelApplier<'a> {
         self.state.products.get_mut(&product).expect("the product exists").last_sequence =
             self.state.sequence;
         let kind = kind.into();
-        if matches!(kind, EventType::Confirmed | EventType::Returned) {
+        if matches!(kind, EventKind::Confirmed | EventKind::Returned) {
             quantity_and_detail.1 += match self.replacement {
                 None => 0,
                 Some(ReplacementKind::Exchange) => 16,
                 Some(_) => 32,
             };
         }
-        if kind == EventType::Confirmed {
+        if kind == EventKind::Confirmed {
             self.state.confirmed.push_back(id_and_user.0);
             self.record_movement(product, -(quantity_and_detail.0 as i64));
         }
         // An event has the name of its product, and the texts with which its id was first used.
         // The restock of a return has neither the user nor the order of its line.
         let texts = match self.state.records.get(&id_and_user.0) {
-            Some(_) if kind == EventType::Restocked => self.texts.fields(),
+            Some(_) if kind == EventKind::Restocked => self.texts.fields(),
             Some(record) => self.state.texts(record.texts),
-            None if id_and_user.0 != 0 || kind == EventType::Joined => self.texts.fields(),
+            None if id_and_user.0 != 0 || kind == EventKind::Joined => self.texts.fields(),
             None => TextFields::NONE,
         };
-        let trace = self.trace.as_ref().filter(|_| kind.has_user() && kind != EventType::Expired);
+        let trace = self.trace.as_ref().filter(|_| kind.has_user() && kind != EventKind::Expired);
         let texts = TextFields { product: self.state.product_name(product), trace, ..texts }.into();
-        let view = EventView {
+        let view = Event {
             sequence: self.state.sequence,
             index: self.at.index,
             time_ms: self.at.time_ms,
@@ -215,7 +215,7 @@ impl<'a> ModelApplier<'a> {
             id: ReservationId(id_and_user.0),
             detail: quantity_and_detail.1,
         };
-        self.changed.events.push((Event::from(view).with_kind(kind), texts));
+        self.changed.events.push((Event { kind, ..view }, texts));
         self.state.sequence
     }
 

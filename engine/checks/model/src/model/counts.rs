@@ -2,7 +2,7 @@
 
 use sluice_ledger::command::StockChangeCommand;
 use sluice_ledger::settings::COUNT_LEAD_MS_MAX;
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::{CountEffect, CountItem};
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
@@ -117,14 +117,14 @@ impl ModelApplier<'_> {
         let units_and_moment = (record.quantity.into(), counted.counted_ms);
         record.state = ReservationState::Applied;
         record.sequence = self.record_event(
-            EventType::Counted,
+            EventKind::Counted,
             product,
             (id, counted.shortfall),
             units_and_moment,
         );
         if counted.stock != before.stock {
             let has_grown = counted.stock > before.stock;
-            let kind = if has_grown { EventType::Restocked } else { EventType::WrittenOff };
+            let kind = if has_grown { EventKind::Restocked } else { EventKind::WrittenOff };
             self.record_event(kind, product, (id, 0), (counted.stock.abs_diff(before.stock), 0));
         }
         self.fit_tiers(product);
@@ -146,7 +146,7 @@ impl ModelApplier<'_> {
         let paid = product.shortfall.min(product.free());
         if paid > 0 {
             (product.stock, product.shortfall) = (product.stock - paid, product.shortfall - paid);
-            self.record_event(EventType::WrittenOff, id, (0, 0), (paid, 0));
+            self.record_event(EventKind::WrittenOff, id, (0, 0), (paid, 0));
             self.fit_tiers(id);
         }
     }

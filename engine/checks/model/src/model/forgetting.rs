@@ -7,7 +7,7 @@ use sluice_ledger::settings::NOTED_FORGETTINGS_MAX;
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{REASON_CHANGED, VersionItem, line_id};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{Event, EventKind, EventType, partition_of};
+use sluice_protocol::event::{Event, EventKind, partition_of};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, Status, Texts};
 
@@ -44,8 +44,8 @@ impl ModelApplier<'_> {
             }
         }
         let is_untold = |kinds: u32| {
-            let has_users = |kind: &EventType| kind.has_user() && kinds & kind.bit() != 0;
-            kinds & EventType::TermsChanged.bit() == 0 && EventType::ALL.iter().any(has_users)
+            let has_users = |kind: &EventKind| kind.has_user() && kinds & kind.bit() != 0;
+            kinds & EventKind::TermsChanged.bit() == 0 && EventKind::ALL.iter().any(has_users)
         };
         let untold = self.state.groups.values().find(|it| is_untold(it.settings.selected_kinds()));
         let answer = Answer::forgotten(self.at, sequence, erased, untold.map_or(0, |it| it.id));
@@ -71,7 +71,7 @@ impl ModelApplier<'_> {
     pub(super) fn is_forgotten_join(&self, event: &Event) -> bool {
         let later = self.state.forgettings.iter().filter(|it| event.sequence <= it.1);
         let users = Vec::from_iter(later.map(|it| it.0));
-        event.kind == EventType::Joined
+        event.kind == EventKind::Joined
             && (users.contains(&event.user.0) || users.len() >= NOTED_FORGETTINGS_MAX)
     }
 

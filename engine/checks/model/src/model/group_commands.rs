@@ -6,7 +6,7 @@ use sluice_ledger::groups::DEAD_LETTERS_MAX;
 use sluice_ledger::settings::FULL_RETRY_MS;
 use sluice_protocol::binding::{BIND_IF_IDLE, BindGroupItem};
 use sluice_protocol::consumer_request::{AckItem, NakItem};
-use sluice_protocol::event::{Event, EventType, PARTITIONS, partition_of};
+use sluice_protocol::event::{Event, EventKind, PARTITIONS, partition_of};
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::limits::{
     GROUP_MEMBERS_MAX, GROUPS_MAX, RETRY_DELAY_MS_MAX, SESSION_TIMEOUT_MS_MAX,
@@ -349,7 +349,7 @@ impl ModelApplier<'_> {
             (record.sequence, record.product, record.user, u64::from(record.quantity));
         let is_held =
             record.state == ReservationState::Held && !record.is_due(self.state.cutoff_ms);
-        if event.kind == EventType::Reserved && is_held && event_fields == record_fields {
+        if event.kind == EventKind::Reserved && is_held && event_fields == record_fields {
             self.end_hold(event.id.0, ReservationState::Cancelled, reason);
         }
     }

@@ -9,7 +9,7 @@ use std::fmt::Debug;
 
 use sluice_ledger::groups as real;
 use sluice_protocol::binding::DestinationRecord;
-use sluice_protocol::event::{Event, PARTITIONS, partition_of};
+use sluice_protocol::event::{Event, EventKind, PARTITIONS, partition_of};
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::{ProductId, Texts};
 
@@ -179,7 +179,8 @@ impl ModelGroup {
 
     /// Whether the group selects this event, by its own kind or by that of its stand-in.
     pub fn wants(&self, event: &Event) -> bool {
-        let bits = event.kind.bit() | event.stand_in().kind.bit();
+        let is_later = event.kind.bit() > EventKind::Joined.bit();
+        let bits = event.kind.bit() | if is_later { EventKind::TermsChanged.bit() } else { 0 };
         (self.settings.kinds == 0 || self.settings.kinds & bits != 0)
             && self.wants_product(event.product)
     }

@@ -1,7 +1,7 @@
 //! Starts and ends holds. The lines of an order always end together.
 
 use sluice_protocol::basket::REASON_CHANGED;
-use sluice_protocol::event::{EventKind, EventType};
+use sluice_protocol::event::EventKind;
 use sluice_protocol::{Answer, ReservationState};
 
 use super::applier::ModelApplier;
@@ -56,7 +56,7 @@ impl ModelApplier<'_> {
         for &(id, old) in &lines {
             self.move_deadline(id, ModelRecord { deadline_ms, ..old });
             let numbers = (old.quantity.into(), deadline_ms);
-            self.record_event(EventType::Extended, old.product, (id, old.user), numbers);
+            self.record_event(EventKind::Extended, old.product, (id, old.user), numbers);
         }
         Answer::reserved(self.at, lines[0].1.sequence, deadline_ms)
     }

@@ -2,7 +2,7 @@
 
 use sluice_ledger::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::ReturnItem;
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem, ReplacementKind};
 use sluice_protocol::text::{ReservationKey, TextFields};
@@ -287,7 +287,7 @@ impl ModelApplier<'_> {
 
     fn check_consent(&self) -> Result<(), Answer> {
         let kinds =
-            [EventType::Reserved, EventType::Confirmed, EventType::Restocked, EventType::Returned];
+            [EventKind::Reserved, EventKind::Confirmed, EventKind::Restocked, EventKind::Returned];
         for (id, group) in self.state.groups.iter() {
             let selected = group.settings.selected_kinds();
             if !group.accepts_replacements && kinds.iter().any(|kind| selected & kind.bit() != 0) {

@@ -1,7 +1,7 @@
 //! Executes returns, also of folded orders.
 
 use sluice_protocol::basket::{ReturnItem, line_id};
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::payment::Reference;
 use sluice_protocol::text::TextFields;
@@ -359,7 +359,7 @@ impl ModelApplier<'_> {
         let bits = bits + 64 * u64::from(has_failed);
         let detail = bits + if link.version == 0 { 0 } else { order_line << 16 };
         let sequence =
-            self.record_event(EventType::Returned, product, (id, order.user), (units, detail));
+            self.record_event(EventKind::Returned, product, (id, order.user), (units, detail));
         if !self.state.products[&product].terms.unlimited {
             self.product_mut(product).stock -= units;
         }
@@ -378,7 +378,7 @@ impl ModelApplier<'_> {
     fn restock_line(&mut self, id: u128, &PlannedLine { product, units, .. }: &PlannedLine) {
         if !self.state.products[&product].terms.unlimited {
             self.product_mut(product).stock += units;
-            self.record_event(EventType::Restocked, product, (id, 0), (units, 0));
+            self.record_event(EventKind::Restocked, product, (id, 0), (units, 0));
             self.record_movement(product, units as i64);
             if self.replacement.is_none() {
                 self.pay_shortfall(product);

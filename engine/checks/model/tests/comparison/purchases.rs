@@ -4,7 +4,7 @@ use sluice_ledger::command::{CancelCommand, CartCommand, CartTerms, CommandBatch
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::{CartStamp, attempt_id, cart_order_id};
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::payment::{
     FAILED_PAYMENT_PREFIX, PayingItem, PurchaseReturnItem, Reference, SettleItem,
 };
@@ -77,7 +77,7 @@ impl RandomShop {
 
     /// Some reports name another payment, or items.
     pub(crate) fn fail_payment(&mut self) -> Vec<Batch> {
-        let reference = self.reference(EventType::Confirmed);
+        let reference = self.reference(EventKind::Confirmed);
         let name = format!("{FAILED_PAYMENT_PREFIX}{reference}");
         let line =
             ReturnItem::new(ReservationKey::from(name.as_str()).id(), ReservationId(0), None);
@@ -96,7 +96,7 @@ impl RandomShop {
     pub(crate) fn exchange_purchase(&mut self) -> Vec<Batch> {
         let events = self.pair.model.events_after(0).iter().rev();
         let paid = events
-            .filter(|it| it.0.kind == EventType::Confirmed && !it.1.fields().payment.is_empty());
+            .filter(|it| it.0.kind == EventKind::Confirmed && !it.1.fields().payment.is_empty());
         let sales: Vec<_> = paid
             .take(3)
             .map(|(event, texts)| {
@@ -116,7 +116,7 @@ impl RandomShop {
 
     /// A reference has few payments, so many are repeated.
     pub(crate) fn payment(&mut self) -> (SettleItem, String) {
-        let reference = self.reference(EventType::Reserved);
+        let reference = self.reference(EventKind::Reserved);
         let id = format!("pay-{}-{}", reference.sequence(), self.pick(&[1, 1, 1, 2]));
         (
             SettleItem::new(reference, self.one_in(12)),
@@ -125,12 +125,12 @@ impl RandomShop {
     }
 
     pub(crate) fn announce_payment(&mut self) -> Vec<Batch> {
-        let item = PayingItem::new(self.reference(EventType::Reserved), self.one_in(2));
+        let item = PayingItem::new(self.reference(EventKind::Reserved), self.one_in(2));
         vec![Batch::AnnouncePayment(vec![item])]
     }
 
     pub(crate) fn return_purchase(&mut self) -> Vec<Batch> {
-        let kind = if self.one_in(6) { EventType::Reserved } else { EventType::Confirmed };
+        let kind = if self.one_in(6) { EventKind::Reserved } else { EventKind::Confirmed };
         let reference = self.reference(kind);
         let id = u128::from(reference.sequence()) << 20 | self.pick(&[1, 1, 2]);
         let line = ReturnItem::new(id.into(), ReservationId(0), None);
@@ -161,7 +161,7 @@ impl RandomShop {
     }
 
     /// Usually that of a recent event of this kind. A few are from another cluster.
-    fn reference(&mut self, kind: EventType) -> Reference {
+    fn reference(&mut self, kind: EventKind) -> Reference {
         let window = self.pick(&[1, 2, 3, 5, 40]);
         let events = self.pair.model.events_after(0).iter().rev().filter(|it| it.0.kind == kind);
         let known: Vec<_> =

@@ -7,7 +7,7 @@ use sluice_ledger::command::CommandBatch as Batch;
 use sluice_model::model::Timeline;
 use sluice_protocol::ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::admissions::SavedTiers;
 use sluice_protocol::restore::listed::ListedHead;
@@ -101,18 +101,18 @@ pub(crate) fn order_table(events: &[&(Event, Texts)]) -> Vec<SavedRow> {
             texts,
         };
         let row = match event.kind {
-            EventType::Reserved => {
+            EventKind::Reserved => {
                 SavedRow { time_ms: detail, detail: detail.saturating_sub(time_ms) as u32, ..row }
             }
-            EventType::Confirmed => SavedRow { state: Confirmed, ..row },
-            EventType::Cancelled => SavedRow { state: Cancelled, detail: detail as u32, ..row },
-            EventType::Expired => SavedRow { state: Expired, detail: UNKNOWN_DEADLINE, ..row },
-            EventType::Returned => SavedRow { state: Applied, detail: detail as u32 & 3, ..row },
-            EventType::Counted => SavedRow { state: Applied, user: detail.into(), ..row },
-            EventType::Extended if let Some(hold) = reservations.remove(&id) => {
+            EventKind::Confirmed => SavedRow { state: Confirmed, ..row },
+            EventKind::Cancelled => SavedRow { state: Cancelled, detail: detail as u32, ..row },
+            EventKind::Expired => SavedRow { state: Expired, detail: UNKNOWN_DEADLINE, ..row },
+            EventKind::Returned => SavedRow { state: Applied, detail: detail as u32 & 3, ..row },
+            EventKind::Counted => SavedRow { state: Applied, user: detail.into(), ..row },
+            EventKind::Extended if let Some(hold) = reservations.remove(&id) => {
                 SavedRow { time_ms: detail, ..hold }
             }
-            EventType::Extended => SavedRow { sequence: 0, time_ms: detail, ..row },
+            EventKind::Extended => SavedRow { sequence: 0, time_ms: detail, ..row },
             _ => continue,
         };
         match row.state {

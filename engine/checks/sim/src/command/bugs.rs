@@ -25,6 +25,7 @@ const UNDETECTABLE: &[(&str, &str)] = &[
     ("half_basket", "only stored logs have baskets"),
     ("refuse_before_sweep", "only stored logs have reserves"),
     ("queueing_before_stock", "only stored logs have reserves"),
+    ("refusal_not_pinned", "only stored logs have refusals that the ledger remembers"),
     ("folded_order_sells_again", "only stored logs repeat an order by its id"),
     ("close_forgets_opening", "only stored logs create a sale that is no drop"),
     ("line_keeps_old_start", "only stored logs move the start of a sale that is no drop"),

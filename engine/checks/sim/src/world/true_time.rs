@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use sluice_core::replica::{CLOCK_TOLERANCE_MS, OUTAGE_MS};
 use sluice_model::model::Timeline;
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 
 /// The error that is always permitted, in milliseconds. Clocks that agree still differ a little.
 pub(super) const BASE_ERROR_MS: u64 = 2 * CLOCK_TOLERANCE_MS;
@@ -74,8 +74,8 @@ impl TrueTimeChecker {
     fn earliest_time(&self, timeline: &Timeline, sequence: u64, error_ms: u64) -> (&str, u64) {
         let (event, texts) = timeline.event_with_texts(sequence).expect("the event is committed");
         match event.kind {
-            EventType::Reserved => ("a product is open", timeline.opening_ms(event, texts)),
-            EventType::Expired => {
+            EventKind::Reserved => ("a product is open", timeline.opening_ms(event, texts)),
+            EventKind::Expired => {
                 let record = timeline.record(event.id.0, event.index - 1);
                 let deadline_ms = record.map_or(0, |record| record.deadline_ms);
                 let (outage_ms, grace_end_ms) = self.grace;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use sluice_core::stream::EventBlock;
-use sluice_protocol::event::{EventKind, EventRecord, EventView};
+use sluice_protocol::event::{Event, EventKind, EventRecord};
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{ClusterId, ProductId, ReservationId, UserId};
 use sluice_sim::disk::{Countdown, SimFileSystem};
@@ -21,7 +21,7 @@ fn block(sequences: Range<u64>) -> EventBlock {
     for sequence in sequences {
         let note = vec![sequence as u8; if sequence > 5 { 3 * sequence as usize } else { 0 }];
         texts.set(events.len(), TextFields { note: &note, ..TextFields::NONE });
-        events.push(EventRecord::from(EventView {
+        events.push(EventRecord::from(Event {
             sequence,
             index: sequence,
             time_ms: sequence,

@@ -11,7 +11,7 @@ use sluice_protocol::consumer_request::{
 use sluice_protocol::consumer_response::{
     DeadLetterReply, DeliveryHeader, GroupReply, GroupView, MemberReply,
 };
-use sluice_protocol::event::{EventKind, EventRecord, EventView, partition_of};
+use sluice_protocol::event::{Event, EventKind, EventRecord, partition_of};
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::response::{Answer, LedgerPosition};
 use sluice_protocol::{ProductId, ReservationId, Status, UserId};
@@ -103,7 +103,7 @@ impl FakeGroup {
     /// Appends an event about this product.
     pub fn append_event(&mut self, product: u64) -> u64 {
         let sequence = self.last() + 1;
-        self.events.push(EventRecord::from(EventView {
+        self.events.push(EventRecord::from(Event {
             sequence,
             index: sequence,
             time_ms: self.now_ms,
@@ -285,7 +285,7 @@ impl FakeGroup {
         if let Err(answer) = self.check_member(item.member) {
             return answer;
         }
-        let event = item.event.view().unwrap();
+        let event = item.event.event().unwrap();
         let (sequence, nth) = (event.sequence, partition_of(event.product) as usize);
         if !self.owns_partition(item.member, item.epoch(), nth) {
             return Answer::not_member(

@@ -10,8 +10,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use sluice_client::{
-    Client, ConsumerBuilder, ConsumerMessage, EventKind, EventView, Product, ProductId,
-    ReservationId,
+    Client, ConsumerBuilder, ConsumerMessage, Event, EventKind, Product, ProductId, ReservationId,
 };
 use sluice_storage::data_dir::DataDir;
 use sluice_storage::events::{EventRetention, EventStore, READ_EVENTS_MAX};
@@ -19,7 +18,7 @@ use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 
 /// Events by sequence.
-pub type EventsBySequence = BTreeMap<u64, EventView>;
+pub type EventsBySequence = BTreeMap<u64, Event>;
 
 /// A member of a group that acknowledges and records each event.
 pub struct RecordingConsumer {
@@ -127,7 +126,7 @@ impl ConsumedEvents {
 
     /// Checks the order: an event of a product must not follow a later one, unless it is delivered
     /// again.
-    fn check_order(&self, event: &EventView) {
+    fn check_order(&self, event: &Event) {
         let mut last = self.last.borrow_mut();
         let previous = last.insert(event.product, event.sequence).unwrap_or(0);
         let is_repeated = self.events.borrow().contains_key(&event.sequence);
@@ -167,7 +166,7 @@ pub fn read_event_files(data: &Path) -> EventsBySequence {
             Ok(events) if events.is_empty() => return found,
             Ok(events) => {
                 from += events.len() as u64;
-                found.extend(events.iter().map(|event| (event.sequence(), event.view().unwrap())));
+                found.extend(events.iter().map(|event| (event.sequence(), event.event().unwrap())));
             }
             Err(error) => match gaps.iter().find(|gap| (gap.from..=gap.to).contains(&from)) {
                 Some(gap) if gap.to < u64::MAX / 2 => from = gap.to + 1,
@@ -215,10 +214,7 @@ pub fn assert_events_match_stock(events: &EventsBySequence, last: u64, stock: &[
             }
             EventKind::Restocked => *free += units,
             EventKind::WrittenOff => *free -= units,
-            EventKind::TermsChanged
-            | EventKind::Sealed
-            | EventKind::Retired
-            | EventKind::Joined => {}
+            _ => {}
         }
         assert!(*free >= 0 && *holds >= 0, "after {event:?} the number of units is negative");
     }

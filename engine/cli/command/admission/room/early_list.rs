@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use clap::{Args, ValueHint};
 use serde_json::{Value as Json, json};
 use sluice_client::line_audit::{EarlyListHasher, LineEvidence};
-use sluice_client::{Client, Error, EventKind, LineView, Start, TailBatch, UserId};
+use sluice_client::{Client, Error, EventKind, LineView, Start, UserId};
 use sluice_input::{quote, read_id, trim};
 use tempfile::NamedTempFile;
 
@@ -117,17 +117,16 @@ pub(super) async fn read_events(
     let mut progress = ListProgress::new(line.early_joins);
     let mut gap = None;
     while tail.last_sequence() < line.last_sequence {
-        match tail.next(EVENT_WAIT).await? {
-            // The deleted events may be of other kinds, so the count decides at the end.
-            TailBatch::Gap { from, to } => gap = gap.or(Some((from, to))),
-            TailBatch::Events(events) if events.is_empty() => return Err(Error::Unanswered.into()),
-            TailBatch::Events(events) => {
-                for event in events {
-                    if (event.kind, event.detail) == (EventKind::Joined, line.id) {
-                        visit(event.user)?;
-                        progress.count_join();
-                    }
-                }
+        let read = tail.next(EVENT_WAIT).await?;
+        if read.gap.is_none() && read.events.is_empty() {
+            return Err(Error::Unanswered.into());
+        }
+        // The deleted events may be of other kinds, so the count decides at the end.
+        gap = gap.or(read.gap);
+        for event in read.events {
+            if (event.kind, event.detail) == (EventKind::Joined, line.id) {
+                visit(event.user)?;
+                progress.count_join();
             }
         }
     }

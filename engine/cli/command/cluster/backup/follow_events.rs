@@ -166,7 +166,7 @@ impl<'a> EventFollower<'a> {
             tokio::time::sleep(STEP_WAIT).await;
             return Ok(());
         };
-        let batch = match copy.tail.next_true_events(STEP_WAIT).await {
+        let batch = match copy.tail.next(STEP_WAIT).await {
             Ok(batch) => batch,
             Err(error) => return self.wait_after(error).await,
         };

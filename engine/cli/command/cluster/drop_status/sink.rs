@@ -1,7 +1,7 @@
 //! Checks that an order system gets the orders of each product, and the offers to waiting carts.
 //! Any consumer group can be one.
 
-use sluice_client::{Client, EventType, Group, ProductId, SaleName};
+use sluice_client::{Client, EventKind, Group, ProductId, SaleName};
 use sluice_drop::DropDemand;
 use sluice_server::metrics::services::{ServiceKind, ServiceStats};
 use sluice_support::{read_lists, read_status};
@@ -58,14 +58,14 @@ pub(super) async fn check(
 
 /// An order system starts an order either at the hold or at the payment.
 fn gets_orders(group: &Group, product: ProductId) -> bool {
-    let kinds = EventType::Reserved.bit() | EventType::Confirmed.bit();
+    let kinds = EventKind::Reserved.bit() | EventKind::Confirmed.bit();
     group.settings.selected_kinds() & kinds != 0 && selects(group, product)
 }
 
 /// A sink only keeps a table, which tells no winner.
 fn gets_offers(group: &Group, product: ProductId, services: &[ServiceStats]) -> bool {
     let mut readers = services.iter().filter(|service| service.group == group.name.as_str());
-    group.settings.selected_kinds() & EventType::Joined.bit() != 0
+    group.settings.selected_kinds() & EventKind::Joined.bit() != 0
         && selects(group, product)
         && !readers.any(|service| service.kind == ServiceKind::Sink.name())
 }

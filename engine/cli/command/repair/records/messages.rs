@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 use sluice_client::{
-    Client, ClusterId, Error, Event, EventType, ProductId, ProductKey, REASON_CHANGED,
+    Client, ClusterId, Error, Event, EventKind, ProductId, ProductKey, REASON_CHANGED,
     ReservationId, RestoreStatus, Texts, Utc,
 };
 use sluice_json::saved_messages::MessagePart;
@@ -170,11 +170,11 @@ impl SavedMessages {
             return;
         }
         match event.kind {
-            EventType::Reserved => {
+            EventKind::Reserved => {
                 self.old_holds.insert(event.id, *event);
             }
-            EventType::Cancelled if event.detail == u64::from(REASON_CHANGED) => {}
-            EventType::Cancelled | EventType::Confirmed | EventType::Expired => {
+            EventKind::Cancelled if event.detail == u64::from(REASON_CHANGED) => {}
+            EventKind::Cancelled | EventKind::Confirmed | EventKind::Expired => {
                 self.old_holds.remove(&event.id);
             }
             _ => {}
@@ -244,5 +244,5 @@ pub(crate) fn describe(output: CommandOutput, fields: &Json) -> CommandOutput {
 
 /// An older relay publishes an event without its texts, or a stand-in for it.
 fn fullness(event: &Event, texts: &Texts) -> (bool, usize) {
-    (event.kind != EventType::TermsChanged, texts.fields().encoded_len())
+    (event.kind != EventKind::TermsChanged, texts.fields().encoded_len())
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use sluice_client::drop_calls::DropCalls;
-use sluice_client::{Client, Error, EventType, Product, RestoreStatus, Start};
+use sluice_client::{Client, Error, EventKind, Product, RestoreStatus, Start};
 
 use crate::command::input::time::HumanDuration;
 use crate::command::output::{CommandOutput, count_of, product_json};
@@ -156,8 +156,8 @@ async fn written_off_units(client: &Client, status: &RestoreStatus) -> Result<u6
     let mut tail = client.tail(Start::After(status.gap_end())).await?;
     let mut units = 0;
     while tail.last_sequence() < last {
-        let events = tail.next_true_events(Duration::from_secs(1)).await?.events;
-        let written_off = events.iter().filter(|event| event.kind == EventType::WrittenOff);
+        let events = tail.next(Duration::from_secs(1)).await?.events;
+        let written_off = events.iter().filter(|event| event.kind == EventKind::WrittenOff);
         units += written_off.map(|event| event.quantity).sum::<u64>();
     }
     Ok(units)

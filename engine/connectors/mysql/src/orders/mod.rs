@@ -232,7 +232,6 @@ impl MysqlOrders {
             has_keys: self.present.keys,
             has_rounds: self.present.order_rounds,
             has_payments: self.present.order_payments,
-            knows_persons: true,
         });
         // InnoDB is faster in the order of the key.
         states.sort_unstable_by_key(|(order, _)| order.reservation);

@@ -4,7 +4,7 @@
 //! other. The restock or write-off that follows a count has no row.
 
 use sluice_client::{
-    Event, EventType, ProductId, ProductKey, ReservationId, ReservationKey, Texts,
+    Event, EventKind, ProductId, ProductKey, ReservationId, ReservationKey, Texts,
 };
 use sluice_sink::reconcile::database::RecordedCount;
 use tokio_postgres::types::Type;
@@ -82,7 +82,7 @@ pub(super) async fn write(
     events: &[(Event, &Texts)],
     is_unicode: bool,
 ) -> Result<(), tokio_postgres::Error> {
-    let counts = || events.iter().filter(|(event, _)| event.kind == EventType::Counted);
+    let counts = || events.iter().filter(|(event, _)| event.kind == EventKind::Counted);
     let details = || counts().filter_map(|(event, _)| event.moment_and_shortfall());
     let sequences: Vec<_> = counts().map(|(event, _)| bigint(event.sequence)).collect();
     let ids: Vec<_> = counts().map(|(event, _)| Uuid(event.id.0)).collect();

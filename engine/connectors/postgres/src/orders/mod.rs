@@ -14,7 +14,7 @@
 //! - `writer`: writes the rows of a batch; `stored`: reads and changes earlier ones
 //! - `upgrade`: adds all of these when the first event needs them
 
-use sluice_client::{Event, EventView, Texts};
+use sluice_client::{Event, Texts};
 use sluice_sink::orders::MergedColumns;
 use sluice_sink::orders::changes::{ChangeSpan, change_rows};
 use sluice_sink::orders::customers::have_keys;
@@ -150,14 +150,12 @@ impl OrdersTable {
         Ok(changes::write_span(transaction, &self.table, ChangeSpan { first, ..span }).await?)
     }
 
-    /// `knows_persons` is false if the events have come without their texts.
     async fn write(
         &mut self,
         db: &Transaction<'_>,
         events: &[(Event, &Texts)],
-        knows_persons: bool,
     ) -> Result<(), EventHandlerError> {
-        let mut columns = MergedColumns { knows_persons, ..self.columns };
+        let mut columns = self.columns;
         // A column that was added since `prepare` can have a value that these events remove.
         let forgets = events.iter().any(|(event, texts)| is_forgetting(event, texts));
         self.has_seen_keys |= have_keys(events);
@@ -216,30 +214,11 @@ impl EventHandler for OrdersTable {
         Ok(())
     }
 
-    async fn apply(
-        &mut self,
-        transaction: &Transaction<'_>,
-        events: &[EventView],
-    ) -> Result<(), EventHandlerError> {
-        let events: Vec<_> = events.iter().copied().map(Event::from).collect();
-        self.apply_true_events(transaction, &events).await
-    }
-
-    async fn apply_true_events(
-        &mut self,
-        transaction: &Transaction<'_>,
-        events: &[Event],
-    ) -> Result<(), EventHandlerError> {
-        let none = Texts::default();
-        let events: Vec<_> = events.iter().map(|event| (*event, &none)).collect();
-        self.write(transaction, &events, false).await
-    }
-
     async fn apply_with_texts(
         &mut self,
         transaction: &Transaction<'_>,
         named: &[(Event, &Texts)],
     ) -> Result<(), EventHandlerError> {
-        self.write(transaction, named, true).await
+        self.write(transaction, named).await
     }
 }

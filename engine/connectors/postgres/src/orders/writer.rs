@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use sluice_client::{Event, EventType, ReservationId, Texts, TraceParent};
+use sluice_client::{Event, EventKind, ReservationId, Texts, TraceParent};
 use sluice_sink::Order;
 use sluice_sink::orders::customers::{KEY_COLUMN, have_keys, key_text};
 use sluice_sink::orders::payments::{PAYMENT_COLUMNS, has_reference, need_payments, refund_rows};
@@ -54,7 +54,7 @@ impl<'a> OrderWriter<'a> {
             upgrade::ensure_items_and_returns(db, orders).await?;
         }
         // An older sink can have created the table of returns later than that of orders.
-        let has_returns = events.iter().any(|(event, _)| event.kind == EventType::Returned);
+        let has_returns = events.iter().any(|(event, _)| event.kind == EventKind::Returned);
         if (has_returns || !columns.has_rounds) && need_rounds(events) {
             upgrade::ensure_round_columns(db, orders).await?;
             columns.has_rounds = true;
@@ -185,7 +185,7 @@ fn has_texts(texts: &Texts) -> bool {
 }
 
 fn has_counts(events: &[(Event, &Texts)]) -> bool {
-    events.iter().any(|(event, _)| event.kind == EventType::Counted)
+    events.iter().any(|(event, _)| event.kind == EventKind::Counted)
 }
 
 fn check_merged(is_merged: bool) -> Result<(), EventHandlerError> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{Event, EventType, SaleName, Start, Texts};
+use sluice_client::{Event, EventKind, SaleName, Start, Texts};
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::{EventHandler, EventHandlerError, PostgresSink, SchemaError};
 use sluice_protocol::basket::{OrderLink, line_id};
@@ -73,7 +73,7 @@ async fn in_any_order_of_events_a_complete_order_is_one_that_the_server_has_had(
     let last = shop.client.stream_bounds().await.unwrap().last;
     let (mut tail, mut events) = (shop.client.tail(Start::Beginning).await.unwrap(), Vec::new());
     while tail.last_sequence() < last {
-        let batch = tail.next_true_events(Duration::ZERO).await.unwrap();
+        let batch = tail.next(Duration::ZERO).await.unwrap();
         events.extend(batch.with_texts().map(|(event, texts)| (*event, texts.clone())));
     }
     events.retain(|(event, _)| event.kind.has_user());
@@ -96,7 +96,7 @@ async fn in_any_order_of_events_a_complete_order_is_one_that_the_server_has_had(
     }
 }
 
-fn item(sequence: u64, kind: EventType, version: u16, line: u16, lines: u16) -> (Event, Texts) {
+fn item(sequence: u64, kind: EventKind, version: u16, line: u16, lines: u16) -> (Event, Texts) {
     let mut order = Vec::new();
     if (version, lines) != (1, 1) {
         OrderLink::new(1.into(), version, line, lines, false).write(b"", &mut order);
@@ -111,7 +111,7 @@ async fn a_forgotten_id_shows_only_its_new_items_and_a_shops_own_table_is_not_us
     let postgres = PostgresServer::start();
     let (mut db, mut table) = (connect(&postgres.url()).await, OrdersTable::default());
     table.prepare(&db).await.unwrap();
-    let (first, texts) = item(1, EventType::Reserved, 1, 1, 3);
+    let (first, texts) = item(1, EventKind::Reserved, 1, 1, 3);
     for own in ["sluice_returns (id int)", "sluice_returns (x int)", "sluice_items (x int)"] {
         db.batch_execute(&format!("CREATE TABLE {own}")).await.unwrap();
         let error = apply(&mut table, &mut db, &[(first, &texts)]).await.unwrap_err();
@@ -121,7 +121,7 @@ async fn a_forgotten_id_shows_only_its_new_items_and_a_shops_own_table_is_not_us
     }
     let mut sequence = 0;
     for (version, lines) in [(1, 3), (7, 2), (1, 2), (1, 2), (1, 1)] {
-        for kind in [EventType::Reserved, EventType::Expired] {
+        for kind in [EventKind::Reserved, EventKind::Expired] {
             for line in 1..=lines {
                 sequence += 1;
                 let (event, texts) = item(sequence, kind, version, line, lines);
@@ -154,7 +154,7 @@ async fn one_item_of_a_cart_or_a_drop_brings_the_view_if_the_sink_can_create_it(
         db.batch_execute(reset).await.unwrap();
         table.prepare(&db).await.unwrap();
         db.batch_execute(obstacle).await.unwrap();
-        let (held, texts) = (event(1, EventType::Reserved, 1, 2), Texts::from(fields));
+        let (held, texts) = (event(1, EventKind::Reserved, 1, 2), Texts::from(fields));
         apply(&mut table, &mut db, &[(held, &texts)]).await.unwrap();
         assert_eq!(column(&db, "SELECT count(*) FROM sluice_orders").await, ["1"]);
         let select = "SELECT count(*) FROM pg_views WHERE viewname = 'sluice_items'";

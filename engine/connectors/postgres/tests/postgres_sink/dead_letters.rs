@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use sluice_client::{Client, DeadLetterOutcome, EventKind, EventView};
+use sluice_client::{Client, DeadLetterOutcome, Event, EventKind};
 use sluice_postgres::tokio_postgres::{self, Transaction};
 use sluice_postgres::{BATCH_DEFAULT, EventHandler, EventHandlerError, PostgresSink};
 use sluice_protocol::event::partition_of;
@@ -43,13 +43,14 @@ impl EventHandler for RefusingHandler {
         Ok(())
     }
 
-    async fn apply(
+    async fn apply_with_texts(
         &mut self,
         transaction: &Transaction<'_>,
-        events: &[EventView],
+        events: &[(Event, &sluice_client::Texts)],
     ) -> Result<(), EventHandlerError> {
-        let is_refused =
-            |event: &EventView| event.user.0 == REFUSED_USER && event.kind == EventKind::Reserved;
+        let is_refused = |(event, _): &(Event, _)| {
+            event.user.0 == REFUSED_USER && event.kind == EventKind::Reserved
+        };
         if self.refuses.load(Ordering::Relaxed) && events.iter().any(is_refused) {
             self.refusal_count.fetch_add(1, Ordering::Relaxed);
             match self.kind {

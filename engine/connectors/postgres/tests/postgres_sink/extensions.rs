@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sluice_client::statement::encoding::StatementHeader;
 use sluice_client::statement::{StatementDelta, StatementMerger};
-use sluice_client::{Client, Event, EventKind, EventType, EventView, Start};
+use sluice_client::{Client, Event, EventKind, Start};
 use sluice_postgres::orders::{CAUSE_REUSED_ID, OrdersTable};
 use sluice_postgres::{EventHandler, EventHandlerError, PostgresTarget, Shard};
 use sluice_protocol::NodeId;
@@ -18,8 +18,8 @@ use sluice_testkit::{PostgresServer, TIMEOUT};
 use crate::fixture::{GROUP, SinkFixture, saved_tables, start};
 
 /// An event of the id 1. Its time in seconds equals its sequence.
-fn event(sequence: u64, kind: EventType, deadline_s: u64) -> Event {
-    let view = EventView {
+fn event(sequence: u64, kind: EventKind, deadline_s: u64) -> Event {
+    let view = Event {
         sequence,
         index: sequence,
         time_ms: sequence * 1_000,
@@ -30,7 +30,7 @@ fn event(sequence: u64, kind: EventType, deadline_s: u64) -> Event {
         id: 1.into(),
         detail: deadline_s * 1_000,
     };
-    Event::from(view).with_kind(kind)
+    Event { kind, ..view }
 }
 
 /// Applies each batch to an empty table in its own transaction, and describes the row. Returns the
@@ -42,7 +42,7 @@ async fn row_after(postgres: &PostgresServer, batches: &[&[Event]]) -> Result<St
     db.batch_execute("DELETE FROM sluice_orders").await.unwrap();
     for batch in batches {
         let transaction = db.transaction().await.unwrap();
-        match table.apply_true_events(&transaction, batch).await {
+        match table.apply_with_texts(&transaction, &crate::fixture::without_texts(batch)).await {
             Err(EventHandlerError::Refused { cause, .. }) => return Err(cause),
             result => result.unwrap(),
         }
@@ -62,10 +62,10 @@ mod thorough {
     async fn a_row_has_the_last_deadline_in_whatever_order_its_events_arrive() {
         let postgres = PostgresServer::start();
         let events = [
-            event(1, EventType::Reserved, 60),
-            event(2, EventType::Extended, 70),
-            event(3, EventType::Extended, 80),
-            event(4, EventType::Confirmed, 0),
+            event(1, EventKind::Reserved, 60),
+            event(2, EventKind::Extended, 70),
+            event(3, EventKind::Extended, 80),
+            event(4, EventKind::Confirmed, 0),
         ];
         for (count, row) in
             [(3, "held by 1 at 1, from 1 to 80"), (4, "sold by 4 at 4, from 1 to 80")]
@@ -95,14 +95,14 @@ mod thorough {
     async fn an_extension_does_not_change_another_reservation_with_the_same_id() {
         let postgres = PostgresServer::start();
         let (first, extended) =
-            (event(1, EventType::Reserved, 60), event(2, EventType::Extended, 900));
+            (event(1, EventKind::Reserved, 60), event(2, EventKind::Extended, 900));
         let (cancelled, second) =
-            (event(3, EventType::Cancelled, 0), event(9, EventType::Reserved, 69));
+            (event(3, EventKind::Cancelled, 0), event(9, EventKind::Reserved, 69));
         let row = Ok("held by 9 at 9, from 9 to 69".to_owned());
         assert_eq!(row_after(&postgres, &[&[first, extended, cancelled, second]]).await, row);
         assert_eq!(row_after(&postgres, &[&[first, cancelled, second], &[extended]]).await, row);
-        for end in [cancelled, event(3, EventType::Confirmed, 0)] {
-            let batches: [&[Event]; 2] = [&[first, end], &[event(10, EventType::Extended, 99)]];
+        for end in [cancelled, event(3, EventKind::Confirmed, 0)] {
+            let batches: [&[Event]; 2] = [&[first, end], &[event(10, EventKind::Extended, 99)]];
             assert_eq!(row_after(&postgres, &batches).await, Err(CAUSE_REUSED_ID));
         }
     }
@@ -161,8 +161,8 @@ async fn statement(client: &Client, extension_ms: u64) -> StockStatement {
     let mut tail = client.tail(Start::Beginning).await.unwrap();
     let sequence = client.stream_bounds().await.unwrap().last;
     while tail.last_sequence() < sequence {
-        for event in tail.next_true_events(Duration::from_secs(1)).await.unwrap().events {
-            delta.apply_true_event(&event).unwrap();
+        for event in tail.next(Duration::from_secs(1)).await.unwrap().events {
+            delta.apply(&event).unwrap();
         }
     }
     let totals = StatementMerger::new(delta).finish(|entry| entries.push(entry)).unwrap();

@@ -11,8 +11,8 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use sluice_client::shop::{HoldResult, Settlement};
 use sluice_client::{
-    Cart, Client, ConsumerBuilder, EventView, GroupSettings, ProductTerms, Reference,
-    ReservationId, ReservationState, Shop,
+    Cart, Client, ConsumerBuilder, Event, GroupSettings, ProductTerms, Reference, ReservationId,
+    ReservationState, Shop,
 };
 use sluice_postgres::orders::{Order, OrderState, OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::reconcile::PostgresOrders;
@@ -309,23 +309,29 @@ impl EventHandler for AuditedOrdersTable {
         self.orders.prepare(client).await
     }
 
-    async fn apply(
+    async fn apply_with_texts(
         &mut self,
         transaction: &Transaction<'_>,
-        events: &[EventView],
+        events: &[(Event, &sluice_client::Texts)],
     ) -> Result<(), EventHandlerError> {
-        self.orders.apply(transaction, events).await?;
+        self.orders.apply_with_texts(transaction, events).await?;
         append_to_audit_table(transaction, events).await
     }
+}
+
+pub(crate) fn without_texts(events: &[Event]) -> Vec<(Event, &'static sluice_client::Texts)> {
+    static NONE: std::sync::LazyLock<sluice_client::Texts> =
+        std::sync::LazyLock::new(Default::default);
+    events.iter().map(|event| (*event, &*NONE)).collect()
 }
 
 /// Appends events to the audit table, in the order in which they are applied.
 pub(crate) async fn append_to_audit_table(
     transaction: &Transaction<'_>,
-    events: &[EventView],
+    events: &[(Event, &sluice_client::Texts)],
 ) -> Result<(), EventHandlerError> {
-    let sequences: Vec<i64> = events.iter().map(|event| event.sequence as i64).collect();
-    let products: Vec<String> = events.iter().map(|event| event.product.to_string()).collect();
+    let sequences: Vec<i64> = events.iter().map(|(event, _)| event.sequence as i64).collect();
+    let products: Vec<String> = events.iter().map(|(event, _)| event.product.to_string()).collect();
     let insert = "INSERT INTO applied_events (sequence, product) SELECT s, p::numeric FROM \
                   unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS e(s, p, n) ORDER BY n";
     transaction

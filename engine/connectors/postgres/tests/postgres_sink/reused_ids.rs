@@ -4,12 +4,12 @@
 use sluice_postgres::EventHandler;
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::tokio_postgres::{NoTls, connect};
-use sluice_protocol::event::{EventKind, EventView};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_testkit::PostgresServer;
 
 /// An event of the id 1. Its user, its time and its deadline are all equal to its sequence.
-fn event(sequence: u64, kind: EventKind) -> EventView {
-    EventView {
+fn event(sequence: u64, kind: EventKind) -> Event {
+    Event {
         sequence,
         index: sequence,
         time_ms: sequence,
@@ -36,7 +36,10 @@ async fn a_later_reservation_does_not_overwrite_a_sold_order() {
     for batches in [&[&[sale, again][..]][..], &[&[sale], &[again]], &[&[again], &[sale]]] {
         let transaction = db.transaction().await.unwrap();
         for events in batches {
-            table.apply(&transaction, events).await.unwrap();
+            table
+                .apply_with_texts(&transaction, &crate::fixture::without_texts(events))
+                .await
+                .unwrap();
         }
         let select =
             "SELECT concat(reservation, ' ', state) FROM sluice_orders ORDER BY sequence DESC";
@@ -58,7 +61,10 @@ async fn a_later_reservation_replaces_the_times_of_a_cancelled_order() {
     // The first event arrives again at the end, as a redriven dead letter would.
     for event in [first, event(2000, EventKind::Cancelled), second, first] {
         let transaction = db.transaction().await.unwrap();
-        table.apply(&transaction, &[event]).await.unwrap();
+        table
+            .apply_with_texts(&transaction, &crate::fixture::without_texts(&[event]))
+            .await
+            .unwrap();
         transaction.commit().await.unwrap();
     }
     let query = format!(

@@ -1,8 +1,6 @@
 //! Tests names, notes and counts in the tables, and how a table of an earlier release gets them.
 
-use sluice_client::{
-    Cart, Count, Event, EventKind, EventType, EventView, ProductTerms, Texts, UserKey,
-};
+use sluice_client::{Cart, Count, Event, EventKind, ProductTerms, Texts, UserKey};
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::tokio_postgres::{Client, SimpleQueryMessage};
 use sluice_postgres::{
@@ -37,8 +35,8 @@ pub(crate) async fn column(db: &Client, query: &str) -> Vec<String> {
     db.simple_query(query).await.unwrap().into_iter().filter_map(text).collect()
 }
 
-pub(crate) fn event(sequence: u64, kind: EventType, id: u128, user: u64) -> Event {
-    let view = EventView {
+pub(crate) fn event(sequence: u64, kind: EventKind, id: u128, user: u64) -> Event {
+    let view = Event {
         sequence,
         index: sequence,
         time_ms: sequence,
@@ -49,7 +47,7 @@ pub(crate) fn event(sequence: u64, kind: EventType, id: u128, user: u64) -> Even
         id: id.into(),
         detail: 9,
     };
-    Event::from(view).with_kind(kind)
+    Event { kind, ..view }
 }
 
 fn texts(user: &str, note: &str) -> Texts {
@@ -141,8 +139,8 @@ async fn a_released_table_changes_only_when_an_event_needs_it() {
     let postgres = PostgresServer::start();
     let (mut db, mut other) = (connect(&postgres.url()).await, connect(&postgres.url()).await);
     let (none, ann) = (Texts::default(), texts("ann", "gift"));
-    let reserved = |id: u64| event(id, EventType::Reserved, id.into(), 2);
-    let counted = |id: u64| event(id, EventType::Counted, id.into(), 0);
+    let reserved = |id: u64| event(id, EventKind::Reserved, id.into(), 2);
+    let counted = |id: u64| event(id, EventKind::Counted, id.into(), 0);
     let mut table = released_table(&db).await;
     apply(&mut table, &mut db, &[(reserved(1), &none)]).await.unwrap();
     assert!(db.simple_query(TEXTS).await.is_err(), "numbers add no column");
@@ -170,7 +168,7 @@ async fn a_released_table_changes_only_when_an_event_needs_it() {
     assert_eq!(column(&db, INDEXES).await.len(), 3);
 
     // A member without texts writes only the released columns, and the texts stay.
-    let confirmed = event(6, EventType::Confirmed, 2, 2);
+    let confirmed = event(6, EventKind::Confirmed, 2, 2);
     apply(&mut OrdersTable::default(), &mut db, &[(confirmed, &none)]).await.unwrap();
     assert_eq!(column(&db, TEXTS).await[1], "(SKU,ann,,gift)");
 
@@ -210,12 +208,12 @@ async fn a_row_has_the_texts_of_its_last_reservation_as_far_as_the_encoding_allo
     table.prepare(&db).await.unwrap();
     let (none, ann, bob) = (Texts::default(), texts("ann", "gift"), texts("bob", ""));
     for (sequence, kind, user, texts, row) in [
-        (2, EventType::Extended, 2, &ann, "(SKU,ann,,gift)"),
-        (3, EventType::Expired, 2, &none, "(SKU,ann,,gift)"),
-        (4, EventType::Reserved, 3, &bob, "(SKU,bob,,)"),
+        (2, EventKind::Extended, 2, &ann, "(SKU,ann,,gift)"),
+        (3, EventKind::Expired, 2, &none, "(SKU,ann,,gift)"),
+        (4, EventKind::Reserved, 3, &bob, "(SKU,bob,,)"),
         // A redriven dead letter of the first reservation.
-        (1, EventType::Reserved, 2, &ann, "(SKU,bob,,)"),
-        (5, EventType::Reserved, 4, &none, "(SKU,,,)"),
+        (1, EventKind::Reserved, 2, &ann, "(SKU,bob,,)"),
+        (5, EventKind::Reserved, 4, &none, "(SKU,,,)"),
     ] {
         apply(&mut table, &mut db, &[(event(sequence, kind, 1, user), texts)]).await.unwrap();
         assert_eq!(column(&db, TEXTS).await, [row], "after event {sequence}");
@@ -223,14 +221,14 @@ async fn a_row_has_the_texts_of_its_last_reservation_as_far_as_the_encoding_allo
 
     let mut long = OrdersTable::new(TableName::new("ü".repeat(31)).in_schema("public"));
     long.prepare(&db).await.unwrap();
-    apply(&mut long, &mut db, &[(event(1, EventType::Counted, 1, 0), &ann)]).await.unwrap();
+    apply(&mut long, &mut db, &[(event(1, EventKind::Counted, 1, 0), &ann)]).await.unwrap();
     assert_eq!(column(&db, &format!("SELECT units FROM {}_counts", "ü".repeat(28))).await, ["1"]);
 
     let create = "CREATE DATABASE latin ENCODING LATIN1 LOCALE 'C' TEMPLATE template0";
     db.batch_execute(create).await.unwrap();
     let mut db = connect(&postgres.url().replace("/postgres?", "/latin?")).await;
     table.prepare(&db).await.unwrap();
-    let reserved = event(1, EventType::Reserved, 1, 2);
+    let reserved = event(1, EventKind::Reserved, 1, 2);
     apply(&mut table, &mut db, &[(reserved, &texts("😀", "gift"))]).await.unwrap();
     assert_eq!(column(&db, TEXTS).await, ["(SKU,,,gift)"]);
 }

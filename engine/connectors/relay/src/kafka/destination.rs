@@ -13,7 +13,7 @@ use super::target::{KafkaTarget, is_plain_name};
 use super::topics::TopicNames;
 use super::worker::{KafkaJob, KafkaProgress, KafkaWorker, TRANSACTION_RECORDS_MAX};
 use crate::destination::{Destination, DestinationError, DestinationLoss};
-use crate::message::{Message, RelayEntry, TrueMessage};
+use crate::message::{Message, RelayEntry};
 use crate::setting::{SettingError, check_source};
 
 /// A broker that hangs up on this many first attempts in a row is not just stopping.
@@ -171,10 +171,6 @@ impl Destination for KafkaDestination {
     }
 
     async fn publish(&mut self, message: &Message) -> Result<(), DestinationError> {
-        self.publish_true(&(*message).into()).await
-    }
-
-    async fn publish_true(&mut self, message: &TrueMessage) -> Result<(), DestinationError> {
         self.push(RelayEntry::Message(message.clone()))
     }
 

@@ -45,13 +45,12 @@ impl KafkaRecords {
         let start = bytes.len();
         let mut middle = bytes.len();
         if let Some(message) = entry.message() {
-            let texts = message.texts();
-            if let Some(event) = message.event() {
+            if let Some((event, texts)) = message.event() {
                 write!(bytes, "{}", texts.product_key(event.product)).expect("a vector grows");
                 middle = bytes.len();
                 write_event_json(event, texts, bytes);
             } else {
-                bytes.extend_from_slice(&PayloadFormat::Json.encode_true(message));
+                bytes.extend_from_slice(&PayloadFormat::Json.encode(message));
             }
         }
         self.messages.push((entry, [start, middle, bytes.len()]));
@@ -99,10 +98,8 @@ impl KafkaRecord {
 
     pub(super) fn first_sequence(&self) -> u64 {
         match self.entry() {
-            RelayEntry::Message(message) => match message.stand_in() {
-                Message::Event(event) => event.sequence,
-                Message::Gap { from, .. } => *from,
-            },
+            RelayEntry::Message(Message::Event(event, _)) => event.sequence,
+            RelayEntry::Message(Message::Gap { from, .. }) => *from,
             RelayEntry::LeftOut(sequences) => *sequences.start(),
         }
     }

@@ -11,7 +11,7 @@ use super::stream::{
     HEADER_TIME,
 };
 use crate::json::event_json_text;
-use crate::message::{PayloadFormat, RelayEntry};
+use crate::message::{PayloadFormat, RelayEntry, binary_form};
 
 /// The bytes of a name that a subject has in escaped form. They include `.`, `*`, `>` and `%`, so
 /// a name is one token, and no two names have the same token.
@@ -20,7 +20,7 @@ const ESCAPED_IN_SUBJECT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_'
 impl StreamSettings {
     pub(super) fn body(&self, entry: &RelayEntry) -> Bytes {
         match (entry.message(), self.payload) {
-            (Some(message), format) => format.encode_true(message),
+            (Some(message), format) => format.encode(message),
             (None, PayloadFormat::Json) => {
                 json!({ "position": entry.sequence() }).to_string().into()
             }
@@ -31,9 +31,9 @@ impl StreamSettings {
     pub(super) fn subject(&self, entry: &RelayEntry) -> String {
         let prefix = &self.subject_prefix;
         let Some(message) = entry.message() else { return format!("{prefix}.position") };
-        let Some(event) = message.event() else { return format!("{prefix}.gap") };
+        let Some((event, texts)) = message.event() else { return format!("{prefix}.gap") };
         let kind = event.kind.name();
-        match message.texts().product() {
+        match texts.product() {
             Some(name) => {
                 format!("{prefix}.{kind}.{}", utf8_percent_encode(name, ESCAPED_IN_SUBJECT))
             }
@@ -58,19 +58,19 @@ impl StreamSettings {
                 return headers;
             }
         };
-        if let Some(event) = message.event() {
+        if let Some((event, texts)) = message.event() {
             headers
                 .insert(const { HeaderName::from_static(HEADER_INDEX) }, event.index.to_string());
             headers
                 .insert(const { HeaderName::from_static(HEADER_TIME) }, event.time_ms.to_string());
-            let has_texts = !message.texts().fields().without_trace().is_empty();
-            let is_whole = event.kind.in_version_1().is_some() && !has_texts;
+            let has_texts = !texts.fields().without_trace().is_empty();
+            let is_whole = binary_form(event) == *event && !has_texts;
             if !is_whole && self.payload == PayloadFormat::Binary {
-                let json = event_json_text(event, message.texts());
+                let json = event_json_text(event, texts);
                 headers.insert(HEADER_EVENT, json_for_header(&json));
             }
         }
-        if let Some(trace) = message.texts().traceparent() {
+        if let Some(trace) = message.traceparent() {
             headers.insert("traceparent", trace.to_string());
         }
         headers.insert(NATS_MESSAGE_ID, message.id(source) + id_suffix);

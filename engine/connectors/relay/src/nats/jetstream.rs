@@ -20,7 +20,7 @@ use super::stream::{StreamEnd, find_end};
 use super::target::{NatsTarget, host_and_port};
 use super::watch::StreamWatch;
 use crate::destination::{Destination, DestinationError, DestinationLoss};
-use crate::message::{Message, PayloadFormat, RelayEntry, TrueMessage};
+use crate::message::{Message, PayloadFormat, RelayEntry};
 use crate::setting::{SettingError, check_source};
 
 /// The advice for a stream that allows no atomic batches.
@@ -262,10 +262,6 @@ impl Destination for NatsDestination {
     }
 
     async fn publish(&mut self, message: &Message) -> Result<(), DestinationError> {
-        self.publish_true(&(*message).into()).await
-    }
-
-    async fn publish_true(&mut self, message: &TrueMessage) -> Result<(), DestinationError> {
         self.push(RelayEntry::Message(message.clone()))
     }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 use super::connection::{AmqpConnection, AmqpError, CHANNEL, text_table};
 use super::queue::QueueCheck;
 use super::setup::ExchangeSettings;
-use crate::message::{PayloadFormat, TrueMessage};
+use crate::message::{Message, PayloadFormat};
 use crate::push_queue::{PushQueue, PushState, QUEUE_LEN_MAX};
 
 /// If a server that is not blocked confirms nothing for this long, the relay tries the next one.
@@ -172,14 +172,14 @@ impl AmqpPublisher {
         Ok(())
     }
 
-    fn encode(&mut self, message: &TrueMessage, settings: &ExchangeSettings) {
+    fn encode(&mut self, message: &Message, settings: &ExchangeSettings) {
         self.amqp.queue_method(AMQPClass::Basic(basic::AMQPMethod::Publish(basic::Publish {
             exchange: settings.exchange.as_str().into(),
             routing_key: message.kind_name().into(),
             mandatory: true,
             immediate: false,
         })));
-        let body = PayloadFormat::Json.encode_true(message);
+        let body = PayloadFormat::Json.encode(message);
         let properties = basic::AMQPProperties::default()
             .with_content_type("application/json".into())
             .with_delivery_mode(DELIVERY_MODE_PERSISTENT)

@@ -6,7 +6,7 @@ use ring::digest::{SHA256, digest};
 use sluice_client::ProductId;
 
 use crate::json::write_event_json;
-use crate::message::{PayloadFormat, TrueMessage};
+use crate::message::{Message, PayloadFormat};
 
 /// The characters after the name of a property, and after its value. No value contains a text of a
 /// shop or a customer, which could have them.
@@ -41,8 +41,8 @@ impl MessageSource {
 }
 
 /// A gap goes to the first queue. The result must be the same in each release.
-pub(super) fn queue_of(message: &TrueMessage, queues: usize) -> usize {
-    let ProductId(product) = message.event().map_or(ProductId(0), |event| event.product);
+pub(super) fn queue_of(message: &Message, queues: usize) -> usize {
+    let ProductId(product) = message.event().map_or(ProductId(0), |(event, _)| event.product);
     // Fibonacci hashing spreads numbers such as 10, 20 and 30 too.
     ((u128::from(product.wrapping_mul(0x9e37_79b9_7f4a_7c15)) * queues as u128) >> 64) as usize
 }
@@ -52,7 +52,7 @@ impl QueueBatch {
     pub(super) fn add(
         &mut self,
         entry: usize,
-        message: &TrueMessage,
+        message: &Message,
         source: &MessageSource,
         bytes_max: usize,
     ) -> bool {
@@ -67,12 +67,12 @@ impl QueueBatch {
     }
 }
 
-fn encode(message: &TrueMessage, source: &MessageSource, bytes: &mut Vec<u8>) {
+fn encode(message: &Message, source: &MessageSource, bytes: &mut Vec<u8>) {
     let start = bytes.len();
     bytes.extend([0; HEAD_BYTES]);
     match message.event() {
-        Some(event) => write_event_json(event, message.texts(), bytes),
-        None => bytes.extend(PayloadFormat::Json.encode_true(message)),
+        Some((event, texts)) => write_event_json(event, texts, bytes),
+        None => bytes.extend(PayloadFormat::Json.encode(message)),
     }
     let body_end = bytes.len();
     bytes.extend([0; 2]);
@@ -84,7 +84,7 @@ fn encode(message: &TrueMessage, source: &MessageSource, bytes: &mut Vec<u8>) {
     bytes[body_end..][..2].copy_from_slice(&((end - body_end - 2) as u16).to_be_bytes());
 }
 
-fn encode_properties(message: &TrueMessage, source: &MessageSource, bytes: &mut Vec<u8>) {
+fn encode_properties(message: &Message, source: &MessageSource, bytes: &mut Vec<u8>) {
     let mut add = |name: &str, value: &str| {
         bytes.extend_from_slice(name.as_bytes());
         bytes.push(AFTER_NAME);
@@ -93,7 +93,7 @@ fn encode_properties(message: &TrueMessage, source: &MessageSource, bytes: &mut 
     };
     add("TAGS", message.kind_name());
     add("KEYS", &message.id(&source.name));
-    let product = message.event().map_or(0, |event| event.product.0);
+    let product = message.event().map_or(0, |(event, _)| event.product.0);
     add("__SHARDINGKEY", itoa::Buffer::new().format(product));
     message.visit_headers(&source.name, add);
     // A gap has the sequence of an event that may come later, from a restore.

@@ -11,7 +11,7 @@ use ring::digest::{SHA256, digest};
 use sluice_client::{TraceParent, Utc};
 
 use crate::json::event_json_text;
-use crate::message::{Message, TrueMessage};
+use crate::message::Message;
 
 pub(super) struct WebhookPayload {
     pub(super) id: String,
@@ -22,22 +22,24 @@ pub(super) struct WebhookPayload {
 
 impl WebhookPayload {
     /// `messages` are events, or one gap, or none for a probe.
-    pub(super) fn new(source: &str, messages: &[&TrueMessage]) -> Self {
+    pub(super) fn new(source: &str, messages: &[&Message]) -> Self {
         let now_ms = time_since_1970().as_millis() as u64;
-        let (kind, time_ms, gap) = match messages.first().map(|message| message.stand_in()) {
+        let (kind, time_ms, gap) = match messages.first() {
             Some(Message::Gap { from, to }) => {
                 ("gap", now_ms, format!(r#","gap":{{"from":{from},"to":{to}}}"#))
             }
-            Some(Message::Event(event)) => ("events", event.time_ms, String::new()),
+            Some(Message::Event(event, _)) => ("events", event.time_ms, String::new()),
             None => ("events", now_ms, String::new()),
         };
-        let events =
-            messages.iter().filter_map(|it| Some(event_json_text(it.event()?, it.texts())));
+        let events = messages
+            .iter()
+            .filter_map(|it| it.event())
+            .map(|(it, texts)| event_json_text(it, texts));
         let time = Utc(time_ms);
         let data = events.collect::<Vec<_>>().join(",");
         // A source has no character that JSON escapes.
         let head = format!(r#""type":"sluice.{kind}","timestamp":"{time}","source":"{source}""#);
-        let mut traces = messages.iter().filter_map(|message| message.texts().traceparent());
+        let mut traces = messages.iter().filter_map(|message| message.traceparent());
         Self {
             // The signed text separates its parts with dots.
             id: request_id(&source.replace('.', "~"), messages),
@@ -51,7 +53,7 @@ pub(super) fn time_since_1970() -> Duration {
     UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
-fn request_id(source: &str, messages: &[&TrueMessage]) -> String {
+fn request_id(source: &str, messages: &[&Message]) -> String {
     match messages {
         [] => {
             let random = getrandom::u64().expect("the operating system has random numbers");

@@ -53,7 +53,7 @@ mod thorough {
         for (message, event) in messages.iter().zip(shop.events().await) {
             let record: &sluice_protocol::event::EventRecord =
                 zerocopy::FromBytes::ref_from_bytes(&message.payload).unwrap();
-            assert_eq!(record.view(), Some(event.view));
+            assert_eq!(record.event(), Some(event.view));
         }
     }
 

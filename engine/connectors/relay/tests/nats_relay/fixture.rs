@@ -9,7 +9,7 @@ use async_nats::jetstream::message::StreamMessage;
 use async_nats::jetstream::{self, stream::Stream};
 use sluice_client::shop::{HoldResult, Settlement};
 use sluice_client::{
-    CancelOutcome, Cart, Client, EventView, ProductTerms, Reference, ReservationId, Shop, Start,
+    CancelOutcome, Cart, Client, Event, ProductTerms, Reference, ReservationId, Shop, Start,
 };
 use sluice_json::event::EventJson;
 use sluice_relay::nats::{NatsDestination, NatsTarget};
@@ -32,7 +32,7 @@ const CALL_DEADLINE: Duration = Duration::from_secs(60);
 
 /// An event as the server has it, and the JSON that a relay must make of it.
 pub(crate) struct TailedEvent {
-    pub(crate) view: EventView,
+    pub(crate) view: Event,
     json: serde_json::Value,
 }
 
@@ -94,10 +94,10 @@ impl RelayFixture {
         let mut tail = self.client.tail(Start::Beginning).await.unwrap();
         let mut events = Vec::new();
         while tail.last_sequence() < last {
-            let batch = tail.next_true_events(FETCH_WAIT).await.unwrap();
+            let batch = tail.next(FETCH_WAIT).await.unwrap();
             assert_eq!(batch.gap, None);
             events.extend(batch.with_texts().map(|(event, texts)| TailedEvent {
-                view: event.stand_in(),
+                view: *event,
                 json: serde_json::to_value(EventJson::new(event, texts)).unwrap(),
             }));
         }

@@ -1,7 +1,7 @@
 //! Tests a relay that leaves out kinds of events.
 
 use futures_util::future::join_all;
-use sluice_client::{EventKind, EventType, EventView};
+use sluice_client::{Event, EventKind};
 use sluice_relay::{GROUP_DEFAULT, Relay, RelayError};
 use sluice_testkit::{NatsServer, until};
 
@@ -10,9 +10,9 @@ use crate::fixture::{
     stream,
 };
 
-const PAID: &[EventType] = &[EventType::Confirmed];
+const PAID: &[EventKind] = &[EventKind::Confirmed];
 
-fn start(shop: &RelayFixture, nats: &NatsServer, kinds: &[EventType]) -> RunningRelay {
+fn start(shop: &RelayFixture, nats: &NatsServer, kinds: &[EventKind]) -> RunningRelay {
     RunningRelay::start(Relay::new(shop.client.clone(), destination(nats)).kinds(kinds))
 }
 
@@ -21,11 +21,7 @@ async fn catch_up(shop: &RelayFixture) {
     until("all events to be acknowledged", async || shop.cursor(GROUP_DEFAULT).await >= last).await;
 }
 
-async fn assert_has(
-    shop: &RelayFixture,
-    nats: &NatsServer,
-    is_selected: impl Fn(&EventView) -> bool,
-) {
+async fn assert_has(shop: &RelayFixture, nats: &NatsServer, is_selected: impl Fn(&Event) -> bool) {
     let mut messages = messages(&stream(nats).await).await;
     messages.retain(|message| message.subject.as_str() != "sluice.position");
     let mut events = shop.events().await;
@@ -37,7 +33,7 @@ async fn refusal(
     shop: &RelayFixture,
     nats: &NatsServer,
     group: &str,
-    kinds: &[EventType],
+    kinds: &[EventKind],
 ) -> String {
     let relay = Relay::new(shop.client.clone(), destination(nats)).group(group).kinds(kinds);
     match relay.run(tokio::time::sleep(sluice_testkit::TIMEOUT), |_| ()).await {

@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
 use sluice_client::statement::StatementReturn;
-use sluice_client::{Event, EventKind, EventType, ReservationId, Texts, TraceParent};
+use sluice_client::{Event, EventKind, ReservationId, Texts, TraceParent};
 use sluice_protocol::door::is_seat;
 
 use super::row::{Order, OrderState, link_of};
@@ -19,19 +19,12 @@ use super::row::{Order, OrderState, link_of};
 /// Returns the order with the fields that this event contains. `None` if the event changes the
 /// state of no reservation.
 fn order_from_event(event: &Event) -> Option<Order> {
-    let state = match event.kind.in_version_1()? {
+    let state = match event.kind {
         EventKind::Reserved => OrderState::Held,
         EventKind::Confirmed => OrderState::Sold,
         EventKind::Cancelled => OrderState::Cancelled,
         EventKind::Expired => OrderState::Expired,
-        EventKind::Restocked
-        | EventKind::WrittenOff
-        | EventKind::TermsChanged
-        | EventKind::Sealed
-        | EventKind::Retired
-        | EventKind::Joined => {
-            return None;
-        }
+        _ => return None,
     };
     let is_reserve_event = state == OrderState::Held;
     Some(Order {
@@ -87,10 +80,10 @@ pub fn fold_events(events: &[Event]) -> Vec<Order> {
 /// missing.
 pub fn fold_extensions(events: &[Event]) -> Vec<Order> {
     let mut extensions: Vec<_> =
-        events.iter().filter(|event| event.kind == EventType::Extended).collect();
+        events.iter().filter(|event| event.kind == EventKind::Extended).collect();
     extensions.sort_unstable_by_key(|event| (event.id, Reverse(event.sequence)));
     extensions.dedup_by_key(|event| event.id);
-    let hold = |event: &Event| order_from_event(&event.with_kind(EventType::Reserved));
+    let hold = |event: &Event| order_from_event(&Event { kind: EventKind::Reserved, ..*event });
     let holds = extensions.into_iter().filter_map(hold);
     holds.map(|hold| Order { sequence: 0, reserved_ms: None, ..hold }).collect()
 }
@@ -103,7 +96,7 @@ pub type NamedOrders = Vec<(Order, Texts)>;
 pub fn fold_rows(named: &[(Event, &Texts)]) -> (NamedOrders, NamedOrders) {
     let orders = named
         .iter()
-        .filter(|(it, texts)| it.kind == EventType::Confirmed || !is_seat(texts.fields()));
+        .filter(|(it, texts)| it.kind == EventKind::Confirmed || !is_seat(texts.fields()));
     let events: Vec<_> = orders.map(|(event, _)| *event).collect();
     let texts = fold_texts(named);
     let row =
@@ -119,13 +112,13 @@ fn fold_texts<'a>(events: &[(Event, &'a Texts)]) -> HashMap<ReservationId, &'a T
         return HashMap::new();
     }
     // A return can have the id of a forgotten reservation, whose texts must win.
-    own.sort_by_key(|(event, _)| (event.kind != EventType::Returned, event.sequence));
+    own.sort_by_key(|(event, _)| (event.kind != EventKind::Returned, event.sequence));
     own.into_iter().map(|(event, texts)| (event.id, *texts)).collect()
 }
 
 /// The trace of the request that made each reservation, if it had one.
 pub fn fold_traces(events: &[(Event, &Texts)]) -> HashMap<ReservationId, TraceParent> {
-    let reserved = events.iter().filter(|(event, _)| event.kind == EventType::Reserved);
+    let reserved = events.iter().filter(|(event, _)| event.kind == EventKind::Reserved);
     reserved.filter_map(|(event, texts)| Some((event.id, texts.traceparent()?))).collect()
 }
 
@@ -137,12 +130,12 @@ pub fn returned_items(events: &[(Event, &Texts)]) -> Vec<StatementReturn> {
 
 #[cfg(test)]
 mod tests {
-    use sluice_client::{EventView, ProductId, ReservationId, UserId};
+    use sluice_client::{Event, ProductId, ReservationId, UserId};
 
     use super::*;
 
     fn event(sequence: u64, kind: EventKind, id: u128, detail: u64) -> Event {
-        Event::from(EventView {
+        Event {
             sequence,
             index: sequence,
             time_ms: 1_000 + sequence,
@@ -152,7 +145,7 @@ mod tests {
             quantity: 2,
             id: ReservationId(id),
             detail,
-        })
+        }
     }
 
     #[test]
@@ -169,7 +162,7 @@ mod tests {
             (EventKind::Retired, None),
             (EventKind::Joined, None),
         ];
-        assert_eq!(rows.len(), EventKind::ALL.len());
+        assert_eq!(rows.len(), EventKind::Joined as usize);
         for (kind, expected) in rows {
             let orders = fold_events(&[event(5, kind, 1, 9)]);
             let got = orders.first().map(|order| (order.state, order.reason, order.deadline_ms));
@@ -205,9 +198,8 @@ mod tests {
 
     #[test]
     fn extensions_change_no_state_and_the_last_one_of_each_hold_counts() {
-        let extended = |sequence, id, deadline_ms| {
-            event(sequence, EventKind::Reserved, id, deadline_ms).with_kind(EventType::Extended)
-        };
+        let extended =
+            |sequence, id, deadline_ms| event(sequence, EventKind::Extended, id, deadline_ms);
         let reserved = event(3, EventKind::Reserved, 1, 60);
         let events = [reserved, extended(4, 1, 70), extended(5, 2, 75), extended(6, 1, 80)];
         assert_eq!(fold_events(&events), fold_events(&[reserved]));

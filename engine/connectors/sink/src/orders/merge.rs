@@ -23,7 +23,7 @@ const IS_NEWER: &str = "excluded.sequence > o.sequence";
 const LATER_DEADLINE: &str =
     "coalesce(greatest(o.deadline, excluded.deadline), o.deadline, excluded.deadline)";
 
-/// Which columns a table has, and what the events say about them.
+/// Which columns a table has.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MergedColumns {
     pub has_texts: bool,
@@ -31,8 +31,6 @@ pub struct MergedColumns {
     pub has_keys: bool,
     pub has_rounds: bool,
     pub has_payments: bool,
-    /// Whether the events come with their texts. Then a missing name, note or key is forgotten.
-    pub knows_persons: bool,
 }
 
 /// The second half of an upsert.
@@ -49,10 +47,8 @@ impl RowMerge {
     /// are filled in. A row with the sequence 0 has only seen extensions, whose deadline stays. A
     /// newer event never changes a sold order.
     pub fn state(columns: MergedColumns) -> Self {
-        let person =
-            if columns.knows_persons && columns.has_texts { of_person } else { of_one_use };
-        let mut parts =
-            if columns.has_texts { text_assignments(columns.knows_persons) } else { Vec::new() };
+        let person = if columns.has_texts { of_person } else { of_one_use };
+        let mut parts = if columns.has_texts { text_assignments() } else { Vec::new() };
         parts.extend(columns.has_keys.then(|| person(KEY_COLUMN)));
         if columns.has_rounds {
             parts.extend(ROUND_COLUMNS.split(", ").map(of_round));
@@ -109,21 +105,17 @@ impl RowMerge {
     }
 }
 
-/// A name stays as long as its number does, also if an event comes without texts. If an id is used
-/// again, the note and the basket of the earlier reservation go.
-fn text_assignments(knows_persons: bool) -> Vec<String> {
+/// The name of a product stays as long as its number does. If an id is used again, the note and the
+/// basket of the earlier reservation go.
+fn text_assignments() -> Vec<String> {
     let assign = |name: &str| {
         let filled = format!("coalesce(excluded.{name}, o.{name})");
-        let beside = |number: &str| {
-            format!(
-                "{name} = CASE WHEN excluded.{number} = o.{number} THEN {filled} \
-                 WHEN {IS_NEWER} THEN excluded.{name} ELSE o.{name} END"
-            )
-        };
         match name {
-            "user_text" | "note_bytes" if knows_persons => of_person(name),
-            "product_text" => beside("product"),
-            "user_text" => beside("user_id"),
+            "user_text" | "note_bytes" => of_person(name),
+            "product_text" => format!(
+                "{name} = CASE WHEN excluded.product = o.product THEN {filled} \
+                 WHEN {IS_NEWER} THEN excluded.{name} ELSE o.{name} END"
+            ),
             "reservation_text" => format!("{name} = {filled}"),
             _ => of_one_use(name),
         }

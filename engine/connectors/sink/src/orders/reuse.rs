@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use sluice_client::statement::StatementReturn;
-use sluice_client::{Event, EventType, ProductId, ReservationId, Texts, UserId};
+use sluice_client::{Event, EventKind, ProductId, ReservationId, Texts, UserId};
 
 use super::earlier::{
     all_earlier, earlier_id, is_earlier, original_order, original_return, to_earlier,
@@ -22,7 +22,7 @@ pub fn runs_without_reuse<'a>(events: &[(Event, &'a Texts)]) -> Vec<Vec<(Event, 
     let mut start = 0;
     let mut sales = HashMap::new();
     for (nth, (event, texts)) in sorted.iter().enumerate() {
-        if !event.stand_in().kind.has_reservation() {
+        if !event.kind.has_reservation() {
             continue;
         }
         let order = link_of(texts).map_or(event.id, |link| link.order());
@@ -32,7 +32,7 @@ pub fn runs_without_reuse<'a>(events: &[(Event, &'a Texts)]) -> Vec<Vec<(Event, 
             start = nth;
             sales.clear();
         }
-        if event.kind == EventType::Confirmed {
+        if event.kind == EventKind::Confirmed {
             sales.insert(order, step);
         }
     }

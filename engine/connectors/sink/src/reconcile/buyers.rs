@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use sluice_client::statement::{Forgettings, StatementEntry};
-use sluice_client::{BuyerKey, Event, EventType, ReservationId, ReservationState, Texts};
+use sluice_client::{BuyerKey, Event, EventKind, ReservationId, ReservationState, Texts};
 use sluice_protocol::text::keys_to_text;
 
 use super::compare;
@@ -67,10 +67,10 @@ impl BuyerComparison {
 
     pub(super) fn apply(&mut self, event: &Event, texts: &Texts) {
         self.forgettings.add(event, texts.fields());
-        if event.stand_in().kind.has_reservation() {
+        if event.kind.has_reservation() {
             self.add_reservation(event.id, texts);
         }
-        if event.kind == EventType::Confirmed {
+        if event.kind == EventKind::Confirmed {
             self.later_reasons.insert(event.sequence, event.part_of().map(|it| it.reason().into()));
         }
     }
@@ -82,9 +82,6 @@ impl BuyerComparison {
         row: &Order,
         texts: &Texts,
     ) -> Vec<Difference> {
-        if !self.sales.knows_buyers {
-            return Vec::new();
-        }
         let mut differences = self.person_differences(entry, self.persons.get(&entry.id), texts);
         differences.extend(round_difference(self.rounds.get(entry.id), texts));
         let payment = self.payments.get(&entry.id).map_or(&[][..], |payment| payment);
@@ -106,7 +103,7 @@ impl BuyerComparison {
         texts: &Texts,
     ) -> Option<(StatementEntry, Vec<Difference>)> {
         let nth = self.sales.position_of(row.sequence, row.reservation)?;
-        let (sale, known) = self.sales.folded(nth).filter(|_| self.sales.knows_buyers)?;
+        let (sale, known) = self.sales.folded(nth)?;
         if row.state != OrderState::Sold {
             return None;
         }
@@ -121,9 +118,6 @@ impl BuyerComparison {
     }
 
     pub(super) fn payment_differences(&self, server: &[u8], row: &Texts) -> Vec<Difference> {
-        if !self.sales.knows_payments {
-            return Vec::new();
-        }
         payment_differences(server, row, self.is_unicode)
     }
 

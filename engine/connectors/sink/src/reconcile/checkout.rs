@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 
 use sluice_client::statement::{StatementDetails, StatementReturn};
-use sluice_client::{Event, EventType, ProductId, ReservationId, ReservationKey, Texts};
+use sluice_client::{Event, EventKind, ProductId, ReservationId, ReservationKey, Texts};
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::door::is_seat;
 use sluice_protocol::event::partition_of;
@@ -134,7 +134,7 @@ impl CheckoutComparison {
 
     pub(super) fn apply(&mut self, event: &Event, texts: &Texts) {
         self.buyers.apply(event, texts);
-        if event.kind == EventType::Reserved {
+        if event.kind == EventKind::Reserved {
             self.add_reservation(event.id, texts);
         }
         self.returns.extend(StatementReturn::from_event(event, texts).map(|it| (it.sequence, it)));
@@ -196,14 +196,12 @@ impl CheckoutComparison {
                 Difference { field, server, table }
             })
             .collect();
-        if self.buyers.sales.knows_buyers {
-            differences.extend(round_difference(item.texts.round(), &row.texts));
-        }
+        differences.extend(round_difference(item.texts.round(), &row.texts));
         differences
             .extend(self.buyers.payment_differences(item.texts.fields().payment, &row.texts));
         let is_forgotten = item.texts.user().is_none()
             || self.buyers.forgettings.covers_user(item.user, item.sequence);
-        if self.buyers.sales.knows_buyers && is_forgotten && row.texts.user().is_some() {
+        if is_forgotten && row.texts.user().is_some() {
             differences.push(not_erased("user_text"));
         }
         if differences.is_empty() {

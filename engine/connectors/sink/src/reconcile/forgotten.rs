@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use sluice_client::statement::{Forgettings, StatementPurchase, StatementReturn};
-use sluice_client::{Client, Event, EventType, ProductId, ReservationId, Start, Texts};
+use sluice_client::{Client, Event, EventKind, ProductId, ReservationId, Start, Texts};
 
 use super::error::ComparisonError;
 use super::finding::FoldedComparison;
@@ -124,7 +124,7 @@ impl RowSearch {
         let first = first_sale.filter(|_| self.retired.is_empty()).unwrap_or(1);
         let mut tail = client.tail(Start::After(first.saturating_sub(1))).await?;
         while tail.last_sequence() < last {
-            let read = tail.next_true_events(TAIL_WAIT).await?;
+            let read = tail.next(TAIL_WAIT).await?;
             for (event, texts) in read.with_texts().take_while(|(it, _)| it.sequence <= last) {
                 self.add_event(event, texts);
             }
@@ -134,7 +134,7 @@ impl RowSearch {
 
     fn add_event(&mut self, event: &Event, texts: &Texts) {
         self.found.forgettings.add(event, texts.fields());
-        if event.kind == EventType::Confirmed {
+        if event.kind == EventKind::Confirmed {
             for sale in fold::fold_events(&[*event]) {
                 self.add_sale(sale, texts.clone());
             }

@@ -76,7 +76,7 @@ pub async fn compare(
     let sequence = statement.stock.header.sequence;
     let orders = OrderComparison::new(sequence, on_finding);
     let sales = statement.checkout.as_ref().map(|it| Arc::clone(&it.buyers.sales));
-    let purchases = PurchaseComparison::new(sales.filter(|it| it.knows_buyers).unwrap_or_default());
+    let purchases = PurchaseComparison::new(sales.unwrap_or_default());
     let mut run = ComparisonRun {
         client,
         orders,
@@ -261,7 +261,7 @@ async fn take_earlier_rows(
 }
 
 /// Returns whether an extension explains why the row has an earlier deadline than the hold.
-/// That is no difference: an older sink, a handler without `apply_true_events` and a group that
+/// That is no difference: an older sink, a handler of an earlier release and a group that
 /// does not select the kind all keep a correct table without extensions.
 async fn lacks_extension(
     client: &Client,

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use sluice_client::statement::{StatementRefund, StatementReturn};
 use sluice_client::{
-    Event, EventType, ProductId, ReservationId, ReservationState, RestoreStatus, Texts,
+    Event, EventKind, ProductId, ReservationId, ReservationState, RestoreStatus, Texts,
 };
 use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::definition::Definition;
@@ -51,7 +51,7 @@ impl Record {
         events.sort_by_key(|(event, _)| event.sequence);
         events.dedup_by_key(|(event, _)| event.sequence);
         let last = events.last().map_or(0, |(event, _)| event.sequence);
-        let holds = events.iter().filter(|(event, _)| event.kind == EventType::Reserved);
+        let holds = events.iter().filter(|(event, _)| event.kind == EventKind::Reserved);
         let starts_ms = holds.map(|(event, _)| (event.id, event.time_ms)).collect();
         events.retain(|(event, _)| event.sequence > status.last_known());
 
@@ -139,12 +139,12 @@ impl Record {
             return self.rows.push((saved_return(&item), event.time_ms));
         }
         match event.kind {
-            EventType::Counted => {
+            EventKind::Counted => {
                 let user = event.detail.into();
                 let count = SavedRow { user, ..row_of(event, texts, ReservationState::Applied) };
                 self.rows.push((count, event.time_ms));
             }
-            EventType::TermsChanged | EventType::Sealed | EventType::Retired => {
+            EventKind::TermsChanged | EventKind::Sealed | EventKind::Retired => {
                 self.has_changes = false;
             }
             _ => self.add_order_event(event, texts, orders),
@@ -167,7 +167,7 @@ impl Record {
             // The lost cluster had folded or forgotten the order, and took its id again.
             orders.insert(event.id, self.rows.len());
             self.rows.push((row, event.time_ms));
-        } else if event.kind == EventType::Extended {
+        } else if event.kind == EventKind::Extended {
             let added_ms = row.time_ms.saturating_sub(earlier.time_ms);
             row.detail = earlier.detail.saturating_add(narrow(added_ms));
             *earlier = SavedRow { sequence: earlier.sequence, ..row };
@@ -203,18 +203,18 @@ fn row_of(event: &Event, texts: &Texts, state: ReservationState) -> SavedRow {
 fn order_row(event: &Event, texts: &Texts) -> Option<SavedRow> {
     if let Some(deadline_ms) = event.deadline_ms() {
         // An extension does not say which event has made the hold.
-        let sequence = if event.kind == EventType::Extended { 0 } else { event.sequence };
+        let sequence = if event.kind == EventKind::Extended { 0 } else { event.sequence };
         let detail = narrow(deadline_ms.saturating_sub(event.time_ms));
         let hold = row_of(event, texts, ReservationState::Held);
         return Some(SavedRow { sequence, time_ms: deadline_ms, detail, ..hold });
     }
     match event.kind {
-        EventType::Confirmed => Some(row_of(event, texts, ReservationState::Confirmed)),
-        EventType::Expired => {
+        EventKind::Confirmed => Some(row_of(event, texts, ReservationState::Confirmed)),
+        EventKind::Expired => {
             let expired = row_of(event, texts, ReservationState::Expired);
             Some(SavedRow { detail: UNKNOWN_DEADLINE, ..expired })
         }
-        EventType::Cancelled => {
+        EventKind::Cancelled => {
             let detail = narrow(event.detail);
             Some(SavedRow { detail, ..row_of(event, texts, ReservationState::Cancelled) })
         }
@@ -245,12 +245,12 @@ pub(super) fn saved_return(line: &StatementReturn) -> SavedRow {
 
 #[cfg(test)]
 mod tests {
-    use sluice_client::{EventKind, EventView, UserId};
+    use sluice_client::{Event, EventKind, UserId};
 
     use super::*;
 
     fn event(sequence: u64, kind: EventKind, time_ms: u64, detail: u64) -> Event {
-        Event::from(EventView {
+        Event {
             sequence,
             index: sequence,
             time_ms,
@@ -260,14 +260,14 @@ mod tests {
             quantity: 1,
             id: ReservationId(3),
             detail,
-        })
+        }
     }
 
     #[test]
     fn a_hold_has_ended_at_its_last_deadline() {
         let events = [
             event(1, EventKind::Reserved, 100, 500),
-            event(2, EventKind::Reserved, 200, 600).with_kind(EventType::Extended),
+            event(2, EventKind::Extended, 200, 600),
             event(3, EventKind::Expired, 700, 0),
         ];
         let (mut record, mut orders) = (Record::default(), HashMap::new());

@@ -19,8 +19,7 @@ use super::sales::with_person_of_purchase;
 use super::server_side::{StatementTexts, last_event_of};
 use super::session::{OpenTables, each_row, find_order, within};
 use crate::orders::earlier::{earlier_id, is_earlier, to_earlier};
-use crate::orders::forgetting::has_person;
-use crate::orders::payments::{has_reference, with_payment_of};
+use crate::orders::payments::with_payment_of;
 use crate::orders::reuse::separate_purchases;
 use crate::orders::rounds::with_round_of;
 use crate::orders::{Order, OrderState, link_of, order_name};
@@ -95,8 +94,8 @@ impl<'a, 'b> RowRepair<'a, 'b> {
         let may_be_split = self.is_taken_over(entry) && link_of(&texts).is_none();
         let split = stored_texts.clone().filter(|it| may_be_split && link_of(it).is_some());
         let split = split.map(|it| with_round_of(it, &texts));
-        let texts = self.with_known_payment(split.unwrap_or(texts), stored_texts.as_ref());
-        let texts = self.with_present_person(entry, texts, stored_texts).await?;
+        let texts = Some(split.unwrap_or(texts));
+        let texts = self.facts.texts.present_texts(entry, texts).unwrap_or_default();
         let mut order = completed(order, stored);
         if order.state == OrderState::Sold && !has_event {
             order.reason = self.reason_without_event(&order, stored, &texts);
@@ -133,8 +132,7 @@ impl<'a, 'b> RowRepair<'a, 'b> {
                 return Ok(false);
             }
         }
-        let (stored, stored_texts) = stored.unzip();
-        let texts = self.with_known_payment(texts, stored_texts.as_ref());
+        let stored = stored.map(|(row, _)| row);
         let reason = sale.reason.or_else(|| self.reason_without_event(sale, stored, &texts));
         let order = Order { reason, ..completed(*sale, stored) };
         self.folded_sales.push((order, texts.clone()));
@@ -195,36 +193,6 @@ impl<'a, 'b> RowRepair<'a, 'b> {
     ) -> Option<u64> {
         let sale = Order { reason: stored.and_then(|row| row.reason), ..*sale };
         self.facts.texts.sales.reason_of(&sale, texts)
-    }
-
-    /// A statement before version 4 has no payments, so then the stored one stays.
-    fn with_known_payment(&self, texts: Texts, stored: Option<&Texts>) -> Texts {
-        let is_known = self.facts.texts.sales.knows_payments || has_reference(&texts);
-        match stored {
-            Some(stored) if !is_known => with_payment_of(texts, stored),
-            _ => texts,
-        }
-    }
-
-    /// A statement of version 2 has no keys and no rounds, so then the stored ones stay.
-    async fn with_present_person(
-        &mut self,
-        entry: &StatementEntry,
-        texts: Texts,
-        stored: Option<Texts>,
-    ) -> Result<Texts, Error> {
-        if self.facts.texts.sales.knows_buyers {
-            return Ok(self.facts.texts.present_texts(entry, Some(texts)).unwrap_or_default());
-        }
-        let texts = match &stored {
-            Some(stored) if texts.round().is_none() => with_round_of(texts, stored),
-            _ => texts,
-        };
-        let texts = match stored.filter(|_| texts.fields().keys.is_empty()) {
-            Some(stored) => TextFields { keys: stored.fields().keys, ..texts.fields() }.into(),
-            None => texts,
-        };
-        without_forgotten_person(self.client, entry, texts).await
     }
 
     /// Whether a row is a folded sale whose id `later` has taken. With the same time, they are one
@@ -340,19 +308,6 @@ fn completed(order: Order, stored: Option<Order>) -> Order {
         reserved_ms: order.reserved_ms.or(stored.and_then(|row| row.reserved_ms)),
         ..order
     }
-}
-
-/// Events and statements keep the texts of a user who was forgotten since.
-async fn without_forgotten_person(
-    client: &Client,
-    entry: &StatementEntry,
-    texts: Texts,
-) -> Result<Texts, Error> {
-    if has_person(&texts) && look_up(client, entry).await?.is_some_and(|it| !has_person(&it.texts))
-    {
-        return Ok(texts.fields().without_person().into());
-    }
-    Ok(texts)
 }
 
 /// `None` if the account may not read orders, or the id finds an item of a later version.

@@ -12,11 +12,6 @@ use crate::orders::{Order, OrderState};
 
 #[derive(Debug, Default)]
 pub(super) struct StatementSales {
-    /// Whether the statement has version 3. An earlier one lacks keys and rounds, and can ignore a
-    /// forgetting.
-    pub(super) knows_buyers: bool,
-    /// Whether it has version 4, and so references, payments and refunds.
-    pub(super) knows_payments: bool,
     pub(super) refunds: Vec<StatementRefund>,
     /// The items of each order are together.
     pub(super) purchases: Vec<StatementPurchase>,
@@ -51,8 +46,6 @@ impl StatementSales {
         }
         positions.sort_unstable();
         Self {
-            knows_buyers: details.has_keys,
-            knows_payments: details.has_payments,
             refunds: std::mem::take(&mut details.refunds),
             purchases,
             positions,
@@ -68,8 +61,7 @@ impl StatementSales {
             return Some(kind.reason().into());
         }
         // A takeover can have given the sale a later time than its return.
-        let may_be_marked =
-            !self.knows_buyers || named.is_some() || sale.sequence < self.returns_lost_through;
+        let may_be_marked = named.is_some() || sale.sequence < self.returns_lost_through;
         sale.reason.filter(|reason| may_be_marked && is_mark(*reason))
     }
 

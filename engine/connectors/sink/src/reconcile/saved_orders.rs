@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use futures_util::TryStreamExt;
 use sluice_client::{
-    Client, ClusterId, Error, EventType, GroupSettings, ReservationState, RestoreStatus, Texts,
+    Client, ClusterId, Error, EventKind, GroupSettings, ReservationState, RestoreStatus, Texts,
 };
 use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::limits::NAME_MAX;
@@ -23,12 +23,12 @@ use crate::orders::{Order, OrderState};
 use crate::shard::origin_row;
 
 /// The kinds of events that can have a definition.
-const CHANGE_KINDS: [EventType; 5] = [
-    EventType::TermsChanged,
-    EventType::Restocked,
-    EventType::WrittenOff,
-    EventType::Sealed,
-    EventType::Retired,
+const CHANGE_KINDS: [EventKind; 5] = [
+    EventKind::TermsChanged,
+    EventKind::Restocked,
+    EventKind::WrittenOff,
+    EventKind::Sealed,
+    EventKind::Retired,
 ];
 
 impl Record {
@@ -67,9 +67,9 @@ impl Record {
 
     /// A group that selects events leaves the others out of its tables.
     fn apply_filter(&mut self, settings: &GroupSettings) {
-        let selects = |kind: EventType| settings.selected_kinds() & kind.bit() != 0;
+        let selects = |kind: EventKind| settings.selected_kinds() & kind.bit() != 0;
         let has_all_products = settings.products.iter().all(|product| product.0 == 0);
-        if !has_all_products || !selects(EventType::Confirmed) {
+        if !has_all_products || !selects(EventKind::Confirmed) {
             self.unstored.push((1, u64::MAX));
         }
         if !has_all_products || !CHANGE_KINDS.into_iter().all(selects) {

@@ -6,7 +6,7 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
-use sluice_client::statement::encoding::{StatementHeader, read_detailed_statement};
+use sluice_client::statement::encoding::{StatementHeader, read_statement};
 use sluice_client::statement::{
     Forgettings, StatementDelta, StatementEntry, StatementIntegrityError, StatementMerger,
     StatementPurchase, StatementTotals,
@@ -44,18 +44,17 @@ pub struct StockStatement {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DetailedStatement {
-    /// The part that version 1 has too.
+    /// Its totals and reservations.
     pub stock: StockStatement,
     /// `None` if baskets and returns are not compared.
     pub(super) checkout: Option<CheckoutComparison>,
 }
 
 impl DetailedStatement {
-    /// Reads the response to `/statement?version=2`. With version 4, keys, reasons, forgotten users
-    /// and payments are compared too.
+    /// Reads the response to `/statement`.
     ///
     /// # Errors
-    /// As [`read_detailed_statement`].
+    /// As [`read_statement`].
     pub fn read(source: impl Read) -> Result<Self, StatementIntegrityError> {
         Self::read_with_texts(source, 0).map(|(statement, _)| statement)
     }
@@ -71,7 +70,7 @@ impl DetailedStatement {
         let mut kept = HashMap::new();
         let mut anonymous = Vec::new();
         let mut has_rounds = false;
-        let (header, totals, details) = read_detailed_statement(source, |entry, texts| {
+        let (header, totals, details) = read_statement(source, |entry, texts| {
             checkout.add_reservation(entry.id, &texts);
             checkout.buyers.add_reservation(entry.id, &texts);
             if !has_person(&texts) && entry.sequence > through {
@@ -117,9 +116,9 @@ impl StatementTexts {
         (entry.sequence <= self.through).then(texts)
     }
 
-    /// The purchase records, if the statement has version 3.
-    pub fn purchases(&self) -> Option<&[StatementPurchase]> {
-        self.sales.knows_buyers.then_some(&self.sales.purchases)
+    /// The purchase records.
+    pub fn purchases(&self) -> &[StatementPurchase] {
+        &self.sales.purchases
     }
 
     pub(super) fn has_keys(&self) -> bool {
@@ -149,7 +148,7 @@ impl StatementTexts {
         }
         let Some(older) = older else { return self.of(entry) };
         let nobody = self.anonymous.binary_search(&entry.sequence).ok().map(|_| Texts::default());
-        let Some(known) = self.of(entry).or(nobody).filter(|_| self.sales.knows_buyers) else {
+        let Some(known) = self.of(entry).or(nobody) else {
             return Some(older);
         };
         let TextFields { user, note, keys, .. } = known.fields();
@@ -200,13 +199,13 @@ async fn delta_since(
     let mut delta = StatementDelta::since(since);
     let mut tail = client.tail(Start::After(since)).await?;
     while delta.last_sequence() < last_sequence {
-        let read = tail.next_true_events(TAIL_WAIT).await?;
+        let read = tail.next(TAIL_WAIT).await?;
         if let Some((from, to)) = read.gap {
             return Err(ComparisonError::Gap { from, to });
         }
         for (event, texts) in read.with_texts().take_while(|(it, _)| it.sequence <= last_sequence) {
             if event.sequence <= cursors[partition_of(event.product) as usize] {
-                delta.apply_true_event(event)?;
+                delta.apply(event)?;
                 if let Some(checkout) = &mut checkout {
                     checkout.apply(event, texts);
                 }
@@ -227,7 +226,7 @@ pub(super) async fn read_forgettings(
 ) -> Result<(), ComparisonError> {
     let mut tail = client.tail(Start::After(after)).await?;
     while tail.last_sequence() < last {
-        let read = tail.next_true_events(TAIL_WAIT).await?;
+        let read = tail.next(TAIL_WAIT).await?;
         read.with_texts().for_each(|(event, texts)| forgettings.add(event, texts.fields()));
     }
     Ok(())
@@ -240,7 +239,7 @@ pub(super) async fn last_event_of(
     entry: &StatementEntry,
 ) -> Result<Option<(Event, Texts)>, ComparisonError> {
     let mut tail = client.tail(Start::After(entry.sequence - 1)).await?.batch_max(1);
-    let read = tail.next_true_events(TAIL_WAIT).await?;
+    let read = tail.next(TAIL_WAIT).await?;
     let first = read.with_texts().next().filter(|(event, _)| event.id == entry.id);
     Ok(first.map(|(event, texts)| (*event, texts.clone())))
 }

@@ -13,7 +13,7 @@ use std::mem;
 use std::pin::pin;
 use std::time::Duration;
 
-use sluice_client::{Consumer, EventType};
+use sluice_client::{Consumer, EventKind};
 use sluice_connector_base::{
     Backoff, DestinationIdentity, GroupBinder, read_group, unless_stopped,
 };
@@ -254,7 +254,7 @@ impl<'a> SinkRunner<'a> {
         let found = timeout(CHECK_INTERVAL / 2, self.sink.consumer.client().group(&name)).await;
         let Ok(Ok(Some(group))) = found else { return };
         self.has_checked_refunds = true;
-        let gets_refunds = group.settings.selected_kinds() & EventType::TermsChanged.bit() != 0;
+        let gets_refunds = group.settings.selected_kinds() & EventKind::TermsChanged.bit() != 0;
         if !gets_refunds && self.sink.shard.index() == 0 {
             let message = format!(
                 "group {name} gets no refunds, because it does not select the kind terms-changed. \
@@ -328,7 +328,7 @@ impl<'a> SinkRunner<'a> {
             return Ok(());
         }
         deliveries.fail(index, cause);
-        self.notify(&SinkNotice::EventRefused { event: event.stand_in(), cause, reason });
+        self.notify(&SinkNotice::EventRefused { event, cause, reason });
         Ok(())
     }
 

@@ -5,7 +5,7 @@
 
 use std::pin::pin;
 
-use sluice_client::{ConsumerBuilder, Event, EventType, ReservationId, Start, Texts};
+use sluice_client::{ConsumerBuilder, Event, EventKind, ReservationId, Start, Texts};
 use sluice_protocol::door::is_seat;
 use tokio::time::timeout;
 
@@ -99,7 +99,7 @@ impl SinkRunner<'_> {
 
 /// The other items of an order lose their ids if the shop uses its id again.
 fn has_lasting_row(event: &Event, texts: &Texts) -> bool {
-    matches!(event.kind, EventType::Reserved | EventType::Confirmed)
+    matches!(event.kind, EventKind::Reserved | EventKind::Confirmed)
         && !is_seat(texts.fields())
         && link_of(texts).is_none_or(|link| link.order() == event.id)
 }
@@ -119,11 +119,11 @@ async fn read_last_orders(
     let last = done.last().min(group.last);
     let mut tail = sluice.tail(Start::After(last.saturating_sub(EARLIER_EVENTS_MAX))).await?;
     while tail.last_sequence() < last {
-        for (event, texts) in tail.next_true_events(READ_TIMEOUT).await?.with_texts() {
+        for (event, texts) in tail.next(READ_TIMEOUT).await?.with_texts() {
             let is_own = receives(&group.settings, event) && shard.has_event(event);
             if is_own && done.contains(event) && has_lasting_row(event, texts) {
                 orders.push(*event);
-            } else if matches!(event.kind, EventType::Cancelled | EventType::Expired) {
+            } else if matches!(event.kind, EventKind::Cancelled | EventKind::Expired) {
                 // A repair may be unable to write this order, and each start would then miss it.
                 orders.retain(|order| order.id != event.id);
             }

@@ -160,8 +160,14 @@ impl HoldDecider<'_> {
         if self.take_tokens(gate) || self.hold.is_retry {
             return Ok(HoldDecision::Propose);
         }
-        mutant!(GateRefuses => return Ok(self.refuse(Answer::insufficient(at, 0, 0, 0))));
+        mutant!(GateRefuses => return Ok(self.refuse_for_lack_of_tokens()));
         Ok(HoldDecision::Defer)
+    }
+
+    /// The error of the mutant `GateRefuses`.
+    #[cfg(feature = "failpoints")]
+    fn refuse_for_lack_of_tokens(&self) -> HoldDecision {
+        self.refuse(Answer::insufficient(self.context.applied, 0, 0, 0).for_failed_line())
     }
 
     /// A hold that may not proceed waits for the ReadIndex in every case, because a key or the

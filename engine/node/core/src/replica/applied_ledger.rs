@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raft::prelude::{Entry, EntryType};
-use sluice_protocol::event::{EventRecord, EventType};
+use sluice_protocol::event::{EventKind, EventRecord};
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, ProductId, UserId};
 
@@ -167,7 +167,7 @@ impl AppliedLedger {
     /// The net threads must learn whether the cart of a turn is paid. A new hold shows by itself.
     fn watch_orders(&mut self, first_event: usize) {
         for (nth, record) in self.events.iter().enumerate().skip(first_event) {
-            if record.kind_bit() & (EventType::Reserved.bit() | EventType::Joined.bit()) == 0
+            if record.kind_bit() & (EventKind::Reserved.bit() | EventKind::Joined.bit()) == 0
                 && let Some(event) = record.event()
             {
                 let texts = self.event_texts.get(nth);

@@ -12,13 +12,13 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
-use sluice_protocol::event::{EventRecord, EventType, PARTITIONS, partition_of};
+use sluice_protocol::event::{EventKind, EventRecord, PARTITIONS, partition_of};
 
 /// Number of sequences in a page.
 pub(super) const PAGE_SEQUENCES: u64 = 4096;
 
 /// Number of event kinds. They are numbered from 1 on.
-const KIND_COUNT: usize = EventType::ALL.len();
+const KIND_COUNT: usize = EventKind::ALL.len();
 
 /// Number of stored pages. They cover 16 million events, and need at most 12 MB.
 const PAGES_MAX: u64 = 4096;

@@ -332,7 +332,7 @@ impl AckRate {
 
 #[cfg(test)]
 mod tests {
-    use sluice_protocol::event::{EVENT_LEN, EventKind, EventView};
+    use sluice_protocol::event::{EVENT_LEN, Event, EventKind};
     use sluice_protocol::group::{GroupName, GroupSettings};
     use sluice_protocol::limits::ITEMS_MAX;
     use sluice_protocol::{ProductId, ReservationId, UserId};
@@ -342,7 +342,7 @@ mod tests {
 
     /// Alternates between reservations and confirmations, for about a hundred products.
     fn event(sequence: u64) -> EventRecord {
-        EventRecord::from(EventView {
+        EventRecord::from(Event {
             sequence,
             index: sequence,
             time_ms: sequence,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sluice_protocol::event::{EVENT_LEN, EventKind, EventRecord, EventView};
+use sluice_protocol::event::{EVENT_LEN, Event, EventKind, EventRecord};
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
 use super::recent_events::ACKED_DIVISOR;
@@ -10,7 +10,7 @@ use super::{EventBlock, RecentEvents, StreamRange};
 
 fn block(first: u64, len: u64) -> Arc<EventBlock> {
     let event = |sequence| {
-        EventRecord::from(EventView {
+        EventRecord::from(Event {
             sequence,
             index: sequence,
             time_ms: 10 * sequence,

@@ -4,7 +4,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use sluice_protocol::event::{EventKind, EventRecord, EventView};
+use sluice_protocol::event::{Event, EventKind, EventRecord};
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
 use crate::event_block::EventBlock;
@@ -13,7 +13,7 @@ use crate::recent_events::RecentEvents;
 
 /// A block with one event, whose time is its sequence.
 fn block(sequence: u64) -> Arc<EventBlock> {
-    let event = EventRecord::from(EventView {
+    let event = EventRecord::from(Event {
         sequence,
         index: sequence,
         time_ms: sequence,

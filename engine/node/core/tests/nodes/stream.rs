@@ -109,7 +109,7 @@ fn every_change_is_delivered_once_and_in_order() {
     node.run_until_idle();
     let (header, events) = delivery(&mut node, frame).expect("events are available");
     let views: Vec<_> =
-        events.iter().map(|event| event.view().expect("the event is intact")).collect();
+        events.iter().map(|event| event.event().expect("the event is intact")).collect();
     assert_eq!(
         views.iter().map(|view| view.sequence).collect::<Vec<_>>(),
         (1..=before + 4).collect::<Vec<_>>()

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{REASON_CHANGED, VersionItem};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{Event, EventType, partition_of};
+use sluice_protocol::event::{Event, EventKind, partition_of};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationId, Texts, UserId};
 
@@ -142,11 +142,11 @@ impl EntryApplier<'_, '_> {
 
     /// The id of the first consumer group that gets the names of users, but no `TermsChanged`.
     fn first_untold_group(&self) -> u32 {
-        let with_user = EventType::ALL.iter().filter(|kind| kind.has_user());
+        let with_user = EventKind::ALL.iter().filter(|kind| kind.has_user());
         let with_user = with_user.fold(0, |bits, kind| bits | kind.bit());
         let untold = self.groups.iter().find(|group| {
             let kinds = group.settings().selected_kinds();
-            kinds & with_user != 0 && kinds & EventType::TermsChanged.bit() == 0
+            kinds & with_user != 0 && kinds & EventKind::TermsChanged.bit() == 0
         });
         untold.map_or(0, |group| group.id())
     }

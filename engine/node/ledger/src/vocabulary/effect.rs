@@ -5,7 +5,7 @@
 //! implementation ignores costs nothing.
 
 use sluice_protocol::basket::ReturnedUnits;
-use sluice_protocol::event::{Event, EventKind, EventRecord, EventType, EventView};
+use sluice_protocol::event::{Event, EventKind, EventRecord};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::staff::VisitStep;
 use sluice_protocol::text::TextFields;
@@ -163,22 +163,22 @@ impl From<LedgerEvent> for EventRecord {
     #[inline]
     fn from(event: LedgerEvent) -> Self {
         let (kind, detail) = match event.change {
-            LedgerChange::Reserved { deadline_ms } => (EventType::Reserved, deadline_ms),
-            LedgerChange::Confirmed => (EventType::Confirmed, 0),
-            LedgerChange::ConfirmedAs(kind) => (EventType::Confirmed, kind.detail()),
-            LedgerChange::Cancelled { reason } => (EventType::Cancelled, u64::from(reason)),
-            LedgerChange::Expired => (EventType::Expired, 0),
-            LedgerChange::Restocked => (EventType::Restocked, 0),
-            LedgerChange::WrittenOff => (EventType::WrittenOff, 0),
-            LedgerChange::TermsChanged => (EventType::TermsChanged, 0),
-            LedgerChange::Sealed => (EventType::Sealed, 0),
-            LedgerChange::Retired => (EventType::Retired, 0),
-            LedgerChange::Joined { line_id } => (EventType::Joined, line_id),
-            LedgerChange::Extended { deadline_ms } => (EventType::Extended, deadline_ms),
-            LedgerChange::Counted { moment_ms } => (EventType::Counted, moment_ms),
-            LedgerChange::Returned(units) => (EventType::Returned, units.detail()),
+            LedgerChange::Reserved { deadline_ms } => (EventKind::Reserved, deadline_ms),
+            LedgerChange::Confirmed => (EventKind::Confirmed, 0),
+            LedgerChange::ConfirmedAs(kind) => (EventKind::Confirmed, kind.detail()),
+            LedgerChange::Cancelled { reason } => (EventKind::Cancelled, u64::from(reason)),
+            LedgerChange::Expired => (EventKind::Expired, 0),
+            LedgerChange::Restocked => (EventKind::Restocked, 0),
+            LedgerChange::WrittenOff => (EventKind::WrittenOff, 0),
+            LedgerChange::TermsChanged => (EventKind::TermsChanged, 0),
+            LedgerChange::Sealed => (EventKind::Sealed, 0),
+            LedgerChange::Retired => (EventKind::Retired, 0),
+            LedgerChange::Joined { line_id } => (EventKind::Joined, line_id),
+            LedgerChange::Extended { deadline_ms } => (EventKind::Extended, deadline_ms),
+            LedgerChange::Counted { moment_ms } => (EventKind::Counted, moment_ms),
+            LedgerChange::Returned(units) => (EventKind::Returned, units.detail()),
         };
-        let view = EventView {
+        let view = Event {
             sequence: event.sequence,
             index: event.index,
             time_ms: event.time_ms,
@@ -189,6 +189,6 @@ impl From<LedgerEvent> for EventRecord {
             id: event.id,
             detail,
         };
-        Self::from(Event::from(view).with_kind(kind))
+        Self::from(Event { kind, ..view })
     }
 }

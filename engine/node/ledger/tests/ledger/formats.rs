@@ -10,7 +10,7 @@ use sluice_ledger::command::{
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
 use sluice_ledger::{ImageError, Ledger, image};
-use sluice_protocol::event::{EventKind, EventRecord, EventView, partition_of};
+use sluice_protocol::event::{Event, EventKind, EventRecord, partition_of};
 use sluice_protocol::group::GroupSettings;
 use sluice_protocol::{ProductId, ReservationId, Status, UserId};
 
@@ -173,8 +173,8 @@ fn the_largest_frames_of_each_kind_fit_into_an_entry() {
 }
 
 /// An event that no ledger has produced.
-fn forged_event(sequence: u64, product: u64) -> EventView {
-    EventView {
+fn forged_event(sequence: u64, product: u64) -> Event {
+    Event {
         sequence,
         index: 1,
         time_ms: 1,

@@ -13,7 +13,7 @@ use sluice_ledger::command::{
     NakCommand, PutGroupCommand, ReserveCommand, StoredGroupSettings,
 };
 use sluice_ledger::effect::{LedgerChange, LedgerEvent};
-use sluice_protocol::event::{EVENT_LEN, EventKind, EventRecord, EventView, partition_of};
+use sluice_protocol::event::{EVENT_LEN, Event, EventKind, EventRecord, partition_of};
 use sluice_protocol::group::GroupSettings;
 use sluice_protocol::{ProductId, ReservationId, Status, UserId};
 use zerocopy::IntoBytes;
@@ -121,7 +121,7 @@ fn ack() -> impl Strategy<Value = ConsumerGroupCommand> {
 fn event() -> impl Strategy<Value = [u8; EVENT_LEN]> {
     (sequence(), 0..8_usize, 1..=PRODUCTS, 0..USERS, 1..4_u64, 1..=IDS).prop_map(
         |(sequence, kind, product, user, quantity, id)| {
-            let view = EventView {
+            let view = Event {
                 sequence,
                 index: 1,
                 time_ms: 1,

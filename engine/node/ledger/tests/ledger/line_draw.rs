@@ -59,7 +59,7 @@ fn each_input_of_the_draw_is_fixed_before_the_next_one_is_public() {
     sale.now_ms = LIST_CLOSES_MS;
     let late = sale.join(9, 0);
     assert_eq!((late.is_late, late.number), (true, 1));
-    let joins = sale.observed.events.iter().map(|event| event.view().unwrap());
+    let joins = sale.observed.events.iter().map(|event| event.event().unwrap());
     let joins: Vec<_> = joins.filter(|event| event.kind == EventKind::Joined).collect();
     assert_eq!(joins.iter().map(|event| event.user.0).collect::<Vec<_>>(), [7, 8, 7]);
     let mut peaks = Vec::new();

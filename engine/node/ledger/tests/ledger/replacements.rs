@@ -3,7 +3,7 @@
 
 use sluice_ledger::command::{BasketCommand, CommandBatch as Batch, PutProductCommand};
 use sluice_protocol::basket::ReturnItem;
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem, ReplacementKind};
 use sluice_protocol::response::ReservationView;
 use sluice_protocol::restore::listed::ListedHead;
@@ -62,10 +62,10 @@ fn a_transfer_pays_no_shortfall_and_marks_its_return_and_its_confirm() {
     let events = events.map(|it| it.event().unwrap());
     let mark = Some(ReplacementKind::Transfer);
     let expected = [
-        (EventType::Returned, mark),
-        (EventType::Restocked, None),
-        (EventType::Reserved, None),
-        (EventType::Confirmed, mark),
+        (EventKind::Returned, mark),
+        (EventKind::Restocked, None),
+        (EventKind::Reserved, None),
+        (EventKind::Confirmed, mark),
     ];
     assert_eq!(events.map(|it| (it.kind, it.part_of())).collect::<Vec<_>>(), expected);
 }

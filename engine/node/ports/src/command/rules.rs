@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use schemars::Schema;
 use serde_json::{Value as Json, json};
-use sluice_client::{EventType, ReservationState, TextError};
+use sluice_client::{EventKind, ReservationState, TextError};
 use sluice_input::{
     InputError, TIME_RANGES_MS, check_written_time_ms, plain_digits, quote, read_count, read_flag,
     read_id, read_millis, read_time_ms, trim,
@@ -351,9 +351,9 @@ impl<T> ValueRule<T> for TextRule<T> {
 /// The name of a kind of events.
 pub(super) struct EventTypeRule;
 
-impl ValueRule<EventType> for EventTypeRule {
-    fn read(&self, argument: &Argument<'_>) -> Result<EventType, InputError> {
-        let found = EventType::ALL.iter().find(|kind| as_text(argument) == Some(kind.name()));
+impl ValueRule<EventKind> for EventTypeRule {
+    fn read(&self, argument: &Argument<'_>) -> Result<EventKind, InputError> {
+        let found = EventKind::ALL.iter().find(|kind| as_text(argument) == Some(kind.name()));
         found.copied().ok_or(InputError::Malformed)
     }
 

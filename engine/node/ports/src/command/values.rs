@@ -9,7 +9,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::{self, Deserialize, Deserializer, IntoDeserializer};
 use sluice_client::{
-    Bytes32, EventType, GroupName, KeySecret, Place, ProductKey, ReservationKey, ReservationState,
+    Bytes32, EventKind, GroupName, KeySecret, Place, ProductKey, ReservationKey, ReservationState,
     SaleName, Ticket, TraceParent, UserKey,
 };
 use sluice_protocol::ReservationId;
@@ -172,7 +172,7 @@ values! {
     /// Yes or no.
     FlagValue(bool) = FlagRule;
     /// A kind of events.
-    EventTypeValue(EventType) = EventTypeRule;
+    EventTypeValue(EventKind) = EventTypeRule;
     /// The name of the drop.
     SaleValue(SaleName) = name(SaleName::new);
     /// The name of the consumer group.

@@ -40,10 +40,8 @@ const BUILD_TIME_MAX: Duration = Duration::from_secs(600);
 /// Value of the `Retry-After` header if another request is being processed, in seconds.
 const RETRY_AFTER_SECONDS: u32 = 1;
 
-/// What a statement of version 2 contains.
-const VERSION_2: StatementParts =
-    StatementParts { has_counts: true, has_texts: true, is_complete: false };
-const VERSION_4: StatementParts = StatementParts { is_complete: true, ..VERSION_2 };
+/// A statement has all parts, and a digest only those that it is asked for.
+const ALL_PARTS: StatementParts = StatementParts { has_counts: true, has_texts: true };
 
 /// The builder of stock statements. It is empty until the node has loaded its state.
 pub(super) type StatementBuilderSlot = Arc<OnceLock<Arc<StatementBuilder>>>;
@@ -88,6 +86,9 @@ fn parse_query(
     is_digest: bool,
 ) -> Result<(StatementRequest, Option<ProductKey>), String> {
     let mut request = StatementRequest::default();
+    if !is_digest {
+        request.parts = ALL_PARTS;
+    }
     let mut product = None;
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
@@ -108,12 +109,8 @@ fn parse_query(
             ("counts", true) => {
                 request.parts.has_counts = value.parse().map_err(|_| expected("true or false"))?;
             }
-            ("version", false) => match value {
-                "1" => request.parts = StatementParts::default(),
-                "2" => request.parts = VERSION_2,
-                "4" => request.parts = VERSION_4,
-                _ => return Err(expected("1, 2 or 4")),
-            },
+            ("version", false) if value == "4" => {}
+            ("version", false) => return Err(expected("4")),
             _ => {
                 return Err(format!(
                     "unknown parameter {name:?}: use at and wait_ms, for a digest also product and \
@@ -229,7 +226,7 @@ fn stream_statement(
         }
     };
     if result_sender.send(Ok(None)).is_ok()
-        && let Err(error) = write_statement(source, request.parts, slot, pieces)
+        && let Err(error) = write_statement(source, slot, pieces)
     {
         tracing::error!(%error, "failed to stream the full stock statement");
         // This aborts the response, so that the client does not treat it as complete.
@@ -239,18 +236,13 @@ fn stream_statement(
 
 fn write_statement(
     source: StatementSource<'_>,
-    parts: StatementParts,
     slot: OwnedSemaphorePermit,
     pieces: &PieceSender,
 ) -> Result<(), StatementError> {
-    let mut writer = match parts {
-        StatementParts { is_complete: true, .. } => StatementWriter::with_payments(&source.header),
-        StatementParts { has_texts: true, .. } => StatementWriter::detailed(&source.header),
-        _ => StatementWriter::new(&source.header),
-    };
+    let mut writer = StatementWriter::new(&source.header);
     let outcome = source.write_entries(|row| {
         match row {
-            StatementRow::Reservation(entry, texts) => writer.write_entry_with_texts(entry, texts),
+            StatementRow::Reservation(entry, texts) => writer.write_entry(entry, texts),
             StatementRow::Purchase(item) => writer.write_purchase(item),
             StatementRow::Refund(refund) => writer.write_refund(refund),
         }
@@ -258,11 +250,7 @@ fn write_statement(
     })?;
     drop(slot);
     if let WriteOutcome::Completed(sums, details) = outcome {
-        let end = if parts.has_texts {
-            writer.finish_with_details(&sums, &details)
-        } else {
-            writer.finish(&sums)
-        };
+        let end = writer.finish(&sums, &details);
         // The client may have disconnected.
         let _ = send(pieces, Ok(end.into()));
     }

@@ -138,7 +138,7 @@ impl StatementBuilder {
             };
             for record in block.events() {
                 let Some(event) = record.event() else { continue };
-                changes.apply_true_event(&event)?;
+                changes.apply(&event)?;
                 replay.apply(&event, block.texts_of(record));
                 last_position = Some((event.index, event.time_ms));
             }
@@ -362,7 +362,7 @@ impl EventWait<'_> {
         while self.at > 0 {
             let last_written = event_reader.last();
             match event_reader.read(self.at, 1) {
-                Ok(events) => match events.first().and_then(|event| event.view()) {
+                Ok(events) => match events.first().and_then(|event| event.event()) {
                     Some(event) => return Ok((event.index, event.time_ms)),
                     // The base state includes the event, but the event files do not contain it yet.
                     None => self.sleep(last_written)?,

@@ -10,7 +10,7 @@ use sluice_client::statement::{
     StatementPurchase, StatementRefund, StatementReturn, StatementTotals,
 };
 use sluice_core::ledger::image::reader::{ImageCount, ImageFoldedPortion, ImageProduct};
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::payment::RefundCause;
 use sluice_protocol::response::ProductView;
 use sluice_protocol::text::{TextFields, Texts};
@@ -24,10 +24,8 @@ const BYTES_PER_CHANGE: usize = 256;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StatementParts {
     pub(crate) has_counts: bool,
-    /// Whether reservations have their texts, and returns are listed.
+    /// Whether reservations have their texts, and returns, folded records and refunds are listed.
     pub(crate) has_texts: bool,
-    /// Whether texts have keys, rounds and payments, and folded records and refunds are listed.
-    pub(crate) is_complete: bool,
 }
 
 /// Pass it the events after the base state, then the rows of this state, and call [`Self::finish`].
@@ -66,7 +64,7 @@ impl DetailsReplay {
 
     pub(super) fn apply(&mut self, event: &Event, texts: TextFields<'_>) {
         // The base state has no traces, and a statement must not depend on its age.
-        let texts = self.selected(texts.without_trace());
+        let texts = for_clients(texts.without_trace());
         self.forgettings.add(event, texts);
         let Event { id, product, sequence, quantity, .. } = *event;
         self.add_name(product, texts.product);
@@ -75,14 +73,14 @@ impl DetailsReplay {
             let units = u32::try_from(quantity).expect("a request counts at most 2^32 - 1 units");
             let count = ImageCount { id, product, sequence, taken_ms, units };
             self.add_count(count, Some(shortfall), texts);
-        } else if event.kind == EventType::WrittenOff && id.0 == 0 {
+        } else if event.kind == EventKind::WrittenOff && id.0 == 0 {
             self.shortfalls.entry(product).or_default().paid += quantity;
-        } else if event.kind == EventType::Returned {
+        } else if event.kind == EventKind::Returned {
             *self.details.returned.entry(product).or_default() += quantity;
             self.list_return(event, texts);
-        } else if event.kind == EventType::TermsChanged && self.parts.is_complete {
+        } else if event.kind == EventKind::TermsChanged && self.parts.has_texts {
             self.details.refunds.extend(StatementRefund::from_event(event, &texts.into()));
-        } else if event.stand_in().kind.has_reservation() && self.parts.has_texts {
+        } else if event.kind.has_reservation() && self.parts.has_texts {
             let own = TextFields { product: &[], ..texts };
             if self.new_texts.insert(id, own.into()).is_none() {
                 self.text_bytes += texts.encoded_len();
@@ -107,7 +105,7 @@ impl DetailsReplay {
     /// Its product must have been added.
     pub(super) fn add_base_return(&mut self, event: &Event, texts: TextFields<'_>) {
         *self.unmatched_returns.entry(event.product).or_default() -= i128::from(event.quantity);
-        self.list_return(event, self.selected(texts));
+        self.list_return(event, for_clients(texts));
     }
 
     /// Its product must have been added.
@@ -137,11 +135,11 @@ impl DetailsReplay {
         row: &ImageFoldedPortion,
         texts: TextFields<'_>,
     ) -> Option<StatementPurchase> {
-        if !self.parts.is_complete {
+        if !self.parts.has_texts {
             return None;
         }
         let is_forgotten = self.forgettings.covers_user(row.user, row.sequence);
-        let texts = self.selected(if is_forgotten { texts.without_person() } else { texts });
+        let texts = for_clients(if is_forgotten { texts.without_person() } else { texts });
         let mut item = StatementPurchase::default();
         item.order = row.order;
         item.version = row.version;
@@ -163,7 +161,7 @@ impl DetailsReplay {
         cause: RefundCause,
         texts: TextFields<'_>,
     ) -> Option<StatementRefund> {
-        StatementRefund::from_texts(sequence, &self.selected(texts).into(), cause)
+        StatementRefund::from_texts(sequence, &for_clients(texts).into(), cause)
     }
 
     /// The texts of a reservation. `in_base` are those of its id in the base state.
@@ -175,7 +173,7 @@ impl DetailsReplay {
         if !self.parts.has_texts {
             return TextFields::NONE;
         }
-        let texts = self.new_texts.get(&entry.id).map_or(self.selected(in_base), Texts::fields);
+        let texts = self.new_texts.get(&entry.id).map_or(for_clients(in_base), Texts::fields);
         let texts = TextFields { product: self.name(entry.product), ..texts };
         if self.forgettings.covers(entry, texts) { texts.without_person() } else { texts }
     }
@@ -211,14 +209,6 @@ impl DetailsReplay {
         Ok(self.details)
     }
 
-    fn selected<'a>(&self, texts: TextFields<'a>) -> TextFields<'a> {
-        if self.parts.is_complete {
-            TextFields { payment: texts.for_clients().payment, ..texts }
-        } else {
-            TextFields { payment: &[], round: &[], ..texts.without_keys() }
-        }
-    }
-
     fn list_return(&mut self, event: &Event, texts: TextFields<'_>) {
         if self.parts.has_texts {
             self.text_bytes += texts.encoded_len();
@@ -237,6 +227,11 @@ impl DetailsReplay {
     fn name(&self, product: ProductId) -> &[u8] {
         self.details.names.get(&product).map_or(&[], String::as_bytes)
     }
+}
+
+/// The texts without what the ledger adds to a payment for itself.
+fn for_clients(texts: TextFields<'_>) -> TextFields<'_> {
+    TextFields { payment: texts.for_clients().payment, ..texts }
 }
 
 /// The record of a count lacks its shortfall, so it comes from the event, if this node still has

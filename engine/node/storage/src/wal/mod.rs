@@ -2,7 +2,7 @@
 //!
 //! [`LogStore`] is the complete interface. [`Backend`] selects one of the two stores on disk:
 //! [`SegmentStore`], which is the default, or [`SledStore`]. They share the sync mark and the
-//! handling of errors (`store_common`). [`MemoryStore`] is for tests.
+//! handling of errors (`store_common`).
 //!
 //! To understand the sled store, read the modules in this order:
 //!
@@ -22,7 +22,6 @@ mod append_steps;
 mod backend;
 mod error;
 pub mod guard;
-mod memory;
 mod merge;
 mod open;
 pub mod record;
@@ -40,7 +39,6 @@ use sluice_core::replica::disk::{HardState, LogEntry, LogStep};
 pub use append_steps::{STEP_BYTES_MAX, STEP_RECORDS_MAX, STEP_REMOVES_MAX};
 pub use backend::Backend;
 pub use error::StoreError;
-pub use memory::{MemoryDisk, MemoryStore};
 pub use merge::merge_steps;
 pub use segments::{SegmentOptions, SegmentStore};
 pub use sled::SledStore;

@@ -3,8 +3,9 @@
 
 use proptest::prelude::*;
 use sluice_core::replica::disk::{HardState, LogEntry, LogStep};
-use sluice_storage::wal::{Backend, LogStore, MemoryDisk};
+use sluice_storage::wal::{Backend, LogStore};
 use sluice_testkit::copy_dir;
+use sluice_testkit::memory_store::MemoryDisk;
 use sluice_testkit::sample_log::{close, create_store, entry, open};
 
 #[derive(Clone, Debug)]

@@ -15,10 +15,11 @@ use std::time::{Duration, Instant};
 use sluice_core::replica::disk::{EntryKind, HardState, LogEntry, LogStep};
 use sluice_storage::wal::sync_mark::SyncMarkFile;
 use sluice_storage::wal::{
-    Backend, ENTRY_DATA_MAX, LogOptions, LogStore, MemoryDisk, RecoveredLog, STEP_REMOVES_MAX,
+    Backend, ENTRY_DATA_MAX, LogOptions, LogStore, RecoveredLog, STEP_REMOVES_MAX,
     SYNC_MARK_LAG_MAX, SledStore, StoreError,
 };
 use sluice_testkit::copy_dir;
+use sluice_testkit::memory_store::MemoryDisk;
 use sluice_testkit::sample_log::{close, create_store, entries, entry, log_step, open};
 use tempfile::TempDir;
 

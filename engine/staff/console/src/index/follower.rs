@@ -16,7 +16,7 @@ use sluice_core::ledger::image::{Image, NamedRow};
 use sluice_core::stream::EventBlock;
 use sluice_protocol::DropRound;
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::payment::{PaymentText, RefundCause};
 use sluice_protocol::staff::VisitStep;
 use sluice_server::console::ConsoleNode;
@@ -165,13 +165,13 @@ impl IndexFollower {
             let Some(event) = record.event() else { continue };
             let texts = block.texts_of(record);
             // Only the join of a waiting cart has the name of a cart.
-            let is_of_list = event.kind == EventType::Joined && !texts.id.is_empty();
+            let is_of_list = event.kind == EventKind::Joined && !texts.id.is_empty();
             if is_of_list {
                 self.writer.add_list_event(&event, texts);
             }
             if event.sequence > self.named_upto {
                 self.writer.add_names_of(&event, texts);
-                if event.kind == EventType::TermsChanged
+                if event.kind == EventKind::TermsChanged
                     && let Some(Definition::Refund(head, id)) = Definition::decode(texts.note)
                     && let Some(cause) = head.cause()
                 {
@@ -179,7 +179,7 @@ impl IndexFollower {
                     let refund = self.known_refund(payment, cause, event.time_ms);
                     self.writer.add_refund(refund);
                 }
-            } else if event.kind == EventType::Joined && !is_of_list {
+            } else if event.kind == EventKind::Joined && !is_of_list {
                 joins.push(event);
             }
             events.push((HistoryKey::of(event.product, texts), event));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sluice_client::{Event, EventType, Product, ProductId, REASON_CHANGED};
+use sluice_client::{Event, EventKind, Product, ProductId, REASON_CHANGED};
 use sluice_protocol::DropRound;
 use sluice_protocol::text::TextFields;
 
@@ -96,10 +96,10 @@ impl SalesHistory {
         let change = self.follow_stock(event);
         let units = event.quantity.cast_signed();
         let (carted, sold) = match event.kind {
-            EventType::Reserved => (units, 0),
-            EventType::Cancelled if event.detail == u64::from(REASON_CHANGED) => (-units, 0),
-            EventType::Confirmed => (0, units),
-            EventType::Returned => (0, -units),
+            EventKind::Reserved => (units, 0),
+            EventKind::Cancelled if event.detail == u64::from(REASON_CHANGED) => (-units, 0),
+            EventKind::Confirmed => (0, units),
+            EventKind::Returned => (0, -units),
             _ => return,
         };
         let time_ms = event.time_ms;
@@ -166,7 +166,7 @@ impl SalesHistory {
             self.products.values_mut().for_each(|product| product.final_change = None);
         }
         let course = match event.kind {
-            EventType::Confirmed => self.unsold.entry(event.product).or_default(),
+            EventKind::Confirmed => self.unsold.entry(event.product).or_default(),
             _ => self.unsold.get_mut(&event.product)?,
         };
         course.add(event);
@@ -229,12 +229,12 @@ impl ProductHistory {
 
 #[cfg(test)]
 mod tests {
-    use sluice_client::{EventKind, EventView, ReservationId, UserId};
+    use sluice_client::{Event, EventKind, ReservationId, UserId};
 
     use super::*;
 
-    fn add(history: &mut SalesHistory, kind: EventType, product: u64, time_ms: u64, quantity: u64) {
-        let view = EventView {
+    fn add(history: &mut SalesHistory, kind: EventKind, product: u64, time_ms: u64, quantity: u64) {
+        let view = Event {
             sequence: 1,
             index: 1,
             time_ms,
@@ -246,7 +246,7 @@ mod tests {
             detail: REASON_CHANGED.into(),
         };
         let key = HistoryKey::new(ProductId(product), None, false);
-        history.add(key, &Event::from(view).with_kind(kind));
+        history.add(key, &Event { kind, ..view });
     }
 
     #[test]
@@ -254,14 +254,14 @@ mod tests {
         let mut history = SalesHistory::default();
         for second in 1..=50_000 {
             let kinds = [
-                EventType::Reserved,
-                EventType::Cancelled,
-                EventType::Reserved,
-                EventType::Confirmed,
+                EventKind::Reserved,
+                EventKind::Cancelled,
+                EventKind::Reserved,
+                EventKind::Confirmed,
             ];
             kinds.into_iter().for_each(|kind| add(&mut history, kind, 1, second * 1000, 2));
         }
-        add(&mut history, EventType::Returned, 1, 60_000_000, 5);
+        add(&mut history, EventKind::Returned, 1, 60_000_000, 5);
         let (_, product) = history.of(ProductId(1)).next().unwrap();
         assert_eq!((product.carted, product.paid), (100_000, 100_000));
         assert_eq!((product.first_cart_ms, product.last_payment_ms), (1000, 50_000_000));
@@ -272,8 +272,8 @@ mod tests {
     #[test]
     fn a_return_in_the_second_of_the_last_payment_comes_after_it() {
         let mut history = SalesHistory::default();
-        add(&mut history, EventType::Confirmed, 1, 1100, 2);
-        add(&mut history, EventType::Returned, 1, 1200, 1);
+        add(&mut history, EventKind::Confirmed, 1, 1100, 2);
+        add(&mut history, EventKind::Returned, 1, 1200, 1);
         let (_, product) = history.of(ProductId(1)).next().unwrap();
         assert_eq!(product.points_until(1100), [(1100, 2)]);
     }
@@ -282,7 +282,7 @@ mod tests {
     fn a_full_history_forgets_the_quiet_products() {
         let mut history = SalesHistory::default();
         for product in 1..1000 {
-            add(&mut history, EventType::Confirmed, product, product, 1);
+            add(&mut history, EventKind::Confirmed, product, product, 1);
             history.trim(10_000);
             assert!(history.bytes() <= 10_000);
         }

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
-use sluice_client::{Event, EventType, ProductId, ReservationId, UserId};
+use sluice_client::{Event, EventKind, ProductId, ReservationId, UserId};
 use sluice_protocol::DropRound;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::text::TextFields;
@@ -194,12 +194,12 @@ impl IndexWriter {
     /// Adds the names that an event brings.
     pub(crate) fn add_names_of(&mut self, event: &Event, texts: TextFields<'_>) {
         match event.kind {
-            EventType::Reserved => self.add_reservation(event.id, event.user, texts),
-            EventType::Confirmed if texts.link().is_none_or(|(link, _)| link.line() == 1) => {
+            EventKind::Reserved => self.add_reservation(event.id, event.user, texts),
+            EventKind::Confirmed if texts.link().is_none_or(|(link, _)| link.line() == 1) => {
                 self.add_payment(event.id, texts);
             }
-            EventType::Joined => self.add_customer(event.user, texts.user),
-            EventType::TermsChanged => match Definition::decode(texts.note) {
+            EventKind::Joined => self.add_customer(event.user, texts.user),
+            EventKind::TermsChanged => match Definition::decode(texts.note) {
                 Some(Definition::Forgotten(_)) => {
                     self.shelve();
                     let name = String::from_utf8_lossy(texts.user);

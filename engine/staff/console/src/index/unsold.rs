@@ -1,7 +1,7 @@
 //! The unsold units that a product had at an earlier time. Events tell only how they change, so one
 //! read of the ledger must say where they stand.
 
-use sluice_client::{Event, EventType, Product};
+use sluice_client::{Event, EventKind, Product};
 
 #[derive(Debug, Default)]
 pub(super) struct UnsoldCourse {
@@ -16,8 +16,8 @@ pub(super) struct UnsoldCourse {
 impl UnsoldCourse {
     pub(super) fn add(&mut self, event: &Event) {
         let units = match event.kind {
-            EventType::Restocked => event.quantity.cast_signed(),
-            EventType::Confirmed | EventType::WrittenOff => -event.quantity.cast_signed(),
+            EventKind::Restocked => event.quantity.cast_signed(),
+            EventKind::Confirmed | EventKind::WrittenOff => -event.quantity.cast_signed(),
             _ => return,
         };
         self.change += units;

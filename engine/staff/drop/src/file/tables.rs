@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sluice_client::{EventType, GroupName, GroupSettingsChange, KeyKind};
+use sluice_client::{EventKind, GroupName, GroupSettingsChange, KeyKind};
 use sluice_input::{is_usable_name, quote};
 use sluice_protocol::limits::{KEY_LIMITS_MAX, SALE_USER_LIMIT_MAX};
 use toml::Spanned;
@@ -108,10 +108,10 @@ impl FieldReader<'_> {
     }
 }
 
-fn parse_kind(text: &str) -> Result<EventType, String> {
-    let found = EventType::ALL.iter().copied().find(|kind| kind.name() == text.replace('-', "_"));
+fn parse_kind(text: &str) -> Result<EventKind, String> {
+    let found = EventKind::ALL.iter().copied().find(|kind| kind.name() == text.replace('-', "_"));
     found.ok_or_else(|| {
-        let example = nearest(text, EventType::ALL.iter().map(|kind| kind.name()));
+        let example = nearest(text, EventKind::ALL.iter().map(|kind| kind.name()));
         format!(
             "{} is no kind of event, such as \"{}\"",
             quote(text),

@@ -1,6 +1,6 @@
 //! Writes single values, and the tables that both forms of the file have.
 
-use sluice_client::{EventType, Opening, RateLimit};
+use sluice_client::{EventKind, Opening, RateLimit};
 use sluice_input::format_rate;
 use toml::Value;
 
@@ -29,7 +29,7 @@ impl FileWriter<'_> {
 
     pub(crate) fn group(&mut self, group: &ListedGroup) {
         self.text += &format!("\n[groups.{}]\n", key_text(&group.name));
-        let kinds = EventType::ALL.iter().filter(|kind| group.settings.kinds & kind.bit() != 0);
+        let kinds = EventKind::ALL.iter().filter(|kind| group.settings.kinds & kind.bit() != 0);
         let kinds: Vec<_> = kinds.map(|kind| kind.name()).collect();
         self.plain("kinds", (!kinds.is_empty()).then(|| Value::from(kinds)));
         self.plain("pool", group.is_pool.then_some(true));

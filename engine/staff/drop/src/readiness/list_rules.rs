@@ -1,6 +1,6 @@
 //! The rules for a drop that has a list of waiting carts, and has not ended.
 
-use sluice_client::EventType;
+use sluice_client::EventKind;
 use sluice_protocol::drops::{NEVER, SLOT_SERIES_MAX};
 
 use crate::catalogue::DropCatalogue;
@@ -23,7 +23,7 @@ pub(super) const LIST_RULES: &[ReadinessRule<DropCatalogue>] = &[
         message: "No order system learns of the offers to waiting carts, so they will expire. \
             Start a consumer whose group has the kind `joined`.",
         applies: |drop| {
-            let lacks_joins = |kinds| kinds != 0 && kinds & EventType::Joined.bit() == 0;
+            let lacks_joins = |kinds| kinds != 0 && kinds & EventKind::Joined.bit() == 0;
             drop.groups
                 .as_ref()
                 .is_some_and(|all| all.iter().all(|it| lacks_joins(it.settings.kinds)))

@@ -11,7 +11,7 @@ use sluice_protocol::drops::{
     DropTerms, NEVER, NO_QUOTA, OfferTerms, Packed, ReadDropItem, RoomTerms, RoundPage, SlotSeries,
     SteerAction,
 };
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, Renewal};
 use sluice_protocol::line::{LineChange, PutLineItem};
 use sluice_protocol::replacement::ReplaceItem;
@@ -248,7 +248,7 @@ fn a_transfer_and_an_exchange_between_two_slots_need_not_wait_for_the_next() {
     let [old, new] = [SHOE, CAP].map(|product| ReplaceItem::exchange(line(3, product, 2), true));
     shop.apply(0, vec![Batch::ReplaceOrder(vec![old, new.for_new_order()])]);
 
-    let holds = shop.model.events_after(0).iter().filter(|it| it.0.kind == EventType::Reserved);
+    let holds = shop.model.events_after(0).iter().filter(|it| it.0.kind == EventKind::Reserved);
     let openings: Vec<_> =
         holds.map(|(event, texts)| shop.model.opening_ms(event, texts)).collect();
     assert_eq!(openings, [start_ms, 0, start_ms]);

@@ -5,7 +5,7 @@ use std::future::pending;
 use std::net::TcpListener;
 use std::time::Duration;
 
-use sluice_client::EventView;
+use sluice_client::Event;
 use sluice_postgres::tokio_postgres::{Client, Transaction};
 use sluice_postgres::{EventHandler, EventHandlerError, PostgresSink, PostgresTarget};
 use sluice_testkit::{PostgresServer, TIMEOUT};
@@ -70,15 +70,15 @@ impl EventHandler for SlowHandler {
         self.0.prepare(client).await
     }
 
-    async fn apply(
+    async fn apply_with_texts(
         &mut self,
         transaction: &Transaction<'_>,
-        events: &[EventView],
+        events: &[(Event, &sluice_client::Texts)],
     ) -> Result<(), EventHandlerError> {
         if events.len() > 100 {
             pending::<()>().await;
         }
-        self.0.apply(transaction, events).await
+        self.0.apply_with_texts(transaction, events).await
     }
 }
 

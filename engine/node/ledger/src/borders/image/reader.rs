@@ -11,7 +11,7 @@
 //! and consumer groups, sales and bans.
 
 use sluice_protocol::ReservationState::{self, Cancelled, Confirmed, Expired, Held};
-use sluice_protocol::event::{Event, EventKind, EventType, EventView};
+use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::folded::FoldedSales;
 use sluice_protocol::payment::RefundCause;
 use sluice_protocol::response::{ProductView, ReservationView};
@@ -289,18 +289,18 @@ impl LedgerImageReader {
             return Ok(Some(ImageRow::Count(count)));
         }
         if record.kind() == IdUse::Return && state == ReservationState::Applied {
-            let fields = EventView {
+            let fields = Event {
                 sequence: record.sequence,
                 index: 0,
                 time_ms: record.time_ms,
-                kind: EventKind::TermsChanged,
+                kind: EventKind::Returned,
                 product: product?,
                 user: UserId(record.user),
                 quantity: record.quantity.into(),
                 id,
                 detail: record.return_detail(),
             };
-            return Ok(Some(ImageRow::Return(Event::from(fields).with_kind(EventType::Returned))));
+            return Ok(Some(ImageRow::Return(fields)));
         }
         let had_units = matches!(state, Held | Confirmed | Cancelled | Expired);
         if record.kind() != IdUse::Reserve || !had_units {

@@ -14,7 +14,7 @@
 
 use std::sync::Arc;
 
-use sluice_protocol::event::{EventKind, EventRecord, EventType, EventView, partition_of};
+use sluice_protocol::event::{Event, EventKind, EventRecord, partition_of};
 use sluice_protocol::group::{GROUP_MUST_EXIST, GroupName, GroupSettings, GroupSettingsChange};
 use sluice_protocol::limits::{GROUP_MEMBERS_MAX, RETRY_DELAY_MS_MAX};
 use sluice_protocol::text::{TextFields, Texts};
@@ -60,7 +60,8 @@ impl Consumers<'_, '_> {
 
     /// The mask of the kinds of events that every reader of this entry knows.
     fn known_kinds(&self) -> u32 {
-        if self.log.rules().all_event_types { EventType::all_bits() } else { EventKind::all_bits() }
+        let unknown = if self.log.rules().all_event_types { 0 } else { EventKind::later_bits() };
+        EventKind::all_bits() & !unknown
     }
 
     fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
@@ -245,7 +246,7 @@ impl Consumers<'_, '_> {
         let group = self.groups.get_mut(id);
         group.park(dead_letter);
         let reason = group.settings().dead_letter_cancel_reason;
-        if let (Some(reason), Some(event)) = (reason, event.view()) {
+        if let (Some(reason), Some(event)) = (reason, event.event()) {
             self.cancel_for_dead_letter(&event, reason);
         }
         Ok(Outcome::Parked { attempts })
@@ -276,7 +277,7 @@ impl Consumers<'_, '_> {
     }
 
     /// Cancels the reservation of an event, as a client would, if it is still held.
-    fn cancel_for_dead_letter(&mut self, event: &EventView, reason: u32) {
+    fn cancel_for_dead_letter(&mut self, event: &Event, reason: u32) {
         if event.kind != EventKind::Reserved || self.log.is_paused() {
             return;
         }

@@ -3,7 +3,7 @@
 //! To a consumer that does not, their events look like a return and a further sale, so it would
 //! refund and ship twice. The ledger therefore makes none until each group has accepted them.
 
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::replacement::AcceptReplacementsItem;
 
 use super::ConsumerGroups;
@@ -16,7 +16,7 @@ impl ConsumerGroups {
     /// The id of the first group that could mistake the events of an exchange or a transfer.
     pub(crate) fn first_without_consent(&self) -> Option<u32> {
         let kinds =
-            [EventType::Returned, EventType::Restocked, EventType::Reserved, EventType::Confirmed];
+            [EventKind::Returned, EventKind::Restocked, EventKind::Reserved, EventKind::Confirmed];
         let mistakable = kinds.iter().fold(0, |bits, kind| bits | kind.bit());
         let mut readers = self.iter().filter(|it| it.settings().selected_kinds() & mistakable != 0);
         readers.find(|group| !group.accepts_replacements).map(|group| group.id())

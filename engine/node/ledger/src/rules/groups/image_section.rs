@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use rkyv::{Archive, Deserialize, Serialize};
-use sluice_protocol::event::{EVENT_LEN, EventRecord, EventType};
+use sluice_protocol::event::{EVENT_LEN, EventKind, EventRecord};
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::limits::{GROUP_MEMBERS_MAX, GROUP_NAME_MAX, GROUPS_MAX, RETRY_DELAY_MS_MAX};
 use sluice_protocol::text::{TextFields, TextList};
@@ -210,7 +210,7 @@ impl StoredGroup {
         let name = GroupName::from(self.name);
         let settings = GroupSettings::from(&self.settings);
         if !name.is_valid()
-            || settings_rules::first_out_of_range(&settings, EventType::all_bits()).is_some()
+            || settings_rules::first_out_of_range(&settings, EventKind::all_bits()).is_some()
             || (!self.settings.cancels_held && self.settings.cancel_reason != 0)
         {
             return Err(Damaged("a group's name or settings are out of range"));

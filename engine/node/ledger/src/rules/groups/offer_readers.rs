@@ -1,7 +1,7 @@
 //! The groups through which a shop learns of the offers to waiting carts.
 
 use sluice_protocol::ProductId;
-use sluice_protocol::event::{EventType, partition_of};
+use sluice_protocol::event::{EventKind, partition_of};
 
 use super::{ConsumerGroup, ConsumerGroups};
 
@@ -15,7 +15,7 @@ impl ConsumerGroups {
     /// A group with all kinds can be that of a sink, which ignores offers. So it counts only if no
     /// group names their kind.
     pub(crate) fn readers_of_offers(&self, product: ProductId) -> OfferReaders<'_> {
-        let names_kind = |it: &&ConsumerGroup| it.settings().kinds & EventType::Joined.bit() != 0;
+        let names_kind = |it: &&ConsumerGroup| it.settings().kinds & EventKind::Joined.bit() != 0;
         let all = self.iter().map(AsRef::as_ref).filter(|it| it.wants_product(product));
         let mut groups: Vec<_> = all.collect();
         let is_named = groups.iter().any(names_kind);

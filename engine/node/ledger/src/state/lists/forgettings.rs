@@ -1,7 +1,7 @@
 //! The last users who were forgotten. A consumer can send an event back with a nak afterwards, and
 //! a `Joined` has no record which would show that its texts must not be stored again.
 
-use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::event::{Event, EventKind};
 
 use super::table::{NotedForgetting, WaitLists};
 use crate::vocabulary::image_parts::{ArchivedRowSection, ImageError, damaged_if};
@@ -18,7 +18,7 @@ impl WaitLists {
     /// Whether this is a `Joined` whose user was forgotten since, or which is too old to know.
     pub(crate) fn may_be_forgotten(&self, event: &Event) -> bool {
         let mut later = self.forgettings.iter().filter(|it| event.sequence <= it.sequence);
-        event.kind == EventType::Joined
+        event.kind == EventKind::Joined
             && (later.clone().count() == NOTED_FORGETTINGS_MAX
                 || later.any(|it| it.user == event.user.0))
     }

@@ -32,7 +32,7 @@ rules! {
     single_use_tickets: 2,
     /// A product can forbid late confirms.
     late_confirm_setting: 2,
-    /// A consumer group can ask for each `EventType`.
+    /// A consumer group can ask for each `EventKind`.
     all_event_types: 2,
     /// A new product records that names exist, even if it has none.
     named_products: 2,

@@ -4,7 +4,7 @@ use sluice_ledger::command::{CommandBatch as Batch, RaiseLimitsCommand};
 use sluice_ledger::settings::{LIST_TURNS_PER_ENTRY, NOTED_FORGETTINGS_MAX};
 use sluice_protocol::cart::CartStamp::{Revision, SentUs};
 use sluice_protocol::cart::cart_order_id;
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::group::GroupSettings;
 use sluice_protocol::replacement::MoveHoldItem;
 use sluice_protocol::waiting::ListStep::{Offered, Withdrawn};
@@ -81,7 +81,7 @@ fn a_called_user_gets_no_unit_that_the_next_entry_must_offer() {
 #[test]
 fn a_nak_does_not_bring_back_the_texts_of_a_forgotten_user() {
     let mut shop = ListShop::new(&raffle_of(1));
-    let settings = GroupSettings { kinds: EventType::Joined.bit(), ..GroupSettings::default() };
+    let settings = GroupSettings { kinds: EventKind::Joined.bit(), ..GroupSettings::default() };
     shop.apply(vec![Batch::ConsumerGroups(vec![put_group("mails", &settings), join("mails", 5)])]);
     shop.send(&[wait(1, 1), release(1), wait(2, 1), release(2)]);
     shop.apply(vec![Batch::ForgetUser(vec![1])]);

@@ -3,7 +3,7 @@
 use sluice_ledger::command::{AckCommand, CommandBatch as Batch, ConsumerGroupCommand};
 use sluice_ledger::settings::UNREAD_OFFER_MS_MAX;
 use sluice_protocol::drops::{DropCalendar, NEVER, SteerAction};
-use sluice_protocol::event::EventType;
+use sluice_protocol::event::EventKind;
 use sluice_protocol::group::GroupSettings;
 use sluice_protocol::waiting::ListStep::Offered;
 
@@ -66,7 +66,7 @@ fn an_offer_has_its_whole_time_after_a_pause() {
 
 #[test]
 fn an_offer_has_its_whole_time_after_its_event_is_read() {
-    for kinds in [&[0][..], &[EventType::Joined.bit(), 0]] {
+    for kinds in [&[0][..], &[EventKind::Joined.bit(), 0]] {
         let shop = &mut drawn_raffle(kinds);
         read_all_but(shop, 1);
         assert_eq!(minutes_to_next_offer(shop, 30), None);
@@ -79,10 +79,10 @@ fn an_offer_has_its_whole_time_after_its_event_is_read() {
 
 #[test]
 fn an_offer_that_is_read_in_time_or_by_nobody_keeps_its_deadline() {
-    let shop = &mut drawn_raffle(&[EventType::Joined.bit()]);
+    let shop = &mut drawn_raffle(&[EventKind::Joined.bit()]);
     read_all_but(shop, 0);
     assert_eq!(minutes_to_next_offer(shop, 60), Some(ANSWER_MS / MINUTE));
-    let shop = &mut drawn_raffle(&[EventType::Confirmed.bit()]);
+    let shop = &mut drawn_raffle(&[EventKind::Confirmed.bit()]);
     assert_eq!(minutes_to_next_offer(shop, 60), Some(ANSWER_MS / MINUTE));
 }
 

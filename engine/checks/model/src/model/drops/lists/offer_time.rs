@@ -1,7 +1,7 @@
 //! Extends the offers that nobody can answer.
 
 use sluice_ledger::settings::{OFFER_CHECK_MS, UNREAD_OFFER_MS_MAX};
-use sluice_protocol::event::{EventType, partition_of};
+use sluice_protocol::event::{EventKind, partition_of};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 
 use crate::model::applier::ModelApplier;
@@ -60,7 +60,7 @@ impl ModelApplier<'_> {
     fn is_unread(&self, product: u64, sequence: u64) -> bool {
         let all = self.state.groups.values().filter(|group| group.wants_product(product.into()));
         let (named, others): (Vec<_>, Vec<_>) =
-            all.partition(|group| group.settings.kinds & EventType::Joined.bit() != 0);
+            all.partition(|group| group.settings.kinds & EventKind::Joined.bit() != 0);
         let general = others.iter().filter(|it| named.is_empty() && it.settings.kinds == 0);
         named.iter().chain(general).any(|group| {
             let mut acked = group.pool.iter().flat_map(|pool| &pool.acked);

@@ -12,8 +12,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use sluice_core::replica::disk::{HardState, LogEntry, LogStep};
-
-use super::{AppendResult, LogStore, RecoveredLog, StoreError};
+use sluice_storage::wal::{AppendResult, LogStore, RecoveredLog, StoreError};
 
 /// The stored data. It survives when the store is dropped.
 #[derive(Clone, Debug, Default)]
