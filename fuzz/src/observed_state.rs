@@ -279,7 +279,9 @@ impl ObservedState {
                     .or_insert(ProductUnits { unlimited, ..ProductUnits::default() });
             }
             LedgerChange::Retired => assert_eq!(self.units(product).held, 0),
-            LedgerChange::Sealed => assert!(self.products.contains_key(&product)),
+            LedgerChange::Sealed | LedgerChange::Forgotten { .. } => {
+                assert!(self.products.contains_key(&product));
+            }
             LedgerChange::Joined { .. } => {
                 assert!(self.products.contains_key(&product));
                 assert_eq!(event.id.0, 0, "a join names no order");

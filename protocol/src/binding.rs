@@ -57,6 +57,12 @@ layouts! {
     }
 }
 
+/// The start of the label of an order table in PostgreSQL. Stored bindings depend on it.
+pub const POSTGRES_LABEL: &str = "PostgreSQL table";
+
+/// The same in MySQL.
+pub const MYSQL_LABEL: &str = "MySQL table";
+
 impl Default for DestinationRecord {
     fn default() -> Self {
         Self::new_zeroed()

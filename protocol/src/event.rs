@@ -22,6 +22,10 @@ pub const EVENT_LEN: usize = size_of::<EventRecord>();
 /// partition belongs to one member at a time.
 pub const PARTITIONS: u32 = u64::BITS;
 
+/// In the `detail` of a `TermsChanged`, it marks a forgetting. The lower bits have a group's id.
+#[doc(hidden)]
+pub const FORGETTING_BIT: u64 = 1 << 32;
+
 byte_enum! {
     /// What an event reports. The arrows show how the state of the units changes.
     #[non_exhaustive]
@@ -161,6 +165,13 @@ impl Event {
         (self.kind == EventKind::Counted).then_some((self.detail, self.user.0))
     }
 
+    /// For a forgetting: the id of the newest consumer group at that time. Each group that gets
+    /// the names of users gets this event, whatever its kinds are.
+    pub fn last_told_group(&self) -> Option<u32> {
+        let is_marked = self.kind == EventKind::TermsChanged && self.detail & FORGETTING_BIT != 0;
+        is_marked.then_some(self.detail as u32)
+    }
+
     /// For a return: what happens to its units.
     pub fn returned(&self) -> Option<ReturnedUnits> {
         (self.kind == EventKind::Returned).then(|| ReturnedUnits::from_detail(self.detail))
@@ -203,7 +214,8 @@ layouts! {
         /// the line. `Counted`: its moment. `Returned`: bit 0 = written off, bit 1 = keeps the
         /// limit, bit 3 = the folded order had a purchase record, bits 16 to 31 = the line of the
         /// order, or 0 if it is folded. With neither, the return is unverified. `Returned` and
-        /// `Confirmed`: bit 4 = part of an exchange, bit 5 = part of a transfer. Otherwise 0.
+        /// `Confirmed`: bit 4 = part of an exchange, bit 5 = part of a transfer. `TermsChanged`:
+        /// bit 32 = a customer is forgotten, and below it the id of the newest group. Otherwise 0.
         detail: U64,
         /// The [`EventKind`].
         kind: u8,
@@ -279,6 +291,12 @@ impl EventRecord {
     #[inline]
     pub fn kind_bit(&self) -> u32 {
         EventKind::from_byte(self.kind).map_or(0, EventKind::bit)
+    }
+
+    /// Returns whether this event says that a customer is forgotten.
+    #[inline]
+    pub fn is_forgetting(&self) -> bool {
+        self.kind == EventKind::TermsChanged as u8 && self.detail.get() & FORGETTING_BIT != 0
     }
 
     /// Returns whether this event is a redriven dead letter.

@@ -10,7 +10,7 @@ use std::mem::offset_of;
 use zerocopy::little_endian::{U32, U64};
 
 use crate::error::DecodeError;
-use crate::event::EventKind;
+use crate::event::{EventKind, EventRecord};
 use crate::ids::ProductId;
 use crate::limits::{GROUP_NAME_MAX, GROUP_PRODUCTS_MAX};
 use crate::request::RequestItem;
@@ -63,6 +63,26 @@ impl GroupSettings {
             kinds if kinds & EventKind::TermsChanged.bit() == 0 => kinds,
             kinds => kinds | EventKind::later_bits(),
         }
+    }
+
+    /// Whether the group receives the event. A forgetting reaches each group that gets users.
+    #[inline]
+    pub fn selects(&self, event: &EventRecord) -> bool {
+        let has_kind = self.selected_kinds() & event.kind_bit() != 0;
+        (has_kind || (event.is_forgetting() && self.gets_users()))
+            && self.selects_product(event.product())
+    }
+
+    /// Whether the group reads the events of this product. Without any, it reads all.
+    #[inline]
+    pub fn selects_product(&self, product: ProductId) -> bool {
+        self.products.contains(&product) || self.products.iter().all(|it| it.0 == 0)
+    }
+
+    /// Whether one of its kinds names users.
+    pub fn gets_users(&self) -> bool {
+        let kinds = self.selected_kinds();
+        EventKind::ALL.iter().any(|kind| kind.has_user() && kinds & kind.bit() != 0)
     }
 }
 

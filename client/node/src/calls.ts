@@ -56,7 +56,7 @@ export interface TransferOptions extends CallOptions {
   items?: readonly Item[] | undefined;
   /** The giver. The transfer fails if the order belongs to somebody else. */
   user?: Name | undefined;
-  /** Whether the units still count towards the limits of the giver. */
+  /** Whether the units still count towards the limits of the giver. Default: true. */
   keepLimit?: boolean | undefined;
 }
 
@@ -126,17 +126,31 @@ export interface WriteOffOptions extends CallOptions {
 export interface SetCountOptions extends CallOptions {
   /** Your own id. Default: a new one. */
   id?: string | undefined;
-  /** When the units were counted. Later sales are subtracted. Default: now. */
+  /**
+   * When the units were counted, or 0 for now. Later sales are subtracted. A product with sales
+   * needs it.
+   */
   takenMs?: number | undefined;
   /** How many of the counted units were sold, but not shipped. They do not become free. */
   unshipped?: number | undefined;
+  /** The units that it may write off, if they are a large part of the stock. */
+  acceptedLoss?: number | bigint | undefined;
+  /** The codes of the doubts that you accept, with commas between them. */
+  accept?: string | undefined;
 }
 
 export interface PreviewCountOptions extends CallOptions {
-  /** When the units were counted. Later sales are subtracted. Default: now. */
+  /**
+   * When the units were counted, or 0 for now. Later sales are subtracted. A product with sales
+   * needs it.
+   */
   takenMs?: number | undefined;
   /** How many of the counted units were sold, but not shipped. They do not become free. */
   unshipped?: number | undefined;
+  /** The units that it may write off, if they are a large part of the stock. */
+  acceptedLoss?: number | bigint | undefined;
+  /** The codes of the doubts that you accept, with commas between them. */
+  accept?: string | undefined;
 }
 
 export interface ReuseNameOptions extends CallOptions {
@@ -185,6 +199,8 @@ export interface ApplyDropOptions extends CallOptions {
   dryRun?: boolean | undefined;
   /** The units that the plan may write off, if it has a `large_loss`. */
   acceptedLoss?: number | bigint | undefined;
+  /** The codes of the doubts that you accept, with commas between them. */
+  accept?: string | undefined;
   /** Let the file undo the settings that staff have changed. */
   overwrite?: boolean | undefined;
   /** Remove the products, the waiting room and the waiting list that the file lacks. */

@@ -55,10 +55,12 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     product_count: BigInt, units: BigInt,
   },
   PlanRemark: {},
+  PlanDoubt: {},
   PlanProblem: {},
   DropPlan: {
     large_loss: BigInt, effects: "PlanEffect", changes: "PlanRemark", differences: "PlanRemark",
-    notes: "PlanRemark", warnings: "PlanRemark", obstacles: "PlanRemark", problems: "PlanProblem",
+    notes: "PlanRemark", warnings: "PlanRemark", obstacles: "PlanRemark", doubts: "PlanDoubt",
+    problems: "PlanProblem",
   },
   Rate: {},
   SaleKey: {},

@@ -101,6 +101,9 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
     const reason = event.refund as Result.RefundReason;
     return withToJson<Result.ShopEvent>({ kind: "refund_due", sequence, reference: reference!, payment: payment!, reason });
   }
+  if (event.forgottenUser !== undefined) {
+    return withToJson<Result.ShopEvent>({ kind: "customer_forgotten", sequence, user: event.forgottenUser });
+  }
   if (event.cart !== undefined) return listEvent(event, event.cart);
   if (event.kind !== "confirmed" && event.kind !== "returned") return undefined;
   if (event.drawn || event.trial || event.partOf === "transfer") return undefined;

@@ -258,4 +258,11 @@ export interface CartLost extends ListEvent {
   readonly reason: "withdrawn" | "lost" | "called_off" | "banned" | "limit_reached" | "forgotten";
 }
 
-export type ShopEvent = ItemSold | ItemReturned | RefundDue | CartOffered | CartLost;
+/** Staff have erased a customer. Erase what you have stored under this user too. */
+export interface CustomerForgotten {
+  readonly kind: "customer_forgotten";
+  readonly sequence: bigint;
+  readonly user: string;
+}
+
+export type ShopEvent = ItemSold | ItemReturned | RefundDue | CartOffered | CartLost | CustomerForgotten;

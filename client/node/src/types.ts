@@ -399,6 +399,14 @@ export interface PlanRemark {
   readonly text: string;
 }
 
+/** A reason to think that the file of a drop has a mistake. */
+export interface PlanDoubt {
+  /** Its kind, such as `undated` or `loss`. */
+  readonly code: string;
+  /** What may be wrong, and what answers it. */
+  readonly text: string;
+}
+
 /** An error or a hint of the check of a drop. */
 export interface PlanProblem {
   /** Its name for programs. */
@@ -433,6 +441,8 @@ export interface DropPlan {
   readonly warnings: readonly PlanRemark[];
   /** With any of these, it cannot be applied. */
   readonly obstacles: readonly PlanRemark[];
+  /** Why it may be a mistake. It is not applied until each of these is answered. */
+  readonly doubts: readonly PlanDoubt[];
   /** What the check finds afterwards. */
   readonly problems: readonly PlanProblem[];
 }

@@ -174,7 +174,7 @@ test("only an item that asks gets the deal", async () => {
 });
 
 test("a waiting cart gets an offer or a loss", async () => {
-  const one = await drop("boot", 'waiting_list = { answer_time = "1h", size = 2 }');
+  const one = await drop("boot", 'waiting_list = { answer_time = "1h", size = 2 }\ngroups.offers.kinds = ["joined"]');
   await client.createGroup("lists", { kinds: ["joined"] });
   const enter = (cart = "", user = "") => shop.hold(cart, user, one, { note: "gift", wait: true });
   await expect("held", shop.hold("boot-a", "ada", [...one, ...one]));

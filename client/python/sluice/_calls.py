@@ -176,7 +176,8 @@ class Calls[Result](ABC):
         :param id: Your own id. Default: a new one.
         :param items: What the new owner gets. Default: all units that are left.
         :param user: The giver. The transfer fails if the order belongs to somebody else.
-        :param keep_limit: Whether the units still count towards the limits of the giver.
+        :param keep_limit: Whether the units still count towards the limits of the giver. Default:
+        true.
         """
         fields: Fields = {
             "order": order, "to": to, "id": id, "items": items, "user": user,
@@ -338,6 +339,8 @@ class Calls[Result](ABC):
         id: str | None = None,
         taken_ms: int | None = None,
         unshipped: int | None = None,
+        accepted_loss: int | None = None,
+        accept: str | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
@@ -346,13 +349,17 @@ class Calls[Result](ABC):
         :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
         :param units: The counted units, including the held ones.
         :param id: Your own id. Default: a new one.
-        :param taken_ms: When the units were counted. Later sales are subtracted. Default: now.
+        :param taken_ms: When the units were counted, or 0 for now. Later sales are subtracted. A
+        product with sales needs it.
         :param unshipped: How many of the counted units were sold, but not shipped. They do not
         become free.
+        :param accepted_loss: The units that it may write off, if they are a large part of the
+        stock.
+        :param accept: The codes of the doubts that you accept, with commas between them.
         """
         fields: Fields = {
             "product": product, "units": units, "id": id, "taken_ms": taken_ms,
-            "unshipped": unshipped,
+            "unshipped": unshipped, "accepted_loss": accepted_loss, "accept": accept,
         }
         return self._call(routes.SET_COUNT, fields, timeout, traceparent)
 
@@ -363,6 +370,8 @@ class Calls[Result](ABC):
         *,
         taken_ms: int | None = None,
         unshipped: int | None = None,
+        accepted_loss: int | None = None,
+        accept: str | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
@@ -370,12 +379,17 @@ class Calls[Result](ABC):
 
         :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
         :param units: The counted units, including the held ones.
-        :param taken_ms: When the units were counted. Later sales are subtracted. Default: now.
+        :param taken_ms: When the units were counted, or 0 for now. Later sales are subtracted. A
+        product with sales needs it.
         :param unshipped: How many of the counted units were sold, but not shipped. They do not
         become free.
+        :param accepted_loss: The units that it may write off, if they are a large part of the
+        stock.
+        :param accept: The codes of the doubts that you accept, with commas between them.
         """
         fields: Fields = {
             "product": product, "units": units, "taken_ms": taken_ms, "unshipped": unshipped,
+            "accepted_loss": accepted_loss, "accept": accept,
         }
         return self._call(routes.PREVIEW_COUNT, fields, timeout, traceparent)
 

@@ -253,6 +253,7 @@ class Reads(ABC):
         sheet_base64: str | None = None,
         dry_run: bool | None = None,
         accepted_loss: int | None = None,
+        accept: str | None = None,
         overwrite: bool | None = None,
         prune: bool | None = None,
         change_stock: bool | None = None,
@@ -266,6 +267,7 @@ class Reads(ABC):
         :param sheet_base64: Its stock file, of up to 16 MiB, in base64.
         :param dry_run: Only return the plan.
         :param accepted_loss: The units that the plan may write off, if it has a `large_loss`.
+        :param accept: The codes of the doubts that you accept, with commas between them.
         :param overwrite: Let the file undo the settings that staff have changed.
         :param prune: Remove the products, the waiting room and the waiting list that the file
         lacks.
@@ -275,8 +277,8 @@ class Reads(ABC):
         """
         fields: Fields = {
             "file": file, "sheet_base64": sheet_base64, "dry_run": dry_run,
-            "accepted_loss": accepted_loss, "overwrite": overwrite, "prune": prune,
-            "change_stock": change_stock, "reopen": reopen,
+            "accepted_loss": accepted_loss, "accept": accept, "overwrite": overwrite,
+            "prune": prune, "change_stock": change_stock, "reopen": reopen,
         }
         reply = self._read(routes.APPLY_DROP, fields, timeout, traceparent)
         return reply.record(DropPlan)

@@ -205,6 +205,8 @@ def event_handler(handler: Callable[[shop.ShopEvent], object]) -> Callable[[Even
 def _shop_event(event: Event) -> shop.ShopEvent | None:
     if event.refund and event.reference and event.payment:
         return shop.RefundDue(event.sequence, event.reference, event.payment, event.refund)
+    if event.forgotten_user:
+        return shop.CustomerForgotten(event.sequence, event.forgotten_user)
     if event.cart:
         return _list_event(event, event.cart)
     if event.kind not in ("confirmed", "returned"):

@@ -438,6 +438,16 @@ class PlanRemark(Record):
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
+class PlanDoubt(Record):
+    """A reason to think that the file of a drop has a mistake."""
+
+    code: str = ""
+    """Its kind, such as `undated` or `loss`."""
+    text: str = ""
+    """What may be wrong, and what answers it."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
 class PlanProblem(Record):
     """An error or a hint of the check of a drop."""
 
@@ -475,6 +485,8 @@ class DropPlan(Record):
     """What a person should agree to first."""
     obstacles: tuple[PlanRemark, ...] = ()
     """With any of these, it cannot be applied."""
+    doubts: tuple[PlanDoubt, ...] = ()
+    """Why it may be a mistake. It is not applied until each of these is answered."""
     problems: tuple[PlanProblem, ...] = ()
     """What the check finds afterwards."""
 

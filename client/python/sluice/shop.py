@@ -323,5 +323,13 @@ class CartLost(_ListEvent):
     slot_ms: int | None = None
 
 
-ShopEvent = ItemSold | ItemReturned | RefundDue | CartOffered | CartLost
+@dataclass(slots=True)
+class CustomerForgotten:
+    """Staff have erased a customer. Erase what you have stored under this user too."""
+
+    sequence: int
+    user: str
+
+
+ShopEvent = ItemSold | ItemReturned | RefundDue | CartOffered | CartLost | CustomerForgotten
 """What the handler of `consume` gets."""

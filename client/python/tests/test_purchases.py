@@ -198,7 +198,8 @@ def test_a_waiting_cart_gets_an_offer_or_a_loss(shop, sluice_server, drop):
 
     sluice_server.apply(drop, start=True)
     assert enter("B", "bob").reason == "no_list"
-    drop.write_text(DROP + '[waiting_list]\nanswer_time = "1h"\nsize = 2')
+    offers = '[groups.offers]\nkinds = ["joined"]'
+    drop.write_text(f'{DROP}[waiting_list]\nanswer_time = "1h"\nsize = 2\n{offers}')
     sluice_server.apply(drop)
     assert shop.offer("SHOE").deal.waiting_list
     assert shop.hold("A", "ada", {"SHOE": 2})

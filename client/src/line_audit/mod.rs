@@ -2,7 +2,8 @@
 //!
 //! 1. Get the public state of the line as [`LineEvidence`].
 //! 2. Create a [`LineAudit`], and push each user of the early list in the order of the list. The
-//!    list is in the `Joined` events of the line.
+//!    list is in the `Joined` events of the line. It shows who has joined, so a buyer checks
+//!    [without it](LineAudit::without_list).
 //! 3. Call [`LineAudit::finish`] with the [`VerifierKnowledge`] that you have without the server.
 //!
 //! The audit needs no server. It keeps 8 bytes for each join. Deliberately not here: the signature
@@ -113,8 +114,10 @@ pub struct LineAuditReport {
     /// All reasons why the order is not proven, contradictions first.
     pub findings: Vec<LineFinding>,
     /// The exact place. The first is 1. Each early user counts once, and late places follow. `None`
-    /// before the draw, after a contradiction, or if the subject is not in this line.
+    /// before the draw, without the list, after a contradiction, or if the subject is not in this line.
     pub rank: Option<u64>,
+    /// The place that the position makes likely, if the audit has no list.
+    pub likely_rank: Option<u64>,
     /// The position from which `rank` follows.
     pub position: Option<u64>,
     /// The number of different users in the list.
@@ -136,7 +139,8 @@ pub struct LineAudit {
     subject: AuditSubject,
     /// The draw, and the position of the subject in it.
     draw: Option<(Draw, u64)>,
-    list: EarlyListHasher,
+    /// `None` if the audit has no list.
+    list: Option<EarlyListHasher>,
     /// Whether the list has the join of the subject.
     is_listed: bool,
     /// The users of the joins before the subject, and those of all other joins.
@@ -160,18 +164,26 @@ impl LineAudit {
             evidence,
             subject,
             draw,
-            list: EarlyListHasher::default(),
+            list: Some(EarlyListHasher::default()),
             is_listed: false,
             ahead: Vec::new(),
             others: Vec::new(),
         }
     }
 
+    /// Checks all but the list. A position depends only on the user and on the draw, so this still
+    /// proves that it was random. It cannot say who has joined, or count those ahead.
+    #[must_use]
+    pub fn without_list(self) -> Self {
+        Self { list: None, ..self }
+    }
+
     /// Adds the next join of the early list.
     pub fn push(&mut self, user: UserId) {
-        self.list.push(user);
+        let list = self.list.get_or_insert_default();
+        list.push(user);
         let (subject, is_own_number) = match self.subject {
-            AuditSubject::Place(place) => (place.user, place.number == self.list.joins),
+            AuditSubject::Place(place) => (place.user, place.number == list.joins),
             AuditSubject::User(user) => (user, true),
         };
         self.is_listed |= user == subject && is_own_number;
@@ -208,7 +220,10 @@ impl LineAudit {
         };
         LineAuditReport {
             findings,
-            rank: position.map(|_| rank),
+            rank: position.and(self.list.as_ref()).map(|_| rank),
+            likely_rank: position
+                .filter(|_| self.list.is_none())
+                .map(|it| order::places_between(0, it, evidence.early_joins) + 1),
             position,
             early_users: ahead + others,
         }
@@ -217,9 +232,10 @@ impl LineAudit {
     fn check_hashes(&self) -> Vec<LineFinding> {
         let LineEvidence { commitment, root, ordering_key, .. } = self.evidence;
         let is_wrong_key = ordering_key.is_some_and(|key| order::commitment(&key.0) != commitment);
+        let is_other_list = self.list.as_ref().is_some_and(|list| !list.matches(&self.evidence));
         select([
             (is_wrong_key, LineFinding::WrongKey),
-            (root.is_some() && !self.list.matches(&self.evidence), LineFinding::WrongList),
+            (root.is_some() && is_other_list, LineFinding::WrongList),
             (self.draw.is_none(), LineFinding::NotDrawn),
         ])
     }
@@ -234,7 +250,7 @@ impl LineAudit {
             AuditSubject::Place(place) if place.is_late => {
                 (place.joined_ms < listed_ms).then_some(LineFinding::JoinNotListed)
             }
-            _ if self.is_listed => None,
+            _ if self.is_listed || self.list.is_none() => None,
             AuditSubject::Place(_) => Some(LineFinding::JoinNotListed),
             AuditSubject::User(_) => Some(LineFinding::UserNotListed),
         }
@@ -267,7 +283,8 @@ fn check_beacon(evidence: &LineEvidence, known: &VerifierKnowledge) -> Vec<LineF
 }
 
 fn check_saved(evidence: &LineEvidence, saved: &LineEvidence) -> Option<LineFinding> {
-    let fixed_by_root = |state: &LineEvidence| (state.root, state.listed_ms, state.beacon);
+    let fixed_by_root =
+        |state: &LineEvidence| (state.root, state.early_joins, state.listed_ms, state.beacon);
     let fixed_by_draw = |state: &LineEvidence| (state.ordering_key, state.beacon_value);
     let are_drawn = saved.ordering_key.is_some() && evidence.ordering_key.is_some();
     if (saved.line_id, saved.commitment) != (evidence.line_id, evidence.commitment)

@@ -46,9 +46,10 @@ impl Replacement {
         Self { new_items: new_items.collect(), ..Self::of(Some(order.into())) }
     }
 
-    /// Creates a transfer with a new id: another user gets the units.
+    /// Creates a transfer with a new id: another user gets the units. They still count towards the
+    /// limits of the giver, unless [`Self::keep_limit`] frees them.
     pub fn transfer(order: impl Into<ReservationKey>, to: impl Into<UserKey>) -> Self {
-        Self { recipient: Some(to.into()), ..Self::of(Some(order.into())) }
+        Self { recipient: Some(to.into()), keeps_limit: true, ..Self::of(Some(order.into())) }
     }
 
     /// Creates an order [by staff](Self::by_staff) with a new id. Nothing comes back, so it needs

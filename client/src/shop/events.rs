@@ -44,6 +44,14 @@ pub enum ShopEvent {
         /// Why.
         reason: ListStep,
     },
+    /// Staff have erased a customer. Erase what you have stored under this user too.
+    #[non_exhaustive]
+    CustomerForgotten {
+        /// An event can come twice, and then has the same sequence.
+        sequence: u64,
+        /// The customer.
+        user: UserKey,
+    },
 }
 
 /// A cart whose wait has ended.
@@ -140,6 +148,9 @@ impl Shop {
 
 impl ShopEvent {
     fn new(event: &Event, texts: &Texts) -> Option<Self> {
+        if let Some(user) = event.forgotten_user(texts) {
+            return Some(Self::CustomerForgotten { sequence: event.sequence, user });
+        }
         match event.kind {
             EventKind::Confirmed => OrderMovement::new(event, texts).map(Self::ItemSold),
             EventKind::Returned => OrderMovement::new(event, texts).map(Self::ItemReturned),

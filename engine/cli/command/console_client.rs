@@ -40,7 +40,7 @@ pub(crate) struct ConsoleClient<'a> {
 
 impl ConsoleArgs {
     pub(crate) fn connect(&self) -> Result<ConsoleClient<'_>, CommandError> {
-        let node = OpsClient::choose(&self.ops, self.remote.credentials(), self.remote.deadline())?;
+        let node = OpsClient::of_cluster(&self.ops, &self.remote)?;
         Ok(ConsoleClient { node, zone: &self.time_zone })
     }
 }

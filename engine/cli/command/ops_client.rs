@@ -14,6 +14,7 @@ use sluice_server::tls_mismatch::TlsMismatch;
 use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
 use super::input::arguments::OpsAddress;
 use super::output::{CommandError, Exit};
+use super::server_client::ServerArgs;
 
 const HTTP_OK: u16 = 200;
 const HTTP_UNAVAILABLE: u16 = 503;
@@ -69,6 +70,27 @@ impl<'a> OpsClient<'a> {
             }
         }
         Self::new(answering.unwrap_or(&addresses[0]), credentials, timeout)
+    }
+
+    /// Like [`Self::choose`], for a command that asks only the ops port. It must not answer for
+    /// another cluster than the one that `--server` names.
+    pub(super) fn of_cluster(
+        addresses: &'a [OpsAddress],
+        remote: &ServerArgs,
+    ) -> Result<Self, CommandError> {
+        let node = Self::choose(addresses, remote.credentials(), remote.deadline())?;
+        let Some(named) = remote.named_cluster()? else { return Ok(node) };
+        let body = node.get("/cluster")?.take(ERROR_BODY_BYTES_MAX);
+        let reply: Json = serde_json::from_reader(body).map_err(|error| node.unavailable(error))?;
+        if reply["cluster"] == named {
+            return Ok(node);
+        }
+        let message = format!(
+            "the ops port at {} does not belong to the cluster of --server. Name one of its own \
+             with --ops",
+            node.address
+        );
+        Err(CommandError::new(Exit::Usage, "clusters", message))
     }
 
     /// Requests a page that the node can send at once.

@@ -18,6 +18,8 @@ use super::output::{CommandError, CommandOutput, Exit, printer};
 /// Error code for requests that may or may not have been executed.
 const UNRESOLVED: &str = "unresolved";
 
+const DEFAULT_SERVER: &str = "127.0.0.1:7400";
+
 const CLIENT_NAME: &str = concat!("sluice-cli ", env!("CARGO_PKG_VERSION"));
 
 /// The server to connect to, and the output format.
@@ -29,7 +31,7 @@ pub(super) struct ServerArgs {
         value_name = "HOST:PORT,…",
         env = "SLUICE_SERVER",
         hide_env_values = true,
-        default_value = "127.0.0.1:7400"
+        default_value = DEFAULT_SERVER
     )]
     server: String,
     /// Give up if there is no answer within this time, at most 60s
@@ -105,6 +107,16 @@ impl ServerArgs {
     /// Returns whether the output is JSON.
     pub(super) fn is_json(&self) -> bool {
         self.json
+    }
+
+    /// The id of the cluster, if a flag or the environment names other servers than the default.
+    pub(super) fn named_cluster(&self) -> Result<Option<String>, CommandError> {
+        if self.server == DEFAULT_SERVER {
+            return Ok(None);
+        }
+        self.connect_and_run(async |client| {
+            Ok(Some(client.cluster_id().ok_or(Error::Unanswered)?.to_string()))
+        })
     }
 
     /// Returns the token and the TLS settings.

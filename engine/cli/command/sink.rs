@@ -17,6 +17,7 @@ use sluice_connector_base::unless_stopped;
 use sluice_postgres::orders::{OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::tokio_postgres::error::SqlState;
 use sluice_postgres::{GROUP_DEFAULT, PostgresSinkError, SchemaError};
+use sluice_protocol::binding::{MYSQL_LABEL, POSTGRES_LABEL};
 use sluice_server::metrics::services::ServiceKind;
 use sluice_sink::database::SinkDatabase;
 use sluice_sink::failure::within;
@@ -32,10 +33,6 @@ use super::input::file::usage_error;
 use super::output::{CommandError, Exit, printable};
 use super::repair::database::{self, orders_table, postgres_targets, shard_groups, sink_tables};
 use super::repair::printed_commands::PrintedCommands;
-
-/// How the destination of a sink's group begins. Stored bindings depend on these texts.
-pub(super) const POSTGRES_LABEL: &str = "PostgreSQL table";
-pub(super) const MYSQL_LABEL: &str = "MySQL table";
 
 /// Maintain a table of orders in PostgreSQL, with one row for each item.
 #[derive(Debug, Args)]

@@ -6,6 +6,8 @@ import { button, choose, figure, reads, sees } from "../../tests/browser/visitor
 import { waitUntil } from "../../tests/browser/programs.mjs";
 import { LIMIT, SECRET, file, inShop, inspect, startSite } from "./site.mjs";
 
+const OFFERS = '[groups.offers]\nkinds = ["joined"]';
+
 const OPENS = `opens = "2037-01-15T19:00Z"`;
 
 function startDrop(test, { top = OPENS, room = "", each = "stock = 5" }, flagsFor) {
@@ -142,7 +144,7 @@ it("says so if there is no way past the lots", LIMIT, async (test) => {
 });
 
 it("leads to the shop's form for the waiting list when no unit is free", LIMIT, async (test) => {
-  const room = `turn = "10m"\n[waiting_list]\nanswer_time = "1h"\nform = "/waitlist?a=1&b=2"`;
+  const room = `turn = "10m"\n[waiting_list]\nanswer_time = "1h"\nform = "/waitlist?a=1&b=2"\n${OFFERS}`;
   const { sluice, visit } = await startDrop(test, { room, each: "stock = 1" });
   await sluice("drop start drop --yes");
   const reference = await hold(sluice, await visit("/checkout"), "cart", "SNK-42 SNK-43");
@@ -180,7 +182,7 @@ it("takes the sizes and the quantity from the drop, and tells in the room that a
 });
 
 it("says that the raffle comes first, and leads to its form", LIMIT, async (test) => {
-  const room = `[waiting_list]\nraffle_opens = "3d"\nanswer_time = "1h"\nform = "/enter"`;
+  const room = `[waiting_list]\nraffle_opens = "3d"\nanswer_time = "1h"\nform = "/enter"\n${OFFERS}`;
   const { sluice, visit } = await startDrop(test, { top: "", room });
   await sluice("drop postpone drop --until +30m --yes");
   const page = await visit("/checkout");

@@ -92,6 +92,7 @@ impl SaleArgs {
         }));
         lines.extend(match self.raffle {
             true => vec![
+                "groups.offers.kinds = ['joined']".to_owned(),
                 "[waiting_list]".to_owned(),
                 format!("raffle_opens = '{}s'", self.opens_in.as_secs().saturating_add(60)),
                 format!("answer_time = '{hold}'"),

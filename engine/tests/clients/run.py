@@ -22,6 +22,7 @@ import traceback
 from collections.abc import Callable
 from contextlib import closing, nullcontext
 from pathlib import Path
+from uuid import uuid4
 
 import mutants
 import servers
@@ -92,7 +93,7 @@ async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
         assert len(source.read_text().splitlines()) <= 15, f"{source} is too long"
         page = ROOT / "docs/start/packages.md"
         assert source.read_text() in page.read_text(), f"{page} does not show {source}"
-        await node.command("product", "restock", "SNK-AIR-42", "1")
+        await node.command("product", "restock", "SNK-AIR-42", "1", "--id", str(uuid4()))
         runs = [
             (1, f"sold {language}-1#1"),
             (1, "This order is paid already."),

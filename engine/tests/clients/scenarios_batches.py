@@ -277,7 +277,7 @@ async def checkouts_without_the_proxy_outlast_the_leader(stage: Stage) -> None:
             await has_begun.acquire()
         await stage.crash_leader()
 
-    await stage.nodes[0].command("product", "restock", stage.name, "1000000")
+    await stage.nodes[0].command("product", "restock", stage.name, "1000000", "--delivery=DN-1")
     ways = [[it.http for it in stage.nodes], [await start_balancer(stage.nodes)]]
     has_begun = asyncio.Semaphore(0)
     crash = asyncio.create_task(crash_when_both_buy())

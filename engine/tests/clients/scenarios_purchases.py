@@ -110,7 +110,7 @@ async def send_late_copies(stage: Stage, count: int) -> None:
             products.{stage.name}-raffled.stock = 1
             waiting_list = {{ raffle_opens = "3d", answer_time = "1h" }}""")
         file.flush()
-        await stage.nodes[0].command("apply", file.name)
+        await stage.nodes[0].command("apply", file.name, "--accept=offers")
     other = await Driver(stage.driver.name, stage.driver.command).start()
     try:
         first, second = await stage.client(), Client(other, stage.name)

@@ -131,7 +131,7 @@ fn lose_sales(store: &OrderStore, stops_early: bool) {
     drill.assert_equal();
     assert_eq!(drill.store.sum(SOLD), 90);
     // The shop finds the lost orders among its payments, and enters them again.
-    drill.ok("product restock PHONE 10; buy c3 PHONE --user bob");
+    drill.ok("product restock PHONE 10 --id in-5; buy c3 PHONE --user bob");
     assert_eq!(drill.buy_phones(50..59), 9);
     drill.assert_equal();
     assert_eq!((drill.store.sum(SOLD), drill.units("PHONE")), (100, json!([0, 0, 100])));
@@ -143,7 +143,7 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
     run(async {
         sample_checkout::sell_and_return(&Client::connect(&drill.node.url).await.unwrap()).await;
     });
-    drill.ok("product count SHOE-42 4; product restock PHONE 5");
+    drill.ok("product count SHOE-42 4; product restock PHONE 5 --id in-6");
     assert_eq!(drill.buy_phones(0..5), 5);
     let products = ["SHOE-42", "SHOE-43", "SET", "9", "33", "PHONE"];
     let before = products.map(|product| drill.units(product));
@@ -161,7 +161,7 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
     drill.ok("product put 33 --unlimited; product draw SET 9=2");
     let raised = json!([{ "finding": "stock_raised", "of": "PHONE", "detail": "+3" }]);
     assert_eq!(drill.catch_up()["findings"], raised);
-    drill.ok("product restock PHONE 5; resume --accept-risk --accept-catalogue");
+    drill.ok("product restock PHONE 5 --id in-7; resume --accept-risk --accept-catalogue");
     assert_eq!(products.map(|product| drill.units(product)), before);
     let (_, paid) = drill.node.run_command("pay A-1");
     assert!(paid["outcome"] == "returned" && paid["repeated"] == true, "{paid}");

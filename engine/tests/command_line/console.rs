@@ -33,6 +33,7 @@ pub fn planned(shop: &TestShop, headers: Headers<'_>, mut edited: Value) -> Valu
     let (status, plan) = call_with(&shop.node.ops, headers, "plan", &edited);
     assert_eq!(status, 200, "{plan}");
     edited["planned"] = plan["planned"].clone();
+    edited["agreed"] = plan["doubts"].clone();
     edited
 }
 

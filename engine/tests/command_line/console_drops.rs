@@ -215,6 +215,10 @@ fn an_upload_counts_the_unsold_units_at_its_moment() {
     assert_eq!(free(&shop, "CAP"), 70);
 
     let mut reviewed = planned(&shop, &[], upload(80));
+    let mut unanswered = reviewed.clone();
+    assert_eq!(unanswered["agreed"][0]["code"], "undated");
+    unanswered["agreed"] = json!([]);
+    assert_eq!(crate::console::call_with(&shop.node.ops, &[], "save", &unanswered).0, 409);
     shop.buy("B CAP=5 --user bob");
     for _ in 0..2 {
         call(&shop, "save", &reviewed);
@@ -302,7 +306,7 @@ fn the_results_stay_after_the_end_a_return_and_a_delivery() {
         steer(&shop, name, "end");
         shop.run(&format!("sluice return {name}#1 {name}=1"));
     }
-    shop.run("sluice product restock stock 5 && sluice product write-off rest 2");
+    shop.run("sluice product restock stock 5 --id in-8 && sluice product write-off rest 2");
     let check = |shop: &TestShop| {
         for ((name, _, is_sold_out), before) in cases.iter().zip(&before) {
             assert!(before[0] == *is_sold_out && before[1].is_u64() == *is_sold_out, "{before}");

@@ -167,7 +167,7 @@ fn a_rehearsal_sells_what_earlier_drops_have_left_and_touches_nothing() {
     assert!(call(&shop, "rehearsal", &json!({ "sale": "a" }))["run"].is_null());
     let is_outdated = || call(&shop, "rehearsal", &json!({ "sale": "b" }))["is_outdated"].take();
     assert_eq!(is_outdated(), false);
-    shop.run("sluice product restock SHOE 500");
+    shop.run("sluice product restock SHOE 500 --id in-9");
     assert_eq!(is_outdated(), true);
 
     let shop = shop.restart_with(&["--memory-max", "380MiB"]);

@@ -101,7 +101,7 @@ fn units_whose_exchange_is_forgotten_are_not_called_returned() {
 
 #[test]
 fn the_refusal_of_a_key_is_named_and_the_answer_is_no_plain_yes() {
-    let limits = "key_limits = { card = { limit = 1, required = true }, address.limit = 1 }";
+    let limits = "key_limits = { card.limit = 1, address = { limit = 1, required = false } }";
     let shop = with_drop(TestShop::start(), &format!("{DROP}{limits}"));
     let stolen = "card:0000000a-00000000000000ff";
     shop.run(&format!(

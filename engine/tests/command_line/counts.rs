@@ -42,11 +42,12 @@ fn a_count_of_the_shelf_shows_that_it_frees_sold_units() {
     let shop = TestShop::start();
     shop.run(SOLD_FOUR);
     let figures = |json: Value| pick(&json, ["free_before", "free", "may_be_sold"]);
-    let count =
-        |flags: &str, word| shop.expect(&format!("sluice product count A 10 {flags}"), 0, word);
+    let count = |flags: &str, word| {
+        shop.expect(&format!("sluice product count A 10 --taken-at now {flags}"), 0, word)
+    };
     assert_eq!(figures(count("--dry-run", "dry_run")), json!([6, 10, 4]));
-    let text = one_line(&shop.run("sluice product count A 10 --dry-run"));
-    assert!(text.contains("free 6 units → 10 units") && text.contains("add --unshipped"), "{text}");
+    let text = one_line(&shop.run("sluice product count A 10 --taken-at now --dry-run"));
+    assert!(text.contains("free 6 units → 10 units"), "{text}");
     assert_eq!(free(&shop), 6);
 
     assert_eq!(figures(count("--unshipped 4 --id c-1", "done")), json!([6, 6, 0]));
@@ -114,11 +115,11 @@ fn the_redis_port_previews_a_count_and_takes_unshipped_units() {
     };
     let names = ["free_before", "free", "may_be_sold"];
     assert_eq!(call("PREVIEWCOUNT 10", &names), "6 10 4");
-    assert_eq!(call("COUNT c-1 11 UNSHIPPED 4", &names), "6 7 0");
+    assert_eq!(call("COUNT c-1 11 UNSHIPPED 4 TAKEN_MS 0", &names), "6 7 0");
 }
 
 #[test]
-fn a_file_that_is_imported_again_warns_before_sold_units_come_back() {
+fn a_file_that_is_imported_again_with_its_moment_brings_no_sold_units_back() {
     let shop = TestShop::start();
     let import = "XDG_STATE_HOME=$PWD/state sluice product import stock.csv";
     shop.run("printf 'sku,stock\\nA,10\\n' > stock.csv");
@@ -126,19 +127,10 @@ fn a_file_that_is_imported_again_warns_before_sold_units_come_back() {
     let exported_ms =
         run(async { next_moment(&Client::connect(&shop.node.url).await.unwrap()).await });
     shop.run("buy four A=4 --user 1");
-    let text = one_line(&shop.run(&format!("{import} --dry-run")));
-    assert!(
-        text.contains("sold already: A (6 → 10 free)") && text.contains("--taken-at"),
-        "{text}"
-    );
     for (flag, word) in [("--dry-run", "dry_run"), ("", "done")] {
         let advised = shop.expect(&format!("{import} --taken-at {exported_ms} {flag}"), 0, word);
         assert_eq!(pick(&advised, ["free", "may_be_sold", "changed_products"]), json!([6, 0, 0]));
     }
-    let text = one_line(&shop.run(&format!("{import} 2>&1")));
-    assert!(text.find("warning: Up to 4").unwrap() < text.find("starting the import").unwrap());
-    assert!(text.contains("sluice product write-off"), "{text}");
-    assert_eq!(shop.expect("sluice product write-off A 4", 0, "done")["free"], 6);
 
     shop.run("sluice product retire A");
     assert_eq!(

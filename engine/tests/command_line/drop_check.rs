@@ -22,7 +22,11 @@ const FILE_MISTAKES: &[(&str, &str, &str)] = &[
     ("needs_ticket = true\nuser_rate = '5/s'", "", "tickets_optional no_user_rate"),
     ("limit = 10", "limit = 10, opens_after = '3h'", "!never_open[42]"),
     (", limit = 10", "", "no_user_limit[42]"),
-    (", limit = 10 }", " }\nkey_limits.card.limit = 1", "no_user_limit[42]"),
+    (
+        ", limit = 10 }",
+        " }\nkey_limits.card = { limit = 1, required = false }",
+        "no_user_limit[42]",
+    ),
     (", limit = 10 }", " }\nkey_limits.card = { limit = 1, required = true }", ""),
     ("limit = 10", "limit = 10, hold = '10ms', late_confirms = false", "!hold_too_short[42]"),
     ("limit = 10", "limit = 10, hold = '1s'", "short_hold[42]"),
@@ -39,7 +43,7 @@ const FILE_MISTAKES: &[(&str, &str, &str)] = &[
 /// Each row has a mistake, the commands that correct it, and the problems in between.
 const OTHER_MISTAKES: &[(&str, &str, &str)] = &[
     ("drop key remove drop 1 --yes", "drop key add drop 1 --key-file 1.key", "!no_key"),
-    ("product write-off 42 10", "product restock 42 10", "!no_stock[42]"),
+    ("product write-off 42 10", "product restock 42 10 --id in-10", "!no_stock[42]"),
     ("drop pause drop", "drop resume drop", "!paused"),
     ("product open 42", "product close 42", "open_before_drop[42]"),
     (
@@ -48,7 +52,7 @@ const OTHER_MISTAKES: &[(&str, &str, &str)] = &[
         "no_consumer_group[42]",
     ),
     (
-        "group create orders --update --max-lag 1; product restock 42 1; product write-off 42 1",
+        "group create orders --update --max-lag 1; product restock 42 1 --id in-11; product write-off 42 1",
         "group seek orders --to end --yes; group create orders --update --max-lag 1000",
         "!group_lags[42]",
     ),
@@ -109,7 +113,7 @@ fn each_other_mistake_is_reported_until_it_is_corrected() {
     shop.run(&shop.hold_command(1, 1, "").replace(" 42 ", " 42=10 "));
     shop.pay("cart-1");
     assert_problems(&shop, "!nothing_to_buy sold_out[42]");
-    run_all(&shop, "product restock 42 1");
+    run_all(&shop, "product restock 42 1 --id in-12");
     assert_problems(&shop, "");
     run_all(&shop, "drop end drop");
     assert_problems(&shop, "!closed");

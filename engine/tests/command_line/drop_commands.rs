@@ -115,7 +115,7 @@ fn a_drop_tells_what_the_public_can_buy_and_when_a_limit_renews() {
     let product = shop.expect("sluice product show TEE", 0, "product");
     assert_eq!([&product["available"], &product["for_public"]], [5, 0]);
 
-    shop.run("sluice product restock TEE 5");
+    shop.run("sluice product restock TEE 5 --id in-13");
     let refused = shop.expect("sluice cart hold A TEE=2 --user ada", 1, "limit_reached");
     assert_eq!(refused["renews_ms"].as_u64().unwrap() % 86_400_000, 6 * 3_600_000);
 }

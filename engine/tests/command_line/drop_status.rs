@@ -17,7 +17,7 @@ const CHECKS: [&str; 7] = ["drop", "nodes", "accounts", "ledger", "sink", "door"
 
 pub fn apply(shop: &TestShop, name: &str, lines: &str) {
     shop.write("drop.toml", format!("drop = '{name}'\nopens = '2097-01-15T10:00Z'\n{lines}"));
-    shop.run("sluice apply drop.toml");
+    shop.run("sluice apply drop.toml --accept offers");
 }
 
 /// The drop, with flags that leave only one check.
@@ -74,7 +74,7 @@ fn a_raffle_is_ready_only_while_a_consumer_reads_its_offers() {
     };
     shop.run("sluice group create orders --pool --kind confirmed");
     add_worker("orders");
-    expect_status(&shop, &only("sink", "caps"), 1, &["offers_unread"]);
+    expect_status(&shop, &only("drop", "caps"), 1, &["offers_unread"]);
     shop.run("sluice group create winners --pool --kind joined");
     expect_status(&shop, &only("sink", "caps"), 1, &["sink_stopped"]);
     expect_status(&shop, &only("sink", "shoes"), 0, &[]);
@@ -112,15 +112,15 @@ fn the_ledger_must_have_records_and_memory_for_the_drop() {
 }
 
 #[test]
-fn apply_warns_before_a_drop_fills_the_memory_and_the_check_says_so_afterwards() {
+fn apply_refuses_a_drop_that_would_fill_the_memory() {
     let shop = TestShop::start_with(&["--memory-max", "64MiB"]);
     let products: String = (0..8000).map(|sku| format!("products.S{sku}.stock = 1\n")).collect();
     shop.write("drop.toml", format!("drop = 'big'\nopens = '2097-01-15T10:00Z'\n{products}"));
     let says = |line, text| String::from_utf8_lossy(&shop.shell(line).stdout).contains(text);
     let plan = "sluice apply drop.toml --dry-run --json";
-    run(until("a warning", async || says(plan, "needs about 9 MiB of memory")));
-    shop.run("sluice apply drop.toml --yes");
-    run(until("an error", async || says("sluice drop check big --json", "memory_full")));
+    run(until("the obstacle", async || says(plan, "needs about 9 MiB of memory")));
+    shop.expect("sluice apply drop.toml --yes", 2, "not_possible");
+    shop.expect("sluice product show S0", 1, "unknown_product");
 }
 
 #[test]

@@ -94,7 +94,10 @@ impl RandomRound {
         let case = format!("{:?}: {command}\n{dry}\n{real}", self.names);
         assert_eq!((dry_exit, &unchanged), (exit, &before), "{case}");
         if exit != 0 {
-            assert_eq!((exit, &real, &after), (2, &dry, &before), "{case}");
+            // A dry run shows its doubts with its plan.
+            let cause =
+                |it: &Value| if it["doubts"].is_null() { it.clone() } else { it["doubts"].clone() };
+            assert_eq!((exit, cause(&real), &after), (2, cause(&dry), &before), "{case}");
             return false;
         }
         for sum in ["free_before", "free", "may_be_sold", "changed_products", "shortfalls"] {
@@ -176,7 +179,8 @@ fn a_dry_run_of_a_file_predicts_the_real_run_in_random_ledgers() {
         let rows = round.names.iter().map(|name| format!("{name},{}\n", round.random.u8(..12)));
         write_rows(&shop, &String::from_iter(rows));
         let moment = format!("{IMPORT} --taken-at {}", round.moment_ms);
-        let import = if round.random.bool() { &moment } else { IMPORT };
+        let now = format!("{IMPORT} --taken-at now");
+        let import = [&moment, &moment, &now, &now, IMPORT][round.random.usize(..5)];
         done += u64::from(round.compare(&shop, import));
     }
     assert!((ROUNDS / 5..ROUNDS * 4 / 5).contains(&done), "{done} imports are done");
@@ -229,7 +233,7 @@ fn a_product_with_forgotten_buyers_gets_no_limit_and_nothing_else_changes() {
         2,
         "usage",
     );
-    shop.expect(IMPORT, 0, "done");
+    shop.expect(&format!("{IMPORT} --taken-at now"), 0, "done");
 }
 
 #[test]

@@ -39,7 +39,8 @@ fn the_secret_changes_for_all_drops_and_their_limits_stay() {
 #[test]
 fn a_folded_order_and_a_hold_keep_their_counts_through_a_restart() {
     let shop = aged_shop(&[]);
-    let limits = "key_limits = { card = { limit = 3, keep_count = true }, address.limit = 3 }";
+    let limits = "key_limits = { card = { limit = 3, keep_count = true, required = false }, \
+        address = { limit = 3, required = false } }";
     shop.open_drop("drop", &format!("{PRODUCT}\n{limits}"));
     shop.buy(&format!("A TEE=2 --user ada --key {VISA} --key {HOME}"));
     shop.hold(&format!("B TEE --user ada --key {VISA} --key {HOME}"));

@@ -81,7 +81,7 @@ fn the_whole_catalogue_comes_back(store: &OrderStore) {
     assert_eq!(outcome("cart hold c2 MUG --user mallory@example.com"), "banned");
     let empty = drill.call(async |client| client.sale("empty").await.unwrap().unwrap());
     assert_eq!(empty.per_user_limit, 3);
-    assert_eq!(outcome("product restock PHONE 1"), "sealed");
+    assert_eq!(outcome("product restock PHONE 1 --id in-14"), "sealed");
     assert_eq!(drill.ok("product restock PHONE 4 --id in")["repeated"], true);
     drill.ok("buy c3 PHONE=2 --user eve");
     assert_eq!(drill.units("PHONE"), json!([10, 0, 2]));

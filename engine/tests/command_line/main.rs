@@ -32,6 +32,7 @@ mod database_warnings;
 mod destination_tls;
 mod digest;
 mod disaster;
+mod doubts;
 mod drill;
 mod drop_check;
 mod drop_commands;

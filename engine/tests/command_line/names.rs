@@ -126,7 +126,7 @@ fn a_count_below_the_holds_shows_its_shortfall_everywhere() {
     let count_at =
         |time: &dyn std::fmt::Display| format!("sluice product count SNK 5 --taken-at {time}");
     shop.expect(&count_at(&(moment - 1)), 1, "bad_moment");
-    assert_eq!(shop.expect(&count_at(&moment), 0, "done")["free"], 3);
+    assert_eq!(shop.expect(&(count_at(&moment) + " --accept correction"), 0, "done")["free"], 3);
     for time in ["never", "+1m", "2026"] {
         shop.expect(&count_at(&time), 2, "usage");
     }
@@ -282,7 +282,7 @@ fn spaces_signs_zeros_and_case_mean_the_same_as_on_the_ports() {
         shop.expect(&format!("sluice cart hold of-{user} 42 --user {user}"), 0, "reserved");
     }
     shop.expect("sluice cart hold c1 42 --user ' 7'", 1, "banned");
-    shop.expect("sluice product restock ' 42' 5", 1, "unknown_product");
+    shop.expect("sluice product restock ' 42' 5 --id in-15", 1, "unknown_product");
     let id = format!(" {}", "1".repeat(32));
     let restock = shop.expect(&format!("sluice product restock 42 1 --id '{id}'"), 0, "done");
     assert_eq!(restock["id"], id);

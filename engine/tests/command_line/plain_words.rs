@@ -8,7 +8,7 @@ const SESSION: &str = "\
     product put CAP --stock 5
     product put KIT --unlimited
     product draw KIT CAP=2
-    product restock KIT 1
+    product restock KIT 1 --id in-16
     group create orders --product SNK
     cart hold A SNK --user ann@example.com
     cart hold A-2 SNK=2 --user ann@example.com

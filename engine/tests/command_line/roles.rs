@@ -53,7 +53,7 @@ const SECOND_WAYS: [(&str, u16); 6] = [
 /// no. `$id`, `$place`, `$ticket` and `$reference` are the last values of these fields.
 const EXAMPLES: &str = "
     product put 1 --stock 9 --hold 15m
-    product restock 1 2
+    product restock 1 2 --id in-19
     product write-off 1 1
     product set-stock 1 11
     product count 1 9
@@ -113,7 +113,7 @@ const EXAMPLES: &str = "
     room turn drop --user 3
     room leave drop --user 3 --place $place
     room move drop --user 3 --place $place --to-user 5
-    room export drop --file line.txt
+    room export drop --file line.txt --for-auditor
     ? room verify drop --user 3
     room remove drop --yes
     door capacity room --visitors 1 --rate 1/s

@@ -42,7 +42,7 @@ impl DrawnLine {
         assert_problems(&shop, "");
         let state = wait_for_state(&shop, |state| state["ordering_key"].is_string());
         fs::write(shop.path("drawn"), state.to_string()).unwrap();
-        shop.expect("sluice room export drop --file list", 0, "exported");
+        shop.expect("sluice room export drop --file list --for-auditor", 0, "exported");
         Self { shop, places, state }
     }
 

@@ -161,7 +161,7 @@ fn a_buyer_waits_for_items_and_gives_the_ticket_back() {
     shop.run("sluice product write-off 42 9; sluice drop start drop");
     assert_eq!(claim("--item 42=2 --all --wait 2m", 1, "queueing")["stage"], "no_stock");
     claim("--all", 2, "usage");
-    shop.run("sluice product restock 42 9");
+    shop.run("sluice product restock 42 9 --id in-20");
     assert_eq!(claim("--item 42=3 --wait 2m", 0, "admitted")["units"], 2);
     shop.expect(&format!("sluice room leave {buyer}"), 0, "done");
     claim("--item 42", 1, "place_passed");

@@ -42,7 +42,7 @@ fn each_command_of_a_shop_has_the_expected_outcome() {
         ("product write-off 7 6", 0, "done"),
         ("product seal 7", 0, "sealed"),
         ("product seal 7", 0, "unchanged"),
-        ("product restock 7 1", 1, "sealed"),
+        ("product restock 7 1 --id in-21", 1, "sealed"),
         ("cart hold c1 7 --user 44", 1, "sold_out"),
         ("product put 9 --unlimited --opens +1h", 0, "done"),
         ("cart hold c2 9 --user 44", 1, "not_open"),

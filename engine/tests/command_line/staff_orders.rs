@@ -39,7 +39,7 @@ fn the_advice_after_a_refused_exchange_works_and_the_mark_outlasts_the_folding()
     assert!(shop.run(&format!("! {too_many}0 --staff-reason prize")).contains("delivery"));
     assert_eq!(shop.shell(&format!("{too_many} --staff-reason ' '")).status.code(), Some(2));
     let prize = format!("{too_many} --staff-reason prize");
-    shop.run(&format!("sluice product restock S42 1; {prize}"));
+    shop.run(&format!("sluice product restock S42 1 --id in-22; {prize}"));
 
     wait_for_folding(&shop, "G");
     let shop = shop.restart();

@@ -60,7 +60,10 @@ fn an_import_creates_products_and_gives_existing_ones_the_count() {
     let shop = TestShop::start();
     shop.run("sluice product put TRAIL-42 --stock 50; sluice cart hold held TRAIL-42=3 --user 1");
     sell(&shop, "TRAIL-42", "order-1");
-    let (command, before) = (format!("{IMPORT} {SAMPLES}/shopify.csv"), last_sequence(&shop));
+    let (command, before) = (
+        format!("{IMPORT} {SAMPLES}/shopify.csv --taken-at now --accept-loss 34"),
+        last_sequence(&shop),
+    );
     let plan = shop.expect(&format!("{command} --dry-run"), 0, "dry_run");
     let first = &plan["actions"][0];
     assert_eq!(
@@ -134,9 +137,9 @@ fn the_flag_that_a_refusal_names_imports_the_file() {
 
     let file = b"sku,location,stock,reserved,limit\n\xA3\xF3d\x9F,N,10,4,1\nX,Total,10,4,1";
     fs::write(shop.path("polish.csv"), file).unwrap();
-    let command = format!("{IMPORT} polish.csv --encoding windows-1250");
+    let command = format!("{IMPORT} polish.csv --encoding windows-1250 --ignore-column limit");
     let text = shop.run(&command);
-    for words in ["\"reserved\" is subtracted", "\"limit\" is ignored", "row 3 is left out"] {
+    for words in ["\"reserved\" is subtracted", "row 3 is left out"] {
         assert!(text.contains(words), "{words}: {text}");
     }
     assert_eq!(units(&shop, "Łódź"), json!([6, 0, 0]));
@@ -216,7 +219,11 @@ fn an_import_with_an_id_and_a_moment_subtracts_later_sales_once() {
     let shop = TestShop::start();
     shop.run("sluice product put B --stock 50");
     let first = import(&shop, "A,10", "", 0, "done");
-    let flags = format!("--id {} --taken-at {}", first["id"].as_str().unwrap(), first["taken_ms"]);
+    let flags = format!(
+        "--id {} --taken-at {} --accept-loss 40 --accept correction",
+        first["id"].as_str().unwrap(),
+        first["taken_ms"]
+    );
     // The moment is the next millisecond of the ledger.
     run(async {
         let client = Client::connect(&shop.node.url).await.unwrap();

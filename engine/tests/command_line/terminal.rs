@@ -71,11 +71,14 @@ fn a_count_and_an_import_ask_before_they_free_sold_units() {
     let free = || shop.expect("sluice product show A", 0, "product")["free"].clone();
     for words in [&count[..], &[SLUICE, "product", "import", file.to_str().unwrap()]] {
         let (exit, screen) = in_terminal(&shop, words, "n\n");
-        assert!(screen.contains("--taken-at") && screen.contains(QUESTION), "{screen}");
+        assert!(screen.contains("--taken-at") && screen.contains("are of now? [y/N]"), "{screen}");
         assert_eq!((exit, free()), (1, 6.into()), "{screen}");
     }
-    let (exit, screen) = in_terminal(&shop, &[&count[..], &["--unshipped", "4"]].concat(), "n\n");
-    assert!(exit == 0 && !screen.contains(QUESTION), "{screen}");
+    let dated = [&count[..], &["--taken-at", "now"]].concat();
+    let (exit, screen) = in_terminal(&shop, &dated, "n\n");
+    assert!(exit == 1 && screen.contains("include no sold unit? [y/N]"), "{screen}");
+    let (exit, screen) = in_terminal(&shop, &[&dated[..], &["--unshipped", "4"]].concat(), "n\n");
+    assert!(exit == 0 && !screen.contains("[y/N]"), "{screen}");
     assert_eq!((in_terminal(&shop, &count, "y\n").0, free()), (0, 10.into()));
 }
 

@@ -76,7 +76,9 @@ fn a_hold_is_extended_up_to_the_maximum_age_and_survives_a_restart() {
 #[test]
 fn a_put_shows_the_stock_that_it_has_not_set() {
     let shop = TestShop::start();
-    shop.run("sluice product put 7 --stock 0 --deadline 60s; sluice product restock 7 20");
+    shop.run(
+        "sluice product put 7 --stock 0 --deadline 60s; sluice product restock 7 20 --id in-23",
+    );
     let again = shop.expect("sluice product put 7 --stock 0", 0, "unchanged");
     assert_eq!(json!([again["stock"], again["stock_set"]]), json!([20, false]));
 

@@ -99,7 +99,7 @@ fn each_past_draw_can_be_exported_and_checked() {
         assert_eq!((&lines[nth]["line_id"], &lines[nth]["trial"]), (id, &json!(nth == 0)));
         let claim = format!("room claim drop --user ada --place {place} --wait");
         assert_eq!(site.node.outcome(&claim).1, "bad_place");
-        site.ok(&format!("room export drop --draw {id} --file {file}"));
+        site.ok(&format!("room export drop --draw {id} --file {file} --for-auditor"));
         for source in ["drop".to_owned(), format!("--file {file}")] {
             let (_, audit) =
                 site.node.run_command(&format!("room verify {source} --place {place}"));

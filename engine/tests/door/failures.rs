@@ -52,7 +52,7 @@ fn while_the_cluster_is_away_admitted_visitors_pass_and_the_others_keep_their_pl
 
     site.node.child.signal(Signal::CONT);
     ada_at_new.wait_for("admitted");
-    site.ok("product restock SHOE 1 --deadline 60s");
+    site.ok("product restock SHOE 1 --id in-24 --deadline 60s");
     bo.wait_for("admitted");
 }
 

@@ -75,7 +75,7 @@ fn a_member_who_logs_in_after_the_draw_gets_the_tier_and_keeps_the_turn() {
     log_in(&mut early, "ada", 2, SECRET);
     answer_with(&mut early, "tier", &json!(2));
 
-    site.ok("product restock SHOE 1");
+    site.ok("product restock SHOE 1 --id in-25");
     early.wait_for("admitted");
     door.wait_for_phase("in_carts");
     // The line has not passed this place, so her ticket is for the earlier one.
@@ -104,7 +104,7 @@ fn the_place_of_an_account_waits_while_others_use_its_browser() {
     let of_bo = position(&mut browser);
     log_in(&mut browser, "ada", 0, SECRET);
     assert_eq!(position(&mut browser), of_ada);
-    site.ok("product restock SHOE 1");
+    site.ok("product restock SHOE 1 --id in-26");
     browser.wait_for("admitted");
     assert_eq!(site.check_out(&mut browser, "ada", "A-1"), "reserved");
     log_in(&mut browser, "bo", 0, SECRET);

@@ -26,7 +26,7 @@ class Scene:
     async def apply(self, drop, terms):
         file = self.shop.postgres.folder / f"{self.shop.NAME}-deal.toml"
         file.write_text(f'drop = "{drop}"\nopens = "2025-01-01T00:00Z"\nusual_orders = true\n{terms}')
-        await self.node.command("apply", str(file), "--yes")
+        await self.node.command("apply", str(file), "--yes", "--accept=on_sale")
 
     async def buyer_with(self, quantity, deal="", sku=KETTLE):
         buyer = self.shop.buyer()

@@ -52,7 +52,7 @@ class Case:
     async def start_drop(self, name: str, terms: str = "") -> None:
         file = self.shop.postgres.folder / f"{name}.toml"
         file.write_text(f'drop = "{name}"\nproducts.{self.sku} = {{}}\n{terms}')
-        await self.node.command("apply", str(file), "--yes")
+        await self.node.command("apply", str(file), "--yes", "--accept=on_sale")
         await self.node.command("drop", "start", name)
 
     async def pay_after_the_hold(self) -> tuple[Buyer, str, str]:
@@ -299,7 +299,7 @@ async def a_buyer_learns_when_a_drop_opens(case: Case) -> None:
     file = case.shop.postgres.folder / "later.toml"
     file.write_text(f'drop = "later"\nproducts.{case.sku}.limit = 1\n')
     await case.node.command("product", "close", case.sku)
-    await case.node.command("apply", str(file), "--yes")
+    await case.node.command("apply", str(file), "--yes", "--accept=on_sale")
     await is_told("Not on sale yet", "Not on sale yet")
     await case.node.command("drop", "postpone", "later", "--until=+1d", "--yes")
     await is_told("On sale from", "On sale from")

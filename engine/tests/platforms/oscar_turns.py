@@ -39,7 +39,7 @@ class Scene:
             await self.node.command("product", "close", sku)
         path = self.shop.postgres.folder / f"{name}.toml"
         path.write_text("\n".join(toml_pairs(file)))
-        await self.node.command("apply", str(path), "--yes")
+        await self.node.command("apply", str(path), "--yes", "--accept=on_sale")
         await self.node.command("drop", "start", name, "--yes")
         rules = self.adapter.rules_for(list(file["products"])).replace("sneakers", name)
         earlier = self.rules.partition("[otherwise]")[0]

@@ -51,7 +51,7 @@ class Case:
     async def apply(self, name: str, terms: str = "") -> None:
         file = self.shop.postgres.folder / "drop.toml"
         file.write_text(f'drop = "{name}"\nproducts.{self.sku} = {{}}\n{terms}')
-        await self.node.command("apply", str(file), "--yes")
+        await self.node.command("apply", str(file), "--yes", "--accept=on_sale")
 
     async def cart(self, hold: str) -> dict:
         return await self.node.ask("GET", f"carts/{hold.partition('#')[0]}")

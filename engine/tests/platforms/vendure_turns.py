@@ -40,7 +40,7 @@ class Site:
         file.write_text(text)
         for product in products:
             await self.node.command("product", "close", product)
-        await self.node.command("apply", str(file), "--yes")
+        await self.node.command("apply", str(file), "--yes", "--accept=on_sale")
 
     async def open(self) -> asyncio.subprocess.Process:
         await self.adapter.hand_over([SMALL, LARGE, PIN, *ROOMS])

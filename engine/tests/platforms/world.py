@@ -198,7 +198,7 @@ async def apply_drop(node: servers.Node, name: str, terms: str) -> None:
     with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
         file.write(f'drop = "{name}"\n{terms}\n')
         file.flush()
-        await node.command("apply", file.name, "--yes")
+        await node.command("apply", file.name, "--yes", "--accept=on_sale")
 
 
 async def start_door(nodes, shop):

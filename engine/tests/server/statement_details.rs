@@ -11,6 +11,7 @@ use sluice_client::{
     Cart, Client, Count, Event, EventKind, PaymentState, ProductId, ProductPut, ProductTerms,
     ReservationId, RetireOutcome, Start, Texts, TraceParent,
 };
+use sluice_protocol::text::TextFields;
 use sluice_server::node::Node;
 use sluice_server::statement::digest::product_parameter;
 use sluice_testkit::buying::{hold, new_cart};
@@ -88,7 +89,9 @@ fn read_details(node: &Node, at: u64) -> (StatementDetails, BTreeMap<Reservation
     let (status, body) = get(&ops_address(node), &format!("/statement?at={at}"));
     assert_eq!(status, 200, "{}", String::from_utf8_lossy(&body));
     let mut texts = BTreeMap::new();
-    let read = read_statement(&body[..], |entry, it| drop(texts.insert(entry.id, it)));
+    // An order learns its payment after the event with its other texts.
+    let unpaid = |it: Texts| Texts::from(TextFields { payment: &[], ..it.fields() });
+    let read = read_statement(&body[..], |entry, it| drop(texts.insert(entry.id, unpaid(it))));
     (read.unwrap().2, texts)
 }
 
@@ -105,7 +108,7 @@ async fn check_every_sequence(node: &Node, client: &Client) -> Vec<u64> {
         if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {
             counts.push((id, product, sequence, taken_ms, quantity, Some(shortfall), texts));
         } else if event.kind == EventKind::Reserved {
-            reservations.insert(id, texts);
+            reservations.insert(id, Texts::from(TextFields { payment: &[], ..texts.fields() }));
         } else if let Some(line) = StatementReturn::from_event(&event, &texts) {
             returns.push(line);
             *returned.entry(product).or_default() += quantity;
@@ -185,7 +188,7 @@ fn a_digest_finds_a_product_by_its_name_and_lists_counts_on_request() {
 }
 
 #[test]
-fn version_1_ignores_returns_and_version_2_and_the_digest_know_them() {
+fn the_statement_and_the_digest_know_the_returns() {
     let dir = tempfile::tempdir().unwrap();
     let node = start(dir.path(), &[]);
     run(async {

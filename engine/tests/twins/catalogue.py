@@ -65,7 +65,8 @@ needs_ticket = true
 products.VINYL = { limit = 2, hold = "2h", tiers.1 = { limit = 4, set_aside = 18 } }
 """
 
-FIRST_DROPS = [Apply("air", AIR.format(card="limit = 6", quota=8)), Apply("room", ROOM)]
+FIRST_CARD_LIMIT = "limit = 6, required = false"
+FIRST_DROPS = [Apply("air", AIR.format(card=FIRST_CARD_LIMIT, quota=8)), Apply("room", ROOM)]
 FIRST_DROPS += [Apply("outlet", OUTLET), Apply("club", CLUB)]
 
 # A period that does not end during the test.
@@ -74,10 +75,10 @@ PERIOD_H = min(range(100, 110), key=lambda hours: time.time() % (hours * 3600))
 LATER_CHANGES: list[Action | Addition] = [
     Apply("summer", SUMMER),
     Apply("air", AIR.format(card="limit = 10, required = true", quota=14)),
-    Apply("air", AIR.format(card="limit = 9, keep_count = true", quota=18)),
+    Apply("air", AIR.format(card="limit = 9, required = false, keep_count = true", quota=18)),
     Addition("outlet", f'key_limits.user = {{ limit = 5, renews = "{PERIOD_H}h" }}'),
     Call("PATCH", "products/SOCKS", {"per_user_limit": 7}),
     Call("PATCH", "products/PAD", {"per_user_limit": 10}),
     Addition("outlet", "limit = 8"),
-    Addition("outlet", "key_limits.card = { limit = 8, keep_count = true }"),
+    Addition("outlet", "key_limits.card = { limit = 8, required = false, keep_count = true }"),
 ]

@@ -108,7 +108,8 @@ def restore_with_list(twin: SourcedTwin, buyers: Buyers) -> None:
         oracle.stocks[product] = max(oracle.stocks[product], oracle.taken(product))
     for product in [*STOCKS, BYGONE]:
         unsold = oracle.stocks[product] - sum(it.kept()[product] for it in oracle.sales())
-        assert twin.command("product", "count", product, str(unsold), "--yes")["ok"]
+        flags = ["--taken-at=now", "--accept-loss=1000000"]
+        assert twin.command("product", "count", product, str(unsold), *flags)["ok"]
     twin.resume(gone)
     for sent in tutorial.returns.copy():
         tutorial.take_back(*sent)

@@ -49,7 +49,7 @@ class LostTwin(Twin):
     def stock_up(self) -> None:
         assert self.apply("air", DROP)["ok"]
         (self.folder / "raffle.toml").write_text(RAFFLE, encoding="utf-8")
-        self.ok("apply", str(self.folder / "raffle.toml"), "--yes")
+        self.ok("apply", str(self.folder / "raffle.toml"), "--yes", "--accept=offers")
         self.ok("drop", "postpone", "raffle", "--until=+24h", "--yes")
         self.ok("group", "create", GROUP)
 

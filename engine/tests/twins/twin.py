@@ -149,7 +149,7 @@ class Twin:
     def apply(self, drop: str, text: str) -> Json:
         file = self.folder / "drop.toml"
         file.write_text(f'drop = "{drop}"\nopens = "2023-11-14T20:00Z"{text}', encoding="utf-8")
-        return self.command("apply", str(file), "--yes")
+        return self.command("apply", str(file), "--yes", "--accept=on_sale,offers")
 
     def claim(self, call: Call) -> Json:
         answers = []

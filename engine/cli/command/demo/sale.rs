@@ -53,6 +53,9 @@ impl DemoSale {
         if let Some(obstacle) = plan.obstacles.first() {
             return Err(DemoError::Preparation(obstacle.text.clone()));
         }
+        if let Some(doubt) = plan.doubts.first() {
+            return Err(DemoError::Preparation(doubt.text.clone()));
+        }
         plan.apply(client, |_| {}).await?;
         let Some(product) = client.product(SKU).await? else {
             return Err(DemoError::Preparation(format!("{SKU} was not created")));

@@ -2,10 +2,10 @@
 
 use sluice_client::binding::StoredBinding;
 use sluice_client::{Client, Error, EventKind};
+use sluice_protocol::binding::{MYSQL_LABEL, POSTGRES_LABEL};
 use sluice_protocol::door::SEAT_NOTE;
 
 use crate::command::output::printer;
-use crate::command::sink::{MYSQL_LABEL, POSTGRES_LABEL};
 
 /// The kinds of events that a seat causes.
 const SEAT_KINDS: [EventKind; 4] =

@@ -3,12 +3,14 @@
 //! - `arguments`: ids, numbers and addresses
 //! - [`time`]: times, durations and positions in the stream
 //! - `file`: a file or standard input; `list_file`: one with orders or payments
+//! - `doubts`: the answers to a doubt about a change
 //! - `question`: the answer of a person
 //! - `signals`: the signal to stop
 //! - `trace`: the `traceparent` of a buyer
 
 pub(super) mod arguments;
 pub(crate) mod buyer_keys;
+pub(super) mod doubts;
 pub(super) mod file;
 pub(super) mod list_file;
 pub(super) mod question;

@@ -5,14 +5,13 @@ use std::io::{self, IsTerminal, Write};
 use clap::Args;
 use rustix::process::getpid;
 use rustix::termios::tcgetpgrp;
-use sluice_drop::StockLoss;
 
-use crate::command::output::{CommandError, Exit, count_of, printable, printer};
+use crate::command::output::{CommandError, Exit, printer};
 
 /// The flag of commands that ask in a terminal.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(crate) struct QuestionArgs {
-    /// Do not ask. Only a command that is typed in a terminal asks
+    /// Do not ask. It answers no doubt. Only a command that is typed in a terminal asks
     #[arg(long)]
     yes: bool,
 }
@@ -32,13 +31,7 @@ impl QuestionArgs {
         self.ask_with(effect, "Continue?")
     }
 
-    /// A large loss has a question of its own, so that no yes to another one includes it.
-    pub(crate) fn ask_about_loss(&self, loss: &StockLoss) -> Result<(), CommandError> {
-        let Some(effect) = loss.sentence().filter(|_| loss.is_large()) else { return Ok(()) };
-        self.ask_with(&printable(effect), &format!("Write off {}?", count_of(loss.units, "unit")))
-    }
-
-    fn ask_with(&self, effect: &str, question: &str) -> Result<(), CommandError> {
+    pub(super) fn ask_with(&self, effect: &str, question: &str) -> Result<(), CommandError> {
         if !self.must_ask() {
             return Ok(());
         }

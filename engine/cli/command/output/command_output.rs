@@ -60,6 +60,11 @@ impl CommandOutput {
         Self { exit: Exit::Refused, ..Self::success(outcome, fields) }
     }
 
+    /// Turns a dry run into one whose real run would be refused for a doubt.
+    pub(crate) fn doubtful(self) -> Self {
+        Self { exit: Exit::Usage, outcome: "doubtful", ..self }
+    }
+
     /// The refusal of a command that has changed nothing, because it requires `--yes`.
     pub(crate) fn confirmation_required(fields: Json) -> Self {
         Self::refusal("confirmation_required", fields)

@@ -73,7 +73,7 @@ impl ResumeArgs {
                     .table("products", uncounted(&client, &status).await?)
                     .note(
                         "Missing sales may have taken units of these products. Set their unsold \
-                         units with `sluice product count`, or add --accept-risk.",
+                         units with `sluice product count` and --taken-at, or add --accept-risk.",
                     )
                     .note(payments_note(&status, false)),
                 _ => return Err(Error::Unanswered.into()),

@@ -9,6 +9,7 @@ use sluice_client::outcome::Outcome;
 use sluice_client::{
     Client, Error, ProductKey, ReservationKey, StockChange, StockChangeOutcome, StockTarget,
 };
+use sluice_drop::{DoubtKind, DoubtWay};
 use sluice_input::trim;
 use sluice_protocol::report::Report;
 
@@ -17,6 +18,7 @@ use super::product_output::as_stored;
 use crate::command::input::arguments::{
     parse_product_key, parse_quantity, parse_reservation_key, parse_stock,
 };
+use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::{TimeArg, read_absolute_ms};
 use crate::command::output::{CommandError, CommandOutput, Exit, product_json};
 use crate::command::server_client::ServerArgs;
@@ -73,15 +75,22 @@ pub struct RestockArgs {
     #[command(flatten)]
     change: ProductStockArgs,
     /// Id of the delivery, such as the number of its note. The product gets it once, however late a
-    /// repeat is
+    /// repeat is. A script needs this flag or --id
     #[arg(long, value_name = "ID", value_parser = parse_reservation_key, conflicts_with = "id")]
     delivery: Option<ReservationKey>,
 }
+
+const WITHOUT_ID: &str =
+    "This delivery has no id. If its answer gets lost and it is sent again, it counts twice.";
 
 impl RestockArgs {
     pub(super) fn run(&self) -> Exit {
         let ProductStockArgs { request, quantity, remote } = &self.change;
         remote.run(async |client| {
+            if self.delivery.is_none() && request.id.is_none() {
+                let doubt = DoubtKind::Repeat.doubt(WITHOUT_ID);
+                QuestionArgs::default().settle(&[doubt], DoubtWay::Command)?;
+            }
             let result = match &self.delivery {
                 Some(id) => client.deliver_product(id, &request.product, *quantity).await,
                 None => client.restock_with(self.change.change()).await,

@@ -4,7 +4,7 @@ use clap::Args;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Count, CountReport, Error, Product, ReservationState};
-use sluice_drop::StockLoss;
+use sluice_drop::{CountClaim, Doubt, DoubtWay, StockReview};
 use sluice_json::views::count_report;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
@@ -12,10 +12,10 @@ use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use super::change::{StockRequestArgs, parse_moment};
 use super::product_output::with_shortfall_note;
 use crate::command::input::arguments::{parse_small, without_units};
+use crate::command::input::doubts::{DoubtArgs, with_doubts};
 use crate::command::input::file::usage_error;
-use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::TimeArg;
-use crate::command::output::{CommandError, CommandOutput, Exit, grouped};
+use crate::command::output::{CommandError, CommandOutput, Exit};
 use crate::command::server_client::ServerArgs;
 
 /// The end of `sluice product count --help`.
@@ -27,13 +27,6 @@ Examples:
   sluice product count SNK-42 3 --dry-run
   sluice product count SNK-42 10 --unshipped 4 --id stocktake-48/SNK-42 \\
     --taken-at 2026-11-27T06:00Z";
-
-const ADVICE_BEFORE: &str = "If the count includes orders that are not shipped yet, add --unshipped. \
-    If it is older than these sales, add --taken-at.";
-
-/// The ledger refuses a moment before the last count, so `--taken-at` no longer helps.
-const ADVICE_AFTER: &str =
-    "If so, count again with --unshipped, or use `sluice product write-off`.";
 
 pub(super) const LOWERS_SET_ASIDE: &str = "tiers lose set-aside units, because fewer are free";
 
@@ -50,14 +43,14 @@ pub struct ProductCountArgs {
     #[arg(long, value_name = "UNITS", value_parser = parse_counted_units)]
     unshipped: Option<u32>,
     /// When the units were counted, such as 2026-11-27T06:00Z. Sales, restocks and write-offs since
-    /// then still apply [default: now]
+    /// then still apply. A product with sales needs it, but it may be `now`
     #[arg(long, value_name = "WHEN", value_parser = parse_moment)]
     taken_at: Option<TimeArg>,
     /// Print what would change, but change nothing
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    question: QuestionArgs,
+    doubts: DoubtArgs,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -94,35 +87,45 @@ impl ProductCountArgs {
         self.output(client, client.set_count_with_report(count).await).await
     }
 
-    /// Asks a person before sold units can become free, or many are lost. The returned count has
-    /// its moment, so that the sales during the question are subtracted. One with an id cannot use
-    /// this moment, because its repeat would have another.
+    /// Settles the doubts. After a question, the returned count has its moment, so that the sales
+    /// during it are subtracted. One with an id cannot use this moment, because its repeat would
+    /// have another.
     async fn ask(&self, client: &Client, count: Count) -> Result<Count, CommandError> {
-        if !self.question.must_ask() || self.earlier_outcome(client).await?.is_some() {
+        let preview = client.preview_count(count).await?;
+        let doubts = self.review(client, preview).await?;
+        if doubts.is_empty() || self.earlier_outcome(client).await?.is_some() {
             return Ok(count);
         }
-        let preview = client.preview_count(count).await?;
-        let (report, product) = self.complete(client, preview).await;
-        let loss = product.zip(preview.effect).map(|(it, effect)| StockLoss::of_count(&it, effect));
-        match (warning(&report, ADVICE_BEFORE), loss.filter(StockLoss::is_large)) {
-            (Some(warning), _) => self.question.ask(&warning)?,
-            (None, Some(loss)) => self.question.ask_about_loss(&loss)?,
-            (None, None) => return Ok(count),
-        }
+        self.doubts.question.settle(&doubts, DoubtWay::Command)?;
         Ok(match self.taken_at {
             Some(TimeArg::At(_)) => count,
-            _ => count.taken_at(report.at.map(|at| at.time_ms + 1)),
+            _ => count.taken_at(preview.report().at.map(|at| at.time_ms + 1)),
         })
+    }
+
+    async fn review(&self, client: &Client, preview: CountReport) -> Result<Vec<Doubt>, Error> {
+        let Some(effect) = preview.effect else { return Ok(Vec::new()) };
+        let product = client.product(&self.request.product).await?.ok_or(Error::Unanswered)?;
+        let claim = CountClaim {
+            is_net: self.unshipped.is_some() || !self.doubts.question.must_ask(),
+            ..CountClaim::net(self.taken_at.map(|when| when.resolve_ms(0)))
+        };
+        Ok(StockReview::of_count(&product, effect, claim).doubts(self.doubts.answers()))
     }
 
     async fn preview(&self, client: &Client, count: Count) -> Result<CommandOutput, CommandError> {
         // The preview comes first, because it also checks the role.
-        let preview = client.preview_count(count).await;
-        let output = match self.earlier_outcome(client).await?.filter(|_| preview.is_ok()) {
-            Some(report) => {
-                self.request.output(client, "product count", self.units, Ok(report)).await?
-            }
-            None => self.output(client, preview).await?,
+        let output = match client.preview_count(count).await {
+            Err(error) => self.output(client, Err(error)).await?,
+            Ok(preview) => match self.earlier_outcome(client).await? {
+                Some(report) => {
+                    self.request.output(client, "product count", self.units, Ok(report)).await?
+                }
+                None => {
+                    let doubts = self.review(client, preview).await?;
+                    with_doubts(self.output(client, Ok(preview)).await?, &doubts, DoubtWay::Command)
+                }
+            },
         };
         Ok(output.named("dry_run").note("Nothing was changed."))
     }
@@ -170,8 +173,6 @@ impl ProductCountArgs {
             }
         };
         let (report, product) = self.complete(client, counted).await;
-        let advice = if self.dry_run { ADVICE_BEFORE } else { ADVICE_AFTER };
-        let warning = warning(&report, advice);
         let shortfall = report.shortfall.unwrap_or(0);
         let mut output =
             self.request.output(client, "product count", self.units, Ok(report)).await?;
@@ -190,18 +191,8 @@ impl ProductCountArgs {
                 .json_only(json!({ "lowers_set_aside": effect.lowers_set_aside }))
                 .note_if(effect.lowers_set_aside, format!("With this count, {LOWERS_SET_ASIDE}."));
         }
-        Ok(with_shortfall_note(warning.into_iter().fold(output, CommandOutput::note), shortfall))
+        Ok(with_shortfall_note(output, shortfall))
     }
-}
-
-/// What to tell the operator if the count can free sold units.
-fn warning(report: &Report, advice: &str) -> Option<String> {
-    let units = grouped(report.may_be_sold.filter(|units| *units > 0)?);
-    let [before, after] = [report.free_before?, report.free?].map(grouped);
-    Some(format!(
-        "The free units go from {before} to {after}, and up to {units} of the added ones may be \
-        sold already. {advice}"
-    ))
 }
 
 fn parse_counted_units(text: &str) -> Result<u32, String> {

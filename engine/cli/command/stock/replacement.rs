@@ -94,8 +94,9 @@ pub struct TransferArgs {
     /// The new owner
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     to_user: UserKey,
-    /// Let the units still count towards the limits of the giver, who then cannot buy them again
-    #[arg(long)]
+    /// Whether the units still count towards the limits of the giver. With false, she can buy again
+    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true)]
+    #[arg(default_value = "true", default_missing_value = "true", action = clap::ArgAction::Set)]
     keep_limit: bool,
 }
 

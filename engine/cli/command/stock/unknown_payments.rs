@@ -99,7 +99,7 @@ impl PaymentUnknownArgs {
     }
 
     fn list(&self) -> Result<CommandOutput, CommandError> {
-        let node = OpsClient::choose(&self.ops, self.remote.credentials(), self.remote.deadline())?;
+        let node = OpsClient::of_cluster(&self.ops, &self.remote)?;
         let body = node.get("/payments/unknown")?.take(RESPONSE_BYTES_MAX);
         let list: UndecidedPayments = serde_json::from_reader(std::io::BufReader::new(body))
             .map_err(|it| node.unavailable(it))?;

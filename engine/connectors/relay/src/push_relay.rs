@@ -326,8 +326,11 @@ impl PushLoop<'_> {
         let (message, delivery) = match received {
             ConsumerMessage::Event(delivery) => {
                 let event = *delivery.event();
-                // An operator has asked for a redriven event, whatever its kind is.
-                if !self.relay.kinds.contains(event.kind) && !delivery.is_redriven() {
+                // An operator has asked for a redriven event, whatever its kind is. And each
+                // receiver must erase a forgotten customer.
+                let is_wanted =
+                    self.relay.kinds.contains(event.kind) || event.last_told_group().is_some();
+                if !is_wanted && !delivery.is_redriven() {
                     if let Some(advice) = self.relay.kinds.missed_refund(&delivery) {
                         (self.on_notice)(RelayNotice::Advice(&advice));
                     }

@@ -243,7 +243,11 @@ impl<'a, D: Destination> RelaySession<'a, D> {
 
     async fn publish_or_leave_out(&mut self, message: &Message) -> Result<(), DestinationError> {
         let to = message.sequence();
-        if message.event().is_none_or(|(event, _)| self.kinds.contains(event.kind)) {
+        // Each receiver must erase a forgotten customer.
+        if message
+            .event()
+            .is_none_or(|(it, _)| self.kinds.contains(it.kind) || it.last_told_group().is_some())
+        {
             self.left_out = None;
             self.events.push_back(to);
             return self.destination.publish(message).await;

@@ -43,6 +43,7 @@ pub use rules::{admission, groups};
 pub use state::applied_log::{OldNode, UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments};
 pub use state::catalogue::{DealMarks, DropMarks, LedgerSale, ProductState, ProductTiers};
 pub use state::limits::PaddedUsers;
+pub use state::lists::{NotedForgetting, owner_of_version};
 pub use views::demand;
 pub use views::shelf::{JointUnits, ProductDeal, ProductOnSale};
 pub use vocabulary::effect::LineVisit;

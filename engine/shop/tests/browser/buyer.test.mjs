@@ -342,7 +342,7 @@ describe("a shop on localhost", () => {
     await inspect(loser, "11-sold-out");
     await assertMoved(start, { sold: 1 });
 
-    await sluice("product", "restock", SKUS[1], "1");
+    await sluice("product", "restock", SKUS[1], "1", "--delivery", "DN-1");
     await choose(loser, "Size 42");
     await getsTurn(loser);
 
@@ -411,7 +411,7 @@ describe("a shop with PostgreSQL and a crowd", () => {
     for (const name of [leader, "gateway", "workers"]) shop.kill(name);
     await charge(payer, "Succeed");
     await reads(payer, "We are recording your order");
-    await sluice("product", "restock", SKU, "4");
+    await sluice("product", "restock", SKU, "4", "--delivery", "DN-2");
     await waitUntil("the crowd orders the new units", async () => (await units()).free < 4);
     postgres.start();
     await seesOrder(payer);

@@ -1,6 +1,8 @@
 //! The console shares its messages with the command line. Their advice often names a flag or a
 //! command, which is useless on a page.
 
+use sluice_drop::Doubt;
+
 /// Leaves out each sentence, or its end after a colon, that names a flag or a command.
 pub(crate) fn without_commands(text: &str) -> String {
     let mut kept = Vec::new();
@@ -17,6 +19,11 @@ pub(crate) fn without_commands(text: &str) -> String {
         }
     }
     kept.join(" ")
+}
+
+/// Doubts as a page shows them. Each gets a box, which the person must tick.
+pub(crate) fn shown_doubts(doubts: Vec<Doubt>) -> Vec<Doubt> {
+    doubts.into_iter().map(|it| Doubt { text: without_commands(&it.text), ..it }).collect()
 }
 
 /// Quoted texts come from a file, and can contain anything.

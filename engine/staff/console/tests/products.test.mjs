@@ -108,7 +108,7 @@ testSteps("the console with 5,000 products", {
     await button("Count").click();
     await field("Counted units").fill("3");
     await button("Set the count").click();
-    await field("The count is right").check();
+    await field(/^Write off \d+ units$/).check();
     await button("Set the count").click();
     await sees("The count of 3 units is done.");
     await sees(/Shortfall of 1.*Free0.*Held4.*last counted on/);
@@ -132,7 +132,7 @@ testSteps("the console with 5,000 products", {
     await button("Count").click();
     await field("Counted units").fill("3");
     await button("Set the count").click();
-    await sees("Free units: 0 → 3Up to 3 of the added units may be sold", dialog());
+    await sees("(0 → 3 free, 3 sold) has no moment", dialog());
     await inspect("count");
     await field("Of these, sold but not shipped").fill("3");
     await button("Set the count").click();
@@ -140,7 +140,7 @@ testSteps("the console with 5,000 products", {
     await button("Count").click();
     await field("Counted units").fill("2");
     await button("Set the count").click();
-    await field("The numbers above are right").check();
+    await field("These numbers are of now").check();
     await button("Set the count").click();
     await sees("is done. Free units: 0 → 2.");
   },

@@ -92,7 +92,7 @@ testSteps("the sheets of the console", {
     await button("Count").click();
     await field("Counted units").fill("313");
     await button("Set the count").click();
-    await field("The count is right").check();
+    await field("Write off 2,817 units").check();
     assert.equal(await free(1998), 3130);
     await button("Set the count").click();
     await sees("Free units: 3,130 → 313");
@@ -114,7 +114,7 @@ testSteps("the sheets of the console", {
     await button("Take 2 products").click();
     await sees("Creates 1 product, on sale at once and all year.");
     await inspect("warehouse");
-    await field("The counts are right").check();
+    await field("Write off 3,099 units").check();
     await button("Save the stock").click();
     await sees("The count is entered.");
     assert.deepEqual([await free(PRODUCTS), await free(1997)], [7, 31]);

@@ -161,8 +161,11 @@ function keyLimitFields(form, kind, label, hint) {
     { type: "time", value: terms.renews_at ?? "00:00" },
     (text) => (terms.renews_at = text),
   );
+  const needsKey = h("input", { type: "checkbox", checked: terms.required !== "false" });
+  needsKey.addEventListener("change", () => (terms.required = String(needsKey.checked)));
   return [
     field(label, input, terms.renews === usual ? hint : `This limit renews each ${terms.renews}.`),
+    kind !== "user" && choice(`Sell no order without its ${kind}`, needsKey),
     !terms.renews && choice(`Count each ${kind} over all slots`, flagBox(terms, "all_slots")),
     terms.renews === "day" &&
       field(kind === "user" ? "A day begins at" : `A day of each ${kind} begins at`, hour),

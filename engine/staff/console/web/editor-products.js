@@ -203,7 +203,7 @@ export class ProductEditor {
   }
 
   /** @param {import("./replies.js").UploadedStock} file @param {import("./upload.js").Terms} terms */
-  #take({ meaning, products: rows, titles, quotas, limits }, { takenMs, deliveryId, replaces }) {
+  #take({ meaning, products: rows, titles, quotas, limits }, { takenMs, isDated, deliveryId, replaces }) {
     const uploaded = new Map(
       rows.map(([sku, number], nth) => {
         const product = this.#products.get(sku) ?? structuredClone(this.template);
@@ -215,7 +215,7 @@ export class ProductEditor {
           this.#stock.entries.set(sku, { delivery: number, deliveryId });
         } else if (meaning === "count_column") {
           product.stock = number;
-          this.#stock.entries.set(sku, number === "unlimited" ? {} : { count: number, takenMs });
+          this.#stock.entries.set(sku, number === "unlimited" ? {} : { count: number, takenMs, isDated });
         }
         return [sku, product];
       }),

@@ -8,7 +8,7 @@ import { field, h } from "./view.js";
 
 /**
  * @import {ShelfFacts} from "./replies.js"
- * @typedef {{delivery?: string, deliveryId?: string, count?: string, unshipped?: string, takenMs?: number, isTyped?: boolean}} Entry
+ * @typedef {{delivery?: string, deliveryId?: string, count?: string, unshipped?: string, takenMs?: number, isDated?: boolean, isTyped?: boolean}} Entry
  */
 
 export class StockEditor {
@@ -85,7 +85,8 @@ export class StockEditor {
     const deliveries = [];
     const counts = [];
     for (const product of products) {
-      const { delivery, deliveryId, count, unshipped = "0", takenMs, isTyped } = this.entries.get(product) ?? {};
+      const entry = this.entries.get(product) ?? {};
+      const { delivery, deliveryId, count, unshipped = "0", takenMs, isTyped } = entry;
       const text = delivery ?? count;
       if (text === undefined) continue;
       const path = ["products", product, delivery ? "delivery" : "count"];
@@ -96,7 +97,11 @@ export class StockEditor {
         throw new CallError(400, "Enter how many of the counted units are sold", ["products", product, "unshipped"]);
       const taken_ms = (isTyped && this.#countedMs) || takenMs;
       const id = deliveryId ?? (this.#deliveryId.value.trim() || undefined);
-      if (count) counts.push({ product, units: units - Number(unshipped), taken_ms });
+      const claim = {
+        is_dated: Boolean(isTyped ? this.#countedMs : entry.isDated),
+        is_net: !isTyped || entry.unshipped !== undefined,
+      };
+      if (count) counts.push({ product, units: units - Number(unshipped), taken_ms, ...claim });
       else if (units > 0 || !this.shelves.has(product)) deliveries.push({ product, units, id });
     }
     return { deliveries, counts };

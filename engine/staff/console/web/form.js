@@ -6,7 +6,7 @@ import { call } from "./api.js";
  * @typedef {import("./replies.js").DropForm} Form
  * @typedef {NonNullable<Form["products"]>[string]} Product
  * @typedef {NonNullable<Product["tiers"]>[string]} Tier
- * @typedef {{product: string, units: number, taken_ms?: number}} Count
+ * @typedef {{product: string, units: number, taken_ms?: number, is_dated: boolean, is_net: boolean}} Count
  */
 
 /** @type {Record<string, number>} */

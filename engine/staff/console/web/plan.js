@@ -2,9 +2,9 @@
 
 import { CallError, call } from "./api.js";
 import { ask } from "./dialog.js";
-import { count, plural, some } from "./format.js";
+import { count, some } from "./format.js";
 import { problemList } from "./problems.js";
-import { lossBanner } from "./stock-words.js";
+import { doubtBanners } from "./stock-words.js";
 import { titled } from "./titles.js";
 import { banner, button, fill, h, name, note, toast } from "./view.js";
 
@@ -33,7 +33,7 @@ export async function review(edited, warning) {
 
   async function save() {
     try {
-      await call("save", { ...edited, planned: plan.planned });
+      await call("save", { ...edited, planned: plan.planned, agreed: plan.doubts });
       toast("The drop is saved.");
     } catch (error) {
       // It may be saved, so the drop may exist by now.
@@ -100,6 +100,7 @@ function planContent(plan, zone) {
   const errors = plan.problems.filter((problem) => problem.is_error);
   const hints = plan.problems.filter((problem) => !problem.is_error);
   return [
+    doubtBanners(plan.doubts),
     effects(plan),
     plan.opens_now &&
       banner(
@@ -122,8 +123,8 @@ function planContent(plan, zone) {
 }
 
 /** @param {Plan} plan */
-function effects({ effects: sentences, large_loss }) {
-  if (large_loss) return lossBanner(sentences, `Write off ${plural(large_loss, "unit")}`);
+function effects({ effects, doubts }) {
+  const sentences = effects.filter((text) => !doubts.some((doubt) => doubt.text === text));
   const texts = sentences.map((text) => h("p", {}, text));
   return sentences.length > 0 && banner("info", "What this does", texts);
 }

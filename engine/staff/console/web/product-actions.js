@@ -6,11 +6,11 @@
 import { CallError, call, zone } from "./api.js";
 import { ask, tell } from "./dialog.js";
 import { count, plural } from "./format.js";
-import { DELIVERY_HINT, lossBanner } from "./stock-words.js";
-import { banner, button, choice, field, fill, h, textInput, toast } from "./view.js";
+import { DELIVERY_HINT, doubtBanners } from "./stock-words.js";
+import { banner, button, field, fill, h, textInput, toast } from "./view.js";
 
 /**
- * @import {RecountRisk, StockEdit, StockEditKind, StockedProduct} from "./replies.js"
+ * @import {StockEdit, StockEditKind, StockedProduct} from "./replies.js"
  * @typedef {{product: StockedProduct, reload: () => Promise<void>}} Shelf
  */
 
@@ -99,10 +99,10 @@ async function editStock(shelf, wanted) {
       taken_at: takenAt.value || undefined,
       delivery: delivery.value.trim() || undefined,
     };
-    const { edit, risk, large_loss } = await call("prepare-stock", { kind, number, ...typed });
-    if (!risk && !large_loss) return edit;
+    const { edit, doubts } = await call("prepare-stock", { kind, number, ...typed });
+    if (doubts.length === 0) return edit;
     warned = edit;
-    fill(warning, risk ? riskBanner(risk) : lossBanner(large_loss ?? "", "The count is right"));
+    fill(warning, doubtBanners(doubts));
     return null;
   }
 
@@ -195,15 +195,6 @@ async function switchOutside(shelf, sells) {
 
 /** The next poll of the page reports a failure. @param {Shelf} shelf */
 const refresh = (shelf) => shelf.reload().catch(() => {});
-
-/** @param {RecountRisk} risk */
-function riskBanner({ free_before, free, may_be_sold }) {
-  const danger = `Up to ${count(may_be_sold)} of the added units may be sold but not shipped.`;
-  const advice = "Enter those above, or they are sold twice.";
-  // Without the box, a double click would pass the warning.
-  const box = choice("The numbers above are right", h("input", { type: "checkbox", required: true }));
-  return banner("warn", freeUnits(free_before, free), h("p", {}, `${danger} ${advice}`), box);
-}
 
 /**
  * The node reads the text. A field of the type `number` would turn 1.000 into 1, and 1,5 into 15.

@@ -3,19 +3,19 @@
 import { call } from "./api.js";
 import { ask } from "./dialog.js";
 import { plural } from "./format.js";
-import { lossBanner } from "./stock-words.js";
+import { doubtBanners } from "./stock-words.js";
 import { uploadButton } from "./upload.js";
-import { banner, h, toast } from "./view.js";
+import { h, toast } from "./view.js";
 
 /** @param {import("./api.js").Session} session @param {() => unknown} reload */
 export function sheetButton(session, reload) {
   /** @param {import("./replies.js").UploadedStock} stock @param {import("./upload.js").Terms} terms */
-  async function review({ meaning, products }, { takenMs, deliveryId }) {
+  async function review({ meaning, products }, { takenMs, isDated, deliveryId }) {
     const delivery = meaning === "delivery_column" ? deliveryId : undefined;
-    const sheet = { products, delivery, taken_ms: takenMs };
+    const sheet = { products, delivery, taken_ms: takenMs, is_dated: isDated };
     const effect = await call("stock-sheet", { ...sheet, is_preview: true });
     async function act() {
-      await call("stock-sheet", { ...sheet, is_preview: false });
+      await call("stock-sheet", { ...sheet, is_preview: false, agreed: effect.doubts });
       toast(`The ${delivery ? "delivery" : "count"} is entered.`);
       reload();
     }
@@ -25,18 +25,16 @@ export function sheetButton(session, reload) {
 }
 
 /** @param {import("./replies.js").SheetEffect} effect */
-function describe({ created, added_units, delivered_earlier, may_be_sold, loss, is_large_loss }) {
+function describe({ created, added_units, delivered_earlier, loss, doubts }) {
   const sentences = [
     created > 0 && `Creates ${plural(created, "product")}, on sale at once and all year.`,
     added_units > 0 && `Adds ${plural(added_units, "unit")}.`,
     delivered_earlier > 0 && `Skips ${plural(delivered_earlier, "product")} with this delivery already entered.`,
-    !is_large_loss && loss,
+    !doubts.some((doubt) => doubt.text === loss) && loss,
   ].filter(Boolean);
-  const doubt = "If they are paid and not shipped yet, they would be sold twice. Name their column in the upload.";
   return [
     sentences.map((text) => h("p", {}, text)),
     added_units === 0 && !loss && h("p", {}, "No units change."),
-    may_be_sold > 0 && banner("warn", `This frees ${plural(may_be_sold, "unit")} that may be sold`, h("p", {}, doubt)),
-    is_large_loss && lossBanner(loss ?? "", "The counts are right"),
+    doubtBanners(doubts),
   ];
 }

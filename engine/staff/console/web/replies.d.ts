@@ -105,6 +105,15 @@ export type CustomerPage = {
   return_id: string;
 };
 
+export type Doubt = {
+  code: DoubtKind;
+  text: string;
+  consent: string;
+  lost_units: number;
+};
+
+export type DoubtKind = "undated" | "sold" | "correction" | "loss" | "column" | "sum" | "total" | "new_sku" | "repeat" | "on_sale" | "offers";
+
 export type DropForm = {
   drop: string;
   title?: string;
@@ -115,6 +124,7 @@ export type DropForm = {
   skip?: Array<string>;
   usual_orders?: string;
   keep_back?: string;
+  on_sale_before?: string;
   quota?: string;
   presale?: string;
   unpaid_holds?: string;
@@ -475,8 +485,7 @@ export type OrderOwner = {
 
 export type PreparedStockEdit = {
   edit: StockEdit;
-  risk: RecountRisk | null;
-  large_loss: string | null;
+  doubts: Array<Doubt>;
 };
 
 export type ProductCursor = {
@@ -556,12 +565,6 @@ export type RateStats = {
 };
 
 export type RatesEditResult = object;
-
-export type RecountRisk = {
-  free_before: number;
-  free: number;
-  may_be_sold: number;
-};
 
 export type RefusedFigures = {
   all: number;
@@ -689,7 +692,7 @@ export type ReviewedPlan = {
   opens_now: boolean;
   closes_now: boolean;
   effects: Array<string>;
-  large_loss: number | null;
+  doubts: Array<Doubt>;
   changes: Array<ReviewBlock>;
   notes: Array<ReviewBlock>;
   warnings: Array<ReviewBlock>;
@@ -788,9 +791,8 @@ export type SheetEffect = {
   created: number;
   added_units: number;
   delivered_earlier: number;
-  may_be_sold: number;
   loss: string | null;
-  is_large_loss: boolean;
+  doubts: Array<Doubt>;
 };
 
 export type ShelfFacts = {
@@ -1015,7 +1017,7 @@ export type UploadedStock = {
   titles: Array<string | null>;
   skipped_rows: number;
   notes: Array<string>;
-  warnings: Array<string>;
+  doubts: Array<Doubt>;
   row_notes: UploadRemarks;
 };
 

@@ -3,14 +3,14 @@
 import { call } from "./api.js";
 import { ask, tell } from "./dialog.js";
 import { count, plural, sentence, some } from "./format.js";
-import { DELIVERY_HINT } from "./stock-words.js";
+import { DELIVERY_HINT, doubtBanners } from "./stock-words.js";
 import { hasMeaning, rareChoices, usualChoices } from "./upload-choices.js";
 import { banner, button, choice, field, fill, h, name, note, textInput } from "./view.js";
 
 /**
  * @typedef {import("./replies.js").UploadRemarks} Remarks
  * @typedef {import("./replies.js").UploadPreview} Preview
- * @typedef {{takenMs: number, deliveryId: string, replaces: boolean}} Terms
+ * @typedef {{takenMs: number, isDated: boolean, deliveryId: string, replaces: boolean}} Terms
  * @typedef {(stock: import("./replies.js").UploadedStock, terms: Terms) => unknown} Taker
  */
 
@@ -61,6 +61,7 @@ async function showPreview(file, present, choices, take) {
   const deliveryId = textInput({ required: true, pattern: ".*\\S.*" });
   const terms = () => ({
     takenMs: choices.taken_at ? preview.taken_ms : uploadedMs,
+    isDated: Boolean(choices.taken_at),
     deliveryId: deliveryId.value.trim(),
     replaces: replaces.checked,
   });
@@ -189,7 +190,7 @@ function findings({ fault, bad_rows, stock }) {
   const byLetters = Map.groupBy(skus, (sku) => sku.toLowerCase());
   const twins = [...byLetters.values()].filter((group) => group.length > 1).flat();
   return [
-    stock?.warnings.map((text) => banner("warn", "Check this first", h("p", {}, text))),
+    stock && doubtBanners(stock.doubts),
     fault &&
       !lacksColumns(fault) &&
       banner("bad", "The file cannot be used like this", h("p", {}, sentence(fault))),

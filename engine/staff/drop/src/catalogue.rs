@@ -213,6 +213,13 @@ impl DropCatalogue {
         })
     }
 
+    /// Whether an order system hears of the offers of each product.
+    pub(crate) fn tells_of_offers(&self) -> bool {
+        let tellers = || self.groups.iter().flatten().filter(|group| group.tells_of_offers());
+        let mut goods = self.offers().map(|(product, _)| product).filter(|it| !it.is_capacity);
+        goods.all(|product| tellers().any(|group| group.receives(product.stored.map(|it| it.id))))
+    }
+
     pub(crate) fn has_raffle(&self) -> bool {
         self.terms.added.list.opens_lead_ms > 0
     }

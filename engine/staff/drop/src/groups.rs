@@ -6,6 +6,7 @@ use sluice_client::pool::PoolError;
 use sluice_client::{
     Client, Error, EventKind, Group, GroupSettings, GroupSettingsChange, ProductId, Start,
 };
+use sluice_protocol::binding::{MYSQL_LABEL, POSTGRES_LABEL};
 use sluice_protocol::limits::GROUPS_MAX;
 
 use crate::error::{DropError, done};
@@ -26,14 +27,27 @@ pub(crate) struct ListedGroup {
     pub(crate) settings: GroupSettings,
     pub(crate) is_pool: bool,
     pub(crate) lag: u64,
+    /// Whether a consumer reads it now, or could as a worker of a pool.
+    is_read: bool,
+    /// Whether it fills an order table, which tells no customer.
+    is_sink: bool,
     pub(crate) accepts_exchanges: bool,
 }
 
 impl ListedGroup {
     async fn read(client: &Client, group: &Group) -> Result<Self, Error> {
         let binding = StoredBinding::read(client, group.name.as_str()).await?;
+        let label = binding.as_ref().map(|it| it.destination.label()).unwrap_or_default();
+        let is_sink = [POSTGRES_LABEL, MYSQL_LABEL].iter().any(|it| label.starts_with(it));
         let accepts_exchanges = binding.is_some_and(|it| it.accepts_replacements);
-        Ok(Self { accepts_exchanges, ..group.into() })
+        Ok(Self { is_sink, accepts_exchanges, ..group.into() })
+    }
+
+    /// A group with all kinds that nobody reads yet may become that of an order table.
+    pub(crate) fn tells_of_offers(&self) -> bool {
+        let kinds = self.settings.kinds;
+        !self.is_sink
+            && if kinds == 0 { self.is_read } else { kinds & EventKind::Joined.bit() != 0 }
     }
 
     pub(crate) fn stops_reserves(&self) -> bool {
@@ -55,6 +69,8 @@ impl From<&Group> for ListedGroup {
             name: group.name.to_string(),
             settings: group.settings,
             is_pool: group.is_pool,
+            is_read: group.members > 0 || group.is_pool,
+            is_sink: false,
             accepts_exchanges: false,
             lag: group.last.saturating_sub(group.cursor).saturating_sub(group.acked_after_cursor),
         }
@@ -133,6 +149,8 @@ pub(crate) fn plan_groups(groups: &mut Vec<ListedGroup>, wanted: &[WantedGroup])
                 settings: group.change.settings(&GroupSettings::default()),
                 is_pool: group.is_pool,
                 lag: 0,
+                is_read: group.is_pool,
+                is_sink: false,
                 accepts_exchanges: group.accepts_exchanges.unwrap_or(false),
             }),
         }

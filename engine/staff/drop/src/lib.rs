@@ -8,7 +8,7 @@
 //! - `rules`: the terms of a drop as a shop says them; `groups`: its consumer groups
 //! - `presale`: a number or a share; `appetite`: what a drop can still take of the stock
 //! - `outside`: whether a product sells outside drops; `binding`: what limits its units
-//! - `loss`: what counts write off; `entries`: when a later start shuts a raffle
+//! - `doubts`: why a change may be a mistake; `entries`: when a later start shuts a raffle
 //! - `wanted`: what a file asks for; `memo`: what it said last; `catalogue`: what the cluster has
 //! - `file`: reads a file, and writes one from a catalogue
 //! - `readiness`: what is missing in a catalogue; `refusal`: the ledger's refusals in words
@@ -26,12 +26,12 @@ mod catalogue;
 mod clock;
 mod dates;
 mod demand;
+mod doubts;
 mod entries;
 mod error;
 mod file;
 mod groups;
 mod history;
-mod loss;
 mod memo;
 mod outside;
 mod plan;
@@ -54,20 +54,22 @@ mod wanted;
 pub use binding::read_bindings;
 pub use catalogue::DropCatalogue;
 pub use demand::DropDemand;
+pub use doubts::{
+    CountAge, CountClaim, Doubt, DoubtAnswers, DoubtKind, DoubtWay, KnownStock, StockReview,
+};
 pub use entries::describe_shut_entries;
 pub use error::DropError;
 pub use file::{
-    JsonFileError, ROUND_GAP_MS, SENT_SHEET_BYTES_MAX, drop_schema, read_as_json, read_drop_file,
-    read_drop_text, read_sent_drop, sent_sheet_options, write_drop_file,
+    JsonFileError, ROUND_GAP_MS, SENT_SHEET_BYTES_MAX, check_json_size, drop_schema, read_as_json,
+    read_drop_file, read_drop_text, read_sent_drop, sent_sheet_options, write_drop_file,
 };
 pub use history::describe_edit;
-pub use loss::StockLoss;
 pub use outside::{outside_drops, sells_outside_drops};
-pub use plan::{DropPlan, PlanEffect};
+pub use plan::{DropPlan, PlanEffect, PlanOptions};
 pub use problems::{ProblemSeverity, SaleProblem, SaleReadiness};
 pub use readiness::RoomDoors;
 pub use refusal::explain_refusal;
-pub use remarks::{PlanOptions, PlanRemark, PlanSubject, RemarkBlock};
+pub use remarks::{PlanRemark, PlanSubject, RemarkBlock};
 pub use room::{reset_room, restore_room};
 pub use slots::slot_texts;
 pub use steer::{NewStart, end_trial, move_start};

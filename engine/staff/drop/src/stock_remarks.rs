@@ -4,14 +4,14 @@ use std::collections::HashMap;
 
 use sluice_client::{Client, Error, Product, ProductKey};
 
+use crate::doubts::StockReview;
 use crate::remarks::{PlanRemark, PlanSubject};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StockRemarks {
     pub(crate) notes: Vec<PlanRemark>,
-    pub(crate) warnings: Vec<PlanRemark>,
-    /// The question for a column that was read as a count, although nothing says that it is one.
-    pub(crate) assumption: Option<PlanRemark>,
+    /// It has only seen the sheet.
+    pub(crate) review: StockReview,
     pub(crate) titles: HashMap<ProductKey, String>,
     /// SKUs as a sheet shows them, each with the number that earlier releases have read.
     pub(crate) formatted: Vec<[ProductKey; 2]>,

@@ -6,6 +6,7 @@ use sluice_client::{Client, Error, ProductKey, ReservationKey, SaleName};
 use sluice_protocol::drops::{DropTerms, OfferTerms, Packed};
 use sluice_protocol::packed;
 
+use crate::doubts::CountClaim;
 use crate::groups::WantedGroup;
 use crate::remarks::PlanRemark;
 use crate::rules::{DropRules, default_terms, presale_ms};
@@ -22,9 +23,13 @@ pub struct WantedDrop {
     pub(crate) rules: DropRules,
     /// Otherwise the file leaves the start to staff.
     pub(crate) names_opening: bool,
+    /// The kinds of its limits for keys that have only the default of `required`.
+    pub(crate) kinds_without_required: Vec<String>,
+    /// Whether its products go on selling until the start, if it says so.
+    pub(crate) on_sale_before: Option<bool>,
     pub(crate) products: Vec<WantedProduct>,
     /// Uploaded counts, which replace the stock of their products.
-    pub(crate) counts: HashMap<ProductKey, WantedStock>,
+    pub(crate) counts: HashMap<ProductKey, (WantedStock, CountClaim)>,
     /// The units that arrive. The ledger remembers them, so the memo does not.
     pub(crate) deliveries: HashMap<ProductKey, WantedDelivery>,
     pub(crate) groups: Vec<WantedGroup>,
@@ -65,9 +70,17 @@ pub(crate) enum WantedStock {
 }
 
 impl WantedDrop {
-    /// Replaces the stock of a product with a count of its unsold units.
-    pub fn set_count(&mut self, product: &ProductKey, units: u32, taken_ms: Option<u64>) {
-        self.counts.insert(product.clone(), WantedStock::Count { units, taken_ms });
+    /// Replaces the stock of a product with a count of its unsold units. The sales since `taken_ms`
+    /// are subtracted, also if the sender has not named this moment.
+    pub fn set_count(
+        &mut self,
+        product: &ProductKey,
+        units: u32,
+        taken_ms: u64,
+        claim: CountClaim,
+    ) {
+        let count = WantedStock::Count { units, taken_ms: Some(taken_ms) };
+        self.counts.insert(product.clone(), (count, claim));
     }
 
     /// Adds units to a product, whatever its stock is by then.

@@ -102,12 +102,16 @@ async fn apply(
     for part in file.products_without_stock() {
         let _ = client.put_product(part, 0, terms).await?;
     }
-    let plan = DropPlan::read(client, file, &PlanOptions::default()).await?;
+    let mut plan = DropPlan::read(client, file, &PlanOptions::default()).await?;
     if !plan.obstacles.is_empty() {
         return Ok(Err(plan.obstacles));
     }
+    // This node has no stock to lose, and its crowd needs no order system to hear of an offer.
+    plan.doubts.clear();
     plan.apply(client, |_| {}).await?;
-    Ok(Ok(plan.readiness()))
+    let mut readiness = plan.readiness();
+    readiness.problems.retain(|problem| problem.code != "offers_unread");
+    Ok(Ok(readiness))
 }
 
 fn count_rounds(shop: &RehearsalShop, settings: &CrowdSettings) -> usize {

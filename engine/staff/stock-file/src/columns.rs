@@ -62,7 +62,7 @@ fn passes(options: &StockOptions) -> Result<Vec<StockOptions>, String> {
 
 /// A product that is unclear in one column is left out whole.
 fn add_column(file: &mut StockFile, other: StockFile, may_skip: bool) -> Result<(), String> {
-    let StockFile { meaning, products, unclear_rows, warnings, .. } = other;
+    let StockFile { meaning, products, unclear_rows, doubts, .. } = other;
     let mut rows: HashMap<_, _> = products.into_iter().map(|it| (it.product, it.supply)).collect();
     let causes = unclear_rows.groups.iter();
     let causes: HashMap<u32, &str> =
@@ -80,7 +80,7 @@ fn add_column(file: &mut StockFile, other: StockFile, may_skip: bool) -> Result<
             None => return Err(format!("row {} is unclear: {missing}", row.row)),
         }
     }
-    file.warnings.extend(warnings);
+    file.doubts.extend(doubts);
     match file.products.is_empty() {
         true => Err("none of its products is clear in all columns".to_owned()),
         false => Ok(()),

@@ -17,7 +17,7 @@
 //! - `reader`: reads each row into `records`
 //! - `family`: parents and their variants
 //! - `totals`: adds up the locations of each product
-//! - `sums`: finds sums by their numbers
+//! - `sums`: finds sums by their numbers; `rivals`: columns that may be the ones to read
 //! - `verdict`: accepts or refuses the file
 //! - `moment`: when the counts were taken, and whether a file has the same ones
 //! - [`orders`]: reads a shop's export of its orders from such a text
@@ -41,6 +41,7 @@ mod older;
 pub mod orders;
 mod reader;
 mod records;
+mod rivals;
 mod shop;
 mod side_columns;
 mod stock;
@@ -59,11 +60,12 @@ use std::io::Read;
 use std::path::Path;
 
 pub use header::column_choices;
-pub use meaning::{ColumnMeaning, MEANING_QUESTION};
+pub use meaning::ColumnMeaning;
 pub use moment::count_moment;
 pub use stock::{
-    FILE_BYTES_MAX, FILE_PRODUCTS_MAX, FILE_ROWS_MAX, LeftOutRows, RowRemarks, StockFile,
-    StockFileError, StockOptions, StockRow, Supply, UNPACKED_BYTES_MAX, UnclearRows,
+    FILE_BYTES_MAX, FILE_PRODUCTS_MAX, FILE_ROWS_MAX, LeftOutRows, RowRemarks, SheetDoubt,
+    SheetDoubtKind, StockFile, StockFileError, StockOptions, StockRow, Supply, UNPACKED_BYTES_MAX,
+    UnclearRows,
 };
 pub use table::TableGlance;
 pub use value::{parse_decimal_mark, push_stock_row};

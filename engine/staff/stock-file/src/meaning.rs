@@ -1,7 +1,7 @@
 //! What the numbers of a column mean.
 //!
 //! The same sheet of SKUs and numbers can be a count, a delivery note, or a list of quotas. Only a
-//! count is ever assumed, because earlier releases knew nothing else.
+//! count is ever assumed, and the result says so.
 
 use sluice_input::quote;
 
@@ -36,7 +36,7 @@ impl ColumnMeaning {
     pub fn of_header(header: &str) -> Option<Self> {
         let name = &fold_name(header);
         let contains = |words: &str| words.split(' ').any(|word| name.contains(word));
-        if contains("date time note cost price") {
+        if contains("date time note cost price lieferant") {
             None
         } else if contains(QUOTA_WORDS) {
             Some(Self::Quota)
@@ -71,13 +71,13 @@ impl ColumnMeaning {
     }
 
     /// A sentence with the way out for a header that has this meaning.
-    fn advice_for(self, header: &str) -> String {
+    pub(crate) fn advice_for(self, header: &str) -> String {
         format!("If {} has {}, name it with {}", quote(header), self.plural(), self.naming())
     }
 }
 
 /// The question for a column whose header does not say what it has.
-pub const MEANING_QUESTION: &str = "Say what the numbers are: name their column with \
+pub(crate) const MEANING_QUESTION: &str = "Say what the numbers are: name their column with \
     --count-column for all unsold units, with --delivery-column for units that have arrived, or \
     with `quota_column` in the file of a drop for the most that it sells";
 
@@ -90,15 +90,15 @@ pub(crate) fn advise_meanings<'a>(headers: impl Iterator<Item = &'a str>) -> Vec
     advice.take(ADVISED_MAX).collect()
 }
 
-/// The warnings for a table whose counts may be something else. `unread` are its other headers.
-pub(crate) fn doubt_counts(counts: &[String], unread: &[String], is_named: bool) -> Vec<String> {
+/// The advice for a table whose counts may be something else. `unread` are its other headers.
+pub(crate) fn doubt_counts(counts: &[String], unread: &[String]) -> Vec<String> {
     let names_units = |header: &&String| {
         matches!(
             ColumnMeaning::of_header(header),
             Some(ColumnMeaning::Quota | ColumnMeaning::Delivery)
         )
     };
-    let rivals = unread.iter().filter(names_units).filter(|_| !is_named);
+    let rivals = unread.iter().filter(names_units);
     let advice = advise_meanings(counts.iter().chain(rivals).map(String::as_str));
     let Some(first) = counts.first() else { return Vec::new() };
     let read = format!("The column {} is read as all unsold units", quote(first));

@@ -10,6 +10,7 @@ use crate::family::ProductFamilies;
 use crate::layout::TableLayout;
 use crate::meaning::ColumnMeaning;
 use crate::records::{RowFault, StockRecord, StockRecords};
+use crate::rivals::RivalColumns;
 use crate::shop::{RowRule, ShopFormat};
 use crate::side_columns::SideValues;
 use crate::stock::{FILE_ROWS_MAX, LeftOutRows, StockOptions};
@@ -45,6 +46,7 @@ pub(crate) fn read_records(
     let file_notes = hidden.map(note).collect();
     let separator = rows.separator();
     let parts = PartColumns::new(&layout, options);
+    let rivals = RivalColumns::new(&layout, options);
     let mut reader = RecordReader {
         records: StockRecords {
             layout,
@@ -54,6 +56,7 @@ pub(crate) fn read_records(
             separator,
             left_out,
             file_notes,
+            doubts: Vec::new(),
         },
         options,
         families: ProductFamilies::default(),
@@ -61,6 +64,7 @@ pub(crate) fn read_records(
         numbers: Vec::new(),
         title: None,
         parts,
+        rivals,
     };
     let rows_max = options.rows_max.unwrap_or(FILE_ROWS_MAX);
     let mut counts = 0;
@@ -83,6 +87,7 @@ struct RecordReader<'a> {
     /// The records whose products are numbers without the mark of a text.
     numbers: Vec<(usize, u64)>,
     parts: PartColumns,
+    rivals: RivalColumns,
     /// That of the present row.
     title: Option<Box<str>>,
 }
@@ -103,6 +108,7 @@ impl RecordReader<'_> {
             return Ok(());
         }
         self.parts.add_row(row, layout);
+        self.rivals.add_row(row, layout);
         for index in 0..self.records.layout.counts.len() {
             let StockRecords { layout, locations, left_out, .. } = &mut self.records;
             let column = layout.counts[index];
@@ -326,7 +332,7 @@ impl RecordReader<'_> {
     }
 
     fn finish(self) -> Result<StockRecords, String> {
-        let Self { mut records, options, families, numbers, parts, .. } = self;
+        let Self { mut records, options, families, numbers, parts, rivals, .. } = self;
         records.locations.check_chosen(&options.locations)?;
         if let Some((_, ROUNDED_BITS_REFUSED..)) = find_rounded_ids(numbers.iter().map(|it| it.1)) {
             let cause = "the long numbers of the file look rounded by a spreadsheet: export them \
@@ -336,7 +342,8 @@ impl RecordReader<'_> {
             }
         }
         families.resolve(&mut records);
-        records.file_notes.extend(parts.note(&records.layout));
+        records.doubts.extend(parts.doubt(&records.layout));
+        records.doubts.extend(rivals.doubts(&records.layout));
         Ok(records)
     }
 }

@@ -6,7 +6,7 @@ use sluice_protocol::ProductKey;
 
 use crate::layout::TableLayout;
 use crate::locations::LocationList;
-use crate::stock::LeftOutRows;
+use crate::stock::{LeftOutRows, SheetDoubt};
 use crate::value::WrittenCount;
 
 /// Why a row is unclear, and the way out.
@@ -45,4 +45,5 @@ pub(crate) struct StockRecords {
     /// The rows that are no products.
     pub(crate) left_out: LeftOutRows,
     pub(crate) file_notes: Vec<String>,
+    pub(crate) doubts: Vec<SheetDoubt>,
 }

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::io;
 
-use sluice_input::TextEncoding;
+use sluice_input::{TextEncoding, quote};
 use sluice_protocol::ProductKey;
 
-use crate::meaning::ColumnMeaning;
+use crate::meaning::{ColumnMeaning, MEANING_QUESTION};
 
 /// The largest file. The whole file is in memory.
 pub const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -121,8 +121,8 @@ pub struct StockFile {
     pub meaning: ColumnMeaning,
     /// Whether they only count as counts because neither the options nor the file say otherwise.
     pub is_meaning_assumed: bool,
-    /// Sentences about what may be a mistake, which a person should read before any change.
-    pub warnings: Vec<String>,
+    /// What may be read in another way than its writer has meant.
+    pub doubts: Vec<SheetDoubt>,
     /// The header of the column with the titles, if they were read.
     pub title_column: Option<String>,
     /// The headers of the columns that have no effect.
@@ -139,6 +139,38 @@ pub struct StockFile {
     pub unclear_rows: LeftOutRows,
     /// The rows that are no products, such as sums and parents. Each cause completes "the row is".
     pub other_rows: LeftOutRows,
+}
+
+impl StockFile {
+    /// The question to ask if [`Self::is_meaning_assumed`].
+    pub fn assumption(&self) -> Option<String> {
+        let column = quote(self.count_columns.first().filter(|_| self.is_meaning_assumed)?);
+        Some(format!("Nothing says that the column {column} has counts. {MEANING_QUESTION}."))
+    }
+}
+
+/// A reading of a file that may be wrong. Nothing may change until somebody has confirmed it.
+#[derive(Clone, Debug)]
+pub struct SheetDoubt {
+    /// What it is about.
+    pub kind: SheetDoubtKind,
+    /// Sentences with the way out.
+    pub text: String,
+}
+
+/// What a doubt is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SheetDoubtKind {
+    /// A column has another meaning, or is left out.
+    Column,
+    /// A row or a location is the sum of others.
+    Sum,
+}
+
+impl SheetDoubt {
+    pub(crate) fn sum(text: String) -> Self {
+        Self { kind: SheetDoubtKind::Sum, text }
+    }
 }
 
 /// All rows that are left out for some causes.

@@ -5,7 +5,7 @@ use sluice_input::quote;
 use crate::layout::TableLayout;
 use crate::records::StockRecords;
 use crate::shop::ShopFormat;
-use crate::stock::StockOptions;
+use crate::stock::{SheetDoubt, SheetDoubtKind, StockOptions};
 use crate::table::{TableRow, flag_with};
 use crate::totals::{StockTotals, name_of};
 
@@ -48,19 +48,20 @@ impl PartColumns {
         });
     }
 
-    /// It is only a note, because the two may also be locations.
-    pub(crate) fn note(&self, layout: &TableLayout) -> Option<String> {
+    /// The two may also be locations, so the file is not refused.
+    pub(crate) fn doubt(&self, layout: &TableLayout) -> Option<SheetDoubt> {
         let (columns, _) = self.pairs.iter().find(|(_, has_both)| *has_both)?;
         let [first, second] = columns.map(|column| quote(&layout.headers[column]));
-        Some(format!(
-            "Each count is the sum of the columns {first} and {second}. If only one of them is for \
-             sale, name it with --count-column."
-        ))
+        let text = format!(
+            "Each count is the sum of the columns {first} and {second}. Name the column whose units \
+             are for sale with --count-column."
+        );
+        Some(SheetDoubt { kind: SheetDoubtKind::Column, text })
     }
 }
 
 /// Looks for a location that has as many units of each product as all others together. Returns a
-/// note, or the cause of a refusal.
+/// doubt, or the cause of a refusal.
 pub(crate) fn check_locations(
     totals: &StockTotals,
     records: &StockRecords,
@@ -93,7 +94,7 @@ pub(crate) fn check_locations(
     }
 }
 
-/// Returns a note if the last product has a word as its name, and the units of all others.
+/// Returns a doubt if the last product has a word as its name, and the units of all others.
 pub(crate) fn check_last_row(totals: &StockTotals) -> Option<String> {
     let [others @ .., last] = &totals.products[..] else { return None };
     let name = last.product.text()?;

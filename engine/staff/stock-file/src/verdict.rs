@@ -10,7 +10,7 @@ use crate::meaning::{ColumnMeaning, doubt_counts};
 use crate::older::unformatted::forget_shared;
 use crate::records::StockRecords;
 use crate::shop::ShopFormat;
-use crate::stock::{RowRemarks, StockFile, StockFileError, StockOptions, UnclearRows};
+use crate::stock::{RowRemarks, SheetDoubt, StockFile, StockFileError, StockOptions, UnclearRows};
 use crate::sums::{check_last_row, check_locations};
 use crate::table::quote_all;
 use crate::totals::{StockTotals, add_up, name_of};
@@ -40,8 +40,8 @@ pub(crate) fn judge(
         return Err(format!("it has a header, but no products{}", why.unwrap_or_default()).into());
     }
     if options.locations.is_empty() {
-        let note = check_locations(&totals, &records)?;
-        records.file_notes.extend(note);
+        let doubt = check_locations(&totals, &records)?;
+        records.doubts.extend(doubt.map(SheetDoubt::sum));
     }
     Ok(accept(records, totals, options))
 }
@@ -97,7 +97,7 @@ fn refuse(
         |columns: &[usize]| Vec::from_iter(columns.iter().map(|it| layout.headers[*it].clone()));
     // Advice about the rows of one column would be wrong for another.
     let doubts = match options.count_columns.is_empty() && layout.shop.format == ShopFormat::Table {
-        true => doubt_counts(&names(&layout.counts), &names(&layout.side.unread), false),
+        true => doubt_counts(&names(&layout.counts), &names(&layout.side.unread)),
         false => Vec::new(),
     };
     let mut has_repeats = false;
@@ -150,7 +150,7 @@ fn doubt_sums(rows: &[u32]) -> Option<String> {
 
 fn accept(records: StockRecords, mut totals: StockTotals, options: &StockOptions) -> StockFile {
     forget_shared(&mut totals.products);
-    let StockRecords { layout, locations, left_out, mut file_notes, .. } = records;
+    let StockRecords { layout, locations, left_out, mut file_notes, mut doubts, .. } = records;
     let choices = column_choices(&layout.headers);
     let headers = |columns: &[usize]| -> Vec<String> {
         columns.iter().map(|column| choices[*column].clone()).collect()
@@ -174,22 +174,20 @@ fn accept(records: StockRecords, mut totals: StockTotals, options: &StockOptions
         file_notes.push(format!("These columns are ignored: {names}."));
     }
     if is_table {
-        file_notes.extend(check_last_row(&totals));
+        doubts.extend(check_last_row(&totals).map(SheetDoubt::sum));
     }
     let mut names = totals.products.iter().filter_map(|row| row.product.text());
     if let Some(list) = names.find(|name| is_table && name.contains(',')) {
         file_notes.push(format!("A cell with commas, such as {}, is one product.", quote(list)));
     }
-    let is_named = !options.count_columns.is_empty();
-    let mut warnings = Vec::from_iter(doubt_sums(&totals.possible_sums));
-    let mut is_meaning_assumed = false;
-    if is_table && options.meaning == ColumnMeaning::Count && !count_columns.is_empty() {
-        let doubts = doubt_counts(&count_columns, &unread_columns, is_named);
-        let says_count = layout.has_location_headers
-            || ColumnMeaning::of_header(&count_columns[0]) == Some(ColumnMeaning::Count);
-        is_meaning_assumed = !is_named && (!says_count || !doubts.is_empty());
-        warnings.extend(doubts);
-    }
+    doubts.extend(doubt_sums(&totals.possible_sums).map(SheetDoubt::sum));
+    let says_count = |column: &String| {
+        layout.has_location_headers
+            || ColumnMeaning::of_header(column) == Some(ColumnMeaning::Count)
+    };
+    let is_meaning_assumed = is_table
+        && options.count_columns.is_empty()
+        && count_columns.first().is_some_and(|column| !says_count(column));
     let counted = locations.all.into_iter().filter(|it| it.exclusion.is_none());
     StockFile {
         format: layout.shop.format.name(),
@@ -197,7 +195,7 @@ fn accept(records: StockRecords, mut totals: StockTotals, options: &StockOptions
         count_columns,
         meaning: options.meaning,
         is_meaning_assumed,
-        warnings,
+        doubts,
         title_column,
         unread_columns,
         locations: counted.map(|it| it.name).filter(|name| !name.is_empty()).collect(),

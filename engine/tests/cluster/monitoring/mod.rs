@@ -7,7 +7,7 @@ mod files;
 mod prometheus;
 
 use std::thread::sleep;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use sluice_client::Client;
@@ -97,8 +97,8 @@ mod thorough {
                 metrics.lines().find_map(|line| line.strip_prefix(awaited)?.parse::<u64>().ok())
             };
             let seconds = harness.wait_until("the line on the first node", beacon_seconds).await;
-            let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
-            assert!((now..now + 2 * 86_400).contains(&seconds), "{seconds} is not tomorrow");
+            let list_closes = 2_115_108_000;
+            assert!((list_closes..list_closes + 60).contains(&seconds), "{seconds}");
 
             let lacks_problem = |node: &&String| !scrape(node).contains("code=\"service_failed\"");
             let uninformed = || nodes.iter().filter(lacks_problem).cloned().collect();

@@ -49,7 +49,7 @@ mod thorough {
                     // Some panels hide the rates that are 0, and this cluster is idle.
                     let values = values(&address, query.expression.trim_end_matches(" > 0"));
                     match query.name.as_str() {
-                        "Free" => values != ["4"],
+                        "Free" => values != ["9"],
                         "Sold" => values != ["1"],
                         _ => values.is_empty(),
                     }

@@ -27,9 +27,9 @@ fn a_count_has_the_free_units_and_applies_once() {
     count(&shop, "A,60\nA,20\nB,many");
     assert_says(&apply(&shop, COUNTED, "", "usage"), "message", "add_rows = true");
     let file = format!("{COUNTED}stock_file.add_rows = true\nstock_file.skip_unclear = true");
-    assert_says(&apply(&shop, &file, "", "unchanged"), "differences", "`taken_at`");
+    assert_says(&apply(&shop, &file, "", "doubtful"), "doubts", "`taken_at`");
     assert_eq!(free(&shop, "A"), 65);
-    assert_says(&apply(&shop, &file, "--change-stock", "applied"), "warnings", "up to 15");
+    apply(&shop, &file, "--change-stock", "applied");
     assert_eq!([free(&shop, "A"), free(&shop, "B")], [80, 6]);
 }
 
@@ -45,12 +45,12 @@ fn another_drop_with_the_same_stock_file_restocks_nothing() {
     apply(&shop, COUNTED, "", "applied");
     apply(&shop, &copy(2091), "", "applied");
     buy(&shop, "A=30", "ada", "sold");
-    assert_says(&apply(&shop, &copy(2093), "", "applied"), "differences", "taken_at");
+    assert_says(&apply(&shop, &copy(2093), "", "doubtful"), "doubts", "taken_at");
     count(&shop, "A,70");
     apply(&shop, COUNTED, "--change-stock", "applied");
     buy(&shop, "A=20", "bob", "sold");
     for year in [2091, 2093] {
-        apply(&shop, &copy(year), "--overwrite", "unchanged");
+        apply(&shop, &copy(year), "--overwrite", "doubtful");
     }
     assert_eq!(free(&shop, "A"), 50);
 }
@@ -66,7 +66,7 @@ fn a_count_with_its_moment_loses_the_sales_since_then() {
     let at = |ms| format!("{COUNTED}stock_file.taken_at = '{}'", Utc(ms));
     apply(&shop, &at(now_ms + 86_400_000), "", "not_possible");
     apply(&shop, &at(now_ms), "", "applied");
-    assert_says(&apply(&shop, &at(now_ms - 1000), "", "unchanged"), "differences", "older");
+    assert_says(&apply(&shop, &at(now_ms - 1000), "", "not_possible"), "obstacles", "older");
     apply(&shop, COUNTED, "--dry-run", "unchanged");
     assert_eq!(free(&shop, "A"), 60);
 }

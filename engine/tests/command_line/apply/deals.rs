@@ -58,7 +58,7 @@ fn a_sold_quota_is_named_and_usual_orders_put_the_shelf_on_sale_again() {
     assert!(!has_problem(&plan, "shelf_off_sale"), "{plan}");
     buy(&shop, "A=97", "cy", "sold");
     assert_binds(&shop, "A", "", "stock", "`sluice product restock`");
-    shop.run("sluice product restock A 1");
+    shop.run("sluice product restock A 1 --id in-1");
     buy(&shop, "A", "cy", "sold");
 }
 
@@ -68,7 +68,6 @@ fn a_quota_that_others_can_take_is_kept_back_as_advised() {
     let file = format!("{LATER}products.A = {{ stock = 100, quota = 10 }}\n");
     let plan = apply(&shop, &file, "", "applied");
     assert_says(&plan, "warnings", "`keep_back = true`");
-    assert_says(&plan, "warnings", "`stock` is its total");
     let file = format!("{LATER}keep_back = true\nproducts.A.quota = 10");
     assert!(!has_problem(&apply(&shop, &file, "", "applied"), "quota_not_kept"));
     buy(&shop, "A=90", "ada", "sold");
@@ -147,10 +146,10 @@ fn a_share_follows_the_units_that_are_left_and_the_quota() {
         })
     };
     buy(&shop, "A=70", "ada", "sold");
-    let file = format!("{LATER}products.A = {{ stock = 100, presale = '30%' }}\n");
+    let file = format!("{LATER}products.A = {{ presale = '30%' }}\n");
     assert_says(&apply(&shop, &file, "", "applied"), "changes", "presale: 9 units (30%)");
     apply(&shop, &file, "--dry-run", "unchanged");
-    shop.run("sluice product restock A 20");
+    shop.run("sluice product restock A 20 --id in-2");
     assert!(has_problem(&shop.expect("sluice drop check drop", 0, "ready"), "presale_outdated"));
     assert!(!has_problem(&apply(&shop, &file, "", "applied"), "presale_outdated"));
     assert_eq!(presale(), 15);

@@ -84,7 +84,8 @@ async fn plan_of(client: &Client, head: &str, column: &str, numbers: [u64; 3]) -
     let sheet = format!("SKU,N\n{}", String::from_iter(rows));
     let wanted = read_sent_drop(&file, sheet.as_bytes()).unwrap();
     let options = PlanOptions { changes_stock: Some(Default::default()), ..Default::default() };
-    let plan = DropPlan::read(client, &wanted, &options).await.unwrap();
+    let mut plan = DropPlan::read(client, &wanted, &options).await.unwrap();
+    plan.doubts.clear();
     assert!(plan.obstacles.is_empty(), "{file}: {:?}", plan.obstacles);
     plan
 }

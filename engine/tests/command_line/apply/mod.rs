@@ -38,6 +38,7 @@ use crate::shop::TestShop;
 
 const LIVE: &str = "drop = 'drop'\nopens = '2020-01-01T00:00Z'\nproducts.A.stock = 100\n";
 
+/// The products may sell before the drop, and its offers need no consumer.
 fn apply(shop: &TestShop, file: &str, flags: &str, outcome: &str) -> Value {
     let exit = match outcome {
         "applied" | "unchanged" => 0,
@@ -45,7 +46,11 @@ fn apply(shop: &TestShop, file: &str, flags: &str, outcome: &str) -> Value {
         _ => 2,
     };
     shop.write("drop.toml", file);
-    shop.expect(&format!("sluice apply drop.toml --deadline 60s {flags}"), exit, outcome)
+    shop.expect(
+        &format!("sluice apply drop.toml --deadline 60s --accept on_sale,offers {flags}"),
+        exit,
+        outcome,
+    )
 }
 
 #[track_caller]

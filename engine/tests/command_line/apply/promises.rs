@@ -15,7 +15,8 @@ const RISKS: [&str; 3] = ["quota_above_stock", "quota_not_kept", "stock_conteste
 
 async fn apply(client: &Client, file: &str) -> DropPlan {
     let wanted = read_drop_text(file).unwrap();
-    let plan = DropPlan::read(client, &wanted, &PlanOptions::default()).await.unwrap();
+    let options = PlanOptions { answers: "on_sale".parse().unwrap(), ..PlanOptions::default() };
+    let plan = DropPlan::read(client, &wanted, &options).await.unwrap();
     assert!(plan.obstacles.is_empty(), "{file}: {:?}", plan.obstacles);
     plan.apply(client, |_| {}).await.unwrap();
     plan

@@ -51,7 +51,8 @@ fn a_sheet_comes_in_the_request_and_a_large_loss_needs_its_number() {
     // It is larger than the body of any other request.
     let others = String::from_iter((0..8000).map(|nth| format!("\nPRODUCT-{nth},1")));
     let sheet = BASE64_STANDARD.encode(format!("SKU,Quantity\nA,50{others}"));
-    let mut body = json!({ "file": file, "sheet_base64": sheet, "change_stock": true });
+    let mut body =
+        json!({ "file": file, "sheet_base64": sheet, "change_stock": true, "accept": "on_sale" });
     let problem = send(port, &body, 409, "invalid");
     assert!(problem["detail"].as_str().unwrap().contains("Say what the numbers are"), "{problem}");
     body["file"] = format!("{file}\nstock_file.count_column = 'Quantity'").into();

@@ -27,9 +27,9 @@ fn effect<'a>(plan: &'a Value, code: &str) -> &'a Value {
 fn a_list_of_quotas_leaves_the_stock_and_is_no_silent_count() {
     let shop = everyday_shop(TestShop::start());
     shop.write("sheet.csv", "SKU,Title,Quantity,Each\nA,Kettle,20,2\nB,Toaster,30,");
-    let plan = apply(&shop, FRIDAY, "--change-stock --dry-run", "differs");
+    let plan = apply(&shop, FRIDAY, "--change-stock --dry-run", "doubtful");
     assert_eq!([&plan["large_loss"], &effect(&plan, "written_off")["units"]], [950, 950]);
-    assert_says(&plan, "warnings", "`quota_column`");
+    assert_says(&plan, "doubts", "`quota_column`");
 
     let file = format!("{FRIDAY}quota_column = 'Quantity'\nlimit_column = 'Each'");
     assert!(apply(&shop, &file, "--change-stock", "applied")["large_loss"].is_null());
@@ -39,7 +39,7 @@ fn a_list_of_quotas_leaves_the_stock_and_is_no_silent_count() {
     buy(&shop, "A=3", "ada", "limit_reached");
     buy(&shop, "B=31", "ada", "insufficient");
     buy(&shop, "A=2 B=30", "ada", "sold");
-    let output = shop.run("sluice product restock B 70");
+    let output = shop.run("sluice product restock B 70 --id in-3");
     assert!(output.contains("limited by its quota"), "{output}");
 }
 
@@ -51,9 +51,9 @@ fn a_large_loss_needs_its_own_yes() {
     shop.write("drop.toml", FRIDAY);
     let [file, sheet] = ["drop.toml", "sheet.csv"].map(|name| shop.path(name));
     let [file, sheet] = [&file, &sheet].map(|path| path.to_str().unwrap());
-    let apply = [SLUICE, "apply", file, "--change-stock"];
+    let apply = [SLUICE, "apply", file, "--change-stock", "--accept", "on_sale"];
     for (words, keys) in [
-        (&apply[..], "y\nn\n"),
+        (&apply[..], "n\n"),
         (&[SLUICE, "product", "import", sheet], "n\n"),
         (&[SLUICE, "product", "count", "A", "50"], "n\n"),
     ] {
@@ -100,15 +100,16 @@ fn a_delivery_counts_once_whoever_names_it_and_however_late() {
 }
 
 #[test]
-fn a_second_count_for_one_moment_warns_and_can_correct_the_first() {
+fn a_second_count_for_one_moment_is_a_doubt_and_can_correct_the_first() {
     let shop = everyday_shop(TestShop::start());
     apply(&shop, "drop = 'drop'\nproducts.A = {}", "", "applied");
     let now_ms = with_drop(&shop, "drop", async |it| it.status().await.unwrap().unwrap().1.time_ms);
     let file = format!("{FRIDAY}taken_at = '{}'\nunshipped_column = 'To pack'", Utc(now_ms));
     shop.write("sheet.csv", "SKU,Stock,To pack\nA,495,5");
-    assert!(!apply(&shop, &file, "", "applied")["warnings"].to_string().contains("one moment"));
+    apply(&shop, &file, "", "applied");
     shop.write("sheet.csv", "SKU,Stock,To pack\nA,459,5");
-    assert_says(&apply(&shop, &file, "", "applied"), "warnings", "two different counts");
+    assert_says(&apply(&shop, &file, "", "doubtful"), "doubts", "the moment of the last one");
+    apply(&shop, &file, "--accept correction", "applied");
     assert_eq!(free(&shop, "A"), 454);
 }
 
@@ -152,7 +153,8 @@ fn a_new_sku_in_other_capitals_gets_a_hint_and_a_pause_no_time() {
     let shop = TestShop::start();
     shop.run("sluice product put MUG --stock 5 --opens now");
     let file = "drop = 'drop'\nopens = '2020-01-01T00:00Z'\nproducts.mug.stock = 3";
-    assert_says(&apply(&shop, file, "", "applied"), "warnings", "Did you mean MUG?");
+    assert_says(&apply(&shop, file, "", "doubtful"), "doubts", "did you mean MUG?");
+    apply(&shop, file, "--accept new_sku", "applied");
     shop.run("sluice drop pause drop");
     let refusal = shop.expect("sluice cart hold C mug --user ada", 1, "not_open");
     assert!(refusal.get("opens_in_ms").is_none(), "{refusal}");

@@ -84,7 +84,8 @@ fn a_total_applies_unless_others_have_changed_the_stock_too() {
     let stock = |units: &str| LIVE.replace("100", units);
     apply(&shop, LIVE, "", "applied");
     buy(&shop, "A=30", "ada", "sold");
-    apply(&shop, &stock("120"), "", "applied");
+    apply(&shop, &stock("120"), "", "doubtful");
+    apply(&shop, &stock("120"), "--change-stock", "applied");
     shop.run("sluice product write-off A 5");
     apply(&shop, &stock("120"), "", "unchanged");
     apply(&shop, &stock("120"), "--overwrite", "unchanged");

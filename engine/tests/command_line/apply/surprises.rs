@@ -40,16 +40,21 @@ fn a_command_warns_if_it_opens_a_product_to_everybody() {
 }
 
 #[test]
-fn a_product_that_leaves_a_drop_stays_shut_or_the_plan_warns() {
+fn a_product_that_leaves_a_drop_stays_shut_or_is_a_doubt() {
     let shop = TestShop::start();
     shop.run("sluice product put OPEN --stock 5");
     let file = format!("{LIVE}closes = '2090-01-01T00:00Z'\n");
     let larger = format!("{file}products.OPEN.quota = 2\nproducts.OWN.stock = 1");
     assert_says(&apply(&shop, &larger, "", "applied"), "problems", "`sluice product close`");
-    assert_says(&apply(&shop, &file, "--prune --dry-run", "differs"), "warnings", "everybody");
+    shop.write("drop.toml", &file);
+    assert_says(
+        &shop.expect("sluice apply drop.toml --prune", 2, "doubtful"),
+        "doubts",
+        "When OPEN leaves",
+    );
     shop.run("sluice product close OPEN");
     buy(&shop, "OPEN", "ada", "sold");
-    assert!(!apply(&shop, &file, "--prune", "applied").to_string().contains("everybody"));
+    shop.expect("sluice apply drop.toml --prune", 0, "applied");
     buy(&shop, "OPEN", "ada", "not_open");
     buy(&shop, "OWN", "ada", "not_open");
 }
@@ -69,20 +74,9 @@ fn a_drop_gets_its_end_back() {
 }
 
 #[test]
-fn a_command_warns_before_sold_or_lost_units_come_back() {
+fn a_plan_warns_before_lost_units_come_back() {
     let shop = TestShop::start();
     apply(&shop, LIVE, "", "applied");
     shop.run("sluice product write-off A 3");
     assert_says(&apply(&shop, LIVE, "--change-stock", "applied"), "warnings", "write-off");
-    for units in [60, 70, 90] {
-        shop.write(&format!("{units}.csv"), format!("sku,stock\nA,{units}"));
-    }
-    assert_warnings(&shop, &[("product import 90.csv", "")]);
-    buy(&shop, "A=5", "ada", "sold");
-    let rows = [
-        ("product import 90.csv", "import it with --taken-at"),
-        ("product import 70.csv", "on sale again"),
-        ("product import 60.csv --taken-at now", ""),
-    ];
-    assert_warnings(&shop, &rows);
 }

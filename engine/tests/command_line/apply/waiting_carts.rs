@@ -65,7 +65,12 @@ fn a_list_is_exported_merged_checked_and_removed_only_on_request() {
     assert_says(&slots, "problems", "raffle_shortened");
 
     edit(&shop, "size = 3", "size = 4");
-    let plan = apply(&shop, &(file.replace("1h", "2h") + "[groups.shop]"), "", "applied");
+    let plan = apply(
+        &shop,
+        &(file.replace("1h", "2h") + "[groups.shop]\nkinds = ['joined']"),
+        "",
+        "applied",
+    );
     assert_says(&plan, "differences", "most carts: 4");
     assert!(!plan["problems"].to_string().contains("offers_unread"), "{plan}");
     assert_eq!(terms(&shop).added.list.answer_ms, 7_200_000);
@@ -154,10 +159,26 @@ fn a_raffle_waits_for_its_beacon_and_is_proven_also_after_its_end() {
     enter(&shop, "dan", "dan", "waiting");
     shop.run("sluice drop end drop --yes; sluice room show drop --json > drawn");
     assert_eq!(shop.expect("sluice room list drop", 0, "listed")["lines"][0]["raffle"], true);
-    shop.expect("sluice room export drop --file list", 0, "exported");
+    shop.run(
+        "sluice room export drop --file list --for-auditor; sluice room export drop --file public",
+    );
     let known = format!("--user {last} --value {value} --saved saved --saved drawn --trust-source");
     for source in ["drop", "--file list"] {
         let report = shop.expect(&format!("sluice room verify {source} {known}"), 0, "proven");
         assert_eq!([&report["exact_place"], &report["early_users"]], [3, 3]);
     }
+
+    // A published file says the same about one who has entered and about one who has not.
+    assert_eq!(shop.read("public").lines().count(), 1);
+    let verify = |file: &str, known: &str, exit, verdict| {
+        shop.expect(&format!("sluice room verify --file {file} {known}"), exit, verdict)
+    };
+    let own = verify("public", &known, 0, "proven");
+    assert_eq!(own["position"], verify("list", &known, 0, "proven")["position"]);
+    let other =
+        verify("public", &known.replace(&format!("--user {last}"), "--user eve"), 0, "proven");
+    for report in [own, other] {
+        assert!(report["exact_place"].is_null() && report["likely_place"].is_u64(), "{report}");
+    }
+    verify("public", &known.replace(&value.to_string(), &"0".repeat(64)), 1, "contradicted");
 }

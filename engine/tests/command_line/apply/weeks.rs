@@ -13,19 +13,18 @@ fn a_copy_under_another_name_has_its_own_quota_and_invents_no_units() {
     let shop = TestShop::start();
     let file = format!("{}products.A.quota = 10\nlimit = 10", LIVE.replace("100", "20"));
     let week = |name: &str| file.replace("'drop'", &format!("'{name}'"));
-    for name in ["one", "two"] {
-        apply(&shop, &week(name), "", "applied");
-        let overlap = apply(&shop, &week("other"), "--dry-run", "not_possible");
+    for (name, flag) in [("one", ""), ("two", "--change-stock")] {
+        apply(&shop, &week(name), flag, "applied");
+        let overlap = apply(&shop, &week("other"), "--change-stock --dry-run", "not_possible");
         assert_says(&overlap, "obstacles", &format!("A is also in {name}"));
         buy(&shop, "A=10", "ada", "sold");
         buy(&shop, "A", "bob", "insufficient");
         shop.run(&format!("sluice drop end {name}"));
     }
-    let third = apply(&shop, &week("three").replace("= 20", "= 30"), "", "applied");
-    assert_says(&third, "changes", "has 0 units unsold");
-    assert_says(&third, "differences", "20 units, of which 20 are sold (the file has 30");
-    assert_says(&third, "problems", "no_stock");
-    apply(&shop, &week("three").replace("= 20", "= 30"), "--overwrite", "unchanged");
+    for flag in ["", "--overwrite"] {
+        let third = apply(&shop, &week("three").replace("= 20", "= 30"), flag, "not_possible");
+        assert_says(&third, "obstacles", "its 0 unsold units and not 30");
+    }
     assert_eq!(free(&shop, "A"), 0);
     for name in ["one", "two"] {
         apply(&shop, &week(name), "", "unchanged");

@@ -73,7 +73,7 @@ fn kill_a_change_of(products: usize) {
     shop.expect("sluice product show SKU-0", 1, "unknown_product");
     buy(&shop, "A=2", "ada", "sold");
 
-    apply(&shop, &file, "", "applied");
+    apply(&shop, &file, "--change-stock", "applied");
     buy(&shop, &format!("SKU-{}", products - 1), "ada", "sold");
     buy(&shop, "A", "ada", "limit_reached");
     apply(&shop.kill_and_restart(), &file, "--dry-run", "unchanged");
@@ -89,7 +89,7 @@ fn a_change_after_the_plan_is_not_made_twice() {
     let shop = TestShop::start();
     apply(&shop, LIVE, "", "applied");
     let in_console = || edit(&shop, "stock = 100", "stock = 120");
-    let by_command = || _ = shop.run("sluice product restock A 20");
+    let by_command = || _ = shop.run("sluice product restock A 20 --id in-4");
     for (units, change) in [(120, &in_console as &dyn Fn()), (140, &by_command)] {
         let file = LIVE.replace("100", &units.to_string());
         let exit = apply_around(&shop, &file, |_| {

@@ -93,7 +93,7 @@ fn a_drop_of_which_a_piece_is_lost_is_named_and_its_file_finds_its_orders() {
     let report = shop.ok("reconcile --catch-up --messages events.jsonl");
     assert_eq!(findings(&report), json!([["drop_outdated", "friday"]]));
     assert_eq!(report["catalogue"], "unknown");
-    shop.ok("apply friday.toml --yes; drop start friday --yes");
+    shop.ok("apply friday.toml --yes --change-stock; drop start friday --yes");
     shop.sell_again("--accept-catalogue");
     assert_one_is_left(&shop);
 }

@@ -202,7 +202,7 @@ fn a_sale_whose_units_are_missing_waits_for_staff_and_other_shops_are_left_alone
         &mut shop,
         |shop| shop.ok("product write-off PHONE 9"),
         |shop| {
-            shop.ok("product restock PHONE 1");
+            shop.ok("product restock PHONE 1 --id in-17");
             hold(shop, "ann")
         },
     );
@@ -214,7 +214,7 @@ fn a_sale_whose_units_are_missing_waits_for_staff_and_other_shops_are_left_alone
     assert_eq!(report["payments_untouched"], 1);
     shop.sell_again("");
     assert_eq!(settle(&shop, &ann, "ann1"), "unknown lost");
-    shop.ok("product restock PHONE 1; payment decide payments.csv");
+    shop.ok("product restock PHONE 1 --id in-18; payment decide payments.csv");
     assert_eq!((settle(&shop, &ann, "ann1"), unknown(&shop)), ("sold".into(), Vec::new()));
 }
 

@@ -73,7 +73,7 @@ fn a_sink_tells_no_winner_of_a_raffle() {
     apply(&shop, "caps", "products.A.stock = 5\nwaiting_list.answer_time = '1h'");
     let _sink = start(&shop, &format!("postgres-sink --postgres {}", postgres.url()));
     expect_services(&shop, &["running"]);
-    expect_status(&shop, &only("sink", "caps"), 1, &["offers_unread"]);
+    expect_status(&shop, &only("drop", "caps"), 1, &["offers_unread"]);
 }
 
 #[test]

@@ -7,8 +7,8 @@ use sluice_client::drop_calls::DropCalls;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, SaleName, Status, UserId};
 use sluice_drop::{
-    DropCatalogue, DropPlan, NewStart, PlanOptions, WantedDrop, move_start, read_drop_file,
-    read_drop_text, write_drop_file,
+    CountClaim, DropCatalogue, DropPlan, NewStart, PlanOptions, WantedDrop, move_start,
+    read_drop_file, read_drop_text, write_drop_file,
 };
 use sluice_protocol::drops::SteerAction;
 use tempfile::TempDir;
@@ -58,7 +58,13 @@ impl YearStaff {
             }
             StaffAction::Count(units) => {
                 let mut form = read_drop_text(&export(client, name).await.unwrap()).unwrap();
-                form.set_count(&sku(SCARCE).parse().unwrap(), *units, None);
+                let now_ms = client.stream_bounds().await.unwrap().at.time_ms + 1;
+                form.set_count(
+                    &sku(SCARCE).parse().unwrap(),
+                    *units,
+                    now_ms,
+                    CountClaim::net(Some(0)),
+                );
                 save(client, &form).await;
                 "count"
             }
@@ -106,7 +112,9 @@ impl YearStaff {
 }
 
 async fn apply(client: &Client, wanted: &WantedDrop, options: &PlanOptions) -> DropPlan {
-    let plan = DropPlan::read(client, wanted, options).await.unwrap();
+    let mut plan = DropPlan::read(client, wanted, options).await.unwrap();
+    // Staff agree to each doubt.
+    plan.doubts.clear();
     assert!(plan.obstacles.is_empty(), "{}: {:?}", wanted.name, plan.obstacles);
     plan.apply(client, |_| {}).await.unwrap();
     plan
@@ -135,7 +143,8 @@ async fn edit_form(client: &Client, name: SaleName, key: &str, value: u32) -> Wa
 async fn kill_apply(client: &Client, wanted: &WantedDrop, requests: u32) -> &'static str {
     let options = PlanOptions::default();
     let before = export(client, wanted.name).await;
-    let plan = DropPlan::read(client, wanted, &options).await.unwrap();
+    let mut plan = DropPlan::read(client, wanted, &options).await.unwrap();
+    plan.doubts.clear();
     {
         let mut applying = pin!(plan.apply(client, |_| {}).fuse());
         for _ in 0..requests {

@@ -10,7 +10,7 @@ write_drops() {
     change apply running.toml
     env "${clock[@]:?}" "${binary:?}" drop export running >exported.toml
     for name in deal raffle; do
-        change apply "$name.toml" --yes
+        change apply "$name.toml" --yes --accept on_sale,offers
         env "${clock[@]}" "$binary" drop export "$name" >"$name-exported.toml"
     done
     "$binary" door texts | jq 'map_values("de: " + .)' >de.json

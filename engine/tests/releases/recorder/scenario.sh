@@ -16,7 +16,7 @@ read_offers=(group seek offers --to end --yes)
 # start_drop NAME LINE…: writes the file of a drop, applies it, and starts the drop.
 start_drop() {
     printf '%s\n' "drop = '$1-$tag'" "each_product.hold = '7d'" "${@:2}" >"$1-$tag.toml"
-    change apply "$1-$tag.toml" --yes
+    change apply "$1-$tag.toml" --yes --accept on_sale,offers
     change drop start "$1-$tag" --yes
 }
 
@@ -56,7 +56,7 @@ write_state() {
 }
 
 write_purchases() {
-    start_drop store "payment_hold = '12h'" "slow_payment_hold = '10d'" 'limit = 3' 'key_limits.card.limit = 3' \
+    start_drop store "payment_hold = '12h'" "slow_payment_hold = '10d'" 'limit = 3' 'key_limits.card = { limit = 3, required = false }' \
         "products.$mug.stock = 60" "products.$cup.stock = 9"
     hold open "$mug=2" "$cup" --note gift --revision 1
     hold edited "$cup"

@@ -241,7 +241,13 @@ fn an_event_that_is_parked_after_its_user_was_forgotten_has_no_name() {
     http.expect(&format!("PUT /v1/carts/A {cart}"), 200, "reserved");
     let batch = http.done("POST /v1/groups/held/members/1/poll?wait_ms=0");
     let forgotten = http.done(r#"POST /v1/users/forget {"user":"ada"}"#);
-    assert!(forgotten.get("group_id").is_some(), "the group is not told: {forgotten}");
+    assert!(forgotten.get("group_id").is_none(), "the group is not told: {forgotten}");
+    http.done(r#"PUT /v1/groups/later {"start_after":0}"#);
+    let later = http.done("POST /v1/groups/later/members/1/poll?wait_ms=0").to_string();
+    assert!(
+        later.contains("A#1") && !later.contains("\"ada\"") && !later.contains("floor"),
+        "{later}"
+    );
     let sequence = &batch["events"][0]["sequence"];
     let body = json!({ "receipt": batch["receipt"], "sequence": sequence, "permanent": true });
     http.expect(&format!("POST /v1/groups/held/nak {body}"), 200, "parked");

@@ -24,7 +24,7 @@ fn the_first_payments_win_and_the_last_one_learns_the_cause(shop: &mut Shop) {
     shop.fails(&settle(&last, "pi"), "refund cause=cancelled");
     shop.succeeds(&show_order("a#1"), "cancelled cause=shortfall");
     shop.succeeds(&show_product("SNK"), "done stock=3 free=0 held=0 sold=3 shortfall=0");
-    shop.succeeds(&count("wms/2", "SNK", 3), "done free=3");
+    shop.succeeds(&count("wms/2", "SNK", 3).with("taken_ms", 0), "done free=3");
 }
 
 fn returning_units_pay_the_shortfall_first(shop: &mut Shop) {

@@ -73,13 +73,13 @@ fn the_last_tickets_change_hands_without_becoming_free(shop: &mut Shop) {
 
     shop.fails(&one("T-1", "bob"), "limit_reached limit=2 user_units=2");
     shop.fails(&one("T-2", "cy").with("user", "bob"), "unknown_reservation");
-    shop.set_up(&one("T-3", "cy").with("user", "ada").with("keep_limit", true));
+    shop.set_up(&one("T-3", "cy").with("user", "ada"));
     let moved = shop.succeeds(&show_order("T-3"), "confirmed user=cy");
     assert_eq!(moved.list("items")[0]["quantity"], 1);
     shop.succeeds(&show_product("SEAT"), "done stock=4 free=0 sold=4");
     shop.fails(&hold_cart("D", "dan", &[("SEAT", 1)]), "sold_out");
     shop.fails(&transfer("T-4", "T-3", "ada"), "limit_reached");
-    shop.succeeds(&transfer("T-5", "A#1", "dan"), "done returned=1");
+    shop.succeeds(&transfer("T-5", "A#1", "dan").with("keep_limit", false), "done returned=1");
     shop.set_up(&transfer("T-6", "T-3", "ada"));
 }
 

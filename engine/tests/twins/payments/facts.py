@@ -12,7 +12,7 @@ CARD_LIMIT = 4
 DROP = f"""
 payment_hold = "3h"
 slow_payment_hold = "3d"
-key_limits.card.limit = {CARD_LIMIT}
+key_limits.card = {{ limit = {CARD_LIMIT}, required = false }}
 each_product.hold = "2h"
 products = {{ CONSOLE = {{}}, SHOE = {{ limit = {SHOE_LIMIT} }}, LACES = {{}} }}
 """

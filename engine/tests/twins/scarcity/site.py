@@ -8,6 +8,7 @@ import time
 import tomllib
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from uuid import uuid4
 
 import sluice
 from door.adapter import printed
@@ -84,7 +85,7 @@ class Site(Programs):
             self.terms["products"][size]["quota"] += units
             await self.apply()
         else:
-            await self.command("product", "restock", size, str(units))
+            await self.command("product", "restock", size, str(units), "--id", str(uuid4()))
 
     def login_token(self, account: str, tier: int) -> str:
         def encode(data: bytes) -> str:

@@ -265,7 +265,8 @@ class PurchaseTest {
 
     @Test
     void aWaitingCartGetsAnOfferOrALoss() throws IOException {
-        apply("drop = 'caps'\nproducts.CAP.stock = 1\nwaiting_list = { answer_time = '1h', size = 2 }");
+        apply("drop = 'caps'\nproducts.CAP.stock = 1\nwaiting_list = { answer_time = '1h', size = 2 }\n"
+            + "groups.offers.kinds = ['joined']");
         sluice.startDrop("caps");
         assertTrue(shop.offer("CAP").deal().waitingList());
         var cap = List.of(new Item("CAP", 1));

@@ -3,6 +3,7 @@
 //! Deliberately not here: the rows and events themselves (`linearizability`, `stream`), and the
 //! texts in a ledger (`replicas`).
 
+use sluice_core::stream::visible_texts;
 use sluice_model::cart_request::RecordedHold;
 use sluice_model::history::{RecordedDelivery, RecordedReply};
 use sluice_model::model::Timeline;
@@ -85,8 +86,11 @@ fn stored_texts<'a>(reply: &RecordedReply, timeline: &'a Timeline) -> Vec<TextFi
             texts.map(Option::unwrap_or_default).collect()
         }
         RecordedReply::PoolEvents(_, events) => {
-            let found = events.iter().map(|event| timeline.event_with_texts(event.sequence()));
-            found.map(|it| it.map_or(TextFields::NONE, |(_, texts)| texts.fields())).collect()
+            // Each pool of a run exists before a customer is forgotten.
+            events
+                .iter()
+                .map(|it| streamed_texts(it, 1, index, timeline).unwrap_or_default())
+                .collect()
         }
         RecordedReply::Answer(answer) => {
             let mut sales =
@@ -104,9 +108,22 @@ fn event_texts<'a>(
     event: &EventRecord,
     timeline: &'a Timeline,
 ) -> Option<TextFields<'a>> {
+    let group = delivery.item.member.group_id();
+    let index = delivery.head.answer.as_of().index;
     if !event.is_redriven() {
-        return Some(timeline.event_with_texts(event.sequence())?.1.fields());
+        return streamed_texts(event, group, index, timeline);
     }
-    let group = timeline.group(delivery.item.member.group_id(), delivery.head.answer.as_of().index);
-    Some(group?.dead_letters.get(&event.sequence())?.texts.fields())
+    Some(timeline.group(group, index)?.dead_letters.get(&event.sequence())?.texts.fields())
+}
+
+/// The texts that a group gets from a node which has applied the log up to this index.
+fn streamed_texts<'a>(
+    record: &EventRecord,
+    group: u32,
+    index: u64,
+    timeline: &'a Timeline,
+) -> Option<TextFields<'a>> {
+    let (event, texts) = timeline.event_with_texts(record.sequence())?;
+    let is_forgotten = |user| timeline.state().is_forgotten(user, event, index);
+    Some(visible_texts(event, texts.fields(), group, is_forgotten))
 }

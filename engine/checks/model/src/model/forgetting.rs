@@ -3,18 +3,26 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use sluice_ledger::settings::NOTED_FORGETTINGS_MAX;
+use sluice_ledger::owner_of_version;
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{REASON_CHANGED, VersionItem, line_id};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{Event, EventKind, partition_of};
+use sluice_protocol::event::{Event, EventKind, FORGETTING_BIT, partition_of};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, Status, Texts};
 
 use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
 use super::record::RecordKind;
+use super::state::ModelState;
 use super::stored_texts::StoredTexts;
+
+impl ModelState {
+    /// Whether a log entry up to this index has forgotten the user after the event.
+    pub fn is_forgotten(&self, user: u64, event: &Event, index: u64) -> bool {
+        self.forgettings.iter().any(|it| it.0 == user && event.sequence <= it.1 && it.2 <= index)
+    }
+}
 
 impl ModelApplier<'_> {
     /// `Err` contains a refusal.
@@ -31,6 +39,8 @@ impl ModelApplier<'_> {
         let sequence = self.state.sequence + 1;
         for product in &products {
             self.record_for_shop(*product, &Definition::Forgotten(item), name.fields());
+            let (event, _) = self.changed.events.last_mut().expect("it was just recorded");
+            event.detail = FORGETTING_BIT | u64::from(self.state.last_group);
         }
         for (order, version) in self.moved_orders(item.user().0) {
             let versions = Definition::ForgottenVersions(VersionItem::new(order.into(), version));
@@ -43,12 +53,7 @@ impl ModelApplier<'_> {
                 self.record_change(EventKind::TermsChanged, products[0], &definition);
             }
         }
-        let is_untold = |kinds: u32| {
-            let has_users = |kind: &EventKind| kind.has_user() && kinds & kind.bit() != 0;
-            kinds & EventKind::TermsChanged.bit() == 0 && EventKind::ALL.iter().any(has_users)
-        };
-        let untold = self.state.groups.values().find(|it| is_untold(it.settings.selected_kinds()));
-        let answer = Answer::forgotten(self.at, sequence, erased, untold.map_or(0, |it| it.id));
+        let answer = Answer::forgotten(self.at, sequence, erased, 0);
         self.note(CheckoutCase::UserForgotten, erased > 0);
         Ok(answer)
     }
@@ -67,19 +72,16 @@ impl ModelApplier<'_> {
         }
     }
 
-    /// Whether the user of a `Joined` was forgotten after it, or so many that nobody knows.
+    /// Whether the user of a `Joined` was forgotten after it.
     pub(super) fn is_forgotten_join(&self, event: &Event) -> bool {
-        let later = self.state.forgettings.iter().filter(|it| event.sequence <= it.1);
-        let users = Vec::from_iter(later.map(|it| it.0));
-        event.kind == EventKind::Joined
-            && (users.contains(&event.user.0) || users.len() >= NOTED_FORGETTINGS_MAX)
+        event.kind == EventKind::Joined && self.state.is_forgotten(event.user.0, event, u64::MAX)
     }
 
     /// Returns the number of things that had texts of the user.
     pub(super) fn erase(&mut self, user: u64) -> u64 {
         let is_personal = |texts: TextFields<'_>| texts != texts.without_person();
         let mut erased = 0;
-        self.state.forgettings.push((user, self.state.sequence));
+        self.state.forgettings.push((user, self.state.sequence, self.at.index));
         for id in self.ids_of(user) {
             if is_personal(self.state.texts(self.state.records[&id].texts)) {
                 self.replace_keys(id, &[]);
@@ -109,6 +111,10 @@ impl ModelApplier<'_> {
         }
         let ids = self.ids_of(user).into_iter();
         let owners: Vec<_> = ids.map(|id| (id, self.state.records[&id].user)).collect();
+        for (id, owner) in owners.iter().filter(|(_, owner)| *owner != user) {
+            let owner = owner_of_version((*id).into(), (*owner).into());
+            self.state.forgettings.push((owner, self.state.sequence, self.at.index));
+        }
         for id in Vec::from_iter(self.state.groups.keys().copied()) {
             for letter in self.group(id).dead_letters.values_mut() {
                 let owner = letter.event.user.0;

@@ -177,11 +177,12 @@ impl ModelGroup {
         self.pool.as_ref().map_or(&[], |pool| &pool.acked)
     }
 
-    /// Whether the group selects this event, by its own kind or by that of its stand-in.
+    /// Whether the group selects this event, by its kind, as a later kind, or as a forgetting.
     pub fn wants(&self, event: &Event) -> bool {
         let is_later = event.kind.bit() > EventKind::Joined.bit();
         let bits = event.kind.bit() | if is_later { EventKind::TermsChanged.bit() } else { 0 };
-        (self.settings.kinds == 0 || self.settings.kinds & bits != 0)
+        let is_told = event.last_told_group().is_some() && self.settings.gets_users();
+        (self.settings.kinds == 0 || self.settings.kinds & bits != 0 || is_told)
             && self.wants_product(event.product)
     }
 

@@ -101,7 +101,7 @@ pub struct ModelState {
     pub(super) owes_ban_event: bool,
     pub(super) restore: ModelRestore,
     /// Each user who was forgotten, with the last event before.
-    pub(super) forgettings: Vec<(u64, u64)>,
+    pub(super) forgettings: Vec<(u64, u64, u64)>,
 }
 
 /// The consumer groups by id.

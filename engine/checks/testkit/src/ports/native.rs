@@ -300,7 +300,7 @@ impl Call {
         };
         let request = (request.with_id(self.text("id")).items(self.items("items")))
             .write_off(self.flag("write_off") == Some(true))
-            .keep_limit(self.flag("keep_limit") == Some(true))
+            .keep_limit(self.flag("keep_limit").unwrap_or(matches!(self.verb, Verb::Transfer)))
             .with_keys(self.keys())
             .after_closing(self.flag("after_closing") == Some(true));
         if self.fields.contains_key("user") { request.user(self.text("user")) } else { request }

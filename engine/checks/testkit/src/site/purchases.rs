@@ -56,11 +56,12 @@ impl SiteFolder {
         self.step(&format!("buy {line}"))
     }
 
-    /// Writes this text to `drop.toml`, and applies it.
+    /// Writes this text to `drop.toml`, and applies it. Its products may sell before it, and its
+    /// offers need no consumer.
     #[track_caller]
     pub fn apply(&self, file: &str) -> Value {
         self.write("drop.toml", file);
-        self.step("apply drop.toml --yes")
+        self.step("apply drop.toml --yes --accept on_sale,offers")
     }
 
     /// Applies a drop that has begun, and has these further lines in its file.

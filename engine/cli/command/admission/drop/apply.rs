@@ -4,11 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use sluice_client::{Client, ProductKey};
-use sluice_drop::{DropError, DropPlan, PlanOptions, ShopZone, WantedDrop, read_drop_file};
+use sluice_drop::{
+    Doubt, DoubtWay, DropError, DropPlan, PlanOptions, ShopZone, WantedDrop, read_drop_file,
+};
 
 use super::plan_text::{PlanView, refusal_of};
 use crate::command::input::arguments::parse_product_key;
-use crate::command::input::question::QuestionArgs;
+use crate::command::input::doubts::{self, DoubtArgs, with_doubts};
 use crate::command::output::{CommandError, CommandOutput, Exit, count_of, layout, printer};
 use crate::command::server_client::ServerArgs;
 
@@ -28,7 +30,7 @@ For a deal on everyday stock, with a sheet of quotas, replace its last line:
 Exit codes:
    0  the file is applied, apart from the notes and what staff have changed
    1  it differs: after --dry-run, or because somebody else has changed it
-   2  the file is wrong, or asks for a change that is not possible
+   2  the file is wrong or doubtful, or its change is not possible
    3  no server answered: repeat the command";
 
 const EFFECT: &str = "Buyers can be affected at once.";
@@ -59,7 +61,7 @@ pub struct ApplyArgs {
     #[arg(long)]
     reopen: bool,
     #[command(flatten)]
-    question: QuestionArgs,
+    doubts: DoubtArgs,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -76,20 +78,21 @@ impl ApplyArgs {
     }
 
     async fn apply(&self, client: &Client, wanted: &WantedDrop) -> Result<Exit, CommandError> {
-        let plan = DropPlan::read(client, wanted, &self.options()).await?;
+        let mut plan = DropPlan::read(client, wanted, &self.options()).await?;
+        let doubts = std::mem::take(&mut plan.doubts);
         let view = PlanView::new(wanted.name, &plan);
         self.show(&view, &wanted.zone)?;
         if self.dry_run {
-            return Ok(self.finish(&view));
+            return Ok(self.finish(&view, &doubts));
         }
+        self.doubts.question.settle(&doubts, DoubtWay::File)?;
         let stops_sales =
             plan.effects.iter().any(|it| !["added", "written_off", "kept"].contains(&it.code));
         if !plan.changes.is_empty()
             && (self.is_forced() || stops_sales || !plan.warnings.is_empty())
         {
-            self.question.ask(EFFECT)?;
+            self.doubts.question.ask(EFFECT)?;
         }
-        self.question.ask_about_loss(&plan.loss)?;
         plan.apply(client, |stage| report_stage(&view, stage)).await.map_err(|error| {
             let result = match error {
                 DropError::Cluster(_) => {
@@ -99,7 +102,7 @@ impl ApplyArgs {
             };
             CommandError::from(error).map_message(|cause| format!("{result}. The cause: {cause}"))
         })?;
-        Ok(self.finish(&view))
+        Ok(self.finish(&view, &[]))
     }
 
     fn options(&self) -> PlanOptions {
@@ -108,6 +111,7 @@ impl ApplyArgs {
             changes_stock: self.change_stock.clone().map(FromIterator::from_iter),
             reopens: self.reopen,
             overwrites: self.overwrite,
+            answers: self.doubts.answers(),
             ..PlanOptions::default()
         }
     }
@@ -128,7 +132,7 @@ impl ApplyArgs {
         Ok(())
     }
 
-    fn finish(&self, view: &PlanView<'_>) -> Exit {
+    fn finish(&self, view: &PlanView<'_>, doubts: &[Doubt]) -> Exit {
         let changes = count_of(view.changes.len() as u64, "change");
         let (outcome, summary) = match (view.changes.is_empty(), self.dry_run) {
             (true, true) if !view.differences.is_empty() => {
@@ -140,10 +144,11 @@ impl ApplyArgs {
         };
         let output =
             if outcome == "differs" { CommandOutput::refusal } else { CommandOutput::success };
-        let output = output(outcome, view.json());
+        let output = with_doubts(output(outcome, view.json()), doubts, DoubtWay::File);
+        let lines = [doubts::lines(doubts, DoubtWay::File), vec![summary]].concat();
         match self.remote.is_json() {
             true => printer::print_result(Ok(output), true),
-            false => printer::print(&format!("{summary}\n"), output.exit()),
+            false => printer::print(&layout::wrap(&(lines.join("\n") + "\n")), output.exit()),
         }
     }
 }

@@ -33,7 +33,7 @@ impl<'a> PlanView<'a> {
         Self {
             name,
             effects: &plan.effects,
-            large_loss: plan.loss.is_large().then_some(plan.loss.units),
+            large_loss: plan.large_loss(),
             changes,
             differences,
             notes,

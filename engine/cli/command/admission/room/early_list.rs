@@ -1,8 +1,8 @@
 //! `sluice room export`, and the two sources of an early list: the events and an exported file.
 //!
-//! The first line of the file is the output of `sluice room show --json`. Each further line is the
-//! decimal user id of one join, in the order of the joins. For a user with a name, this is the
-//! number of the name: the hashes of the line cover it, and the file can be published.
+//! The first line of the file is the output of `sluice room show --json`. A file that can be
+//! published ends there. In one for an auditor, each further line is the decimal user id of one join,
+//! in the order of the joins. Anybody can compute this number for a name that she suspects.
 
 use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use clap::{Args, ValueHint};
 use serde_json::{Value as Json, json};
 use sluice_client::line_audit::{EarlyListHasher, LineEvidence};
-use sluice_client::{Client, Error, EventKind, LineView, Start, UserId};
+use sluice_client::{Client, Error, EventKind, Line, LineView, Start, UserId};
 use sluice_input::{quote, read_id, trim};
 use tempfile::NamedTempFile;
 
@@ -29,12 +29,18 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// The progress reads the clock once for this many joins.
 const JOINS_PER_CLOCK_READ: u64 = 4096;
 
+/// The member of the first line that is false if no list follows.
+pub(super) const HAS_LIST: &str = "has_early_list";
+
 /// Arguments of `sluice room export`.
 #[derive(Debug, Args)]
 pub struct RoomExportArgs {
-    /// File to write. It contains the ids of all early users
+    /// File to write
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     file: PathBuf,
+    /// Add the early list, which shows who has joined. Do not publish such a file
+    #[arg(long)]
+    for_auditor: bool,
     #[command(flatten)]
     line: ChosenDrawArgs,
 }
@@ -73,17 +79,10 @@ impl RoomExportArgs {
         }
         let failed = |error: io::Error| self.write_error(&error);
         let mut out = BufWriter::new(draft);
-        let mut list = EarlyListHasher::default();
-        writeln!(out, "{}", state_output(&line, None).into_json()).map_err(failed)?;
-        read_events(client, &line.state, |user| {
-            list.push(user);
-            writeln!(out, "{}", user.0).map_err(failed)
-        })
-        .await?;
-        if !list.matches(&LineEvidence::from(&line)) {
-            let message = "the events do not have the root that the room has published, so no \
-                file was written. Keep the data of all nodes, and report a bug";
-            return Err(CommandError::new(Exit::Refused, "wrong_list", message));
+        let state = state_output(&line, None).json_only(json!({ HAS_LIST: self.for_auditor }));
+        writeln!(out, "{}", state.into_json()).map_err(failed)?;
+        if self.for_auditor {
+            self.write_list(client, &line, &mut out).await?;
         }
         let draft = out.into_inner().map_err(|error| failed(error.into_error()))?;
         draft.as_file().sync_all().map_err(failed)?;
@@ -99,6 +98,26 @@ impl RoomExportArgs {
         });
         let note = "The file has no ordering key yet. Export it again after the start.";
         Ok(CommandOutput::success("exported", fields).note_if(!is_drawn, note).at(line.at))
+    }
+
+    async fn write_list(
+        &self,
+        client: &Client,
+        line: &Line,
+        out: &mut impl Write,
+    ) -> Result<(), CommandError> {
+        let mut list = EarlyListHasher::default();
+        read_events(client, &line.state, |user| {
+            list.push(user);
+            writeln!(out, "{}", user.0).map_err(|error| self.write_error(&error))
+        })
+        .await?;
+        if list.matches(&LineEvidence::from(line)) {
+            return Ok(());
+        }
+        let message = "the events do not have the root that the room has published, so no file was \
+            written. Keep the data of all nodes, and report a bug";
+        Err(CommandError::new(Exit::Refused, "wrong_list", message))
     }
 
     fn write_error(&self, error: &io::Error) -> CommandError {
@@ -137,7 +156,7 @@ pub(super) async fn read_events(
                 "the servers no longer store the events {from} to {to}, so they have only {} of \
                 {} early joins. They keep a list for stream.draw_retention, unless its events \
                 exceed stream.retention_bytes, the disk fills up, or a restore loses them. \
-                Use a file that `sluice room export` has written earlier",
+                Use a file that `sluice room export --for-auditor` has written earlier",
                 progress.joins, line.early_joins
             );
             Err(CommandError::new(Exit::Refused, "events_deleted", message))

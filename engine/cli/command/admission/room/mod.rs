@@ -54,7 +54,7 @@ pub enum RoomSubcommand {
     Leave(Box<RoomLeaveArgs>),
     /// Show what has become of the last ticket of a user
     Turn(RoomTurnArgs),
-    /// Write the public state and the early list to a file, so that others can check the order
+    /// Write a draw to a file that names nobody, so that others can check the order
     Export(RoomExportArgs),
     /// Check that the order of a draw is fair, and compute the exact place of a user
     Verify(Box<RoomVerifyArgs>),

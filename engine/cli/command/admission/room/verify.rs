@@ -1,11 +1,11 @@
 //! `sluice room verify`: collects the inputs of an audit from a server or from files, and explains
 //! its result.
 
-use std::io;
+use std::io::{self, BufRead};
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, ValueHint};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use sluice_client::line_audit::{
     AuditSubject, LineAudit, LineAuditReport, LineEvidence, LineFinding, LineVerdict,
     VerifierKnowledge,
@@ -13,7 +13,7 @@ use sluice_client::line_audit::{
 use sluice_client::{Beacon, Bytes32, Client, Place, SaleName, UserKey};
 
 use super::draws::find_line;
-use super::early_list::{read_events, read_header, read_users};
+use super::early_list::{HAS_LIST, read_events, read_header, read_users};
 use super::state::{parse_state, value_location, with_beacon};
 use super::{parse_place, parse_value, unknown_line};
 use crate::command::input::arguments::{parse_count, parse_sale, parse_user_key};
@@ -41,6 +41,9 @@ Examples:
   sluice room verify drop --place $place --value $value --saved before.json
   sluice room verify --file draw.txt --user 7 --value $value \\
     --saved before.json --saved after.json";
+
+const WITHOUT_LIST: &str = "The file names nobody. So this is the position that the user has if she \
+    has joined, and her place is an estimate.";
 
 /// Check that the order of a draw is fair, and compute the exact place of a user.
 #[derive(Debug, Args)]
@@ -116,9 +119,9 @@ impl RoomVerifyArgs {
         let user = client.stored_users(self.user.iter().cloned().collect()).await?.pop();
         let mut audit = LineAudit::new(line.state.name, evidence, self.subject(user.as_ref()));
         if let Some(file) = &self.file {
-            read_input(file, |input| {
-                read_header(input)?;
-                read_users(input, evidence.early_joins, |user| audit.push(user))
+            audit = read_input(file, |input| {
+                let header = read_header(input)?;
+                with_list(audit, &header, input, evidence.early_joins)
             })?;
         } else if evidence.root.is_some() {
             let push = |user| {
@@ -142,14 +145,13 @@ impl RoomVerifyArgs {
             let evidence = parse_state(&header).map_err(io::Error::other)?;
             let sale = header["sale"].as_str().and_then(SaleName::new);
             let sale = sale.ok_or_else(|| io::Error::other("its first line names no drop"))?;
-            let mut audit = LineAudit::new(sale, evidence, self.subject(self.user.as_ref()));
-            read_users(input, evidence.early_joins, |user| audit.push(user))?;
-            let report = audit.finish(known);
+            let audit = LineAudit::new(sale, evidence, self.subject(self.user.as_ref()));
+            let report = with_list(audit, &header, input, evidence.early_joins)?.finish(known);
             let output = self.output(sale.as_str(), self.user.as_ref(), &evidence, &report);
             let text = self.user.as_ref().and_then(UserKey::text).unwrap_or_default();
             let is_padded = UserKey::padded_number(text.as_bytes()).is_some();
             let note = "If this shop began with release 71fa258f, omit the leading zeros.";
-            Ok(output.note_if(is_padded && report.rank.is_none(), note))
+            Ok(output.note_if(is_padded && report.position.is_none(), note))
         })
     }
 
@@ -175,7 +177,7 @@ impl RoomVerifyArgs {
             "user": key.map_or(user.0.into(), user_json),
             "late": is_late,
             "exact_place": report.rank,
-            "early_users": state.root.and(Some(report.early_users)),
+            "early_users": state.root.and(Some(report.early_users)).filter(|users| *users > 0 || state.early_joins == 0),
             "position": report.position,
         });
         let output = match report.verdict() {
@@ -185,6 +187,10 @@ impl RoomVerifyArgs {
         };
         let reasons: Vec<_> = report.findings.iter().map(|finding| finding.name()).collect();
         let output = with_beacon(output, state.beacon).json_only(json!({ "reasons": reasons }));
+        let output = report
+            .likely_rank
+            .into_iter()
+            .fold(output, |output, place| output.field("likely_place", place).note(WITHOUT_LIST));
         let mut notes = Vec::new();
         for finding in &report.findings {
             notes.push(finding.to_string());
@@ -206,6 +212,20 @@ impl RoomVerifyArgs {
         }
         notes.into_iter().fold(output, CommandOutput::note)
     }
+}
+
+/// Gives the audit the list that follows the header of a file, if the file has one.
+fn with_list(
+    mut audit: LineAudit,
+    header: &Json,
+    input: &mut dyn BufRead,
+    joins: u64,
+) -> io::Result<LineAudit> {
+    if header[HAS_LIST] == false {
+        return Ok(audit.without_list());
+    }
+    read_users(input, joins, |user| audit.push(user))?;
+    Ok(audit)
 }
 
 /// Says how the verifier can supply a missing part of the proof.

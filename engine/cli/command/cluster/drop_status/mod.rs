@@ -139,7 +139,7 @@ fn unread_drop(error: CommandError) -> DropFinding {
 
 /// What `sluice drop check` finds. The checks of the sink and the door have their part of it.
 fn drop_findings(readiness: &SaleReadiness) -> Vec<DropFinding> {
-    let of_other_checks = ["no_consumer_group", "offers_unread", "doors_not_checked"];
+    let of_other_checks = ["no_consumer_group", "doors_not_checked"];
     let own = readiness.problems.iter();
     let own = own.filter(|it| !of_other_checks.contains(&it.code) && !RoomDoors::has_rule(it.code));
     let is_ready = own.clone().all(|it| it.severity != ProblemSeverity::Error);

@@ -1,5 +1,5 @@
-//! Checks that an order system gets the orders of each product, and the offers to waiting carts.
-//! Any consumer group can be one.
+//! Checks that an order system gets the orders of each product, and that the readers of orders and
+//! offers run. Any consumer group can be one.
 
 use sluice_client::{Client, EventKind, Group, ProductId, SaleName};
 use sluice_drop::DropDemand;
@@ -46,12 +46,6 @@ pub(super) async fn check(
         let names = some_names(&uncovered);
         let text = format!("No consumer group gets the orders of {names}. {START_ADVICE}");
         findings.push(DropFinding::error("sink_misses_products", text));
-    }
-    let is_announced = |id| groups.iter().any(|group| gets_offers(group, id, services));
-    if has_list && !products().all(is_announced) {
-        let text = "Nothing tells your shop of the offers to waiting carts, so they will expire. \
-            Start a consumer or a relay whose group has the kind `joined`.";
-        findings.push(DropFinding::error("offers_unread", text));
     }
     Ok(findings)
 }

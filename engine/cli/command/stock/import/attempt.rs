@@ -100,6 +100,12 @@ impl ImportAttempt {
         Ok(saved.filter(is_same).unwrap_or(new))
     }
 
+    /// Whether the operator has said when the units were counted. An import that continues has
+    /// settled this in its first attempt.
+    pub(super) fn is_dated(&self) -> bool {
+        self.taken_at.is_some() || self.origin == AttemptOrigin::Resumed
+    }
+
     /// Whether the operator has chosen a moment, which may be older than other counts.
     pub(super) fn has_chosen_moment(&self) -> bool {
         self.taken_at.as_ref().is_some_and(|flag| flag != "now")

@@ -5,13 +5,7 @@ use serde_json::{Map, Value as Json, json};
 use sluice_client::{CountEffect, ProductKey};
 
 use super::rules::{ImportTerms, KnownProduct};
-use crate::command::input::question::QuestionArgs;
-use crate::command::output::{
-    CommandError, CommandOutput, count_of, grouped, merged, printable, printer,
-};
-
-/// The most products that a warning names. A table has all of them.
-const NAMED_MAX: usize = 3;
+use crate::command::output::{CommandOutput, count_of, merged};
 
 /// What an import does to one product.
 #[derive(Clone, Copy)]
@@ -76,9 +70,6 @@ pub(super) struct ChangeSums {
     free_before: u64,
     free: u64,
     may_be_sold: u64,
-    /// The products that may get sold units back, and the first of them with their free units.
-    growing: u64,
-    examples: Vec<String>,
     /// The products with a shortfall afterwards.
     shortfalls: u64,
 }
@@ -92,49 +83,19 @@ impl ChangeSums {
             sums.free += effect.free;
             sums.shortfalls += u64::from(effect.shortfall > 0);
             sums.may_be_sold += change.may_be_sold();
-            sums.growing += u64::from(change.may_be_sold() > 0);
-            if change.may_be_sold() > 0 && sums.examples.len() < NAMED_MAX {
-                let [before, after] = [effect.free_before, effect.free].map(grouped);
-                sums.examples.push(format!("{} ({before} → {after} free)", printable(change.key)));
-            }
         }
         sums
     }
 
-    /// Tells the operator before sold units can come back. A person must agree.
-    pub(super) fn warn(&self, question: &QuestionArgs, advice: &str) -> Result<(), CommandError> {
-        let Some(warning) = self.warning() else { return Ok(()) };
-        if question.must_ask() {
-            return question.ask(&format!("{warning} {advice}"));
-        }
-        printer::report(&format!("warning: {warning} {advice}"));
-        Ok(())
-    }
-
-    /// Only a dry run has its own advice, because a real one has added the units.
-    pub(super) fn add_to(&self, output: CommandOutput, advice: Option<&str>) -> CommandOutput {
-        let advice = advice.unwrap_or("If so, remove them with `sluice product write-off`.");
+    pub(super) fn add_to(&self, output: CommandOutput) -> CommandOutput {
         let short = count_of(self.shortfalls, "product");
-        let output = output
+        output
             .fields(json!({ "free_before": self.free_before, "free": self.free }))
             .json_only(json!({ "may_be_sold": self.may_be_sold, "shortfalls": self.shortfalls }))
             .note_if(
                 self.shortfalls > 0,
                 format!("More units are held than counted for {short}: a shortfall."),
-            );
-        self.warning().into_iter().fold(output, |output, it| output.note(format!("{it} {advice}")))
-    }
-
-    fn warning(&self) -> Option<String> {
-        let more = match self.growing - self.examples.len() as u64 {
-            0 => String::new(),
-            more => format!(" and {} more", grouped(more)),
-        };
-        (self.may_be_sold > 0).then(|| {
-            let units = grouped(self.may_be_sold);
-            let products = self.examples.join(", ");
-            format!("Up to {units} of the added units may be sold already: {products}{more}.")
-        })
+            )
     }
 }
 

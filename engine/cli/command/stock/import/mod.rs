@@ -23,23 +23,25 @@ mod rules;
 mod steps;
 mod summary;
 
+use std::convert::identity;
 use std::io;
 use std::path::PathBuf;
 
 use clap::Args;
 use sluice_client::{Client, ReservationKey};
+use sluice_drop::{DoubtWay, StockReview};
 use sluice_input::TextEncoding;
 use sluice_stock_file::{
     StockFile, StockFileError, StockOptions, open_stock_file, parse_decimal_mark, read_stock_file,
 };
 
-use self::attempt::{AttemptOrigin, ImportAttempt, read_ledger_time};
+use self::attempt::{ImportAttempt, read_ledger_time};
 use self::file_report::with_file_report;
 use self::flags::{ImportTargetArgs, parse_import_id};
 use super::change::parse_moment;
 use crate::command::input::arguments::parse_reservation_key;
+use crate::command::input::doubts::{DoubtArgs, with_doubts};
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
-use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::{TimeArg, now_ms};
 use crate::command::output::{CommandError, CommandOutput, Exit, printable, printer};
 use crate::command::server_client::ServerArgs;
@@ -114,7 +116,7 @@ pub struct ProductImportArgs {
     #[arg(long, value_name = "point|comma", value_parser = parse_decimal_mark)]
     decimal_mark: Option<char>,
     /// When the units were counted, such as 2026-11-27T06:00Z. Sales, restocks and write-offs since
-    /// then still apply [default: the start of the import]
+    /// then still apply. A product with sales needs it, but it may be `now`
     #[arg(long, value_name = "WHEN", value_parser = parse_moment)]
     taken_at: Option<TimeArg>,
     /// Id of this import, to repeat it on another machine. It needs --taken-at [default: a new id]
@@ -123,7 +125,7 @@ pub struct ProductImportArgs {
     #[command(flatten)]
     target: ImportTargetArgs,
     #[command(flatten)]
-    question: QuestionArgs,
+    doubts: DoubtArgs,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -156,13 +158,18 @@ impl ProductImportArgs {
         let start_ms = read_ledger_time(client).await?;
         let mut file = self.read_file().await?;
         let name = printable(input_name(&self.file));
-        file.warnings.iter().for_each(|warning| printer::warn(warning));
-        if !file.warnings.is_empty() && !self.dry_run {
-            self.question.ask("The stock would get the numbers as they are.")?;
-        }
+        let mut review = StockReview::default();
+        review.add_sheet(&file, identity);
         if let Some(id) = &self.delivery {
+            let doubts = review.doubts(self.doubts.answers());
+            if !self.dry_run {
+                self.doubts.question.settle(&doubts, DoubtWay::Command)?;
+            }
             plan::keep_unformatted(client, &mut file).await?;
-            let output = delivery::import(client, (&name, &file), id, self.dry_run).await?;
+            let mut output = delivery::import(client, (&name, &file), id, self.dry_run).await?;
+            if self.dry_run {
+                output = with_doubts(output, &doubts, DoubtWay::Command);
+            }
             return Ok((with_file_report(output, &file), None));
         }
         let attempt =
@@ -171,19 +178,16 @@ impl ProductImportArgs {
         plan::keep_unformatted(client, &mut file).await?;
         let plan = plan::check(client, &file, &attempt, target).await?;
         let mut plan = plan.map_err(|rows| summary::refusal(&name, &rows, Some(&attempt)))?;
-        let loss = summary::warn_of_loss(&plan, &file);
+        plan.review(client, &attempt, &mut review).await?;
+        let doubts = review.doubts(self.doubts.answers());
         summary::warn_of_open_products(&plan, now_ms());
-        if self.taken_at.is_none() && attempt.origin == AttemptOrigin::New {
-            summary::warn_of_missing_moment(&plan);
-        }
         if self.dry_run {
             attempt.try_saving()?;
             let output = summary::dry_run(&file, &plan, &attempt, self.remote.is_json());
-            return Ok((with_file_report(output, &file), None));
+            let output = with_doubts(with_file_report(output, &file), &doubts, DoubtWay::Command);
+            return Ok((output, None));
         }
-        summary::ask_about_second_counts(&plan, &attempt, &self.question)?;
-        summary::warn(&plan, &self.question)?;
-        self.question.ask_about_loss(&loss)?;
+        self.doubts.question.settle(&doubts, DoubtWay::Command)?;
         attempt.save()?;
         printer::report(&attempt.announcement());
         let result = steps::apply(client, &mut plan, &attempt).await;

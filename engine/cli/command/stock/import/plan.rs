@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, CountEffect, Error, ProductId, ProductKey};
+use sluice_drop::{CountClaim, StockReview};
 use sluice_protocol::report::{Report, ReportStatus};
 use sluice_protocol::stock::CountItem;
 use sluice_stock_file::{RowRemarks, StockFile, StockRow};
@@ -48,6 +49,24 @@ impl ImportPlan<'_> {
     pub(super) fn change<'a>(&'a self, step: &ProductStep<'a>) -> ProductChange<'a> {
         let effect = step.row.supply.units().and(Some(step.effect));
         ProductChange { key: &step.row.product, known: step.known, effect, terms: Some(self.terms) }
+    }
+
+    /// Shows each of its products to the review.
+    pub(super) async fn review(
+        &self,
+        client: &Client,
+        attempt: &ImportAttempt,
+        review: &mut StockReview,
+    ) -> Result<(), Error> {
+        let claim = CountClaim::net(attempt.is_dated().then_some(attempt.moment_ms));
+        let [mut new, mut existing] = [Vec::new(), Vec::new()];
+        for ProductStep { row, known, units, effect } in &self.steps {
+            if known.is_some() { &mut existing } else { &mut new }.push(&row.product);
+            if let Some(known) = known.filter(|_| units.is_some()) {
+                review.add_count(&row.product, known.stock(), *effect, claim);
+            }
+        }
+        review.add_new_products(client, &new, &existing).await
     }
 
     /// Lets the ledger preview the counts of existing products. Only it knows the sales, restocks

@@ -7,6 +7,7 @@ use sluice_client::outcome::Outcome;
 use sluice_client::{
     Client, CountEffect, Operation, Product, ProductId, ProductTerms, TermsChange,
 };
+use sluice_drop::KnownStock;
 use sluice_protocol::stock::CountItem;
 use sluice_stock_file::FILE_PRODUCTS_MAX;
 
@@ -47,6 +48,10 @@ impl From<Product> for KnownProduct {
 }
 
 impl KnownProduct {
+    pub(super) fn stock(&self) -> KnownStock {
+        KnownStock { unsold: self.unsold, sold: self.sold, counted_ms: self.counted_ms }
+    }
+
     /// The effect of leaving it with these unsold units, or else with its own.
     pub(super) fn effect(known: Option<Self>, unsold: Option<u32>) -> CountEffect {
         let (held, before) = known.map_or((0, 0), |product| (product.held, product.unsold));

@@ -1,17 +1,15 @@
 //! What an import prints: its sums, the products of a dry run, and the remarks about rows.
 
 use serde_json::{Value as Json, json};
-use sluice_drop::StockLoss;
 use sluice_protocol::report::NumberOrText;
-use sluice_stock_file::{MEANING_QUESTION, RowRemarks, StockFile};
+use sluice_stock_file::{RowRemarks, StockFile};
 
 use super::attempt::{AttemptOrigin, ImportAttempt};
 use super::changes::{ChangeSums, with_actions};
 use super::plan::{ImportPlan, ProductStep};
 use super::steps::ImportResult;
 use crate::command::input::file::usage_error;
-use crate::command::input::question::QuestionArgs;
-use crate::command::output::{CommandError, CommandOutput, count_of, grouped, printable, printer};
+use crate::command::output::{CommandError, CommandOutput, count_of, grouped};
 use crate::command::stock::open_products::warn_of;
 
 /// A dry run lists unchanged products until it has this many rows, as text and as JSON.
@@ -20,46 +18,6 @@ const JSON_PRODUCTS_MAX: usize = 10_000;
 
 /// The most different remarks in a text, and the most rows that it names for one of them.
 const TEXT_REMARKS_MAX: usize = 20;
-
-const ADVICE: &str = "If the file is older than these sales, import it with --taken-at and the time \
-    of its export. If it counts shelves, subtract the orders that are not shipped yet.";
-
-/// Tells the operator if the import can bring sold units back. Call it before the first change.
-pub(super) fn warn(plan: &ImportPlan<'_>, question: &QuestionArgs) -> Result<(), CommandError> {
-    change_sums(plan).warn(question, ADVICE)
-}
-
-/// Says what the import writes off, if that is much.
-pub(super) fn warn_of_loss(plan: &ImportPlan<'_>, file: &StockFile) -> StockLoss {
-    let mut loss = StockLoss::default();
-    for step in &plan.steps {
-        let before = step.known.filter(|_| step.units.is_some()).map_or(0, |it| it.unsold);
-        loss.add(&step.row.product, before, before.saturating_add_signed(step.effect.change()));
-    }
-    if let Some(effect) = loss.sentence().filter(|_| loss.is_large()) {
-        let question = file.is_meaning_assumed.then(|| format!(" {MEANING_QUESTION}."));
-        printer::warn(&(printable(effect) + &question.unwrap_or_default()));
-    }
-    loss
-}
-
-/// The same moment with other numbers is right for a corrected file, and wrong for a newer one.
-pub(super) fn ask_about_second_counts(
-    plan: &ImportPlan<'_>,
-    attempt: &ImportAttempt,
-    question: &QuestionArgs,
-) -> Result<(), CommandError> {
-    let is_second = |step: &&ProductStep<'_>| {
-        step.effect.change() != 0 && step.known.is_some_and(|it| it.counted_ms == attempt.moment_ms)
-    };
-    let products @ 1.. = plan.steps.iter().filter(is_second).count() as u64 else { return Ok(()) };
-    printer::warn(&format!(
-        "there is another count for the same moment, of {}. A newer file needs its own \
-         --taken-at, or all changes since then apply twice",
-        count_of(products, "product")
-    ));
-    question.ask("Go on only to correct a mistake.")
-}
 
 /// Names the products that the import opens, although it has no time for them.
 pub(super) fn warn_of_open_products(plan: &ImportPlan<'_>, now_ms: u64) {
@@ -73,21 +31,6 @@ pub(super) fn warn_of_open_products(plan: &ImportPlan<'_>, now_ms: u64) {
         !was_open && after.schedule().is_open(now_ms) && step.units != Some(0)
     };
     warn_of(plan.steps.iter().filter(opens).map(|step| &step.row.product));
-}
-
-/// A count that adds no unit can still be older than some sales. [`warn`] covers the other counts.
-pub(super) fn warn_of_missing_moment(plan: &ImportPlan<'_>) {
-    let is_doubtful = |step: &ProductStep<'_>| {
-        let has_sales = step.known.is_some_and(|product| product.sold > 0);
-        has_sales && step.effect.change() != 0 && step.effect.free > 0
-    };
-    let adds_units = plan.steps.iter().any(|step| plan.change(step).may_be_sold() > 0);
-    if !adds_units && plan.steps.iter().any(is_doubtful) {
-        printer::warn(
-            "units that were sold since the export of this file are on sale again after the \
-             import. To subtract them, pass the time of the export as --taken-at",
-        );
-    }
 }
 
 /// The error for rows that prevent an import.
@@ -132,7 +75,7 @@ pub(super) fn dry_run(
         |step| step_json(plan, step),
         (&columns[..columns.len() - usize::from(!has_unlimited)], rows_max),
     );
-    with_notes(output, plan, Some(ADVICE)).note("Nothing was changed.")
+    with_notes(output, plan).note("Nothing was changed.")
 }
 
 pub(super) fn applied(
@@ -151,7 +94,7 @@ pub(super) fn applied(
         output.fields(sums(file, plan)).field("changed_products", changed).json_only(json!({
             "counted_earlier": repeated, "refused": refused.count, "rows": remarks_json(refused),
         }));
-    let output = with_notes(output.show((*repeated > 0).then_some("counted_earlier")), plan, None);
+    let output = with_notes(output.show((*repeated > 0).then_some("counted_earlier")), plan);
     let growing = plan.steps.iter().filter(|step| plan.change(step).may_be_sold() > 0);
     let growing: Json = growing.map(|step| step_json(plan, step)).collect();
     let output = output.json_only(json!({ "may_be_sold_products": growing }));
@@ -211,11 +154,11 @@ fn step_json(plan: &ImportPlan<'_>, step: &ProductStep<'_>) -> Json {
     }))
 }
 
-fn with_notes(output: CommandOutput, plan: &ImportPlan<'_>, advice: Option<&str>) -> CommandOutput {
+fn with_notes(output: CommandOutput, plan: &ImportPlan<'_>) -> CommandOutput {
     let output = output
         .json_only(json!({ "note_count": plan.notes.count, "notes": remarks_json(&plan.notes) }));
     let output = remark_lines(&plan.notes).into_iter().fold(output, CommandOutput::note);
-    change_sums(plan).add_to(output, advice)
+    change_sums(plan).add_to(output)
 }
 
 fn remarks_json(remarks: &RowRemarks) -> Json {

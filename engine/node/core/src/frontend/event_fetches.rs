@@ -292,7 +292,7 @@ impl Frontend {
         let at = self.published.applied();
         let stream = &self.published.stream;
         let file_blocks = self.event_fetches.file_blocks.make_contiguous();
-        let (head, events) = match waiting.fetch.try_complete(stream, file_blocks, at) {
+        let (head, mut events) = match waiting.fetch.try_complete(stream, file_blocks, at) {
             FetchProgress::Ready(head, events) => (head, events),
             FetchProgress::NoEvents if waiting.deadline_ms <= now.mono_ms => {
                 (waiting.fetch.empty_delivery(stream, at), SelectedEvents::default())
@@ -307,6 +307,10 @@ impl Frontend {
                 return Some(waiting);
             }
         };
+        // Nodes fill the gaps in their files with the same bytes.
+        if !waiting.fetch.requires_local_events() {
+            stream.forgotten.hide(&mut events, waiting.fetch.member().0);
+        }
         self.counts.delivered_events += events.records.len() as u64;
         let items = ReplyItems::Delivery(head, events.records, events.texts);
         self.replies.push(FrameReply { target: waiting.target, items });

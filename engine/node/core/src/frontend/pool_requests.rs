@@ -131,7 +131,10 @@ impl Frontend {
         });
         let answer = match attempt {
             Err(answer) => answer,
-            Ok(Ok((receipt, events))) => {
+            Ok(Ok((receipt, mut events))) => {
+                let pool =
+                    stream.groups().by_name(take.item.selection.name).map_or(0, |it| it.id());
+                stream.forgotten.hide(&mut events, pool);
                 return self.reply_events(take.target, done(at, [receipt, 0, 0]), events);
             }
             Ok(Err(PoolShortage::NeedsFiles(from))) => {

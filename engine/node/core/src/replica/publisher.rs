@@ -129,6 +129,7 @@ impl Publisher {
         self.stop_tickets();
         self.published.stream.recent.reset(ledger.sequence() + 1);
         self.published.stream.replace_groups(ledger.groups());
+        self.published.stream.forgotten.replace(ledger.forgettings());
         self.published.set_keys(ledger);
         let mut names: BTreeSet<_> = self.published.sales.pin().keys().copied().collect();
         names.extend(ledger.shared_sales().iter().map(|sale| sale.name));
@@ -243,6 +244,7 @@ impl Publisher {
             self.published.unknown_payments.store(Arc::clone(ledger.unknown_payments()));
         }
         self.published.stream.set_groups(ledger.groups());
+        self.published.stream.forgotten.add_newest(ledger.forgettings());
         if !self.cells.has_outdated() {
             self.published.set_complete(at);
         }

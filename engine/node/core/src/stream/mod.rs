@@ -10,6 +10,7 @@
 //! - `queue_position`: how many events a group must process before a given one, and how fast it
 //!   processes them
 //! - `fetch`: selects the events for a member of a group
+//! - `forgotten`: removes the texts of forgotten customers from them
 //! - `member_heartbeats`: when members last sent a request
 //! - `pools`, `pool_deliveries`: which worker of a pool has which event
 //!
@@ -22,6 +23,7 @@
 mod event_block;
 mod event_counts;
 mod fetch;
+mod forgotten;
 mod member_heartbeats;
 mod pool_deliveries;
 mod pools;
@@ -38,6 +40,8 @@ use sluice_protocol::event::EventRecord;
 
 pub use self::event_block::EventBlock;
 pub(crate) use self::fetch::{EventFetch, FetchProgress, SelectedEvents};
+use self::forgotten::ForgottenUsers;
+pub use self::forgotten::visible_texts;
 pub(crate) use self::member_heartbeats::MemberHeartbeats;
 pub(crate) use self::pool_deliveries::{PoolDeliveries, PoolShortage, WorkerName};
 use self::pools::LeaderPools;
@@ -66,6 +70,7 @@ pub struct EventStream {
     groups: ArcSwap<ConsumerGroups>,
     pub(crate) member_heartbeats: MemberHeartbeats,
     pub(crate) ack_rates: AckRates,
+    pub(crate) forgotten: ForgottenUsers,
     pools: LeaderPools,
 }
 
@@ -77,6 +82,7 @@ impl EventStream {
             groups: ArcSwap::from_pointee(ConsumerGroups::default()),
             member_heartbeats: MemberHeartbeats::new(hash_key),
             ack_rates: AckRates::default(),
+            forgotten: ForgottenUsers::new(hash_key),
             pools: LeaderPools::default(),
         }
     }

@@ -15,6 +15,7 @@ use sluice_protocol::{ReservationId, Texts, UserId};
 
 use super::EntryApplier;
 use crate::rules::journal::TextSource;
+use crate::state::lists::owner_of_version;
 use crate::vocabulary::effect::LedgerChange;
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal};
 use crate::vocabulary::work_budget::LargeWork;
@@ -31,12 +32,16 @@ impl EntryApplier<'_, '_> {
         let records = self.erase_user(user, &slots) + self.purchases().forget_waiting_carts(user);
         let sequence = self.log.sequence() + 1;
         let notice = Definition::Forgotten(UserIdItem::new(UserId(user)));
+        let change = match self.log.rules().hides_forgotten {
+            true => LedgerChange::Forgotten { last_group: self.groups.last_id() },
+            false => LedgerChange::TermsChanged,
+        };
         for slot in products {
-            self.emit_forgetting(slot, &notice, name);
+            self.emit_forgetting(change, slot, &notice, name);
         }
         for (order, version) in self.orders.orders_moved_to(user, lasting) {
             let versions = Definition::ForgottenVersions(VersionItem::new(order, version));
-            self.emit_forgetting(first_product, &versions, &[]);
+            self.emit_forgetting(LedgerChange::TermsChanged, first_product, &versions, &[]);
         }
         self.holds().keep_counts(kept);
         if self.log.is_recording() {
@@ -51,15 +56,16 @@ impl EntryApplier<'_, '_> {
     }
 
     /// It has its definition even before a connector asks for them, because one may come later.
-    fn emit_forgetting(&mut self, product: u32, definition: &Definition<'_>, user: &[u8]) {
+    fn emit_forgetting(
+        &mut self,
+        change: LedgerChange,
+        product: u32,
+        definition: &Definition<'_>,
+        user: &[u8],
+    ) {
         let texts = TextFields { user, note: &definition.encode(), ..TextFields::NONE }.into();
         let fields = (UserId(0), 0, ReservationId(0));
-        self.journal().emit(
-            LedgerChange::TermsChanged,
-            product,
-            fields,
-            TextSource::Definition(&texts),
-        );
+        self.journal().emit(change, product, fields, TextSource::Definition(&texts));
     }
 
     /// Returns the number of records, bans and dead letters that had something to remove.
@@ -70,7 +76,11 @@ impl EntryApplier<'_, '_> {
         let is_own =
             |event: &Event| event.user.0 == user || moved.contains(&(event.id.0, event.user.0));
         if self.log.rules().notes_forgettings {
-            self.lists.note_forgetting(user, self.log.sequence());
+            self.lists.note_forgetting(user, self.log.sequence(), self.log.rules());
+        }
+        for (id, owner) in moved.iter().filter(|_| self.log.rules().hides_forgotten) {
+            let owner = owner_of_version(ReservationId(*id), UserId(*owner));
+            self.lists.note_forgetting(owner, self.log.sequence(), self.log.rules());
         }
         let mut erased = self.groups.erase_dead_letters(is_own);
         erased += u64::from(self.limits.erase_ban_texts(user));
@@ -140,13 +150,11 @@ impl EntryApplier<'_, '_> {
         products
     }
 
-    /// The id of the first consumer group that gets the names of users, but no `TermsChanged`.
+    /// The id of the first consumer group that gets the names of users, but not their forgetting.
     fn first_untold_group(&self) -> u32 {
-        let with_user = EventKind::ALL.iter().filter(|kind| kind.has_user());
-        let with_user = with_user.fold(0, |bits, kind| bits | kind.bit());
         let untold = self.groups.iter().find(|group| {
-            let kinds = group.settings().selected_kinds();
-            kinds & with_user != 0 && kinds & EventKind::TermsChanged.bit() == 0
+            let is_told = group.settings().selected_kinds() & EventKind::TermsChanged.bit() != 0;
+            group.settings().gets_users() && !is_told && !self.log.rules().hides_forgotten
         });
         untold.map_or(0, |group| group.id())
     }

@@ -106,6 +106,11 @@ impl Ledger {
         &self.groups
     }
 
+    /// The last forgettings, the oldest first.
+    pub fn forgettings(&self) -> &[crate::NotedForgetting] {
+        self.lists.forgettings()
+    }
+
     /// The published state of a product says when its first hold expires. A new grace period may
     /// delay this, so these products must be published again.
     fn publish_grace(&mut self) {

@@ -5,7 +5,7 @@
 //! implementation ignores costs nothing.
 
 use sluice_protocol::basket::ReturnedUnits;
-use sluice_protocol::event::{Event, EventKind, EventRecord};
+use sluice_protocol::event::{Event, EventKind, EventRecord, FORGETTING_BIT};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::staff::VisitStep;
 use sluice_protocol::text::TextFields;
@@ -157,6 +157,11 @@ pub enum LedgerChange {
     Returned(ReturnedUnits),
     /// The new order of an exchange or a transfer was confirmed: held → sold.
     ConfirmedAs(ReplacementKind),
+    /// A customer was forgotten.
+    Forgotten {
+        /// The id of the newest consumer group.
+        last_group: u32,
+    },
 }
 
 impl From<LedgerEvent> for EventRecord {
@@ -171,6 +176,9 @@ impl From<LedgerEvent> for EventRecord {
             LedgerChange::Restocked => (EventKind::Restocked, 0),
             LedgerChange::WrittenOff => (EventKind::WrittenOff, 0),
             LedgerChange::TermsChanged => (EventKind::TermsChanged, 0),
+            LedgerChange::Forgotten { last_group } => {
+                (EventKind::TermsChanged, FORGETTING_BIT | u64::from(last_group))
+            }
             LedgerChange::Sealed => (EventKind::Sealed, 0),
             LedgerChange::Retired => (EventKind::Retired, 0),
             LedgerChange::Joined { line_id } => (EventKind::Joined, line_id),
@@ -178,17 +186,16 @@ impl From<LedgerEvent> for EventRecord {
             LedgerChange::Counted { moment_ms } => (EventKind::Counted, moment_ms),
             LedgerChange::Returned(units) => (EventKind::Returned, units.detail()),
         };
-        let view = Event {
+        Self::from(Event {
             sequence: event.sequence,
             index: event.index,
             time_ms: event.time_ms,
-            kind: EventKind::TermsChanged,
+            kind,
             product: event.product,
             user: event.user,
             quantity: event.quantity,
             id: event.id,
             detail,
-        };
-        Self::from(Event { kind, ..view })
+        })
     }
 }

@@ -57,8 +57,9 @@ pub const UNREAD_OFFER_MS_MAX: u64 = 24 * 3_600_000;
 /// The carts of ended lists that get their events in one entry.
 pub const ENDED_CARTS_PER_ENTRY: usize = 1024;
 
-/// After this many users were forgotten, a nak of any earlier `Joined` loses its personal texts.
-pub const NOTED_FORGETTINGS_MAX: usize = 4096;
+/// The ledger notes this many forgettings. The customers of earlier ones are no longer hidden in
+/// the events that a node still stores.
+pub const NOTED_FORGETTINGS_MAX: usize = 1 << 20;
 
 /// The most offers without orders that large drops keep after their ends, all together.
 pub const UNSOLD_OFFERS_MAX: usize = 2 * sluice_protocol::limits::SALE_PRODUCTS_MAX;

@@ -14,16 +14,17 @@ use serde_json::Value as Json;
 use sluice_access::role::{Account, Permission};
 use sluice_client::Client;
 use sluice_drop::{
-    DropError, DropPlan, JsonFileError, PlanOptions, SENT_SHEET_BYTES_MAX, WantedDrop,
+    DoubtWay, DropError, DropPlan, JsonFileError, PlanOptions, SENT_SHEET_BYTES_MAX, WantedDrop,
     read_as_json, read_drop_text, read_sent_drop,
 };
 use sluice_protocol::report::{ReportStatus, refusal};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
 
+use super::doubts::refuse_doubts;
 use super::drop_plan::DropPlanJson;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
-use super::values::{FlagValue, InputValue, TotalValue};
+use super::values::{AcceptValue, FlagValue, InputValue, TotalValue};
 
 pub(crate) const DROP_FILE_PATH: &str = "/v1/drop-files";
 
@@ -47,6 +48,7 @@ pub struct DropFileInput {
     dry_run: Option<FlagValue>,
     /// The units that the plan may write off, if it has a `large_loss`.
     accepted_loss: Option<TotalValue>,
+    accept: Option<AcceptValue>,
     /// Let the file undo the settings that staff have changed.
     overwrite: Option<FlagValue>,
     /// Remove the products, the waiting room and the waiting list that the file lacks.
@@ -100,13 +102,14 @@ impl DropFileInput {
             changes_stock: is_set(self.change_stock).then(Default::default),
             reopens: is_set(self.reopen),
             overwrites: is_set(self.overwrite),
+            answers: self.accept.get().unwrap_or_default().with_loss(self.accepted_loss.get()),
             author: sender.name.clone(),
             ..PlanOptions::default()
         };
         let plan = DropPlan::read(client, &wanted, &options).await.map_err(reply_to)?;
         let mut shown = DropPlanJson::new(wanted.name, &plan, with_fields);
         if !self.is_dry_run() {
-            self.check(&plan, &shown, sender)?;
+            Self::check(&plan, &shown, sender)?;
             plan.apply(client, |_| {}).await.map_err(reply_to)?;
             shown.changed = !plan.changes.is_empty();
         }
@@ -134,7 +137,7 @@ impl DropFileInput {
         })
     }
 
-    fn check(&self, plan: &DropPlan, shown: &DropPlanJson, sender: &Account) -> AdapterResult<()> {
+    fn check(plan: &DropPlan, shown: &DropPlanJson, sender: &Account) -> AdapterResult<()> {
         if !shown.obstacles.is_empty() {
             let named = shown.obstacles.iter().take(OBSTACLES_NAMED_MAX).map(ToString::to_string);
             let named = Vec::from_iter(named).join("; ");
@@ -148,13 +151,7 @@ impl DropFileInput {
                 )
             })?;
         }
-        let lost = plan.loss.units;
-        if plan.loss.is_large() && self.accepted_loss.get().is_none_or(|units| units < lost) {
-            let effect = plan.loss.sentence().unwrap_or_default();
-            let why = format!("nothing was changed. {effect} If so, set accepted_loss to {lost}");
-            return Err(invalid("accepted_loss", why));
-        }
-        Ok(())
+        refuse_doubts(&plan.doubts, DoubtWay::FileRoute, with_fields)
     }
 }
 

@@ -5,7 +5,10 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::SaleName;
-use sluice_drop::{DropPlan, PlanEffect, PlanRemark, PlanSubject, ProblemSeverity, SaleProblem};
+use sluice_drop::{
+    DoubtKind, DoubtWay, DropPlan, PlanEffect, PlanRemark, PlanSubject, ProblemSeverity,
+    SaleProblem,
+};
 
 /// What the file of a drop changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -31,6 +34,8 @@ pub(super) struct DropPlanJson {
     warnings: Vec<RemarkJson>,
     /// With any of these, it cannot be applied.
     pub(super) obstacles: Vec<RemarkJson>,
+    /// Why it may be a mistake. It is not applied until each of these is answered.
+    doubts: Vec<DoubtJson>,
     /// What the check finds afterwards.
     problems: Vec<ProblemJson>,
 }
@@ -44,6 +49,16 @@ pub(super) struct RemarkJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
     /// It follows the name of its subject.
+    text: String,
+}
+
+/// A reason to think that the file has a mistake.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+struct DoubtJson {
+    /// Its kind, such as `undated` or `loss`.
+    #[schemars(with = "String")]
+    code: DoubtKind,
+    /// What may be wrong, and what answers it.
     text: String,
 }
 
@@ -66,18 +81,23 @@ impl DropPlanJson {
         let list = |remarks: &[PlanRemark]| {
             remarks.iter().map(|it| RemarkJson::new(&it.subject, reword(&it.text))).collect()
         };
+        let doubts = plan.doubts.iter().map(|doubt| DoubtJson {
+            code: doubt.code,
+            text: reword(&doubt.with_answer(DoubtWay::FileRoute)),
+        });
         let readiness = plan.readiness();
         Self {
             drop: name.to_string(),
             changed: false,
             ready: readiness.is_ready(),
-            large_loss: plan.loss.is_large().then_some(plan.loss.units),
+            large_loss: plan.large_loss(),
             effects: plan.effects.clone(),
             changes: list(&plan.changes),
             differences: list(&plan.differences),
             notes: list(&plan.notes),
             warnings: list(&plan.warnings),
             obstacles: list(&plan.obstacles),
+            doubts: doubts.collect(),
             problems: readiness.problems.iter().map(ProblemJson::new).collect(),
         }
     }

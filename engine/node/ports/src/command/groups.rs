@@ -11,7 +11,6 @@ use sluice_client::{Client, Group, GroupSettings, Start, member_requests};
 use sluice_json::port::FoundGroupJson;
 use sluice_protocol::Status;
 use sluice_protocol::consumer_request::{AckItem, MemberItem, NakItem};
-use sluice_protocol::event::EventRecord;
 use sluice_protocol::limits::{RETRY_DELAY_MS_MAX, SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{ReportStatus, refusal, success};
@@ -192,7 +191,7 @@ pub(super) async fn nak(client: &Client, input: &NakInput) -> AdapterResult {
         false if sequence <= receipt.upto => {
             // The node may read every event, and the consumer only those of its group.
             let event = member_requests::stream_event(client, sequence).await?;
-            event.filter(|(event, _)| is_selected(&group.settings, event))
+            event.filter(|(event, _)| group.settings.selects(event))
         }
         _ => None,
     };
@@ -230,11 +229,4 @@ async fn find_with_receipt(
         return Err(AdapterReply::error(ReportStatus::NotMember, detail));
     }
     Ok(group)
-}
-
-/// Whether a group with these settings receives the event.
-fn is_selected(settings: &GroupSettings, event: &EventRecord) -> bool {
-    let has_all_products = settings.products.iter().all(|product| product.0 == 0);
-    settings.selected_kinds() & event.kind_bit() != 0
-        && (has_all_products || settings.products.contains(&event.product()))
 }

@@ -28,6 +28,7 @@ mod consumer_table;
 mod customers;
 mod declaration;
 mod direct;
+mod doubts;
 mod drop_file;
 mod drop_plan;
 mod drops;

@@ -6,9 +6,10 @@ use futures_util::future::try_join;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{
-    Client, Count, CountReport, ProductId, ProductPut, RetireOutcome, StockChange, StockTarget,
-    TermsChange,
+    Client, Count, CountReport, Error, ProductId, ProductPut, RetireOutcome, StockChange,
+    StockTarget, TermsChange,
 };
+use sluice_drop::{CountClaim, Doubt, DoubtWay, StockReview};
 use sluice_json::port::ProductPageJson;
 use sluice_json::refusals::with_drop_terms;
 use sluice_json::views::{ProductJson, count_report};
@@ -16,10 +17,11 @@ use sluice_protocol::limits::{HOLD_AGE_MS_MAX, HOLD_MS_MAX, QUANTITY_MAX};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{ReportStatus, refusal};
 
+use super::doubts::refuse_doubts;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::values::{
-    AnyCount, CountValue, FlagValue, IdValue, InputValue, LongValue, MillisValue, Or, ProductValue,
-    QuantityValue, StockValue, TimeValue, TotalValue,
+    AcceptValue, AnyCount, CountValue, FlagValue, IdValue, InputValue, LongValue, MillisValue, Or,
+    ProductValue, QuantityValue, StockValue, TimeValue, TotalValue,
 };
 
 /// A product.
@@ -134,13 +136,24 @@ pub struct CountInput<Id> {
     id: Id,
     /// The counted units, including the held ones.
     units: CountValue<0, QUANTITY_MAX>,
-    /// When the units were counted. Later sales are subtracted. Default: now.
+    /// When the units were counted, or 0 for now. Later sales are subtracted. A product with sales needs it.
     taken_ms: Option<TimeValue>,
     /// How many of the counted units were sold, but not shipped. They do not become free.
     unshipped: Option<CountValue<0, QUANTITY_MAX>>,
+    /// The units that it may write off, if they are a large part of the stock.
+    accepted_loss: Option<TotalValue>,
+    accept: Option<AcceptValue>,
 }
 
 impl<Id> CountInput<Id> {
+    async fn doubts(&self, client: &Client) -> Result<Vec<Doubt>, Error> {
+        let preview = client.preview_count(self.to_count());
+        let (preview, product) = try_join(preview, client.product(&self.product.0)).await?;
+        let Some((product, effect)) = product.zip(preview.effect) else { return Ok(Vec::new()) };
+        let review = StockReview::of_count(&product, effect, CountClaim::net(self.taken_ms.get()));
+        Ok(review.doubts(self.accept.get().unwrap_or_default().with_loss(self.accepted_loss.get())))
+    }
+
     fn to_count(&self) -> Count {
         let count = Count::new(&self.product.0, self.units.get()).taken_at(self.taken_ms.get());
         count.unshipped(self.unshipped.get().unwrap_or(0))
@@ -221,6 +234,12 @@ pub(super) async fn reuse_name(client: &Client, input: &TermsInput<StockValue>) 
 }
 
 pub(super) async fn set_count(client: &Client, input: &CountInput<IdValue>) -> AdapterResult {
+    let doubts = input.doubts(client).await?;
+    // A repeat gets its first answer.
+    let is_repeat = async || matches!(client.reservation(input.id.0.id()).await, Ok(Some(_)));
+    if !doubts.is_empty() && !is_repeat().await {
+        refuse_doubts(&doubts, DoubtWay::CountRoute, str::to_owned)?;
+    }
     let count = input.to_count().with_id(&input.id.0);
     Ok(input.reply(client, client.set_count_with_report(count).await?).await)
 }

@@ -84,7 +84,7 @@ pub struct TransferInput {
     items: Option<ItemsValue>,
     /// The giver. The transfer fails if the order belongs to somebody else.
     user: Option<UserValue>,
-    /// Whether the units still count towards the limits of the giver.
+    /// Whether the units still count towards the limits of the giver. Default: true.
     keep_limit: Option<FlagValue>,
     #[schemars(skip)]
     pub(super) traceparent: TraceValue,
@@ -94,7 +94,7 @@ impl TransferInput {
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {
         let request = Replacement::transfer(&self.order.0, &self.to.0)
             .with_id(&self.id.0)
-            .keep_limit(self.keep_limit.get() == Some(true));
+            .keep_limit(self.keep_limit.get() != Some(false));
         replace(client, request, self.items.as_ref(), self.user.as_ref()).await
     }
 }

@@ -173,13 +173,15 @@ with_consumer_rows! { |context, client, it|
             => report(&["sequence"], &[
                 "repeated", "free", "held", "shortfall", "free_before", "may_be_sold",
             ]);
-        redis "PRODUCT product COUNT id units [TAKEN_MS taken_ms] [UNSHIPPED unshipped]";
+        redis "PRODUCT product COUNT id units [TAKEN_MS taken_ms] [UNSHIPPED unshipped] \
+            [ACCEPTED_LOSS accepted_loss] [ACCEPT accept]";
         call set_count(client, it).await?;
     /// Return what a count would do, and change nothing
     PreviewCount(CountInput<()>): Sends(Op::SetCount);
         http "POST /v1/products/{product}/count-preview"
             => report(&["free", "shortfall", "free_before"], &["held", "may_be_sold"]);
-        redis "PRODUCT product PREVIEWCOUNT units [TAKEN_MS taken_ms] [UNSHIPPED unshipped]";
+        redis "PRODUCT product PREVIEWCOUNT units [TAKEN_MS taken_ms] [UNSHIPPED unshipped] \
+            [ACCEPTED_LOSS accepted_loss] [ACCEPT accept]";
         call preview_count(client, it).await?;
     /// Promise that a product is never restocked
     Seal(ProductInput): Sends(Op::Seal);

@@ -12,6 +12,7 @@ use sluice_client::{
     Bytes32, EventKind, GroupName, KeySecret, Place, ProductKey, ReservationKey, ReservationState,
     SaleName, Ticket, TraceParent, UserKey,
 };
+use sluice_drop::DoubtAnswers;
 use sluice_protocol::ReservationId;
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::drops::PAUSE_MESSAGE_MAX;
@@ -171,6 +172,8 @@ values! {
     StockValue(Option<u64>) = StockRule;
     /// Yes or no.
     FlagValue(bool) = FlagRule;
+    /// The codes of the doubts that you accept, with commas between them.
+    AcceptValue(DoubtAnswers) = text("[a-z_, -]+", "the codes of doubts, as a refusal names them");
     /// A kind of events.
     EventTypeValue(EventKind) = EventTypeRule;
     /// The name of the drop.

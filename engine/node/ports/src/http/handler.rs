@@ -13,6 +13,7 @@ use sluice_access::RECHECK_INTERVAL;
 use sluice_access::accounts::Login;
 use sluice_access::role::Permission;
 use sluice_access::web_guard::{WebGuardError, WebRequest};
+use sluice_drop::{DropError, check_json_size};
 use sluice_protocol::report::ReportStatus;
 
 use super::attempts::{attempt_in, give_up_listed};
@@ -81,6 +82,12 @@ async fn try_respond(
     let route = find_route(&head)?;
     let login = log_in(&context, &head)?;
     require_json(is_json)?;
+    if head.uri.path() == DROP_FILE_PATH {
+        let refuse = |error: DropError| {
+            HttpProblem::invalid(StatusCode::PAYLOAD_TOO_LARGE, error.to_string())
+        };
+        check_json_size(&body).map_err(refuse)?;
+    }
     let mut command = parse_request(route, &head, &body)?;
     if let AdapterCommand::ApplyDrop(input) = &mut command {
         input.sender = Some(login.account().clone());

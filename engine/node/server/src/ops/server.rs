@@ -238,6 +238,7 @@ fn router(
                     .with_state(statement_builder)
                     .route_layer(needs(read_all_events)),
             )
+            .route("/cluster", get(cluster))
             .merge(super::backup::routes(&guard, backup_source, dashboard))
             .merge(super::payments::routes(&guard, backup_source, dashboard))
             .merge(super::setup::routes(&guard, backup_source))
@@ -303,6 +304,11 @@ async fn metrics_text(State(state): State<OpsState>) -> Response {
         Ok(()) => ([(header::CONTENT_TYPE, OPENMETRICS)], text).into_response(),
         Err(error) => error_response(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
     }
+}
+
+/// Lets a command check that this port belongs to the cluster that it means.
+async fn cluster(State(state): State<OpsState>) -> Json<Value> {
+    Json(json!({ "cluster": state.metrics.identity.get().map(|it| it.cluster.to_string()) }))
 }
 
 async fn stats(State(state): State<OpsState>) -> Json<Value> {

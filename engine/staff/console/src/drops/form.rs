@@ -9,7 +9,10 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use sluice_client::ProductKey;
-use sluice_drop::{DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema, read_as_json};
+use sluice_drop::{
+    CountClaim, Doubt, DoubtAnswers, DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema,
+    read_as_json,
+};
 
 use crate::desk::parsed;
 use crate::error::{ConsoleError, ConsoleResult};
@@ -41,6 +44,9 @@ pub(crate) struct EditedDrop {
     pub(super) deliveries: Vec<TypedDelivery>,
     /// For a save: the revision of the plan that the person has seen.
     pub(super) planned: Option<String>,
+    /// For a save: the doubts of that plan to which the person has agreed.
+    #[serde(default)]
+    agreed: Vec<Doubt>,
 }
 
 /// The unsold units that a product of the form had at some moment.
@@ -50,6 +56,21 @@ pub(super) struct UploadedCount {
     pub(super) product: ProductKey,
     pub(super) units: u32,
     pub(super) taken_ms: u64,
+    /// Whether the person has named this moment.
+    #[serde(default)]
+    is_dated: bool,
+    /// Whether it is from a file, or the person has entered the sold units in it.
+    #[serde(default)]
+    is_net: bool,
+}
+
+impl UploadedCount {
+    pub(super) fn claim(&self) -> CountClaim {
+        CountClaim {
+            is_net: self.is_net,
+            ..CountClaim::net(self.is_dated.then_some(self.taken_ms))
+        }
+    }
 }
 
 /// Units that have arrived for a product of the form.
@@ -80,6 +101,7 @@ impl EditedDrop {
             changes_stock: Some(restocked).filter(|keys| !keys.is_empty()),
             reopens: true,
             is_by_staff: true,
+            answers: DoubtAnswers::agreeing_to(&self.agreed),
             ..PlanOptions::default()
         }
     }

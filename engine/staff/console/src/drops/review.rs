@@ -2,7 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use sluice_drop::{PlanRemark, PlanSubject, ProblemSeverity, RemarkBlock, SaleProblem};
+use sluice_drop::{
+    Doubt, DropPlan, PlanRemark, PlanSubject, ProblemSeverity, RemarkBlock, SaleProblem,
+};
 
 use super::form::EditedDrop;
 use crate::error::{ConsoleError, ConsoleResult};
@@ -18,8 +20,7 @@ pub(crate) struct ReviewedPlan {
     pub(super) opens_now: bool,
     pub(super) closes_now: bool,
     pub(super) effects: Vec<String>,
-    /// The units that it writes off, if the person must agree to this by itself.
-    pub(super) large_loss: Option<u64>,
+    pub(super) doubts: Vec<Doubt>,
     pub(super) changes: Vec<ReviewBlock>,
     pub(super) notes: Vec<ReviewBlock>,
     pub(super) warnings: Vec<ReviewBlock>,
@@ -44,16 +45,12 @@ pub(super) struct ReviewProblem {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct SavedDrop {}
 
-/// The revision and the obstacles are those of a plan that was made for the save.
-pub(super) fn check_reviewed(
-    edited: &EditedDrop,
-    revision: &str,
-    obstacles: &[PlanRemark],
-) -> ConsoleResult<()> {
-    if edited.planned.as_deref() != Some(revision) {
+/// The plan is one that was made for the save.
+pub(super) fn check_reviewed(edited: &EditedDrop, plan: &DropPlan) -> ConsoleResult<()> {
+    if edited.planned.as_ref() != Some(&plan.revision()) {
         return Err(ConsoleError::refused(CHANGED_MEANWHILE));
     }
-    if !obstacles.is_empty() {
+    if !plan.obstacles.is_empty() || !plan.doubts.is_empty() {
         let why = "The drop can no longer be changed in this way. Review the changes again.";
         return Err(ConsoleError::refused(why));
     }

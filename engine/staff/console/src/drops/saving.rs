@@ -17,6 +17,7 @@ use super::review::{
 };
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::wording::shown_doubts;
 
 const NOT_A_DROP: &str = "This is a stored sale of an earlier release. It cannot be edited, \
     repeated or rehearsed. Create a new drop with its products.";
@@ -52,7 +53,7 @@ pub(crate) async fn plan(desk: &StaffDesk<'_>, edited: EditedDrop) -> ConsoleRes
         opens_now: plan.opens_now(),
         closes_now: plan.closes_now(),
         effects: plan.effects.iter().map(|effect| effect.text.clone()).collect(),
-        large_loss: plan.loss.is_large().then_some(plan.loss.units),
+        doubts: shown_doubts(plan.doubts.clone()),
         changes: review_blocks(&plan.changes),
         notes: review_blocks(&plan.notes),
         warnings: review_blocks(&plan.warnings),
@@ -63,7 +64,7 @@ pub(crate) async fn plan(desk: &StaffDesk<'_>, edited: EditedDrop) -> ConsoleRes
 
 pub(crate) async fn save(desk: &StaffDesk<'_>, edited: EditedDrop) -> ConsoleResult<SavedDrop> {
     let (name, plan) = read_plan(desk, &edited).await?;
-    check_reviewed(&edited, &plan.revision(), &plan.obstacles)?;
+    check_reviewed(&edited, &plan)?;
     let changes = json!(review_blocks(&plan.changes));
     let apply = async { Ok(plan.apply(desk.client, |_| {}).await?) };
     desk.audited(&format_args!("SaveDrop {{ sale: {name}, changes: {changes} }}"), apply).await?;
@@ -76,7 +77,7 @@ async fn read_plan(
 ) -> ConsoleResult<(SaleName, DropPlan)> {
     let mut wanted = read_form(&edited.form, read_drop_text)?;
     for count in &edited.counts {
-        wanted.set_count(&count.product, count.units, Some(count.taken_ms));
+        wanted.set_count(&count.product, count.units, count.taken_ms, count.claim());
     }
     for delivery in &edited.deliveries {
         let id =

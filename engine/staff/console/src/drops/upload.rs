@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_drop::sent_sheet_options;
+use sluice_drop::{Doubt, DoubtAnswers, StockReview, sent_sheet_options};
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_stock_file::{
     ColumnMeaning, RowRemarks, StockFile, StockFileError, Supply, column_choices,
@@ -82,7 +82,7 @@ struct UploadedStock {
     titles: Vec<Option<Box<str>>>,
     skipped_rows: usize,
     notes: Vec<String>,
-    warnings: Vec<String>,
+    doubts: Vec<Doubt>,
     row_notes: UploadRemarks,
 }
 
@@ -210,6 +210,8 @@ fn choice_of(meaning: ColumnMeaning) -> &'static str {
 }
 
 fn uploaded_stock(file: StockFile) -> UploadedStock {
+    let mut review = StockReview::default();
+    review.add_sheet(&file, |text| without_commands(&text));
     let quota = |quota: Supply| quota.units().map_or("none".to_owned(), |units| units.to_string());
     let products = file.products.iter().map(|row| {
         let units = row.supply.units().map_or("unlimited".to_owned(), |units| units.to_string());
@@ -228,7 +230,7 @@ fn uploaded_stock(file: StockFile) -> UploadedStock {
         products: products.collect(),
         quotas: file.products.iter().map(|row| row.quota.map(quota)).collect(),
         limits: file.products.iter().map(|row| row.limit).collect(),
-        warnings: file.warnings.iter().map(|it| without_commands(it)).collect(),
+        doubts: review.doubts(DoubtAnswers::default()),
         title_column: file.title_column,
         titles: file.products.into_iter().map(|row| row.title).collect(),
         skipped_rows: file.unclear_rows.count(),

@@ -9,11 +9,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Count, Product, ProductKey, ProductPut, StockChangeOutcome};
-use sluice_drop::StockLoss;
+use sluice_drop::{CountClaim, Doubt, DoubtAnswers, StockReview};
 use sluice_protocol::stock::{CountItem, DeliveryItem, delivery_id};
 
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::wording::shown_doubts;
 
 /// The items of one request share its deadline.
 const CHUNK_LEN: usize = 1000;
@@ -25,7 +26,13 @@ pub(crate) struct StockSheet {
     /// The id of a delivery. Without it, the units are counts.
     delivery: Option<String>,
     taken_ms: u64,
+    /// Whether the person has named this moment.
+    #[serde(default)]
+    is_dated: bool,
     is_preview: bool,
+    /// The doubts of the preview to which the person has agreed.
+    #[serde(default)]
+    agreed: Vec<Doubt>,
 }
 
 #[derive(Default, Serialize, JsonSchema)]
@@ -35,11 +42,9 @@ pub(crate) struct SheetEffect {
     added_units: u64,
     /// The products that have got this delivery before.
     delivered_earlier: u64,
-    /// The units that a count would free, although they may be sold and not yet shipped.
-    may_be_sold: u64,
     /// The sentence about the units that are written off.
     loss: Option<String>,
-    is_large_loss: bool,
+    doubts: Vec<Doubt>,
 }
 
 struct SheetRow {
@@ -52,7 +57,7 @@ pub(crate) async fn enter(desk: &StaffDesk<'_>, sheet: StockSheet) -> ConsoleRes
     let rows = sheet.rows(desk.client).await?;
     let effect = match &sheet.delivery {
         Some(name) => deliver(desk.client, &rows, name, true).await?,
-        None => preview_counts(desk.client, &rows, sheet.taken_ms).await?,
+        None => preview_counts(desk.client, &rows, &sheet).await?,
     };
     let make = async {
         match &sheet.delivery {
@@ -61,6 +66,9 @@ pub(crate) async fn enter(desk: &StaffDesk<'_>, sheet: StockSheet) -> ConsoleRes
         }
     };
     if !sheet.is_preview {
+        if let Some(doubt) = effect.doubts.first() {
+            return Err(ConsoleError::refused(format!("{} Upload the file again.", doubt.text)));
+        }
         desk.audited(&sheet, make).await?;
     }
     Ok(effect)
@@ -118,14 +126,21 @@ async fn deliver(
 async fn preview_counts(
     client: &Client,
     rows: &[SheetRow],
-    taken_ms: u64,
+    sheet: &StockSheet,
 ) -> ConsoleResult<SheetEffect> {
+    let taken_ms = sheet.taken_ms;
+    let claim = CountClaim::net(sheet.is_dated.then_some(taken_ms));
     let mut effect = SheetEffect::default();
     for row in rows.iter().filter(|row| row.product.is_none()) {
         effect.created += 1;
         effect.added_units += u64::from(row.units);
     }
-    let mut loss = StockLoss::default();
+    let mut review = StockReview::default();
+    let [new, existing] = [true, false].map(|is_new| {
+        let chosen = rows.iter().filter(|row| row.product.is_none() == is_new);
+        Vec::from_iter(chosen.map(|row| &row.key))
+    });
+    review.add_new_products(client, &new, &existing).await?;
     let known = Vec::from_iter(rows.iter().filter_map(|row| Some((row.product?, row))));
     for chunk in known.chunks(CHUNK_LEN) {
         let items = chunk.iter().map(|(it, row)| CountItem::preview(it.id, row.units, taken_ms));
@@ -134,23 +149,24 @@ async fn preview_counts(
             let report = report?;
             check(&row.key, &report)?;
             let Some(count) = report.effect else { continue };
-            loss.add_count(product, count);
+            review.add_count(&row.key, product.into(), count, claim);
             effect.added_units += count.change().max(0).unsigned_abs();
-            effect.may_be_sold += count.may_be_sold(product.sold);
         }
     }
-    Ok(SheetEffect { loss: loss.sentence(), is_large_loss: loss.is_large(), ..effect })
+    let doubts = shown_doubts(review.doubts(DoubtAnswers::agreeing_to(&sheet.agreed)));
+    Ok(SheetEffect { loss: review.loss_sentence(), doubts, ..effect })
 }
 
 async fn set_counts(client: &Client, rows: &[SheetRow], taken_ms: u64) -> ConsoleResult<()> {
-    let (known, new): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.product.is_some());
+    // A new product gets its units from the count too, so that the ledger knows their moment.
+    let new = Vec::from_iter(rows.iter().filter(|row| row.product.is_none()));
     for chunk in new.chunks(CHUNK_LEN) {
-        let puts = chunk.iter().map(|row| ProductPut::new(&row.key, row.units.into()));
+        let puts = chunk.iter().map(|row| ProductPut::new(&row.key, 0));
         for (row, outcome) in chunk.iter().zip(client.put_products(&Vec::from_iter(puts)).await) {
             check(&row.key, &outcome?)?;
         }
     }
-    for chunk in known.chunks(CHUNK_LEN) {
+    for chunk in rows.chunks(CHUNK_LEN) {
         let counts =
             chunk.iter().map(|row| Count::new(&row.key, row.units).taken_at(Some(taken_ms)));
         for (row, outcome) in chunk.iter().zip(client.set_counts(&Vec::from_iter(counts)).await) {

@@ -10,11 +10,12 @@ use sluice_client::{
     Client, Count, Error, ProductId, ReservationKey, StockChange, StockChangeOutcome, TermsChange,
     new_reservation_id,
 };
-use sluice_drop::{StockLoss, outside_drops};
+use sluice_drop::{CountClaim, Doubt, DoubtAnswers, StockReview, outside_drops};
 
 use super::listing::existing;
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::wording::shown_doubts;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -52,17 +53,7 @@ pub(crate) struct StockEdit {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct PreparedStockEdit {
     edit: StockEdit,
-    risk: Option<RecountRisk>,
-    /// The sentence about a loss to which the person must agree.
-    large_loss: Option<String>,
-}
-
-/// A count would free units, although some of them may be sold and not yet shipped.
-#[derive(Serialize, JsonSchema)]
-struct RecountRisk {
-    free_before: u64,
-    free: u64,
-    may_be_sold: u64,
+    doubts: Vec<Doubt>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -108,19 +99,15 @@ pub(crate) async fn prepare(
     };
     let product = existing(desk, &typed.number.into()).await?;
     if edit.kind != StockEditKind::Count {
-        return Ok(PreparedStockEdit { edit, risk: None, large_loss: None });
+        return Ok(PreparedStockEdit { edit, doubts: Vec::new() });
     }
     let preview = desk.client.preview_count(edit.to_count(product.id)).await?;
     ConsoleError::check(&preview)?;
-    let risk = preview.effect.map(|effect| RecountRisk {
-        free_before: effect.free_before,
-        free: effect.free,
-        may_be_sold: effect.may_be_sold(product.sold.saturating_sub(edit.unshipped.into())),
-    });
-    let risk = risk.filter(|risk| risk.may_be_sold > 0);
-    let loss = preview.effect.map(|effect| StockLoss::of_count(&product, effect));
-    let large_loss = loss.filter(StockLoss::is_large).and_then(|loss| loss.sentence());
-    Ok(PreparedStockEdit { edit, risk, large_loss })
+    let named_ms = typed.taken_at.map(|_| taken_ms);
+    let claim = CountClaim { is_net: typed.unshipped.is_some(), ..CountClaim::net(named_ms) };
+    let review = preview.effect.map(|effect| StockReview::of_count(&product, effect, claim));
+    let doubts = review.unwrap_or_default().doubts(DoubtAnswers::default());
+    Ok(PreparedStockEdit { edit, doubts: shown_doubts(doubts) })
 }
 
 pub(crate) async fn change(

@@ -45,6 +45,9 @@ pub(crate) struct DropFileTable {
     /// Whether no other order can take the units of the quota, from now on.
     #[schemars(with = "Option<bool>")]
     pub(crate) keep_back: FileField,
+    /// Whether products that sell on their own terms go on doing so until the start.
+    #[schemars(with = "Option<bool>")]
+    pub(crate) on_sale_before: FileField,
     /// The most units that each round sells of all products together.
     #[schemars(with = "Option<LimitSchema>")]
     pub(crate) quota: FileField,
@@ -331,7 +334,7 @@ pub(crate) struct KeyLimitTable {
     /// The most units for each key, over all products.
     #[schemars(with = "u32")]
     pub(crate) limit: FileValue,
-    /// Whether an order needs such a key before it is sold.
+    /// Whether an order needs such a key before it is sold. The default is true.
     #[schemars(with = "Option<bool>")]
     pub(crate) required: FileField,
     /// Whether the units of a forgotten customer go on counting for their key.

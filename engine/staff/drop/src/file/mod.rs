@@ -4,7 +4,7 @@
 //! - `fields`: reads one value, and names its line if it is wrong
 //! - `tables`, `stock_file`, `products`, `read`: turn a file into a `WantedDrop`
 //! - `list`: reads and writes `[waiting_list]`; `beacon`: the keys that it shares with the room
-//! - `json`: the same file as JSON
+//! - `json`: the same file as JSON; `size`: refuses a huge file early
 //! - `writer`: writes values; `write`: turns a catalogue into a file
 
 mod beacon;
@@ -14,6 +14,7 @@ mod json;
 mod list;
 mod products;
 mod read;
+mod size;
 mod stock_file;
 mod tables;
 mod write;
@@ -29,6 +30,7 @@ pub use self::format::drop_schema;
 pub use self::json::{JsonFileError, read_as_json};
 use self::read::read_drop;
 pub use self::read::{read_drop_text, read_sent_drop};
+pub use self::size::check_json_size;
 use self::stock_file::SheetSource;
 pub use self::stock_file::{SENT_SHEET_BYTES_MAX, sent_sheet_options};
 pub use self::write::write_drop_file;

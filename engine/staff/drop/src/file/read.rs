@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use sluice_client::KeyKind;
 use sluice_input::parse_line_rate;
 use sluice_protocol::drops::{AddedCalendar, AddedRoom, AddedTerms, NEVER, NO_QUOTA, RoomTerms};
 use sluice_protocol::limits::{
@@ -15,6 +16,7 @@ use super::beacon::BeaconKeys;
 use super::fields::{EARLY_MS_MAX, FieldReader, parse_count};
 use super::format::{DropFileTable, FileValue, RoomTable};
 use super::products::{FileProducts, parse_presale, parse_quota, parse_title};
+use super::size::check_toml_size;
 use super::stock_file::SheetSource;
 use crate::error::DropError;
 use crate::presale::PresalePart;
@@ -47,11 +49,12 @@ pub fn read_sent_drop(text: &str, sheet: &[u8]) -> Result<WantedDrop, DropError>
 }
 
 pub(super) fn read_drop(text: &str, source: SheetSource<'_>) -> Result<WantedDrop, DropError> {
-    if describes_sale(text) {
-        return Err(DropError::File { line: None, message: CONVERT_FIRST.to_owned() });
-    }
+    check_toml_size(text)?;
     let mut reader = FieldReader { text, zone: None };
-    let file: DropFileTable = toml::from_str(text).map_err(|error| reader.syntax_error(&error))?;
+    let file: DropFileTable = toml::from_str(text).map_err(|error| match describes_sale(text) {
+        true => DropError::File { line: None, message: CONVERT_FIRST.to_owned() },
+        false => reader.syntax_error(&error),
+    })?;
     reader.zone = reader.field(&file.time_zone, str::parse)?;
     let name = reader.name(&file.drop)?;
     let rules = reader.rules(&file)?;
@@ -59,8 +62,15 @@ pub(super) fn read_drop(text: &str, source: SheetSource<'_>) -> Result<WantedDro
     let FileProducts { products, deliveries, remarks } = reader.products(&file, source)?;
     reader.check_quotas(&file, &rules.added, &products)?;
     let groups = file.groups.iter().map(|(name, table)| reader.group(name, table));
+    let silent = file.key_limits.iter().filter(|(_, table)| table.required.is_none());
+    let silent = silent.filter_map(|(name, _)| name.get_ref().parse::<KeyKind>().ok());
     Ok(WantedDrop {
         name,
+        kinds_without_required: silent
+            .filter(|it| *it != KeyKind::USER)
+            .map(|it| it.to_string())
+            .collect(),
+        on_sale_before: reader.on_sale_before(&file, &rules)?,
         rules,
         names_opening: file.opens.is_some(),
         products,
@@ -109,6 +119,19 @@ impl FieldReader<'_> {
             room: file.waiting_room.as_ref().map(|room| self.room(room)).transpose()?,
             keep_ms: keep_ms.unwrap_or(default_terms().keep_ms),
         })
+    }
+
+    fn on_sale_before(
+        &self,
+        file: &DropFileTable,
+        rules: &DropRules,
+    ) -> Result<Option<bool>, DropError> {
+        match (self.flag(&file.on_sale_before)?, &file.on_sale_before) {
+            (Some(false), Some(at)) if rules.added.has_usual_orders => {
+                Err(self.error(at, "with `usual_orders`, the products sell at all times"))
+            }
+            (is_on_sale, _) => Ok(is_on_sale),
+        }
     }
 
     fn added_calendar(&self, file: &DropFileTable) -> Result<AddedCalendar, DropError> {

@@ -4,14 +4,15 @@ use std::cmp::Reverse;
 use std::path::Path;
 
 use sluice_client::{ProductKey, ReservationKey};
-use sluice_input::{TextEncoding, quote, read_path};
+use sluice_input::{TextEncoding, read_path};
 use sluice_stock_file::{
-    ColumnMeaning, MEANING_QUESTION, StockFile, StockFileError, StockOptions, StockRow,
-    open_stock_file, parse_decimal_mark, read_stock_file,
+    ColumnMeaning, StockFile, StockFileError, StockOptions, StockRow, open_stock_file,
+    parse_decimal_mark, read_stock_file,
 };
 
 use super::fields::FieldReader;
 use super::format::{FileMap, StockFileTable};
+use crate::doubts::StockReview;
 use crate::error::DropError;
 use crate::remarks::PlanSubject;
 use crate::stock_remarks::StockRemarks;
@@ -89,16 +90,8 @@ impl FieldReader<'_> {
         };
         let mut file = self.stock_file(table, source)?;
         file.keep_unformatted(|key: &ProductKey| named.contains_key(key.to_string().as_str()));
-        let assumption = file.is_meaning_assumed.then(|| {
-            let column = quote(&file.count_columns[0]);
-            with_keys(format!(
-                "Nothing says that the column {column} has counts. {MEANING_QUESTION}"
-            ))
-        });
-        // No release has taken a sheet in a request, so nobody relies on a guess there.
-        if let Some(question) = assumption.as_ref().filter(|_| is_sent) {
-            return Err(self.sheet_error(table, question));
-        }
+        let mut review = StockReview::default();
+        review.add_sheet(&file, with_keys);
         let remark = |text: &String| PlanSubject::StockFile.remark(with_keys(text.clone()));
         let rows = file.products.iter();
         let formatted =
@@ -106,8 +99,7 @@ impl FieldReader<'_> {
         let titles = rows.filter_map(|it| Some((it.product.clone(), it.title.clone()?.into())));
         let remarks = StockRemarks {
             notes: summarise(&file).iter().map(remark).collect(),
-            warnings: file.warnings.iter().map(remark).collect(),
-            assumption: assumption.as_ref().map(remark),
+            review,
             formatted: formatted.collect(),
             titles: titles.collect(),
         };

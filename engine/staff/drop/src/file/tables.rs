@@ -30,10 +30,11 @@ impl FieldReader<'_> {
                 None => Err("add renews = \"day\" or renews = \"week\"".to_owned()),
             })?;
             let read = |text: &str| RenewalRule::read(text, hour.as_deref(), zone.as_ref());
+            let kind = name.get_ref().parse().map_err(|why| self.error(name, format!("{why}")))?;
             let rule = KeyRule {
-                kind: name.get_ref().parse().map_err(|why| self.error(name, format!("{why}")))?,
+                kind,
                 units: self.count(&Some(table.limit.clone()), SALE_USER_LIMIT_MAX)?.unwrap_or(0),
-                is_required: self.flag(&table.required)?.unwrap_or(false),
+                is_required: self.flag(&table.required)?.unwrap_or(kind != KeyKind::USER),
                 keeps_count: self.flag(&table.keep_count)?.unwrap_or(false),
                 renewal: self.field(&table.renews, read)?,
             };

@@ -1,6 +1,6 @@
 //! Writes single values, and the tables that both forms of the file have.
 
-use sluice_client::{EventKind, Opening, RateLimit};
+use sluice_client::{EventKind, KeyKind, Opening, RateLimit};
 use sluice_input::format_rate;
 use toml::Value;
 
@@ -18,7 +18,10 @@ impl FileWriter<'_> {
     pub(crate) fn key_limit(&mut self, rule: &KeyRule) {
         self.text += &format!("\n[key_limits.{}]\n", rule.kind);
         self.number("limit", rule.units.into());
-        self.plain("required", rule.is_required.then_some(true));
+        self.plain(
+            "required",
+            Some(rule.is_required).filter(|it| *it || rule.kind != KeyKind::USER),
+        );
         self.plain("keep_count", rule.keeps_count.then_some(true));
         let Some(renewal) = &rule.renewal else { return };
         let zone = if renewal.zone.is_empty() { "UTC" } else { &renewal.zone };

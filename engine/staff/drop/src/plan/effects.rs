@@ -8,8 +8,8 @@ use sluice_protocol::drops::{NEVER, NO_QUOTA};
 use super::DropPlan;
 use crate::appetite::DropAppetite;
 use crate::catalogue::{CatalogueProduct, DropCatalogue};
+use crate::doubts::StockLoss;
 use crate::entries::describe_shut_entries;
-use crate::loss::StockLoss;
 use crate::remarks::{count_of, grouped};
 
 /// A sentence about what a plan does to the stock or to the sales.
@@ -76,7 +76,7 @@ impl DropPlan {
         effects.extend(self.describe_keeping());
         effects.extend([self.describe_shelves(), self.describe_quotas(), self.describe_entries()]);
         self.effects = effects.into_iter().flatten().collect();
-        self.loss = loss;
+        self.review.loss = loss;
     }
 
     /// Each limited product whose stock the plan sets, before and after.

@@ -6,6 +6,7 @@ use sluice_protocol::drops::NEVER;
 
 use super::DropPlan;
 use super::terms::KEEPS_RESULTS;
+use crate::doubts::StockReview;
 use crate::memo::FileMemo;
 use crate::remarks::PlanSubject;
 use crate::wanted::WantedDrop;
@@ -63,6 +64,8 @@ impl DropPlan {
         self.differences
             .extend(undone.map(|it| it.subject.remark(format!("not applied: {}", it.text))));
         self.warnings.clear();
+        self.review = StockReview::default();
+        self.closed.clear();
         self.notes = vec![PlanSubject::Drop.remark(ENDED)];
         self.change = self.before.terms.clone().into();
         self.after = self.before.clone();

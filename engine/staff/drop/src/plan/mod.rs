@@ -3,14 +3,17 @@
 //! - `merge`: decides one setting from the file, the memo and the ledger, and says so
 //! - `terms`, `slots`, `list`, `products`: do this for each setting
 //! - `stock`, `deliveries`: units, which belong to the product and so need more care
+//! - `guards`: keeps limits and lists in force; `options`: what only a request allows
 //! - `effects`: what the whole plan does to the shop
 //! - `ended`: what has ended stays as it was
 
 mod deliveries;
 mod effects;
 mod ended;
+mod guards;
 mod list;
 mod merge;
+mod options;
 mod products;
 mod slots;
 mod stock;
@@ -27,16 +30,16 @@ use sluice_protocol::drops::{DropChange, DropFault, DropRefusal};
 
 use self::deliveries::PlannedDelivery;
 pub use self::effects::PlanEffect;
+pub use self::options::PlanOptions;
 use crate::catalogue::DropCatalogue;
+use crate::doubts::{CountClaim, Doubt, StockReview};
 use crate::error::DropError;
 use crate::groups::{GroupChanges, plan_groups};
 use crate::history::summarise;
-use crate::loss::StockLoss;
 use crate::memo::FileMemo;
 use crate::problems::SaleReadiness;
 use crate::refusal::explain_refusal;
-use crate::remarks::{PlanOptions, PlanRemark, PlanSubject};
-use crate::stock_remarks::StockRemarks;
+use crate::remarks::{PlanRemark, PlanSubject};
 use crate::values::ShopZone;
 use crate::wanted::WantedDrop;
 
@@ -54,8 +57,6 @@ const HARMS: [&str; 5] = [
 pub struct DropPlan {
     /// What it does to the stock and to the sales. A person reads this first.
     pub effects: Vec<PlanEffect>,
-    /// The units that it writes off.
-    pub loss: StockLoss,
     /// The changes.
     pub changes: Vec<PlanRemark>,
     /// What others have made different from the file, and what stays so.
@@ -66,6 +67,13 @@ pub struct DropPlan {
     pub warnings: Vec<PlanRemark>,
     /// With any of these, the plan cannot be applied.
     pub obstacles: Vec<PlanRemark>,
+    /// The doubts that are still open. Remove those that a person has answered.
+    pub doubts: Vec<Doubt>,
+    review: StockReview,
+    /// What staff have said about the counts that they have uploaded or typed.
+    claims: HashMap<ProductKey, CountClaim>,
+    /// The products that stop selling outside drops.
+    closed: Vec<ProductKey>,
     before: DropCatalogue,
     after: DropCatalogue,
     change: DropChange,
@@ -95,7 +103,10 @@ impl DropPlan {
         let said = FileMemo::from_bytes(&std::mem::take(&mut before.memo));
         let mut plan = Self {
             effects: Vec::new(),
-            loss: StockLoss::default(),
+            doubts: Vec::new(),
+            review: StockReview::default(),
+            claims: HashMap::new(),
+            closed: Vec::new(),
             changes: Vec::new(),
             differences: Vec::new(),
             notes: [&wanted.notes[..], &wanted.stock_file.notes].concat(),
@@ -114,10 +125,12 @@ impl DropPlan {
         }
         plan.use_stored_keys(&mut wanted);
         plan.preview_deliveries(client).await?;
-        plan.hint_at_spellings(client, &wanted).await?;
+        plan.keep_stored_key_rules(&mut wanted);
+        plan.review_spellings(client, &wanted).await?;
         let counts = plan.preview_counts(client, &wanted, &said).await?;
         let products = plan.plan_products(&wanted, &said, &counts);
         let rules = plan.plan_terms(&wanted, said.rules.as_ref());
+        plan.plan_early_sales(wanted.on_sale_before);
         let memo = FileMemo { rules: Some(rules), products };
         if plan.stays_ended() {
             plan.leave_ended(said);
@@ -138,13 +151,14 @@ impl DropPlan {
     /// The cluster has refused, and the drop is unchanged. Or it has not answered.
     ///
     /// # Panics
-    /// If the plan has obstacles.
+    /// If the plan has obstacles or doubts.
     pub async fn apply(
         &self,
         client: &Client,
         mut progress: impl FnMut(&str),
     ) -> Result<(), DropError> {
         assert!(self.obstacles.is_empty(), "a plan with obstacles is refused before any change");
+        assert!(self.doubts.is_empty(), "each doubt is answered before any change");
         self.groups().apply(client).await?;
         if !self.changes_drop() {
             return Ok(());
@@ -154,12 +168,17 @@ impl DropPlan {
         let Err(refusal) =
             calls.change_as(&self.options.author, self.drop_revision(), &self.change).await?
         else {
-            return Ok(());
+            return self.close_products(client).await;
         };
         Err(DropError::Refused(match self.explain(client, refusal).await {
             PlanRemark { subject: PlanSubject::Product(key), text } => format!("{key}: {text}"),
             remark => remark.text,
         }))
+    }
+
+    /// The units that it writes off, if they are so many that they are a doubt.
+    pub fn large_loss(&self) -> Option<u64> {
+        self.review.loss.is_large().then_some(self.review.loss.units)
     }
 
     /// What `sluice drop check` would say afterwards.
@@ -232,25 +251,20 @@ impl DropPlan {
             self.notes.push(drop.remark("is paused, and stays so until you resume it"));
         }
         self.describe_effects();
-        self.doubt_sheet(&wanted.stock_file);
         self.describe_sharing();
         self.plan_memory();
         plan_groups(self.after.groups.get_or_insert_default(), &wanted.groups);
         self.changes.extend(self.groups().changes());
         self.obstacles.extend(self.groups().obstacles());
+        self.review_offers();
+        // A sheet that is applied already is not asked about each night.
+        if !self.change.products.is_empty() || !self.change.offers.is_empty() {
+            self.review.add_reviewed_sheet(&wanted.stock_file.review);
+        }
+        self.doubts = self.review.doubts(self.options.answers);
         for remarks in [&mut self.changes, &mut self.differences, &mut self.obstacles] {
             let first = [&drop, &PlanSubject::WaitingRoom, &PlanSubject::WaitingList];
             remarks.sort_by_key(|it| first.map(|subject| it.subject != *subject));
-        }
-    }
-
-    /// A file that has always been applied like this is not asked about each night.
-    fn doubt_sheet(&mut self, sheet: &StockRemarks) {
-        if self.change.products.iter().any(|it| it.stock.is_some()) {
-            self.warnings.extend_from_slice(&sheet.warnings);
-        }
-        if self.loss.is_large() {
-            self.warnings.extend(sheet.assumption.clone());
         }
     }
 
@@ -280,7 +294,8 @@ impl DropPlan {
         let growth = self.after.memory_bytes().saturating_sub(self.before.memory_bytes());
         self.after.ledger_room_bytes = Some(room.saturating_sub(growth));
         if growth > 0 && self.after.is_memory_low() {
-            self.warnings.push(PlanSubject::Drop.remark(format!(
+            let remarks = if growth >= room { &mut self.obstacles } else { &mut self.warnings };
+            remarks.push(PlanSubject::Drop.remark(format!(
                 "needs about {} MiB of memory, and the ledger has {} MiB left. A full ledger stops \
                 the holds of all drops. Raise the limit of each node's cgroup or \
                 `limits.memory_max` first",

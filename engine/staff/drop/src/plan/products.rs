@@ -9,7 +9,8 @@ use sluice_protocol::drops::{NO_QUOTA, OfferTerms, OfferTier, ProductChange};
 use super::DropPlan;
 use super::merge::{MergeSides, SettingMerge};
 use super::stock::CountPreviews;
-use crate::catalogue::{CHUNK_LEN, CatalogueProduct};
+use crate::catalogue::CatalogueProduct;
+use crate::doubts::DoubtKind;
 use crate::memo::{FileMemo, MemoProduct};
 use crate::presale::{PresalePart, SHARE_OF_UNLIMITED};
 use crate::remarks::{NOT_IN_FILE, PlanSubject, limit, units, yes_or_no};
@@ -27,9 +28,11 @@ impl DropPlan {
     pub(super) fn use_stored_keys(&mut self, wanted: &mut WantedDrop) {
         let stored = |key: &ProductKey| self.before.find(key).map_or(key, |it| &it.key).clone();
         for product in &mut wanted.products {
-            product.stock = wanted.counts.remove(&product.key).or(product.stock);
+            let (count, claim) = wanted.counts.remove(&product.key).unzip();
+            product.stock = count.or(product.stock);
             let delivery = wanted.deliveries.remove(&product.key);
             product.key = stored(&product.key);
+            self.claims.extend(claim.map(|it| (product.key.clone(), it)));
             self.deliveries.extend(delivery.map(|it| (product.key.clone(), it.into())));
             product.contains.iter_mut().for_each(|(part, _)| *part = stored(part));
             product.contains.sort_by_key(|(part, _)| part.to_string());
@@ -39,36 +42,15 @@ impl DropPlan {
         }
     }
 
-    /// A new SKU that differs from an existing one only in capitals is usually that one.
-    pub(super) async fn hint_at_spellings(
+    pub(super) async fn review_spellings(
         &mut self,
         client: &Client,
         wanted: &WantedDrop,
     ) -> Result<(), Error> {
         let keys = wanted.products.iter().map(|product| &product.key);
-        let new = keys.filter(|key| self.before.find(key).is_none());
-        let mut known: HashMap<String, ProductKey> = HashMap::new();
-        let mut spellings = Vec::new();
-        for sku in new.clone().filter_map(ProductKey::text) {
-            let others = [sku.to_uppercase(), sku.to_lowercase()];
-            spellings.extend(others.into_iter().filter(|it| it != sku).map(ProductKey::from));
-        }
-        let small = |key: &ProductKey| key.to_string().to_lowercase();
-        known.extend(self.before.products.iter().map(|it| (small(&it.key), it.key.clone())));
-        for chunk in spellings.chunks(CHUNK_LEN) {
-            let found = client.find_products(chunk).await?.into_iter().flatten();
-            known.extend(found.filter(|it| !it.retired).map(|it| (small(&it.key()), it.key())));
-        }
-        for key in new {
-            let other = known.entry(small(key)).or_insert_with(|| key.clone());
-            if other != key {
-                let text = format!(
-                    "is new, and differs from {other} only in capitals. Did you mean {other}?"
-                );
-                self.warnings.push(PlanSubject::Product(key.clone()).remark(text));
-            }
-        }
-        Ok(())
+        let (new, existing): (Vec<_>, Vec<_>) =
+            keys.partition(|key| self.before.find(key).is_none());
+        self.review.add_new_products(client, &new, &existing).await
     }
 
     /// Returns the products for the memo.
@@ -196,9 +178,11 @@ impl DropPlan {
         if self.before.is_running() {
             self.warnings.push(subject.remark("leaves the drop at once. Its orders still count"));
             if product.sells_alone(self.before.now_ms) && !product.is_capacity {
-                let text = "is then on sale to everybody, without the drop's limits. To prevent \
-                    this, use `sluice product close` first";
-                self.warnings.push(subject.remark(text));
+                self.review.add(DoubtKind::OnSale.doubt(format!(
+                    "When {} leaves the drop, anybody can buy it without the drop's limits. To \
+                     prevent this, use `sluice product close` first.",
+                    product.key
+                )));
             }
         }
         self.change.offers.push((product.key.clone(), None));

@@ -1,8 +1,9 @@
 //! Plans the stock of a product. It belongs to all drops, so the first number that a file has for
 //! an existing product proves nothing: the file may be a copy of last week's.
 //!
-//! A total applies if only the file has changed it. A count applies once, and only if its age is
-//! known: it names its moment, or it is newer than the last count of a product without sales.
+//! A total applies if only the file has changed it. A count applies once. Its age is known if it
+//! names its moment, or if it is newer than the last count of a product without sales. No number of
+//! a file is left out in silence.
 
 use std::collections::HashMap;
 
@@ -13,16 +14,13 @@ use sluice_protocol::stock::CountItem;
 
 use super::DropPlan;
 use crate::catalogue::{CHUNK_LEN, CatalogueProduct};
+use crate::doubts::{CountAge, CountClaim, DoubtKind, KnownStock};
 use crate::memo::{FileMemo, MemoProduct};
-use crate::remarks::{PlanSubject, units};
+use crate::remarks::{PlanSubject, count_of, units};
 use crate::wanted::{WantedDrop, WantedProduct, WantedStock};
 
-const ABOUT_TOTALS: &str = "exists already, so `stock` is its total with all that was ever sold. \
-    Remove the key. Write a `quota`, or use `sluice product restock` or `sluice product count`";
-
-const SECOND_COUNT: &str = "has two different counts for one moment. Go on only to correct a \
-    mistake. A newer count needs its own moment, or all changes since then apply twice. Set it in \
-    `taken_at` of the file";
+const ABOUT_TOTALS: &str = "Remove `stock`. To limit what this drop sells, write a `quota`. To add \
+    units, enter a delivery with `sluice product restock`";
 
 /// The counts that are new to the file, by their existing products.
 pub(super) type CountPreviews = HashMap<ProductKey, CountVerdict>;
@@ -33,8 +31,8 @@ pub(super) enum CountVerdict {
         taken_ms: u64,
         effect: CountEffect,
     },
-    /// It may be older than some sales.
-    Undated,
+    /// It has no moment, and equals the unsold units.
+    Unchanged,
     /// The ledger has a newer count, or no longer knows the sales since its moment.
     TooOld,
     Sealed,
@@ -50,7 +48,6 @@ impl DropPlan {
     ) -> Result<CountPreviews, Error> {
         let mut verdicts = HashMap::new();
         let mut due = Vec::new();
-        let mut second_counts = Vec::new();
         for WantedProduct { key, stock, .. } in &wanted.products {
             let Some(WantedStock::Count { units, taken_ms }) = *stock else { continue };
             let Some(moment_ms) = sluice_stock_file::count_moment(taken_ms, self.before.now_ms)
@@ -66,33 +63,34 @@ impl DropPlan {
             if said.is_some_and(|said| has_applied(said, units, taken_ms)) {
                 continue;
             }
-            if taken_ms.is_some_and(|ms| ms == stored.counted_ms || Some(ms) == said_moment(said)) {
-                second_counts.push(key);
-            }
-            if taken_ms.is_some() || self.is_count_fresh(&stored, said) {
-                due.push((key, CountItem::preview(stored.id, units, moment_ms)));
-            } else {
-                verdicts.insert(key.clone(), CountVerdict::Undated);
-            }
+            let mut known = KnownStock::from(&stored);
+            // A count that has created its product is none to the ledger.
+            known.counted_ms = known.counted_ms.max(said_moment(said).unwrap_or(0));
+            let age = match taken_ms {
+                Some(ms) => CountAge::Dated(ms),
+                None if self.is_count_fresh(&stored, said) => CountAge::Now,
+                None => CountAge::Copied,
+            };
+            let claim = self.claims.get(key).copied().unwrap_or(CountClaim { age, is_net: true });
+            due.push((key, CountItem::preview(stored.id, units, moment_ms), known, claim));
         }
         for chunk in due.chunks(CHUNK_LEN) {
-            let items: Vec<_> = chunk.iter().map(|(_, item)| *item).collect();
-            for ((key, item), preview) in chunk.iter().zip(client.preview_counts(&items).await) {
+            let items: Vec<_> = chunk.iter().map(|(_, item, ..)| *item).collect();
+            let previews = client.preview_counts(&items).await;
+            for (&(key, item, known, claim), preview) in chunk.iter().zip(previews) {
                 let preview = preview?;
                 let verdict = match (preview.effect, preview.report().earliest_ms) {
+                    (Some(effect), _) if effect.change() == 0 && claim.age == CountAge::Copied => {
+                        CountVerdict::Unchanged
+                    }
                     (Some(effect), _) => {
+                        self.review.add_count(key, known, effect, claim);
                         CountVerdict::Applies { taken_ms: item.taken_ms(), effect }
                     }
                     (None, Some(_)) => CountVerdict::TooOld,
                     (None, None) => CountVerdict::Sealed,
                 };
-                verdicts.insert((*key).clone(), verdict);
-            }
-        }
-        for key in second_counts {
-            if matches!(verdicts.get(key), Some(CountVerdict::Applies { effect, .. }) if effect.change() != 0)
-            {
-                self.warnings.push(PlanSubject::Product(key.clone()).remark(SECOND_COUNT));
+                verdicts.insert(key.clone(), verdict);
             }
         }
         Ok(verdicts)
@@ -170,27 +168,32 @@ impl DropPlan {
         said: Option<WantedStock>,
     ) -> Option<StockChange> {
         let is_forced = self.options.changes_stock_of(&product.key);
-        if product.offer.is_none()
-            && !product.is_capacity
-            && !self.options.is_by_staff
-            && !is_forced
-        {
-            self.warnings.push(subject_of(product).remark(ABOUT_TOTALS));
-        }
-        if from == to || (self.options.is_by_staff && !is_forced) {
-            return None;
-        }
         let subject = subject_of(product);
         let sold = product.sold();
+        let has_sales = sold > 0 && !product.is_capacity;
+        let is_repeat = said == Some(WantedStock::Total(to));
         match said {
+            _ if self.options.is_by_staff && !is_forced => return None,
+            _ if from == to && (is_forced || !has_sales || product.offer.is_some()) => return None,
             _ if self.options.is_by_staff => {}
-            Some(WantedStock::Total(said)) if said == from => self.warn_of_total(product, from, to),
+            Some(WantedStock::Total(said)) if said == from => {
+                self.review_total(product, [from, to]);
+            }
             _ if is_forced => {
                 let text = "gets the stock of the file, which undoes restocks, write-offs and \
                     counts. `sluice product restock` adds units and keeps these";
                 self.warnings.push(subject.remark(text));
             }
-            Some(WantedStock::Total(said)) if said != to => {
+            _ if is_repeat => {
+                let text = format!(
+                    "stock: {}, of which {sold} are sold (the file has {to}). New units need \
+                     `sluice product restock`",
+                    units(from)
+                );
+                self.differences.push(subject.remark(text));
+                return None;
+            }
+            Some(WantedStock::Total(said)) => {
                 self.obstacles.push(subject.remark(format!(
                     "stock: the file has gone from {said} to {to}, but others have made it {from}. \
                      Write {said} again, and use `sluice product restock` or `write-off`. Only if \
@@ -199,12 +202,11 @@ impl DropPlan {
                 return None;
             }
             _ => {
-                let text = format!(
-                    "stock: {}, of which {sold} are sold (the file has {to}). New units need \
-                     `sluice product restock`",
-                    units(from)
-                );
-                self.differences.push(subject.remark(text));
+                self.obstacles.push(subject.remark(format!(
+                    "exists already, so the drop would sell its {} and not {to}. {ABOUT_TOTALS}. \
+                     Only if {to} is its total with the {sold} sold units, add --change-stock",
+                    count_of(product.unsold(), "unsold unit")
+                )));
                 return None;
             }
         }
@@ -215,12 +217,14 @@ impl DropPlan {
     }
 
     /// Until a unit is sold, the total is what staff see on the shelf.
-    fn warn_of_total(&mut self, product: &CatalogueProduct, from: u64, to: u64) {
-        if product.sold() > 0 && !product.is_capacity {
+    fn review_total(&mut self, product: &CatalogueProduct, [from, to]: [u64; 2]) {
+        let (key, sold) = (&product.key, product.sold());
+        if sold > 0 && !product.is_capacity && !self.options.changes_stock_of(key) {
             let verb = if to > from { "adds" } else { "writes off" };
-            let text = format!("this {verb} {}", units(from.abs_diff(to)));
-            let subject = subject_of(product);
-            self.warnings.extend([subject.remark(ABOUT_TOTALS), subject.remark(text)]);
+            self.review.add(DoubtKind::Total.doubt(format!(
+                "The `stock` of {key} is its total with the {sold} sold units, so {to} {verb} {}.",
+                units(from.abs_diff(to))
+            )));
         }
     }
 
@@ -230,7 +234,7 @@ impl DropPlan {
         counted: u32,
         verdict: CountVerdict,
     ) -> Option<StockChange> {
-        let why = match verdict {
+        match verdict {
             CountVerdict::Applies { taken_ms, effect } => {
                 self.describe_count(product, effect);
                 product.stock = product.stock.map(|it| it.saturating_add_signed(effect.change()));
@@ -238,21 +242,13 @@ impl DropPlan {
             }
             CountVerdict::Sealed => {
                 self.refuse(&product.key, "is sealed, so it cannot get more units");
-                return None;
             }
-            CountVerdict::Undated => {
-                "keeps its units, because its count may be an old one. Say when it was taken in \
-                 `taken_at`, or add --change-stock if it is of now"
-            }
-            CountVerdict::TooOld => {
-                "keeps its units, because its count is older than the last one, or than the sales \
-                 that Sluice remembers. Use a newer count"
-            }
-        };
-        if self.options.is_by_staff {
-            self.refuse(&product.key, why);
-        } else if product.unsold() != u64::from(counted) {
-            self.differences.push(subject_of(product).remark(why));
+            CountVerdict::TooOld if product.unsold() != u64::from(counted) => self.refuse(
+                &product.key,
+                "has a count that is older than its last one, or than the sales that Sluice \
+                 remembers. Use a newer count",
+            ),
+            CountVerdict::TooOld | CountVerdict::Unchanged => {}
         }
         None
     }
@@ -261,10 +257,6 @@ impl DropPlan {
         let subject = subject_of(product);
         let CountEffect { free_before, free, shortfall, .. } = effect;
         self.changes.push(subject.remark(format!("counted: {free_before} → {} free", units(free))));
-        if let added @ 1.. = effect.may_be_sold(product.sold()) {
-            let text = format!("up to {added} of the added units may be sold already");
-            self.warnings.push(subject.remark(text));
-        }
         if shortfall > 0 {
             let text = format!("carts hold {} more than were counted", units(shortfall));
             self.warnings.push(subject.remark(text));

@@ -1,6 +1,5 @@
 //! The rules for a drop that has a list of waiting carts, and has not ended.
 
-use sluice_client::EventKind;
 use sluice_protocol::drops::{NEVER, SLOT_SERIES_MAX};
 
 use crate::catalogue::DropCatalogue;
@@ -18,16 +17,11 @@ pub(super) const LIST_RULES: &[ReadinessRule<DropCatalogue>] = &[
         applies: |drop| drop.has_raffle() && drop.terms.room.is_some(),
     },
     ReadinessRule {
-        severity: ProblemSeverity::Hint,
+        severity: ProblemSeverity::Error,
         code: "offers_unread",
         message: "No order system learns of the offers to waiting carts, so they will expire. \
             Start a consumer whose group has the kind `joined`.",
-        applies: |drop| {
-            let lacks_joins = |kinds| kinds != 0 && kinds & EventKind::Joined.bit() == 0;
-            drop.groups
-                .as_ref()
-                .is_some_and(|all| all.iter().all(|it| lacks_joins(it.settings.kinds)))
-        },
+        applies: |drop| drop.groups.is_some() && !drop.tells_of_offers(),
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,

@@ -63,7 +63,8 @@ fn read(bytes: impl AsRef<[u8]>, flags: &str) -> String {
 
 /// The sentences about the whole file.
 fn file_notes(bytes: impl AsRef<[u8]>, flags: &str) -> String {
-    try_read(bytes, flags).unwrap().file_notes.join("\n")
+    let file = try_read(bytes, flags).unwrap();
+    [file.file_notes, file.doubts.into_iter().map(|it| it.text).collect()].concat().join("\n")
 }
 
 /// Checks that exactly these rows are left out, and that each cause contains its words.

@@ -35,22 +35,18 @@ fn a_number_that_fits_only_a_count_is_unclear() {
 
 #[test]
 fn a_count_is_only_assumed_where_nothing_says_so() {
-    for (header, flags, is_assumed, warnings) in [
+    for (header, flags, is_assumed, doubts) in [
         ("sku,Quantity", "", true, 0),
         ("sku,Quantity", "count=Quantity", false, 0),
         ("sku,Stock", "", false, 0),
         ("sku,Available", "", false, 0),
-        ("sku,Stock,Quota", "", true, 1),
+        ("sku,Stock,Quota", "", false, 1),
         ("sku,Stock,Delivery date", "", false, 0),
-        ("sku,Quota", "count=Quota", false, 1),
+        ("sku,Quota", "count=Quota", false, 0),
     ] {
         let cells = ",5".repeat(header.matches(',').count());
         let file = try_read(format!("{header}\nA{cells}"), flags).unwrap();
-        assert_eq!(
-            (file.is_meaning_assumed, file.warnings.len()),
-            (is_assumed, warnings),
-            "{header}"
-        );
+        assert_eq!((file.is_meaning_assumed, file.doubts.len()), (is_assumed, doubts), "{header}");
     }
 }
 

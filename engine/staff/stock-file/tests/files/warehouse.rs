@@ -101,7 +101,7 @@ impl Sheet {
     fn take_advice(&self, taken: &BTreeSet<String>) -> bool {
         let flags = Vec::from_iter(taken.iter().cloned()).join(";");
         let advice = match try_read(&self.bytes, &flags) {
-            Ok(file) if file.is_meaning_assumed => sluice_stock_file::MEANING_QUESTION.to_owned(),
+            Ok(file) if file.is_meaning_assumed => file.assumption().unwrap(),
             Ok(file) => {
                 // The stock beside other numbers is a true count, which she has not asked about.
                 if file.count_columns != ["Stock"] || self.column == "Stock" {

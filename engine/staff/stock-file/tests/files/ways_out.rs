@@ -94,7 +94,7 @@ fn a_row_that_may_be_the_sum_of_the_others_gets_no_advice_to_add_it() {
     let file = "sku,variation,qty\nA,,7\nA,S,3\nA,L,4\nB,,2";
     let advice = ways_out(file, "");
     assert!(advice.contains("Row 2 has as many units") && !advice.contains("add-rows"), "{advice}");
-    assert!(try_read(file, "rows=add").unwrap().warnings[0].starts_with("Row 2 has as many"));
+    assert!(try_read(file, "rows=add").unwrap().doubts[0].text.starts_with("Row 2 has as many"));
 }
 
 #[test]

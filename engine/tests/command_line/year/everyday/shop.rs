@@ -131,7 +131,9 @@ impl EverydayShop {
 
     async fn apply_all_files(&mut self) -> Result<(), String> {
         let client = &self.server.client;
-        let options = PlanOptions { reopens: self.habits.reopens, ..PlanOptions::default() };
+        let answers = "on_sale".parse().unwrap();
+        let options =
+            PlanOptions { answers, reopens: self.habits.reopens, ..PlanOptions::default() };
         for drop in &mut self.drops {
             let name = &drop.name;
             let wanted = read_drop_text(&drop.file).unwrap();

@@ -25,12 +25,13 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 use sluice_client::Client;
+use sluice_drop::DoubtWay;
 
 use self::connection::RedisServerArgs;
 use self::layout::RedisLayoutArgs;
 use self::watch::{FoundProducts, KeyWatch};
 use super::flags::{ImportTargetArgs, parse_import_id};
-use crate::command::input::question::QuestionArgs;
+use crate::command::input::doubts::{DoubtArgs, with_doubts};
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandError, CommandOutput, Exit};
 use crate::command::server_client::ServerArgs;
@@ -67,7 +68,7 @@ pub struct RedisImportArgs {
     #[arg(long, value_parser = parse_import_id)]
     id: Option<String>,
     #[command(flatten)]
-    question: QuestionArgs,
+    doubts: DoubtArgs,
     #[command(flatten)]
     redis: RedisServerArgs,
     #[command(flatten)]
@@ -98,15 +99,17 @@ impl RedisImportArgs {
             let later = FoundProducts::search(&mut redis, layout).await?;
             Ok(watch.finish().await? && later == found)
         };
+        let doubts = summary::review(&plan).doubts(self.doubts.answers());
         if self.dry_run {
             let has_changed = !is_unchanged(watch).await?;
             let note = "The keys in Redis are changing. Pause your script before the import, or it \
                 exits with 1.";
             let output = summary::output("dry_run", &plan)
                 .json_only(json!({ "redis_changed": has_changed }));
+            let output = with_doubts(output, &doubts, DoubtWay::Command);
             return Ok(output.note_if(has_changed, note).note("Nothing was changed."));
         }
-        summary::warn(&plan, &self.question)?;
+        self.doubts.question.settle(&doubts, DoubtWay::Command)?;
         let prepare = async {
             let loaded = steps::load_buyers(client, &plan).await?;
             if !is_unchanged(watch).await? {

@@ -1,23 +1,27 @@
 //! What an import from Redis prints. A dry run has the same fields.
 
 use serde_json::{Value as Json, json};
+use sluice_drop::{CountAge, CountClaim, StockReview};
 
 use super::super::changes::{ChangeSums, with_actions};
 use super::plan::{MovePlan, MoveStep};
-use crate::command::input::question::QuestionArgs;
-use crate::command::output::{CommandError, CommandOutput, product_json};
+use crate::command::output::{CommandOutput, product_json};
 
 /// The table lists unchanged products until it has this many rows.
 const ROWS_MAX: usize = 1000;
 
 const COLUMNS: &[&str] = &["product", "action", "units", "buyers", "example_buyer"];
 
-const ADVICE: &str = "Sluice has sold units of these products. The stock in Redis is right only if \
-    these sales were subtracted there.";
-
-/// Tells the operator if the import can bring sold units back. Call it before the first change.
-pub(super) fn warn(plan: &MovePlan<'_>, question: &QuestionArgs) -> Result<(), CommandError> {
-    change_sums(plan).warn(question, ADVICE)
+/// The stock in Redis is right only if the sales of Sluice were subtracted there.
+pub(super) fn review(plan: &MovePlan<'_>) -> StockReview {
+    let mut review = StockReview::default();
+    let claim = CountClaim { age: CountAge::Now, is_net: false };
+    for change in plan.steps.iter().map(|step| plan.change(step)) {
+        if let Some((known, effect)) = change.known.zip(change.effect) {
+            review.add_count(change.key, known.stock(), effect, claim);
+        }
+    }
+    review
 }
 
 pub(super) fn output(outcome: &'static str, plan: &MovePlan<'_>) -> CommandOutput {
@@ -39,14 +43,11 @@ pub(super) fn output(outcome: &'static str, plan: &MovePlan<'_>) -> CommandOutpu
         |step| plan.change(step).add_to(step_json(step)),
         (COLUMNS, ROWS_MAX),
     );
-    let output = change_sums(plan)
-        .add_to(output, (outcome == "dry_run").then_some(ADVICE))
-        .json_only(json!({ "notes": notes }))
-        .note_if(
-            kept > 0,
-            "Products that were imported earlier keep their stock, terms and buyers. To correct \
+    let output = change_sums(plan).add_to(output).json_only(json!({ "notes": notes })).note_if(
+        kept > 0,
+        "Products that were imported earlier keep their stock, terms and buyers. To correct \
             them, take the way back to Redis, and import with a new --id.",
-        );
+    );
     notes.into_iter().fold(output, CommandOutput::note)
 }
 

@@ -271,7 +271,7 @@ impl Consumers<'_, '_> {
         let is_forgotten = self.log.rules().forgets_in_dead_letters
             && event.event().is_some_and(|event| {
                 self.orders.was_forgotten_since(&event, texts)
-                    || self.lists.may_be_forgotten(&event)
+                    || self.lists.may_be_forgotten(&event, self.log.rules())
             });
         Arc::new(if is_forgotten { texts.without_person() } else { texts }.into())
     }

@@ -213,14 +213,11 @@ impl ConsumerGroup {
 
     /// Whether the group's settings select this event.
     pub fn wants(&self, event: &EventRecord) -> bool {
-        self.settings.selected_kinds() & event.kind_bit() != 0
-            && self.wants_product(event.product())
+        self.settings.selects(event)
     }
 
     pub(super) fn wants_product(&self, product: ProductId) -> bool {
-        let products = &self.settings.products;
-        // If all ids in the list are 0, the group reads the events of all products.
-        products.contains(&product) || products.iter().all(|wanted| wanted.0 == 0)
+        self.settings.selects_product(product)
     }
 
     /// Whether the event is a dead letter, or a removed one that the group still remembers. The

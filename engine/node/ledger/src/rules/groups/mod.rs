@@ -102,6 +102,11 @@ impl ConsumerGroups {
         }
     }
 
+    /// The id of the newest group that has ever existed.
+    pub(crate) fn last_id(&self) -> u32 {
+        self.last_id
+    }
+
     /// Number of groups.
     pub(crate) fn len(&self) -> u32 {
         self.rows.len() as u32

@@ -51,6 +51,7 @@ impl Purchases<'_, '_> {
             }
             self.draw_if_due(id);
             self.rank_carts(id, &mut ranks_left);
+            self.recall_uncovered_offers(id);
             self.make_offers(id);
             let takes_entries = self.market().takes_entries(&self.lists.list(id).state);
             self.lists.set_inviting(id, takes_entries);
@@ -143,6 +144,16 @@ impl Purchases<'_, '_> {
         self.limits.adopt_secret(texts.keys);
         self.emit_step(&cart, step.detail(cart.list), texts);
         self.lists.insert(cart, texts)
+    }
+
+    /// Puts a cart before all others, unless it or its buyer has entered the list again.
+    pub(super) fn wait_again(&mut self, mut cart: WaitingCart, texts: TextFields<'_>) {
+        if self.lists.has_rival(&cart, texts.keys) {
+            return;
+        }
+        cart.position = self.lists.list(cart.list).queues.front_position();
+        self.emit_step(&cart, ListStep::Entered.detail(cart.list), texts);
+        self.lists.insert(cart, texts);
     }
 
     /// Removes a cart without an offer. Returns the sequence of its event.

@@ -8,7 +8,8 @@
 //! - `tickets`: what a hold needs of tickets and turns
 //! - `tags`, `stamps`: tell a late copy from a new call
 //! - `waiting`: a cart that waits, and its offer; `lists`: which cart is next
-//! - `offer_time`: keeps the offers that nobody can answer
+//! - `offer_time`: keeps the offers that nobody can answer; `recalled_offers`: ends those that a
+//!   count has left without units
 //! - `listed`: a payment from a provider's list, after a restore; `lost_hold`: takes its goods
 //!   again; `lost_offers`: the offers whose events a restore has lost
 
@@ -23,6 +24,7 @@ mod lost_hold;
 mod lost_offers;
 mod notice;
 mod offer_time;
+mod recalled_offers;
 mod returns;
 mod settle;
 mod stamps;

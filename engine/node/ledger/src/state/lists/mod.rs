@@ -16,6 +16,7 @@ mod queues;
 mod sections;
 mod table;
 
+pub use self::forgettings::{NotedForgetting, owner_of_version};
 pub(crate) use self::list::{CartList, ListState};
 pub(crate) use self::queues::{QueueKey, UNRANKED, WaitingCart, place_in_room};
 pub(crate) use self::sections::FrozenLists;

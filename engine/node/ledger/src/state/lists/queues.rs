@@ -149,6 +149,12 @@ impl CartQueues {
         late_position(number) + (visitors.min(VISITORS_MAX).max(before - EARLY_END) << ENTRY_BITS)
     }
 
+    /// A position before all ranked carts, and before the visitors of the room.
+    pub(crate) fn front_position(&self) -> u64 {
+        let firsts = self.ranked.values().filter_map(|queue| queue.keys().next().copied());
+        firsts.fold(EARLY_END, u64::min).saturating_sub(1)
+    }
+
     /// The next cart to leave a list that has ended.
     pub(crate) fn first(&self) -> Option<u32> {
         self.unranked().next().or_else(|| Some(self.first_of(self.keys().next()?)?.1))

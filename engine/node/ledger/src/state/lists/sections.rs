@@ -7,9 +7,10 @@ use sluice_protocol::limits::WAITING_UNITS_MAX;
 use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
+use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{UNRANKED, WaitingCart};
-use super::table::{CARTS_PER_CHUNK, NotedForgetting, WaitLists, holders};
+use super::table::{CARTS_PER_CHUNK, WaitLists, holders};
 use crate::containers::{FrozenChunk, TextTable};
 use crate::state::applied_log::AppliedLog;
 use crate::state::catalogue::{Sales, Stock};

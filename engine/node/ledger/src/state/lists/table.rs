@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rkyv::{Archive, Serialize};
 use sluice_protocol::line::order::Draw;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{Texts, UserId};
 
+use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{CartQueues, WaitingCart};
 use crate::containers::{
@@ -49,13 +49,6 @@ pub(crate) struct WaitLists {
     pub(crate) unread_offers: u64,
     /// The oldest is first.
     pub(super) forgettings: Vec<NotedForgetting>,
-}
-
-#[derive(Archive, Serialize, Clone, Copy)]
-pub(crate) struct NotedForgetting {
-    pub(super) user: u64,
-    /// The last event that can have texts of the user.
-    pub(super) sequence: u64,
 }
 
 /// The hashes of the index, for one thread.
@@ -248,6 +241,12 @@ impl WaitLists {
             cart.list == list.state.id
                 && holders(cart, self.texts.get(slot).keys).any(|it| it == holder)
         })
+    }
+
+    /// Whether a cart with its key, or with one of its lots, waits already.
+    pub(crate) fn has_rival(&self, cart: &WaitingCart, keys: &[BuyerKey]) -> bool {
+        let has_lot = |holder| self.find_lot(self.list(cart.list), holder).is_some();
+        self.find(cart.key).is_some() || holders(cart, keys).any(has_lot)
     }
 
     /// Returns the slot of the cart.

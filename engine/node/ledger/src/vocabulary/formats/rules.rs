@@ -152,6 +152,11 @@ rules! {
     imports_into_drops: 7,
     /// A put changes a stored sale or a drop, and creates no sale.
     no_new_sales: 7,
+    /// An offer for which a count has found no units ends, and its cart waits again.
+    recalls_offers: 7,
+    /// The event of a forgetting has a mark, with which it reaches each group that gets names. The
+    /// ledger notes enough forgettings to hide their customers in all stored events.
+    hides_forgotten: 7,
 }
 
 impl Rules {

@@ -1,7 +1,7 @@
 //! Ways past a list, and texts that have outlasted their user.
 
 use sluice_ledger::command::{CommandBatch as Batch, RaiseLimitsCommand};
-use sluice_ledger::settings::{LIST_TURNS_PER_ENTRY, NOTED_FORGETTINGS_MAX};
+use sluice_ledger::settings::LIST_TURNS_PER_ENTRY;
 use sluice_protocol::cart::CartStamp::{Revision, SentUs};
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::event::EventKind;
@@ -92,10 +92,10 @@ fn a_nak_does_not_bring_back_the_texts_of_a_forgotten_user() {
         [false, false, true, true, true]
     );
 
-    for user in (3..).take(NOTED_FORGETTINGS_MAX + 1) {
+    for user in 3..5000 {
         shop.sale.observed.apply(shop.sale.now_ms, vec![Batch::ForgetUser(vec![user])]);
     }
-    assert!(!keeps_note(&mut shop, 5));
+    assert!(!keeps_note(&mut shop, 5), "the first of many is still forgotten");
 }
 
 /// Parks an event with a nak.

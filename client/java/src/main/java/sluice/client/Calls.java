@@ -499,7 +499,7 @@ public abstract class Calls {
             return this;
         }
 
-        /** Whether the units still count towards the limits of the giver. */
+        /** Whether the units still count towards the limits of the giver. Default: true. */
         public TransferOptions keepLimit(boolean keepLimit) {
             fields.put("keep_limit", keepLimit);
             return this;
@@ -1172,7 +1172,10 @@ public abstract class Calls {
             return this;
         }
 
-        /** When the units were counted. Later sales are subtracted. Default: now. */
+        /**
+         * When the units were counted, or 0 for now. Later sales are subtracted. A product with
+         * sales needs it.
+         */
         public SetCountOptions takenMs(long takenMs) {
             fields.put("taken_ms", takenMs);
             return this;
@@ -1181,6 +1184,18 @@ public abstract class Calls {
         /** How many of the counted units were sold, but not shipped. They do not become free. */
         public SetCountOptions unshipped(long unshipped) {
             fields.put("unshipped", unshipped);
+            return this;
+        }
+
+        /** The units that it may write off, if they are a large part of the stock. */
+        public SetCountOptions acceptedLoss(long acceptedLoss) {
+            fields.put("accepted_loss", acceptedLoss);
+            return this;
+        }
+
+        /** The codes of the doubts that you accept, with commas between them. */
+        public SetCountOptions accept(String accept) {
+            fields.put("accept", accept);
             return this;
         }
 
@@ -1243,7 +1258,10 @@ public abstract class Calls {
 
         PreviewCountOptions() {}
 
-        /** When the units were counted. Later sales are subtracted. Default: now. */
+        /**
+         * When the units were counted, or 0 for now. Later sales are subtracted. A product with
+         * sales needs it.
+         */
         public PreviewCountOptions takenMs(long takenMs) {
             fields.put("taken_ms", takenMs);
             return this;
@@ -1252,6 +1270,18 @@ public abstract class Calls {
         /** How many of the counted units were sold, but not shipped. They do not become free. */
         public PreviewCountOptions unshipped(long unshipped) {
             fields.put("unshipped", unshipped);
+            return this;
+        }
+
+        /** The units that it may write off, if they are a large part of the stock. */
+        public PreviewCountOptions acceptedLoss(long acceptedLoss) {
+            fields.put("accepted_loss", acceptedLoss);
+            return this;
+        }
+
+        /** The codes of the doubts that you accept, with commas between them. */
+        public PreviewCountOptions accept(String accept) {
+            fields.put("accept", accept);
             return this;
         }
 
@@ -1872,6 +1902,12 @@ public abstract class Calls {
         /** The units that the plan may write off, if it has a {@code large_loss}. */
         public ApplyDropOptions acceptedLoss(long acceptedLoss) {
             fields.put("accepted_loss", acceptedLoss);
+            return this;
+        }
+
+        /** The codes of the doubts that you accept, with commas between them. */
+        public ApplyDropOptions accept(String accept) {
+            fields.put("accept", accept);
             return this;
         }
 

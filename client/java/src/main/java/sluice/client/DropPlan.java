@@ -41,6 +41,9 @@ public final class DropPlan extends View {
     /** With any of these, it cannot be applied. */
     public List<PlanRemark> obstacles() { return list("obstacles", PlanRemark::new); }
 
+    /** Why it may be a mistake. It is not applied until each of these is answered. */
+    public List<PlanDoubt> doubts() { return list("doubts", PlanDoubt::new); }
+
     /** What the check finds afterwards. */
     public List<PlanProblem> problems() { return list("problems", PlanProblem::new); }
 
@@ -75,6 +78,7 @@ public final class DropPlan extends View {
         public Builder notes(List<PlanRemark> value) { return set("notes", value); }
         public Builder warnings(List<PlanRemark> value) { return set("warnings", value); }
         public Builder obstacles(List<PlanRemark> value) { return set("obstacles", value); }
+        public Builder doubts(List<PlanDoubt> value) { return set("doubts", value); }
         public Builder problems(List<PlanProblem> value) { return set("problems", value); }
     }
 }

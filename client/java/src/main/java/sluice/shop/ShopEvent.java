@@ -7,7 +7,8 @@ import sluice.client.EventKind;
 
 /** What {@link Shop#consume} reports. A later version may add more, so a switch needs a default. */
 public sealed interface ShopEvent
-        permits ItemSold, ItemReturned, RefundDue, CartOffered, CartLost, LaterResult {
+        permits ItemSold, ItemReturned, RefundDue, CartOffered, CartLost, CustomerForgotten,
+            LaterResult {
     /** Processes the events of a consumer group. */
     @FunctionalInterface
     interface Handler {
@@ -26,6 +27,9 @@ public sealed interface ShopEvent
         if (event.refund() != null) {
             var due = new RefundDue(event.sequence(), event.reference(), event.payment(), event.refund());
             return Optional.of(due);
+        }
+        if (event.forgottenUser() != null) {
+            return Optional.of(new CustomerForgotten(event.sequence(), event.forgottenUser()));
         }
         if (event.step() != null) {
             return Optional.ofNullable(endOfWait(event));

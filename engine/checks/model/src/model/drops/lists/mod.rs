@@ -13,6 +13,7 @@ mod calendar;
 mod entries;
 mod offer_time;
 mod reads;
+mod recalled_offers;
 mod state;
 mod steps;
 mod turns;

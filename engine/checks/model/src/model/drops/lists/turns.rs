@@ -86,6 +86,7 @@ impl ModelApplier<'_> {
             }
             self.draw_if_due(id);
             self.rank_carts(id, &mut ranked);
+            self.recall_uncovered_offers(id);
             self.give_turns(id);
         }
     }

@@ -1,7 +1,7 @@
 //! The units that counts write off. A wrong column or a missing digit looks like such a count, so
 //! a person must agree to a large loss by itself.
 
-use sluice_client::{CountEffect, Product, ProductKey};
+use sluice_client::ProductKey;
 
 use crate::remarks::{count_of, grouped};
 
@@ -13,34 +13,23 @@ const ALL_PRODUCTS_UNITS_MIN: u64 = 100;
 
 /// What some changes of the stock take away.
 #[derive(Clone, Debug, Default)]
-pub struct StockLoss {
+pub(crate) struct StockLoss {
     /// The units that are written off. Those that other products gain do not make up for them.
-    pub units: u64,
+    pub(crate) units: u64,
     /// The products that lose them.
-    pub products: u64,
+    pub(crate) products: u64,
     unsold: u64,
     has_large_part: bool,
+    has_gain: bool,
     /// The product that loses most, with its unsold units before and after.
     largest: Option<(ProductKey, [u64; 2])>,
 }
 
 impl StockLoss {
-    /// That of one count.
-    pub fn of_count(product: &Product, effect: CountEffect) -> Self {
-        let mut loss = Self::default();
-        loss.add_count(product, effect);
-        loss
-    }
-
-    /// Adds a product that gets a count with this effect.
-    pub fn add_count(&mut self, product: &Product, effect: CountEffect) {
-        let before = product.free + product.held - product.shortfall;
-        self.add(&product.key(), before, before.saturating_add_signed(effect.change()));
-    }
-
     /// Adds a product whose unsold units change, or are counted.
-    pub fn add(&mut self, product: &ProductKey, before: u64, after: u64) {
+    pub(crate) fn add(&mut self, product: &ProductKey, before: u64, after: u64) {
         self.unsold += before;
+        self.has_gain |= after > before;
         let lost @ 1.. = before.saturating_sub(after) else { return };
         self.units += lost;
         self.products += 1;
@@ -51,13 +40,16 @@ impl StockLoss {
     }
 
     /// Whether it needs a yes of its own.
-    pub fn is_large(&self) -> bool {
+    pub(crate) fn is_large(&self) -> bool {
+        // An export that has failed has 0 in each row, however small the shop is.
+        let takes_all = self.products > 1 && self.units == self.unsold && !self.has_gain;
         self.has_large_part
+            || takes_all
             || (self.units >= ALL_PRODUCTS_UNITS_MIN && self.units * 10 >= self.unsold)
     }
 
     /// `None` if nothing is lost.
-    pub fn sentence(&self) -> Option<String> {
+    pub(crate) fn sentence(&self) -> Option<String> {
         let (product, [before, after]) = self.largest.as_ref()?;
         let lost = count_of(self.units, "unit");
         let example = format!("{product} goes from {} to {}", grouped(*before), grouped(*after));
